@@ -96,6 +96,15 @@ impl Judge<'_> {
         let (profile, before) = (self.profile, self.faults.len());
         let image = Image::parse(name);
         if options.known_layout {
+            let starts_by_image = self.in_database(container, "command").is_empty();
+            // `pilot adopt` reads the running server's flags instead.
+            let is_unchecked = self.is_first_adoption(options) && !self.extras.is_applied;
+            if starts_by_image && is_unchecked && self.injection.translates_configuration() {
+                self.notes.push(
+                    "warning: the image's own CMD and entry point no longer apply, and may turn on passwords or TLS: first \
+                     write their flags into `args`, or use `pilot adopt`, which checks the running server".to_owned(),
+                );
+            }
             if matches!(profile.image_kind(&image), ImageKind::Foreign | ImageKind::Unsupported(_)) {
                 self.notes.push(format!(
                     "image {} is not supported, to judge by its name, but --database overrides that",

@@ -4,6 +4,7 @@
 //! taking out what an earlier injection put in, then putting in what this version puts in: twice is the same as once. What
 //! somebody has changed in it since stays, which is why the annotation also keeps what was put in.
 
+mod admission;
 pub(crate) mod adoption;
 mod backup;
 mod cautions;

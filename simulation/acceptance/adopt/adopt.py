@@ -9,6 +9,7 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
+from members import etcd_members_keep_their_access, replica_set_keeps_its_access
 from namespace import ADOPT, UNDO, Namespace, eventually, run
 from workloads import ETCD, MONGODB, MONGOSH, MYSQL, POSTGRESQL
 
@@ -211,9 +212,9 @@ SCENARIOS = {
         deployment_is_interrupted_undone_and_grown,
         ordered_set_needs_no_cluster_wide_permission,
     ],
-    "mongodb": [standalone_keeps_its_passwords],
+    "mongodb": [standalone_keeps_its_passwords, replica_set_keeps_its_access],
     "mysql": [set_with_a_plain_pvc],
-    "etcd": [ordered_members_restart_in_turn],
+    "etcd": [ordered_members_restart_in_turn, etcd_members_keep_their_access],
 }
 
 

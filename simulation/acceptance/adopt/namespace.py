@@ -115,7 +115,7 @@ class Namespace:
         return f"kubectl exec service/orders -c server -- {command}"
 
     def query(self, statement: str) -> str:
-        arguments = statement if self.server is ETCD else shlex.quote(statement)
+        arguments = statement if self.server.image == ETCD.image else shlex.quote(statement)
         return self.run(self.inside(f"{self.server.client} {arguments}"))
 
     def check_data(self) -> None:

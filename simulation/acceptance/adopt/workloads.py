@@ -24,6 +24,8 @@ class Server:
     leftovers: str = ""
     variables: dict[str, str] = field(default_factory=dict)
     container: Object = field(default_factory=dict)
+    # Each Secret is mounted at the directory that is its key.
+    secrets: dict[str, str] = field(default_factory=dict)
 
 
 WRITE_ROW = "CREATE TABLE IF NOT EXISTS t (k varchar(60) primary key); INSERT INTO t VALUES ('KEY')"
@@ -89,7 +91,7 @@ def manifests(server: Server, kind: str, has_template: bool, replicas: int) -> l
     def of(kind: str, name: str = "orders", api: str = "v1", **fields: object) -> Object:
         return {"apiVersion": api, "kind": kind, "metadata": {"name": name}, **fields}
 
-    container = {
+    container: Object = {
         "name": "server",
         "image": os.environ[server.image],
         "envFrom": [{"configMapRef": {"name": "orders"}}],
@@ -112,4 +114,7 @@ def manifests(server: Server, kind: str, has_template: bool, replicas: int) -> l
     else:
         pod["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": "disk"}}]
         objects.append(of("PersistentVolumeClaim", "disk", spec=STORAGE))
+    for path, secret in server.secrets.items():
+        container["volumeMounts"].append({"name": secret, "mountPath": path})
+        pod.setdefault("volumes", []).append({"name": secret, "secret": {"secretName": secret, "defaultMode": 0o555}})
     return [*objects, of(kind, api="apps/v1", spec=spec)]

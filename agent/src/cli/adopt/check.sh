@@ -8,6 +8,9 @@
 # PILOT_USER                  from --credentials-secret
 # ADMIN_USER, ADMIN_PASSWORD  from --superuser-secret
 # AUTHORITY                   ca.crt of --tls-secret
+#
+# A database's `members.sh` defines only `check`, and also gets what a member with a pilot would connect with:
+# MEMBER_HOSTS, MEMBER_KEY and its KEY_SECRET, PILOT_PASSWORD, CERTIFICATE and CERTIFICATE_KEY.
 set -eu
 
 # An undo deletes these entries, so none may be the user's.

@@ -91,12 +91,6 @@ pub(super) fn convert(
     let injected = inject_file_with(&documents(&input.0), SOURCE, &options, &extras);
     let injected = injected.map_err(|found| Refusal::Injection(found.faults))?;
     notes.extend(injected.notes);
-    if options.known_layout && tasks.is_none() {
-        notes.push(
-            "warning: the image's own CMD and entry point no longer apply: first write their flags into `args`"
-                .to_owned(),
-        );
-    }
     let result = Objects(injected.objects.iter().map(|object| json!(object)).collect());
     let set = result.get(SET, name).cloned().unwrap_or_default();
     let is_new = |object: &Value| input.get(text(&object["kind"]), name_of(object)).is_none();

@@ -6,6 +6,7 @@ use super::object::{
 };
 use super::plan;
 use crate::cli::deploy;
+use crate::cli::objects::items;
 use anyhow::{Context, Error};
 use bootstrap::internal::Generated;
 use bootstrap::manifest::read;
@@ -40,6 +41,15 @@ pub(super) async fn of_namespace(api: &Api, name: &str) -> Result<Objects, ApiEr
         }
     }
     Ok(seen)
+}
+
+/// Adds `secret` and the Secrets that the workload mounts, so that the injection can compare their CAs.
+pub(super) async fn add_certificates(api: &Api, name: &str, secret: &str, seen: &mut Objects) -> Result<(), ApiError> {
+    let workload = plan::workload(name, seen).unwrap_or(&Value::Null);
+    let mounted =
+        items(&template(workload)["spec"]["volumes"]).filter_map(|volume| volume["secret"]["secretName"].as_str());
+    let keys = Vec::from_iter(mounted.chain([secret]).map(|name| Key::new(SECRET, name)));
+    api.read(&keys, seen).await
 }
 
 fn references(value: &Value, keys: &mut Vec<Key>) {

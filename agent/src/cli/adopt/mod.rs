@@ -1,15 +1,17 @@
 //! `pilot adopt` takes over a running Deployment or StatefulSet in place.
 //!
 //! `plan` and `undo` turn the objects of a namespace into a `journal` of steps, and `decide` turns a step into the next write.
-//! They are pure. `inventory`, `preflight` and `execute` do the IO, through `api`.
+//! They are pure. `inventory`, `preflight` and `execute` do the IO, through `api` and `kubectl`.
 
 mod api;
+mod certificate;
 mod convert;
 mod database;
 mod decide;
 mod execute;
 mod inventory;
 mod journal;
+mod kubectl;
 mod object;
 mod obstacles;
 mod placeholder;
@@ -200,11 +202,16 @@ fn lacks(permissions: &[String]) -> String {
 /// Makes the plan, and runs every check.
 async fn begin(api: &Api, args: &AdoptArgs) -> anyhow::Result<Journal> {
     let mut seen = inventory::of_namespace(api, &args.name).await?;
+    if let Some(secret) = &args.tls_secret {
+        inventory::add_certificates(api, &args.name, secret, &mut seen).await?;
+    }
     let plan = args.plan(&seen)?;
     let instead = format!("Or leave the server running, and {}", plan.converted.survey.data_transfer);
     let mut missing = preflight::missing_permissions(api, &plan.journal).await?;
-    if plan.converted.tasks.is_some() && !api.is_allowed("create", &Key::new(POD, ""), "exec").await? {
-        missing.push("create pods/exec".to_owned());
+    if let Some(subresource) = database::check(&plan.converted.survey).map(database::Check::subresource)
+        && !api.is_allowed("create", &Key::new(POD, ""), subresource).await?
+    {
+        missing.push(format!("create pods/{subresource}"));
     }
     ensure!(missing.is_empty(), refused(&args.name, &[lacks(&missing), instead]));
 

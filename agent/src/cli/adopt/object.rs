@@ -76,10 +76,31 @@ pub(super) fn entry(secret: &Value, name: &str) -> Vec<u8> {
     STANDARD.decode(text(&secret["data"][name])).unwrap_or_default()
 }
 
-/// The Secret behind one of a workload's volumes, or null.
-pub(super) fn mounted_secret<'a>(workload: &Value, volume: &str, seen: &'a Objects) -> &'a Value {
-    let volume = named(&template(workload)["spec"]["volumes"], volume);
-    seen.get(SECRET, text(&volume["secret"]["secretName"])).unwrap_or(&Value::Null)
+/// The Secrets of a plain or projected volume, each with its `items`.
+pub(super) fn secret_sources(volume: &Value) -> impl Iterator<Item = (&str, &Value)> {
+    let secrets = items(&volume["projected"]["sources"]).chain([volume]).map(|source| &source["secret"]);
+    secrets.filter_map(|secret| Some((secret["secretName"].as_str().or(secret["name"].as_str())?, &secret["items"])))
+}
+
+/// The Secret and its entry behind a file in one of a workload's volumes.
+pub(super) fn file_source<'a>(workload: &'a Value, volume: &str, file: &'a str) -> Option<(&'a str, &'a str)> {
+    secret_sources(named(&template(workload)["spec"]["volumes"], volume)).find_map(|(secret, listed)| {
+        if listed.is_null() {
+            return Some((secret, file));
+        }
+        items(listed).find(|item| item["path"] == file).map(|item| (secret, text(&item["key"])))
+    })
+}
+
+/// The content of such a file. It is empty if no stored Secret has it.
+pub(super) fn mounted_entry(workload: &Value, volume: &str, file: &str, seen: &Objects) -> Vec<u8> {
+    let Some((secret, key)) = file_source(workload, volume, file) else { return Vec::new() };
+    entry(seen.get(SECRET, secret).unwrap_or(&Value::Null), key)
+}
+
+/// The same as text, without its final line break.
+pub(super) fn mounted_text(workload: &Value, volume: &str, file: &str, seen: &Objects) -> String {
+    String::from_utf8_lossy(&mounted_entry(workload, volume, file, seen)).trim_end_matches(['\r', '\n']).to_owned()
 }
 
 pub(super) fn replicas(workload: &Value) -> u64 {

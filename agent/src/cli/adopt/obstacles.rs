@@ -2,16 +2,17 @@
 
 use super::journal::{SingleServer, Step};
 use super::object::{
-    CLAIM, CONFIG_MAP, Key, Objects, POD, SECRET, SET, VOLUME, entry, is_own_pod, is_terminating, mounted_secret,
-    mounts_claim, replicas, template, text,
+    CLAIM, CONFIG_MAP, Key, Objects, POD, SECRET, SET, VOLUME, file_source, is_own_pod, is_terminating, mounted_entry,
+    mounts_claim, replicas, secret_sources, template, text,
 };
 use super::plan::Plan;
 use super::refusal::Refusal;
+use super::{certificate, database, task};
 use crate::cli::cluster::is_ready;
 use crate::cli::objects::{items, name_of};
 use bootstrap::names;
-use bootstrap::pod::{CLIENT_TLS, CREDENTIALS, SUPERUSER};
-use driver_core::internal::certificate_problem;
+use bootstrap::pod::{CLIENT_TLS, CREDENTIALS, INTERNODE_TLS, SUPERUSER};
+use driver_core::internal::{certificate_problem, certificate_secret};
 use serde_json::Value;
 
 /// The objects that must not exist yet.
@@ -29,15 +30,16 @@ fn new_names(plan: &Plan) -> Vec<Key> {
 fn secret_entries(plan: &Plan) -> Vec<(Key, &str)> {
     let mut needed = Vec::new();
     for volume in items(&template(&plan.converted.set)["spec"]["volumes"]) {
-        let Some(secret) = volume["secret"]["secretName"].as_str() else { continue };
-        let listed = Vec::from_iter(items(&volume["secret"]["items"]).map(|item| text(&item["key"])));
-        let entries = match text(&volume["name"]) {
-            CREDENTIALS | SUPERUSER => vec!["username", "password"],
-            CLIENT_TLS if listed.is_empty() => vec!["ca.crt"],
-            name if name.starts_with("pilot-") => listed,
-            _ => Vec::new(),
-        };
-        needed.extend(entries.into_iter().map(|entry| (Key::new(SECRET, secret), entry)));
+        for (secret, listed) in secret_sources(volume) {
+            let listed = Vec::from_iter(items(listed).map(|item| text(&item["key"])));
+            let entries = match text(&volume["name"]) {
+                CREDENTIALS | SUPERUSER => vec!["username", "password"],
+                CLIENT_TLS | INTERNODE_TLS if listed.is_empty() => vec!["ca.crt"],
+                name if name.starts_with("pilot-") => listed,
+                _ => Vec::new(),
+            };
+            needed.extend(entries.into_iter().map(|entry| (Key::new(SECRET, secret), entry)));
+        }
     }
     needed
 }
@@ -65,21 +67,30 @@ pub(super) fn find(plan: &Plan, workload: &Value, seen: &Objects) -> Vec<Refusal
             found.push(Refusal::MissingSecret(key.name, entry.to_owned()));
         }
     }
-    found.extend(certificate(plan, seen));
+    found.extend([CLIENT_TLS, INTERNODE_TLS].into_iter().find_map(|volume| of_certificate(plan, volume, seen)));
     if let Some(single) = &plan.journal.single {
         found.extend(of_volume(plan, single, workload, seen));
     }
     found
 }
 
-/// A single server presents the Secret's certificate from now on, and only a second member would verify it.
-fn certificate(plan: &Plan, seen: &Objects) -> Option<Refusal> {
-    let secret = mounted_secret(&plan.converted.set, CLIENT_TLS, seen);
-    if secret.is_null() || plan.converted.tasks.is_none() {
+/// A server whose start the pilot takes over presents the certificate in this volume from now on.
+fn of_certificate(plan: &Plan, volume: &str, seen: &Objects) -> Option<Refusal> {
+    let set = &plan.converted.set;
+    let (secret, _) = file_source(set, volume, "tls.crt")?;
+    if seen.get(SECRET, secret).is_none() || database::check(&plan.converted.survey).is_none() {
         return None;
     }
-    let problem = certificate_problem(&|name| entry(secret, name))?;
-    Some(Refusal::Certificate(name_of(secret).to_owned(), problem))
+    let entry = |file: &str| mounted_entry(set, volume, file, seen);
+    if let Some(problem) = certificate_problem(&entry) {
+        return Some(Refusal::Certificate(secret.to_owned(), problem));
+    }
+    if database::members(&plan.converted.survey)?.certificate != volume {
+        return None;
+    }
+    let own = certificate_secret(&entry).ok()?.own?;
+    let problem = certificate::unfit_for_members(own.chain.first()?, task::hosts(set))?;
+    Some(Refusal::MemberCertificate(secret.to_owned(), problem))
 }
 
 fn owner(plan: &Plan, object: &Value) -> Option<Refusal> {

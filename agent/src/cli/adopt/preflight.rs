@@ -1,7 +1,9 @@
 //! Asks the API server and the running server whether a plan can succeed. It changes nothing.
 
 use super::api::{Api, ApiError, resource};
+use super::database::{self, Check};
 use super::journal::{Journal, Step};
+use super::kubectl::Pod;
 use super::object::{CLAIM, CONFIG_MAP, Key, Objects, POD, SECRET, SERVICE, SET, VOLUME, is_own_pod, text};
 use super::plan::Plan;
 use super::task;
@@ -9,9 +11,7 @@ use crate::cli::cluster::{KubeArgs, is_ready};
 use crate::cli::objects::name_of;
 use anyhow::Context;
 use std::collections::BTreeSet;
-use std::process::Stdio;
 use std::time::Duration;
-use tokio::io::AsyncWriteExt;
 
 const CHECK_WITHIN: Duration = Duration::from_secs(120);
 
@@ -72,44 +72,44 @@ pub(super) struct Findings {
     pub(super) warnings: Vec<String>,
 }
 
-/// Checks what only a running single server shows.
+/// Checks what only a running server shows. All pods have the same template, so one stands for all.
 pub(super) async fn inspect_server(
     api: &Api,
     kube: &KubeArgs,
     plan: &Plan,
     seen: &Objects,
 ) -> anyhow::Result<Findings> {
-    let Some(tasks) = plan.converted.tasks else { return Ok(Findings::default()) };
+    let Some(check) = database::check(&plan.converted.survey) else { return Ok(Findings::default()) };
     let mut pods = seen.all(POD).filter(|pod| is_own_pod(&plan.journal.original, pod));
     let pod = name_of(pods.find(|pod| is_ready(pod)).context("the workload has no ready pod")?);
-    let mut kubectl = tokio::process::Command::new("kubectl");
-    kubectl.args(["exec", "--namespace", &api.namespace, pod, "--container", &plan.journal.container]);
-    kubectl.args(kube.kubeconfig.as_ref().map(|path| format!("--kubeconfig={}", path.display())));
-    kubectl.args(kube.context.as_ref().map(|context| format!("--context={context}")));
-    kubectl.args(["--stdin", "--", "sh"]).kill_on_drop(true);
-    kubectl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = kubectl.spawn().context("cannot run kubectl, which must be in PATH")?;
-    let script = task::check(tasks, &plan.journal.original, &plan.converted, seen);
-    let run = async {
-        if let Some(mut input) = child.stdin.take() {
-            // If kubectl has failed, its own message says more.
-            let _ = input.write_all(script.as_bytes()).await;
-        }
-        child.wait_with_output().await
-    };
-    let failure = format!("cannot inspect the data in pod {pod}, so nothing was changed");
-    let output = tokio::time::timeout(CHECK_WITHIN, run).await.context(failure.clone())??;
-    let printed = String::from_utf8_lossy(&output.stdout);
-    let mut lines = printed.lines();
-    let is_complete = lines.next_back() == Some(task::CHECKED);
-    anyhow::ensure!(is_complete, "{failure}: {}", String::from_utf8_lossy(&output.stderr).trim());
+    let target = Pod { kube, namespace: &api.namespace, name: pod };
+    let failure = format!("cannot inspect the server in pod {pod}, so nothing was changed");
+    let lines = tokio::time::timeout(CHECK_WITHIN, run_check(check, &target, plan, seen)).await;
+    let lines = lines.context(failure.clone())?.map_err(|error| anyhow::anyhow!("{failure}: {error:#}"))?;
     let mut findings = Findings::default();
     for line in lines {
         if line.starts_with("warning: ") {
-            findings.warnings.push(line.to_owned());
+            findings.warnings.push(line);
         } else {
             findings.problems.push(format!("in pod {pod}, {line}"));
         }
     }
     Ok(findings)
+}
+
+async fn run_check(check: Check, pod: &Pod<'_>, plan: &Plan, seen: &Objects) -> anyhow::Result<Vec<String>> {
+    match check {
+        Check::Client { port, problems } => {
+            let tunnel = pod.forward(port).await?;
+            Ok(problems(tunnel.address, plan, seen).await)
+        }
+        Check::Script { functions, entry, program } => {
+            let script = task::check(functions, entry, program, &plan.journal.original, &plan.converted, seen);
+            let output = pod.run(&plan.journal.container, &script).await?;
+            let mut lines = Vec::from_iter(String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned));
+            let is_complete = lines.pop().as_deref() == Some(task::CHECKED);
+            anyhow::ensure!(is_complete, "{}", String::from_utf8_lossy(&output.stderr).trim());
+            Ok(lines)
+        }
+    }
 }

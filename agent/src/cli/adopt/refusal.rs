@@ -52,6 +52,8 @@ pub(super) enum Refusal {
          -x509`, must sign another one for the servers"
     )]
     Certificate(String, String),
+    #[error("members would refuse each other, because the certificate in Secret {0} {1}")]
+    MemberCertificate(String, String),
     #[error(
         "the StatefulSet would use PVC {0} under the same name, so the old Deployment, if applied again, would run a \
          second server on the data: rename the volume `{1}` in the pod template, and keep its claimName"

@@ -5,7 +5,9 @@
 use super::convert::{Converted, LOGIN};
 use super::database::Tasks;
 use super::journal;
-use super::object::{Objects, POD, container, entry, mounted_secret, named, only, template, text};
+use super::object::{
+    CONFIG_MAP, Objects, POD, container, file_source, mounted_text, named, only, replicas, template, text,
+};
 use crate::cli::cluster::{agent, flag};
 use crate::cli::objects::{items, name_of};
 use bootstrap::pod::{CLIENT_TLS, CREDENTIALS, SUPERUSER};
@@ -15,6 +17,8 @@ const PRELUDE: &str = include_str!("prelude.sh");
 const CHECKS: &str = include_str!("check.sh");
 /// The last line that a complete check prints.
 pub(super) const CHECKED: &str = "checked";
+/// The volume in which an injection puts the members' shared key.
+const KEY_FILE: &str = "pilot-key-file";
 const SCRATCH: &str = "pilot-scratch";
 const SCRATCH_AT: &str = "/pilot-scratch";
 /// The fields that let a pod run where the server does.
@@ -29,12 +33,26 @@ const PLACEMENT: [&str; 8] = [
     "serviceAccountName",
 ];
 
-fn driver_settings(set: &Value) -> Value {
+pub(super) fn driver_settings(set: &Value) -> Value {
     serde_json::from_str(text(&template(set)["metadata"]["annotations"]["pilotmesh.io/driver"])).unwrap_or_default()
 }
 
-fn host(set: &Value) -> String {
-    format!("{}-0.{}", name_of(set), text(&driver_settings(set)["domain"]))
+pub(super) fn host(set: &Value, ordinal: u64) -> String {
+    format!("{}-{ordinal}.{}", name_of(set), text(&driver_settings(set)["domain"]))
+}
+
+pub(super) fn hosts(set: &Value) -> Vec<String> {
+    (0..replicas(set)).map(|ordinal| host(set, ordinal)).collect()
+}
+
+/// The text in which the manifest shows the server's flags. Members may also get them from variables and start scripts.
+pub(super) fn shown(workload: &Value, converted: &Converted, seen: &Objects) -> String {
+    let server = container(workload, &converted.survey.container);
+    if converted.tasks.is_some() {
+        return Vec::from_iter(items(&server["command"]).chain(items(&server["args"])).map(text)).join(" ");
+    }
+    let files = Vec::from_iter(seen.all(CONFIG_MAP).map(|map| &map["data"]));
+    json!([only(server, &["command", "args", "env", "volumeMounts"]), files]).to_string()
 }
 
 /// The variables that `prelude.sh` describes.
@@ -50,24 +68,27 @@ fn variables(Converted { set, survey, .. }: &Converted) -> Vec<(&'static str, St
         ("HAS_TLS", (!named(&template(set)["spec"]["volumes"], CLIENT_TLS).is_null()).to_string()),
         ("HAS_RULES", (!settings["hba"].is_null()).to_string()),
         ("CLUSTER", name_of(set).to_owned()),
-        ("MEMBER_HOST", host(set)),
+        ("MEMBER_HOST", host(set, 0)),
         ("LOGIN", LOGIN.to_owned()),
         ("SCRATCH", SCRATCH_AT.to_owned()),
     ]
 }
 
 /// The script that compares the running server with the plan. It changes nothing, and holds passwords.
-pub(super) fn check(tasks: &Tasks, workload: &Value, converted: &Converted, seen: &Objects) -> String {
+pub(super) fn check(
+    functions: &str,
+    entry: &str,
+    program: &str,
+    workload: &Value,
+    converted: &Converted,
+    seen: &Objects,
+) -> String {
     let server = container(workload, &converted.survey.container);
-    let words = Vec::from_iter(items(&server["command"]).chain(items(&server["args"])).map(text));
     let mounts = Vec::from_iter(items(&server["volumeMounts"]).map(|mount| text(&mount["mountPath"])));
-    let secret = |volume: &str, name: &str| {
-        let bytes = entry(mounted_secret(&converted.set, volume, seen), name);
-        String::from_utf8_lossy(&bytes).trim_end_matches(['\r', '\n']).to_owned()
-    };
+    let secret = |volume: &str, name: &str| mounted_text(&converted.set, volume, name, seen);
     let mut variables = variables(converted);
     variables.extend([
-        ("ARGUMENTS", words.join(" ")),
+        ("PROGRAM", program.to_owned()),
         ("MOUNTS", mounts.join(" ")),
         ("HAS_LOGIN", converted.survey.needs.login.to_string()),
         ("PILOT_USER", secret(CREDENTIALS, "username")),
@@ -75,11 +96,27 @@ pub(super) fn check(tasks: &Tasks, workload: &Value, converted: &Converted, seen
         ("ADMIN_PASSWORD", secret(SUPERUSER, "password")),
         ("AUTHORITY", secret(CLIENT_TLS, "ca.crt")),
     ]);
-    let mut lines = String::new();
-    for (name, value) in variables {
-        lines.push_str(&format!("export {name}='{}'\n", value.replace('\'', r"'\''")));
+    if converted.tasks.is_none() {
+        let (key_secret, _) = file_source(&converted.set, KEY_FILE, "key").unwrap_or_default();
+        variables.extend([
+            ("MEMBER_HOSTS", hosts(&converted.set).join(" ")),
+            ("MEMBER_KEY", secret(KEY_FILE, "key")),
+            ("KEY_SECRET", key_secret.to_owned()),
+            ("PILOT_PASSWORD", secret(CREDENTIALS, "password")),
+            ("CERTIFICATE", secret(CLIENT_TLS, "tls.crt")),
+            ("CERTIFICATE_KEY", secret(CLIENT_TLS, "tls.key")),
+        ]);
     }
-    format!("{lines}{CHECKS}\n{}\ncheck_server </dev/null\necho {CHECKED}\n", tasks.check)
+    // It may be too long to export.
+    let mut lines = format!("ARGUMENTS={}\n", quoted(&shown(workload, converted, seen)));
+    for (name, value) in variables {
+        lines.push_str(&format!("export {name}={}\n", quoted(&value)));
+    }
+    format!("{lines}{CHECKS}\n{functions}\n{entry} </dev/null\necho {CHECKED}\n")
+}
+
+fn quoted(value: &str) -> String {
+    format!("'{}'", value.replace('\'', r"'\''"))
 }
 
 fn script(tasks: &Tasks, function: &str) -> String {
@@ -143,7 +180,7 @@ fn pod(workload: &Value, converted: &Converted, claim: &str, script: &str) -> Va
     spec["restartPolicy"] = json!("Never");
     spec["automountServiceAccountToken"] = json!(false);
     spec["enableServiceLinks"] = json!(false);
-    spec["hostAliases"] = json!([{ "ip": "127.0.0.1", "hostnames": [host(set)] }]);
+    spec["hostAliases"] = json!([{ "ip": "127.0.0.1", "hostnames": [host(set, 0)] }]);
     spec["containers"] = json!([task]);
     spec["volumes"] = json!(volumes);
     // A service mesh's proxy would keep the pod from completing, and could forward clients to its loopback address.

@@ -2,6 +2,7 @@
 
 use super::translated::{ETCD, MONGODB, MYSQL, POSTGRESQL, assert_has, notes, options_for, replaced, with_all};
 use super::{BEFORE, injected, refused, set};
+use bootstrap::inject::Options;
 use serde_json::json;
 
 /// The example's pods on the PVC `disk`, in a workload of this kind.
@@ -84,4 +85,63 @@ fn no_remedy_restarts_a_server_whose_data_is_outside_its_pvc() {
             assert!(!errors.contains("upgrade a running one"), "{errors}");
         }
     }
+}
+
+fn with_secret(text: &str, name: &str, field: &str, entries: serde_json::Value) -> String {
+    let metadata = json!({ "name": name, "namespace": "shop" });
+    format!("{text}---\n{}\n", json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, field: entries }))
+}
+
+#[test]
+fn users_account_is_refused_as_that_of_the_pilots() {
+    for example in [MYSQL, POSTGRESQL] {
+        let options = options_for(example, true);
+        let shared = replaced(example, "value: shop", "valueFrom: { secretKeyRef: { name: pilot, key: username } }");
+        let encoded = with_secret(example, "pilot", "data", json!({ "username": "c2hvcAo=" }));
+        for text in [shared, encoded] {
+            assert_has(&refused(&text, &options), &["an account of yours"]);
+        }
+        assert!(with_all(&with_secret(example, "pilot", "stringData", json!({ "username": "new" })), &options).is_ok());
+    }
+    let root = with_secret(MYSQL, "pilot", "stringData", json!({ "username": "root" }));
+    assert_has(&refused(&root, &options_for(MYSQL, true)), &["an account of yours"]);
+}
+
+#[test]
+fn another_ca_for_clients_is_refused_if_the_input_shows_it() {
+    let etcd = replaced(ETCD, "client-urls=http:", "client-urls=https:");
+    let etcd = replaced(&etcd, "--snapshot-count=20000", "--trusted-ca-file=/tls/ca.crt");
+    let mongodb = replaced(MONGODB, "rs0,", "rs0, --tlsMode=requireTLS, --tlsCAFile=/tls/ca.crt,");
+    let mount =
+        "            - { name: tls, mountPath: /tls }\n      volumes: [{ name: tls, secret: { secretName: old } }]\n";
+    let with_ca = |text: &str, name: &str, body: &str| {
+        let pem = format!("-----BEGIN CERTIFICATE-----\n{body}\n-----END CERTIFICATE-----");
+        with_secret(text, name, "stringData", json!({ "ca.crt": pem }))
+    };
+    let given = |secret: &str| Options { tls: Some(secret.to_owned()), ..options_for(ETCD, true) };
+    for example in [etcd, mongodb] {
+        let text = replaced(&example, "  volumeClaimTemplates:", &format!("{mount}  volumeClaimTemplates:"));
+        assert!(!notes(&text, &given("old")).contains("warning: ca.crt"));
+        assert_has(&notes(&text, &given("new")), &["warning: ca.crt of Secret new replaces"]);
+        let text = with_ca(&text, "old", "AAAA");
+        assert!(!notes(&with_ca(&text, "new", "AA\nAA"), &given("new")).contains("warning: ca.crt"));
+        assert_has(&refused(&with_ca(&text, "new", "BBBB"), &given("new")), &["ca.crt differs from"]);
+    }
+}
+
+#[test]
+fn etcd_with_tls_only_for_its_own_pod_is_refused() {
+    let options = Options { tls: Some("tls".to_owned()), ..options_for(ETCD, true) };
+    let listening = |urls: &str| replaced(ETCD, "http://0.0.0.0:2379", urls);
+    assert_has(&refused(&listening("https://127.0.0.1:2379,http://$(IP):2379"), &options), &["clients without TLS"]);
+    assert!(with_all(&listening("http://127.0.0.1:2379,https://$(IP):2379"), &options).is_ok());
+}
+
+#[test]
+fn custom_image_gets_a_warning_about_its_own_flags() {
+    let options = Options { known_layout: true, ..options_for(MONGODB, true) };
+    let custom = replaced(MONGODB, "args:", "securityContext: { runAsUser: 999 }\n          args:");
+    assert_has(&notes(&custom, &options), &["warning: the image's own CMD"]);
+    let direct = replaced(&custom, "args:", "command: [mongod]\n          args:");
+    assert!(!notes(&direct, &options).contains("own CMD"));
 }

@@ -1,17 +1,50 @@
-//! The databases of which a single server is adopted, and the work on their volumes.
+//! What is checked in each database's running servers, and the work on the volume of a single one.
 
+mod etcd;
 mod mongodb;
 mod mysql;
 mod postgresql;
 
+use super::object::Objects;
+use super::plan::Plan;
 use bootstrap::internal::Survey;
+use futures_util::future::BoxFuture;
+use std::net::SocketAddr;
 
 const ALL: [&Tasks; 3] = [&mongodb::TASKS, &mysql::TASKS, &postgresql::TASKS];
+const CLUSTERS: [&Members; 2] = [&etcd::MEMBERS, &mongodb::MEMBERS];
+
+/// How a running server is compared with the plan.
+#[derive(Clone, Copy)]
+pub(super) enum Check {
+    /// Shell functions that follow `check.sh`, the one to call, and a program that they get as `PROGRAM`.
+    Script { functions: &'static str, entry: &'static str, program: &'static str },
+    /// A client of this port, which gets the address that leads there.
+    Client { port: u16, problems: for<'a> fn(SocketAddr, &'a Plan, &'a Objects) -> BoxFuture<'a, Vec<String>> },
+}
+
+impl Check {
+    /// The pods' subresource that it needs.
+    pub(super) fn subresource(self) -> &'static str {
+        match self {
+            Self::Script { .. } => "exec",
+            Self::Client { .. } => "portforward",
+        }
+    }
+}
+
+/// A database whose servers form a cluster already, and no longer start through their image's entry point.
+pub(super) struct Members {
+    database: &'static str,
+    /// The volume with the certificate that they present to each other.
+    pub(super) certificate: &'static str,
+    check: Check,
+}
 
 pub(super) struct Tasks {
     database: &'static str,
     /// The functions that `check.sh` calls.
-    pub(super) check: &'static str,
+    check: &'static str,
     /// The functions that `prelude.sh` calls.
     pub(super) script: &'static str,
     /// Present if the tasks apply only to a standalone server, which they convert.
@@ -39,4 +72,17 @@ impl Tasks {
 pub(super) fn tasks(survey: &Survey) -> Option<&'static Tasks> {
     let tasks = ALL.into_iter().find(|tasks| tasks.database == survey.profile.name)?;
     (tasks.replication.is_some() == survey.needs.replication).then_some(tasks)
+}
+
+pub(super) fn members(survey: &Survey) -> Option<&'static Members> {
+    let members = CLUSTERS.into_iter().find(|members| members.database == survey.profile.name)?;
+    (!survey.needs.replication).then_some(members)
+}
+
+/// There is none for a database that keeps its entry point, and with it its passwords, ports and certificates.
+pub(super) fn check(survey: &Survey) -> Option<Check> {
+    match tasks(survey) {
+        Some(tasks) => Some(Check::Script { functions: tasks.check, entry: "check_server", program: "" }),
+        None => members(survey).map(|members| members.check),
+    }
 }

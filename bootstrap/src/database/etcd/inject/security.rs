@@ -12,6 +12,7 @@ use crate::injection::start::{is_known, secret_entry};
 use crate::manifest::tree::{Map, Value, list, map};
 use crate::pod;
 use crate::profile::Protection;
+use crate::profile::rules::matches;
 use policies::fault::quiet;
 
 const CLIENT_FLAGS: [&str; 5] = ["auto-tls", "cert-file", "key-file", "trusted-ca-file", CLIENT_CERT_AUTH];
@@ -55,9 +56,9 @@ pub(super) fn check_passwords(judge: &mut Judge<'_>, launch: &Launch, options: &
         );
     }
     if options.adopt && request.is_none() {
-        judge
-            .notes
-            .push("if authentication is off, the pilots enable it, and every client then needs a user".to_owned());
+        judge.notes.push(
+            "warning: if authentication is off, the pilots enable it, and every client then needs a user".to_owned(),
+        );
     }
     if requires_client_certificates(launch) {
         let flag = if launch.is_on(CLIENT_CERT_AUTH) { CLIENT_CERT_AUTH } else { "trusted-ca-file" };
@@ -99,6 +100,12 @@ pub(super) fn client_volume(judge: &mut Judge<'_>, launch: &Launch, options: &Op
             judge.conflict(&keys(&["--tls-secret"]), "given", rule, "adopt the cluster first, and add it afterwards");
         }
     }
+    if https.is_some() && judge.is_first_adoption(options) {
+        check_plain_clients(judge, launch);
+    }
+    if let Some(file) = launch.get("trusted-ca-file") {
+        judge.check_authority(&launch.container, file, options);
+    }
     let given = options.tls.as_ref().map(|secret| pod::secret_volume(pod::CLIENT_TLS, secret));
     let volume = given.or_else(|| from_flags(judge, launch, "", pod::CLIENT_TLS));
     match (&volume, request) {
@@ -115,6 +122,16 @@ pub(super) fn client_volume(judge: &mut Judge<'_>, launch: &Launch, options: &Op
         (None, None) => {}
     }
     volume
+}
+
+/// Refuses a cluster with TLS that other pods reach only without it.
+fn check_plain_clients(judge: &mut Judge<'_>, launch: &Launch) {
+    let urls = launch.get("listen-client-urls").unwrap_or_default().split(',').map(str::trim);
+    let outer = Vec::from_iter(urls.filter(|url| !matches(r".*//(localhost|127\.0\.0\.1|\[::1\]):.*", url)));
+    if !outer.is_empty() && outer.iter().all(|url| url.starts_with("http://")) {
+        let rule = "serve other pods over https, because a member with a certificate refuses clients without TLS";
+        launch.refuse(judge, "listen-client-urls", rule, "move those clients to https, and roll that out first");
+    }
 }
 
 /// The volume with the certificate for members, if they use TLS.
@@ -136,7 +153,13 @@ pub(super) fn peer_volume(judge: &mut Judge<'_>, launch: &Launch, options: &Opti
         return None;
     }
     let given = options.tls.as_ref().map(|secret| pod::secret_volume(pod::INTERNODE_TLS, secret));
-    let volume = from_flags(judge, launch, "peer-", pod::INTERNODE_TLS).or(given);
+    let own = from_flags(judge, launch, "peer-", pod::INTERNODE_TLS);
+    if own.is_none()
+        && let Some(file) = launch.get("peer-trusted-ca-file")
+    {
+        judge.check_authority(&launch.container, file, options);
+    }
+    let volume = own.or(given);
     if volume.is_none() {
         launch.refuse(judge, flag, FROM_SECRETS, PASS_SECRET);
     }

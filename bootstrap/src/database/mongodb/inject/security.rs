@@ -123,6 +123,9 @@ pub(super) fn tls(judge: &mut Judge<'_>, launch: &Launch<'_>, options: &Options)
             launch.refuse(judge, setting, rule, remedy);
         }
     }
+    if let Some(file) = launch.get("net.tls.CAFile") {
+        judge.check_authority(&launch.name, &file, options);
+    }
     if let Some(secret) = &options.tls {
         judge.notes.push(format!(
             "clients and members must use TLS. The certificate in Secret {} must be valid for every member's host, for both \

@@ -20,6 +20,7 @@ pub(super) fn check_accounts(judge: &mut Judge<'_>, container: &str, options: &O
                       `openssl rand -base64 24`. The pilots create that account, so do not use root";
         judge.missing(&keys(&["--credentials-secret"]), "be given, because the pilots log in to MySQL", remedy);
     }
+    judge.check_new_account(container, "MYSQL_USER", Some("root"), options);
     let environment = judge.environment(container);
     if !options.adopt && judge.variable(container, "MYSQL_USER").as_deref() == Some("root") {
         let rule = "name another account, or the image's entry point fails";

@@ -1,12 +1,13 @@
 //! The roles, the access rules and the certificate of an injected cluster.
 
-use super::files::Configuration;
+use super::files::{Configuration, value_of};
 use crate::database::postgresql::hba;
 use crate::injection::edit::keys;
 use crate::injection::facts::{Judge, in_container, in_env};
 use crate::injection::{Options, voters};
 use crate::manifest::Map;
 use crate::pod;
+use crate::profile::rules::matches;
 
 /// The variables with which the entry point gives the superuser a password.
 const PASSWORD: [&str; 2] = ["POSTGRES_PASSWORD", "POSTGRES_PASSWORD_FILE"];
@@ -23,6 +24,9 @@ pub(super) fn check_accounts(judge: &mut Judge<'_>, container: &str, options: &O
                       `openssl rand -base64 24`. The pilots create that role, so do not use the superuser";
         judge.missing(&keys(&["--credentials-secret"]), rule, remedy);
     }
+    let environment = judge.environment(container);
+    let is_renamed = environment.variables.keys().any(|name| name.starts_with("POSTGRES_USER"));
+    judge.check_new_account(container, "POSTGRES_USER", (!is_renamed).then_some("postgres"), options);
     if judge.extras.superuser.is_some() {
         if judge.extras.superuser == options.credentials {
             let rule = "name a Secret of its own, because the pilots' role has fewer privileges";
@@ -31,7 +35,6 @@ pub(super) fn check_accounts(judge: &mut Judge<'_>, container: &str, options: &O
         }
         return;
     }
-    let environment = judge.environment(container);
     let has_value = |name: &str| environment.variables.get(name).is_some_and(|value| value.as_deref() != Some(""));
     if !options.adopt && environment.unseen.is_empty() && !PASSWORD.into_iter().any(has_value) {
         let remedy = "set it, or pass --superuser-secret with a Secret that has `username` and `password`";
@@ -64,6 +67,12 @@ pub(super) fn tls(
     let mut request = voters::request_for_tls(judge, container, given.collect());
     if configuration.rules.iter().flatten().any(|(_, line)| hba::requests_tls(line)) {
         request = Some("hostssl".to_owned());
+    }
+    let asks_for_certificate = |(_, line): &(u64, String)| matches(r"[^#]*\s(cert(\s.*)?|clientcert=.*)", line);
+    if configuration.rules.iter().flatten().any(asks_for_certificate)
+        && let Some(file) = value_of(&configuration.settings, "ssl_ca_file")
+    {
+        judge.check_authority(container, file, options);
     }
     voters::certificate(judge, container, request, options)
 }

@@ -1,6 +1,13 @@
-//! A standalone MongoDB server, which becomes a replica set of one before it gets its pilot.
+//! A MongoDB replica set, or a standalone server, which becomes a replica set of one before it gets its pilot.
 
-use super::{Replication, Tasks};
+use super::{Check, Members, Replication, Tasks};
+use bootstrap::pod::CLIENT_TLS;
+
+pub(super) const MEMBERS: Members = Members {
+    database: "mongodb",
+    certificate: CLIENT_TLS,
+    check: Check::Script { functions: include_str!("members.sh"), entry: "check", program: include_str!("members.js") },
+};
 
 pub(super) const TASKS: Tasks = Tasks {
     database: "mongodb",

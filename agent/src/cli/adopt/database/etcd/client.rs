@@ -1,0 +1,71 @@
+//! One HTTP connection to a member's client port. `kubectl port-forward` may exit when a connection ends.
+
+use anyhow::bail;
+use driver_core::tls::connect::{Connected, connect};
+use driver_core::tls::mounted::Mounted;
+use http_body_util::{BodyExt, Limited};
+use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper::{Request, header};
+use hyper_util::rt::TokioIo;
+use serde_json::Value;
+use std::net::SocketAddr;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+
+const LONGEST_ANSWER: usize = 1 << 20;
+
+trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+
+pub(super) struct Client {
+    sender: SendRequest<String>,
+    host: String,
+    /// The member's certificate, which is empty without TLS.
+    pub(super) certificate: Vec<u8>,
+}
+
+impl Client {
+    pub(super) async fn connect(address: SocketAddr, host: String, tls: Option<&Mounted>) -> anyhow::Result<Self> {
+        let mut certificate = Vec::new();
+        let stream: Box<dyn Stream> = match tls {
+            None => Box::new(TcpStream::connect(address).await?),
+            Some(secret) => {
+                let Connected::Encrypted(stream) = connect(address, secret).await? else {
+                    bail!("it does not use TLS")
+                };
+                if let Some([first, ..]) = stream.get_ref().1.peer_certificates() {
+                    certificate = first.to_vec();
+                }
+                stream
+            }
+        };
+        let (sender, connection) = handshake(TokioIo::new(stream)).await?;
+        // It ends with the sender, which also gets its errors.
+        tokio::spawn(connection);
+        Ok(Self { sender, host, certificate })
+    }
+
+    pub(super) async fn get(&mut self, path: &str) -> anyhow::Result<Value> {
+        self.send(Request::get(path), String::new()).await
+    }
+
+    /// A call of the JSON gateway. The answer to a refused one has a `message`.
+    pub(super) async fn call(&mut self, path: &str, token: Option<&str>, body: Value) -> anyhow::Result<Value> {
+        let mut request = Request::post(format!("/v3/{path}"));
+        if let Some(token) = token {
+            request = request.header(header::AUTHORIZATION, token);
+        }
+        self.send(request, body.to_string()).await
+    }
+
+    async fn send(&mut self, request: http::request::Builder, body: String) -> anyhow::Result<Value> {
+        self.sender.ready().await?;
+        let response = self.sender.send_request(request.header(header::HOST, &self.host).body(body)?).await?;
+        let body = Limited::new(response.into_body(), LONGEST_ANSWER).collect().await;
+        let bytes = body.map_err(anyhow::Error::msg)?.to_bytes();
+        match serde_json::from_slice(&bytes) {
+            Ok(answer) => Ok(answer),
+            Err(_) => bail!("it answered: {:.200}", String::from_utf8_lossy(&bytes).trim()),
+        }
+    }
+}
