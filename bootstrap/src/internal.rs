@@ -21,6 +21,11 @@ pub fn set_restore_source(extras: &mut Extras, source: Option<Backup>) {
     extras.restore_source = source;
 }
 
+/// Makes an injected cluster a standby.
+pub fn set_source_archive(extras: &mut Extras, cluster: String, delay: Option<String>, storage: Backup) {
+    extras.follow = Some(crate::backup::archive::SourceArchive { cluster, delay, storage });
+}
+
 /// Makes an injection generate the Secrets that its options do not name.
 pub fn set_secure(extras: &mut Extras, secure: bool) {
     extras.secure = secure;

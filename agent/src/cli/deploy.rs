@@ -3,6 +3,7 @@
 
 mod backup;
 pub(super) mod ring;
+mod standby;
 
 pub use backup::BackupFlags;
 
@@ -354,6 +355,7 @@ fn inject_with(args: &InjectArgs, mut extras: Extras, text: &str, source: &str) 
         extras.restore_from = args.backup.restore_from();
         extras.restore_time = args.backup.restore_time();
         bootstrap::internal::set_restore_source(&mut extras, args.backup.restore_source());
+        args.backup.follow.add_to(&mut extras);
         extras.platform_ids = args.platform_ids;
         extras.companions = match args.output {
             _ if args.all => Companions::All,

@@ -30,6 +30,7 @@ impl Judge<'_> {
                 problem.remedy,
             );
         }
+        self.standby(facts, extras);
         let Some(backup) = &extras.backup else { return };
         let mut problems = backup.problems(self.profile, &facts.data.path);
         problems.extend(extras.backup_options.problems(&backup.destination, self.profile.backs_up_itself));

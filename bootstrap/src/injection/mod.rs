@@ -21,6 +21,7 @@ mod requests;
 mod ring;
 mod secure;
 pub(crate) mod shell;
+mod standby;
 pub(crate) mod start;
 mod traits;
 pub(crate) mod translation;
@@ -101,6 +102,8 @@ pub struct Extras {
     pub restore_time: Option<String>,
     /// Where `restore_from` is stored, if not in `backup`.
     pub(crate) restore_source: Option<Backup>,
+    /// The archive that a standby follows.
+    pub(crate) follow: Option<crate::backup::archive::SourceArchive>,
     /// Whether to generate the Secrets that are not named.
     pub(crate) secure: bool,
     /// Whether `pilot adopt` applies the result, and restarts the pods.
@@ -408,6 +411,9 @@ impl Work {
         }
         if let Some(source) = &extras.restore_source {
             self.bring_restore_source(source, &mut agent);
+        }
+        if let Some(archive) = &extras.follow {
+            self.bring_source_archive(archive, &mut agent);
         }
         self.bring_container(list, agent);
         for volume in parts.volumes_for(profile) {

@@ -58,6 +58,8 @@ pub struct BackupFlags {
     /// As --backup-claim, for --restore-destination.
     #[arg(long, value_name = "NAME", requires = "restore_destination")]
     restore_claim: Option<String>,
+    #[command(flatten)]
+    pub(super) follow: super::standby::FollowFlags,
 }
 
 impl BackupFlags {

@@ -49,3 +49,12 @@ fn restore_destination_needs_its_own_credentials() {
     let volumes = &output.set()["spec"]["template"]["spec"]["volumes"];
     assert_eq!(item(volumes, "pilot-restore-credentials")["secret"]["secretName"], "reader");
 }
+
+#[test]
+fn standby_needs_a_log_archive_and_credentials_for_its_source() {
+    let flags =
+        "--backup-destination s3://b --backup-credentials-secret s --follow-cluster old --follow-destination s3://old";
+    let errors = inject(&[stateful_set(CASSANDRA, "", "")], flags).unwrap_err();
+    assert_contains(&errors, "--follow-credentials-secret");
+    assert_contains(&errors, "no log archive");
+}
