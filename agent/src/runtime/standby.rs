@@ -6,25 +6,33 @@ use super::member::ThroughLauncher;
 use super::settings::AgentSettings;
 use crate::caught::caught;
 use crate::driver::{Driver, JobContext};
+use crate::launch_client::LauncherClient;
 use crate::pilot::state::StateDocument;
-use driver_core::internal::standby::{Fence, FenceInput, FollowSettings, Follower, Instruction, PromotionTask};
+use driver_core::BackupDriver;
+use driver_core::internal::standby::{
+    Fence, FenceInput, FollowSettings, Follower, Instruction, PromotionTask, has_fence,
+};
 use k8s_openapi::api::core::v1::ConfigMap;
 use protocol::admin::{AdminReport, AdminReports, MemberRole};
 use protocol::backup::Step;
 use protocol::database::DatabasePhase;
-use protocol::internal::standby::{CopyReport, Site, StandbyReport, is_promotion};
+use protocol::internal::standby::{CopyReport, PromotionGoal, Site, SiteRole, StandbyReport, is_promotion};
+use protocol::launcher::{Ask, ProcessState, Reply};
 use protocol::record::ClusterRecord;
 use protocol::restore::{RestoreStep, task_name};
 use protocol::view::Liveness;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
 const FENCE_EVERY: Duration = Duration::from_secs(1);
 /// While clients wait for a hand-over.
 const HURRIED_FENCE_EVERY: Duration = Duration::from_millis(200);
+const STALLED_AFTER: Duration = Duration::from_secs(90);
+const STALLED: &str = "one batch of the log is taking long, as a large transaction or index does: if the source had none, check \
+    the destination and the volume";
 const API_WITHIN: Duration = Duration::from_secs(10);
 const PAUSE_AFTER_PANIC: Duration = Duration::from_secs(10);
 
@@ -81,6 +89,7 @@ impl Standby {
             others_fenced: Some(u64::MAX),
             ..FenceInput::default()
         };
+        let mut others_applied = None;
         for member in &state.members {
             let report = admin.get(&member.name);
             let standby = report.and_then(|report| report.standby.as_deref());
@@ -91,6 +100,7 @@ impl Standby {
             } else if member.liveness == Liveness::Live {
                 let fenced = standby.filter(|standby| standby.fenced).map(|standby| standby.site.serial);
                 input.others_fenced = input.others_fenced.min(fenced);
+                others_applied = others_applied.max(standby.and_then(|standby| standby.copy.as_ref()?.applied));
             }
             let is_ours = member.report.as_ref().is_some_and(|report| report.about.cluster.as_ref() == Some(cluster));
             if is_ours && let Some(standby) = standby {
@@ -99,16 +109,19 @@ impl Standby {
         }
         let task =
             state.backups.as_ref().and_then(|backups| backups.task.as_ref()).filter(|task| is_promotion(&task.work));
-        input.serves &= task.and_then(RestoreStep::of) != Some(RestoreStep::Prepare);
+        let is_switching = task.and_then(RestoreStep::of).is_some_and(RestoreStep::changes_data);
+        input.serves &= !(is_switching && shared.instruction.borrow().site.is_fenced());
         input.is_primary &= input.serves;
         update(&shared.member, |known| *known = input);
         update(&shared.instruction, |known| {
             known.name.clone_from(&shared.name);
             known.cluster_id = cluster.to_string();
+            let goal = known.site.promoting().map(|promotion| promotion.goal);
             if state.backups.is_some() {
                 known.task = task.map(|task| PromotionTask {
                     name: task_name(&task.id).to_owned(),
                     is_mine: task.member.as_ref() == Some(me),
+                    has_fallback: matches!(goal, Some(PromotionGoal::AtLeast(time)) if others_applied >= Some(time)),
                     is_staged: task.step > Step::Download,
                     approval: task.work.from.as_ref().and_then(|serial| serial.parse().ok()),
                 });
@@ -130,6 +143,18 @@ impl Standby {
     pub(super) fn is_moving(&self) -> bool {
         let site = &self.shared.instruction.borrow().site;
         site.promoting().is_some() || site.successor.is_some()
+    }
+}
+
+/// Kills a server that is stopping for a promotion. It has no clients, and those of the copy would wait while it leaves its group.
+pub(super) async fn shorten_stop(driver: &dyn Driver, launcher: &LauncherClient) {
+    if !driver.traits().regroups || !driver.backups().and_then(BackupDriver::standby).is_some_and(has_fence) {
+        return;
+    }
+    if let Ok(Reply::Status(status)) = launcher.ask(Ask::Watch).await
+        && let ProcessState::Stopping { pid } | ProcessState::Draining { pid } = status.process
+    {
+        super::vitals::kill_database(launcher.clone(), pid).await;
     }
 }
 
@@ -217,10 +242,24 @@ impl Shared {
         }
     }
 
+    /// Never ends. While one pass hangs, all figures in the report stand still.
+    async fn report_stall(&self, published: &Notify) {
+        loop {
+            if timeout(STALLED_AFTER, published.notified()).await.is_err() {
+                self.report
+                    .send_modify(|report| report.copy.get_or_insert_default().problem = Some(STALLED.to_owned()));
+            }
+        }
+    }
+
     async fn keep_copy(&self, tools: &ThroughLauncher) {
         let Some(backups) = self.driver.backups() else { return };
         let Some((driver, settings)) = backups.standby().zip(FollowSettings::of(backups.settings())) else { return };
-        let publish = |copy| self.report.send_modify(|report| report.copy = Some(copy));
+        let published = Notify::new();
+        let publish = |copy| {
+            published.notify_one();
+            self.report.send_modify(|report| report.copy = Some(copy));
+        };
         let mut follower = Follower::new(driver, JobContext { address: self.address, tools }, settings, &publish);
         let mut instruction = self.instruction.subscribe();
         while let Ok(wanted) =
@@ -228,6 +267,7 @@ impl Shared {
         {
             tokio::select! {
                 () = async { sleep(follower.pass(&wanted).await).await } => {}
+                () = self.report_stall(&published), if wanted.site.role == SiteRole::Standby => {}
                 _ = instruction.changed() => {}
             }
         }

@@ -31,6 +31,7 @@ mod replacements;
 mod restarts;
 mod search;
 mod self_electing;
+mod standby;
 mod strangers;
 mod versions;
 mod voters;

@@ -38,6 +38,9 @@ pub struct Site {
     /// The running or last promotion.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub promotion: Option<Promotion>,
+    /// The [`Promotion::serial`] of the last one that was completed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub completed: Option<u64>,
     /// The one promotion that a demoted cluster hands over to, as `CLUSTER-ID.SERIAL`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub successor: Option<String>,

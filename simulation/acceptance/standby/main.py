@@ -90,7 +90,7 @@ def main() -> None:
         except Exception as error:
             print(f"FAILED: {error!r}")
             for site in sites:
-                report = "exec 2>&1; pilot status; pilot follow status; true"
+                report = "exec 2>&1; pilot status -n default; pilot follow status; true"
                 print(site.directory, run("sh", "-c", report, environment=site.environment), sep="\n")
             if options.hold_on_failure:
                 sys.excepthook(type(error), error, error.__traceback__)

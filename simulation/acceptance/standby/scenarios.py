@@ -4,6 +4,7 @@ import re
 import time
 from datetime import UTC, datetime
 
+from clients import SqlSession
 from commands import eventually, note, refusal
 from pair import Pair
 from sites import KEPT_BACKUPS, Site
@@ -35,6 +36,7 @@ def move_there_and_back(pair: Pair) -> None:
 
     old = pair.standby
     old.await_condition("Demoted")
+    assert "takes writes" in refusal(pair.source.pilot, "follow", "start", "-y")
     # A GitOps sync may remove the request.
     old.kubectl("annotate", "statefulset", old.database, "request.pilotmesh.io/standby-")
     count = len(pair.writes)
@@ -307,6 +309,53 @@ def disaster_and_return_of_the_old_site(pair: Pair) -> None:
     pair.move()
 
 
+def administrator_is_followed_and_noticed(pair: Pair) -> None:
+    source = pair.source
+    if source.database == "postgresql":
+        with pair.writing(source), source.session("admin") as session:
+            assert isinstance(session, SqlSession)
+            session.sql("BEGIN; REINDEX TABLE pg_authid; LOCK pg_proc")
+            time.sleep(8)
+            session.sql("COMMIT")
+        pair.catch_up()
+        return
+
+    def passes_the_fence() -> bool:
+        with source.session("admin") as session:
+            session.write(time.time_ns())
+        return True
+
+    source.pilot("demote", "-y")
+    eventually("the administrator's write", passes_the_fence)
+    source.await_condition("FenceFailed")
+    source.kill_pilots()
+    time.sleep(15)
+    source.await_problem("passed the fence")
+    source.pilot("demote", "-y", "--undo")
+    source.await_condition("FenceFailed", False)
+
+
+def aborted_promotion_leaves_a_copy(pair: Pair) -> None:
+    standby = pair.standby
+    standby.gateway.reaches_others = False
+    with standby.spawn_pilot("promote", "-y") as command:
+        while command.poll() is None and not list(standby.directory.glob("volumes/*/*/staged/standby/promotion")):
+            time.sleep(0.02)
+        command.kill()
+    if error := refusal(standby.pilot, "promote", "--abort"):
+        note(f"the abort came too late: {error}")
+    else:
+        time.sleep(10)
+        eventually("a copy", lambda: standby.status()["copies"])
+    pair.source.pilot("demote", "-y")
+    standby.pilot("promote", "-y")
+    standby.gateway.reaches_others = True
+    # The copies are known to have only what came before the last write.
+    pair.writes.pop()
+    pair.swap()
+    pair.check_data()
+
+
 ALL = [
     move_there_and_back,
     follows_failover_retention_and_key_rotation,
@@ -318,6 +367,8 @@ ALL = [
     survives_the_loss_of_a_member,
     move_resumes_after_kills_at_each_step,
     cancel_drops_the_copies,
+    administrator_is_followed_and_noticed,
+    aborted_promotion_leaves_a_copy,
     delay_undoes_a_delete,
     disaster_and_return_of_the_old_site,
 ]

@@ -22,6 +22,7 @@ use std::time::{Duration, Instant};
 
 const POLL_EVERY: Duration = Duration::from_millis(250);
 const STATE_WITHIN: Duration = Duration::from_secs(5);
+const BREACH_SHOWS_WITHIN: Duration = Duration::from_secs(3);
 const CONFIRM_WITHIN: Duration = Duration::from_secs(60);
 
 type Members = BTreeMap<PilotName, StandbyReport>;
@@ -82,7 +83,7 @@ impl SiteHandle {
 
     /// Both sites may have one name.
     fn title(&self) -> String {
-        format!("{} in namespace {}", self.cluster.name, self.cluster.namespace)
+        format!("{} (namespace {}, ID {:.8})", self.cluster.name, self.cluster.namespace, self.record.cluster.as_str())
     }
 
     /// The reports of the live members.
@@ -130,7 +131,7 @@ impl SiteHandle {
                 return Ok(());
             }
             if let Some(refusal) = Site::setback(&self.record.jobs) {
-                return Err(format!("{} refuses: {}", self.title(), quiet(refusal)));
+                return Err(format!("{}: {}", self.title(), quiet(refusal)));
             }
             if self.site.role != before.role || self.site.source != before.source {
                 return Err(format!(
@@ -155,6 +156,10 @@ impl SiteHandle {
         problems
             .max_by_key(|(_, problem)| problem.permanent)
             .map(|(name, problem)| quiet(&format!("{name}: {problem}")))
+    }
+
+    async fn require_intact(&self) -> Result<(), String> {
+        self.fence_problem(&self.members().await.unwrap_or_default()).map_or(Ok(()), Err)
     }
 
     /// Waits until all live members have set or lifted the fence.
@@ -188,8 +193,9 @@ fn is_made(change: &Change, site: &Site) -> bool {
 
 pub(super) async fn start(mut handle: SiteHandle, yes: bool) -> Done {
     if !handle.site.follows() {
+        let now = if handle.site.is_fenced() { "stays fenced" } else { "TAKES WRITES NOW, and will stop" };
         let effect = format!(
-            "{} will take no writes. A promotion will replace its data with the source's, and move the present data aside.",
+            "{} {now}. A promotion will replace its data with the source's, and move the present data aside.",
             handle.title()
         );
         handle.confirm(&effect, yes).await?;
@@ -213,6 +219,14 @@ pub(super) async fn cancel(mut handle: SiteHandle, yes: bool) -> Done {
 pub(super) async fn demote(args: DemoteArgs) -> Done {
     let mut handle = SiteHandle::connect(&args.kube, args.cluster.as_deref()).await?;
     let title = handle.title();
+    if args.undo
+        && let Some(token) = &handle.site.successor
+    {
+        say(&format!(
+            "It has handed over to the cluster with the ID {:.8}: check that cluster's role first.\n",
+            quiet(token)
+        ))?;
+    }
     let (change, effect, result) = if args.undo {
         let effect =
             "take writes on its own data again. If another site is promoted, or about to be, the two will diverge";
@@ -220,10 +234,18 @@ pub(super) async fn demote(args: DemoteArgs) -> Done {
     } else {
         (Change::Demote(args.successor), "stop taking writes, until you undo that", "is fenced")
     };
-    if !is_made(&change, &handle.site) {
+    let is_new = !is_made(&change, &handle.site);
+    if is_new {
         handle.confirm(&format!("{title} will {effect}."), args.yes).await?;
+    }
+    // A new serial clears the report of writes past the fence.
+    if is_new || handle.record.condition("FenceFailed").is_some() {
         handle.request(change).await?;
     }
     handle.await_fence().await?;
+    if !args.undo {
+        tokio::time::sleep(BREACH_SHOWS_WITHIN).await;
+        handle.require_intact().await?;
+    }
     say(&format!("{title} {result}\n"))
 }

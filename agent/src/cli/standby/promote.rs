@@ -11,7 +11,7 @@ use crate::cli::{Done, say};
 use clap::Args;
 use policies::job::backup::time;
 use protocol::backup::{Step, Task};
-use protocol::internal::standby::{Change, PromotionGoal, Site, SiteRole, is_promotion};
+use protocol::internal::standby::{Change, CopyReport, PromotionGoal, Site, SiteRole, is_promotion};
 use protocol::restore::BackupDetails;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -68,9 +68,8 @@ impl MoveArgs {
             .map_err(|error| format!("cannot reach the source: {error}"))?;
         if source.record.cluster.as_str() != id {
             return Err(quiet(&format!(
-                "{} has the ID {}, but the standby follows {id}: check --source-context and --source-namespace",
-                source.title(),
-                source.record.cluster
+                "the standby follows the cluster with the ID {id}, and not {}: check --source-context and --source-namespace",
+                source.title()
             )));
         }
         Ok(Some(source))
@@ -96,6 +95,15 @@ pub(in crate::cli) async fn promote(mut standby: SiteHandle, kube: &KubeArgs, ar
         SiteRole::Promoting | SiteRole::Standby => {}
     }
     let mut source = args.source(&standby, kube).await?;
+    if let Some(source) = &source
+        && handed_over(source, &standby).is_some_and(|serial| Some(serial) <= standby.site.completed)
+    {
+        return Err(format!(
+            "{} has handed over to this cluster before, and lacks its later commits: to serve those again, run `pilot follow \
+             cancel` and `pilot demote --undo` here",
+            source.title()
+        ));
+    }
     if !resumes {
         let (goal, effect) = plan(&standby.members().await?, is_planned, args.to)?;
         standby.confirm(&format!("{} will become the primary site. {effect}", standby.title()), yes).await?;
@@ -104,12 +112,20 @@ pub(in crate::cli) async fn promote(mut standby: SiteHandle, kube: &KubeArgs, ar
     eprintln!("if you interrupt this command, run it again, or add --abort to call the promotion off");
     if let Err(why) = wait(&mut standby, source.as_mut(), is_planned).await {
         return Err(match call_off(&mut standby, source.as_mut()).await {
+            Ok(_) if !is_planned => {
+                format!("{why}. The promotion is called off: run it again once a member has a copy")
+            }
             Ok(state) => format!("{why}. The promotion is called off{state}"),
             Err(error) => format!("{why}. The promotion could not be called off: {error}"),
         });
     }
     for note in BackupDetails::of(&standby.record.jobs).restore.iter().flat_map(|restore| &restore.notes) {
         say(&format!("note: {}\n", quiet(note)))?;
+    }
+    if let Some(source) = &source
+        && let Err(problem) = source.require_intact().await
+    {
+        return Err(format!("{} is the primary site, but the source reports: {problem}", standby.title()));
     }
     let source =
         if is_planned { "The source is fenced" } else { "If the source runs or returns, fence it with `pilot demote`" };
@@ -123,12 +139,14 @@ fn plan(members: &Members, is_planned: bool, to: Option<u64>) -> Result<(Promoti
     let archived = copy.archived.unwrap_or_default().max(applied);
     let problem = copy.problem.as_deref().map(quiet);
     if is_planned {
-        if let Some(problem) = problem.or_else(|| copy.silent.then(|| "the source archives nothing".to_owned())) {
+        if let Some(problem) = obstacle(copy) {
             return Err(format!("a planned move needs a current copy, but {problem}"));
         }
         return Ok((
             PromotionGoal::HandOver,
-            "The source will stop taking writes, and stay fenced. No commit is lost.".to_owned(),
+            "The source will stop taking writes, and stay fenced. Every logged commit arrives. As in a failover, \
+             unlogged data does not: `pilot doctor` at the source names it."
+                .to_owned(),
         ));
     }
     if let Some(to) = to {
@@ -163,12 +181,19 @@ fn task(standby: &SiteHandle) -> Option<&Task> {
     standby.record.jobs.backups.as_ref()?.task.as_ref().filter(|task| is_promotion(&task.work))
 }
 
+fn obstacle(copy: &CopyReport) -> Option<String> {
+    copy.problem.as_deref().map(quiet).or_else(|| copy.silent.then(|| "the source archives nothing".to_owned()))
+}
+
+/// The copy that the promotion is waiting for.
+async fn promoted_copy(standby: &SiteHandle) -> Option<CopyReport> {
+    let task = task(standby).filter(|task| task.step == Step::Download)?;
+    standby.members().await.ok()?.remove(task.members.keys().next()?)?.copy
+}
+
 /// Whether the promotion only lacks the source's last commits.
 async fn is_current(standby: &SiteHandle) -> bool {
-    let Some(task) = task(standby).filter(|task| task.step == Step::Download) else { return false };
-    let mut members = standby.members().await.unwrap_or_default();
-    members.retain(|name, _| task.members.contains_key(name));
-    let fit = best(&members).filter(|copy| copy.problem.is_none() && copy.staging.is_none());
+    let fit = promoted_copy(standby).await.filter(|copy| obstacle(copy).is_none() && copy.staging.is_none());
     fit.and_then(|copy| copy.applied).is_some_and(|applied| super::status::age(applied) <= CURRENT_WITHIN)
 }
 
@@ -189,6 +214,12 @@ async fn wait(standby: &mut SiteHandle, mut source: Option<&mut SiteHandle>, is_
             && let Some(problem) = source.fence_problem(&source.members().await.unwrap_or_default())
         {
             return Err(format!("the source cannot hand over: {problem}"));
+        }
+        if source.is_some()
+            && !must_fence
+            && let Some(why) = promoted_copy(standby).await.as_ref().and_then(obstacle)
+        {
+            return Err(format!("the source's last commits do not arrive, because {why}"));
         }
         if let Some(blocked) = standby.record.condition("StandbyBlocked") {
             line = format!("{line} ({})", blocked.message);
@@ -238,6 +269,11 @@ async fn fence(standby: &SiteHandle, source: Option<&mut SiteHandle>, token: Opt
     source.request(Change::Demote(token)).await
 }
 
+/// The serial of the standby's promotion for which the source is fenced.
+fn handed_over(source: &SiteHandle, standby: &SiteHandle) -> Option<u64> {
+    source.site.successor.as_ref()?.strip_prefix(standby.record.cluster.as_str())?.strip_prefix('.')?.parse().ok()
+}
+
 /// Returns the end of a sentence about the source.
 async fn call_off(standby: &mut SiteHandle, source: Option<&mut SiteHandle>) -> Result<&'static str, String> {
     let was_planned = standby.site.promoting().is_none_or(|promotion| promotion.goal == PromotionGoal::HandOver);
@@ -249,7 +285,7 @@ async fn call_off(standby: &mut SiteHandle, source: Option<&mut SiteHandle>) -> 
         return Ok(if was_planned { ". If the source was fenced for it, run `pilot demote --undo` there" } else { "" });
     };
     source.refresh().await?;
-    if source.site.successor.as_ref().is_some_and(|token| token.starts_with(&format!("{}.", standby.record.cluster))) {
+    if handed_over(source, standby) > standby.site.completed {
         source.request(Change::Reopen).await?;
         source.await_fence().await?;
     }

@@ -8,9 +8,9 @@ use protocol::internal::standby::{CopyReport, Site, SiteRole, StandbyReport};
 use serde_json::json;
 use std::time::UNIX_EPOCH;
 
-/// The newest copy that has no problem, as the coordinator would choose it.
+/// The newest copy, as the coordinator would choose it.
 pub(super) fn best(members: &Members) -> Option<&CopyReport> {
-    copies(members).max_by_key(|copy| (copy.problem.is_none(), copy.applied))
+    copies(members).max_by_key(|copy| (copy.applied, copy.problem.is_none()))
 }
 
 fn copies(members: &Members) -> impl Iterator<Item = &CopyReport> {

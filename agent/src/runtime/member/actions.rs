@@ -70,7 +70,14 @@ pub(crate) async fn act_with_gate(
             request(launcher, Ask::Start { program, permission }).await
         }
         LocalAct::Leave { operation } => request(launcher, Ask::Leave { operation }).await,
-        LocalAct::EndAfterLeave { operation } => request(launcher, Ask::EndAfterLeave { operation }).await,
+        LocalAct::EndAfterLeave { operation } => {
+            let is_restore = OperationKind::decode(&operation) == OperationKind::Restore;
+            request(launcher, Ask::EndAfterLeave { operation }).await?;
+            if is_restore {
+                crate::runtime::standby::shorten_stop(driver.as_ref(), launcher).await;
+            }
+            Ok(())
+        }
         LocalAct::DrainAndStop => request(launcher, Ask::DrainAndStop).await,
         LocalAct::Stop | LocalAct::CleanUpJoin(JoinCleanup::Stop) => request(launcher, Ask::Stop).await,
         LocalAct::Restart => request(launcher, Ask::Restart).await,

@@ -56,7 +56,11 @@ impl Backups {
             return Err(Failure::transient("the primary's change of the write block has not arrived"));
         }
         let command = doc! { "setUserWriteBlockMode": 1, "global": is_blocked, "maxTimeMS": SET_WITHIN_MILLIS };
-        ask(local.admin(command)).await.map(drop)
+        let hint = "a long transaction or a lagging member holds up the write block";
+        ask(local.admin(command))
+            .await
+            .map(drop)
+            .map_err(|error| Failure::transient(format!("{error}, as when {hint}")))
     }
 }
 
@@ -147,11 +151,15 @@ impl StandbyDriver for Backups {
         Ok(Seal { position, writes: 0 })
     }
 
+    async fn mark(&self, address: IpAddr) -> Result<Seal> {
+        Ok(Seal { position: ask(server::applied(&mut self.as_member(address).await?)).await?, writes: 0 })
+    }
+
     async fn client_writes(&self, seal: Seal, address: IpAddr) -> Result<u64> {
         let mut local = self.as_member(address).await?;
         // An hour back is enough, because this runs every second.
         let recent = ask(server::applied(&mut local)).await?.saturating_sub(3600 << 32);
-        let of_users = doc! { "$not": { "$regex": r"^(config|local|admin)\." }, "$exists": true };
+        let of_users = doc! { "$not": { "$regex": r"^(config\.|local\.|admin\.(\$cmd|system\.(?!users|roles)))" }, "$exists": true };
         let filter = doc! {
             "ts": { "$gt": timestamp_at(seal.position.max(recent)) },
             "op": { "$ne": "n" },

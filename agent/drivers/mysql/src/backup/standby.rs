@@ -2,7 +2,7 @@
 
 use super::handover::{Order, RELAY};
 use super::{description, restore, server};
-use crate::live::fence;
+use crate::live::{events, fence};
 use crate::{Mysql, archive};
 use driver_core::backup::log::{Point, Replay};
 use driver_core::backup::staging::Staging;
@@ -70,6 +70,7 @@ impl StandbyDriver for Mysql {
         refuse_obstacle(self).await?;
         let writes = fence::client_writes(self).await.map_err(Failure::transient)?;
         fence::require_no_client(self).await.map_err(Failure::transient)?;
+        events::record(self).await.map_err(Failure::transient)?;
         let position = archive::seal(self).await.map_err(Failure::transient)?;
         Ok(Seal { position, writes })
     }

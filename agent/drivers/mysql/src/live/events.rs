@@ -72,7 +72,7 @@ impl Events {
 }
 
 /// Records the status of the primary's events, if that has changed.
-pub(super) async fn record(mysql: &Mysql) -> Result<(), SqlError> {
+pub(crate) async fn record(mysql: &Mysql) -> Result<(), SqlError> {
     let _turn = mysql.live.event_record.lock().await;
     let mut admin = connect(mysql).await?;
     let Some(lineage) = lineage(&mut admin).await? else { return Ok(()) };

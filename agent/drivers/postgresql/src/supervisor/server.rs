@@ -256,8 +256,9 @@ impl Server {
         } else if intent.upstream.is_none() && intent.standby_names.is_some() {
             wanted.stage = Stage::Promoted;
         }
+        wanted.is_fenced = super::fence::is_set(&self.launch);
         let is_held = self.observation.borrow().upgrade.holds_clients;
-        wanted.admits_clients = intent.admitted && !intent.stalled && !is_held && !super::fence::is_set(&self.launch);
+        wanted.admits_clients = intent.admitted && !intent.stalled && !is_held && !wanted.is_fenced;
         wanted.syncs_slots = intent.admitted;
         wanted.synchronized_standby_slots.clone_from(&intent.synchronized_standby_slots);
         wanted

@@ -40,6 +40,8 @@ pub(super) enum Refusal {
     Standby,
     #[error("a promotion is under way: wait for it, or run `pilot promote --abort`")]
     Promoting,
+    #[error("this site was promoted and takes writes: check that you mean it, and if so, run `pilot demote` first")]
+    Serving,
 }
 
 const LONGEST_TOKEN: usize = 90;
@@ -57,10 +59,11 @@ pub(super) fn apply(site: &Site, change: Change, facts: &Facts) -> Result<Site, 
         (Change::Follow, Standby) => Ok(site),
         (Change::Cancel, Standby) => Ok(Site { role: Demoted, source: None, ..site }),
         (Change::Reopen, Primary | Demoted) => Ok(Site { role: Primary, successor: None, ..site }),
+        (Change::Follow, Primary) if site.completed.is_some() => Err(Refusal::Serving),
         (Change::Follow, _) if !facts.is_configured => Err(Refusal::Unconfigured),
         (Change::Follow, _) => {
             check_members(facts)?;
-            Ok(Site { serial: site.serial, role: Standby, ..Site::default() })
+            Ok(Site { serial: site.serial, role: Standby, completed: site.completed, ..Site::default() })
         }
         (Change::Demote(successor), _) => {
             check_members(facts)?;
@@ -144,6 +147,14 @@ mod tests {
         let first = after(&[Change::Follow, PROMOTE]).unwrap();
         let second = after(&[Change::Follow, PROMOTE, Change::Abort, PROMOTE]).unwrap();
         assert_ne!(first.token("a").unwrap(), second.token("a").unwrap());
+    }
+
+    #[test]
+    fn promoted_site_follows_only_once_it_is_demoted() {
+        let promoted = Site { completed: Some(2), ..Site::default() };
+        assert_eq!(apply(&promoted, Change::Follow, &ready()), Err(Refusal::Serving));
+        let demoted = Site { role: SiteRole::Demoted, ..promoted };
+        assert_eq!(apply(&demoted, Change::Follow, &ready()).unwrap().completed, Some(2));
     }
 
     #[test]

@@ -33,7 +33,7 @@ fn blocked(backups: &Backups<'_>) -> Option<String> {
     if !site.follows() {
         let message = "the cluster has its own data, so it does not follow yet: to fence it, and have a promotion move that \
                        data aside, run `pilot follow start`. Otherwise remove `follow.archive`";
-        return (is_configured && site.promotion.is_none()).then(|| message.to_owned());
+        return (is_configured && site.completed.is_none()).then(|| message.to_owned());
     }
     if !is_configured && reports(backups.cx).next().is_some() {
         return Some(
@@ -64,7 +64,7 @@ fn old_site_open(backups: &Backups<'_>) -> Option<String> {
     let is_open = !backups.site.is_fenced() && copies(backups.cx).any(|(_, copy)| copy.source_open);
     is_open.then(|| {
         format!(
-            "{source} has accepted writes since this cluster was promoted, and none of them arrives here: run `pilot demote` \
+            "{source} has been open for writes since this cluster was promoted, and none arrives here: run `pilot demote` \
              there. If that is intended, remove `follow.archive`"
         )
     })

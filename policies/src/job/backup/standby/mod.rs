@@ -15,6 +15,7 @@ use protocol::id::PilotName;
 use protocol::internal::standby::{
     self, CopyReport, PromotionGoal, REQUEST_KEY, Request, Site, SiteRole, StandbyReport, is_promotion,
 };
+use protocol::record::{ClusterRecord, IntentKind};
 use protocol::restore::RestoreStep;
 
 /// The steps of a restore that a promotion needs.
@@ -40,7 +41,7 @@ pub(crate) fn adopt(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outra
     let newest = reports(cx).map(|(_, report)| &report.site).max_by_key(|site| site.serial);
     let (mut site, fact) = match newest {
         Some(site) if site.serial > recorded.serial => (site.clone(), "the members know a newer role of this site"),
-        Some(_) if recorded.serial == 0 && !cx.record.is_formed() && copies(cx).next().is_some() => {
+        Some(_) if recorded.serial == 0 && is_new(cx) && copies(cx).next().is_some() => {
             (Site { role: SiteRole::Standby, ..recorded }, "the cluster is a standby, because it has `follow.archive`")
         }
         Some(_) | None => return Ok(None),
@@ -50,13 +51,19 @@ pub(crate) fn adopt(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outra
         site = change::called_off(site);
     }
     site.serial = site.serial.saturating_add(1);
-    let store = |record: &mut protocol::record::ClusterRecord| {
+    let store = |record: &mut ClusterRecord| {
         site.store(None, &mut record.jobs);
         if let Some(state) = &mut record.jobs.backups {
             state.sequence += 1;
         }
     };
     cx.write(plan.clone(), store, Rule::Restore, fact).map(Some)
+}
+
+/// A cluster that is being adopted has no members yet either, but it has data.
+fn is_new(cx: &Context<'_>) -> bool {
+    let is_founding = cx.record.intent.as_ref().is_some_and(|intent| matches!(intent.kind, IntentKind::Form { .. }));
+    is_founding && !cx.record.is_formed()
 }
 
 /// Whether a pod must stay out of the Services. Before a hand-over, the primary may still refuse its fence.
@@ -71,7 +78,9 @@ pub(super) fn advance(backups: &Backups<'_>, plan: Plan) -> Decision {
     if let Some(request) = pending(backups) {
         return match change::apply(site, request.change, &facts(backups)) {
             Ok(changed) => write(backups, plan, changed, None),
-            Err(refusal) => write(backups, plan, site.clone(), Some(refusal.to_string())),
+            Err(refusal) => {
+                write(backups, plan, site.clone(), Some(format!("a request was refused, because {refusal}")))
+            }
         };
     }
     let mut found = copies(backups.cx).filter_map(|(_, copy)| copy.source.as_ref());
@@ -160,7 +169,7 @@ fn best_copy<'a>(backups: &Backups<'a>) -> Option<&'a PilotName> {
         let serves = world.live_report(name).is_some_and(|report| report.database.phase == DatabasePhase::Serving);
         serves && record.members.contains_key(*name) && copy.applied.is_some() && copy.source == backups.site.source
     };
-    let best = copies(backups.cx).filter(is_fit).max_by_key(|(_, copy)| (copy.problem.is_none(), copy.applied));
+    let best = copies(backups.cx).filter(is_fit).max_by_key(|(_, copy)| (copy.applied, copy.problem.is_none()));
     best.map(|(name, _)| name)
 }
 
@@ -183,6 +192,7 @@ pub(super) fn open(backups: &Backups<'_>, next: Next, task: &Task, step: Option<
     }
     let mut site = Site { role: SiteRole::Primary, ..backups.site.clone() };
     if let Some(promotion) = &mut site.promotion {
+        site.completed = Some(promotion.serial);
         let known = copies(backups.cx).filter_map(|(_, copy)| copy.archived.max(copy.applied)).max();
         promotion.archived = known.or(Some(backups.now.saturating_mul(1000)));
     }

@@ -8,6 +8,7 @@ use protocol::archive::ArchiveStatus;
 use protocol::backup::Failure;
 use std::convert::Infallible;
 use std::time::Duration;
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
 /// The pause between two passes, which is most of the archive's lag.
@@ -69,6 +70,16 @@ impl Failing {
     }
 }
 
+/// Ends the pause of this process's archiver, because clients wait for the archive.
+pub(crate) static HURRY: Notify = Notify::const_new();
+
+async fn pause() {
+    tokio::select! {
+        () = sleep(PASS_EVERY) => {}
+        () = HURRY.notified() => {}
+    }
+}
+
 fn shorten(message: &str) -> String {
     message[..message.floor_char_boundary(LONGEST_ERROR)].to_owned()
 }
@@ -113,7 +124,7 @@ impl<'a> Archiver<'a> {
                 let meanwhile = async {
                     loop {
                         report(self.status());
-                        sleep(PASS_EVERY).await;
+                        pause().await;
                         while self.pass(tasks()).await == Some(Progress::Behind) {
                             report(self.status());
                         }
@@ -127,7 +138,7 @@ impl<'a> Archiver<'a> {
             }
             report(self.status());
             if progress != Some(Progress::Behind) {
-                sleep(PASS_EVERY).await;
+                pause().await;
             }
         }
     }

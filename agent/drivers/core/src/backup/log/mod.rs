@@ -30,6 +30,7 @@ mod tests;
 mod walk;
 mod writer;
 
+pub(crate) use archiver::HURRY;
 pub use archiver::{Archiver, Tasks};
 pub use base::Base;
 pub use replay::Replay;

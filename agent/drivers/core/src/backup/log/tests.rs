@@ -1,6 +1,7 @@
 //! The log archive on a directory, with a log in memory.
 
 mod delayed;
+mod following;
 mod long;
 
 use super::pieces::PIECE_BYTES;

@@ -3,12 +3,13 @@
 use super::trouble::Trouble;
 use super::{Seal, StandbyDriver, within};
 use crate::BackupDriver;
+use crate::backup::log::HURRY;
 use crate::backup::site::{HandOver, Notice};
 use crate::backup::staging::Staging;
 use crate::backup::{Repository, Result, io_failure};
 use crate::volume::Volume;
 use protocol::backup::Failure;
-use protocol::internal::standby::Site;
+use protocol::internal::standby::{Site, SiteRole};
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -20,10 +21,14 @@ const CLOSED: &str = "closed";
 /// Exists until [`StandbyDriver::lift_fence`] has succeeded.
 const TO_LIFT: &str = "to-lift";
 const SITE: &str = "site";
+/// The serial of the site whose fence an administrator has passed.
+const BREACH: &str = "breach";
 /// A deposed primary may have overwritten the notice.
 const REPEAT_EVERY: Duration = Duration::from_secs(30);
+/// An abandoned command that sets the fence may overtake the first that lifts it.
+const LIFT_FOR: Duration = Duration::from_secs(60);
 const BREACHED: &str = "an administrator has passed the fence, and the other site may lack those writes: stop that client, and \
-    give it an ordinary account";
+    save what it wrote. `pilot demote` then clears this";
 
 /// Whether the server must admit no client. `directory` is that of [`FENCE`].
 pub fn is_fenced(volume: Volume<'_>, directory: &Path) -> bool {
@@ -54,7 +59,10 @@ pub struct Fence<'a> {
     /// Whether no client can write here.
     pub holds: bool,
     seal: Option<Seal>,
+    /// The passes that still hurry the archiver after the seal.
+    hurried_passes: u32,
     is_breached: bool,
+    lifted: Option<Instant>,
     published: Option<(Notice, Instant)>,
     trouble: Trouble,
 }
@@ -63,7 +71,8 @@ impl<'a> Fence<'a> {
     /// Reads the site from the volume.
     pub fn new(backups: &'a dyn BackupDriver, driver: &'a dyn StandbyDriver, address: IpAddr) -> Self {
         let staging = driver.staging(FENCE);
-        let site = staging.load(SITE).unwrap_or_default();
+        let site: Site = staging.load(SITE).unwrap_or_default();
+        let is_breached = staging.load(BREACH).ok() == Some(site.serial);
         let trouble = Trouble::default();
         Self {
             backups,
@@ -73,7 +82,9 @@ impl<'a> Fence<'a> {
             site,
             holds: false,
             seal: None,
-            is_breached: false,
+            hurried_passes: 0,
+            is_breached,
+            lifted: None,
             published: None,
             trouble,
         }
@@ -81,7 +92,8 @@ impl<'a> Fence<'a> {
 
     /// Whether a hand-over is waiting for this member.
     pub fn is_urgent(&self, input: &FenceInput) -> bool {
-        self.site.successor.is_some() && (!self.holds || input.is_primary && self.seal.is_none())
+        self.site.successor.is_some()
+            && (!self.holds || input.is_primary && (self.seal.is_none() || self.hurried_passes > 0))
     }
 
     /// Brings the fence in line with the site. Returns a lasting problem.
@@ -103,6 +115,7 @@ impl<'a> Fence<'a> {
             self.site = site.clone();
             self.seal = None;
             self.is_breached = false;
+            self.lifted = None;
             self.published = None;
         }
         if !input.is_primary {
@@ -151,24 +164,35 @@ impl<'a> Fence<'a> {
         }
         if input.serves && self.staging.has(TO_LIFT).map_err(failed)? {
             self.driver.lift_fence(self.address).await?;
-            self.staging.volume.remove_file(&self.staging.path(TO_LIFT)).map_err(failed)?;
+            if self.lifted.get_or_insert_with(Instant::now).elapsed() >= LIFT_FOR {
+                self.staging.volume.remove_file(&self.staging.path(TO_LIFT)).map_err(failed)?;
+            }
         }
         Ok(())
     }
 
     /// The seal counts only once no failover can bring an unfenced primary.
     async fn keep_seal(&mut self, input: &FenceInput) -> Result<()> {
-        if self.site.successor.is_none() {
+        if self.site.role != SiteRole::Demoted {
             return Ok(());
         }
         let seal = match self.seal {
             Some(seal) => seal,
+            None if self.site.successor.is_none() => *self.seal.insert(self.driver.mark(self.address).await?),
             None if input.others_fenced >= Some(self.site.serial) => {
+                self.hurried_passes = 8;
                 *self.seal.insert(self.driver.seal(self.address).await?)
             }
             None => return Err(Failure::transient("another member is not fenced: see `pilot follow status`")),
         };
-        self.is_breached |= self.driver.client_writes(seal, self.address).await? > seal.writes;
+        if self.hurried_passes > 0 {
+            self.hurried_passes -= 1;
+            HURRY.notify_one();
+        }
+        if !self.is_breached && self.driver.client_writes(seal, self.address).await? > seal.writes {
+            self.is_breached = true;
+            self.staging.save(BREACH, &self.site.serial).map_err(io_failure("write to", &self.staging.directory()))?;
+        }
         Ok(())
     }
 
@@ -189,4 +213,9 @@ impl<'a> Fence<'a> {
         self.published = Some((notice, Instant::now()));
         Ok(())
     }
+}
+
+/// Whether this member has the fence.
+pub fn has_fence(driver: &dyn StandbyDriver) -> bool {
+    driver.staging(FENCE).has(CLOSED).unwrap_or(false)
 }

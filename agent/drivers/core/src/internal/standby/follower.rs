@@ -48,6 +48,8 @@ pub struct PromotionTask {
     pub is_mine: bool,
     /// Whether it has its data.
     pub is_staged: bool,
+    /// Whether another member's copy has the approved commits too.
+    pub has_fallback: bool,
     /// The serial of its approval. The member may hear of the task first.
     pub approval: Option<u64>,
 }
@@ -308,6 +310,10 @@ impl<'a> Follower<'a> {
             self.advance(wanted, limit).await
         };
         if has_reached(self, result.as_ref().ok().copied()) {
+            let is_irreplaceable = result.is_err() && wanted.task.as_ref().is_none_or(|task| !task.has_fallback);
+            if is_irreplaceable && let Some(copy) = &mut self.copy {
+                copy.duplicate().await?;
+            }
             return Ok(true);
         }
         if result? == Progress::AtEnd && now().saturating_sub(time) > 60_000 {

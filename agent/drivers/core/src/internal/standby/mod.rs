@@ -14,7 +14,7 @@ mod source;
 mod trouble;
 
 pub use async_trait::async_trait;
-pub use fence::{FENCE, Fence, FenceInput, is_fenced};
+pub use fence::{FENCE, Fence, FenceInput, has_fence, is_fenced};
 pub use follower::{Follower, Instruction, PromotionTask};
 pub use replica::take_copy;
 pub use settings::{FollowArgs, FollowSettings};
@@ -99,6 +99,12 @@ pub trait StandbyDriver {
 
     /// Commits on a majority, after all of the clients' commits.
     async fn seal(&self, address: IpAddr) -> Result<Seal>;
+
+    /// Stands in for the seal on a site that hands over to no other. It commits nothing.
+    async fn mark(&self, address: IpAddr) -> Result<Seal> {
+        let start = Seal { position: 0, writes: 0 };
+        Ok(Seal { writes: self.client_writes(start, address).await?, ..start })
+    }
 
     /// A number that rises if an administrator passes the fence, and writes after the seal.
     async fn client_writes(&self, _seal: Seal, _address: IpAddr) -> Result<u64> {

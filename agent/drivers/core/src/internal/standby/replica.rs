@@ -11,11 +11,13 @@ use crate::backup::log::cursor::{Cursor, Limit};
 use crate::backup::staging::{BEGUN, PROOF, Staging};
 use crate::backup::{Backup, BackupSettings, Meter, Repository, Result, Workspace, io_failure};
 use crate::internal::drill::{require_space, while_space_lasts};
+use crate::volume::{ORDINARY, Volume, if_found};
 use protocol::backup::Failure;
 use protocol::reseed::Reseed;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::io::{self, ErrorKind};
+use std::path::Path;
 
 /// The entry with the [`Record`]. Without it, the directory holds no copy.
 const RECORD: &str = "copy";
@@ -119,12 +121,42 @@ impl<'a> Replica<'a> {
         Ok(Progress::Advanced)
     }
 
+    /// Duplicates it as the next copy, which takes its place if a promotion uses it up and then fails.
+    pub(super) async fn duplicate(&mut self) -> Result<()> {
+        self.rest();
+        let spare = self.driver.staging(NEXT);
+        let directory = spare.directory();
+        let failed = &io_failure("write to", &directory);
+        let _turn = self.staging.take_turn().await.map_err(failed)?;
+        discard(&spare).await?;
+        if let Err(error) = copy_tree(spare.volume, &self.staging.directory(), &directory, &[RECORD, DOWNLOADING]) {
+            tracing::warn!(%error, "promoting the only copy without a duplicate");
+            return discard(&spare).await;
+        }
+        spare.volume.sync_file_system(&directory).map_err(failed)?;
+        spare.save(RECORD, &self.record).map_err(failed)
+    }
+
     /// Proves the copy, and makes it ready for the reseed of this task.
     pub(super) async fn finish(&mut self, task: &str) -> Result<()> {
         let order = self.driver.final_order(&self.record.order, self.context.address).await?;
         self.staging.save(PURPOSE, &task).map_err(io_failure("write to", &self.staging.directory()))?;
         self.applier.run(self.driver, self.context, &self.staging, &order, true).await
     }
+}
+
+fn copy_tree(volume: Volume<'_>, from: &Path, to: &Path, except: &[&str]) -> io::Result<()> {
+    volume.create_directories(to)?;
+    for entry in volume.entries(from)?.iter().filter(|entry| !except.contains(&entry.name())) {
+        let target = to.join(entry.path.file_name().unwrap_or_default());
+        if entry.kind.is_dir() {
+            copy_tree(volume, &entry.path, &target, &[])?;
+        } else if entry.kind.is_file() {
+            require_space(to, volume.metadata(&entry.path)?.len()).map_err(io::Error::other)?;
+            io::copy(&mut volume.open(&entry.path)?, &mut volume.create(&target, ORDINARY)?)?;
+        }
+    }
+    Ok(())
 }
 
 /// Downloads a backup as the next copy, or resumes that.
@@ -186,7 +218,7 @@ pub(super) async fn replace(old: &Staging<'_>, new: &Staging<'_>) -> Result<()> 
 
 /// The task for which this copy is being finished, or has been.
 pub(super) fn purpose(staging: &Staging<'_>) -> io::Result<Option<String>> {
-    crate::volume::if_found(staging.load(PURPOSE))
+    if_found(staging.load(PURPOSE))
 }
 
 pub(super) fn is_finished_for(staging: &Staging<'_>, task: &str) -> bool {

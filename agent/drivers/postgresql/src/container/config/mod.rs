@@ -45,6 +45,8 @@ pub(crate) struct Wanted {
     pub(crate) upstream: Option<Stream>,
     pub(crate) synchronous_standby_names: String,
     pub(crate) admits_clients: bool,
+    /// Whether the member is not of the primary site.
+    pub(crate) is_fenced: bool,
     /// With `None`, senders of logical failover slots wait.
     pub(crate) synchronized_standby_slots: Option<String>,
     /// Whether a standby copies its upstream's logical failover slots.
@@ -77,6 +79,7 @@ impl Wanted {
             upstream: None,
             synchronous_standby_names: UNMATCHED.to_owned(),
             admits_clients: false,
+            is_fenced: false,
             synchronized_standby_slots: None,
             syncs_slots: false,
         }

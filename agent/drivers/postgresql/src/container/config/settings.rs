@@ -126,6 +126,10 @@ impl Lines {
 
     /// `conninfo` leads to the upstream, if there is one.
     pub(super) fn add_wanted(&mut self, major: u32, wanted: &Wanted, conninfo: &str) {
+        // Background workers pass `pg_hba.conf`.
+        if wanted.is_fenced {
+            self.set("default_transaction_read_only", "on");
+        }
         self.set("primary_conninfo", conninfo);
         self.set("primary_slot_name", wanted.upstream.as_ref().map_or("", |stream| stream.slot.as_str()));
         self.set("synchronous_standby_names", &wanted.synchronous_standby_names);

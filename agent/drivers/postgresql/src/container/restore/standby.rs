@@ -25,7 +25,9 @@ const POLL_EVERY: Duration = Duration::from_millis(25);
 /// A server that waits for WAL at so many looks in a row takes the next record for invalid.
 const STUCK_AFTER_LOOKS: u32 = 400;
 const STATE: &str = "SELECT pg_last_wal_replay_lsn(), pg_get_wal_replay_pause_state() = 'paused', \
-    EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval')";
+    EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE wait_event = 'RecoveryRetrieveRetryInterval')";
+/// The SQLSTATEs of a lock timeout, and of a conflict with the recovery.
+const BLOCKED: [&str; 3] = ["55P03", "40001", "40P01"];
 const SETTINGS: [(&str, &str); 7] = [
     ("hot_standby", "on"),
     ("wal_retrieve_retry_interval", "200ms"),
@@ -80,6 +82,10 @@ async fn apply(launch: &Launch, staging: &Staging<'_>, paused: &mut Paused, wal:
         };
         let Some(mut server) = server else { return Ok(()) };
         let replayed = replay(&server, Lsn(wal.end)).await;
+        // The source may hold a lock on a catalog until a later batch. The next start replays without a session.
+        if matches!(&replayed, Err(TaskError::Sql(error)) if error.code().is_some_and(|code| BLOCKED.contains(&code))) {
+            return server.stop().await;
+        }
         if server.checked(replayed).await? {
             *paused = Some((server, wal.timeline));
             return Ok(());
@@ -91,6 +97,7 @@ async fn apply(launch: &Launch, staging: &Staging<'_>, paused: &mut Paused, wal:
 /// Returns `false` if the source has raised a limit such as `max_connections`, which takes a restart.
 async fn replay(server: &PrivateServer, end: Lsn) -> Result<bool, TaskError> {
     let client = &server.client;
+    client.execute("SET lock_timeout = '2s'").await?;
     client.execute("SELECT pg_wal_replay_resume()").await?;
     let mut idle_looks = 0;
     loop {
@@ -114,7 +121,8 @@ async fn replay(server: &PrivateServer, end: Lsn) -> Result<bool, TaskError> {
     }
 }
 
-/// `None` if the server has replayed all, and takes no session yet. That lasts while a transaction has many subtransactions.
+/// `None` if the server has replayed all, and takes no session yet. That lasts while a catalog is locked, or a
+/// transaction has many subtransactions.
 async fn start(launch: &Launch, staging: &Staging<'_>, wal: Rebuilt) -> Result<Option<PrivateServer>, TaskError> {
     let data = staging.data();
     prepare(launch, &data, wal).await?;
@@ -136,12 +144,10 @@ async fn start(launch: &Launch, staging: &Staging<'_>, wal: Rebuilt) -> Result<O
 
 async fn awaits_wal(log: &Path) {
     let mut looks = 0;
-    while looks < 3 {
+    while looks < 5 {
         sleep(Duration::from_secs(1)).await;
         let text = String::from_utf8_lossy(&std::fs::read(log).unwrap_or_default()).into_owned();
-        looks += u32::from(
-            text.contains("waiting for WAL to become available") && !text.contains("ready to accept read-only"),
-        );
+        looks += u32::from(text.contains("waiting for WAL to become available"));
     }
 }
 
