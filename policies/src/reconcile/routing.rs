@@ -4,12 +4,12 @@
 //! restarting a pilot must not take its database out of a Service.
 
 use crate::assess::primary;
-use crate::job::backup::standby::withholds_label;
 use crate::plan::{Plan, Rule, Verdict};
 use crate::world::{Context, Outranked};
 use protocol::admin::MemberRole;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
+use protocol::internal::standby::Site;
 use protocol::primary::{ROLE_LABEL, RoleLabel};
 
 /// Changes one label. The former primary loses its label before the new one gets it.
@@ -54,6 +54,13 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
         return Ok(Some(plan.clone().label(target, wanted, Rule::DriftCorrected, fact)));
     }
     Ok(None)
+}
+
+/// Whether a pod must stay out of the Services. Before a hand-over, the primary may still refuse its fence.
+fn withholds_label(cx: &Context<'_>, name: &PilotName) -> bool {
+    let site = Site::of(&cx.record.jobs);
+    let report = cx.world.admin(name).and_then(|report| report.standby.as_ref());
+    site.is_fenced() && (site.successor.is_none() || report.is_none_or(|report| report.fenced))
 }
 
 fn wanted_label(

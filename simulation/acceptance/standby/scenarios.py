@@ -1,8 +1,11 @@
 """Each scenario starts with a standby that has caught up. Only a promotion shows what a copy holds."""
 
+import os
 import re
+import signal
 import time
 from datetime import UTC, datetime
+from pathlib import Path
 
 from clients import SqlSession
 from commands import eventually, note, refusal
@@ -132,13 +135,18 @@ def survives_the_loss_of_a_member(pair: Pair) -> None:
     if standby.members < 3:
         pair.move()
         return
-    pod = standby.primary()["name"]
+    member = standby.primary()
+    pod = member["name"]
+    # Otherwise the launcher would start the database again.
+    launcher = int(Path(f"/proc/{member['databasePid']}/status").read_text().split("PPid:")[1].split()[0])
+    os.kill(launcher, signal.SIGSTOP)
     standby.sandbox("kill", "database", pod)
     standby.sandbox("pause", pod)
     eventually("one copy less", lambda: standby.status()["copies"] == standby.members - 1)
     try:
         pair.move()
     finally:
+        os.kill(launcher, signal.SIGCONT)
         refusal(standby.sandbox, "resume", pod)
     standby.await_ready()
     pair.check_data()

@@ -167,7 +167,7 @@ fn plan(members: &Members, is_planned: bool, to: Option<u64>) -> Result<(Promoti
         None if copy.delay_seconds > 0 => {
             (archived, " This includes the commits that the delay has held back: --to leaves them out.".to_owned())
         }
-        None if copy.silent => (archived, String::new()),
+        None if copy.silent || archived - applied > CURRENT_WITHIN * 1000 => (archived, String::new()),
         None => (applied, " If it still runs, make a planned move with --source-context instead.".to_owned()),
     };
     let effect = format!(

@@ -66,12 +66,6 @@ fn is_new(cx: &Context<'_>) -> bool {
     is_founding && !cx.record.is_formed()
 }
 
-/// Whether a pod must stay out of the Services. Before a hand-over, the primary may still refuse its fence.
-pub(crate) fn withholds_label(cx: &Context<'_>, name: &PilotName) -> bool {
-    let site = Site::of(&cx.record.jobs);
-    site.is_fenced() && (site.successor.is_none() || report(cx, name).is_none_or(|report| report.fenced))
-}
-
 /// Takes up a request, pins the source, and opens or ends the task of a promotion.
 pub(super) fn advance(backups: &Backups<'_>, plan: Plan) -> Decision {
     let site = backups.site;
