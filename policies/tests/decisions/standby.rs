@@ -87,3 +87,11 @@ fn source_with_an_older_pilot_is_not_demoted() {
     assert!(!site(&mut cluster).is_fenced());
     assert!(Site::setback(&cluster.record().jobs).unwrap().contains("too old"));
 }
+
+#[test]
+fn newest_copy_is_promoted_although_only_it_has_noticed_the_lost_bucket() {
+    let mut cluster = standby();
+    copy(&mut cluster, 1).problem = Some("cannot list the bucket".to_owned());
+    request(&mut cluster, PROMOTE);
+    assert!(task(&mut cluster).unwrap().members.keys().eq([&name(1)]));
+}

@@ -248,6 +248,21 @@ def wrong_settings_are_named(pair: Pair) -> None:
     standby.await_condition("StandbyBlocked", False)
 
 
+def outdated_site_is_neither_reopened_nor_moved_from(pair: Pair) -> None:
+    pair.move()
+    new = pair.source
+    new.pilot("demote", "-y")
+    new.pilot("follow", "start", "-y")
+    from_old = ["promote", "-y", "--source-kubeconfig", pair.standby.kubeconfig]
+    eventually("a copy", lambda: new.status()["copies"])
+    assert "lacks its later commits" in refusal(new.pilot, *from_old)
+    new.pilot(*from_old, "--abort")
+    pair.check_fenced(pair.standby)
+    new.pilot("follow", "cancel", "-y")
+    new.pilot("demote", "-y", "--undo")
+    pair.check_data()
+
+
 def cancel_drops_the_copies(pair: Pair) -> None:
     standby = pair.standby
     copies = "volumes/**/staged/standby/*"
@@ -320,7 +335,7 @@ def disaster_and_return_of_the_old_site(pair: Pair) -> None:
 def administrator_is_followed_and_noticed(pair: Pair) -> None:
     source = pair.source
     if source.database == "postgresql":
-        with pair.writing(source), source.session("admin") as session:
+        with pair.writing(source), source.session("postgres") as session:
             assert isinstance(session, SqlSession)
             session.sql("BEGIN; REINDEX TABLE pg_authid; LOCK pg_proc")
             time.sleep(8)
@@ -329,7 +344,7 @@ def administrator_is_followed_and_noticed(pair: Pair) -> None:
         return
 
     def passes_the_fence() -> bool:
-        with source.session("admin") as session:
+        with source.session("root" if source.database == "mysql" else "admin") as session:
             session.write(time.time_ns())
         return True
 
@@ -374,6 +389,7 @@ ALL = [
     stages_again_after_a_new_history,
     survives_the_loss_of_a_member,
     move_resumes_after_kills_at_each_step,
+    outdated_site_is_neither_reopened_nor_moved_from,
     cancel_drops_the_copies,
     administrator_is_followed_and_noticed,
     aborted_promotion_leaves_a_copy,

@@ -6,12 +6,13 @@ use super::clients::{self, IS_CLIENT, IS_REMOTE};
 use super::local_account::{self, LOCAL_USER};
 use crate::Mysql;
 use crate::access::REPLICATION_USER;
-use crate::sql::{SqlError, literal};
+use crate::sql::{Connection, SqlError, literal};
 use crate::volume::Files;
 use driver_core::internal::standby::{self, FENCE};
 
 /// The entry that says that the fence has stopped the event scheduler.
 const EVENTS: &str = "events";
+const SERVING: &str = "'pilotmesh_serves_behind_fence'";
 const CHANNELS: &str = "SELECT CHANNEL_NAME FROM performance_schema.replication_applier_status \
     WHERE SERVICE_STATE = 'ON' AND CHANNEL_NAME NOT LIKE 'group_replication%'";
 /// The users and roles that `offline_mode` spares, and those to which they are granted.
@@ -21,6 +22,20 @@ const ADMINISTRATORS: &str = "WITH RECURSIVE spared (name) AS (SELECT User FROM 
 
 pub(super) fn is_set(files: &Files) -> bool {
     standby::is_fenced(files.volume(), &files.staging_dir(FENCE))
+}
+
+/// Tells the other pilots whether only the fence keeps this server closed, by a named lock of the probe's session.
+pub(super) async fn show_serving(probe: &mut Connection, serves: bool) -> Result<(), SqlError> {
+    let statement = match serves {
+        true => format!("DO IF(IS_FREE_LOCK({SERVING}), GET_LOCK({SERVING}, 0), 0)"),
+        false => format!("DO RELEASE_LOCK({SERVING})"),
+    };
+    probe.execute(&statement).await
+}
+
+/// Reads that.
+pub(super) async fn is_serving(member: &mut Connection) -> Result<bool, SqlError> {
+    Ok(member.value(&format!("SELECT IS_FREE_LOCK({SERVING})")).await?.as_deref() == Some("0"))
 }
 
 /// For a query of the pilot's account.
@@ -37,7 +52,10 @@ fn users_query(condition: &str) -> String {
 
 pub(crate) async fn keep(mysql: &Mysql) -> Result<(), SqlError> {
     let mut local = mysql.access.local().await?;
-    local.execute("SET GLOBAL offline_mode = ON").await?;
+    // Setting it again would also end the logins of pilots and members that are under way.
+    if local.value("SELECT @@offline_mode").await?.as_deref() != Some("1") {
+        local.execute("SET GLOBAL offline_mode = ON").await?;
+    }
     if local.value("SELECT @@event_scheduler").await?.as_deref() == Some("ON") {
         mysql.files.staging(FENCE).save(EVENTS, &true).map_err(|error| SqlError::Unexpected(error.to_string()))?;
         local.execute("SET GLOBAL event_scheduler = OFF").await?;

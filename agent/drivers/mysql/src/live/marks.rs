@@ -19,7 +19,8 @@ pub(super) async fn announce(primary: &mut Connection, group: GroupName, id: Uui
     }
     let executed = read::executed(primary).await?;
     let marks = Marks { lineage: group.group().lineage, executed: &executed };
-    if !marks.may_announce(id, server.is_open) {
+    let serves = server.is_open || super::fence::is_serving(primary).await?;
+    if !marks.may_announce(id, serves) {
         return Ok(false);
     }
     let mark = marks.announcement(id);

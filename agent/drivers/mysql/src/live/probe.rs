@@ -93,7 +93,7 @@ impl Watched {
         };
         let (notes, is_fenced) =
             mysql.on_volume(|files| Ok((Notes::read(files)?, super::fence::is_set(files)))).await?;
-        self.process.facts().is_fenced = is_fenced;
+        let was_fenced = std::mem::replace(&mut self.process.facts().is_fenced, is_fenced);
         let facts = self.process.facts().clone();
         let mut seen = observation(&server, notes, &facts, mysql.adopted);
         let mut departures = None;
@@ -136,6 +136,9 @@ impl Watched {
         // A decommission closes the server itself, and a step opens one that serves alone, because that must not overlap a regroup.
         if !notes.has_left && !seen.is_standalone {
             admit_clients(&self.process, &mut connection, &mut seen).await?;
+        }
+        if is_fenced || was_fenced {
+            super::fence::show_serving(&mut connection, is_fenced && seen.is_open).await?;
         }
         self.connection = Some(connection);
         seen.is_changing |= self.process.facts().changes.overlap(before);

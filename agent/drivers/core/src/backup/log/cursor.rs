@@ -8,8 +8,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// After this long without a new segment, whole folders are listed. That finds gaps, and the segments of a second writer.
-const SEARCH_AFTER: Duration = Duration::from_secs(15);
-/// The most unread segments that one search keeps.
+const WALK_AFTER: Duration = Duration::from_secs(15);
+/// The most unread segments that one walk keeps.
 const MOST_QUEUED: usize = 1000;
 /// A batch ends with the segment that brings its unread part to this many bytes.
 const BATCH_BYTES: u64 = 64 << 20;
@@ -39,7 +39,7 @@ pub(crate) struct Cursor {
     segments: Vec<Segment>,
     /// The position up to which they have been read. A copy that ends only at commits may be before it.
     read: u64,
-    searched: Option<Instant>,
+    walked: Option<Instant>,
     /// Whether the archive goes on after a gap behind them.
     pub(crate) has_gap: bool,
 }
@@ -68,13 +68,13 @@ impl Cursor {
         }
         let log = Log { repository, home, history: &from.history };
         let end = self.end().unwrap_or(from.point);
-        if self.searched.is_none_or(|at| at.elapsed() >= SEARCH_AFTER) {
+        if self.walked.is_none_or(|at| at.elapsed() >= WALK_AFTER) {
             let mut has_gap = self.take(log, Walk::near(log, end).await?).await?;
             if has_gap && !self.has_gap {
                 has_gap = self.take(log, Walk::through_all(log, end).await?).await?;
             }
             self.has_gap = has_gap;
-            self.searched = Some(Instant::now());
+            self.walked = Some(Instant::now());
         } else if let Some(last) = self.segments.last().cloned() {
             let mut found = later_segments(log, last.folder, &last).await?;
             // A full folder is followed by one that is named after its end.
@@ -84,7 +84,7 @@ impl Cursor {
             self.take(log, Walk::over(found, end)).await?;
             if self.has_unread() {
                 self.has_gap = false;
-                self.searched = Some(Instant::now());
+                self.walked = Some(Instant::now());
             }
         }
         Ok(())
