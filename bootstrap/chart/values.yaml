@@ -162,8 +162,8 @@ resources: {}
 
 # For the same three: import databases from another server (docs/tasks/import.md).
 # follow: { server: { secret: old-orders, databases: [shop] } }
-# Or be the standby of another cluster (docs/tasks/standby.md). This needs `backup`.
-# follow: { archive: { cluster: orders, destination: s3://east/shop, credentialsSecret: east-read-only } }
+# Or be the standby of another cluster (docs/tasks/standby.md). This needs `backup`, and in place of `server`:
+# `archive: { cluster: orders, destination: s3://east/shop, credentialsSecret: east-read-only }`
 
 # PostgreSQL only. PgBouncer for those users (docs/databases/postgresql/configure.md).
 # pooler: { image: registry.example/pgbouncer:1.24 }
