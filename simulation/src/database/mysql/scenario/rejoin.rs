@@ -53,7 +53,14 @@ pub(super) async fn errant_member_is_held(stage: &mut Stage) -> Result<(), Story
         "STOP GROUP_REPLICATION; SET GLOBAL read_only = OFF; CREATE DATABASE {ERRANT}; SET GLOBAL super_read_only = ON"
     );
     must(stage.sandbox.signal(&pod, "pilot", Signal::Stop), format!("{pod} runs no pilot"))?;
-    let written = errant.execute(&sql).await;
+    let mut written = errant.execute(&sql).await;
+    // A member is ONLINE before its START GROUP_REPLICATION has returned.
+    for _ in 0..20 {
+        if written.as_ref().is_err_and(|error| error.to_string().contains("Another instance of START/STOP")) {
+            tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+            written = errant.execute(&sql).await;
+        }
+    }
     stage.sandbox.signal(&pod, "pilot", Signal::Continue);
     written?;
 
