@@ -23,19 +23,24 @@ impl Written {
 
     /// Checks that a linearizable read through these members finds every row.
     pub(crate) async fn check_on(&self, stage: &Stage, members: &[SocketAddr]) -> Result<(), StoryError> {
+        self.check_through(stage, || members.to_vec()).await
+    }
+
+    /// Looks the members up for each attempt, because some pods may not exist yet.
+    pub(crate) async fn check(&self, stage: &Stage) -> Result<(), StoryError> {
+        self.check_through(stage, || contacts(stage)).await
+    }
+
+    async fn check_through(&self, stage: &Stage, members: impl Fn() -> Vec<SocketAddr>) -> Result<(), StoryError> {
         let settings = admin(stage)?.named(&self.directory);
         let connect = stage.sandbox.database().entry().connect;
         let found = eventually(async || {
-            let client = connect(members, &settings, READ_WITHIN).await.map_err(failed)?;
+            let client = connect(&members(), &settings, READ_WITHIN).await.map_err(failed)?;
             client.read_all().await.map_err(failed)
         })
         .await?;
         let (all, missing) = (self.numbers.len(), self.numbers.difference(&found).count());
         must(all > 0 && missing == 0, format!("{missing} of {all} acknowledged rows are missing"))
-    }
-
-    pub(crate) async fn check(&self, stage: &Stage) -> Result<(), StoryError> {
-        self.check_on(stage, &contacts(stage)).await
     }
 }
 
