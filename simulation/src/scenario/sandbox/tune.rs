@@ -20,16 +20,18 @@ const BUSY: &str = "writes.perSecond.sum > 60 && writes.latencyMillis.max < 6000
 /// # Errors
 /// If it fires without the load, or not with it.
 pub async fn rule_scales_out_under_load(stage: &mut Stage) -> Result<(), StoryError> {
-    set_rules(stage, &format!("{{name: busy, when: '{BUSY}', for: 20s, add: 2}}"))?;
+    let rule = |seconds: u32| format!("{{name: busy, when: '{BUSY}', for: {seconds}s, add: 2}}");
+    set_rules(stage, &rule(20))?;
+    // The recorded pilot may see the load later than the coordinator, and the real join would then hold the replayed rule back.
+    let replayed_policy = tempfile::NamedTempFile::new().map_err(failed)?;
+    std::fs::write(&replayed_policy, policy_with(stage, &rule(15))).map_err(failed)?;
     let recording = tempfile::NamedTempFile::new().map_err(failed)?;
     let mut curl = tokio::process::Command::new("curl");
     curl.args(["--silent", "--no-buffer", "--noproxy", "*", &format!("{}/state/watch", url(stage)?), "--output"]);
     let _recorder = curl.arg(recording.path()).kill_on_drop(true).spawn().map_err(failed)?;
     let replay = async || {
         let mut test = tokio::process::Command::new(std::env::current_exe().ok()?);
-        test.args(["pilot", "policy", "test", "-o", "json"])
-            .arg(stage.sandbox.options().layout.policy())
-            .arg(recording.path());
+        test.args(["pilot", "policy", "test", "-o", "json"]).arg(replayed_policy.path()).arg(recording.path());
         Some(serde_json::from_slice::<Value>(&test.output().await.ok()?.stdout).ok()?["rules"][0].take())
     };
     stage.watch_for(Duration::from_secs(40), |seen| must(seen.replicas == 3, "the rule fired without load")).await?;
@@ -186,11 +188,15 @@ pub(crate) fn url(stage: &Stage) -> Result<String, StoryError> {
     Ok(first.state_url().trim_end_matches("/state").to_owned())
 }
 
-/// The volumes share a disk with everything else, so its usage is ignored.
 fn set_rules(stage: &Stage, rules: &str) -> Result<(), StoryError> {
+    std::fs::write(stage.sandbox.options().layout.policy(), policy_with(stage, rules)).map_err(failed)
+}
+
+/// The volumes share a disk with everything else, so its usage is ignored.
+fn policy_with(stage: &Stage, rules: &str) -> String {
     let options = stage.sandbox.options();
     let policy = options
         .policy
         .replace("scale: {", &format!("scale: {{ cooldown: 10s, bounds: {{ max: 4 }}, rules: [{rules}],"));
-    std::fs::write(options.layout.policy(), policy + "  jobs: { maxDiskPercent: 100 }\n").map_err(failed)
+    policy + "  jobs: { maxDiskPercent: 100 }\n"
 }
