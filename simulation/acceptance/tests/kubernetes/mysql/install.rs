@@ -15,7 +15,12 @@ pub(super) async fn with_helm(site: &mut Site) -> Outcome {
 
 pub(super) async fn with_backups(site: &mut Site) -> Outcome {
     let to_claim = backup::create_claim(site)?;
-    application::install::<MySql>(site, VALUES, to_claim).await
+    let change = |values: &mut serde_json::Value| {
+        to_claim(values);
+        // The chart's default, which leaves room for the second server of a restore.
+        values["resources"]["limits"]["memory"] = "2Gi".into();
+    };
+    application::install::<MySql>(site, VALUES, change).await
 }
 
 pub(super) async fn check_security(site: &Site) -> Outcome {
