@@ -98,7 +98,21 @@ impl Cql {
 
     /// Creates a keyspace with the table that a writer uses.
     pub(super) async fn create_numbered(&self, keyspace: &str, factors: Factors<'_>) -> Outcome {
-        self.alter(&[create_keyspace(keyspace, factors), create_table(keyspace)]).await
+        self.alter(&[create_keyspace(keyspace, factors), create_table(keyspace)]).await?;
+        self.await_schema_agreement().await
+    }
+
+    /// The driver waits only for its own datacenter. A node that is still creating a table acknowledges writes and drops them.
+    async fn await_schema_agreement(&self) -> Outcome {
+        retry("schema agreement between the datacenters", async || {
+            let mut versions = BTreeSet::new();
+            for table in ["local", "peers"] {
+                let query = format!("SELECT CAST(schema_version AS text) FROM system.{table}");
+                versions.extend(self.rows::<(Option<String>,)>(&query).await?);
+            }
+            ensure(versions.len() == 1, format!("the nodes have the versions {versions:?}"))
+        })
+        .await
     }
 
     /// Creates a keyspace with the table `blobs`, and writes this much incompressible data.
