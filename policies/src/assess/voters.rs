@@ -42,7 +42,7 @@ pub(crate) fn majority_is_lost(world: &Observed<'_>, lost: &[Lost<'_>]) -> bool 
     (gone + retired.len()) * 2 >= voters.len() + retired.len()
 }
 
-/// Why an empty member must not start: the database still lists a retired one, whose vote the new member could get.
+/// Why joins and restarts wait: the database still lists a retired member. Its vote is missing, and an empty member could get it.
 pub(crate) fn retired_member_is_listed(world: &Observed<'_>, record: &ClusterRecord) -> Option<String> {
     let (name, identity) = listed_retired_member(world, record)?;
     Some(format!("waiting until {name} no longer lists the retired member {identity}"))

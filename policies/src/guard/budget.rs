@@ -4,7 +4,7 @@ use super::{Blocked, Check, Guard, check, wait_if, wait_on};
 use crate::assess::availability::{self, serves_nobody};
 use crate::assess::peers::replication;
 use crate::assess::stranger;
-use crate::assess::voters::why_not_counted;
+use crate::assess::voters::{retired_member_is_listed, why_not_counted};
 use crate::database::Quorum;
 use crate::plan::Rule;
 use crate::world::Context;
@@ -13,8 +13,14 @@ use protocol::id::PilotName;
 use protocol::internal::health::VolumeCondition;
 use std::collections::BTreeMap;
 
-const GUARDS: &[Guard] =
-    &[holds_no_last_replica, no_unknown_data_owner, few_enough_unavailable, voters_keep_quorum, database_rules_allow];
+const GUARDS: &[Guard] = &[
+    holds_no_last_replica,
+    no_unknown_data_owner,
+    few_enough_unavailable,
+    voters_keep_quorum,
+    no_retired_voter,
+    database_rules_allow,
+];
 
 /// Whether this member may be taken down now. A member that is already down always may.
 pub(crate) fn within_budget(cx: &Context<'_>, name: &PilotName) -> Check {
@@ -106,6 +112,15 @@ fn voters_keep_quorum(cx: &Context<'_>, name: &PilotName) -> Check {
         world.wording().voters
     );
     Err(Blocked::wait(Rule::RollInBudget, why))
+}
+
+/// Until the database has removed a retired member, that member is down and counts towards the size of a quorum.
+fn no_retired_voter(cx: &Context<'_>, name: &PilotName) -> Check {
+    let Context { world, record, .. } = *cx;
+    if !world.database_rules().voters(world, record).contains(&name) {
+        return Ok(());
+    }
+    wait_if(Rule::RollInBudget, retired_member_is_listed(world, record))
 }
 
 fn database_rules_allow(cx: &Context<'_>, name: &PilotName) -> Check {

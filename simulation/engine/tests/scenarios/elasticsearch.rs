@@ -66,6 +66,19 @@ fn of_two_nodes_one_votes() {
     assert_eq!(votes(&world), 1);
 }
 
+#[test]
+fn rollout_waits_until_a_retired_node_has_lost_its_vote() {
+    let mut world = of(3, 3);
+    world.act(&Action::LoseNode(2, 900_000));
+    pass(&mut world, 60_000);
+    world.act(&Action::Template(1));
+    world.act(&Action::Scale(2));
+    until(&mut world, 300_000, "the first restart", |world| {
+        size(world) == 2 && world.kubernetes().record().is_some_and(|record| record.intent.is_some())
+    });
+    assert_eq!(votes(&world), 1);
+}
+
 /// What it is called, and whether it is there.
 type Named = (&'static str, fn(&World) -> bool);
 
@@ -88,10 +101,10 @@ fn f48_two_leave_while_another_is_down_and_whenever_the_coordinator_ends_no_excl
         let mut world = of(480 + number as u64, 5);
         let before = ids(&world);
         world.act(&Action::LoseNode(1, 120_000));
-        pass(&mut world, 30_000);
+        pass(&mut world, 15_000);
         world.act(&Action::Scale(3));
-        pass(&mut world, 60_000);
-        assert_eq!(ids(&world), before, "nobody leaves while another is down");
+        pass(&mut world, 14_000);
+        assert_eq!(ids(&world), before, "a scale-in waits while the absence may be a restart");
         until(&mut world, 900_000, moment, is_there);
         world.act(&Action::KillAgent(Whom::Coordinator));
         at_rest(&mut world, 1_800_000);
