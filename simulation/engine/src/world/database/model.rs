@@ -108,6 +108,11 @@ pub(crate) trait DatabaseModel: Sync + RefUnwindSafe {
     /// Checks that no acknowledged write is lost. Called when the cluster has come to rest.
     fn judge_writes(&self, world: &mut World);
 
+    /// Whether this running server refuses all clients, because it has not found its cluster since it started.
+    fn awaits_cluster(&self, _world: &World, _pod: &PilotName) -> bool {
+        false
+    }
+
     /// Checks that the cluster could spare this serving member when its eviction was sent.
     fn judge_eviction(&self, world: &mut World, pod: &PilotName, sent: &Sent);
 

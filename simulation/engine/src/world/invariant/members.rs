@@ -162,6 +162,7 @@ impl World {
             let runs = |name: &PilotName| {
                 let process = self.databases.processes.get(name);
                 process.is_some_and(|p| p.stage == Stage::Serving && !p.hangs_for_long(self.now))
+                    && !self.model.awaits_cluster(self, name)
             };
             // Nor does it serve whom nobody reaches.
             let mut others = self.databases.processes.keys().filter(|other| other.as_str() != target.name()).peekable();

@@ -26,6 +26,13 @@ pub(super) struct LastSeen {
 }
 
 impl World {
+    /// Whether the node in this pod has no manager, and had none at any probe since it started.
+    pub(super) fn awaits_first_manager(&self, pod: &PilotName) -> bool {
+        let Some(process) = self.databases.processes.get(pod) else { return false };
+        let had_one = self.states.elasticsearch.last_seen.get(pod).is_some_and(|last| last.began == process.began);
+        !had_one && self.leader_of(pod).is_none()
+    }
+
     /// One probe of the running node in this pod.
     pub(crate) fn look_at_elasticsearch(&mut self, pod: &PilotName) -> DatabaseState {
         let Some(process) = self.databases.processes.get(pod) else { return self.stopped_node(pod) };

@@ -62,6 +62,10 @@ impl DatabaseModel for Elasticsearch {
         world.judge_documents();
     }
 
+    fn awaits_cluster(&self, world: &World, pod: &PilotName) -> bool {
+        world.awaits_first_manager(pod)
+    }
+
     fn judge_eviction(&self, world: &mut World, pod: &PilotName, sent: &Sent) {
         world.judge_eviction_of_node(pod, sent.at);
     }
