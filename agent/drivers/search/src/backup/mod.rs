@@ -30,9 +30,10 @@ const OWN: &str = "/_snapshot/pilotmesh";
 const SOURCE: &str = "/_snapshot/pilotmesh-source";
 /// The workspace entry with the name of the snapshot that was started.
 const STARTED: &str = "snapshot";
-/// The workspace entry that is true from the start of an automatic backup until its commit.
+/// The workspace entry that is true while the cleanup must delete even a finished snapshot, and false after its commit.
 ///
-/// The server may finish a snapshot that was postponed for a restore. It would become `latest`, and retention would not know it.
+/// The server may finish an automatic snapshot that was postponed for a restore, or report success for one that it cannot read.
+/// Either would become `latest`, and retention would not know it.
 const PROVISIONAL: &str = "provisional";
 
 /// The backup driver of one member.
@@ -82,8 +83,13 @@ impl Backups {
                 }
             }
             Step::Commit => {
+                // If an earlier attempt passed, the cluster state may already list the backup.
+                if workspace.load::<bool>(PROVISIONAL)?.is_none() {
+                    workspace.save(PROVISIONAL, &true)?;
+                }
+                let name = api.complete_snapshot(path).await?.snapshot;
+                let stats = status(api, path).await?;
                 workspace.save(PROVISIONAL, &false)?;
-                let (name, stats) = (api.complete_snapshot(path).await?.snapshot, status(api, path).await?);
                 let (bytes, added_bytes) = (bytes(&stats, "total"), bytes(&stats, "incremental"));
                 return Ok(Summary { name, created: run.task.started, bytes, added_bytes, ..Summary::default() });
             }

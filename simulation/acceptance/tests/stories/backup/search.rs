@@ -258,9 +258,17 @@ async fn switch_needs_no_destination_and_outruns_a_writer(stage: &mut Stage) -> 
     stage
         .until("the backup after the restore", PATIENCE, |seen| switched.is_err() || state(seen).is_some_and(has_ended))
         .await?;
+    // Elasticsearch calls that snapshot a success, but cannot read it. It must not stay and become `latest`.
+    let complete = state(&stage.seen()).map_or(0, |state| state.complete.len());
+    await_snapshots(stage, complete).await?;
     // A server that looks for a file creates its folders.
     if stored.exists() {
-        ensure(Command::new("cp").arg("-aT").args([&stored, &away]).status()?.success(), "cp failed")?;
+        // `cp` fails while the server is still removing the files of a deleted snapshot.
+        let is_copied = || async {
+            let status = Command::new("cp").arg("-aT").args([&stored, &away]).status();
+            status.is_ok_and(|status| status.success())
+        };
+        stage.until_true("a copy of the new files", PATIENCE, is_copied).await?;
         fs::remove_dir_all(&stored)?;
     }
     fs::rename(away, stored)?;
