@@ -13,6 +13,7 @@ use crate::world::{Context, Observed};
 use protocol::admin::{Drain, Goal};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
+use protocol::internal::spares::Spares;
 use protocol::order::OrderKind;
 use protocol::record::{ClusterRecord, IntentKind};
 
@@ -178,7 +179,9 @@ fn awaits_return(world: &Observed<'_>, record: &ClusterRecord) -> bool {
     };
     let is_expected = |name: &PilotName| {
         let is_stuck = world.pods.get(name).is_some_and(|pod| pod.stuck.is_some());
-        !is_stuck && world.declares(name) && world.database_rules().holds_data(world, name.set())
+        // The preparation would keep its spare from getting replicas.
+        let has_spare = Spares::of(record).0.contains_key(name);
+        !is_stuck && !has_spare && world.declares(name) && world.database_rules().holds_data(world, name.set())
     };
     // Another terminating member keeps serving until its last copies have replicas, which the preparation may prevent.
     let needs_replicas = world.pilots.keys().any(|name| {
