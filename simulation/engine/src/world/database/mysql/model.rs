@@ -15,6 +15,7 @@ use policies::world::Capabilities;
 use protocol::admin::AdminReport;
 use protocol::database::DatabaseState;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
+use protocol::internal::spares::vacancies;
 use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
 use protocol::record::ClusterRecord;
@@ -111,7 +112,13 @@ impl DatabaseModel for MySql {
     }
 
     fn owns_data(&self, world: &World, data: &Data) -> bool {
-        !data.handed_over && world.is_in_mysql_group(&data.identity)
+        // A member that was retired while it was cut off rejoins by itself, and only a stop removes it. Its data is checked when
+        // it is moved aside.
+        let was_retired_while_down = world
+            .cluster
+            .record()
+            .is_some_and(|record| vacancies(&record).values().any(|(identity, _)| **identity == data.identity));
+        !was_retired_while_down && !data.handed_over && world.is_in_mysql_group(&data.identity)
     }
 
     fn judge_writes(&self, world: &mut World) {
