@@ -68,15 +68,19 @@ fn of_two_nodes_one_votes() {
 
 #[test]
 fn rollout_waits_until_a_retired_node_has_lost_its_vote() {
-    let mut world = of(3, 3);
-    world.act(&Action::LoseNode(2, 900_000));
-    pass(&mut world, 60_000);
-    world.act(&Action::Template(1));
-    world.act(&Action::Scale(2));
-    until(&mut world, 300_000, "the first restart", |world| {
-        size(world) == 2 && world.kubernetes().record().is_some_and(|record| record.intent.is_some())
-    });
-    assert_eq!(votes(&world), 1);
+    let mut degraded = of(3, 3);
+    degraded.act(&Action::LoseNode(2, 900_000));
+    pass(&mut degraded, 30_000);
+    degraded.act(&Action::Template(1));
+    for delay in [0, 10_000, 120_000] {
+        let mut world = degraded.clone();
+        pass(&mut world, delay);
+        world.act(&Action::Scale(2));
+        until(&mut world, 300_000, "the first restart", |world| {
+            size(world) == 2 && world.kubernetes().record().is_some_and(|record| record.intent.is_some())
+        });
+        assert_eq!(votes(&world), 1, "scaled in after {delay} ms");
+    }
 }
 
 /// What it is called, and whether it is there.
