@@ -8,6 +8,7 @@ use crate::sandbox::manifests::NAMESPACE;
 use crate::sandbox::process::{Signal, signal};
 use crate::scenario::sandbox::command::pilot;
 use crate::scenario::sandbox::tune::url;
+use crate::scenario::sandbox::voters::writer::with_pause;
 use crate::scenario::sandbox::{PATIENCE, Stage, StoryError, must, roll, steps};
 use crate::scenario::steps::settled;
 use agent::driver::model::primary::ELECTIONS;
@@ -195,6 +196,10 @@ pub async fn scale_in(stage: &mut Stage) -> Result<(), StoryError> {
 /// # Errors
 /// If it does not.
 pub async fn failover(stage: &mut Stage) -> Result<(), StoryError> {
+    with_pause(stage, freeze_primary).await
+}
+
+async fn freeze_primary(stage: &mut Stage) -> Result<(), StoryError> {
     let before = routed(stage).await?;
     let pid = stage.seen().database_pid(&before.pod).ok_or_else(|| StoryError::Wrong("no primary runs".to_owned()))?;
     let begun = Instant::now();
