@@ -32,7 +32,7 @@ const SOURCE: &str = "/_snapshot/pilotmesh-source";
 const STARTED: &str = "snapshot";
 /// The workspace entry that is true while the cleanup must delete even a finished snapshot, and false after its commit.
 ///
-/// The server may finish an automatic snapshot that was postponed for a restore, or report success for one that it cannot read.
+/// The server may finish a snapshot whose backup was cancelled or postponed, or report success for one that it cannot read.
 /// Either would become `latest`, and retention would not know it.
 const PROVISIONAL: &str = "provisional";
 
@@ -65,10 +65,10 @@ impl Backups {
                 let namespace = &self.settings.namespace;
                 if is_automatic_backup(&work.backup) {
                     Catalog::read(api, OWN).await?.require_sole_writer(cluster, namespace)?;
-                    workspace.save(PROVISIONAL, &true)?;
                 }
                 workspace.save(STARTED, &work.backup)?;
                 if api.snapshot(path).await?.is_none() {
+                    workspace.save(PROVISIONAL, &true)?;
                     // A member that was lost during a drill has not cleaned up.
                     restore::drill::discard(api).await?;
                     let body = json!({ "partial": false, "metadata": catalog::metadata(cluster, namespace) });

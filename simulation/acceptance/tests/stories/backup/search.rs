@@ -17,6 +17,7 @@ use std::process::Command;
 pub(super) const STORIES: &[crate::Story] = stories![
     Setup cluster_has_data,
     Nothing cancelled_snapshot_is_deleted,
+    Nothing finished_snapshot_of_a_cancelled_backup_is_deleted,
     Setup snapshot_survives_a_killed_agent,
     Nothing snapshot_without_a_shard_fails,
     Nothing deleted_index_is_restored_beside_the_others,
@@ -158,6 +159,23 @@ async fn cancelled_snapshot_is_deleted(stage: &mut Stage) -> Outcome {
     await_step(stage, Step::Upload).await?;
     backup(stage, "cancel").await?;
     // The cluster's first backup stays.
+    await_snapshots(stage, 1).await
+}
+
+async fn finished_snapshot_of_a_cancelled_backup_is_deleted(stage: &mut Stage) -> Outcome {
+    backup(stage, "create --no-wait").await?;
+    await_step(stage, Step::Upload).await?;
+    // The frozen pilot cannot commit the backup, while its server goes on.
+    let pod = stage.sandbox.pods()[0].name.clone();
+    ensure(stage.sandbox.signal(&pod, "pilot", Signal::Stop), format!("{pod} runs no pilot"))?;
+    let is_finished = || async {
+        let all = get(stage, "/_snapshot/pilotmesh/_all").await;
+        all.is_ok_and(|all| all["snapshots"][0]["state"] == "SUCCESS" && all["snapshots"][1]["state"] == "SUCCESS")
+    };
+    stage.until_true("the finished snapshot", PATIENCE, is_finished).await?;
+    backup(stage, "cancel").await?;
+    stage.until("the task's end", PATIENCE, |seen| state(seen).is_some_and(|state| state.task.is_none())).await?;
+    stage.sandbox.signal(&pod, "pilot", Signal::Continue);
     await_snapshots(stage, 1).await
 }
 
