@@ -123,6 +123,12 @@ class Site:
     def kubectl(self, *arguments: object) -> str:
         return run("kubectl", *arguments, environment=self.environment)
 
+    def set_settings(self, text: str) -> None:
+        """Replaces the user's settings of the server, which starts a rollout."""
+        container = {"name": "database", "env": [{"name": "DATABASE_SETTINGS", "value": text}]}
+        patch = {"spec": {"template": {"spec": {"containers": [container]}}}}
+        self.kubectl("patch", "statefulset", self.database, "-p", json.dumps(patch))
+
     def spawn_pilot(self, *arguments: object) -> "subprocess.Popen[str]":
         command = ["pilot", *map(str, arguments)]
         pipe = subprocess.PIPE

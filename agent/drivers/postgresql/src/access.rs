@@ -54,6 +54,11 @@ impl Access {
         self.config.join("server")
     }
 
+    /// Exists while the site is fenced, once the server has no client's process from before the fence.
+    pub(crate) fn fence_marker(&self) -> PathBuf {
+        self.private_directory().join("fenced")
+    }
+
     /// The local server's socket.
     pub(crate) fn socket(&self) -> PathBuf {
         socket_in(&self.private_directory())

@@ -76,12 +76,15 @@ impl StandbyDriver for Postgresql {
 
     async fn keep_fence(&self, _address: IpAddr) -> Result<()> {
         let pilot = self.access.pilot().map_err(Failure::transient)?.username;
-        if !admits_no_client(&self.access, &pilot) {
+        if !admits_no_client(&self.access, &pilot) || !self.access.fence_marker().exists() {
             return Err(Failure::transient(
                 "the server still admits clients: if its launcher is older than the pilot, run `kubectl rollout restart`",
             ));
         }
         let local = self.access.local().await.map_err(Failure::transient)?;
+        if let Some(name) = first(&local, &format!("{SUBSCRIPTIONS} AND NOT pg_is_in_recovery()")).await? {
+            return Err(Failure::transient(format!("subscription {name:?} is still enabled: see the database's log")));
+        }
         match first(&local, &clients("pid", &pilot)).await? {
             Some(pid) => Err(Failure::transient(format!("the session with the process ID {pid} does not end"))),
             None => Ok(()),

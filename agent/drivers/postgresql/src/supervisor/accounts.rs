@@ -4,7 +4,7 @@ use super::closed::STOPPED_PRIMARY;
 use super::postmaster::Postmaster;
 use super::server::{CLUSTER_STATE, Server};
 use super::session::Session;
-use super::{refused, subscriptions, unlogged, waiting};
+use super::{fence, refused, subscriptions, unlogged, waiting};
 use crate::access::SUPERVISOR;
 use crate::container::TaskError;
 use crate::container::accounts::{Keeper, supervisor_role};
@@ -60,6 +60,11 @@ async fn pass(server: &Server, session: &mut Session<'_>, keeper: &mut Keeper) -
     let applied = keeper.pass(connection, &server.launch).await;
     if let Err(error) = subscriptions::make_durable(connection).await {
         tracing::warn!(%error, "cannot set synchronous_commit for new subscriptions");
+    }
+    if fence::is_set(&server.launch)
+        && let Err(error) = subscriptions::disable(connection).await
+    {
+        tracing::warn!(%error, "cannot disable the subscriptions of a fenced site");
     }
     applied
 }

@@ -85,7 +85,8 @@ async fn keep_settings(server: &Server) -> Infallible {
     let mut session = Session::lasting(&server.launch.access, DEADLINE);
     loop {
         let is_fenced = fence::is_set(&server.launch);
-        let problem = match server.configure(|_| {}).await {
+        let configured = server.configure(|_| {}).await;
+        let problem = match &configured {
             Ok(()) => server.settings_problem().await,
             Err(error) => Some(error.to_string()),
         };
@@ -96,7 +97,9 @@ async fn keep_settings(server: &Server) -> Infallible {
         });
         if !is_fenced {
             session.close();
-        } else if let Err(error) = fence::disconnect(&server.launch, &mut session).await {
+        } else if configured.is_ok()
+            && let Err(error) = fence::disconnect(server, &mut session).await
+        {
             tracing::debug!(%error, "cannot disconnect the clients");
         }
         let _ = timeout(EVERY, peers.changed()).await;

@@ -6,6 +6,7 @@
 //! A worker that waits must never be terminated while its server runs on, because its successor would confirm that commit.
 
 use crate::access::SUPERVISOR;
+use crate::container::restore::whole::DISABLE_SUBSCRIPTIONS;
 use crate::sql::{Connection, SqlError, literal};
 
 /// A setting of the supervisor's role with the OIDs of the subscriptions that have been seen. It is replicated, so no later
@@ -34,6 +35,17 @@ pub(super) async fn make_durable(session: &Connection) -> Result<(), SqlError> {
     );
     for changed in session.rows(&change).await? {
         tracing::info!(subscription = changed.text(0), "set synchronous_commit = on, so that a failover loses no row");
+    }
+    Ok(())
+}
+
+/// Keeps a fenced site from consuming changes that the other site needs. Apply workers pass `pg_hba.conf`.
+pub(super) async fn disable(session: &Connection) -> Result<(), SqlError> {
+    for changed in session.rows(DISABLE_SUBSCRIPTIONS).await? {
+        tracing::warn!(
+            subscription = changed.text(0),
+            "disabled by the fence: enable it at the site that takes writes"
+        );
     }
     Ok(())
 }

@@ -76,6 +76,26 @@ impl Limits {
     }
 }
 
+/// The highest values that a control file has had. A replay can pass the same changes again, in which they rise and fall.
+#[derive(Debug, Default)]
+pub(crate) struct Highest([u32; LIMITS.len()]);
+
+impl Highest {
+    /// Returns whether a value has risen.
+    pub(crate) fn raise_to(&mut self, control: &Control) -> bool {
+        let before = self.0;
+        for (value, (name, _)) in self.0.iter_mut().zip(LIMITS) {
+            *value = recorded(control, name).max(*value);
+        }
+        self.0 != before
+    }
+
+    /// Each setting's name and value.
+    pub(crate) fn settings(&self) -> Vec<(&'static str, String)> {
+        LIMITS.iter().zip(self.0).map(|((name, _), value)| (*name, value.to_string())).collect()
+    }
+}
+
 fn recorded(control: &Control, name: &str) -> u32 {
     let label = LIMITS.iter().find(|(setting, _)| *setting == name);
     label.and_then(|(_, label)| control.number(label)).unwrap_or_default()
@@ -102,6 +122,18 @@ mod tests {
         let raised = wanted.raised_to(&control);
         assert!(!raised.is_below(&control));
         assert_eq!(raised.lines(&wanted), "max_connections = 80\nreserved_connections = 40\n");
+    }
+
+    #[test]
+    fn highest_limits_rise_once_and_never_fall() {
+        let first = Control("max_connections setting: 150\nmax_worker_processes setting: 8\n".to_owned());
+        let second = Control("max_connections setting: 80\nmax_worker_processes setting: 16\n".to_owned());
+        let mut highest = Highest::default();
+        assert!(highest.raise_to(&first));
+        assert!(highest.raise_to(&second));
+        assert!(!highest.raise_to(&first));
+        let expected = [(CONNECTIONS, "150".to_owned()), ("max_worker_processes", "16".to_owned())];
+        assert_eq!(highest.settings()[..2], expected);
     }
 
     #[test]

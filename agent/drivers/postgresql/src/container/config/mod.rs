@@ -193,6 +193,9 @@ impl Config {
         }
         self.started = Some(Started { binaries: binaries.clone(), limits, raised });
         self.write(wanted)?;
+        if wanted.is_fenced {
+            put(&self.launch.access.fence_marker(), b"")?;
+        }
         let mut command = binaries.server();
         command.args(arguments(&data, &self.file()));
         Ok(command)
@@ -241,6 +244,10 @@ impl Config {
                 self.rules_problem = merged.problem;
             }
             users_rules = Some(usable);
+        }
+        if !wanted.is_fenced {
+            let marker = self.launch.access.fence_marker();
+            if_found(fs::remove_file(&marker)).map_err(failed("remove", &marker))?;
         }
         let has_new_rules = put(&self.directory.join(RULES_FILE), &rules)?;
         let has_new_settings = put(&self.file(), settings.as_bytes())?;

@@ -9,7 +9,7 @@ mod search_path;
 mod standby;
 mod survivor;
 mod switch;
-mod whole;
+pub(crate) mod whole;
 
 use super::{TaskError, failed};
 use crate::backup::files::RESERVE;

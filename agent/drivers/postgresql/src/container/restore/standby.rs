@@ -6,7 +6,9 @@ use super::{may_pass, refused, stage};
 use crate::archive::{self, Rebuilt};
 use crate::backup::files::WAL;
 use crate::backup::handover::{ORDER, Order};
+use crate::container::binaries::Binaries;
 use crate::container::config::extensions::Extensions;
+use crate::container::config::limits::Highest;
 use crate::container::private::PrivateServer;
 use crate::container::{TaskError, failed};
 use crate::launch::Launch;
@@ -38,17 +40,21 @@ const SETTINGS: [(&str, &str); 7] = [
     ("lc_messages", "C"),
 ];
 
-/// The paused server, and the timeline along which it recovers.
-type Paused = Option<(PrivateServer, u32)>;
+/// What lasts from one batch to the next.
+struct Replayer<'a> {
+    launch: &'a Launch,
+    staging: &'a Staging<'a>,
+    /// The paused server, and the timeline along which it recovers.
+    paused: Option<(PrivateServer, u32)>,
+    limits: Highest,
+}
 
 pub(super) async fn run(launch: &Launch, kind: &'static str) -> Result<(), Failure> {
     let staging = Staging::new(launch.files.volume(), launch.files.staging_dir(kind), kind);
     let _turn = staging.take_turn().await.map_err(Failure::transient)?;
-    let mut paused = None;
-    let served =
-        serve(&staging, async |order: Order| apply(launch, &staging, &mut paused, order.wal).await.map_err(failure))
-            .await;
-    if let Some((server, _)) = paused
+    let mut replayer = Replayer { launch, staging: &staging, paused: None, limits: Highest::default() };
+    let served = serve(&staging, async |order: Order| replayer.apply(order.wal).await.map_err(failure)).await;
+    if let Some((server, _)) = replayer.paused
         && let Err(error) = server.stop().await
     {
         tracing::warn!(%error, "the copy's server did not shut down cleanly");
@@ -70,27 +76,56 @@ async fn finish(launch: &Launch, staging: &Staging<'_>, order: &Order) -> Result
     stage(launch, staging).await.map(drop)
 }
 
-async fn apply(launch: &Launch, staging: &Staging<'_>, paused: &mut Paused, wal: Rebuilt) -> Result<(), TaskError> {
-    // `latest` does not follow a jump over several timelines.
-    if let Some((server, _)) = paused.take_if(|(_, timeline)| *timeline != wal.timeline) {
-        server.stop().await?;
+impl Replayer<'_> {
+    async fn apply(&mut self, wal: Rebuilt) -> Result<(), TaskError> {
+        // `latest` does not follow a jump over several timelines.
+        if let Some((server, _)) = self.paused.take_if(|(_, timeline)| *timeline != wal.timeline) {
+            server.stop().await?;
+        }
+        loop {
+            match self.attempt(wal).await {
+                Ok(true) => return Ok(()),
+                Ok(false) => {}
+                // At a raised limit, the server exits unless it has been noticed to pause there.
+                Err(error) => {
+                    if !self.raise_limits().await? {
+                        return Err(error);
+                    }
+                }
+            }
+        }
     }
-    loop {
-        let server = match paused.take() {
-            Some((server, _)) => Some(server),
-            None => start(launch, staging, wal).await?,
+
+    /// Returns `false` if it takes another start.
+    async fn attempt(&mut self, wal: Rebuilt) -> Result<bool, TaskError> {
+        let server = if let Some((server, _)) = self.paused.take() {
+            Some(server)
+        } else {
+            self.raise_limits().await?;
+            start(self.launch, self.staging, &self.limits, wal).await?
         };
-        let Some(mut server) = server else { return Ok(()) };
+        let Some(mut server) = server else { return Ok(true) };
         let replayed = replay(&server, Lsn(wal.end)).await;
         // The source may hold a lock on a catalog until a later batch. The next start replays without a session.
         if matches!(&replayed, Err(TaskError::Sql(error)) if error.code().is_some_and(|code| BLOCKED.contains(&code))) {
-            return server.stop().await;
+            server.stop().await?;
+            return Ok(true);
         }
-        if server.checked(replayed).await? {
-            *paused = Some((server, wal.timeline));
-            return Ok(());
+        let has_all = server.checked(replayed).await?;
+        if has_all {
+            self.paused = Some((server, wal.timeline));
+        } else {
+            server.stop().await?;
         }
-        server.stop().await?;
+        Ok(has_all)
+    }
+
+    /// Returns whether the replay has come to a higher limit than the last start had.
+    async fn raise_limits(&mut self) -> Result<bool, TaskError> {
+        let data = self.staging.data();
+        await_exit(&data).await;
+        let control = Binaries::for_data(self.launch, &data).await?.control(&data).await?;
+        Ok(self.limits.raise_to(&control))
     }
 }
 
@@ -123,14 +158,21 @@ async fn replay(server: &PrivateServer, end: Lsn) -> Result<bool, TaskError> {
 
 /// `None` if the server has replayed all, and takes no session yet. That lasts while a catalog is locked, or a
 /// transaction has many subtransactions.
-async fn start(launch: &Launch, staging: &Staging<'_>, wal: Rebuilt) -> Result<Option<PrivateServer>, TaskError> {
+async fn start(
+    launch: &Launch,
+    staging: &Staging<'_>,
+    limits: &Highest,
+    wal: Rebuilt,
+) -> Result<Option<PrivateServer>, TaskError> {
     let data = staging.data();
     prepare(launch, &data, wal).await?;
     launch.files.volume().create(&data.join(SIGNAL), ORDINARY).map_err(failed("write to", &data))?;
     let log = staging.directory().with_extension("log");
     launch.files.volume().remove_file(&log).map_err(failed("remove", &log))?;
     let timeline = wal.timeline.to_string();
+    let limits = limits.settings();
     let mut settings = SETTINGS.to_vec();
+    settings.extend(limits.iter().map(|(name, value)| (*name, value.as_str())));
     settings.push(("recovery_target_timeline", &timeline));
     let extensions = Extensions::read(launch)?.text();
     tokio::select! {

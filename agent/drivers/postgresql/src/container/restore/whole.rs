@@ -21,7 +21,8 @@ const HAS_OBJECTS: &str = "SELECT EXISTS (SELECT FROM pg_largeobject_metadata) O
 const TABLES: &str = "SELECT count(*), count(*) FILTER (WHERE relpersistence = 'u'), sum(pg_relation_size(oid)) \
                       FROM pg_class WHERE relkind = 'r' AND relpersistence <> 't' AND oid >= 16384";
 /// `ALTER SUBSCRIPTION` does the same, but only from a database that takes connections.
-const DISABLE_SUBSCRIPTIONS: &str = "UPDATE pg_subscription SET subenabled = false WHERE subenabled RETURNING subname";
+pub(crate) const DISABLE_SUBSCRIPTIONS: &str =
+    "UPDATE pg_subscription SET subenabled = false WHERE subenabled RETURNING subname";
 /// Alpine's C library has no collation version.
 const OTHER_COLLATION: &str = "SELECT datname FROM pg_database WHERE datallowconn \
     AND datcollversion IS DISTINCT FROM pg_database_collation_actual_version(oid)";
