@@ -10,12 +10,16 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import benchmark
+import mysql_scenarios
+import postgresql_scenarios
 import scenarios
 from clients import SESSIONS
 from commands import note, run
 from pair import Pair
 from sites import Site
 from storage import Minio
+
+OWN_SCENARIOS = {"mysql": mysql_scenarios.ALL, "postgresql": postgresql_scenarios.ALL}
 
 
 def start(pair: Pair, megabytes: int) -> None:
@@ -31,7 +35,8 @@ def start(pair: Pair, megabytes: int) -> None:
 
 
 def run_scenarios(pair: Pair, words: list[str]) -> None:
-    chosen = [scenario for scenario in scenarios.ALL if any(word in scenario.__name__ for word in words)]
+    known = scenarios.ALL + OWN_SCENARIOS.get(pair.source.database, [])
+    chosen = [scenario for scenario in known if any(word in scenario.__name__ for word in words)]
     assert chosen, f"no scenario has one of {words} in its name"
     pair.standby.await_role("standby")
     for scenario in chosen:

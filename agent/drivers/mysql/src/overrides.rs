@@ -22,6 +22,12 @@ pub(crate) fn parse(text: &str, errors: &mut Vec<String>) -> Overrides {
     lines
 }
 
+/// The value of `default_time_zone`, of which the last counts.
+pub(crate) fn time_zone(overrides: &[String]) -> Option<String> {
+    let settings = server_settings(&format!("[mysqld]\n{}", overrides.join("\n"))).ok()?;
+    settings.into_iter().rfind(|setting| setting.variable() == "default_time_zone")?.value
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -32,6 +38,13 @@ mod tests {
         let lines = parse("[client]\nport=1\n[mysqld]\nskip-name-resolve\n", &mut errors);
         assert_eq!(lines, ["skip_name_resolve"]);
         assert!(errors.is_empty(), "{errors:?}");
+    }
+
+    #[test]
+    fn last_time_zone_counts_in_any_spelling() {
+        let lines = parse("[mysqld]\ndefault_time_zone=UTC\nloose-default-time-zone = 'Etc/GMT-9'", &mut Vec::new());
+        assert_eq!(time_zone(&lines).as_deref(), Some("Etc/GMT-9"));
+        assert_eq!(time_zone(&[]), None);
     }
 
     #[test]

@@ -223,7 +223,7 @@ pub(super) async fn download_files(
         volume.create_directories(&data.join(directory)).map_err(io_failure("write to", &data))?;
     }
     let events = saved.catalog.of_kind(Kind::Event).cloned().collect();
-    Ok(Order { executed: saved.executed, events, group: saved.group, relay: None, part: None })
+    Ok(Order { executed: saved.executed, events, group: saved.group, relay: None, part: None, applied_until: None })
 }
 
 async fn recheck(task: &Task<'_>) -> Result<()> {

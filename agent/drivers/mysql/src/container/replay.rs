@@ -2,6 +2,8 @@
 
 use super::{TaskError, failed};
 use crate::archive::Relay;
+use crate::launch::Launch;
+use crate::overrides;
 use crate::sql::{Connection, Row, SqlError, literal};
 use driver_core::volume::{ORDINARY, Volume};
 use policies::job::backup::time;
@@ -10,6 +12,7 @@ use std::time::{Duration, Instant};
 use steps::database::mysql::gtid::GtidSet;
 
 const CHANNEL: &str = "pilot_restore";
+const UNKNOWN_TIME_ZONE: u16 = 1298;
 const POLL_EVERY: Duration = Duration::from_millis(100);
 const REPORT_EVERY: Duration = Duration::from_secs(10);
 /// One worker keeps the archive's order. A replay that is interrupted starts over, so no commit has to be durable.
@@ -25,12 +28,14 @@ const NO_FILTERS: &str = "CHANGE REPLICATION FILTER REPLICATE_DO_DB = (), REPLIC
 /// After an error or an interruption, the files are gone.
 pub(crate) async fn apply(
     connection: &mut Connection,
-    volume: Volume<'_>,
+    launch: &Launch,
     directory: &Path,
     data: &Path,
     relay: &Relay,
 ) -> Result<(), TaskError> {
+    let volume = launch.files.volume();
     if relay.files > 0 {
+        use_live_time_zone(connection, launch).await?;
         let prefix = file_prefix(connection).await?;
         install(volume, directory, data, &prefix, relay.closing_file())?;
         start(connection, &prefix, relay).await?;
@@ -41,6 +46,16 @@ pub(crate) async fn apply(
     }
     prove(&executed(connection).await?, relay)?;
     volume.remove_all(directory).map_err(failed("remove", directory))
+}
+
+/// The applier computes virtual columns and functional indexes again, and the log does not always have the zone for that.
+async fn use_live_time_zone(connection: &mut Connection, launch: &Launch) -> Result<(), SqlError> {
+    let Some(zone) = overrides::time_zone(&launch.overrides) else { return Ok(()) };
+    match connection.execute(&format!("SET GLOBAL time_zone = {}", literal(&zone))).await {
+        // The data has no zone tables, so it was not written in this zone.
+        Err(error) if error.code() == Some(UNKNOWN_TIME_ZONE) => Ok(()),
+        result => result,
+    }
 }
 
 /// The name that the server expects before the number of each of the channel's files.

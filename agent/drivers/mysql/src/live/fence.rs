@@ -12,6 +12,9 @@ use driver_core::internal::standby::{self, FENCE};
 
 /// The entry that says that the fence has stopped the event scheduler.
 const EVENTS: &str = "events";
+/// Has a row unless the scheduler runs, or the settings have turned it off since.
+const STOPPED_SINCE_START: &str = "SELECT 1 FROM performance_schema.variables_info \
+    WHERE VARIABLE_NAME = 'event_scheduler' AND VARIABLE_SOURCE = 'DYNAMIC' AND @@event_scheduler = 'OFF'";
 const SERVING: &str = "'pilotmesh_serves_behind_fence'";
 const CHANNELS: &str = "SELECT CHANNEL_NAME FROM performance_schema.replication_applier_status \
     WHERE SERVICE_STATE = 'ON' AND CHANNEL_NAME NOT LIKE 'group_replication%'";
@@ -71,7 +74,7 @@ pub(crate) async fn lift(mysql: &Mysql) -> Result<(), SqlError> {
         return Ok(());
     }
     let mut local = mysql.access.local().await?;
-    if local.value("SELECT @@event_scheduler").await?.as_deref() == Some("OFF") {
+    if local.row(STOPPED_SINCE_START).await?.is_some() {
         local.execute("SET GLOBAL event_scheduler = ON").await?;
     }
     local.close().await;
@@ -108,11 +111,13 @@ pub(crate) async fn obstacle(mysql: &Mysql) -> Result<Option<String>, SqlError> 
 }
 
 /// The rows that clients have changed on this server, and their changes of schemas and accounts.
+///
+/// `SELECT … INTO` counts as a changed row. The writes of a function that it calls count under another name.
 pub(crate) async fn client_writes(mysql: &Mysql) -> Result<u64, SqlError> {
     let query = format!(
         "SELECT SUM(SUM_ROWS_AFFECTED + (COUNT_STAR - SUM_ERRORS) * (EVENT_NAME REGEXP '/(create|alter|drop|rename|truncate|grant|revoke)')) \
          FROM performance_schema.events_statements_summary_by_user_by_event_name \
-         WHERE COUNT_STAR > 0 AND USER NOT IN ({}, 'mysql.session', 'system user')",
+         WHERE COUNT_STAR > 0 AND EVENT_NAME <> 'statement/sql/select' AND USER NOT IN ({}, 'mysql.session', 'system user')",
         own_users()
     );
     let mut local = mysql.access.local().await?;

@@ -3,7 +3,7 @@
 //! An event that arrives by replication is `REPLICA_SIDE_DISABLED`, whether it runs on the primary or not. That applies to the
 //! secondary that took the backup, and to the private server that replays the log.
 
-use crate::backup::catalog::{Catalog, DISABLED, ENABLED, Item, Kind};
+use crate::backup::catalog::{Catalog, DISABLED, ENABLED, Item, Kind, Name};
 use crate::backup::notes;
 use crate::live::events::set_status;
 use crate::sql::{Connection, SqlError};
@@ -34,6 +34,31 @@ pub(super) async fn enable(
         if set_status(saved, &event.at.quoted(), definer, status == ENABLED).await? {
             event.status = Some(status);
         } else {
+            stopped.push(event.clone());
+        }
+    }
+    Ok(stopped)
+}
+
+/// Disables the one-time events that were due by `until`, in Unix milliseconds, and returns them.
+///
+/// The replayed log has what such an event has written, but not that it has run.
+pub(super) async fn disable_past(
+    saved: &mut Connection,
+    catalog: &mut Catalog,
+    until: u64,
+) -> Result<Vec<Item>, SqlError> {
+    let query = format!(
+        "SELECT EVENT_SCHEMA, EVENT_NAME FROM information_schema.EVENTS \
+         WHERE STATUS = 'ENABLED' AND EXECUTE_AT <= CONVERT_TZ(FROM_UNIXTIME({}), '+00:00', TIME_ZONE)",
+        until / 1000
+    );
+    let past: Vec<Name> = saved.rows(&query).await?.iter().map(|row| Name::new(row.text(0), row.text(1))).collect();
+    let mut stopped = Vec::new();
+    for event in catalog.items.iter_mut().filter(|item| item.kind == Kind::Event && past.contains(&item.at)) {
+        let definer = event.definer.as_deref().unwrap_or_default();
+        if set_status(saved, &event.at.quoted(), definer, false).await? {
+            event.status = Some(DISABLED.to_owned());
             stopped.push(event.clone());
         }
     }

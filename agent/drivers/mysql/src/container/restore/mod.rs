@@ -166,7 +166,7 @@ async fn examine(
     }
     let mut lines = Vec::new();
     if let Some(relay) = &order.relay {
-        replay::apply(saved, launch.files.volume(), &staging.path(RELAY), &staging.data(), relay).await?;
+        replay::apply(saved, launch, &staging.path(RELAY), &staging.data(), relay).await?;
         lines.push(format!("all writes until {} are replayed", time::format(relay.until)));
     }
     let undecided = replay::roll_back_prepared(saved).await?;
@@ -184,6 +184,9 @@ async fn examine(
     }
     let mut catalog = Catalog::read(saved).await?;
     let mut stopped = events::enable(saved, &mut catalog, &order.events).await?;
+    if let Some(until) = order.relay.as_ref().map(|relay| relay.until).or(order.applied_until) {
+        stopped.extend(events::disable_past(saved, &mut catalog, until).await?);
+    }
     match &order.part {
         Some(part) => {
             let selected = part.select(&catalog).map_err(refused)?;

@@ -25,8 +25,9 @@ pub(super) async fn run(launch: &Launch, kind: &'static str) -> Result<(), Failu
         server.checked(applied).await.map_err(failure)
     };
     match serve(&staging, apply).await {
-        Ok(Some(order)) => {
-            let proof = prove(launch, &staging, &Order { relay: None, ..order }, server).await.map_err(failure)?;
+        Ok(Some(mut order)) => {
+            order.applied_until = order.relay.take().map(|relay| relay.until);
+            let proof = prove(launch, &staging, &order, server).await.map_err(failure)?;
             staging.save(PROOF, &proof).map_err(Failure::transient)
         }
         Ok(None) => server.stop().await.map_err(failure),
@@ -68,6 +69,6 @@ async fn apply(
         volume.hard_link(&staging.path(RELAY).join(&name), &links.join(&name)).map_err(failed("write to", &links))?;
     }
     client.execute("RESET REPLICA ALL").await?;
-    replay::apply(client, volume, &links, &staging.data(), relay).await?;
+    replay::apply(client, launch, &links, &staging.data(), relay).await?;
     Ok(client.execute("FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS").await?)
 }

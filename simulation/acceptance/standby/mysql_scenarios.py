@@ -1,0 +1,81 @@
+"""The scenarios that only MySQL has. Each starts with a standby that has caught up."""
+
+import time
+from contextlib import closing
+
+from clients import Mysql
+from commands import eventually
+from pair import Pair
+from sites import Site
+
+
+def query(site: Site, text: str, user: str = "app") -> list[bytes]:
+    with closing(Mysql(site.login(user))) as session:
+        return session.sql(text)
+
+
+def configure(site: Site, setting: str, variable: str, value: bytes) -> None:
+    site.set_settings(setting)
+    eventually(setting, lambda: query(site, f"SELECT @@global.{variable}", "root") == [value], 900)
+    site.await_ready()
+
+
+def stage_a_new_backup(pair: Pair) -> None:
+    pair.source.back_up()
+    pair.standby.pilot("follow", "cancel", "-y")
+    eventually("the removal", lambda: not list(pair.standby.directory.glob("volumes/**/staged/standby/*")))
+    pair.settle()
+
+
+def copy_computes_indexes_in_the_servers_time_zone(pair: Pair) -> None:
+    for site in (pair.source, pair.standby):
+        configure(site, "default_time_zone = +09:00", "time_zone", b"+09:00")
+    columns = "id int PRIMARY KEY, seen timestamp NOT NULL, day date AS (date(seen)) VIRTUAL, KEY (day)"
+    query(pair.source, f"CREATE TABLE visits ({columns})")
+    stage_a_new_backup(pair)
+    # The log has the zone only if the transaction's first statement has used it.
+    first = "INSERT INTO filler (body) VALUES ('first')"
+    query(pair.source, f"BEGIN; {first}; INSERT INTO visits (id, seen) VALUES (1, '2030-01-02 03:00:00'); COMMIT")
+    pair.move()
+    assert query(pair.source, "SELECT id FROM visits FORCE INDEX (day) WHERE day = '2030-01-02'") == [b"1"]
+
+
+def one_time_event_runs_once(pair: Pair) -> None:
+    source = pair.source
+    query(source, "CREATE TABLE bonuses (id serial PRIMARY KEY)")
+    for name, delay in (("past", "60 SECOND"), ("future", "1 DAY")):
+        schedule = f"ON SCHEDULE AT now() + INTERVAL {delay} ON COMPLETION PRESERVE"
+        query(source, f"CREATE EVENT {name} {schedule} DO INSERT INTO bonuses VALUES ()")
+    stage_a_new_backup(pair)
+    eventually("the event", lambda: query(source, "SELECT count(*) FROM bonuses") == [b"1"])
+    pair.move()
+    eventually("the scheduler", lambda: query(pair.source, "SELECT @@event_scheduler") == [b"ON"])
+    time.sleep(3)
+    assert query(pair.source, "SELECT count(*) FROM bonuses") == [b"1"]
+    enabled = "SELECT EVENT_NAME FROM information_schema.EVENTS WHERE STATUS = 'ENABLED'"
+    assert query(pair.source, enabled) == [b"future"]
+
+
+def promotion_leaves_the_scheduler_off(pair: Pair) -> None:
+    configure(pair.standby, "event_scheduler = OFF\nmax_connections = 77", "max_connections", b"77")
+    pair.settle()
+    pair.move()
+    eventually("the lifted fence", lambda: not list(pair.source.directory.glob("volumes/**/staged/fence/events")))
+    assert query(pair.source, "SELECT @@event_scheduler") == [b"OFF"]
+
+
+def administrators_read_is_no_breach(pair: Pair) -> None:
+    source = pair.source
+    source.pilot("demote", "-y")
+    eventually("the read", lambda: query(source, "SELECT 1 INTO @one; SELECT @one", "root") == [b"1"])
+    time.sleep(5)
+    assert not source.status()["problem"]
+    source.pilot("demote", "-y", "--undo")
+
+
+ALL = [
+    administrators_read_is_no_breach,
+    copy_computes_indexes_in_the_servers_time_zone,
+    one_time_event_runs_once,
+    promotion_leaves_the_scheduler_off,
+]
