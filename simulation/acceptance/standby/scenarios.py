@@ -4,10 +4,11 @@ import os
 import re
 import signal
 import time
+from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
 
-from clients import SqlSession
+from clients import SESSIONS, SqlSession
 from commands import eventually, note, refusal
 from pair import Pair
 from sites import KEPT_BACKUPS, Site
@@ -353,6 +354,17 @@ def administrator_is_followed_and_noticed(pair: Pair) -> None:
     source.await_condition("FenceFailed")
     source.kill_pilots()
     time.sleep(15)
+    source.await_problem("passed the fence")
+    source.pilot("demote", "-y")
+    source.await_condition("FenceFailed", False)
+
+    # The next pilot must not take this write for one from before the fence.
+    pod = source.primary()["name"]
+    login = source.login("root" if source.database == "mysql" else "admin")
+    source.sandbox("pause", pod)
+    with closing(SESSIONS[source.database](login)) as session:
+        session.write(time.time_ns())
+    source.sandbox("kill", "pilot", pod)
     source.await_problem("passed the fence")
     source.pilot("demote", "-y", "--undo")
     source.await_condition("FenceFailed", False)

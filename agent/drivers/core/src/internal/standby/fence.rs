@@ -23,6 +23,8 @@ const TO_LIFT: &str = "to-lift";
 const SITE: &str = "site";
 /// The serial of the site whose fence an administrator has passed.
 const BREACH: &str = "breach";
+/// The last seal with its site's serial, by which a restarted pilot notices the writes in between.
+const SEALED: &str = "sealed";
 /// A deposed primary may have overwritten the notice.
 const REPEAT_EVERY: Duration = Duration::from_secs(30);
 /// An abandoned command that sets the fence may overtake the first that lifts it.
@@ -178,10 +180,8 @@ impl<'a> Fence<'a> {
         }
         let seal = match self.seal {
             Some(seal) => seal,
-            None if self.site.successor.is_none() => *self.seal.insert(self.driver.mark(self.address).await?),
-            None if input.others_fenced >= Some(self.site.serial) => {
-                self.hurried_passes = 8;
-                *self.seal.insert(self.driver.seal(self.address).await?)
+            None if self.site.successor.is_none() || input.others_fenced >= Some(self.site.serial) => {
+                self.make_seal().await?
             }
             None => return Err(Failure::transient("another member is not fenced: see `pilot follow status`")),
         };
@@ -189,6 +189,27 @@ impl<'a> Fence<'a> {
             self.hurried_passes -= 1;
             HURRY.notify_one();
         }
+        self.check_seal(seal).await
+    }
+
+    async fn make_seal(&mut self) -> Result<Seal> {
+        if let Ok((serial, earlier)) = self.staging.load::<(u64, Seal)>(SEALED)
+            && serial == self.site.serial
+        {
+            self.check_seal(earlier).await?;
+        }
+        let seal = if self.site.successor.is_some() {
+            self.hurried_passes = 8;
+            self.driver.seal(self.address).await?
+        } else {
+            self.driver.mark(self.address).await?
+        };
+        let saved = self.staging.save(SEALED, &(self.site.serial, seal));
+        saved.map_err(io_failure("write to", &self.staging.directory()))?;
+        Ok(*self.seal.insert(seal))
+    }
+
+    async fn check_seal(&mut self, seal: Seal) -> Result<()> {
         if !self.is_breached && self.driver.client_writes(seal, self.address).await? > seal.writes {
             self.is_breached = true;
             self.staging.save(BREACH, &self.site.serial).map_err(io_failure("write to", &self.staging.directory()))?;

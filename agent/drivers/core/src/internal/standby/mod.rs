@@ -25,6 +25,7 @@ use crate::backup::{Backup, Meter, Repository, Result};
 use protocol::backup::Failure;
 use protocol::launcher::Program;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::net::IpAddr;
 
@@ -44,7 +45,7 @@ pub fn parse<T: DeserializeOwned>(order: &Value) -> Result<T> {
 }
 
 /// The end of the clients' commits on a fenced primary.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Seal {
     /// A position in the log, which the archive will reach.
     pub position: u64,
