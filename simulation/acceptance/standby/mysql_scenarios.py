@@ -48,7 +48,10 @@ def one_time_event_runs_once(pair: Pair) -> None:
         query(source, f"CREATE EVENT {name} {schedule} DO INSERT INTO bonuses VALUES ()")
     stage_a_new_backup(pair)
     eventually("the event", lambda: query(source, "SELECT count(*) FROM bonuses") == [b"1"])
-    pair.move()
+    with pair.moving():
+        notes = pair.standby.pilot(*pair.move_command())
+    # A second run can also fail, while the new server is still read-only.
+    assert "do not run until you enable them with ALTER EVENT: shop.past" in notes, notes
     eventually("the scheduler", lambda: query(pair.source, "SELECT @@event_scheduler") == [b"ON"])
     time.sleep(3)
     assert query(pair.source, "SELECT count(*) FROM bonuses") == [b"1"]
