@@ -29,6 +29,9 @@ class Session(ABC):
         """Creates the tables unless they exist."""
 
     @abstractmethod
+    def ping(self) -> None: ...
+
+    @abstractmethod
     def write(self, key: int) -> None: ...
 
     @abstractmethod
@@ -71,6 +74,9 @@ class SqlSession(Session):
                 raise Failed(output.decode() or "no answer")
             output += more
         return output.splitlines()[:-1]
+
+    def ping(self) -> None:
+        self.sql("SELECT 1")
 
     def prepare(self) -> None:
         self.sql("CREATE TABLE IF NOT EXISTS orders (id serial PRIMARY KEY, label bigint)")
@@ -138,6 +144,10 @@ class Mongodb(Session):
     @mongodb_errors()
     def create_user(self, name: str, password: str) -> None:
         self.client.admin.command("createUser", name, pwd=password, roles=[{"role": "readWrite", "db": "shop"}])
+
+    @mongodb_errors()
+    def ping(self) -> None:
+        self.client.admin.command("ping")
 
     @mongodb_errors()
     def prepare(self) -> None:

@@ -19,7 +19,11 @@ from pair import Pair
 from sites import Site
 from storage import Minio
 
-OWN_SCENARIOS = {"mysql": mysql_scenarios.ALL, "postgresql": postgresql_scenarios.ALL}
+OWN_SCENARIOS = {
+    "mongodb": scenarios.BREACHES,
+    "mysql": scenarios.BREACHES + mysql_scenarios.ALL,
+    "postgresql": postgresql_scenarios.ALL,
+}
 
 
 def start(pair: Pair, megabytes: int) -> None:
@@ -35,7 +39,7 @@ def start(pair: Pair, megabytes: int) -> None:
 
 
 def run_scenarios(pair: Pair, words: list[str]) -> None:
-    known = scenarios.ALL + OWN_SCENARIOS.get(pair.source.database, [])
+    known = scenarios.ALL + OWN_SCENARIOS[pair.source.database]
     chosen = [scenario for scenario in known if any(word in scenario.__name__ for word in words)]
     assert chosen, f"no scenario has one of {words} in its name"
     pair.standby.await_role("standby")

@@ -6,6 +6,7 @@ from contextlib import closing
 from clients import Mysql
 from commands import eventually
 from pair import Pair
+from scenarios import write_before_a_crash_is_noticed
 from sites import Site
 
 
@@ -76,7 +77,54 @@ def administrators_read_is_no_breach(pair: Pair) -> None:
     source.pilot("demote", "-y", "--undo")
 
 
+def prepared_ddl_is_a_breach(pair: Pair) -> None:
+    source = pair.source
+    source.pilot("demote", "-y")
+    ddl = "PREPARE step FROM 'CREATE TABLE IF NOT EXISTS late (id int PRIMARY KEY)'; EXECUTE step"
+    eventually("the DDL", lambda: query(source, ddl, "root") == [])
+    source.await_problem("passed the fence")
+    source.pilot("demote", "-y", "--undo")
+
+
+def compressed_heartbeat_is_no_breach(pair: Pair) -> None:
+    source = pair.source
+    query(source, "SET GLOBAL binlog_transaction_compression = ON", "root")
+    # Only a new session has the setting.
+    source.kill_pilots()
+    source.await_ready()
+    source.pilot("demote", "-y")
+    pair.await_copies(time.time())
+    time.sleep(3)
+    assert not source.status()["problem"]
+    source.pilot("demote", "-y", "--undo")
+    write_before_a_crash_is_noticed(pair)
+
+
+def restart_runs_no_event_behind_the_fence(pair: Pair) -> None:
+    source = pair.source
+
+    def ticks() -> list[bytes]:
+        return eventually("the count", lambda: query(source, "SELECT count(*) FROM ticks", "root"))
+
+    query(source, "CREATE TABLE ticks (id serial PRIMARY KEY)")
+    query(source, "CREATE EVENT tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO ticks VALUES ()")
+    source.pilot("demote", "-y")
+    before = ticks()
+    for pod in source.pods():
+        source.sandbox("kill", "database", pod["name"])
+    pair.await_copies(time.time())
+    source.await_ready()
+    assert ticks() == before
+    assert not source.status()["problem"]
+    source.pilot("demote", "-y", "--undo")
+    eventually("the event", lambda: ticks() != before)
+    query(source, "DROP EVENT tick")
+
+
 ALL = [
+    prepared_ddl_is_a_breach,
+    compressed_heartbeat_is_no_breach,
+    restart_runs_no_event_behind_the_fence,
     administrators_read_is_no_breach,
     copy_computes_indexes_in_the_servers_time_zone,
     one_time_event_runs_once,

@@ -5,6 +5,7 @@ import re
 import signal
 import time
 from contextlib import closing
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -370,6 +371,44 @@ def administrator_is_followed_and_noticed(pair: Pair) -> None:
     source.await_condition("FenceFailed", False)
 
 
+def write_before_a_crash_is_noticed(pair: Pair) -> None:
+    """With several members, the next primary must find the write."""
+    source = pair.source
+    source.pilot("demote", "-y")
+    pod = source.primary()["name"]
+    login = source.login("root" if source.database == "mysql" else "admin")
+    source.sandbox("pause", pod)
+    with closing(SESSIONS[source.database](login)) as session:
+        session.write(time.time_ns())
+    source.sandbox("kill", "database", pod)
+    if source.members > 1:
+        eventually("the failover", lambda: source.primary()["name"] != pod)
+    source.sandbox("kill", "pilot", pod)
+    source.await_problem("passed the fence")
+    source.await_ready()
+    source.pilot("demote", "-y", "--undo")
+    source.await_condition("FenceFailed", False)
+
+
+def new_password_of_the_pilots_is_no_breach(pair: Pair) -> None:
+    source = pair.source
+    assert source.has_passwords, "this scenario needs --passwords"
+    source.pilot("demote", "-y")
+    secret = source.directory / "secrets" / "pilot"
+    (secret / "password").write_text(f"New-{time.time_ns()}")
+    login = replace(source.login("pilot"), user=(secret / "username").read_text())
+
+    def logs_in() -> bool:
+        with closing(SESSIONS[source.database](login)) as session:
+            session.ping()
+        return True
+
+    eventually("the new password", logs_in)
+    time.sleep(5)
+    assert not source.status()["problem"]
+    source.pilot("demote", "-y", "--undo")
+
+
 def aborted_promotion_leaves_a_copy(pair: Pair) -> None:
     standby = pair.standby
     standby.gateway.reaches_others = False
@@ -408,3 +447,5 @@ ALL = [
     delay_undoes_a_delete,
     disaster_and_return_of_the_old_site,
 ]
+# For the databases whose administrators can pass the fence.
+BREACHES = [write_before_a_crash_is_noticed, new_password_of_the_pilots_is_no_breach]

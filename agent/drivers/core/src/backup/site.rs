@@ -13,6 +13,29 @@ pub(crate) struct Notice {
     pub(crate) history: String,
     pub(crate) fenced: bool,
     pub(crate) hand_over: Option<HandOver>,
+    /// For the cluster's own next primary.
+    pub(crate) first_seal: Option<FirstSeal>,
+}
+
+/// The position after which a client's write has passed the fence of a demoted site.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FirstSeal {
+    /// That of the demotion.
+    pub(crate) serial: u64,
+    pub(crate) history: String,
+    pub(crate) position: u64,
+}
+
+impl FirstSeal {
+    /// Takes the position of an earlier seal of the same demotion and history.
+    pub(crate) fn extend_to(&mut self, other: Option<Self>) {
+        if let Some(other) = other
+            && other.serial == self.serial
+            && other.history == self.history
+        {
+            self.position = self.position.min(other.position);
+        }
+    }
 }
 
 /// The end of the clients' commits.

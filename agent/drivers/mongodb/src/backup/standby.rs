@@ -4,16 +4,18 @@
 
 use super::handover::{ENTRIES, Order};
 use super::{Backups, Contents, ask, restore, server};
+use crate::access::read_user;
 use crate::archive::timestamp_at;
 use crate::container::stage::switch::durable;
 use crate::import::fence;
+use crate::role::ROLE;
 use crate::wire::Client;
 use bson::doc;
 use driver_core::backup::download::Reader;
 use driver_core::backup::log::{Point, Replay};
 use driver_core::backup::staging::Staging;
 use driver_core::backup::{Backup, Meter, Repository, Result, io_failure};
-use driver_core::internal::standby::{self, Seal, StandbyDriver, async_trait};
+use driver_core::internal::standby::{self, LogWatch, Seal, StandbyDriver, async_trait};
 use driver_core::volume::ORDINARY;
 use protocol::backup::Failure;
 use protocol::launcher::Program;
@@ -25,6 +27,8 @@ use std::net::IpAddr;
 
 /// The fence waits for open transactions, and all other writers wait behind it.
 const SET_WITHIN_MILLIS: i32 = 5000;
+/// Entries can become visible out of order, so the last minute of the oplog is read again.
+const OVERLAP: u64 = 60 << 32;
 
 #[derive(Serialize, Deserialize)]
 struct Downloaded {
@@ -155,17 +159,38 @@ impl StandbyDriver for Backups {
         Ok(Seal { position: ask(server::applied(&mut self.as_member(address).await?)).await?, writes: 0 })
     }
 
-    async fn client_writes(&self, seal: Seal, address: IpAddr) -> Result<u64> {
-        let mut local = self.as_member(address).await?;
-        // An hour back is enough, because this runs every second.
-        let recent = ask(server::applied(&mut local)).await?.saturating_sub(3600 << 32);
+    fn watch_log(&self, after: u64, address: IpAddr) -> Option<Box<dyn LogWatch + '_>> {
+        Some(Box::new(OplogWatch { backups: self, address, after }))
+    }
+}
+
+struct OplogWatch<'a> {
+    backups: &'a Backups,
+    address: IpAddr,
+    after: u64,
+}
+
+#[async_trait(?Send)]
+impl LogWatch for OplogWatch<'_> {
+    async fn has_write(&mut self) -> Result<bool> {
+        let mut local = self.backups.as_member(self.address).await?;
+        let applied = ask(server::applied(&mut local)).await?;
+        // The pilots change their role and user when their Secret changes.
+        let mut own = vec![format!("admin.{ROLE}")];
+        if let Some(secret) = &self.backups.mongo.access.credentials {
+            own.push(format!("admin.{}", read_user(secret).map_err(Failure::transient)?.username));
+        }
         let of_users = doc! { "$not": { "$regex": r"^(config\.|local\.|admin\.(\$cmd|system\.(?!users|roles)))" }, "$exists": true };
         let filter = doc! {
-            "ts": { "$gt": timestamp_at(seal.position.max(recent)) },
+            "ts": { "$gt": timestamp_at(self.after) },
             "op": { "$ne": "n" },
+            "o._id": { "$nin": own.clone() },
+            "o2._id": { "$nin": own },
             "$or": [{ "ns": of_users.clone() }, { "o.applyOps": { "$elemMatch": { "ns": of_users } } }],
         };
         let find = doc! { "find": server::OPLOG, "filter": filter, "projection": { "ts": 1 }, "limit": 1 };
-        Ok(ask(local.all("local", find)).await?.len() as u64)
+        let found = ask(local.all("local", find)).await?;
+        self.after = self.after.max(applied.saturating_sub(OVERLAP));
+        Ok(!found.is_empty())
     }
 }

@@ -60,9 +60,24 @@ fn unreadable(name: &str, error: &LogError) -> Failure {
 
 /// A binary log that is being read.
 pub(super) struct Open {
-    name: String,
-    file: Rc<File>,
+    pub(super) name: String,
+    pub(super) file: Rc<File>,
     pub(super) reader: Reader,
+}
+
+impl Open {
+    /// Moves on to the next file at the end of this one.
+    pub(super) fn next_transaction(&mut self, logs: Logs<'_>) -> Result<Option<Transaction>> {
+        loop {
+            if let Some(transaction) = self.reader.next_transaction().map_err(|error| unreadable(&self.name, &error))? {
+                return Ok(Some(transaction));
+            }
+            let Some(next) = logs.names.iter().skip_while(|name| **name != self.name).nth(1) else {
+                return Ok(None);
+            };
+            *self = logs.open(next)?;
+        }
+    }
 }
 
 /// What was read but is in no entry yet.
@@ -208,7 +223,7 @@ impl Cursor {
         let mut overtaking = 0;
         while index.is_none()
             && overtaking < MOST_OVERTAKING
-            && let Some(transaction) = self.next_transaction(logs)?
+            && let Some(transaction) = self.log.next_transaction(logs)?
         {
             if position::of(self.lineage, &transaction.start.source, transaction.start.number) > Some(position) {
                 overtaking += 1;
@@ -225,19 +240,6 @@ impl Cursor {
         }
         let gtid = position::gtid(self.lineage, position);
         Err(Failure::transient(format!("the binary logs lack the transaction {gtid}. {WAY_ON}")))
-    }
-
-    fn next_transaction(&mut self, logs: Logs<'_>) -> Result<Option<Transaction>> {
-        loop {
-            let log = &mut self.log;
-            if let Some(transaction) = log.reader.next_transaction().map_err(|error| unreadable(&log.name, &error))? {
-                return Ok(Some(transaction));
-            }
-            let Some(next) = logs.names.iter().skip_while(|name| **name != self.log.name).nth(1) else {
-                return Ok(None);
-            };
-            self.log = logs.open(next)?;
-        }
     }
 
     fn add(&mut self, Transaction { start, bytes }: Transaction) {

@@ -17,11 +17,13 @@ mod source;
 mod testing;
 #[cfg(test)]
 mod tests;
+mod watch;
 
 pub(crate) use heartbeat::seal;
 pub(crate) use purge::purge;
 pub(crate) use relay::{Relay, download, write_relay};
 pub(crate) use source::Source;
+pub(crate) use watch::{Watch, last_position};
 
 use driver_core::backup::Result;
 use driver_core::backup::log::{Base, Point};

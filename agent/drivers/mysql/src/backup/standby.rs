@@ -7,7 +7,7 @@ use crate::{Mysql, archive};
 use driver_core::backup::log::{Point, Replay};
 use driver_core::backup::staging::Staging;
 use driver_core::backup::{Backup, Meter, Repository, Result};
-use driver_core::internal::standby::{self, Seal, StandbyDriver, async_trait};
+use driver_core::internal::standby::{self, LogWatch, Seal, StandbyDriver, async_trait};
 use protocol::backup::Failure;
 use protocol::launcher::Program;
 use serde_json::{Value, json};
@@ -75,7 +75,18 @@ impl StandbyDriver for Mysql {
         Ok(Seal { position, writes })
     }
 
-    async fn client_writes(&self, _seal: Seal, _address: IpAddr) -> Result<u64> {
+    async fn mark(&self, _address: IpAddr) -> Result<Seal> {
+        fence::await_last_commits(self).await;
+        let writes = fence::client_writes(self).await.map_err(Failure::transient)?;
+        let position = archive::last_position(self).await.map_err(Failure::transient)?;
+        Ok(Seal { position, writes })
+    }
+
+    fn watch_log(&self, after: u64, _address: IpAddr) -> Option<Box<dyn LogWatch + '_>> {
+        Some(Box::new(archive::Watch::new(self, after)))
+    }
+
+    async fn client_writes(&self, _address: IpAddr) -> Result<u64> {
         fence::client_writes(self).await.map_err(Failure::transient)
     }
 }

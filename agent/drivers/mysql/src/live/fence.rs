@@ -2,6 +2,7 @@
 //!
 //! The probe leaves `offline_mode` on. That spares administrators, but `super_read_only` would also stop joins and the archive.
 
+use super::LiveError;
 use super::clients::{self, IS_CLIENT, IS_REMOTE};
 use super::local_account::{self, LOCAL_USER};
 use crate::Mysql;
@@ -9,6 +10,8 @@ use crate::access::REPLICATION_USER;
 use crate::sql::{Connection, SqlError, literal};
 use crate::volume::Files;
 use driver_core::internal::standby::{self, FENCE};
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
 
 /// The entry that says that the fence has stopped the event scheduler.
 const EVENTS: &str = "events";
@@ -59,12 +62,26 @@ pub(crate) async fn keep(mysql: &Mysql) -> Result<(), SqlError> {
     if local.value("SELECT @@offline_mode").await?.as_deref() != Some("1") {
         local.execute("SET GLOBAL offline_mode = ON").await?;
     }
-    if local.value("SELECT @@event_scheduler").await?.as_deref() == Some("ON") {
-        mysql.files.staging(FENCE).save(EVENTS, &true).map_err(|error| SqlError::Unexpected(error.to_string()))?;
-        local.execute("SET GLOBAL event_scheduler = OFF").await?;
-    }
+    stop_events(mysql, &mut local).await?;
     clients::disconnect(&mut local).await?;
     local.close().await;
+    Ok(())
+}
+
+/// A restart turns the scheduler on again, and events would run as soon as the server is a primary.
+pub(super) async fn prepare_for_group(mysql: &Mysql, local: &mut Connection) -> Result<(), LiveError> {
+    if mysql.on_volume(|files| Ok(is_set(files))).await? {
+        stop_events(mysql, local).await?;
+    }
+    Ok(())
+}
+
+async fn stop_events(mysql: &Mysql, local: &mut Connection) -> Result<(), SqlError> {
+    if local.value("SELECT @@event_scheduler").await?.as_deref() == Some("ON") {
+        let saved = mysql.on_volume(|files| files.staging(FENCE).save(EVENTS, &true)).await;
+        saved.map_err(|error| SqlError::Unexpected(error.to_string()))?;
+        local.execute("SET GLOBAL event_scheduler = OFF").await?;
+    }
     Ok(())
 }
 
@@ -87,6 +104,14 @@ pub(crate) async fn require_no_client(mysql: &Mysql) -> Result<(), SqlError> {
     let user = local.value(&users_query(&format!("{IS_CLIENT} AND PROCESSLIST_COMMAND <> 'Connect'"))).await?;
     local.close().await;
     user.map_or(Ok(()), |user| Err(SqlError::Unexpected(format!("a session of {user:?} has not ended"))))
+}
+
+/// Gives killed sessions a moment to end. An administrator who has connected again must not delay the check for writes.
+pub(crate) async fn await_last_commits(mysql: &Mysql) {
+    let until = Instant::now() + Duration::from_secs(2);
+    while require_no_client(mysql).await.is_err() && Instant::now() < until {
+        sleep(Duration::from_millis(100)).await;
+    }
 }
 
 /// Why a hand-over could lose commits.

@@ -7,7 +7,7 @@ use super::process::{Clients, Process};
 use super::read::{self, Server};
 use super::replication::RelayLog;
 use super::turn::Turn;
-use super::{LiveError, accounts, events, marks, peers, replication, schema};
+use super::{LiveError, accounts, events, fence, marks, peers, replication, schema};
 use crate::sql::{Connection, Endpoint};
 use crate::{Mysql, relay_logs};
 use protocol::regroup::Group;
@@ -188,6 +188,7 @@ impl Membership {
             self.process.facts().waiting = Some(why.to_owned());
             return Ok(RETRY_SOON);
         }
+        fence::prepare_for_group(&self.mysql, connection).await?;
         let _change = self.process.begin_change(Clients::Allowed);
         self.discard_torn_relay_log(ledger.last, group.group()).await?;
         ledger.last = Some(group.group());
@@ -317,6 +318,7 @@ impl Membership {
         let Some(ledger) = notes.ledger.start(group, digest, &executed)? else { return Ok(()) };
         let account = self.mysql.access.replication()?;
         let name = GroupName::of(group);
+        fence::prepare_for_group(&self.mysql, &mut connection).await?;
         let _change = self.process.begin_change(Clients::KeptOut);
         self.discard_torn_relay_log(notes.ledger.last, group).await?;
         self.record_start(ledger).await?;

@@ -1,10 +1,10 @@
 //! Keeps clients out of a member that is not of the primary site, and has the primary tell the other sites.
 
 use super::trouble::Trouble;
-use super::{Seal, StandbyDriver, within};
+use super::{LogWatch, Seal, StandbyDriver, within};
 use crate::BackupDriver;
 use crate::backup::log::HURRY;
-use crate::backup::site::{HandOver, Notice};
+use crate::backup::site::{FirstSeal, HandOver, Notice};
 use crate::backup::staging::Staging;
 use crate::backup::{Repository, Result, io_failure};
 use crate::volume::Volume;
@@ -25,6 +25,7 @@ const SITE: &str = "site";
 const BREACH: &str = "breach";
 /// The last seal with its site's serial, by which a restarted pilot notices the writes in between.
 const SEALED: &str = "sealed";
+const FIRST_SEAL: &str = "first-seal";
 /// A deposed primary may have overwritten the notice.
 const REPEAT_EVERY: Duration = Duration::from_secs(30);
 /// An abandoned command that sets the fence may overtake the first that lifts it.
@@ -61,6 +62,8 @@ pub struct Fence<'a> {
     /// Whether no client can write here.
     pub holds: bool,
     seal: Option<Seal>,
+    first_seal: Option<FirstSeal>,
+    watch: Option<Box<dyn LogWatch + 'a>>,
     /// The passes that still hurry the archiver after the seal.
     hurried_passes: u32,
     is_breached: bool,
@@ -84,6 +87,8 @@ impl<'a> Fence<'a> {
             site,
             holds: false,
             seal: None,
+            first_seal: None,
+            watch: None,
             hurried_passes: 0,
             is_breached,
             lifted: None,
@@ -115,14 +120,12 @@ impl<'a> Fence<'a> {
             self.staging.volume.create_directories(&directory).map_err(failed)?;
             self.staging.save(SITE, site).map_err(failed)?;
             self.site = site.clone();
-            self.seal = None;
             self.is_breached = false;
             self.lifted = None;
-            self.published = None;
+            self.forget_seal();
         }
         if !input.is_primary {
-            self.seal = None;
-            self.published = None;
+            self.forget_seal();
         }
         if site.is_fenced() {
             self.close(input).await?;
@@ -134,6 +137,13 @@ impl<'a> Fence<'a> {
             self.publish(&input.home).await?;
         }
         if self.is_breached { Err(Failure::permanent(BREACHED)) } else { Ok(()) }
+    }
+
+    fn forget_seal(&mut self) {
+        self.seal = None;
+        self.first_seal = None;
+        self.watch = None;
+        self.published = None;
     }
 
     async fn close(&mut self, input: &FenceInput) -> Result<()> {
@@ -189,14 +199,18 @@ impl<'a> Fence<'a> {
             self.hurried_passes -= 1;
             HURRY.notify_one();
         }
-        self.check_seal(seal).await
+        self.check_counter(seal).await?;
+        if self.first_seal.is_none() {
+            self.first_seal = self.find_first_seal(seal, &input.home).await?;
+        }
+        self.check_log().await
     }
 
     async fn make_seal(&mut self) -> Result<Seal> {
         if let Ok((serial, earlier)) = self.staging.load::<(u64, Seal)>(SEALED)
             && serial == self.site.serial
         {
-            self.check_seal(earlier).await?;
+            self.check_counter(earlier).await?;
         }
         let seal = if self.site.successor.is_some() {
             self.hurried_passes = 8;
@@ -209,12 +223,44 @@ impl<'a> Fence<'a> {
         Ok(*self.seal.insert(seal))
     }
 
-    async fn check_seal(&mut self, seal: Seal) -> Result<()> {
-        if !self.is_breached && self.driver.client_writes(seal, self.address).await? > seal.writes {
-            self.is_breached = true;
-            self.staging.save(BREACH, &self.site.serial).map_err(io_failure("write to", &self.staging.directory()))?;
+    /// An earlier pilot of this member has left its seal on the volume, and an earlier primary in the notice.
+    async fn find_first_seal(&self, seal: Seal, home: &str) -> Result<Option<FirstSeal>> {
+        let Some(mut log) = self.backups.log_source(self.address) else { return Ok(None) };
+        let mut first = FirstSeal { serial: self.site.serial, history: log.history().await?, position: seal.position };
+        let saved = self.staging.load(FIRST_SEAL).ok();
+        first.extend_to(saved.clone());
+        if saved.as_ref() != Some(&first) {
+            self.staging.save(FIRST_SEAL, &first).map_err(io_failure("write to", &self.staging.directory()))?;
+        }
+        let repository = Repository::open(&self.backups.settings().storage)?;
+        let notice = within(10, "the backup destination", repository.notice(home)).await?;
+        first.extend_to(notice.and_then(|notice| notice.first_seal));
+        Ok(Some(first))
+    }
+
+    async fn check_counter(&mut self, seal: Seal) -> Result<()> {
+        if !self.is_breached && self.driver.client_writes(self.address).await? > seal.writes {
+            self.note_breach()?;
         }
         Ok(())
+    }
+
+    async fn check_log(&mut self) -> Result<()> {
+        if !self.is_breached
+            && let Some(first) = &self.first_seal
+            && let Some(mut watch) = self.watch.take().or_else(|| self.driver.watch_log(first.position, self.address))
+        {
+            if watch.has_write().await? {
+                return self.note_breach();
+            }
+            self.watch = Some(watch);
+        }
+        Ok(())
+    }
+
+    fn note_breach(&mut self) -> Result<()> {
+        self.is_breached = true;
+        self.staging.save(BREACH, &self.site.serial).map_err(io_failure("write to", &self.staging.directory()))
     }
 
     async fn publish(&mut self, home: &str) -> Result<()> {
@@ -222,13 +268,14 @@ impl<'a> Fence<'a> {
         let sealed = if fenced { self.site.successor.clone().zip(self.seal) } else { None };
         let hand_over = sealed.map(|(successor, seal)| HandOver { successor, position: seal.position });
         let is_current = |(old, at): &(Notice, Instant)| {
-            old.fenced == fenced && old.hand_over == hand_over && at.elapsed() < REPEAT_EVERY
+            let is_same = old.fenced == fenced && old.hand_over == hand_over && old.first_seal == self.first_seal;
+            is_same && at.elapsed() < REPEAT_EVERY
         };
         if self.published.as_ref().is_some_and(is_current) {
             return Ok(());
         }
         let Some(mut log) = self.backups.log_source(self.address) else { return Ok(()) };
-        let notice = Notice { history: log.history().await?, fenced, hand_over };
+        let notice = Notice { history: log.history().await?, fenced, hand_over, first_seal: self.first_seal.clone() };
         let repository = Repository::open(&self.backups.settings().storage)?;
         within(10, "the backup destination", repository.write_notice(home, &notice)).await?;
         self.published = Some((notice, Instant::now()));

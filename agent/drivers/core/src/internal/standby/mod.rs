@@ -102,15 +102,26 @@ pub trait StandbyDriver {
     async fn seal(&self, address: IpAddr) -> Result<Seal>;
 
     /// Stands in for the seal on a site that hands over to no other. It commits nothing.
-    async fn mark(&self, address: IpAddr) -> Result<Seal> {
-        let start = Seal { position: 0, writes: 0 };
-        Ok(Seal { writes: self.client_writes(start, address).await?, ..start })
+    async fn mark(&self, _address: IpAddr) -> Result<Seal> {
+        Ok(Seal { position: 0, writes: 0 })
     }
 
-    /// A number that rises if an administrator passes the fence, and writes after the seal.
-    async fn client_writes(&self, _seal: Seal, _address: IpAddr) -> Result<u64> {
+    /// A counter of the running server that rises if an administrator passes the fence, even with a write that is not logged.
+    async fn client_writes(&self, _address: IpAddr) -> Result<u64> {
         Ok(0)
     }
+
+    /// Watches the local log after a seal's position. `None` if no client can pass the fence.
+    fn watch_log(&self, _after: u64, _address: IpAddr) -> Option<Box<dyn LogWatch + '_>> {
+        None
+    }
+}
+
+/// Finds the writes past the fence in the log, which outlasts restarts and failovers.
+#[async_trait(?Send)]
+pub trait LogWatch {
+    /// Whether a client has written since the last call. After an error, drop the watch.
+    async fn has_write(&mut self) -> Result<bool>;
 }
 
 /// The time up to which a batch is replayed.
