@@ -15,7 +15,9 @@ use bootstrap::database::postgresql::PORT;
 use driver_core::socket::SocketPath;
 use driver_core::volume::if_found;
 use rustix::process::{Pid, Signal, kill_process};
+use std::convert::Infallible;
 use std::fs::{self, File};
+use std::future::pending;
 use std::io::{Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
@@ -79,6 +81,19 @@ impl PrivateServer {
         settings: &[(&str, &str)],
         file: &str,
     ) -> Result<Self, TaskError> {
+        let Ok(server) = Self::start_unless(launch, kind, data, settings, file, pending::<Infallible>()).await?;
+        Ok(server)
+    }
+
+    /// As [`Self::start`]. If `give_up` ends first, it shuts the server down cleanly, and returns that output.
+    pub(crate) async fn start_unless<T>(
+        launch: &Launch,
+        kind: &str,
+        data: &Path,
+        settings: &[(&str, &str)],
+        file: &str,
+        give_up: impl Future<Output = T>,
+    ) -> Result<Result<Self, T>, TaskError> {
         let binaries = Binaries::for_data(launch, data).await?;
         let home = launch.config.join(format!("private-{kind}"));
         if_found(fs::remove_dir_all(&home)).map_err(failed("remove", &home))?;
@@ -110,7 +125,14 @@ impl PrivateServer {
             Process::spawn(launch, kind, command)
         };
         let mut process = spawn()?;
-        let mut login = process.await_login(&home).await?;
+        let mut login = tokio::select! {
+            biased;
+            login = process.await_login(&home) => login?,
+            output = give_up => {
+                process.stop().await?;
+                return Ok(Err(output));
+            }
+        };
         // The data may be of a moment at which the supervisor's role was dropped or locked.
         if login.as_ref().is_err_and(SqlError::is_refused_login) {
             process.stop().await?;
@@ -121,7 +143,7 @@ impl PrivateServer {
             login = process.await_login(&home).await?;
         }
         let client = login.map_err(|error| TaskError::Refused(format!("{error}: see {}", process.log.display())))?;
-        Ok(Self { client, binaries, process, home, socket })
+        Ok(Ok(Self { client, binaries, process, home, socket }))
     }
 
     /// Another session like [`Self::client`].

@@ -47,12 +47,15 @@ struct Replayer<'a> {
     /// The paused server, and the timeline along which it recovers.
     paused: Option<(PrivateServer, u32)>,
     limits: Highest,
+    /// Whether the last start has ended without a session.
+    took_no_session: bool,
 }
 
 pub(super) async fn run(launch: &Launch, kind: &'static str) -> Result<(), Failure> {
     let staging = Staging::new(launch.files.volume(), launch.files.staging_dir(kind), kind);
     let _turn = staging.take_turn().await.map_err(Failure::transient)?;
-    let mut replayer = Replayer { launch, staging: &staging, paused: None, limits: Highest::default() };
+    let mut replayer =
+        Replayer { launch, staging: &staging, paused: None, limits: Highest::default(), took_no_session: false };
     let served = serve(&staging, async |order: Order| replayer.apply(order.wal).await.map_err(failure)).await;
     if let Some((server, _)) = replayer.paused
         && let Err(error) = server.stop().await
@@ -102,8 +105,10 @@ impl Replayer<'_> {
             Some(server)
         } else {
             self.raise_limits().await?;
-            start(self.launch, self.staging, &self.limits, wal).await?
+            let patience = Duration::from_secs(if self.took_no_session { 1 } else { 4 });
+            start(self.launch, self.staging, &self.limits, wal, patience).await?
         };
+        self.took_no_session = server.is_none();
         let Some(mut server) = server else { return Ok(true) };
         let replayed = replay(&server, Lsn(wal.end)).await;
         // The source may hold a lock on a catalog until a later batch. The next start replays without a session.
@@ -156,13 +161,14 @@ async fn replay(server: &PrivateServer, end: Lsn) -> Result<bool, TaskError> {
     }
 }
 
-/// `None` if the server has replayed all, and takes no session yet. That lasts while a catalog is locked, or a
+/// `None` if the server has replayed all, and takes no session within `patience`. That lasts while a catalog is locked, or a
 /// transaction has many subtransactions.
 async fn start(
     launch: &Launch,
     staging: &Staging<'_>,
     limits: &Highest,
     wal: Rebuilt,
+    patience: Duration,
 ) -> Result<Option<PrivateServer>, TaskError> {
     let data = staging.data();
     prepare(launch, &data, wal).await?;
@@ -175,22 +181,17 @@ async fn start(
     settings.extend(limits.iter().map(|(name, value)| (*name, value.as_str())));
     settings.push(("recovery_target_timeline", &timeline));
     let extensions = Extensions::read(launch)?.text();
-    tokio::select! {
-        biased;
-        server = PrivateServer::start(launch, staging.kind(), &data, &settings, &extensions) => return server.map(Some),
-        () = awaits_wal(&log) => {}
-    }
-    await_exit(&data).await;
-    Ok(None)
+    // A clean shutdown makes a restartpoint. Without one, each start would replay all earlier batches again.
+    let give_up = awaits_wal(&log, patience);
+    Ok(PrivateServer::start_unless(launch, staging.kind(), &data, &settings, &extensions, give_up).await?.ok())
 }
 
-async fn awaits_wal(log: &Path) {
-    let mut looks = 0;
-    while looks < 5 {
-        sleep(Duration::from_secs(1)).await;
-        let text = String::from_utf8_lossy(&std::fs::read(log).unwrap_or_default()).into_owned();
-        looks += u32::from(text.contains("waiting for WAL to become available"));
+async fn awaits_wal(log: &Path, patience: Duration) {
+    let text = || String::from_utf8_lossy(&std::fs::read(log).unwrap_or_default()).into_owned();
+    while !text().contains("waiting for WAL to become available") {
+        sleep(10 * POLL_EVERY).await;
     }
+    sleep(patience).await;
 }
 
 /// Removes what an interrupted download or server has left.
