@@ -3,9 +3,10 @@
 import socket
 from contextlib import closing
 from dataclasses import replace
+from pathlib import Path
 
-from clients import Postgresql
-from commands import eventually, refusal
+from clients import Postgresql, programs
+from commands import eventually, refusal, run
 from pair import Pair
 from scenarios import quiet_moment, rfc3339
 from sites import Site
@@ -71,7 +72,64 @@ def promotion_to_a_time_replays_a_raised_limit(pair: Pair) -> None:
     pair.check_data()
 
 
+def tool(name: str, *arguments: object) -> str:
+    return run(f"{programs('.ci/postgresql', '18')}/{name}", *arguments)
+
+
+def worker_that_can_pass_the_fence_is_named(pair: Pair) -> None:
+    source = pair.source
+    library = source.directory.parent / "worker.so"
+    flags = ["-shared", "-fPIC", "-Wall", "-Wextra", "-Werror", "-isystem", tool("pg_config", "--includedir-server")]
+    # The server was built with an older C library, which had this header.
+    library.with_name("xlocale.h").touch()
+    run("cc", *flags, "-idirafter", library.parent, "-o", library, Path(__file__).with_name("worker.c"))
+    administer(source, f"CREATE FUNCTION start_worker(text) RETURNS bool LANGUAGE c AS '{library}'")
+    administer(source, "ALTER DATABASE shop SET default_transaction_read_only = off")
+    # The setting alone does no harm.
+    source.pilot("demote", "-y")
+    assert not source.status()["problem"]
+    source.pilot("demote", "-y", "--undo")
+    pair.await_write(source)
+
+    assert administer(source, f"SELECT start_worker('{library}')") == [b"t"]
+    remedy = "ALTER DATABASE shop RESET default_transaction_read_only"
+    assert remedy in refusal(pair.standby.pilot, *pair.move_command())
+    pair.await_write(source)
+    refusal(source.pilot, "demote", "-y")
+    source.await_problem('worker "scheduler"')
+    pair.check_fenced(source)
+    source.pilot("demote", "-y", "--undo")
+    pair.await_write(source)
+    administer(source, remedy)
+    pair.move()
+
+
+def copy_keeps_its_progress_during_many_subtransactions(pair: Pair) -> None:
+    def redo_points() -> set[str]:
+        controls = pair.standby.directory.glob("volumes/*/*/staged/standby/*/global/pg_control")
+        texts = [tool("pg_controldata", control.parents[1]) for control in controls]
+        return {text.split("REDO location:")[1].split()[0] for text in texts}
+
+    def checkpoint_reaches_the_copies() -> None:
+        [redo] = administer(pair.source, "CHECKPOINT; SELECT redo_lsn FROM pg_control_checkpoint()")
+        eventually("the restartpoint", lambda: redo_points() == {redo.decode()})
+
+    with closing(Postgresql(pair.source.login("app"))) as session:
+        session.sql("BEGIN" + "; SAVEPOINT step; INSERT INTO filler (body) VALUES ('open')" * 100)
+        with pair.writing(pair.source):
+            checkpoint_reaches_the_copies()
+            # A server that starts from that checkpoint takes no session while the transaction is open.
+            pair.standby.kill_pilots()
+            pair.catch_up()
+            checkpoint_reaches_the_copies()
+        pair.settle()
+        pair.move()
+    assert administer(pair.source, "SELECT count(*) FROM filler WHERE body = 'open'") == [b"0"]
+
+
 ALL = [
+    worker_that_can_pass_the_fence_is_named,
+    copy_keeps_its_progress_during_many_subtransactions,
     fence_ends_the_session_of_a_dropped_role,
     fence_ends_a_login_in_progress,
     fence_disables_subscriptions,

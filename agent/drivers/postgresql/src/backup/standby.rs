@@ -21,6 +21,15 @@ use std::net::IpAddr;
 const SEAL: &str = "SELECT pg_logical_emit_message(true, 'pilotmesh-hand-over', '')";
 const SUBSCRIPTIONS: &str = "SELECT subname FROM pg_subscription WHERE subenabled";
 const PREPARED: &str = "SELECT gid FROM pg_prepared_xacts";
+/// The background workers of extensions, other than a `pg_cron` that the fence can stop.
+const WORKERS: &str = "SELECT backend_type FROM pg_stat_activity WHERE usesysid IS NOT NULL \
+    AND backend_type !~ '^(client backend|walsender|logical replication|parallel worker|autovacuum|slotsync)' \
+    AND NOT (backend_type ~ '^pg_cron' AND EXISTS (SELECT FROM pg_settings WHERE name = 'cron.launch_active_jobs'))";
+/// The databases and roles whose settings outrank the fence's, as `ALTER` names them.
+const WRITABLE: &str = "SELECT coalesce(nullif(concat_ws(' IN ', 'ROLE ' || quote_ident(rolname), \
+    'DATABASE ' || quote_ident(datname)), ''), 'ROLE ALL') FROM pg_db_role_setting \
+    LEFT JOIN pg_roles r ON r.oid = setrole LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) setting \
+    WHERE setting ~* '^default_transaction_read_only=(of|f|n|0)'";
 
 #[async_trait(?Send)]
 impl StandbyDriver for Postgresql {
@@ -98,6 +107,22 @@ impl StandbyDriver for Postgresql {
         let sealed = local.committed_row(SEAL).await.map_err(Failure::transient)?.lsn(0);
         Ok(Seal { position: sealed.ok_or_else(|| Failure::transient("the last commit has no LSN"))?.0, writes: 0 })
     }
+
+    async fn mark(&self, _address: IpAddr) -> Result<Seal> {
+        let local = self.access.local().await.map_err(Failure::transient)?;
+        refuse_writable_worker(&local).await?;
+        Ok(Seal { position: 0, writes: 0 })
+    }
+}
+
+/// Only `default_transaction_read_only` fences a background worker.
+async fn refuse_writable_worker(local: &Connection) -> Result<()> {
+    let Some(worker) = first(local, WORKERS).await? else { return Ok(()) };
+    let Some(owner) = first(local, WRITABLE).await? else { return Ok(()) };
+    Err(Failure::permanent(format!(
+        "the background worker {worker:?} can write past the fence: run `ALTER {owner} RESET default_transaction_read_only`, \
+         and restart the members. At a demoted site, remove its extension from shared_preload_libraries instead"
+    )))
 }
 
 async fn check_and_checkpoint(driver: &Postgresql) -> Result<Connection> {
@@ -112,6 +137,7 @@ async fn check_and_checkpoint(driver: &Postgresql) -> Result<Connection> {
             "the prepared transaction {name:?} would be lost: commit it or roll it back"
         )));
     }
+    refuse_writable_worker(&local).await?;
     local.set_deadline(UNLIMITED);
     local.execute("CHECKPOINT").await.map_err(Failure::transient)?;
     Ok(local)

@@ -129,6 +129,8 @@ impl Lines {
         // Background workers pass `pg_hba.conf`.
         if wanted.is_fenced {
             self.set("default_transaction_read_only", "on");
+            // A job, its role or its database can override that default.
+            self.set("cron.launch_active_jobs", "off");
         }
         self.set("primary_conninfo", conninfo);
         self.set("primary_slot_name", wanted.upstream.as_ref().map_or("", |stream| stream.slot.as_str()));
