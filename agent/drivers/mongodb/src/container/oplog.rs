@@ -16,8 +16,10 @@ use bson::{DateTime, Document, Timestamp, doc};
 use driver_core::volume::{ORDINARY, if_found};
 use serde::{Deserialize, Serialize};
 use std::io;
+use std::time::Duration;
 
 const LONGEST_SEAL: u64 = 1 << 20;
+const CHECKPOINT_ATTEMPTS: u32 = 75;
 /// The database that holds the users' collections of `local` while that is dropped.
 const PARKING: &str = "pilotmesh-local";
 /// How the names of the server's own collections in `local` begin.
@@ -47,12 +49,16 @@ pub(super) async fn seal(launch: &Launch, staging: &Staging<'_>, client: &mut Cl
 async fn checkpoint(client: &mut Client) -> Result<(), WireError> {
     let note = doc! { "appendOplogNote": 1, "data": { "msg": "staged" }, "writeConcern": { "w": "majority" } };
     let written = client.admin(note).await?.get_timestamp("operationTime")?;
-    client.admin(doc! { "fsync": 1 }).await?;
-    let status = client.admin(doc! { "replSetGetStatus": 1 }).await?;
-    if status.get_timestamp("lastStableRecoveryTimestamp")? < written {
-        return Err(WireError::Unsafe("MongoDB has not checkpointed the staged data: try again".to_owned()));
+    // A checkpoint ends at the stable timestamp, which can trail the acknowledgement.
+    for _ in 0..CHECKPOINT_ATTEMPTS {
+        client.admin(doc! { "fsync": 1 }).await?;
+        let status = client.admin(doc! { "replSetGetStatus": 1 }).await?;
+        if status.get_timestamp("lastStableRecoveryTimestamp")? >= written {
+            return Ok(());
+        }
+        tokio::time::sleep(Duration::from_millis(200)).await;
     }
-    Ok(())
+    Err(WireError::Unsafe("MongoDB has not checkpointed the staged data: try again".to_owned()))
 }
 
 /// Replaces the oplog if the member's data is sealed. Safe to repeat.
