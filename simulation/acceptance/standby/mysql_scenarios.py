@@ -72,6 +72,7 @@ def administrators_read_is_no_breach(pair: Pair) -> None:
     source = pair.source
     source.pilot("demote", "-y")
     eventually("the read", lambda: query(source, "SELECT 1 INTO @one; SELECT @one", "root") == [b"1"])
+    eventually("the statistics", lambda: query(source, "/* a client's name */ ANALYZE TABLE orders", "root"))
     time.sleep(5)
     assert not source.status()["problem"]
     source.pilot("demote", "-y", "--undo")
@@ -83,6 +84,18 @@ def prepared_ddl_is_a_breach(pair: Pair) -> None:
     ddl = "PREPARE step FROM 'CREATE TABLE IF NOT EXISTS late (id int PRIMARY KEY)'; EXECUTE step"
     eventually("the DDL", lambda: query(source, ddl, "root") == [])
     source.await_problem("passed the fence")
+    source.pilot("demote", "-y", "--undo")
+
+
+def changed_password_stays_a_breach_after_a_failover(pair: Pair) -> None:
+    source = pair.source
+    query(source, "CREATE USER clerk IDENTIFIED BY 'first'", "root")
+    source.pilot("demote", "-y")
+    eventually("the change", lambda: query(source, "SET PASSWORD FOR clerk = 'second'", "root") == [])
+    source.await_problem("passed the fence")
+    if source.members > 1:
+        source.pilot("switchover", "--timeout=5m")
+        eventually("the next primary", lambda: "passed the fence" in str(source.reports()[source.primary()["name"]]))
     source.pilot("demote", "-y", "--undo")
 
 
@@ -107,6 +120,7 @@ def restart_runs_no_event_behind_the_fence(pair: Pair) -> None:
         return eventually("the count", lambda: query(source, "SELECT count(*) FROM ticks", "root"))
 
     query(source, "CREATE TABLE ticks (id serial PRIMARY KEY)")
+    query(source, "CREATE TABLE cache (id int PRIMARY KEY) ENGINE = MEMORY")
     query(source, "CREATE EVENT tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO ticks VALUES ()")
     source.pilot("demote", "-y")
     before = ticks()
@@ -115,14 +129,17 @@ def restart_runs_no_event_behind_the_fence(pair: Pair) -> None:
     pair.await_copies(time.time())
     source.await_ready()
     assert ticks() == before
+    eventually("the emptied table", lambda: query(source, "SELECT count(*) FROM cache", "root"))
+    time.sleep(3)
     assert not source.status()["problem"]
     source.pilot("demote", "-y", "--undo")
     eventually("the event", lambda: ticks() != before)
-    query(source, "DROP EVENT tick")
+    query(source, "DROP EVENT tick; DROP TABLE cache")
 
 
 ALL = [
     prepared_ddl_is_a_breach,
+    changed_password_stays_a_breach_after_a_failover,
     compressed_heartbeat_is_no_breach,
     restart_runs_no_event_behind_the_fence,
     administrators_read_is_no_breach,

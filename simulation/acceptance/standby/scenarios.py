@@ -334,6 +334,15 @@ def disaster_and_return_of_the_old_site(pair: Pair) -> None:
     pair.move()
 
 
+def pass_the_fence(site: Site) -> None:
+    def writes() -> bool:
+        with site.session("root" if site.database == "mysql" else "admin") as session:
+            session.write(time.time_ns())
+        return True
+
+    eventually("the administrator's write", writes)
+
+
 def administrator_is_followed_and_noticed(pair: Pair) -> None:
     source = pair.source
     if source.database == "postgresql":
@@ -345,13 +354,8 @@ def administrator_is_followed_and_noticed(pair: Pair) -> None:
         pair.catch_up()
         return
 
-    def passes_the_fence() -> bool:
-        with source.session("root" if source.database == "mysql" else "admin") as session:
-            session.write(time.time_ns())
-        return True
-
     source.pilot("demote", "-y")
-    eventually("the administrator's write", passes_the_fence)
+    pass_the_fence(source)
     source.await_condition("FenceFailed")
     source.kill_pilots()
     time.sleep(15)
@@ -390,20 +394,35 @@ def write_before_a_crash_is_noticed(pair: Pair) -> None:
     source.await_condition("FenceFailed", False)
 
 
+def write_is_noticed_without_the_bucket(pair: Pair) -> None:
+    source = pair.source
+    source.gateway.reaches_own = False
+    source.pilot("demote", "-y")
+    time.sleep(25)
+    assert not source.status()["problem"]
+    pass_the_fence(source)
+    source.await_problem("passed the fence")
+    source.pilot("demote", "-y", "--undo")
+    source.gateway.reaches_own = True
+
+
 def new_password_of_the_pilots_is_no_breach(pair: Pair) -> None:
     source = pair.source
     assert source.has_passwords, "this scenario needs --passwords"
     source.pilot("demote", "-y")
     secret = source.directory / "secrets" / "pilot"
-    (secret / "password").write_text(f"New-{time.time_ns()}")
-    login = replace(source.login("pilot"), user=(secret / "username").read_text())
 
     def logs_in() -> bool:
+        login = replace(source.login("pilot"), user=(secret / "username").read_text())
         with closing(SESSIONS[source.database](login)) as session:
             session.ping()
         return True
 
+    (secret / "password").write_text(f"New-{time.time_ns()}")
     eventually("the new password", logs_in)
+    if source.database == "mongodb":
+        (secret / "username").write_text("renamed")
+        eventually("the new user", logs_in)
     time.sleep(5)
     assert not source.status()["problem"]
     source.pilot("demote", "-y", "--undo")
@@ -448,4 +467,8 @@ ALL = [
     disaster_and_return_of_the_old_site,
 ]
 # For the databases whose administrators can pass the fence.
-BREACHES = [write_before_a_crash_is_noticed, new_password_of_the_pilots_is_no_breach]
+BREACHES = [
+    write_before_a_crash_is_noticed,
+    write_is_noticed_without_the_bucket,
+    new_password_of_the_pilots_is_no_breach,
+]

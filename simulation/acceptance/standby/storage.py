@@ -58,6 +58,7 @@ class Gateway(ThreadingHTTPServer):
         self.minio = minio
         self.bucket = bucket
         self.url = f"http://{minio.host}:{self.server_port}"
+        self.reaches_own = True
         self.reaches_others = True
         self.reads: list[str] = []
         self.refused_writes: list[str] = []
@@ -92,6 +93,8 @@ class Relay(BaseHTTPRequestHandler):
             if not self.server.reaches_others:
                 raise ConnectionAbortedError
             self.server.reads.append(self.path)
+        elif not self.server.reaches_own:
+            raise ConnectionAbortedError
         self.forward(body)
 
     def forward(self, body: bytes) -> None:

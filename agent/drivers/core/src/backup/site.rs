@@ -24,16 +24,20 @@ pub(crate) struct FirstSeal {
     pub(crate) serial: u64,
     pub(crate) history: String,
     pub(crate) position: u64,
+    /// Whether a primary has noticed such a write.
+    #[serde(default)]
+    pub(crate) breached: bool,
 }
 
 impl FirstSeal {
-    /// Takes the position of an earlier seal of the same demotion and history.
+    /// Takes over an earlier seal of the same demotion and history.
     pub(crate) fn extend_to(&mut self, other: Option<Self>) {
         if let Some(other) = other
             && other.serial == self.serial
             && other.history == self.history
         {
             self.position = self.position.min(other.position);
+            self.breached |= other.breached;
         }
     }
 }

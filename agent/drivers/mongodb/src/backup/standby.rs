@@ -4,7 +4,6 @@
 
 use super::handover::{ENTRIES, Order};
 use super::{Backups, Contents, ask, restore, server};
-use crate::access::read_user;
 use crate::archive::timestamp_at;
 use crate::container::stage::switch::durable;
 use crate::import::fence;
@@ -177,12 +176,13 @@ impl LogWatch for OplogWatch<'_> {
         let applied = ask(server::applied(&mut local)).await?;
         // The pilots change their role and user when their Secret changes.
         let mut own = vec![format!("admin.{ROLE}")];
-        if let Some(secret) = &self.backups.mongo.access.credentials {
-            own.push(format!("admin.{}", read_user(secret).map_err(Failure::transient)?.username));
+        let pilots = doc! { "find": "system.users", "filter": { "roles": { "role": ROLE, "db": "admin" } }, "projection": { "_id": 1 } };
+        for user in ask(local.all("admin", pilots)).await? {
+            own.extend(user.get_str("_id").map(str::to_owned));
         }
         let of_users = doc! { "$not": { "$regex": r"^(config\.|local\.|admin\.(\$cmd|system\.(?!users|roles)))" }, "$exists": true };
         let filter = doc! {
-            "ts": { "$gt": timestamp_at(self.after) },
+            "ts": { "$gt": timestamp_at(self.after), "$lte": timestamp_at(applied) },
             "op": { "$ne": "n" },
             "o._id": { "$nin": own.clone() },
             "o2._id": { "$nin": own },

@@ -140,7 +140,7 @@ pub(crate) async fn obstacle(mysql: &Mysql) -> Result<Option<String>, SqlError> 
 /// `SELECT … INTO` counts as a changed row. The writes of a function that it calls count under another name.
 pub(crate) async fn client_writes(mysql: &Mysql) -> Result<u64, SqlError> {
     let query = format!(
-        "SELECT SUM(SUM_ROWS_AFFECTED + (COUNT_STAR - SUM_ERRORS) * (EVENT_NAME REGEXP '/(create|alter|drop|rename|truncate|grant|revoke)')) \
+        "SELECT SUM(SUM_ROWS_AFFECTED + (COUNT_STAR - SUM_ERRORS) * (EVENT_NAME REGEXP '/(create|alter|drop|rename|truncate|grant|revoke|set_password)')) \
          FROM performance_schema.events_statements_summary_by_user_by_event_name \
          WHERE COUNT_STAR > 0 AND EVENT_NAME <> 'statement/sql/select' AND USER NOT IN ({}, 'mysql.session', 'system user')",
         own_users()

@@ -70,6 +70,7 @@ pub struct Fence<'a> {
     lifted: Option<Instant>,
     published: Option<(Notice, Instant)>,
     trouble: Trouble,
+    notice_trouble: Trouble,
 }
 
 impl<'a> Fence<'a> {
@@ -94,6 +95,7 @@ impl<'a> Fence<'a> {
             lifted: None,
             published: None,
             trouble,
+            notice_trouble: Trouble::default(),
         }
     }
 
@@ -134,7 +136,13 @@ impl<'a> Fence<'a> {
         }
         if input.is_primary {
             self.keep_seal(input).await?;
-            self.publish(&input.home).await?;
+            let started = Instant::now();
+            let published = self.publish(&input.home).await;
+            if site.successor.is_some() && !self.is_breached {
+                return published;
+            }
+            // Only a hand-over depends on the notice. The log archive reports a failing destination.
+            self.notice_trouble.note("publish the site's notice", started, published);
         }
         if self.is_breached { Err(Failure::permanent(BREACHED)) } else { Ok(()) }
     }
@@ -201,7 +209,7 @@ impl<'a> Fence<'a> {
         }
         self.check_counter(seal).await?;
         if self.first_seal.is_none() {
-            self.first_seal = self.find_first_seal(seal, &input.home).await?;
+            self.first_seal = self.own_first_seal(seal).await?;
         }
         self.check_log().await
     }
@@ -223,19 +231,30 @@ impl<'a> Fence<'a> {
         Ok(*self.seal.insert(seal))
     }
 
-    /// An earlier pilot of this member has left its seal on the volume, and an earlier primary in the notice.
-    async fn find_first_seal(&self, seal: Seal, home: &str) -> Result<Option<FirstSeal>> {
+    /// An earlier pilot of this member has left its seal on the volume.
+    async fn own_first_seal(&self, seal: Seal) -> Result<Option<FirstSeal>> {
         let Some(mut log) = self.backups.log_source(self.address) else { return Ok(None) };
-        let mut first = FirstSeal { serial: self.site.serial, history: log.history().await?, position: seal.position };
-        let saved = self.staging.load(FIRST_SEAL).ok();
-        first.extend_to(saved.clone());
-        if saved.as_ref() != Some(&first) {
-            self.staging.save(FIRST_SEAL, &first).map_err(io_failure("write to", &self.staging.directory()))?;
-        }
+        let history = log.history().await?;
+        let mut first = FirstSeal { serial: self.site.serial, history, position: seal.position, breached: false };
+        first.extend_to(self.staging.load(FIRST_SEAL).ok());
+        self.staging.save(FIRST_SEAL, &first).map_err(io_failure("write to", &self.staging.directory()))?;
+        Ok(Some(first))
+    }
+
+    /// An earlier primary has left its seal in the notice, so this comes before the first one is published.
+    async fn inherit_first_seal(&mut self, home: &str) -> Result<()> {
+        let Some(first) = &mut self.first_seal else { return Ok(()) };
         let repository = Repository::open(&self.backups.settings().storage)?;
         let notice = within(10, "the backup destination", repository.notice(home)).await?;
+        let own_position = first.position;
         first.extend_to(notice.and_then(|notice| notice.first_seal));
-        Ok(Some(first))
+        if first.breached {
+            self.note_breach()?;
+        } else if first.position < own_position {
+            self.watch = None;
+            self.check_log().await?;
+        }
+        Ok(())
     }
 
     async fn check_counter(&mut self, seal: Seal) -> Result<()> {
@@ -264,6 +283,12 @@ impl<'a> Fence<'a> {
     }
 
     async fn publish(&mut self, home: &str) -> Result<()> {
+        if self.published.is_none() {
+            self.inherit_first_seal(home).await?;
+        }
+        if let Some(first) = &mut self.first_seal {
+            first.breached = self.is_breached;
+        }
         let fenced = self.holds && !self.is_breached;
         let sealed = if fenced { self.site.successor.clone().zip(self.seal) } else { None };
         let hand_over = sealed.map(|(successor, seal)| HandOver { successor, position: seal.position });
