@@ -52,7 +52,7 @@ def one_time_event_runs_once(pair: Pair) -> None:
     with pair.moving():
         notes = pair.standby.pilot(*pair.move_command())
     # A second run can also fail, while the new server is still read-only.
-    assert "do not run until you enable them with ALTER EVENT: shop.past" in notes, notes
+    assert "note: these events run as soon as they are restored: shop.future" in notes.splitlines(), notes
     eventually("the scheduler", lambda: query(pair.source, "SELECT @@event_scheduler") == [b"ON"])
     time.sleep(3)
     assert query(pair.source, "SELECT count(*) FROM bonuses") == [b"1"]
