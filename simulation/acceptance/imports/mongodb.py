@@ -13,7 +13,10 @@ import bson
 from pymongo import MongoClient
 from pymongo.database import Database
 from pymongo.errors import PyMongoError
-from servers import PASSWORD, Failed, Login, Server, eventually, run
+from support.commands import Failed, eventually, run, shell
+from support.servers import Login
+
+from imports.servers import PASSWORD, Server
 
 
 class Mongodb(Server):
@@ -129,4 +132,4 @@ class Mongodb(Server):
         login = '-u admin -p "$SOURCE" --authenticationDatabase admin'
         dump = f"{tools}/mongodump --port {self.port} {login} --db {database} --archive"
         load = f"{tools}/mongorestore --host {target.host} --archive --nsFrom '{database}.*' --nsTo 'baseline.*'"
-        run("bash", "-o", "pipefail", "-c", f"{dump} | {load}", SOURCE=PASSWORD)
+        shell(f"{dump} | {load}", SOURCE=PASSWORD)

@@ -6,7 +6,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from servers import PASSWORD, Login, Server, eventually, run
+from support.commands import eventually, run, shell
+from support.servers import Login
+
+from imports.servers import PASSWORD, Server
 
 PRIVILEGES = """SELECT, SHOW VIEW, TRIGGER, EVENT, XA_RECOVER_ADMIN, SYSTEM_VARIABLES_ADMIN,
     REPLICATION SLAVE, REPLICATION CLIENT, RELOAD, PROCESS"""
@@ -91,4 +94,4 @@ class Mysql(Server):
         self.sql(target, "mysql", "CREATE DATABASE baseline")
         dump = " ".join([f"MYSQL_PWD=$SOURCE {self.tools}/mysqldump", *address(self.admin), *DUMP, database])
         load = " ".join([f"{self.tools}/mysql", *address(target), "baseline"])
-        run("bash", "-o", "pipefail", "-c", f"{dump} | {load}", SOURCE=PASSWORD, MYSQL_PWD=target.password)
+        shell(f"{dump} | {load}", SOURCE=PASSWORD, MYSQL_PWD=target.password)

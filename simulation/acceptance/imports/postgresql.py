@@ -7,7 +7,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from servers import PASSWORD, Login, Server, eventually, run
+from support.commands import eventually, run, shell
+from support.servers import Login
+
+from imports.servers import PASSWORD, Server
 
 SESSIONS = "SELECT datname FROM pg_stat_activity WHERE usename = 'postgres'"
 AS_USER = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] if os.getuid() == 0 else []
@@ -99,4 +102,4 @@ class Postgresql(Server):
         self.sql(target, "postgres", "CREATE DATABASE baseline")
         dump = f"PGPASSWORD=$SOURCE {self.tools}/pg_dump -Ox '{address(self.admin, database)}'"
         load = f"{self.tools}/psql -Xq -vON_ERROR_STOP=1 '{address(target, 'baseline')}' -f - -c ANALYZE"
-        run("bash", "-o", "pipefail", "-c", f"{dump} | {load}", SOURCE=PASSWORD, PGPASSWORD=target.password)
+        shell(f"{dump} | {load}", SOURCE=PASSWORD, PGPASSWORD=target.password)

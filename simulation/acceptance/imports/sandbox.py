@@ -9,7 +9,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from servers import PASSWORD, Login, Server, eventually, run
+from support.commands import eventually, run
+from support.servers import Login
+
+from imports.servers import PASSWORD, Server
 
 
 class Target:

@@ -1,60 +1,15 @@
 """What the scenarios need from each database: a plain source server, and clients for both sides."""
 
-import os
 import signal
-import socket
 import subprocess
-import time
 from abc import ABC, abstractmethod
-from collections.abc import Callable
 from contextlib import AbstractContextManager
-from dataclasses import dataclass
 from pathlib import Path
 
+from support.commands import run
+from support.servers import Login, free_port
+
 PASSWORD = "Mo:ver' \\1"
-
-
-class Failed(Exception):
-    pass
-
-
-def run(*arguments: object, stdin: str = "", **variables: str) -> str:
-    words = [str(argument) for argument in arguments]
-    environment = {**os.environ, **variables}
-    done = subprocess.run(words, input=stdin, env=environment, capture_output=True, errors="replace", timeout=1800)
-    if done.returncode != 0:
-        raise Failed(done.stdout + done.stderr)
-    return done.stdout.strip()
-
-
-def refusal(attempt: Callable[..., object], *arguments: object) -> str:
-    """The error of an attempt. Empty if it succeeds."""
-    try:
-        attempt(*arguments)
-    except Failed as error:
-        return str(error)
-    return ""
-
-
-def eventually(what: str, check: Callable[[], object], seconds: int = 180) -> None:
-    deadline = time.monotonic() + seconds
-    last = ""
-    while time.monotonic() < deadline:
-        try:
-            if check():
-                return
-        except Failed as error:
-            last = str(error)
-        time.sleep(1)
-    raise AssertionError(f"timed out waiting for {what}. {last}")
-
-
-@dataclass(frozen=True)
-class Login:
-    host: str
-    port: int
-    user: str
-    password: str
 
 
 class Server(ABC):
@@ -68,8 +23,7 @@ class Server(ABC):
         self.directory = directory
         self.data = directory / "data"
         self.data.mkdir(parents=True)
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            self.port: int = free.getsockname()[1]
+        self.port = free_port("127.0.0.1")
         self.admin = Login("127.0.0.1", self.port, self.administrator, PASSWORD)
         self.clerk = Login("127.0.0.1", self.port, "clerk", PASSWORD)
         self.process: subprocess.Popen[bytes] | None = None

@@ -7,20 +7,12 @@ import subprocess
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
 from typing import Any
 
-from commands import Failed, run
 from pymongo import MongoClient
 from pymongo.errors import PyMongoError
-
-
-@dataclass(frozen=True)
-class Login:
-    host: str
-    port: int
-    user: str
-    password: str
+from support.commands import Failed, run
+from support.servers import Login
 
 
 class Session(ABC):

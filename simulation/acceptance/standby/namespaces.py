@@ -6,8 +6,10 @@ import time
 from pathlib import Path
 from typing import Any
 
-from commands import eventually, refusal, run
-from storage import Gateway, Minio
+from support.commands import eventually, refusal, run
+from support.kubernetes import create_namespace, delete_namespace
+
+from standby.storage import Gateway, Minio
 
 
 class Namespace:
@@ -25,17 +27,7 @@ class Namespace:
         return run("pilot", *arguments, "--kubeconfig", self.kubeconfig)
 
     def create(self, key: str, password: str) -> None:
-        self.kubectl("create", "namespace", self.name)
-        self.kubectl("create", "serviceaccount", "user")
-        self.kubectl("create", "rolebinding", "user", "--clusterrole=admin", f"--serviceaccount={self.name}:user")
-        config = json.loads(run("kubectl", "config", "view", "--minify", "--flatten", "-ojson"))
-        token = self.kubectl("create", "token", "user", "--duration=3h")
-        context = {"cluster": config["clusters"][0]["name"], "user": self.context, "namespace": self.name}
-        config["users"] = [{"name": self.context, "user": {"token": token}}]
-        config["contexts"] = [{"name": self.context, "context": context}]
-        config["current-context"] = self.context
-        self.kubeconfig.touch(0o600)
-        self.kubeconfig.write_text(json.dumps(config))
+        create_namespace(self.name, self.kubeconfig, self.context)
         # The gateway makes the other site's bucket read-only.
         for name in ("orders-s3", "other-site-s3"):
             self.kubectl("create", "secret", "generic", name, f"--from-file={self.gateway.minio.credentials}")
@@ -43,8 +35,7 @@ class Namespace:
         self.kubectl("create", "secret", "generic", "app-password", f"--from-literal=password={password}")
 
     def delete(self) -> None:
-        self.kubectl("delete", "statefulset,pod", "--all", "--grace-period=1", "--wait=false")
-        self.kubectl("delete", "namespace", self.name, "--wait=false")
+        delete_namespace(self.name)
 
     def values(self, follows: bool) -> dict[str, object]:
         """What the page cannot know about this Kubernetes."""

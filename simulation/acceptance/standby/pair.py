@@ -6,9 +6,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from clients import Session
-from commands import eventually, note, refusal
-from sites import Site
+from support.commands import eventually, note, refusal
+
+from standby.clients import Session
+from standby.sites import Site
 
 
 @dataclass(frozen=True)

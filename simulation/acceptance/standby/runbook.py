@@ -1,23 +1,17 @@
-"""Runs the commands and values of docs/tasks/standby.md on a real Kubernetes. `.ci/kubernetes-standby` sets it up."""
+"""Runs the commands and values of docs/tasks/standby.md on a real Kubernetes."""
 
 import json
-import os
 import re
-import secrets
-import signal
-import sys
-import tempfile
 import textwrap
-import threading
 import time
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
 
-from commands import eventually, note, refusal, run
-from namespaces import Namespace
-from storage import Minio
+from support.commands import eventually, note, refusal, repeating, run
+
+from standby.namespaces import Namespace
 
 PAGE = Path("docs/tasks/standby.md").read_text()
 EXAMPLE_TIME = "2030-01-02T09:14:59Z"
@@ -66,20 +60,9 @@ class Runbook:
 
     @contextmanager
     def writing(self, site: Namespace) -> Iterator[None]:
-        stop = threading.Event()
-
-        def keep_writing() -> None:
-            while not stop.wait(0.5):
-                refusal(self.write, site)
-
         self.write(site)
-        writer = threading.Thread(target=keep_writing)
-        writer.start()
-        try:
+        with repeating(lambda: refusal(self.write, site), 0.5):
             yield
-        finally:
-            stop.set()
-            writer.join()
 
     def check_serves(self, site: Namespace) -> None:
         eventually(f"a write at {site.context}", lambda: self.write(site))
@@ -151,47 +134,3 @@ class Runbook:
         self.type("pilot demote --context east")
         self.type(f"pilot promote --context west --to {EXAMPLE_TIME}", moment=moment)
         self.check_serves(self.west)
-
-    def follow(self) -> None:
-        for section in (self.set_up, self.move, self.move_back, self.disaster, self.go_back):
-            began = time.monotonic()
-            section()
-            for site in (self.east, self.west):
-                assert not site.gateway.refused_writes, site.gateway.refused_writes
-            print(f"test standby::{section.__name__} ... ok ({time.monotonic() - began:.0f} s)")
-        # The sandbox's scenarios interrupt a move.
-        skipped = [command for command in self.commands - self.typed if "--abort" not in command]
-        assert not skipped, f"no step runs {skipped}"
-
-
-def address_for_pods() -> str:
-    node = run("kubectl", "get", "nodes", '-ojsonpath={.items[0].status.addresses[?(@.type=="InternalIP")].address}')
-    return str(json.loads(run("ip", "-json", "route", "get", node.split()[0]))[0]["prefsrc"])
-
-
-def main() -> None:
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    cleans_up = "PILOT_E2E_KEEP" not in os.environ
-    with ExitStack() as stack:
-        directory = Path(stack.enter_context(tempfile.TemporaryDirectory(delete=cleans_up)))
-        minio = Minio(directory / "minio", ["east", "west"], os.environ.get("PILOT_E2E_S3_HOST") or address_for_pods())
-        stack.callback(minio.stop)
-        sites = [Namespace(context, directory, int(sys.argv[1]), minio) for context in ("east", "west")]
-        key = secrets.token_hex(32)
-        password = secrets.token_hex(16)
-        for site in sites:
-            note(f"creating {site.name}, with {site.kubeconfig}")
-            site.create(key, password)
-            if cleans_up:
-                stack.callback(site.delete)
-        try:
-            Runbook(directory, *sites).follow()
-        except Exception:
-            for site in sites:
-                report = "exec 2>&1; kubectl get pods; pilot status; pilot follow status; true"
-                print(site.name, run("env", f"KUBECONFIG={site.kubeconfig}", "sh", "-c", report), sep="\n")
-            raise
-
-
-if __name__ == "__main__":
-    main()

@@ -14,9 +14,11 @@ from http.client import HTTPException
 from pathlib import Path
 from typing import Any
 
-from clients import SESSIONS, Login, Mongodb, Session
-from commands import Failed, eventually, refusal, run
-from storage import Gateway, Minio
+from support.commands import Failed, eventually, refusal, run
+from support.servers import Login
+
+from standby.clients import SESSIONS, Mongodb, Session
+from standby.storage import Gateway, Minio
 
 KEPT_BACKUPS = 2
 POLICY = f"""apiVersion: pilotmesh.io/v1alpha1
@@ -118,10 +120,10 @@ class Site:
         return run("sandbox", "--dir", self.directory, *arguments)
 
     def pilot(self, *arguments: object) -> str:
-        return run("pilot", *arguments, environment=self.environment)
+        return run("pilot", *arguments, KUBECONFIG=str(self.kubeconfig))
 
     def kubectl(self, *arguments: object) -> str:
-        return run("kubectl", *arguments, environment=self.environment)
+        return run("kubectl", *arguments, KUBECONFIG=str(self.kubeconfig))
 
     def set_settings(self, text: str) -> None:
         """Replaces the user's settings of the server, which starts a rollout."""

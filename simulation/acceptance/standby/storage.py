@@ -4,14 +4,14 @@ import http.client
 import os
 import secrets
 import shutil
-import socket
 import subprocess
 import threading
 from contextlib import closing, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
-from commands import eventually
+from support.commands import eventually
+from support.servers import free_port
 
 
 class Minio:
@@ -24,8 +24,7 @@ class Minio:
         (self.credentials / "AWS_SECRET_ACCESS_KEY").write_text(password)
         for bucket in buckets:
             (directory / "data" / bucket).mkdir(parents=True)
-        with socket.create_server((host, 0)) as free:
-            self.port: int = free.getsockname()[1]
+        self.port = free_port(host)
         options = ["--quiet", "--address", f"{host}:{self.port}", "--certs-dir", "certs"]
         login = {"MINIO_ROOT_USER": "pilotmesh", "MINIO_ROOT_PASSWORD": password}
         environment = {**os.environ, **login, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off"}

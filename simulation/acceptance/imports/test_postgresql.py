@@ -1,12 +1,16 @@
 """The scenarios that only PostgreSQL has."""
 
-from postgresql import Postgresql
-from sandbox import Target
-from scenarios import check_equal, promote
-from servers import eventually, refusal, run
+import pytest
+from support.commands import eventually, refusal, run
+
+from imports.postgresql import Postgresql
+from imports.sandbox import Target
+from imports.steps import check_equal, promote
+
+pytestmark = pytest.mark.databases("postgresql")
 
 
-def source_keeps_its_keys_and_its_dumps(source: Postgresql, target: Target) -> None:
+def test_source_keeps_its_keys_and_its_dumps(source: Postgresql, target: Target) -> None:
     database = target.new_database()
     target.follow()
     target.await_step("ready")
@@ -20,7 +24,7 @@ def source_keeps_its_keys_and_its_dumps(source: Postgresql, target: Target) -> N
     source.sql(source.clerk, database, drop_key)
 
 
-def dropped_table_is_refused_or_starts_over(source: Postgresql, target: Target) -> None:
+def test_dropped_table_is_refused_or_starts_over(source: Postgresql, target: Target) -> None:
     database = target.new_database()
     target.follow()
     target.await_step("ready")
@@ -35,7 +39,7 @@ def dropped_table_is_refused_or_starts_over(source: Postgresql, target: Target) 
     check_equal(source, target, database)
 
 
-def unreplicated_change_refuses_the_promotion(source: Postgresql, target: Target) -> None:
+def test_unreplicated_change_refuses_the_promotion(source: Postgresql, target: Target) -> None:
     database = target.new_database()
     source.sql(source.clerk, database, "REFRESH MATERIALIZED VIEW summary WITH NO DATA")
     target.follow()
@@ -53,7 +57,7 @@ def unreplicated_change_refuses_the_promotion(source: Postgresql, target: Target
     check_equal(source, target, database)
 
 
-def check_names_gained_rights_and_any_standby(source: Postgresql, target: Target) -> None:
+def test_check_names_gained_rights_and_any_standby(source: Postgresql, target: Target) -> None:
     source.sql(target.admin(), "postgres", "CREATE ROLE boss SUPERUSER")
     objects = """CREATE ROLE boss; CREATE VIEW peek AS TABLE totals; ALTER VIEW peek OWNER TO boss;
         CREATE FUNCTION mighty() RETURNS int SECURITY DEFINER RETURN 1; ALTER FUNCTION mighty OWNER TO boss;
@@ -65,7 +69,7 @@ def check_names_gained_rights_and_any_standby(source: Postgresql, target: Target
     source.sql(source.admin, "postgres", "ALTER SYSTEM RESET ALL; SELECT pg_reload_conf()")
 
 
-def long_copy_gives_way(source: Postgresql, target: Target) -> None:
+def test_long_copy_gives_way(source: Postgresql, target: Target) -> None:
     first = target.new_database()
     second = target.new_database()
     # Only the copy is loaded over a socket.
@@ -87,12 +91,3 @@ def long_copy_gives_way(source: Postgresql, target: Target) -> None:
     promote()
     check_equal(source, target, first)
     check_equal(source, target, second)
-
-
-ALL = [
-    source_keeps_its_keys_and_its_dumps,
-    dropped_table_is_refused_or_starts_over,
-    unreplicated_change_refuses_the_promotion,
-    check_names_gained_rights_and_any_standby,
-    long_copy_gives_way,
-]

@@ -1,96 +1,22 @@
 """Each scenario imports a new database of the same source."""
 
-import json
 import os
 import signal
 import threading
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from dataclasses import replace
 
-from sandbox import Target
-from servers import PASSWORD, Server, eventually, refusal, run
+import pytest
+from support.commands import eventually, refusal, run
+
+from imports.sandbox import Target
+from imports.servers import PASSWORD, Server
+from imports.steps import Writer, at_each_step, check_moved, promote
+
+pytestmark = pytest.mark.databases("postgresql", "mysql", "mongodb")
 
 
-class Writer:
-    """The application, which stays pointed at the source."""
-
-    def __init__(self, source: Server, database: str) -> None:
-        self.source = source
-        self.database = database
-        self.acknowledged: list[str] = []
-        self.errors: list[str] = []
-
-    def write(self) -> None:
-        key = f"key{time.time_ns()}"
-        self.source.write(self.source.clerk, self.database, key)
-        self.acknowledged.append(key)
-
-    @contextmanager
-    def running(self) -> Iterator["Writer"]:
-        stop = threading.Event()
-
-        def keep_writing() -> None:
-            while not stop.wait(0.2):
-                if error := refusal(self.write):
-                    self.errors.append(error)
-
-        thread = threading.Thread(target=keep_writing)
-        thread.start()
-        try:
-            yield self
-        finally:
-            stop.set()
-            thread.join()
-
-
-@contextmanager
-def at_each_step(target: Target, action: Callable[[str], object]) -> Iterator[list[str]]:
-    """Runs the action when the current import first enters a step."""
-    seen: list[str] = []
-    watch = target.steps()
-
-    def follow() -> None:
-        for line in watch.stdout or []:
-            state = json.loads(line)
-            if state["source"]["databases"] == [target.database] and state["step"] not in seen:
-                seen.append(state["step"])
-                action(state["step"])
-
-    thread = threading.Thread(target=follow)
-    thread.start()
-    try:
-        yield seen
-    finally:
-        watch.terminate()
-        thread.join()
-
-
-def promote(*options: str) -> str:
-    return run("pilot", "promote", "--yes", *options)
-
-
-def check_equal(source: Server, target: Target, database: str) -> str:
-    """Returns the dump that both sides have."""
-    target.await_step("done")
-    expected = source.dump(source.admin, database)
-    found = source.dump(target.admin(), database)
-    assert expected == found, (sorted(set(expected) - set(found))[:9], sorted(set(found) - set(expected))[:9])
-    return "".join(found)
-
-
-def check_moved(source: Server, target: Target, writer: Writer) -> None:
-    target.await_step("done")
-    assert refusal(writer.write), "the source takes writes"
-    text = check_equal(source, target, target.database)
-    assert writer.acknowledged and all(key in text for key in writer.acknowledged)
-    assert "pilotmesh" not in source.footprint(target.database)
-    assert not target.status()["sourceWritten"]
-    print(f"  the dumps match, with all {len(writer.acknowledged)} acknowledged writes")
-
-
-def check_names_every_obstacle(source: Server, target: Target) -> None:
+def test_check_names_every_obstacle(source: Server, target: Target) -> None:
     names = source.spoil(target.new_database())
     before = source.footprint(target.database)
     target.point_at_source({"ca.crt": source.certificate("stranger").read_text()})
@@ -106,7 +32,7 @@ def check_names_every_obstacle(source: Server, target: Target) -> None:
     assert source.footprint(target.database) == before
 
 
-def offline_import_opens_for_the_declared_user(source: Server, target: Target) -> None:
+def test_offline_import_opens_for_the_declared_user(source: Server, target: Target) -> None:
     with Writer(source, target.new_database()).running() as writer:
         target.follow(offline=True, with_user=True)
         target.await_step("ready")
@@ -124,7 +50,7 @@ def offline_import_opens_for_the_declared_user(source: Server, target: Target) -
     eventually("the late write", lambda: "SourceWritten" in run("kubectl", "get", "configmaps", "-ojson"))
 
 
-def writer_past_the_fence_refuses_the_promotion(source: Server, target: Target) -> None:
+def test_writer_past_the_fence_refuses_the_promotion(source: Server, target: Target) -> None:
     writer = Writer(source, target.new_database())
     target.follow(offline=True)
     target.await_step("ready")
@@ -138,7 +64,8 @@ def writer_past_the_fence_refuses_the_promotion(source: Server, target: Target) 
     assert source.footprint(target.database) == before
 
 
-def online_import_survives_faults(source: Server, target: Target) -> None:
+@pytest.mark.databases("postgresql", "mysql")
+def test_online_import_survives_faults(source: Server, target: Target) -> None:
     def await_following() -> None:
         time.sleep(15)
         eventually("the replication", lambda: target.status()["lagMillis"] is not None)
@@ -165,7 +92,7 @@ def online_import_survives_faults(source: Server, target: Target) -> None:
     check_moved(source, target, writer)
 
 
-def planted_difference_refuses_the_promotion(source: Server, target: Target) -> None:
+def test_planted_difference_refuses_the_promotion(source: Server, target: Target) -> None:
     writer = Writer(source, target.new_database())
     before = source.footprint(target.database)
     target.follow()
@@ -188,7 +115,7 @@ def planted_difference_refuses_the_promotion(source: Server, target: Target) -> 
     assert source.footprint(target.database) == before
 
 
-def cancel_at_each_step_restores_the_source(source: Server, target: Target) -> None:
+def test_cancel_at_each_step_restores_the_source(source: Server, target: Target) -> None:
     writer = Writer(source, target.new_database())
     before = source.footprint(target.database)
     target.follow()
@@ -213,7 +140,7 @@ def cancel_at_each_step_restores_the_source(source: Server, target: Target) -> N
         writer.write()
 
 
-def killed_pilot_at_each_step_loses_nothing(source: Server, target: Target) -> None:
+def test_killed_pilot_at_each_step_loses_nothing(source: Server, target: Target) -> None:
     def kill(_step: str) -> None:
         target.sandbox("kill", "pilot", target.primary()["name"])
 
@@ -224,14 +151,3 @@ def killed_pilot_at_each_step_loses_nothing(source: Server, target: Target) -> N
         target.await_step("done", 600)
     print(f"  killed at {', '.join(seen)}")
     check_moved(source, target, writer)
-
-
-ALL = [
-    check_names_every_obstacle,
-    offline_import_opens_for_the_declared_user,
-    writer_past_the_fence_refuses_the_promotion,
-    online_import_survives_faults,
-    planted_difference_refuses_the_promotion,
-    cancel_at_each_step_restores_the_source,
-    killed_pilot_at_each_step_loses_nothing,
-]

@@ -6,23 +6,19 @@ import signal
 import time
 from contextlib import closing
 from dataclasses import replace
-from datetime import UTC, datetime
+from datetime import datetime
 from pathlib import Path
 
-from clients import SESSIONS, SqlSession
-from commands import eventually, note, refusal
-from pair import Pair
-from sites import KEPT_BACKUPS, Site
+import pytest
+from support.commands import eventually, note, refusal
 
+from standby.clients import SESSIONS, SqlSession
+from standby.pair import Pair
+from standby.sites import KEPT_BACKUPS, Site
+from standby.steps import check_write_before_a_crash, quiet_moment, rfc3339
 
-def rfc3339(moment: float) -> str:
-    return datetime.fromtimestamp(moment, UTC).isoformat(timespec="milliseconds")
-
-
-def quiet_moment() -> float:
-    """A time that no write is close to."""
-    time.sleep(1)
-    return time.time() - 0.5
+pytestmark = pytest.mark.databases("postgresql", "mysql", "mongodb")
+administrators_pass_the_fence = pytest.mark.databases("mysql", "mongodb")
 
 
 def expire_backups(site: Site) -> None:
@@ -32,7 +28,31 @@ def expire_backups(site: Site) -> None:
     eventually("retention", lambda: not before & site.backups())
 
 
-def move_there_and_back(pair: Pair) -> None:
+def steps(site: Site) -> set[str]:
+    """Where in a move the site's pilots are."""
+    found = set()
+    for name, state in site.states().items():
+        if report := state.get("admin", {}).get(name, {}).get("standby"):
+            found.add(f"role {report['site']['role']}, fenced {report.get('fenced', False)}")
+            if report["site"]["role"] != "promoting":
+                continue
+            if task := state.get("backups", {}).get("task"):
+                found.add(f"task {task['step']}")
+            if operation := state["operation"]:
+                found.add(f"operation {operation['kind']}")
+    return found
+
+
+def pass_the_fence(site: Site) -> None:
+    def writes() -> bool:
+        with site.session("root" if site.database == "mysql" else "admin") as session:
+            session.write(time.time_ns())
+        return True
+
+    eventually("the administrator's write", writes)
+
+
+def test_move_there_and_back(pair: Pair) -> None:
     pair.check_fenced(pair.standby)
     pair.standby.await_condition("Standby")
     assert not pair.standby.backups()
@@ -61,7 +81,7 @@ def move_there_and_back(pair: Pair) -> None:
     assert list(old.directory.glob("volumes/**/retired/*")), "the old data was not moved aside"
 
 
-def follows_failover_retention_and_key_rotation(pair: Pair) -> None:
+def test_follows_failover_retention_and_key_rotation(pair: Pair) -> None:
     source = pair.source
     chunks = pair.standby.gateway.chunks_read()
     with pair.writing(source):
@@ -91,7 +111,48 @@ def follows_failover_retention_and_key_rotation(pair: Pair) -> None:
     pair.move()
 
 
-def stages_again_after_a_gap(pair: Pair) -> None:
+def test_wrong_settings_are_named(pair: Pair) -> None:
+    standby = pair.standby
+    mistakes: dict[str, dict[str, object]] = {
+        "key": {"ENCRYPTION_KEYS": standby.keys},
+        "nowhere": {"DESTINATION": "s3://nowhere/shop"},
+        "misspelled": {"CLUSTER": "misspelled"},
+    }
+    for words, change in mistakes.items():
+        standby.point_at(pair.source, **change)
+        pair.await_write(pair.source)
+        standby.await_problem(words)
+        standby.await_condition("StandbyBlocked")
+        note(standby.status()["problem"])
+    pair.settle()
+    standby.await_condition("StandbyBlocked", False)
+
+
+def test_refused_move_reopens_the_source(pair: Pair) -> None:
+    source = pair.source
+    # The other databases' fences end an administrator's session.
+    if source.database == "mongodb" and source.has_passwords:
+        with source.session("admin") as session:
+            session.keys()
+            error = refusal(pair.standby.pilot, *pair.move_command())
+        assert "admin" in error, error
+        pair.catch_up()
+
+    pair.standby.gateway.reaches_others = False
+    with pair.standby.spawn_pilot(*pair.move_command()) as command:
+        try:
+            eventually("the fence", lambda: command.poll() or source.status()["role"] == "demoted")
+        finally:
+            command.kill()
+    if source.status()["role"] == "demoted":
+        pair.standby.pilot(*pair.move_command(), "--abort")
+    pair.standby.gateway.reaches_others = True
+    pair.standby.await_role("standby")
+    pair.catch_up()
+    pair.check_fenced(pair.standby)
+
+
+def test_stages_again_after_a_gap(pair: Pair) -> None:
     standby = pair.standby
     chunks = standby.gateway.chunks_read()
     with pair.writing(pair.source):
@@ -114,7 +175,21 @@ def stages_again_after_a_gap(pair: Pair) -> None:
     standby.await_condition("StandbyBlocked", False)
 
 
-def stages_again_after_a_new_history(pair: Pair) -> None:
+def test_moves_with_a_token(pair: Pair) -> None:
+    with pair.moving(), pair.standby.spawn_pilot("promote", "-y", "--planned") as command:
+        try:
+            assert command.stdout
+            lines = command.stdout
+            token = next(found[1] for line in lines if (found := re.search(r"--successor (\w+\.\d+)", line)))
+            pair.check_fenced(pair.standby)
+            pair.source.pilot("demote", "-y", "--successor", token)
+            output, _ = command.communicate(timeout=600)
+            assert command.returncode == 0, output
+        finally:
+            command.kill()
+
+
+def test_stages_again_after_a_new_history(pair: Pair) -> None:
     pair.await_write(pair.source)
     target = quiet_moment()
     pair.catch_up()
@@ -124,7 +199,7 @@ def stages_again_after_a_new_history(pair: Pair) -> None:
     pair.move()
 
 
-def survives_the_loss_of_a_member(pair: Pair) -> None:
+def test_survives_the_loss_of_a_member(pair: Pair) -> None:
     standby = pair.standby
     pod = standby.primary()["name"]
     with pair.writing(pair.source, standby):
@@ -154,60 +229,7 @@ def survives_the_loss_of_a_member(pair: Pair) -> None:
     pair.check_data()
 
 
-def refused_move_reopens_the_source(pair: Pair) -> None:
-    source = pair.source
-    # The other databases' fences end an administrator's session.
-    if source.database == "mongodb" and source.has_passwords:
-        with source.session("admin") as session:
-            session.keys()
-            error = refusal(pair.standby.pilot, *pair.move_command())
-        assert "admin" in error, error
-        pair.catch_up()
-
-    pair.standby.gateway.reaches_others = False
-    with pair.standby.spawn_pilot(*pair.move_command()) as command:
-        try:
-            eventually("the fence", lambda: command.poll() or source.status()["role"] == "demoted")
-        finally:
-            command.kill()
-    if source.status()["role"] == "demoted":
-        pair.standby.pilot(*pair.move_command(), "--abort")
-    pair.standby.gateway.reaches_others = True
-    pair.standby.await_role("standby")
-    pair.catch_up()
-    pair.check_fenced(pair.standby)
-
-
-def moves_with_a_token(pair: Pair) -> None:
-    with pair.moving(), pair.standby.spawn_pilot("promote", "-y", "--planned") as command:
-        try:
-            assert command.stdout
-            lines = command.stdout
-            token = next(found[1] for line in lines if (found := re.search(r"--successor (\w+\.\d+)", line)))
-            pair.check_fenced(pair.standby)
-            pair.source.pilot("demote", "-y", "--successor", token)
-            output, _ = command.communicate(timeout=600)
-            assert command.returncode == 0, output
-        finally:
-            command.kill()
-
-
-def steps(site: Site) -> set[str]:
-    """Where in a move the site's pilots are."""
-    found = set()
-    for name, state in site.states().items():
-        if report := state.get("admin", {}).get(name, {}).get("standby"):
-            found.add(f"role {report['site']['role']}, fenced {report.get('fenced', False)}")
-            if report["site"]["role"] != "promoting":
-                continue
-            if task := state.get("backups", {}).get("task"):
-                found.add(f"task {task['step']}")
-            if operation := state["operation"]:
-                found.add(f"operation {operation['kind']}")
-    return found
-
-
-def move_resumes_after_kills_at_each_step(pair: Pair) -> None:
+def test_move_resumes_after_kills_at_each_step(pair: Pair) -> None:
     seen = {site: steps(site) for site in (pair.source, pair.standby)}
     deadline = time.monotonic() + 900
     kills = 0
@@ -233,24 +255,7 @@ def move_resumes_after_kills_at_each_step(pair: Pair) -> None:
     assert kills >= 4, seen
 
 
-def wrong_settings_are_named(pair: Pair) -> None:
-    standby = pair.standby
-    mistakes: dict[str, dict[str, object]] = {
-        "key": {"ENCRYPTION_KEYS": standby.keys},
-        "nowhere": {"DESTINATION": "s3://nowhere/shop"},
-        "misspelled": {"CLUSTER": "misspelled"},
-    }
-    for words, change in mistakes.items():
-        standby.point_at(pair.source, **change)
-        pair.await_write(pair.source)
-        standby.await_problem(words)
-        standby.await_condition("StandbyBlocked")
-        note(standby.status()["problem"])
-    pair.settle()
-    standby.await_condition("StandbyBlocked", False)
-
-
-def outdated_site_is_neither_reopened_nor_moved_from(pair: Pair) -> None:
+def test_outdated_site_is_neither_reopened_nor_moved_from(pair: Pair) -> None:
     pair.move()
     new = pair.source
     new.pilot("demote", "-y")
@@ -265,7 +270,7 @@ def outdated_site_is_neither_reopened_nor_moved_from(pair: Pair) -> None:
     pair.check_data()
 
 
-def cancel_drops_the_copies(pair: Pair) -> None:
+def test_cancel_drops_the_copies(pair: Pair) -> None:
     standby = pair.standby
     copies = "volumes/**/staged/standby/*"
     assert list(standby.directory.glob(copies))
@@ -276,7 +281,60 @@ def cancel_drops_the_copies(pair: Pair) -> None:
     assert refusal(standby.pilot, "promote", "-y")
 
 
-def delay_undoes_a_delete(pair: Pair) -> None:
+def test_administrator_is_followed_and_noticed(pair: Pair) -> None:
+    source = pair.source
+    if source.database == "postgresql":
+        with pair.writing(source), source.session("postgres") as session:
+            assert isinstance(session, SqlSession)
+            session.sql("BEGIN; REINDEX TABLE pg_authid; LOCK pg_proc")
+            time.sleep(8)
+            session.sql("COMMIT")
+        pair.catch_up()
+        return
+
+    source.pilot("demote", "-y")
+    pass_the_fence(source)
+    source.await_condition("FenceFailed")
+    source.kill_pilots()
+    time.sleep(15)
+    source.await_problem("passed the fence")
+    source.pilot("demote", "-y")
+    source.await_condition("FenceFailed", False)
+
+    # The next pilot must not take this write for one from before the fence.
+    pod = source.primary()["name"]
+    login = source.login("root" if source.database == "mysql" else "admin")
+    source.sandbox("pause", pod)
+    with closing(SESSIONS[source.database](login)) as session:
+        session.write(time.time_ns())
+    source.sandbox("kill", "pilot", pod)
+    source.await_problem("passed the fence")
+    source.pilot("demote", "-y", "--undo")
+    source.await_condition("FenceFailed", False)
+
+
+def test_aborted_promotion_leaves_a_copy(pair: Pair) -> None:
+    standby = pair.standby
+    standby.gateway.reaches_others = False
+    with standby.spawn_pilot("promote", "-y") as command:
+        while command.poll() is None and not list(standby.directory.glob("volumes/*/*/staged/standby/promotion")):
+            time.sleep(0.02)
+        command.kill()
+    if error := refusal(standby.pilot, "promote", "--abort"):
+        note(f"the abort came too late: {error}")
+    else:
+        time.sleep(10)
+        eventually("a copy", lambda: standby.status()["copies"])
+    pair.source.pilot("demote", "-y")
+    standby.pilot("promote", "-y")
+    standby.gateway.reaches_others = True
+    # The copies are known to have only what came before the last write.
+    pair.writes.pop()
+    pair.swap()
+    pair.check_data()
+
+
+def test_delay_undoes_a_delete(pair: Pair) -> None:
     standby = pair.standby
     standby.point_at(pair.source, DELAY="1h")
     pair.await_write(pair.source)
@@ -297,7 +355,7 @@ def delay_undoes_a_delete(pair: Pair) -> None:
     pair.check_data()
 
 
-def disaster_and_return_of_the_old_site(pair: Pair) -> None:
+def test_disaster_and_return_of_the_old_site(pair: Pair) -> None:
     old = pair.source
     new = pair.standby
     time.sleep(75)
@@ -334,67 +392,13 @@ def disaster_and_return_of_the_old_site(pair: Pair) -> None:
     pair.move()
 
 
-def pass_the_fence(site: Site) -> None:
-    def writes() -> bool:
-        with site.session("root" if site.database == "mysql" else "admin") as session:
-            session.write(time.time_ns())
-        return True
-
-    eventually("the administrator's write", writes)
+@administrators_pass_the_fence
+def test_write_before_a_crash_is_noticed(pair: Pair) -> None:
+    check_write_before_a_crash(pair)
 
 
-def administrator_is_followed_and_noticed(pair: Pair) -> None:
-    source = pair.source
-    if source.database == "postgresql":
-        with pair.writing(source), source.session("postgres") as session:
-            assert isinstance(session, SqlSession)
-            session.sql("BEGIN; REINDEX TABLE pg_authid; LOCK pg_proc")
-            time.sleep(8)
-            session.sql("COMMIT")
-        pair.catch_up()
-        return
-
-    source.pilot("demote", "-y")
-    pass_the_fence(source)
-    source.await_condition("FenceFailed")
-    source.kill_pilots()
-    time.sleep(15)
-    source.await_problem("passed the fence")
-    source.pilot("demote", "-y")
-    source.await_condition("FenceFailed", False)
-
-    # The next pilot must not take this write for one from before the fence.
-    pod = source.primary()["name"]
-    login = source.login("root" if source.database == "mysql" else "admin")
-    source.sandbox("pause", pod)
-    with closing(SESSIONS[source.database](login)) as session:
-        session.write(time.time_ns())
-    source.sandbox("kill", "pilot", pod)
-    source.await_problem("passed the fence")
-    source.pilot("demote", "-y", "--undo")
-    source.await_condition("FenceFailed", False)
-
-
-def write_before_a_crash_is_noticed(pair: Pair) -> None:
-    """With several members, the next primary must find the write."""
-    source = pair.source
-    source.pilot("demote", "-y")
-    pod = source.primary()["name"]
-    login = source.login("root" if source.database == "mysql" else "admin")
-    source.sandbox("pause", pod)
-    with closing(SESSIONS[source.database](login)) as session:
-        session.write(time.time_ns())
-    source.sandbox("kill", "database", pod)
-    if source.members > 1:
-        eventually("the failover", lambda: source.primary()["name"] != pod)
-    source.sandbox("kill", "pilot", pod)
-    source.await_problem("passed the fence")
-    source.await_ready()
-    source.pilot("demote", "-y", "--undo")
-    source.await_condition("FenceFailed", False)
-
-
-def write_is_noticed_without_the_bucket(pair: Pair) -> None:
+@administrators_pass_the_fence
+def test_write_is_noticed_without_the_bucket(pair: Pair) -> None:
     source = pair.source
     source.gateway.reaches_own = False
     source.pilot("demote", "-y")
@@ -406,9 +410,11 @@ def write_is_noticed_without_the_bucket(pair: Pair) -> None:
     source.gateway.reaches_own = True
 
 
-def new_password_of_the_pilots_is_no_breach(pair: Pair) -> None:
+@administrators_pass_the_fence
+def test_new_password_of_the_pilots_is_no_breach(pair: Pair) -> None:
     source = pair.source
-    assert source.has_passwords, "this scenario needs --passwords"
+    if not source.has_passwords:
+        pytest.skip("a new password of the pilots: needs --passwords")
     source.pilot("demote", "-y")
     secret = source.directory / "secrets" / "pilot"
 
@@ -426,49 +432,3 @@ def new_password_of_the_pilots_is_no_breach(pair: Pair) -> None:
     time.sleep(5)
     assert not source.status()["problem"]
     source.pilot("demote", "-y", "--undo")
-
-
-def aborted_promotion_leaves_a_copy(pair: Pair) -> None:
-    standby = pair.standby
-    standby.gateway.reaches_others = False
-    with standby.spawn_pilot("promote", "-y") as command:
-        while command.poll() is None and not list(standby.directory.glob("volumes/*/*/staged/standby/promotion")):
-            time.sleep(0.02)
-        command.kill()
-    if error := refusal(standby.pilot, "promote", "--abort"):
-        note(f"the abort came too late: {error}")
-    else:
-        time.sleep(10)
-        eventually("a copy", lambda: standby.status()["copies"])
-    pair.source.pilot("demote", "-y")
-    standby.pilot("promote", "-y")
-    standby.gateway.reaches_others = True
-    # The copies are known to have only what came before the last write.
-    pair.writes.pop()
-    pair.swap()
-    pair.check_data()
-
-
-ALL = [
-    move_there_and_back,
-    follows_failover_retention_and_key_rotation,
-    wrong_settings_are_named,
-    refused_move_reopens_the_source,
-    stages_again_after_a_gap,
-    moves_with_a_token,
-    stages_again_after_a_new_history,
-    survives_the_loss_of_a_member,
-    move_resumes_after_kills_at_each_step,
-    outdated_site_is_neither_reopened_nor_moved_from,
-    cancel_drops_the_copies,
-    administrator_is_followed_and_noticed,
-    aborted_promotion_leaves_a_copy,
-    delay_undoes_a_delete,
-    disaster_and_return_of_the_old_site,
-]
-# For the databases whose administrators can pass the fence.
-BREACHES = [
-    write_before_a_crash_is_noticed,
-    write_is_noticed_without_the_bucket,
-    new_password_of_the_pilots_is_no_breach,
-]

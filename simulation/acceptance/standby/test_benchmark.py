@@ -2,18 +2,15 @@
 
 import statistics
 import time
-from pathlib import Path
 
-from pair import Pair
-from sites import Site
+import pytest
+from support.servers import peak_memory
+
+from standby.pair import Pair
+
+pytestmark = [pytest.mark.databases("postgresql", "mysql", "mongodb"), pytest.mark.mode("benchmark")]
 
 MINUTES = 3
-
-
-def fill(site: Site, megabytes: int) -> None:
-    with site.session() as session:
-        for _ in range(megabytes):
-            session.fill(1000)
 
 
 def measure_minute(pair: Pair) -> str:
@@ -30,12 +27,12 @@ def measure_minute(pair: Pair) -> str:
     return f"{rate:.0f} commits/s, {lag}, {requests / pair.standby.members:.0f} requests per member"
 
 
-def measure(pair: Pair, megabytes: int) -> None:
+def test_benchmark(pair: Pair, pytestconfig: pytest.Config) -> None:
+    megabytes = pytestconfig.getoption("benchmark")
     with pair.writing(pair.source, pause=0.02, kilobytes=4):
         for minute in range(1, MINUTES + 1):
             print(f"{megabytes} MB, minute {minute}: {measure_minute(pair)}")
-        status = Path(f"/proc/{pair.standby.primary()['pid']}/status").read_text()
-        print("the peak of a standby's pilot:", status.split("VmHWM:")[1].splitlines()[0].strip())
+        print("the peak of a standby's pilot:", peak_memory(pair.standby.primary()["pid"]))
         pair.move()
 
     pair.standby.cut_power()

@@ -2,13 +2,17 @@
 
 from concurrent.futures import ThreadPoolExecutor
 
-from mongodb import Mongodb
-from sandbox import Target
-from scenarios import check_equal, promote
-from servers import eventually, refusal
+import pytest
+from support.commands import eventually, refusal
+
+from imports.mongodb import Mongodb
+from imports.sandbox import Target
+from imports.steps import check_equal, promote
+
+pytestmark = pytest.mark.databases("mongodb")
 
 
-def long_operations_refuse_the_promotion(source: Mongodb, target: Target) -> None:
+def test_long_operations_refuse_the_promotion(source: Mongodb, target: Target) -> None:
     first = target.new_database()
     second = target.new_database()
     target.follow(after=[first])
@@ -33,7 +37,7 @@ def long_operations_refuse_the_promotion(source: Mongodb, target: Target) -> Non
     check_equal(source, target, second)
 
 
-def late_write_of_the_same_size_is_reported(source: Mongodb, target: Target) -> None:
+def test_late_write_of_the_same_size_is_reported(source: Mongodb, target: Target) -> None:
     database = target.new_database()
     target.follow()
     target.await_step("ready")
@@ -43,6 +47,3 @@ def late_write_of_the_same_size_is_reported(source: Mongodb, target: Target) -> 
     with source.open(source.admin, database) as shop:
         shop.orders.update_one({"_id": 7}, {"$inc": {"amount": 1}})
     eventually("the late write", lambda: target.status()["sourceWritten"])
-
-
-ALL = [long_operations_refuse_the_promotion, late_write_of_the_same_size_is_reported]

@@ -2,31 +2,18 @@
 
 import subprocess
 
-from mysql import Mysql, address
-from sandbox import Target
-from scenarios import check_equal, promote
-from servers import PASSWORD, eventually, refusal, run
+import pytest
+from support.commands import eventually, refusal, run
+
+from imports.mysql import Mysql, address
+from imports.sandbox import Target
+from imports.servers import PASSWORD
+from imports.steps import check_equal, promote
+
+pytestmark = pytest.mark.databases("mysql")
 
 
-def incomplete_log_is_refused(source: Mysql, target: Target) -> None:
-    database = target.new_database()
-    target.follow()
-    target.await_step("ready")
-    source.stop()
-    source.start(f"--binlog-ignore-db={database}", "--log-replica-updates=OFF", "--binlog-format=STATEMENT")
-    client = [str(source.tools / "mysql"), *address(source.clerk)]
-    with subprocess.Popen(client, stdin=subprocess.PIPE, env={"MYSQL_PWD": PASSWORD}):
-        eventually("the session", lambda: "clerk" in source.sql(source.admin, database, "SHOW PROCESSLIST"))
-        source.sql(source.admin, database, "SET GLOBAL binlog_format = ROW")
-        assert refusal(promote)
-        for words in ["binlog-ignore-db", "log_slave_updates", '"clerk" logs statements']:
-            target.await_words("blockers", words)
-    run("pilot", "follow", "cancel")
-    source.stop()
-    source.start()
-
-
-def other_databases_stay_untouched(source: Mysql, target: Target) -> None:
+def test_other_databases_stay_untouched(source: Mysql, target: Target) -> None:
     first = target.new_database()
     second = target.new_database()
     for login in [source.admin, target.admin()]:
@@ -55,7 +42,25 @@ def other_databases_stay_untouched(source: Mysql, target: Target) -> None:
     assert not source.sql(target.admin(), "mysql", "SELECT User FROM user WHERE User = 'guest'")
 
 
-def long_copy_gives_way(source: Mysql, target: Target) -> None:
+def test_incomplete_log_is_refused(source: Mysql, target: Target) -> None:
+    database = target.new_database()
+    target.follow()
+    target.await_step("ready")
+    source.stop()
+    source.start(f"--binlog-ignore-db={database}", "--log-replica-updates=OFF", "--binlog-format=STATEMENT")
+    client = [str(source.tools / "mysql"), *address(source.clerk)]
+    with subprocess.Popen(client, stdin=subprocess.PIPE, env={"MYSQL_PWD": PASSWORD}):
+        eventually("the session", lambda: "clerk" in source.sql(source.admin, database, "SHOW PROCESSLIST"))
+        source.sql(source.admin, database, "SET GLOBAL binlog_format = ROW")
+        assert refusal(promote)
+        for words in ["binlog-ignore-db", "log_slave_updates", '"clerk" logs statements']:
+            target.await_words("blockers", words)
+    run("pilot", "follow", "cancel")
+    source.stop()
+    source.start()
+
+
+def test_long_copy_gives_way(source: Mysql, target: Target) -> None:
     database = target.new_database()
     source.fill(database, 60)
     delay = "SET GLOBAL binlog_group_commit_sync_delay"
@@ -70,7 +75,7 @@ def long_copy_gives_way(source: Mysql, target: Target) -> None:
     run("pilot", "follow", "cancel")
 
 
-def check_names_columns_that_would_change(source: Mysql, target: Target) -> None:
+def test_check_names_columns_that_would_change(source: Mysql, target: Target) -> None:
     table = """CREATE TABLE visits (at timestamp PRIMARY KEY, day date AS (date(at)) STORED,
         mood enum('why?', '\N{GRINNING FACE}'), tags set('a', 'b', 'c\N{GRINNING FACE}'),
         asked enum('a'',''b', 'why?', '??') NOT NULL, marks set('a', 'b', '?')) CHARSET utf8mb4;
@@ -87,11 +92,3 @@ def check_names_columns_that_would_change(source: Mysql, target: Target) -> None
     target.await_step("ready")
     promote()
     source.sql(target.admin(), "mysql", "SET GLOBAL time_zone = DEFAULT")
-
-
-ALL = [
-    other_databases_stay_untouched,
-    incomplete_log_is_refused,
-    long_copy_gives_way,
-    check_names_columns_that_would_change,
-]

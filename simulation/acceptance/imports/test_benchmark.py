@@ -1,14 +1,19 @@
 """The time of the copy and of the cut-over, and the pilot's memory."""
 
 import time
-from pathlib import Path
 
-from sandbox import Target
-from scenarios import Writer, at_each_step, promote
-from servers import Server
+import pytest
+from support.servers import peak_memory
+
+from imports.sandbox import Target
+from imports.servers import Server
+from imports.steps import Writer, at_each_step, promote
+
+pytestmark = [pytest.mark.databases("postgresql", "mysql", "mongodb"), pytest.mark.mode("benchmark")]
 
 
-def measure(source: Server, target: Target, megabytes: int) -> None:
+def test_benchmark(source: Server, target: Target, pytestconfig: pytest.Config) -> None:
+    megabytes = pytestconfig.getoption("benchmark")
     # The watch needs the import's ConfigMap.
     target.new_database()
     target.follow(offline=True)
@@ -28,5 +33,4 @@ def measure(source: Server, target: Target, megabytes: int) -> None:
     copy = entered.get("compare", entered["finish"]) - entered["copy"]
     print(f"{megabytes} MB: copy {copy:.1f} s, dump and load {baseline:.1f} s, ratio {copy / baseline:.2f}")
     print(f"from the fence to the open cluster: {entered['release'] - entered['fence']:.1f} s")
-    status = Path(f"/proc/{target.primary()['pid']}/status").read_text()
-    print("the pilot's peak:", status.split("VmHWM:")[1].splitlines()[0].strip())
+    print("the pilot's peak:", peak_memory(target.primary()["pid"]))

@@ -1,0 +1,1 @@
+"""Imports from a plain server into a sandbox. `.ci/imports` sets it up."""

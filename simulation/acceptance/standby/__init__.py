@@ -1,0 +1,1 @@
+"""Moves a database between two sandboxes. `.ci/standby` sets it up."""
