@@ -69,3 +69,34 @@ jobs:
         run: |
           kubectl -n shop describe pods
           kubectl -n shop logs statefulset/orders --all-pods --all-containers --ignore-errors --tail 200
+
+  adopt:
+    needs: pilot
+    runs-on: ubuntu-24.04
+    timeout-minutes: 40
+    env:
+      KUBECONFIG: ${{ github.workspace }}/kubeconfig
+      PILOT_E2E_PILOT_BINARY: /usr/local/bin/pilot
+      PILOT_E2E_PILOT_IMAGE: registry.example/pilot:adopt
+      PILOT_E2E_POSTGRESQL_IMAGE: postgres:18
+      PILOT_E2E_POSTGRESQL_18_IMAGE: postgres:18
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v5
+        with:
+          name: pilot
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: kind create cluster --wait 5m
+      - name: Install the CLI and load the pilot image
+        run: |
+          sudo install pilot /usr/local/bin
+          pilot image "$PILOT_E2E_PILOT_IMAGE" --output pilot.tar
+          kind load image-archive pilot.tar
+      - name: Adopt a server, undo that, and adopt it again
+        run: |
+          .ci/kubernetes-adopt postgresql ordered_set | tee adopt.log
+          if grep '^NOT SHOWN' adopt.log; then exit 1; fi

@@ -6,40 +6,16 @@ import re
 import shlex
 import subprocess
 import time
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from workloads import ETCD, Object, Server, manifests
+from support.commands import Failed, run_line
+from support.kubernetes import PATIENCE, create_namespace, delete_namespace, enforce_baseline, eventually
 
-PATIENCE = 600
+from adopt.workloads import ETCD, Object, Server, manifests
+
 ADOPT = "pilot adopt -n shop orders --image registry.example/pilot:0.2.0"
 UNDO = "pilot adopt -n shop orders --undo"
-
-
-class CommandFailed(Exception):
-    pass
-
-
-def run(command: str, text: str = "", environment: dict[str, str] | None = None) -> str:
-    words = shlex.split(command)
-    done = subprocess.run(words, env=environment, input=text, capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        raise CommandFailed(f"{done.stdout}{done.stderr}")
-    return done.stdout.strip()
-
-
-def eventually(what: str, check: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE
-    last = ""
-    while time.monotonic() < deadline:
-        try:
-            if check():
-                return
-        except CommandFailed as error:
-            last = str(error)
-        time.sleep(3)
-    raise AssertionError(f"timed out waiting for {what}. {last}")
 
 
 class Namespace:
@@ -47,45 +23,38 @@ class Namespace:
         self.name = name
         self.directory = directory
         self.written: list[str] = []
-        self.environment = {**os.environ, "KUBECONFIG": str(directory / "kubeconfig")}
-        run(f"kubectl create namespace {name}")
-        run(f"kubectl label namespace {name} pod-security.kubernetes.io/enforce=baseline")
-        run(f"kubectl -n {name} create serviceaccount user")
-        run(f"kubectl -n {name} create rolebinding user --clusterrole=admin --serviceaccount={name}:user")
-        config = json.loads(run("kubectl config view --minify --flatten -o json"))
-        config["users"][0]["user"] = {"token": run(f"kubectl -n {name} create token user --duration=3h")}
-        config["contexts"][0]["context"]["namespace"] = name
-        Path(self.environment["KUBECONFIG"]).write_text(json.dumps(config))
+        self.kubeconfig = directory / "kubeconfig"
+        create_namespace(name, self.kubeconfig)
+        enforce_baseline(name)
 
     def delete(self) -> None:
         for volume in self.volumes():
             patch = json.dumps({"spec": {"persistentVolumeReclaimPolicy": "Delete"}})
-            run(f"kubectl patch pv {volume['metadata']['name']} -p '{patch}'")
-        run(f"kubectl delete clusterrole,clusterrolebinding {self.name} --ignore-not-found")
-        run(f"kubectl -n {self.name} delete deployment,statefulset,pod --all --grace-period=1 --wait=false")
-        run(f"kubectl delete namespace {self.name} --wait=false")
+            run_line(f"kubectl patch pv {volume['metadata']['name']} -p '{patch}'")
+        run_line(f"kubectl delete clusterrole,clusterrolebinding {self.name} --ignore-not-found")
+        delete_namespace(self.name)
 
     def volumes(self) -> list[Object]:
-        listed = json.loads(run("kubectl get pv -o json"))["items"]
+        listed = json.loads(run_line("kubectl get pv -o json"))["items"]
         return [volume for volume in listed if volume["spec"].get("claimRef", {}).get("namespace") == self.name]
 
     def grant_volume(self) -> None:
         [name] = [volume["metadata"]["name"] for volume in self.volumes()]
-        run(f"kubectl create clusterrole {self.name} --verb=get,patch --resource=pv --resource-name={name}")
+        run_line(f"kubectl create clusterrole {self.name} --verb=get,patch --resource=pv --resource-name={name}")
         subject = f"--serviceaccount={self.name}:user"
-        run(f"kubectl create clusterrolebinding {self.name} --clusterrole={self.name} {subject}")
+        run_line(f"kubectl create clusterrolebinding {self.name} --clusterrole={self.name} {subject}")
 
     def typed(self, command: str) -> str:
         command = command.replace("registry.example/pilot:0.2.0", os.environ["PILOT_E2E_PILOT_IMAGE"])
         return command.replace("-n shop", f"-n {self.name}")
 
     def run(self, command: str, text: str = "") -> str:
-        return run(self.typed(command), text, self.environment)
+        return run_line(self.typed(command), text, KUBECONFIG=str(self.kubeconfig))
 
     def refused(self, command: str, *expected: str, text: str = "") -> None:
         try:
             self.run(command, text)
-        except CommandFailed as error:
+        except Failed as error:
             assert all(part in str(error) for part in expected), error
         else:
             raise AssertionError(f"`{command}` succeeded")
@@ -149,9 +118,10 @@ class Namespace:
         """Kills the command at the first matching line after it has begun its first step. False if it ends before."""
         words = shlex.split(self.typed(f"{command} --yes"))
         pipes: Object = {"stdout": subprocess.DEVNULL, "stderr": subprocess.PIPE}
+        environment = {**os.environ, "KUBECONFIG": str(self.kubeconfig)}
         has_begun = False
         lines = []
-        with subprocess.Popen(words, env=self.environment, text=True, **pipes) as process:
+        with subprocess.Popen(words, env=environment, text=True, **pipes) as process:
             for line in process.stderr or []:
                 lines.append(line)
                 assert not line.startswith("  warning"), line

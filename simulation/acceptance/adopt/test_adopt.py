@@ -1,17 +1,15 @@
-"""`pilot adopt` on a real Kubernetes. `.ci/kubernetes-adopt` sets it up."""
+"""Adoptions that are refused, interrupted, undone and completed."""
 
-import argparse
 import json
-import os
 import shlex
-import tempfile
-import time
 from dataclasses import replace
-from pathlib import Path
 
-from members import etcd_members_keep_their_access, replica_set_keeps_its_access
-from namespace import ADOPT, UNDO, Namespace, eventually, run
-from workloads import ETCD, MONGODB, MONGOSH, MYSQL, POSTGRESQL
+import pytest
+from support.commands import run_line
+from support.kubernetes import eventually
+
+from adopt.namespace import ADOPT, UNDO, Namespace
+from adopt.workloads import ETCD, MONGODB, MONGOSH, MYSQL, POSTGRESQL
 
 
 def adopt_and_apply(shop: Namespace) -> None:
@@ -42,7 +40,8 @@ def accounts_are_not_taken_over(shop: Namespace, superuser: str) -> None:
     shop.run("kubectl delete secret right wrong new")
 
 
-def settings_outside_the_manifest(shop: Namespace) -> None:
+@pytest.mark.databases("postgresql")
+def test_settings_outside_the_manifest(shop: Namespace) -> None:
     shop.install(POSTGRESQL, "StatefulSet", has_template=True)
     shop.check_data()
     accounts_are_not_taken_over(shop, "shop")
@@ -67,14 +66,15 @@ def settings_outside_the_manifest(shop: Namespace) -> None:
     shop.refused(f"{ADOPT} --yes", *expected)
 
 
-def server_with_tls(shop: Namespace) -> None:
+@pytest.mark.databases("postgresql")
+def test_server_with_tls(shop: Namespace) -> None:
     shop.install(POSTGRESQL, "Deployment")
     shop.grant_volume()
     shop.check_data()
     at = shop.directory
     signed = f"-CA {at}/own.crt -CAkey {at}/own.key -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:orders"
     for name, flags in [("own", ""), ("signed", signed)]:
-        run(f"openssl req -new -x509 -nodes -subj /CN={name} -out {at}/{name}.crt -keyout {at}/{name}.key {flags}")
+        run_line(f"openssl req -new -x509 -nodes -subj /CN={name} -out {at}/{name}.crt -keyout {at}/{name}.key {flags}")
         entries = f"tls.crt={at}/{name}.crt,tls.key={at}/{name}.key,ca.crt={at}/own.crt"
         shop.run(f"kubectl create secret generic {name} --from-file={entries}")
     for setting, name in [("ssl_cert_file", "own.crt"), ("ssl_key_file", "own.key")]:
@@ -96,7 +96,7 @@ def server_with_tls(shop: Namespace) -> None:
     shop.query(f"SELECT pg_cancel_backend(pid) {sleepers}")
 
     # It leaves no room for the PVC that reserves the old name.
-    run(f"kubectl -n {shop.name} create quota one --hard=persistentvolumeclaims=1")
+    run_line(f"kubectl -n {shop.name} create quota one --hard=persistentvolumeclaims=1")
     shop.original = shop.state()
     shop.run(f"{ADOPT} --yes --tls-secret signed")
     shop.check_data()
@@ -109,7 +109,8 @@ def server_with_tls(shop: Namespace) -> None:
     shop.check_restored()
 
 
-def refusals_and_early_undo(shop: Namespace) -> None:
+@pytest.mark.databases("postgresql")
+def test_refusals_and_early_undo(shop: Namespace) -> None:
     shop.install(POSTGRESQL, "Deployment")
     shop.check_data()
     pods = shop.run("kubectl get pods -l app=orders -o name")
@@ -132,7 +133,8 @@ def refusals_and_early_undo(shop: Namespace) -> None:
         shop.check_restored()
 
 
-def deployment_is_interrupted_undone_and_grown(shop: Namespace) -> None:
+@pytest.mark.databases("postgresql")
+def test_deployment_is_interrupted_undone_and_grown(shop: Namespace) -> None:
     shop.install(POSTGRESQL, "Deployment")
     shop.grant_volume()
     shop.check_data()
@@ -154,14 +156,16 @@ def deployment_is_interrupted_undone_and_grown(shop: Namespace) -> None:
     shop.check_restored()
 
 
-def ordered_set_needs_no_cluster_wide_permission(shop: Namespace) -> None:
+@pytest.mark.databases("postgresql")
+def test_ordered_set_needs_no_cluster_wide_permission(shop: Namespace) -> None:
     server = replace(POSTGRESQL, image="PILOT_E2E_POSTGRESQL_18_IMAGE", path="/var/lib/postgresql")
     shop.install(server, "StatefulSet", has_template=True)
     there_and_back(shop)
     adopt_and_apply(shop)
 
 
-def standalone_keeps_its_passwords(shop: Namespace) -> None:
+@pytest.mark.databases("mongodb")
+def test_standalone_keeps_its_passwords(shop: Namespace) -> None:
     shop.install(MONGODB, "Deployment")
     shop.grant_volume()
     create = "db.createUser({user: 'root', pwd: 'secret', roles: ['root']})"
@@ -175,7 +179,8 @@ def standalone_keeps_its_passwords(shop: Namespace) -> None:
     shop.scale(3)
 
 
-def set_with_a_plain_pvc(shop: Namespace) -> None:
+@pytest.mark.databases("mysql")
+def test_set_with_a_plain_pvc(shop: Namespace) -> None:
     shop.install(MYSQL, "StatefulSet")
     shop.grant_volume()
     shop.check_data()
@@ -189,7 +194,8 @@ def set_with_a_plain_pvc(shop: Namespace) -> None:
     adopt_and_apply(shop)
 
 
-def ordered_members_restart_in_turn(shop: Namespace) -> None:
+@pytest.mark.databases("etcd")
+def test_ordered_members_restart_in_turn(shop: Namespace) -> None:
     shop.install(ETCD, "StatefulSet", has_template=True, replicas=3)
     there_and_back(shop)
     adopt_and_apply(shop)
@@ -202,44 +208,3 @@ def there_and_back(shop: Namespace) -> None:
     shop.check_data()
     shop.interrupted(UNDO)
     shop.check_restored()
-
-
-SCENARIOS = {
-    "postgresql": [
-        settings_outside_the_manifest,
-        server_with_tls,
-        refusals_and_early_undo,
-        deployment_is_interrupted_undone_and_grown,
-        ordered_set_needs_no_cluster_wide_permission,
-    ],
-    "mongodb": [standalone_keeps_its_passwords, replica_set_keeps_its_access],
-    "mysql": [set_with_a_plain_pvc],
-    "etcd": [ordered_members_restart_in_turn, etcd_members_keep_their_access],
-}
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("database", choices=SCENARIOS)
-    parser.add_argument("words", nargs="*", help="run only the scenarios whose names contain one of these")
-    options = parser.parse_args()
-    for number, scenario in enumerate(SCENARIOS[options.database]):
-        if not any(word in scenario.__name__ for word in options.words or [""]):
-            continue
-        began = time.monotonic()
-        with tempfile.TemporaryDirectory() as directory:
-            shop = Namespace(f"adopt-{options.database}-{os.getpid()}-{number}", Path(directory))
-            try:
-                scenario(shop)
-            except Exception:
-                print(run(f"kubectl -n {shop.name} get pods,pvc"))
-                print(run(f"kubectl -n {shop.name} logs -l app=orders --all-containers --ignore-errors --tail 15"))
-                raise
-            finally:
-                if "PILOT_E2E_KEEP" not in os.environ:
-                    shop.delete()
-        print(f"test {options.database}::{scenario.__name__} ... ok ({time.monotonic() - began:.0f} s)")
-
-
-if __name__ == "__main__":
-    main()

@@ -4,8 +4,12 @@ import json
 import shlex
 from dataclasses import replace
 
-from namespace import ADOPT, Namespace, eventually, run
-from workloads import ETCD, MONGODB, MONGOSH
+import pytest
+from support.commands import run_line
+from support.kubernetes import eventually
+
+from adopt.namespace import ADOPT, Namespace
+from adopt.workloads import ETCD, MONGODB, MONGOSH
 
 CHECK = f"{ADOPT} --dry-run"
 
@@ -17,7 +21,7 @@ def create_certificates(shop: Namespace) -> None:
     names = f"{hosts},DNS:orders,IP:127.0.0.1"
 
     def issue(name: str, flags: str = "") -> None:
-        run(f"openssl req -new -x509 -nodes -subj /CN={name} -out {at}/{name}.crt -keyout {at}/{name}.key {flags}")
+        run_line(f"openssl req -new -x509 -nodes -subj /CN={name} -out {at}/{name}.crt -keyout {at}/{name}.key {flags}")
 
     issue("ca")
     issue("other")
@@ -42,7 +46,8 @@ def change_server(shop: Namespace, **fields: object) -> None:
     shop.run("kubectl rollout status statefulset orders --timeout=600s")
 
 
-def etcd_members_keep_their_access(shop: Namespace) -> None:
+@pytest.mark.databases("etcd")
+def test_etcd_members_keep_their_access(shop: Namespace) -> None:
     create_certificates(shop)
     # It stands for a custom image's entry point, and adds a flag whose value is its own path.
     shop.run("kubectl create secret generic entry --from-literal=etcd='#!/usr/local/bin/etcd --initial-cluster-token'")
@@ -85,7 +90,8 @@ def etcd_members_keep_their_access(shop: Namespace) -> None:
     shop.check_data()
 
 
-def replica_set_keeps_its_access(shop: Namespace) -> None:
+@pytest.mark.databases("mongodb")
+def test_replica_set_keeps_its_access(shop: Namespace) -> None:
     create_certificates(shop)
     # It stands for a custom image's entry point.
     script = """#!/bin/sh

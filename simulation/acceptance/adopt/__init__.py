@@ -1,0 +1,1 @@
+"""`pilot adopt` on a real Kubernetes. `.ci/kubernetes-adopt` sets it up."""
