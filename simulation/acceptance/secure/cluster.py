@@ -4,52 +4,16 @@ import base64
 import json
 import os
 import shlex
-import subprocess
-import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from databases import DATABASES
+from support.commands import refusal, repeating, shell
+from support.kubernetes import create_namespace, delete_namespace, enforce_baseline, eventually
 
-ROOT = Path(__file__).resolve().parents[3]
-PATIENCE = 420
-
-
-class CommandFailed(Exception):
-    pass
-
-
-def run(command: str, environment: dict[str, str] | None = None) -> str:
-    arguments = ["bash", "-o", "pipefail", "-c", command]
-    done = subprocess.run(arguments, cwd=ROOT, env=environment, input="", capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        raise CommandFailed(f"{done.stdout}{done.stderr}")
-    return done.stdout
-
-
-def eventually(what: str, check: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE
-    last = ""
-    while time.monotonic() < deadline:
-        try:
-            if check():
-                return
-        except CommandFailed as error:
-            last = str(error)
-        time.sleep(4)
-    raise AssertionError(f"timed out waiting for {what}. {last}")
-
-
-def refusal(attempt: Callable[[], object]) -> str:
-    """The error of an attempt. Empty if it succeeds."""
-    try:
-        attempt()
-    except CommandFailed as error:
-        return str(error)
-    return ""
+from secure.databases import DATABASES
 
 
 class Cluster:
@@ -76,24 +40,17 @@ class Cluster:
             # The certificates are inspected from outside the namespace.
             "network": {"clients": "anybody"},
         }
-        self.environment = {**os.environ, "KUBECONFIG": str(directory / "kubeconfig")}
+        self.kubeconfig = directory / "kubeconfig"
 
     def create_namespace(self) -> None:
-        kubectl = f"kubectl -n {self.namespace}"
-        run(f"kubectl create namespace {self.namespace} && {kubectl} create serviceaccount user")
-        run(f"kubectl label namespace {self.namespace} pod-security.kubernetes.io/enforce=baseline")
-        run(f"{kubectl} create rolebinding user --clusterrole=admin --serviceaccount={self.namespace}:user")
-        config = json.loads(run("kubectl config view --minify --flatten -o json"))
-        config["users"][0]["user"] = {"token": run(f"{kubectl} create token user --duration=3h").strip()}
-        config["contexts"][0]["context"]["namespace"] = self.namespace
-        Path(self.environment["KUBECONFIG"]).write_text(json.dumps(config))
+        create_namespace(self.namespace, self.kubeconfig)
+        enforce_baseline(self.namespace)
 
     def delete_namespace(self) -> None:
-        run(f"kubectl -n {self.namespace} delete statefulset,pod --all --grace-period=1 --wait=false")
-        run(f"kubectl delete namespace {self.namespace} --wait=false")
+        delete_namespace(self.namespace)
 
     def run(self, command: str) -> str:
-        return run(command.replace("-n shop", f"-n {self.namespace}"), self.environment)
+        return shell(command.replace("-n shop", f"-n {self.namespace}"), KUBECONFIG=str(self.kubeconfig))
 
     def helm(self, **changes: object) -> None:
         values = {**self.values, **changes}
@@ -136,7 +93,7 @@ class Cluster:
         verify = f"-CAfile {self.directory}/ca.crt -verify_hostname {host or self.host} -verify_return_error"
         client = f"timeout 20 openssl s_client {self.database.starttls} {verify}"
         addresses = [f"{pod['status'].get('podIP')}:{self.database.port}" for pod in self.pods()]
-        return {run(f"{client} -connect {address} | sed -n /BEGIN/,/END/p") for address in addresses}
+        return {shell(f"{client} -connect {address} | sed -n /BEGIN/,/END/p") for address in addresses}
 
     def await_certificate(self, ca: str) -> None:
         def is_loaded() -> bool:
@@ -159,19 +116,8 @@ class Cluster:
     def writing(self, allowed_failures: int = 0) -> Iterator[None]:
         """Each write opens a new connection."""
         results: list[str] = []
-        stop = threading.Event()
-
-        def keep_writing() -> None:
-            while not stop.wait(2):
-                results.append(refusal(self.write))
-
-        writer = threading.Thread(target=keep_writing)
-        writer.start()
-        try:
+        with repeating(lambda: results.append(refusal(self.write)), 2):
             yield
-        finally:
-            stop.set()
-            writer.join()
         failures = [error for error in results if error]
         print(f"  {len(failures)} of {len(results)} writes failed")
         assert len(failures) <= allowed_failures, failures

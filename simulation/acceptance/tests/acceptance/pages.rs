@@ -40,7 +40,7 @@ const TYPED: &[(&str, &[&str])] = &[
     ),
     ("simulation/acceptance/secure/cluster.py", &["pilot list -n shop"]),
     (
-        "simulation/acceptance/secure/scenarios.py",
+        "simulation/acceptance/secure/test_scenarios.py",
         &[
             "pilot certificate show ",
             "pilot certificate rotate-ca ",

@@ -1,4 +1,4 @@
-"""What a user does with generated Secrets. `install` or `turn_on_later` comes first."""
+"""What a user does with generated Secrets. The last scenario leaves the cluster without its login."""
 
 import json
 import os
@@ -6,54 +6,17 @@ import shlex
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from cluster import Cluster, eventually, refusal, run
+import pytest
+from support.commands import refusal, shell
+from support.kubernetes import eventually
+
+from secure.cluster import Cluster
+from secure.databases import DATABASES
+from secure.installation import install
+
+pytestmark = pytest.mark.databases(*DATABASES)
 
 PASSWORD = "Pm1 '\"\\%s$(HOME)#@:/?&=;--"
-
-
-def install(cluster: Cluster) -> None:
-    cluster.helm()
-    cluster.connect(cluster.database.create)
-    cluster.write()
-    cluster.await_healthy()
-
-
-def use_handmade_secrets(cluster: Cluster) -> None:
-    logins = {"secret": "orders-pilot-login", "superuser": "orders-admin-login"}
-    if cluster.name != "mongodb":
-        for user in ["pilot", "admin"]:
-            entries = f"--from-literal=username={user} --from-literal=password=$(openssl rand -hex 12)"
-            cluster.run(f"kubectl create secret generic orders-{user}-login {entries}")
-        cluster.values.update(authentication=logins, users=[{"name": "app", "database": "app", "access": "owner"}])
-    else:
-        cluster.login = "-d app"
-    cluster.values.update(secure=False, storage={"size": "1Gi"}, resources={"limits": {"memory": "1Gi"}})
-
-
-def turn_on_later(cluster: Cluster) -> None:
-    use_handmade_secrets(cluster)
-    install(cluster)
-    assert "one step at a time" in refusal(lambda: cluster.helm(secure=True))
-    for mode in ["offer", "use", "require"]:
-        if cluster.name == "mongodb":
-            cluster.values["authentication"] = {"optional": mode == "offer"}
-        with cluster.writing(allowed_failures=3), cluster.restarting():
-            cluster.helm(secure=True, tls={"mode": mode})
-    cluster.login = "-u app"
-
-
-def clients_need_tls_and_a_password(cluster: Cluster) -> None:
-    password = cluster.secret("orders-user-app" if cluster.login else "orders-admin-login", "password")
-    for template, expected in [cluster.database.without_password, cluster.database.without_tls]:
-        command = template.replace("HOST", cluster.host).replace("PASSWORD", password)
-        output = cluster.run(f"! kubectl exec orders-0 -c database -- {command} 2>&1")
-        assert expected in output, output
-    ca = cluster.secret("orders-certificate", "ca.crt")
-    cluster.await_certificate(ca)
-    assert "hostname mismatch" in refusal(lambda: cluster.served(ca, "other.example"))
-    logs = cluster.run("pilot logs -n shop orders --since 1h")
-    assert "orders-0 pilot" in logs and f"orders-{cluster.members - 1} database" in logs
-    assert password not in logs and "orbidden" not in logs
 
 
 def start_application(cluster: Cluster, secret: str, script: str) -> None:
@@ -77,7 +40,86 @@ def application_output(cluster: Cluster) -> str:
     return cluster.run("kubectl logs application && kubectl delete pod application >/dev/null")
 
 
-def users_get_their_access(cluster: Cluster) -> None:
+def restart(cluster: Cluster) -> None:
+    with cluster.restarting():
+        cluster.run("kubectl rollout restart statefulset orders")
+
+
+def shorten_lifetime(cluster: Cluster) -> str:
+    cluster.helm(certificates={"lifetime": "5m"})
+    eventually("a short certificate", lambda: expires_within(cluster, 301))
+    return cluster.secret("orders-certificate", "tls.crt")
+
+
+def expires_within(cluster: Cluster, seconds: int) -> bool:
+    certificate = shlex.quote(cluster.secret("orders-certificate", "tls.crt"))
+    return "will expire" in refusal(lambda: cluster.run(f"openssl x509 -checkend {seconds} <<<{certificate}"))
+
+
+@contextmanager
+def single_member_with_backups(parent: Cluster, suffix: str) -> Iterator[Cluster]:
+    """A cluster to install in another namespace. Those of one parent share a directory on one node."""
+    (parent.directory / suffix).mkdir()
+    cluster = Cluster(parent.name, f"{parent.namespace}-{suffix}", 1, parent.directory / suffix)
+    cluster.create_namespace()
+    try:
+        mount_backups(cluster, parent.pods()[0]["spec"]["nodeName"], f"/var/tmp/{parent.namespace}")
+        yield cluster
+    finally:
+        cluster.delete_namespace()
+        shell(f"kubectl delete pv {cluster.namespace} --wait=false")
+
+
+def mount_backups(cluster: Cluster, node: str, directory: str) -> None:
+    spec = {"accessModes": ["ReadWriteMany"], "storageClassName": cluster.namespace}
+    size = {"storage": "1Gi"}
+    selector = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}]}
+    source = {
+        "capacity": size,
+        "hostPath": {"path": directory, "type": "DirectoryOrCreate"},
+        "nodeAffinity": {"required": {"nodeSelectorTerms": [selector]}},
+    }
+    request: dict[str, object] = {"resources": {"requests": size}, "volumeName": cluster.namespace}
+    for kind, name, fields in [
+        ("PersistentVolume", cluster.namespace, source),
+        ("PersistentVolumeClaim", "backups", request),
+    ]:
+        manifest = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, "spec": {**spec, **fields}}
+        shell(f"kubectl -n {cluster.namespace} create -f - <<<{shlex.quote(json.dumps(manifest))}")
+    container = {
+        "name": "application",
+        # etcd's own image has no other programs.
+        "image": os.environ["PILOT_E2E_BITNAMI_ETCD_IMAGE"] if cluster.name == "etcd" else cluster.image,
+        "command": ["chmod", "777", "/backups"],
+        "securityContext": {"runAsUser": 0},
+        "volumeMounts": [{"name": "backups", "mountPath": "/backups"}],
+    }
+    volume = {"name": "backups", "persistentVolumeClaim": {"claimName": "backups"}}
+    start_pod(cluster, {"containers": [container], "volumes": [volume]})
+    assert not application_output(cluster)
+    cluster.values["backup"] = {"destination": "file:///backups", "claim": "backups"}
+
+
+def test_installation_is_healthy(cluster: Cluster) -> None:
+    cluster.await_healthy()
+
+
+def test_clients_need_tls_and_a_password(cluster: Cluster) -> None:
+    password = cluster.secret("orders-user-app" if cluster.login else "orders-admin-login", "password")
+    for template, expected in [cluster.database.without_password, cluster.database.without_tls]:
+        command = template.replace("HOST", cluster.host).replace("PASSWORD", password)
+        output = cluster.run(f"! kubectl exec orders-0 -c database -- {command} 2>&1")
+        assert expected in output, output
+    ca = cluster.secret("orders-certificate", "ca.crt")
+    cluster.await_certificate(ca)
+    assert "hostname mismatch" in refusal(lambda: cluster.served(ca, "other.example"))
+    logs = cluster.run("pilot logs -n shop orders --since 1h")
+    assert "orders-0 pilot" in logs and f"orders-{cluster.members - 1} database" in logs
+    assert password not in logs and "orbidden" not in logs
+
+
+@pytest.mark.databases("postgresql", "mysql", "mongodb")
+def test_users_get_their_access(cluster: Cluster) -> None:
     pods = cluster.pod_ids()
     odd = "o'; \"`\\$(POD_NAMESPACE)"
     cluster.run(f"kubectl create secret generic own --from-literal=password={shlex.quote(PASSWORD)}")
@@ -118,7 +160,8 @@ def users_get_their_access(cluster: Cluster) -> None:
         assert f"\n{cluster.name}_{metric}" in metrics, metric
 
 
-def revocation_survives_a_replaced_database(cluster: Cluster) -> None:
+@pytest.mark.databases("postgresql")
+def test_revocation_survives_a_replaced_database(cluster: Cluster) -> None:
     clerk = {"name": "clerk", "database": "till", "access": "readOnly"}
     cluster.helm(users=[{"name": "app", "database": "app", "access": "owner"}, clerk])
     cluster.connect("-c 'SELECT 1'", "-u clerk")
@@ -130,13 +173,15 @@ def revocation_survives_a_replaced_database(cluster: Cluster) -> None:
     assert "permission denied for table" in refusal(lambda: cluster.connect("-c 'TABLE cards'", "-u clerk"))
 
 
-def lost_terminal_releases_its_locks(cluster: Cluster) -> None:
+@pytest.mark.databases("postgresql")
+def test_lost_terminal_releases_its_locks(cluster: Cluster) -> None:
     session = "timeout -s KILL 10 script -qc 'pilot connect orders -u app' /dev/null"
     assert "LOCK TABLE" in refusal(lambda: cluster.run(f"(sleep 5; echo 'BEGIN; LOCK t;'; sleep 6) | {session}"))
     eventually("the lock's end", lambda: cluster.connect("-c 'BEGIN; LOCK t NOWAIT'"))
 
 
-def restricted_account_keeps_its_password(cluster: Cluster) -> None:
+@pytest.mark.databases("mysql")
+def test_restricted_account_keeps_its_password(cluster: Cluster) -> None:
     cluster.connect("-c \"CREATE USER strict IDENTIFIED BY 'Pm1-strict' REQUIRE SSL\"", "")
     cluster.run("kubectl create secret generic strict --from-literal=password=Pm1-strict")
     strict = {"name": "strict", "database": "app", "access": "readWrite", "passwordSecret": "strict"}
@@ -144,167 +189,8 @@ def restricted_account_keeps_its_password(cluster: Cluster) -> None:
     cluster.write("-u strict")
 
 
-def password_follows_its_secret(cluster: Cluster) -> None:
-    old = cluster.secret("orders-admin-login", "password")
-    cluster.run(f"kubectl create secret generic old --from-literal=username=admin --from-literal=password={old}")
-    database = "-d app" if cluster.login else ""
-    cluster.set_password("orders-admin-login", PASSWORD)
-    eventually("the new password", lambda: cluster.write(database))
-    eventually("the end of the old one", lambda: refusal(lambda: cluster.write(f"{database} --secret old")))
-
-
-def restart(cluster: Cluster) -> None:
-    with cluster.restarting():
-        cluster.run("kubectl rollout restart statefulset orders")
-
-
-def pooler_hides_a_rolling_restart(cluster: Cluster) -> None:
-    cluster.helm(pooler={"image": os.environ["PILOT_E2E_POOLER_IMAGE"]})
-    cluster.run("kubectl rollout status deployment orders-pooler --timeout=300s")
-    start_application(cluster, "orders-user-app", 'psql "$POOLER_URL&sslmode=disable"; pgbench -iq "$POOLER_URL"')
-    assert "SSL required" in application_output(cluster)
-    load = 'until [ -e /tmp/stop ]; do pgbench -n -c 8 -R 40 -T 20 "$POOLER_URL" || exit; done; echo finished'
-    start_application(cluster, "orders-user-app", load)
-    eventually("the load", lambda: cluster.connect("-c 'SELECT 1 FROM pgbench_history LIMIT 1' -- -At"))
-    restart(cluster)
-    cluster.run("pilot switchover")
-    cluster.run("kubectl exec application -- touch /tmp/stop || true")
-    output = application_output(cluster)
-    assert output.endswith("finished\n") and "error" not in output, output
-    print(" ", cluster.connect("-c 'SELECT count(*) FROM pgbench_history' -- -At").strip(), "transactions, none failed")
-
-
-def ca_rotates_under_writes(cluster: Cluster) -> None:
-    old = cluster.secret("orders-certificate", "ca.crt")
-    drop = "pilot certificate drop-old-ca -n shop orders"
-    with cluster.writing(allowed_failures=3 if cluster.name == "etcd" else 0):
-        cluster.run("pilot certificate rotate-ca -n shop orders")
-        assert "pod orders-" in refusal(lambda: cluster.run(drop))
-        cluster.await_certificate(old)
-        if cluster.name == "etcd":
-            restart(cluster)
-        eventually("the end of the rotation", lambda: cluster.run(drop))
-        cluster.await_certificate(cluster.secret("orders-certificate", "ca.crt"))
-    assert refusal(lambda: cluster.served(old))
-    assert "Old CA" not in cluster.run("pilot certificate show -n shop orders")
-    # Its peers must accept a member that has never known the old CA.
-    cluster.run(f"kubectl delete pod orders-{cluster.members - 1}")
-    cluster.await_healthy()
-
-
-def shorten_lifetime(cluster: Cluster) -> str:
-    cluster.helm(certificates={"lifetime": "5m"})
-    eventually("a short certificate", lambda: expires_within(cluster, 301))
-    return cluster.secret("orders-certificate", "tls.crt")
-
-
-def expires_within(cluster: Cluster, seconds: int) -> bool:
-    certificate = shlex.quote(cluster.secret("orders-certificate", "tls.crt"))
-    return "will expire" in refusal(lambda: cluster.run(f"openssl x509 -checkend {seconds} <<<{certificate}"))
-
-
-def certificate_renews_under_writes(cluster: Cluster) -> None:
-    with cluster.writing():
-        first = shorten_lifetime(cluster)
-        eventually("a renewal", lambda: cluster.secret("orders-certificate", "tls.crt") != first)
-        cluster.await_certificate(cluster.secret("orders-certificate", "ca.crt"))
-
-
-def cluster_starts_after_the_expiry(cluster: Cluster) -> None:
-    shorten_lifetime(cluster)
-    cluster.helm(stopped=True)
-    eventually("the stop", lambda: not cluster.pods())
-    eventually("the expiry", lambda: expires_within(cluster, 0))
-    # Without Helm, whose Job would renew it in the pilots' place.
-    cluster.run("kubectl annotate statefulset orders pilotmesh.io/stopped-")
-    cluster.run(f"kubectl scale statefulset orders --replicas={cluster.members}")
-    del cluster.values["stopped"]
-    cluster.await_healthy()
-    eventually("a write", cluster.write)
-    cluster.check_rows()
-
-
-def secrets_survive_a_reinstall(cluster: Cluster) -> None:
-    entries = [("orders-admin-login", "password"), ("orders-authority", "ca.key")]
-    before = [cluster.secret(*entry) for entry in entries]
-    cluster.run("helm uninstall orders")
-    eventually("the pods' end", lambda: not cluster.pods())
-    cluster.helm()
-    cluster.await_healthy()
-    assert [cluster.secret(*entry) for entry in entries] == before
-    cluster.check_rows()
-
-
-@contextmanager
-def single_member_with_backups(parent: Cluster, suffix: str) -> Iterator[Cluster]:
-    """A cluster to install in another namespace. Those of one parent share a directory on one node."""
-    (parent.directory / suffix).mkdir()
-    cluster = Cluster(parent.name, f"{parent.namespace}-{suffix}", 1, parent.directory / suffix)
-    cluster.create_namespace()
-    try:
-        mount_backups(cluster, parent.pods()[0]["spec"]["nodeName"], f"/var/tmp/{parent.namespace}")
-        yield cluster
-    finally:
-        cluster.delete_namespace()
-        run(f"kubectl delete pv {cluster.namespace} --wait=false")
-
-
-def mount_backups(cluster: Cluster, node: str, directory: str) -> None:
-    spec = {"accessModes": ["ReadWriteMany"], "storageClassName": cluster.namespace}
-    size = {"storage": "1Gi"}
-    selector = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}]}
-    source = {
-        "capacity": size,
-        "hostPath": {"path": directory, "type": "DirectoryOrCreate"},
-        "nodeAffinity": {"required": {"nodeSelectorTerms": [selector]}},
-    }
-    request: dict[str, object] = {"resources": {"requests": size}, "volumeName": cluster.namespace}
-    for kind, name, fields in [
-        ("PersistentVolume", cluster.namespace, source),
-        ("PersistentVolumeClaim", "backups", request),
-    ]:
-        manifest = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, "spec": {**spec, **fields}}
-        run(f"kubectl -n {cluster.namespace} create -f - <<<{shlex.quote(json.dumps(manifest))}")
-    container = {
-        "name": "application",
-        # etcd's own image has no other programs.
-        "image": os.environ["PILOT_E2E_BITNAMI_ETCD_IMAGE"] if cluster.name == "etcd" else cluster.image,
-        "command": ["chmod", "777", "/backups"],
-        "securityContext": {"runAsUser": 0},
-        "volumeMounts": [{"name": "backups", "mountPath": "/backups"}],
-    }
-    volume = {"name": "backups", "persistentVolumeClaim": {"claimName": "backups"}}
-    start_pod(cluster, {"containers": [container], "volumes": [volume]})
-    assert not application_output(cluster)
-    cluster.values["backup"] = {"destination": "file:///backups", "claim": "backups"}
-
-
-def restore_works_with_new_secrets(cluster: Cluster) -> None:
-    with single_member_with_backups(cluster, "old") as old:
-        install(old)
-        eventually("a backup", lambda: old.run("pilot backup create -n shop orders"))
-        password = old.secret("orders-admin-login", "password")
-    with single_member_with_backups(cluster, "new") as new:
-        new.helm(restoreFrom={"cluster": "orders"})
-        new.written = old.written
-        new.write()
-        new.write("-d app" if new.login else "")
-        new.check_rows()
-        assert new.secret("orders-admin-login", "password") != password
-
-
-def lost_login_is_replaced_or_refused(cluster: Cluster) -> None:
-    cluster.run("kubectl delete secret orders-admin-login")
-    if cluster.name in ("postgresql", "mysql"):
-        cluster.helm()
-        eventually("the new password", lambda: cluster.write("-d app"))
-    else:
-        assert "pre-upgrade" in refusal(cluster.helm)
-        assert "would not open" in cluster.run("kubectl -n shop logs -l pilotmesh.io/set=orders")
-        assert "NotFound" in refusal(lambda: cluster.secret("orders-admin-login", "password"))
-
-
-def import_reads_a_pilotmesh_source(cluster: Cluster) -> None:
+@pytest.mark.databases("postgresql")
+def test_import_reads_a_pilotmesh_source(cluster: Cluster) -> None:
     """The cluster is its own source, which saves a second one."""
     account = "CREATE USER mover REPLICATION PASSWORD 'secret' IN ROLE app, pg_signal_backend"
     cluster.connect(f'-c "{account}"', "")
@@ -328,28 +214,103 @@ def import_reads_a_pilotmesh_source(cluster: Cluster) -> None:
     assert cluster.pod_ids() == pods
 
 
-AFTER_INSTALL = [
-    clients_need_tls_and_a_password,
-    users_get_their_access,
-    revocation_survives_a_replaced_database,
-    lost_terminal_releases_its_locks,
-    restricted_account_keeps_its_password,
-    import_reads_a_pilotmesh_source,
-    password_follows_its_secret,
-    pooler_hides_a_rolling_restart,
-    ca_rotates_under_writes,
-    certificate_renews_under_writes,
-    cluster_starts_after_the_expiry,
-    secrets_survive_a_reinstall,
-    restore_works_with_new_secrets,
-    lost_login_is_replaced_or_refused,
-]
-ONLY_FOR = {
-    import_reads_a_pilotmesh_source: ["postgresql"],
-    restore_works_with_new_secrets: ["postgresql", "mysql", "mongodb", "etcd"],
-    users_get_their_access: ["postgresql", "mysql", "mongodb"],
-    revocation_survives_a_replaced_database: ["postgresql"],
-    lost_terminal_releases_its_locks: ["postgresql"],
-    restricted_account_keeps_its_password: ["mysql"],
-    pooler_hides_a_rolling_restart: ["postgresql"],
-}
+def test_password_follows_its_secret(cluster: Cluster) -> None:
+    old = cluster.secret("orders-admin-login", "password")
+    cluster.run(f"kubectl create secret generic old --from-literal=username=admin --from-literal=password={old}")
+    database = "-d app" if cluster.login else ""
+    cluster.set_password("orders-admin-login", PASSWORD)
+    eventually("the new password", lambda: cluster.write(database))
+    eventually("the end of the old one", lambda: refusal(lambda: cluster.write(f"{database} --secret old")))
+
+
+@pytest.mark.databases("postgresql")
+def test_pooler_hides_a_rolling_restart(cluster: Cluster) -> None:
+    cluster.helm(pooler={"image": os.environ["PILOT_E2E_POOLER_IMAGE"]})
+    cluster.run("kubectl rollout status deployment orders-pooler --timeout=300s")
+    start_application(cluster, "orders-user-app", 'psql "$POOLER_URL&sslmode=disable"; pgbench -iq "$POOLER_URL"')
+    assert "SSL required" in application_output(cluster)
+    load = 'until [ -e /tmp/stop ]; do pgbench -n -c 8 -R 40 -T 20 "$POOLER_URL" || exit; done; echo finished'
+    start_application(cluster, "orders-user-app", load)
+    eventually("the load", lambda: cluster.connect("-c 'SELECT 1 FROM pgbench_history LIMIT 1' -- -At"))
+    restart(cluster)
+    cluster.run("pilot switchover")
+    cluster.run("kubectl exec application -- touch /tmp/stop || true")
+    output = application_output(cluster)
+    assert output.endswith("finished\n") and "error" not in output, output
+    print(" ", cluster.connect("-c 'SELECT count(*) FROM pgbench_history' -- -At").strip(), "transactions, none failed")
+
+
+def test_ca_rotates_under_writes(cluster: Cluster) -> None:
+    old = cluster.secret("orders-certificate", "ca.crt")
+    drop = "pilot certificate drop-old-ca -n shop orders"
+    with cluster.writing(allowed_failures=3 if cluster.name == "etcd" else 0):
+        cluster.run("pilot certificate rotate-ca -n shop orders")
+        assert "pod orders-" in refusal(lambda: cluster.run(drop))
+        cluster.await_certificate(old)
+        if cluster.name == "etcd":
+            restart(cluster)
+        eventually("the end of the rotation", lambda: cluster.run(drop))
+        cluster.await_certificate(cluster.secret("orders-certificate", "ca.crt"))
+    assert refusal(lambda: cluster.served(old))
+    assert "Old CA" not in cluster.run("pilot certificate show -n shop orders")
+    # Its peers must accept a member that has never known the old CA.
+    cluster.run(f"kubectl delete pod orders-{cluster.members - 1}")
+    cluster.await_healthy()
+
+
+def test_certificate_renews_under_writes(cluster: Cluster) -> None:
+    with cluster.writing():
+        first = shorten_lifetime(cluster)
+        eventually("a renewal", lambda: cluster.secret("orders-certificate", "tls.crt") != first)
+        cluster.await_certificate(cluster.secret("orders-certificate", "ca.crt"))
+
+
+def test_cluster_starts_after_the_expiry(cluster: Cluster) -> None:
+    shorten_lifetime(cluster)
+    cluster.helm(stopped=True)
+    eventually("the stop", lambda: not cluster.pods())
+    eventually("the expiry", lambda: expires_within(cluster, 0))
+    # Without Helm, whose Job would renew it in the pilots' place.
+    cluster.run("kubectl annotate statefulset orders pilotmesh.io/stopped-")
+    cluster.run(f"kubectl scale statefulset orders --replicas={cluster.members}")
+    del cluster.values["stopped"]
+    cluster.await_healthy()
+    eventually("a write", cluster.write)
+    cluster.check_rows()
+
+
+def test_secrets_survive_a_reinstall(cluster: Cluster) -> None:
+    entries = [("orders-admin-login", "password"), ("orders-authority", "ca.key")]
+    before = [cluster.secret(*entry) for entry in entries]
+    cluster.run("helm uninstall orders")
+    eventually("the pods' end", lambda: not cluster.pods())
+    cluster.helm()
+    cluster.await_healthy()
+    assert [cluster.secret(*entry) for entry in entries] == before
+    cluster.check_rows()
+
+
+@pytest.mark.databases("postgresql", "mysql", "mongodb", "etcd")
+def test_restore_works_with_new_secrets(cluster: Cluster) -> None:
+    with single_member_with_backups(cluster, "old") as old:
+        install(old)
+        eventually("a backup", lambda: old.run("pilot backup create -n shop orders"))
+        password = old.secret("orders-admin-login", "password")
+    with single_member_with_backups(cluster, "new") as new:
+        new.helm(restoreFrom={"cluster": "orders"})
+        new.written = old.written
+        new.write()
+        new.write("-d app" if new.login else "")
+        new.check_rows()
+        assert new.secret("orders-admin-login", "password") != password
+
+
+def test_lost_login_is_replaced_or_refused(cluster: Cluster) -> None:
+    cluster.run("kubectl delete secret orders-admin-login")
+    if cluster.name in ("postgresql", "mysql"):
+        cluster.helm()
+        eventually("the new password", lambda: cluster.write("-d app"))
+    else:
+        assert "pre-upgrade" in refusal(cluster.helm)
+        assert "would not open" in cluster.run("kubectl -n shop logs -l pilotmesh.io/set=orders")
+        assert "NotFound" in refusal(lambda: cluster.secret("orders-admin-login", "password"))

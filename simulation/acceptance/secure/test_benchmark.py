@@ -6,8 +6,13 @@ import tempfile
 import time
 from pathlib import Path
 
-from cluster import Cluster
-from scenarios import use_handmade_secrets
+import pytest
+
+from secure.cluster import Cluster
+from secure.databases import DATABASES
+from secure.installation import use_handmade_secrets
+
+pytestmark = [pytest.mark.databases(*DATABASES), pytest.mark.mode("benchmark")]
 
 
 def measure(database: str, is_secure: bool) -> float:
@@ -28,9 +33,9 @@ def measure(database: str, is_secure: bool) -> float:
             cluster.delete_namespace()
 
 
-def compare(database: str, rounds: int) -> None:
+def test_benchmark(kubernetes: None, database: str, pytestconfig: pytest.Config) -> None:
     ratios = []
-    for _ in range(rounds):
+    for _ in range(pytestconfig.getoption("benchmark")):
         generated = measure(database, is_secure=True)
         handmade = measure(database, is_secure=False)
         print(f"generated Secrets {generated:.1f} s, handmade Secrets {handmade:.1f} s")

@@ -1,0 +1,37 @@
+"""One cluster, which all scenarios share."""
+
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from secure.cluster import Cluster
+from secure.installation import install, turn_on_later
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--later", action="store_true", help="start without TLS, and turn it on in steps")
+
+
+@pytest.fixture(scope="session")
+def uninstalled(
+    request: pytest.FixtureRequest, kubernetes: None, database: str, members: int, directory: Path, cleans_up: bool
+) -> Iterator[Cluster]:
+    """Only the namespace, so that a failed installation is also reported and cleaned up."""
+    cluster = Cluster(database, f"secure-{database}-{os.getpid()}", members, directory)
+    cluster.create_namespace()
+    if cleans_up:
+        request.addfinalizer(cluster.delete_namespace)
+    yield cluster
+    if request.session.testsfailed:
+        print(cluster.run("kubectl get pods; pilot status orders; pilot logs orders --tail 15; true"))
+
+
+@pytest.fixture(scope="session")
+def cluster(pytestconfig: pytest.Config, uninstalled: Cluster) -> Cluster:
+    if pytestconfig.getoption("later"):
+        turn_on_later(uninstalled)
+    else:
+        install(uninstalled)
+    return uninstalled
