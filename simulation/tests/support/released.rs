@@ -5,7 +5,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The newest comes first.
-pub(crate) const RELEASES: [Release; 2] = [
+pub(crate) const RELEASES: [Release; 3] = [
+    Release {
+        commit: "95f1dcf5c566c04ffbd01598ecfcccd95df45c39",
+        version: "0.2.0",
+        pilot_variable: "PILOT_E2E_RELEASED_PILOT_95F1DCF5",
+    },
     Release {
         commit: "f98e953ae52a9339e5ae15186a614384a546895d",
         version: "0.2.0",
