@@ -15,7 +15,7 @@ use protocol::backup::{Action, Failure, Step, Summary, Work};
 use protocol::id::{OperationId, PilotName};
 use protocol::internal::drill;
 use protocol::internal::restore_target::is_to_latest;
-use protocol::internal::standby::is_promotion;
+use protocol::internal::task::TaskKind;
 use protocol::report::Report;
 use protocol::restore::{RestoreStep, describe_step, task_name};
 use std::net::IpAddr;
@@ -77,8 +77,9 @@ impl Worker {
             )));
         }
         tracing::info!(step = describe(run), "backup step started");
+        let kind = TaskKind::decode(&run.task.work);
         if let Some(standby) = driver.standby()
-            && is_promotion(&run.task.work)
+            && let TaskKind::Promotion { .. } = kind
             && run.task.step == Step::Download
         {
             take_copy(standby, driver.settings(), task_name(&run.task.id)).await?;
@@ -87,31 +88,36 @@ impl Worker {
         let meter = if self.may_write_format_2 { Meter::new(run.bandwidth) } else { format_1_meter(run.bandwidth) };
         // If the queue is full, the next report replaces this one.
         let report = |done, total| drop(self.events.try_send(Event::Backup(BackupReply::Progress(done, total))));
-        let step: LocalBoxFuture<'_, _> = match RestoreStep::of(&run.task) {
-            Some(RestoreStep::Pin) => {
-                let profile = bootstrap::database::named(self.driver.name());
-                let backs_up_itself = profile.is_none_or(|profile| profile.backs_up_itself);
-                Box::pin(restore_pin::pin(driver, backs_up_itself, run, context, &meter))
-            }
-            Some(step) => driver.restore(step, run, context, &meter),
-            None if run.task.work.action.restores() => {
-                return Err(Failure::permanent("this pilot does not know the restore's step: upgrade the pilot image"));
-            }
-            None if drill::is_drill(&run.task.work) => Box::pin(drill_step(driver, run, context, &meter)),
-            None => driver.run(run, context, &meter),
+        let step: LocalBoxFuture<'_, _> = match kind {
+            TaskKind::Backup | TaskKind::Verification | TaskKind::Deletion => driver.run(run, context, &meter),
+            TaskKind::Drill { queries } => Box::pin(drill_step(driver, run, queries, context, &meter)),
+            TaskKind::Restore | TaskKind::Replace | TaskKind::Promotion { .. } => match RestoreStep::of(&run.task) {
+                Some(RestoreStep::Pin) => {
+                    let profile = bootstrap::database::named(self.driver.name());
+                    let backs_up_itself = profile.is_none_or(|profile| profile.backs_up_itself);
+                    Box::pin(restore_pin::pin(driver, backs_up_itself, run, context, &meter))
+                }
+                Some(step) => driver.restore(step, run, context, &meter),
+                None => return Err(unknown("the restore's step")),
+            },
+            TaskKind::Unreadable => return Err(unknown("this kind of task")),
         };
         meter.watch(PROGRESS_EVERY, report, step).await
     }
+}
+
+fn unknown(what: &str) -> Failure {
+    Failure::permanent(format!("this pilot does not know {what}: upgrade the pilot image"))
 }
 
 /// The driver sees a task about the whole backup, and gets the queries beside it.
 async fn drill_step(
     driver: &dyn BackupDriver,
     run: &StepRun,
+    queries: &[String],
     context: JobContext<'_>,
     meter: &Meter,
 ) -> Result<Summary> {
-    let queries = drill::queries(&run.task.work).unwrap_or_default();
     let mut plain = run.clone();
     plain.task.work = Work { action: Action::Verify, backup: run.task.work.backup.clone(), ..Work::default() };
     if run.task.step == drill::STEP {

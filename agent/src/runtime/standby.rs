@@ -16,7 +16,8 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use protocol::admin::{AdminReport, AdminReports, MemberRole};
 use protocol::backup::Step;
 use protocol::database::DatabasePhase;
-use protocol::internal::standby::{CopyReport, PromotionGoal, Site, SiteRole, StandbyReport, is_promotion};
+use protocol::internal::standby::{CopyReport, PromotionGoal, Site, SiteRole, StandbyReport};
+use protocol::internal::task::TaskKind;
 use protocol::launcher::{Ask, ProcessState, Reply};
 use protocol::record::ClusterRecord;
 use protocol::restore::{RestoreStep, task_name};
@@ -107,8 +108,11 @@ impl Standby {
                 shared.learn(&standby.site);
             }
         }
-        let task =
-            state.backups.as_ref().and_then(|backups| backups.task.as_ref()).filter(|task| is_promotion(&task.work));
+        let task = state.backups.as_ref().and_then(|backups| backups.task.as_ref());
+        let (task, approval) = match task.map(|task| TaskKind::decode(&task.work)) {
+            Some(TaskKind::Promotion { serial }) => (task, Some(serial)),
+            Some(_) | None => (None, None),
+        };
         let is_switching = task.and_then(RestoreStep::of).is_some_and(RestoreStep::changes_data);
         input.serves &= !(is_switching && shared.instruction.borrow().site.is_fenced());
         input.is_primary &= input.serves;
@@ -123,7 +127,7 @@ impl Standby {
                     is_mine: task.member.as_ref() == Some(me),
                     has_fallback: matches!(goal, Some(PromotionGoal::AtLeast(time)) if others_applied >= Some(time)),
                     is_staged: task.step > Step::Download,
-                    approval: task.work.from.as_ref().and_then(|serial| serial.parse().ok()),
+                    approval,
                 });
             }
         });

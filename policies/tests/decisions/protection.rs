@@ -10,11 +10,12 @@ use protocol::admin::Lag;
 use protocol::archive::target_time;
 use protocol::backup::{Action, BackupReport, Failure, Step, StepStatus, Summary};
 use protocol::database::DatabasePhase;
-use protocol::internal::drill::{self, is_drill};
+use protocol::internal::drill;
 use protocol::internal::health::MemberHealth;
 use protocol::internal::old_data::{OldDataReport, REQUEST};
 use protocol::internal::protection::{BackupCause, DueBackup, Protection};
 use protocol::internal::restore_target::pinned_until;
+use protocol::internal::task::TaskKind;
 use protocol::restore::{BackupDetails, pinned};
 
 const DRILL: &str = r#""action": "drill""#;
@@ -147,7 +148,7 @@ fn scheduled_drill_gives_way_to_a_restore_and_then_runs_once() {
     assert_eq!(action(cluster), Some(Action::Replace));
     assert!(!has_condition(cluster, "DrillFailed"));
     step_ends(cluster, Err(Failure::permanent("no such backup")));
-    assert!(task(cluster).is_some_and(|task| is_drill(&task.work)));
+    assert!(task(cluster).is_some_and(|task| matches!(TaskKind::decode(&task.work), TaskKind::Drill { .. })));
     step_ends(cluster, Ok(named("first")));
     step_ends(cluster, Ok(named("first")));
     assert_eq!(task(cluster), None);
@@ -157,7 +158,7 @@ fn scheduled_drill_gives_way_to_a_restore_and_then_runs_once() {
 fn drill_delays_a_scheduled_backup_by_an_hour_at_most() {
     let cluster = &mut in_scheduled_drill();
     cluster.world.clock = Some(7_200);
-    assert!(task(cluster).is_some_and(|task| is_drill(&task.work)));
+    assert!(task(cluster).is_some_and(|task| matches!(TaskKind::decode(&task.work), TaskKind::Drill { .. })));
     cluster.world.clock = Some(7_201);
     assert_eq!(action(cluster), Some(Action::Create));
     assert!(has_condition(cluster, "DrillFailed"));

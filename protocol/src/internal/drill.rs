@@ -3,6 +3,7 @@
 //! An older coordinator ends such a task as failed, and an older member refuses [`STEP`] outside a restore. So neither can
 //! report a drill as passed.
 
+use super::task::TaskKind;
 use crate::backup::{Action, Step, Work};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -21,25 +22,25 @@ pub fn work(backup: &str, queries: &[String]) -> Work {
     Work { action: Action::Unknown, backup: backup.to_owned(), from: None, only }
 }
 
-/// The queries, if this is a drill.
-pub fn queries(work: &Work) -> Option<&[String]> {
-    let (first, queries) = work.only.split_first()?;
-    (work.action == Action::Unknown && first == NAME).then_some(queries)
-}
-
-/// Whether this is a drill.
+/// Whether this has the form of a drill. Only [`TaskKind::decode`] may ask.
 pub fn is_drill(work: &Work) -> bool {
-    queries(work).is_some()
+    work.action == Action::Unknown && work.only.first().is_some_and(|first| first == NAME)
 }
 
 /// The noun for any backup task, such as "verification" or "drill".
 pub fn task_noun(work: &Work) -> String {
-    if is_drill(work) { NAME.to_owned() } else { work.action.to_string() }
+    if let TaskKind::Drill { .. } = TaskKind::decode(work) {
+        return NAME.to_owned();
+    }
+    work.action.to_string()
 }
 
 /// What the members do in this step of any backup task.
 pub fn describe_step(work: &Work, step: Step) -> String {
-    if is_drill(work) && step == STEP { "restoring and checking a copy".to_owned() } else { step.to_string() }
+    if let (TaskKind::Drill { .. }, STEP) = (TaskKind::decode(work), step) {
+        return "restoring and checking a copy".to_owned();
+    }
+    step.to_string()
 }
 
 /// A restore drill that has passed.

@@ -13,3 +13,4 @@ pub mod restore_target;
 pub mod spares;
 pub mod standby;
 pub mod start_gate;
+pub mod task;

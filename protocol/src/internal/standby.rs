@@ -19,7 +19,7 @@ pub fn promotion(approval: u64) -> Work {
     Work { action: Action::Replace, backup: COPY.to_owned(), from: Some(approval.to_string()), only: Vec::new() }
 }
 
-/// Whether a task is a [`promotion`].
+/// Whether this has the form of a [`promotion`]. Only [`super::task::TaskKind::decode`] may ask.
 pub fn is_promotion(work: &Work) -> bool {
     work.backup == COPY
 }

@@ -9,8 +9,9 @@ use policies::internal::is_automatic_backup;
 use policies::job::backup::describe;
 use policies::job::backup::request::{ANNOTATION, CANCEL_ANNOTATION, ExtendedRequest, RELEASE_ANNOTATION, is_pending};
 use protocol::backup::{Action, BackupsRecord, LATEST, Step, Summary, Work};
-use protocol::internal::drill::{Drills, is_drill};
+use protocol::internal::drill::Drills;
 use protocol::internal::protection::Protection;
+use protocol::internal::task::TaskKind;
 use protocol::restore::BackupDetails;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
@@ -115,8 +116,7 @@ pub(super) async fn submit(target: &Target, annotation: impl serde::Serialize, w
 
 /// Why a request is neither pending nor recorded.
 fn not_started(state: &BackupsRecord) -> String {
-    let invalid =
-        state.outcomes.last().filter(|outcome| outcome.work.action == Action::Unknown && !is_drill(&outcome.work));
+    let invalid = state.outcomes.last().filter(|outcome| TaskKind::decode(&outcome.work) == TaskKind::Unreadable);
     match invalid.and_then(|outcome| outcome.error.as_ref()) {
         Some(error) => format!("the request did not start: the pilots may be older than this CLI. {}", quiet(error)),
         None => "the request was withdrawn before it started".to_owned(),

@@ -13,8 +13,9 @@ use policies::job::backup::{describe, time};
 use policies::policy::schedule::rfc3339;
 use protocol::archive::target_time;
 use protocol::backup::{Action, BackupsRecord, Outcome, Summary, Task};
-use protocol::internal::drill::{self, is_drill};
+use protocol::internal::drill;
 use protocol::internal::restore_target::LEFT_OUT;
+use protocol::internal::task::TaskKind;
 use protocol::restore::{BackupDetails, Restore, Source};
 use serde_json::{Value, json};
 
@@ -69,7 +70,7 @@ fn warning_line(warning: impl AsRef<str>) -> String {
 
 fn failure(outcome: &Outcome) -> Option<String> {
     let error = quiet(outcome.error.as_ref()?);
-    Some(if outcome.work.action == Action::Unknown && !is_drill(&outcome.work) {
+    Some(if TaskKind::decode(&outcome.work) == TaskKind::Unreadable {
         error
     } else {
         format!("{} failed: {error}", quiet(&describe(&outcome.work)))
@@ -159,7 +160,7 @@ pub(super) fn outcome(state: &State, outcome: &Outcome, output: Output) -> Done 
         )];
         lines.extend(warnings.iter().map(warning_line));
     }
-    if let (true, Some(passed)) = (is_drill(work), state.drills.passed) {
+    if let (TaskKind::Drill { .. }, Some(passed)) = (TaskKind::decode(work), state.drills.passed) {
         json["action"] = json!(drill::NAME);
         json["seconds"] = json!(passed.seconds);
         json["notes"] = json!(state.drills.notes);

@@ -11,7 +11,8 @@ use crate::cli::{Done, say};
 use clap::Args;
 use policies::job::backup::time;
 use protocol::backup::{Step, Task};
-use protocol::internal::standby::{Change, CopyReport, PromotionGoal, Site, SiteRole, is_promotion};
+use protocol::internal::standby::{Change, CopyReport, PromotionGoal, Site, SiteRole};
+use protocol::internal::task::TaskKind;
 use protocol::restore::BackupDetails;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -178,7 +179,14 @@ fn plan(members: &Members, is_planned: bool, to: Option<u64>) -> Result<(Promoti
 }
 
 fn task(standby: &SiteHandle) -> Option<&Task> {
-    standby.record.jobs.backups.as_ref()?.task.as_ref().filter(|task| is_promotion(&task.work))
+    standby
+        .record
+        .jobs
+        .backups
+        .as_ref()?
+        .task
+        .as_ref()
+        .filter(|task| matches!(TaskKind::decode(&task.work), TaskKind::Promotion { .. }))
 }
 
 fn obstacle(copy: &CopyReport) -> Option<String> {

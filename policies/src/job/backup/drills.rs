@@ -10,6 +10,7 @@ use protocol::backup::{Action, Failure, Outcome, Step, Summary, Task};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::internal::drill::{self, BAD_OBJECT, Drills, PassedDrill};
+use protocol::internal::task::TaskKind;
 use protocol::restore;
 
 /// The last drill failed.
@@ -32,17 +33,20 @@ pub(super) fn should_start(backups: &Backups<'_>) -> bool {
 
 /// The backup in which a drill has found a bad object, until it is verified. That marks all such objects, so that no backup reuses them.
 pub(super) fn suspect_backup<'a>(backups: &Backups<'a>) -> Option<&'a str> {
-    let is_check = |outcome: &&Outcome| outcome.work.action == Action::Verify || drill::is_drill(&outcome.work);
+    let is_check =
+        |outcome: &&Outcome| matches!(TaskKind::decode(&outcome.work), TaskKind::Verification | TaskKind::Drill { .. });
     let last = backups.state.outcomes.iter().rfind(is_check)?;
     let is_listed = backups.state.complete.iter().any(|backup| backup.name == last.work.backup);
-    let found_damage = drill::is_drill(&last.work) && last.error.as_ref()?.contains(BAD_OBJECT);
+    let found_damage =
+        matches!(TaskKind::decode(&last.work), TaskKind::Drill { .. }) && last.error.as_ref()?.contains(BAD_OBJECT);
     (is_listed && found_damage).then_some(&last.work.backup)
 }
 
 /// Why a scheduled drill has not started within `backup.deadline`.
 pub(super) fn overdue(backups: &Backups<'_>) -> Option<String> {
     let deadline = next_drill(backups)?.saturating_add(backups.cx.world.policy.backup.deadline.as_secs());
-    let is_running = backups.state.task.as_ref().is_some_and(|task| drill::is_drill(&task.work));
+    let is_running =
+        backups.state.task.as_ref().is_some_and(|task| matches!(TaskKind::decode(&task.work), TaskKind::Drill { .. }));
     if backups.now <= deadline || is_running || backups.state.complete.is_empty() {
         return None;
     }
@@ -109,9 +113,7 @@ fn spares_primary(cx: &Context<'_>) -> bool {
 
 /// Why this task must end now, if it is a drill.
 pub(super) fn must_stop(backups: &Backups<'_>, task: &Task) -> Option<Failure> {
-    if !drill::is_drill(&task.work) {
-        return None;
-    }
+    let TaskKind::Drill { .. } = TaskKind::decode(&task.work) else { return None };
     if let Some(why) = interruption(backups, task) {
         return Some(Failure::transient(format!("{INTERRUPTED}, because {why}")));
     }

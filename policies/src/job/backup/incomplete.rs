@@ -6,7 +6,7 @@ use crate::plan::{Decision, Plan};
 use crate::world::Observed;
 use protocol::backup::{Action, BackupsRecord, Work};
 use protocol::id::OperationId;
-use protocol::internal::standby::is_promotion;
+use protocol::internal::task::TaskKind;
 use protocol::restore::{BackupDetails, Incomplete, Source};
 
 /// The most restores that the mark lists. Beyond that, it stands for all data.
@@ -57,7 +57,7 @@ fn covers(world: &Observed<'_>, pattern: &str, name: &str) -> bool {
 pub(super) fn keeps_unready(state: &BackupsRecord, details: &BackupDetails, current: Option<Current<'_>>) -> bool {
     let is_switching = current.is_some_and(|current| {
         let work = &current.task.work;
-        current.has_changed_data() && work.action == Action::Replace && work.only.is_empty() && !is_promotion(work)
+        current.has_changed_data() && TaskKind::decode(work) == TaskKind::Replace && work.only.is_empty()
     });
     let mut failed = details.incomplete.iter().flat_map(|incomplete| &incomplete.works);
     state.awaits_restore || is_switching || failed.any(|work| work.action == Action::Replace || work.only.is_empty())

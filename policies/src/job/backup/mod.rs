@@ -30,7 +30,8 @@ use protocol::id::{OperationId, PilotName};
 use protocol::internal::drill;
 use protocol::internal::protection::{BackupCause, DueBackup, Protection};
 use protocol::internal::restore_target::{LEFT_OUT, is_to_latest};
-use protocol::internal::standby::{Site, is_promotion};
+use protocol::internal::standby::Site;
+use protocol::internal::task::TaskKind;
 use protocol::record::ClusterRecord;
 use protocol::restore::{BackupDetails, Restore, Source};
 use task::Current;
@@ -200,7 +201,7 @@ fn rule(action: Action) -> Rule {
 
 /// For example "verification of backup 20300101-020000-4".
 pub fn describe(work: &Work) -> String {
-    if is_promotion(work) {
+    if let TaskKind::Promotion { .. } = TaskKind::decode(work) {
         return "promotion of the standby".to_owned();
     }
     let action = drill::task_noun(work);

@@ -7,8 +7,8 @@ use crate::plan::{Decision, Plan};
 use crate::world::Observed;
 use humantime::format_duration;
 use protocol::backup::{Action, BackupsRecord, Failure, Outcome, Step, Summary};
-use protocol::internal::drill::is_drill;
 use protocol::internal::protection::{BackupCause, DueBackup};
+use protocol::internal::task::TaskKind;
 use protocol::record::ClusterRecord;
 use protocol::restore::Selection;
 use std::time::Duration;
@@ -26,12 +26,17 @@ pub(super) fn end(
     let (task, now) = (current.task, backups.now);
     let work = &task.work;
     next.state.task = None;
-    if work.action.restores() {
-        end_restore(backups.cx.world, &mut next, current, &result);
-    } else if is_drill(work) {
-        drills::record(&mut next.protection.drills, task, &result, now);
-    } else {
-        update_list(&mut next.state, current, &result, now);
+    let kind = TaskKind::decode(work);
+    match kind {
+        TaskKind::Backup | TaskKind::Verification | TaskKind::Deletion => {
+            update_list(&mut next.state, current, &result, now)
+        }
+        TaskKind::Drill { .. } => drills::record(&mut next.protection.drills, task, &result, now),
+        TaskKind::Unreadable if !work.action.restores() => {}
+        // A restore that cannot be read may have changed data too.
+        TaskKind::Restore | TaskKind::Replace | TaskKind::Promotion { .. } | TaskKind::Unreadable => {
+            end_restore(backups.cx.world, &mut next, current, &result);
+        }
     }
     next.protection.due = due_backup(next.protection.due, current, &result, now);
     let Next { state, details, .. } = &mut next;
@@ -44,7 +49,7 @@ pub(super) fn end(
     let fact = match (&error, warnings) {
         (Some(error), _) => format!("{} failed: {error}", describe(work)),
         (None, _) if current.is_dry_run() => format!("the dry run for the {} passed its checks", describe(work)),
-        (None, _) if is_drill(work) => {
+        (None, _) if matches!(kind, TaskKind::Drill { .. }) => {
             let took = Duration::from_secs(now.saturating_sub(task.step_started));
             format!("{} passed in {}", describe(work), format_duration(took))
         }

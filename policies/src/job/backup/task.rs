@@ -17,9 +17,9 @@ use humantime::format_duration;
 use protocol::backup::{Action, Failure, Step, Summary, Task, Work};
 use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
-use protocol::internal::drill::{self, is_drill};
+use protocol::internal::drill;
 use protocol::internal::restore_target;
-use protocol::internal::standby::is_promotion;
+use protocol::internal::task::TaskKind;
 use protocol::record::{ClusterRecord, Intent, IntentKind};
 use protocol::reseed::Reseed;
 use protocol::restore::{self, BackupDetails, Restore, RestoreStep, Source};
@@ -129,7 +129,7 @@ pub(super) fn advance(backups: &Backups<'_>, plan: Plan, current: Current<'_>) -
 fn stage(backups: &Backups<'_>, current: Current<'_>) -> Stage {
     let Context { world, record, .. } = *backups.cx;
     let task = current.task;
-    if task.step == Step::Unknown || task.work.action == Action::Unknown && !is_drill(&task.work) {
+    if task.step == Step::Unknown || TaskKind::decode(&task.work) == TaskKind::Unreadable {
         return Stage::Failed(Failure::transient("a newer pilot started it"));
     }
     if current.is_from_another_release() {
@@ -238,7 +238,7 @@ pub(super) fn could_back_up(backups: &Backups<'_>, since: u64) -> bool {
 fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members, String> {
     let Context { world, record, .. } = *backups.cx;
     let mut members = record.members.iter().map(|(name, member)| (name.clone(), member.identity.clone()));
-    if is_drill(&task.work) {
+    if let TaskKind::Drill { .. } = TaskKind::decode(&task.work) {
         let chosen = drills::choose(backups.cx)?;
         return Ok(members.filter(|(name, _)| name == chosen).collect());
     }
@@ -259,7 +259,7 @@ fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members, String> {
     wait_if(old.map(|name| format!("the pilot of {name} is too old to stage a restore: upgrade the pilot image")))?;
     // A reseed from one member would finish an upgrade, or undo it.
     wait_if(upgrade::mixed(world, record).filter(|_| world.traits().reseeds && task.work.action.restores()))?;
-    if is_promotion(&task.work) {
+    if let TaskKind::Promotion { .. } = TaskKind::decode(&task.work) {
         let chosen = standby::choose(backups)?;
         return Ok(members.filter(|(name, _)| name == chosen).collect());
     }
@@ -301,10 +301,18 @@ fn may_run_beside(backups: &Backups<'_>, task: &Task, intent: &Intent) -> bool {
 /// Ends a task that cannot start, if another one is waiting behind it.
 fn give_way(backups: &Backups<'_>, task: &Task, why: String) -> Stage {
     let Backups { cx, state, now, .. } = *backups;
-    let has_waited =
-        now.abs_diff(task.step_started) > GIVES_WAY_AFTER && !state.awaits_restore && !is_promotion(&task.work);
+    let is_due = match TaskKind::decode(&task.work) {
+        TaskKind::Promotion { .. } => return Stage::Blocked(why),
+        TaskKind::Drill { .. } => schedule::backup_is_due(backups) || backups.protection.due.is_some(),
+        TaskKind::Backup
+        | TaskKind::Verification
+        | TaskKind::Deletion
+        | TaskKind::Restore
+        | TaskKind::Replace
+        | TaskKind::Unreadable => schedule::backup_is_due(backups),
+    };
+    let has_waited = now.abs_diff(task.step_started) > GIVES_WAY_AFTER && !state.awaits_restore;
     let is_requested = cx.world.set.requests.get(request::KEY).is_some_and(|text| request::is_pending(state, text));
-    let is_due = schedule::backup_is_due(backups) || is_drill(&task.work) && backups.protection.due.is_some();
     let backup_could_start = || is_due && could_back_up(backups, task.step_started);
     if has_waited && (is_requested || backup_could_start()) {
         return Stage::Failed(Failure::transient(format!("it could not start, and gave way to the next task: {why}")));
@@ -365,12 +373,12 @@ fn next_backup_step(next: &mut Next, task: &mut Task, results: &[Summary]) -> Op
             next.details.warnings.entry(task.work.backup.clone()).or_default().extend(warnings);
         }
     }
-    let steps: &[Step] = match task.work.action {
-        Action::Create => &[Step::Snapshot, Step::Upload, Step::Commit],
-        Action::Verify => &[Step::Check, Step::Verify],
-        Action::Delete => &[Step::Delete],
-        Action::Unknown if is_drill(&task.work) => &[Step::Check, drill::STEP],
-        Action::Restore | Action::Replace | Action::Unknown => &[],
+    let steps: &[Step] = match TaskKind::decode(&task.work) {
+        TaskKind::Backup => &[Step::Snapshot, Step::Upload, Step::Commit],
+        TaskKind::Verification => &[Step::Check, Step::Verify],
+        TaskKind::Deletion => &[Step::Delete],
+        TaskKind::Drill { .. } => &[Step::Check, drill::STEP],
+        TaskKind::Restore | TaskKind::Replace | TaskKind::Promotion { .. } | TaskKind::Unreadable => &[],
     };
     steps.iter().find(|step| **step > task.step).map(|step| (*step, drill::describe_step(&task.work, *step)))
 }
@@ -408,7 +416,7 @@ fn next_restore_step(
         let is_skipped = *step == RestoreStep::Approval && task.work.action != Action::Replace
             || *step == RestoreStep::Reconcile && task.members.len() == 1
             || *step > RestoreStep::Plan && restore.dry_run
-            || is_promotion(&task.work) && !standby::STEPS.contains(step);
+            || matches!(TaskKind::decode(&task.work), TaskKind::Promotion { .. }) && !standby::STEPS.contains(step);
         Some(*step) > restore.step && !is_skipped
     };
     let step = RestoreStep::ALL.into_iter().find(is_needed);

@@ -16,7 +16,7 @@ use election::{Lsn, VoterId};
 use policies::job::backup::time;
 use protocol::archive::target_time;
 use protocol::backup::{Action, Failure, LATEST, Summary};
-use protocol::internal::standby::is_promotion;
+use protocol::internal::task::TaskKind;
 use protocol::reseed::Reseed;
 use protocol::restore::{RestoreStep, pinned, with_notes};
 use serde::{Deserialize, Serialize};
@@ -168,7 +168,7 @@ async fn stage(task: &Task<'_>, part: Option<&Part>) -> Result<Vec<String>> {
         task.workspace().save(DOWNLOADED, &downloaded)?;
         let order = Order { wal: downloaded.wal, part: part.cloned() };
         staging.save(ORDER, &order).map_err(io_failure("write to", &path))?;
-    } else if is_promotion(&task.run.task.work) {
+    } else if let TaskKind::Promotion { .. } = TaskKind::decode(&task.run.task.work) {
         let order: Order = staging.load(ORDER).map_err(io_failure("read", &path))?;
         let backup = staging.load(DOWNLOADED).map_err(io_failure("read", &path))?;
         task.workspace().save(DOWNLOADED, &Downloaded { wal: order.wal, ..backup })?;

@@ -11,6 +11,7 @@ use protocol::backup::{Assignment, BackupReport, Checkpoint, Failure, Overview, 
 use protocol::database::RingStatus;
 use protocol::id::OperationId;
 use protocol::internal::drill;
+use protocol::internal::task::TaskKind;
 use protocol::report::Report;
 use protocol::restore::task_name;
 use protocol::time::Timestamp;
@@ -153,7 +154,7 @@ impl Pilot {
         let policy = &self.setup.rules.policy.backup;
         let mut task = task.clone();
         // The policy's queries need not fit a gossip value.
-        if drill::queries(&task.work).is_some_and(<[String]>::is_empty) {
+        if let TaskKind::Drill { queries: [] } = TaskKind::decode(&task.work) {
             task.work = drill::work(&task.work.backup, policies::internal::drill_queries(&self.setup.rules.policy));
         }
         Some(StepRun {

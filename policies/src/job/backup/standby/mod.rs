@@ -13,8 +13,9 @@ use protocol::backup::{Action, Task};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::internal::standby::{
-    self, CopyReport, PromotionGoal, REQUEST_KEY, Request, Site, SiteRole, StandbyReport, is_promotion,
+    self, CopyReport, PromotionGoal, REQUEST_KEY, Request, Site, SiteRole, StandbyReport,
 };
+use protocol::internal::task::TaskKind;
 use protocol::record::{ClusterRecord, IntentKind};
 use protocol::restore::RestoreStep;
 
@@ -89,7 +90,10 @@ pub(super) fn advance(backups: &Backups<'_>, plan: Plan) -> Decision {
     if let Some(current) = backups.current() {
         return watch_task(backups, plan, current, promotion.serial);
     }
-    let last = backups.state.outcomes.last().filter(|last| promotion.attempts > 0 && is_promotion(&last.work));
+    let last =
+        backups.state.outcomes.last().filter(|last| {
+            promotion.attempts > 0 && matches!(TaskKind::decode(&last.work), TaskKind::Promotion { .. })
+        });
     let error = last.and_then(|last| last.error.clone());
     if promotion.attempts >= MOST_ATTEMPTS || error.as_deref() == Some(CANCELLED) {
         let why = error.unwrap_or_else(|| "its members kept going down: check `pilot status`".to_owned());
@@ -103,7 +107,7 @@ pub(super) fn advance(backups: &Backups<'_>, plan: Plan) -> Decision {
 /// Before the switch, a refusal ends the promotion, and another member takes over from one that is down.
 fn watch_task(backups: &Backups<'_>, plan: Plan, current: Current<'_>, serial: u64) -> Decision {
     let Some(name) = current.task.members.keys().next() else { return Ok(plan) };
-    if !is_promotion(&current.task.work) || current.has_changed_data() {
+    if !matches!(TaskKind::decode(&current.task.work), TaskKind::Promotion { .. }) || current.has_changed_data() {
         return Ok(plan);
     }
     let copy = report(backups.cx, name).and_then(|report| report.copy.as_ref());
@@ -150,7 +154,7 @@ fn facts(backups: &Backups<'_>) -> change::Facts {
 fn write(backups: &Backups<'_>, plan: Plan, site: Site, setback: Option<String>) -> Decision {
     let mut next = backups.next();
     if site.role == SiteRole::Standby {
-        next.state.task.take_if(|task| is_promotion(&task.work));
+        next.state.task.take_if(|task| matches!(TaskKind::decode(&task.work), TaskKind::Promotion { .. }));
     }
     let fact = setback.clone().unwrap_or_else(|| conditions::describe(&site));
     backups.write(plan, next.with_site(site, setback), Action::Replace, fact)
@@ -181,7 +185,7 @@ pub(super) fn choose<'a>(backups: &Backups<'a>) -> Result<&'a PilotName, String>
 
 /// Lifts the fence, in the write that finds the cluster running on the copy.
 pub(super) fn open(backups: &Backups<'_>, next: Next, task: &Task, step: Option<RestoreStep>) -> Next {
-    if !is_promotion(&task.work) || step != Some(RestoreStep::Confirm) {
+    if !matches!(TaskKind::decode(&task.work), TaskKind::Promotion { .. }) || step != Some(RestoreStep::Confirm) {
         return next;
     }
     let mut site = Site { role: SiteRole::Primary, ..backups.site.clone() };

@@ -5,6 +5,7 @@ use crate::world::{Happening, World};
 use protocol::backup::{Failure, LATEST, Step, Summary};
 use protocol::id::{DatabaseIdentity, OperationId, Uid};
 use protocol::internal::drill;
+use protocol::internal::task::TaskKind;
 use protocol::restore::{RestoreStep, task_name};
 use std::collections::{BTreeMap, BTreeSet};
 use steps::backup::{BackupCall, BackupReply, StepRun};
@@ -60,13 +61,17 @@ impl BackupModel {
             (None, Step::Commit) => finished(id.clone(), Step::Upload) >= task.members,
             (None, Step::Delete) => self.complete.last() != Some(&name),
             (None, Step::Snapshot | Step::Upload | Step::Check | Step::Verify) => true,
-            (None, drill::STEP) => drill::is_drill(&task.work) && task.members == 1 && self.complete.contains(&name),
+            (None, drill::STEP) => {
+                matches!(TaskKind::decode(&task.work), TaskKind::Drill { .. })
+                    && task.members == 1
+                    && self.complete.contains(&name)
+            }
             (Some(RestoreStep::Approval) | None, _) => false,
         };
         if !is_safe {
             self.violations.push(format!("{host} ran {:?} of {} out of order", task.step, task.id));
         }
-        let is_drill = task.step == drill::STEP && drill::is_drill(&task.work);
+        let is_drill = task.step == drill::STEP && matches!(TaskKind::decode(&task.work), TaskKind::Drill { .. });
         if task.step == Step::Snapshot || is_drill || RestoreStep::of(&task) == Some(RestoreStep::Fetch) {
             self.leftovers.insert(volume);
         } else if task.step == Step::Commit && !self.complete.contains(&name) {
