@@ -33,7 +33,7 @@ pub(crate) fn rebind_remedy(injection: &dyn Injection, claims: &str) -> String {
 }
 
 /// The words of every remedy for a running server whose data is outside a PVC.
-const RESTART_LOSES_DATA: &str = "any restart loses it";
+pub(crate) const RESTART_LOSES_DATA: &str = "any restart loses it";
 
 /// If a restart would lose the data, withdraws the remedies that restart the server.
 pub(crate) fn without_restarts(mut faults: Vec<Fault>) -> Vec<Fault> {

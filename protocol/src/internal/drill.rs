@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub const NAME: &str = "drill";
 /// The step in which the member stages and checks the backup. [`Step::Check`] finds it first.
 pub const STEP: Step = Step::Download;
-/// The words by which the coordinator knows a failure that a stored object has caused.
+/// The words by which an older coordinator knows a [`super::cause::bad_object`].
 pub const BAD_OBJECT: &str = "is missing or corrupt";
 
 /// A drill of this backup. Without queries, the member runs those of its policy.

@@ -1,5 +1,6 @@
 //! Types that only pilotmesh's own crates use. **Unstable:** any release may change these Rust items. Their JSON stays compatible.
 
+pub mod cause;
 pub mod command;
 pub mod departures;
 pub mod drill;

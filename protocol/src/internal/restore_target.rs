@@ -5,10 +5,15 @@
 
 use crate::archive::{AT, with_target_time};
 use crate::backup::{LATEST, Summary, Work};
-use crate::restore::{self, Source};
+use crate::restore::{self, Restore, Source};
 
-/// Starts the note about archived commits that a restore does not replay.
+/// Starts the note about archived commits that a restore does not replay. Notes have no type, so this is wire format.
 pub const LEFT_OUT: &str = "the log archive goes on to";
+
+/// That note, if the restore has one.
+pub fn left_out_note(restore: &Restore) -> Option<&str> {
+    restore.notes.iter().map(String::as_str).find(|note| note.starts_with(LEFT_OUT))
+}
 
 /// The [`Work::from`] for a restore from this source to the end of its archive.
 pub fn to_latest(from: Option<&str>) -> String {

@@ -14,7 +14,7 @@ use policies::policy::schedule::rfc3339;
 use protocol::archive::target_time;
 use protocol::backup::{Action, BackupsRecord, Outcome, Summary, Task};
 use protocol::internal::drill;
-use protocol::internal::restore_target::LEFT_OUT;
+use protocol::internal::restore_target::left_out_note;
 use protocol::internal::task::TaskKind;
 use protocol::restore::{BackupDetails, Restore, Source};
 use serde_json::{Value, json};
@@ -184,7 +184,7 @@ pub(super) fn approval(cluster: &Cluster, state: &State, task: &Task, output: Ou
     let backup = quiet(&task.work.backup);
     let since = target_time(&task.work).ok().flatten().map_or_else(|| "that backup".to_owned(), time::format);
     let restore = state.details.restore_of(&task.id);
-    let left_out = restore.and_then(|restore| restore.notes.iter().find(|note| note.starts_with(LEFT_OUT)));
+    let left_out = restore.and_then(left_out_note);
     let left_out = left_out.map(|note| format!(" Note that {}.", quiet(note))).unwrap_or_default();
     let text = format!(
         "backup {backup} is staged, and no data has changed yet. Writes since {since} will be lost.{left_out}\n\

@@ -25,7 +25,6 @@ use voters::Risk;
 
 const POLL: Duration = Duration::from_secs(2);
 const PILOT_TIMEOUT: Duration = Duration::from_secs(10);
-const NEW_PILOT: &str = "the new pilot to report its empty volume";
 
 /// Arguments of `pilot replace`.
 #[derive(Debug, Args)]
@@ -183,10 +182,11 @@ async fn approve_when_lost(cluster: &Cluster, plan: &Plan) -> Done {
                 return say(&format!("approved {}\n", approval.operation));
             }
         }
-        let waiting = advance_pod(cluster, plan).await?;
-        if needs_only_volume && waiting == NEW_PILOT {
-            return Ok(0);
-        }
+        let waiting = match advance_pod(cluster, plan).await? {
+            Some(obstacle) => obstacle,
+            None if needs_only_volume => return Ok(0),
+            None => "the new pilot to report its empty volume".to_owned(),
+        };
         if waiting != reported {
             say(&format!("waiting for {}\n", quiet(&waiting)))?;
             reported = waiting;
@@ -195,24 +195,24 @@ async fn approve_when_lost(cluster: &Cluster, plan: &Plan) -> Done {
     }
 }
 
-/// Deletes a pod that was recreated too early to get new PVCs. Returns what the replacement is waiting for.
-async fn advance_pod(cluster: &Cluster, plan: &Plan) -> Result<String, String> {
+/// Deletes a pod that was recreated too early to get new PVCs. Returns what the new pod still waits for, if anything.
+async fn advance_pod(cluster: &Cluster, plan: &Plan) -> Result<Option<String>, String> {
     let resource = format!("pods/{}", plan.member);
-    let Some(pod) = cluster.read(&resource).await? else { return Ok("the new pod".to_owned()) };
+    let Some(pod) = cluster.read(&resource).await? else { return Ok(Some("the new pod".to_owned())) };
     let is_terminating = |object: &Value| object["metadata"]["deletionTimestamp"].is_string();
     if is_terminating(&pod) {
-        return Ok("the old pod to exit; if its node is down, run this command again with --node-is-down".to_owned());
+        return Ok(Some(
+            "the old pod to exit; if its node is down, run this command again with --node-is-down".to_owned(),
+        ));
     }
     for name in claim_names(cluster, &plan.member) {
         if cluster.read(&format!("persistentvolumeclaims/{name}")).await?.as_ref().is_none_or(is_terminating) {
             let options = json!({ "preconditions": { "uid": pod["metadata"]["uid"] } });
             objects::delete(&cluster.client, &cluster.path(&resource), &options).await?;
-            return Ok(format!("a new PVC {name}"));
+            return Ok(Some(format!("a new PVC {name}")));
         }
     }
     let unschedulable = items(&pod["status"]["conditions"]).find(|condition| condition["reason"] == "Unschedulable");
-    Ok(match unschedulable.and_then(|condition| condition["message"].as_str()) {
-        Some(message) => format!("a node: {message}"),
-        None => NEW_PILOT.to_owned(),
-    })
+    let message = unschedulable.and_then(|condition| condition["message"].as_str());
+    Ok(message.map(|message| format!("a node: {message}")))
 }

@@ -7,6 +7,7 @@ use policies::plan::{Reason, Rule, Verdict};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotId, PilotName, Uid};
+use protocol::internal::cause::Refusal;
 use protocol::internal::operation::OperationKind;
 use protocol::message::Message;
 use protocol::order::{OldData, Order, OrderKind, OrderName, Outcome};
@@ -15,10 +16,6 @@ use protocol::record::ClusterRecord;
 use protocol::time::{Millis, Timestamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
-
-/// The answer to a join command that this pilot is already carrying out. The coordinator repeats the command until gossip
-/// shows the database running, so a healthy join can see this answer, and neither side records it as a decision.
-const JOIN_IN_PROGRESS: &str = "this join is already in progress";
 
 /// Both sides of orders.
 #[derive(Debug, Clone)]
@@ -188,7 +185,7 @@ impl Pilot {
                 .and_then(|()| self.may_obey(&order));
         *self.orders.counts.taken.entry((name, verdict.is_ok())).or_default() += 1;
         if let Err(why) = verdict {
-            if why == JOIN_IN_PROGRESS {
+            if Refusal::decode(&why) == Refusal::JoinInProgress {
                 self.out.push(answer(Outcome::Refused(why)));
                 return;
             }
@@ -338,7 +335,7 @@ impl Pilot {
                     return Err("this volume belongs to another cluster".to_owned());
                 }
                 if !held && self.durable.has_obeyed(&order.operation, order.kind.name(), &order.pod) {
-                    return Err(JOIN_IN_PROGRESS.to_owned());
+                    return Err(Refusal::JoinInProgress.to_string());
                 }
                 if !held {
                     return Err("the database is already running".to_owned());
@@ -411,7 +408,7 @@ impl Pilot {
         if let Some(leading) = self.leadership.as_mut().filter(|l| l.epoch == epoch) {
             leading.order_came_to(outcome);
             if let Outcome::Refused(why) = outcome
-                && why != JOIN_IN_PROGRESS
+                && let Refusal::Other(why) = Refusal::decode(why)
             {
                 self.tell(
                     now,

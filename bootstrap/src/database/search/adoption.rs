@@ -5,6 +5,7 @@
 use super::inject::Configuration;
 use super::{HTTP_PORT, Product, TRANSPORT_PORT, discovery};
 use crate::injection::Options;
+use crate::injection::database::RESTART_LOSES_DATA;
 use crate::injection::edit::keys;
 use crate::injection::facts::{Judge, in_container};
 use policies::fault::quoted;
@@ -39,9 +40,11 @@ impl Product {
         if let Some(data) = data.filter(|data| *data != data_dir) {
             let (at, found) = (keys(&["spec", "volumeClaimTemplates"]), format!("mounted at {data}"));
             let rule = format!("be mounted at {data_dir}, the server's path.data");
-            let remedy = "if a ConfigMap sets another path, add it to the input; if the data is in a subdirectory of the PVC, mount that with subPath. \
-                          If the server really writes outside the PVC, any restart loses its data: take a snapshot first";
-            judge.conflict(&at, &found, &rule, remedy);
+            let remedy = format!(
+                "if a ConfigMap sets another path, add it to the input; if the data is in a subdirectory of the PVC, mount that with subPath. \
+                 If the server really writes its data outside the PVC, {RESTART_LOSES_DATA}: take a snapshot first"
+            );
+            judge.conflict(&at, &found, &rule, &remedy);
         }
         for (name, expected) in [("http.port", HTTP_PORT.to_string()), ("transport.port", TRANSPORT_PORT.to_string())] {
             if let Some(value) = configuration.get(name).filter(|value| *value != expected) {

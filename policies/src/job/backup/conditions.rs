@@ -5,7 +5,8 @@ use super::{Backups, describe, drills, left_out, progress, standby, task, time};
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::schedule::Schedule;
 use protocol::archive::target_time;
-use protocol::backup::{Action, Step};
+use protocol::backup::{Action, Outcome, Step};
+use protocol::internal::cause::Ending;
 use protocol::record::{Approval, Condition};
 
 /// The last backup, verification or deletion by retention failed.
@@ -69,6 +70,13 @@ fn pending_approval(backups: &Backups<'_>) -> Option<(String, Approval)> {
     Some((message, Approval { operation: task.id.clone(), claim }))
 }
 
+fn reported_error(outcome: &Outcome) -> Option<&str> {
+    match Ending::decode(outcome) {
+        Ending::Succeeded | Ending::Cancelled => None,
+        Ending::BadObject | Ending::Failed => outcome.error.as_deref(),
+    }
+}
+
 fn restore_failure(backups: &Backups<'_>) -> Option<String> {
     if let Some(current) = backups.current().filter(|current| current.has_changed_data()) {
         let member = progress::failing_member(backups.cx.world, current)?;
@@ -78,7 +86,7 @@ fn restore_failure(backups: &Backups<'_>) -> Option<String> {
         ));
     }
     let last = backups.last_outcome(&[Action::Restore, Action::Replace])?;
-    let error = last.error.as_ref().filter(|error| *error != task::CANCELLED)?;
+    let error = reported_error(last)?;
     if backups.details.restore.as_ref().is_some_and(|restore| restore.dry_run && restore.request == last.request) {
         return None;
     }
@@ -100,7 +108,7 @@ fn backup_failure(backups: &Backups<'_>) -> Option<String> {
     let failed = [Action::Create, Action::Verify, Action::Delete].into_iter().find_map(|action| {
         // A mistyped name is reported to the user who typed it.
         let last = backups.last_outcome(&[action]).filter(|last| action == Action::Create || last.request.is_none())?;
-        let error = last.error.as_ref().filter(|error| *error != task::CANCELLED)?;
+        let error = reported_error(last)?;
         Some(format!("{} failed: {error}", describe(&last.work)))
     });
     let damaged = backups.state.complete.last().filter(|newest| newest.damaged);

@@ -1,6 +1,6 @@
 //! Restore drills: when one starts, which member runs it, what it gives way to, and its result.
 
-use super::task::CANCELLED;
+use super::task::Stage;
 use super::{Backups, archive, describe, intake, schedule};
 use crate::assess::{primary, upgrade, upgrade_pause};
 use crate::policy::protection::drill_schedule;
@@ -9,15 +9,14 @@ use protocol::admin::MemberRole;
 use protocol::backup::{Action, Failure, Outcome, Step, Summary, Task};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::internal::drill::{self, BAD_OBJECT, Drills, PassedDrill};
+use protocol::internal::cause::{Ending, TaskError};
+use protocol::internal::drill::{self, Drills, PassedDrill};
 use protocol::internal::task::TaskKind;
 use protocol::restore;
 
 /// The last drill failed.
 pub(super) const DRILL_FAILED: &str = "DrillFailed";
 
-/// Starts the error of a drill that gave way to other work, which says nothing about the backup.
-const INTERRUPTED: &str = "interrupted";
 /// For how many seconds a drill may delay a scheduled backup.
 const DELAYS_BACKUP: u64 = 3600;
 
@@ -38,7 +37,7 @@ pub(super) fn suspect_backup<'a>(backups: &Backups<'a>) -> Option<&'a str> {
     let last = backups.state.outcomes.iter().rfind(is_check)?;
     let is_listed = backups.state.complete.iter().any(|backup| backup.name == last.work.backup);
     let found_damage =
-        matches!(TaskKind::decode(&last.work), TaskKind::Drill { .. }) && last.error.as_ref()?.contains(BAD_OBJECT);
+        matches!(TaskKind::decode(&last.work), TaskKind::Drill { .. }) && Ending::decode(last) == Ending::BadObject;
     (is_listed && found_damage).then_some(&last.work.backup)
 }
 
@@ -112,15 +111,16 @@ fn spares_primary(cx: &Context<'_>) -> bool {
 }
 
 /// Why this task must end now, if it is a drill.
-pub(super) fn must_stop(backups: &Backups<'_>, task: &Task) -> Option<Failure> {
+pub(super) fn must_stop(backups: &Backups<'_>, task: &Task) -> Option<Stage> {
     let TaskKind::Drill { .. } = TaskKind::decode(&task.work) else { return None };
     if let Some(why) = interruption(backups, task) {
-        return Some(Failure::transient(format!("{INTERRUPTED}, because {why}")));
+        return Some(Stage::Interrupted(why));
     }
     // This counts as a failure, because the next drill would end the same way.
     let delayed_since = next_backup(backups)?.max(task.started);
     (backups.now.saturating_sub(delayed_since) > DELAYS_BACKUP).then(|| {
-        Failure::transient("it has delayed a scheduled backup for an hour: leave it more time before the next backup")
+        let why = "it has delayed a scheduled backup for an hour: leave it more time before the next backup";
+        Stage::Failed(Failure::transient(why))
     })
 }
 
@@ -145,7 +145,7 @@ fn interruption(backups: &Backups<'_>, task: &Task) -> Option<String> {
 }
 
 /// Records the result. A failure does not mark the backup as damaged: the cause may be the member, its image or a query.
-pub(super) fn record(drills: &mut Drills, task: &Task, result: &Result<Summary, Failure>, now: u64) {
+pub(super) fn record(drills: &mut Drills, task: &Task, result: &Result<Summary, TaskError>, now: u64) {
     let is_scheduled = task.request.is_none();
     match result {
         Ok(summary) => {
@@ -155,11 +155,13 @@ pub(super) fn record(drills: &mut Drills, task: &Task, result: &Result<Summary, 
             drills.failure = None;
         }
         // A scheduled drill stays due.
-        Err(failure) if failure.message.starts_with(INTERRUPTED) => return,
-        Err(failure) if failure.message == CANCELLED => {}
+        Err(TaskError::Interrupted(_)) => return,
+        Err(TaskError::Cancelled) => {}
         // A mistyped name is reported to the user who typed it.
-        Err(_) if !is_scheduled && task.step <= Step::Check => {}
-        Err(failure) => drills.failure = Some(format!("{} failed: {failure}", describe(&task.work))),
+        Err(TaskError::Failed(_)) if !is_scheduled && task.step <= Step::Check => {}
+        Err(TaskError::Failed(failure)) => {
+            drills.failure = Some(format!("{} failed: {failure}", describe(&task.work)));
+        }
     }
     if is_scheduled {
         drills.last_scheduled = now;

@@ -29,7 +29,7 @@ use protocol::backup::{Action, Assignment, BackupReport, BackupsRecord, Outcome,
 use protocol::id::{OperationId, PilotName};
 use protocol::internal::drill;
 use protocol::internal::protection::{BackupCause, DueBackup, Protection};
-use protocol::internal::restore_target::{LEFT_OUT, is_to_latest};
+use protocol::internal::restore_target::{is_to_latest, left_out_note};
 use protocol::internal::standby::Site;
 use protocol::internal::task::TaskKind;
 use protocol::record::ClusterRecord;
@@ -217,8 +217,8 @@ pub fn describe(work: &Work) -> String {
 
 /// The sentence to append to a message about a restore that leaves archived commits out. Otherwise empty.
 fn left_out(details: &BackupDetails, task: &Task) -> String {
-    let mut notes = details.restore_of(&task.id).into_iter().flat_map(|restore| &restore.notes);
-    notes.find(|note| note.starts_with(LEFT_OUT)).map(|note| format!(". Note that {note}")).unwrap_or_default()
+    let note = details.restore_of(&task.id).and_then(left_out_note);
+    note.map(|note| format!(". Note that {note}")).unwrap_or_default()
 }
 
 /// Why a task is opened.

@@ -1,12 +1,13 @@
 //! Ends a task, and records its outcome.
 
-use super::task::{CANCELLED, Current};
+use super::task::Current;
 use super::{Backups, Next, automatic, describe, drills, incomplete, left_out, rule};
 use crate::job::cleanup;
 use crate::plan::{Decision, Plan};
 use crate::world::Observed;
 use humantime::format_duration;
-use protocol::backup::{Action, BackupsRecord, Failure, Outcome, Step, Summary};
+use protocol::backup::{Action, BackupsRecord, Outcome, Step, Summary};
+use protocol::internal::cause::TaskError;
 use protocol::internal::protection::{BackupCause, DueBackup};
 use protocol::internal::task::TaskKind;
 use protocol::record::ClusterRecord;
@@ -21,7 +22,7 @@ pub(super) fn end(
     plan: Plan,
     mut next: Next,
     current: Current<'_>,
-    result: Result<Summary, Failure>,
+    result: Result<Summary, TaskError>,
 ) -> Decision {
     let (task, now) = (current.task, backups.now);
     let work = &task.work;
@@ -71,14 +72,14 @@ pub(super) fn end(
 fn due_backup(
     due: Option<DueBackup>,
     current: Current<'_>,
-    result: &Result<Summary, Failure>,
+    result: &Result<Summary, TaskError>,
     now: u64,
 ) -> Option<DueBackup> {
     let work = &current.task.work;
     let is_backup = work.action == Action::Create;
     match result {
         Ok(_) if is_backup => None,
-        Err(failure) if is_backup && failure.message == CANCELLED && automatic::is_automatic(&work.backup) => None,
+        Err(TaskError::Cancelled) if is_backup && automatic::is_automatic(&work.backup) => None,
         Ok(_) | Err(_) if current.has_changed_data() => {
             let reseed = due.filter(|due| due.cause == BackupCause::Reseed);
             reseed.or(Some(DueBackup { cause: BackupCause::Restore, since: now }))
@@ -87,7 +88,7 @@ fn due_backup(
     }
 }
 
-fn end_restore(world: &Observed<'_>, next: &mut Next, current: Current<'_>, result: &Result<Summary, Failure>) {
+fn end_restore(world: &Observed<'_>, next: &mut Next, current: Current<'_>, result: &Result<Summary, TaskError>) {
     let task = current.task;
     match result {
         Ok(_) if current.is_dry_run() => {}
@@ -95,13 +96,13 @@ fn end_restore(world: &Observed<'_>, next: &mut Next, current: Current<'_>, resu
             incomplete::complete(world, &mut next.details, &task.work);
             next.state.awaits_restore &= !task.work.only.is_empty();
         }
-        Err(failure) => {
+        Err(error) => {
             // A copy under another name changes no live data.
             if current.has_changed_data() && Selection::of(&task.work).rename.is_none() {
                 incomplete::mark(&mut next.details, task.id.clone(), task.work.clone());
             }
             // Otherwise `restoreFrom` would start again at once.
-            if failure.message == CANCELLED && task.request.is_none() {
+            if *error == TaskError::Cancelled && task.request.is_none() {
                 next.state.awaits_restore = false;
                 incomplete::mark(&mut next.details, task.id.clone(), task.work.clone());
             }
@@ -109,7 +110,7 @@ fn end_restore(world: &Observed<'_>, next: &mut Next, current: Current<'_>, resu
     }
 }
 
-fn update_list(state: &mut BackupsRecord, current: Current<'_>, result: &Result<Summary, Failure>, now: u64) {
+fn update_list(state: &mut BackupsRecord, current: Current<'_>, result: &Result<Summary, TaskError>, now: u64) {
     let work = &current.task.work;
     let listed = state.complete.iter_mut().find(|backup| backup.name == work.backup);
     match (work.action, result, listed) {
@@ -120,7 +121,9 @@ fn update_list(state: &mut BackupsRecord, current: Current<'_>, result: &Result<
             backup.damaged = false;
             state.last_verified = Some(now);
         }
-        (Action::Verify, Err(failure), Some(backup)) if failure.permanent && current.task.step == Step::Verify => {
+        (Action::Verify, Err(TaskError::Failed(failure)), Some(backup))
+            if failure.permanent && current.task.step == Step::Verify =>
+        {
             backup.verified = None;
             backup.damaged = true;
         }

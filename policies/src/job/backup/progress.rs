@@ -10,8 +10,6 @@ use protocol::id::PilotName;
 use protocol::restore::RestoreStep;
 use std::time::Duration;
 
-/// Starts the part of the progress that quotes an error.
-pub(super) const RETRYING: &str = "retrying on";
 /// Attempts without progress after which a step fails. They take about ten minutes.
 const MOST_FAILURES: u32 = 15;
 /// Attempts without progress after which a member counts as failing.
@@ -59,6 +57,13 @@ pub(super) fn failing_member<'a>(world: &'a World, current: Current<'a>) -> Opti
     workers(world, current).into_iter().find(|(_, status)| status.is_some_and(is_failing)).map(|(name, _)| name)
 }
 
+/// Whether every member that has yet to finish the step has failed once. The user should see that error at once.
+pub(super) fn has_just_stalled(world: &World, current: Current<'_>) -> bool {
+    let mut workers = workers(world, current);
+    workers.retain(|(_, status)| !is_done(*status));
+    !workers.is_empty() && workers.iter().all(|(_, status)| status.is_some_and(|status| status.failures == 1))
+}
+
 pub(super) fn reported_stage(backups: &Backups<'_>, current: Current<'_>) -> Stage {
     let world = backups.cx.world;
     let workers = workers(world, current);
@@ -68,7 +73,7 @@ pub(super) fn reported_stage(backups: &Backups<'_>, current: Current<'_>) -> Sta
         if error.permanent || *failures >= MOST_FAILURES && !current.has_changed_data() {
             return Stage::Failed(Failure { message: format!("{name}: {error}"), permanent: error.permanent });
         }
-        retried.get_or_insert_with(|| format!("{RETRYING} {name}: {error}"));
+        retried.get_or_insert_with(|| format!("retrying on {name}: {error}"));
     }
     let unfinished = unfinished(world, current);
     let statuses = || workers.iter().filter_map(|(_, status)| *status);

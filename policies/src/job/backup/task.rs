@@ -17,6 +17,7 @@ use humantime::format_duration;
 use protocol::backup::{Action, Failure, Step, Summary, Task, Work};
 use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
+use protocol::internal::cause::TaskError;
 use protocol::internal::drill;
 use protocol::internal::restore_target;
 use protocol::internal::task::TaskKind;
@@ -26,8 +27,6 @@ use protocol::restore::{self, BackupDetails, Restore, RestoreStep, Source};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The error of a task that was cancelled before it changed any data.
-pub(super) const CANCELLED: &str = "cancelled";
 /// Snapshots are to be close in time, and they hold up joins and decommissions.
 const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(600);
 /// The shortest time between two writes of the progress, in seconds.
@@ -45,6 +44,9 @@ type Members = BTreeMap<PilotName, DatabaseIdentity>;
 
 pub(super) enum Stage {
     Failed(Failure),
+    Cancelled,
+    /// The task gives way to other work, for this reason.
+    Interrupted(String),
     /// The task can leave the queue, with these members.
     Ready(Members),
     /// The cluster has started on the restored data, with these members.
@@ -105,8 +107,11 @@ pub(super) fn advance(backups: &Backups<'_>, plan: Plan, current: Current<'_>) -
     let task = current.task;
     let what = describe(&task.work);
     let subject = &backups.cx.world.set.object.name;
+    let end = |plan, error| outcome::end(backups, plan, backups.next(), current, Err(error));
     match stage(backups, current) {
-        Stage::Failed(failure) => outcome::end(backups, plan, backups.next(), current, Err(failure)),
+        Stage::Failed(failure) => end(plan, TaskError::Failed(failure)),
+        Stage::Cancelled => end(plan, TaskError::Cancelled),
+        Stage::Interrupted(why) => end(plan, TaskError::Interrupted(why)),
         Stage::Ready(members) => {
             let task = &Task { members, started: backups.now, ..task.clone() };
             next_step(backups, plan, Current { task, ..current }, &[])
@@ -143,10 +148,10 @@ fn stage(backups: &Backups<'_>, current: Current<'_>) -> Stage {
     let may_cancel = !is_dropping || progress::failing_member(world, current).is_some();
     let cancelled = world.set.requests.get(request::CANCEL_KEY).and_then(|id| id.split('/').next());
     if may_cancel && cancelled == Some(task.id.as_str()) {
-        return Stage::Failed(Failure::transient(CANCELLED));
+        return Stage::Cancelled;
     }
-    if let Some(failure) = drills::must_stop(backups, task) {
-        return Stage::Failed(failure);
+    if let Some(stage) = drills::must_stop(backups, task) {
+        return stage;
     }
     if let Some(name) = changed_member(world, record, task) {
         return Stage::Failed(Failure::transient(format!("{name} joined, left, returned or was replaced meanwhile")));
@@ -427,7 +432,7 @@ fn next_restore_step(
 
 /// Writes the progress for `pilot backup`, without an Event.
 fn record_progress(backups: &Backups<'_>, plan: Plan, task: &Task, progress: String) -> Decision {
-    let is_first_error = progress.contains(progress::RETRYING) && !task.progress.contains(progress::RETRYING);
+    let is_first_error = progress::has_just_stalled(backups.cx.world, Current::new(task, backups.details));
     let is_too_soon = backups.now.abs_diff(task.progress_at) < PROGRESS_EVERY && !is_first_error;
     if task.progress == progress || is_too_soon {
         return Ok(plan);

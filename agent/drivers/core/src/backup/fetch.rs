@@ -8,6 +8,7 @@ use super::pages::Part;
 use super::store::Store;
 use super::{Backup, Repository, Result};
 use protocol::backup::Failure;
+use protocol::internal::cause::bad_object;
 use protocol::internal::drill::BAD_OBJECT;
 
 /// A chunk that is missing or corrupt.
@@ -53,7 +54,7 @@ impl Source<'_> {
     }
 
     pub(super) fn corrupt(self, file: &File, Damaged { chunk, damage }: Damaged) -> Failure {
-        Failure::permanent(format!(
+        bad_object(format!(
             "a chunk of {} {BAD_OBJECT} ({damage}): use another backup. Once this one has been verified, take a new one. The object is {}",
             file.path,
             chunk.key(self.home, self.host)

@@ -9,6 +9,7 @@ use futures_util::future::try_join_all;
 use policies::job::backup::request::check_name;
 use protocol::archive::target_time;
 use protocol::backup::{Assignment, Failure, LATEST};
+use protocol::internal::cause::bad_object;
 use protocol::internal::drill::BAD_OBJECT;
 use protocol::restore::Source;
 use std::io::{BufReader, BufWriter, Read, Write};
@@ -204,7 +205,7 @@ impl Repository {
             manifest.files.iter().all(File::is_valid).then_some(manifest)
         };
         let manifest = self.store.get(&format!("{home}/{key}")).await?.and_then(decode);
-        manifest.ok_or_else(|| Failure::permanent(format!("{home}/{key} {BAD_OBJECT}, so backup {name} is unusable")))
+        manifest.ok_or_else(|| bad_object(format!("{home}/{key} {BAD_OBJECT}, so backup {name} is unusable")))
     }
 
     pub(super) async fn write_manifest(&self, home: &str, name: &str, host: &str, manifest: &Manifest) -> Result<()> {

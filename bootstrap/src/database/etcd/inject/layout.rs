@@ -3,6 +3,7 @@
 use super::launch::Launch;
 use crate::database::etcd::{CLIENT_PORT, METRICS_PORT, PEER_PORT};
 use crate::injection::Options;
+use crate::injection::database::RESTART_LOSES_DATA;
 use crate::injection::facts::Judge;
 use crate::injection::member_service;
 use crate::injection::start::{POD, is_known};
@@ -45,7 +46,7 @@ pub(super) fn data_directory(
         let rule = format!("set data-dir to the PVC's mount path, {volume}, or to a fixed directory directly in it");
         let remedy = format!(
             "name the directory that etcd's log shows, and mount it with subPath if it is deeper in the PVC. If the data is \
-             outside the PVC, any restart loses it: {MIGRATE}"
+             outside the PVC, {RESTART_LOSES_DATA}: {MIGRATE}"
         );
         launch.refuse(judge, "data-dir", &rule, &remedy);
     } else {

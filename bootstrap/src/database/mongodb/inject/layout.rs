@@ -5,6 +5,7 @@ use super::launch::{Launch, REPLICA_SET};
 use super::{bitnami, scripts};
 use crate::database::mongodb::PORT;
 use crate::injection::Options;
+use crate::injection::database::RESTART_LOSES_DATA;
 use crate::injection::edit::keys;
 use crate::injection::facts::{Judge, in_env};
 use crate::injection::member_service;
@@ -49,9 +50,11 @@ pub(super) fn data_directory(
         let rule = format!(
             "keep its data in a fixed directory of the PVC at {volume}, and not on the image's own volume {DEFAULT_DIRECTORY}"
         );
-        let remedy = "if the data is outside the PVC, any restart loses it: leave the pods as they are, and import it \
-                      into a new cluster (docs/tasks/import.md)";
-        launch.refuse(judge, "storage.dbPath", &rule, remedy);
+        let remedy = format!(
+            "if the data is outside the PVC, {RESTART_LOSES_DATA}: leave the pods as they are, and import it \
+             into a new cluster (docs/tasks/import.md)"
+        );
+        launch.refuse(judge, "storage.dbPath", &rule, &remedy);
     } else {
         judge.notes.push(format!(
             "MongoDB's data directory becomes {volume}/data. Data elsewhere on the PVCs is not noticed, and the cluster \

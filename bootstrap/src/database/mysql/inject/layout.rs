@@ -2,6 +2,7 @@
 
 use super::files;
 use crate::database::mysql::{PROFILE, Setting};
+use crate::injection::database::RESTART_LOSES_DATA;
 use crate::injection::edit::find;
 use crate::injection::facts::{Judge, in_container};
 use crate::injection::{Options, member_service, voters};
@@ -40,9 +41,11 @@ pub(super) fn data_directory(
     if options.adopt {
         let found = format!("keeping its data in {}", quoted(directory));
         let rule = format!("keep it on the PVC at {volume}, under a name that the pilot does not use");
-        let remedy = "if the data is outside the PVC, any restart loses it: leave the pod running, and import it \
-                      into a new cluster (docs/tasks/import.md)";
-        judge.conflict(&in_container(container, &[]), &found, &rule, remedy);
+        let remedy = format!(
+            "if the data is outside the PVC, {RESTART_LOSES_DATA}: leave the pod running, and import it \
+             into a new cluster (docs/tasks/import.md)"
+        );
+        judge.conflict(&in_container(container, &[]), &found, &rule, &remedy);
     } else {
         judge
             .notes

@@ -4,6 +4,7 @@ use super::files::value_of;
 use super::image_of;
 use crate::database::postgresql::{Setting, upgrade};
 use crate::injection::Options;
+use crate::injection::database::RESTART_LOSES_DATA;
 use crate::injection::facts::{Judge, in_env};
 use crate::injection::start;
 use crate::profile::rules::matches;
@@ -54,9 +55,11 @@ pub(super) fn data_directory(
         (Some(path), _) => return path.to_owned(),
         (None, true) => {
             let rule = format!("be on the PVC at {volume}, under a name that the pilot does not use");
-            let remedy = "if the data is outside the PVC, any restart loses it: leave the pod running, and import it \
-                          into a new cluster (docs/tasks/import.md)";
-            judge.conflict(&in_env(container, VARIABLE), &quoted(directory), &rule, remedy);
+            let remedy = format!(
+                "if the data is outside the PVC, {RESTART_LOSES_DATA}: leave the pod running, and import it \
+                 into a new cluster (docs/tasks/import.md)"
+            );
+            judge.conflict(&in_env(container, VARIABLE), &quoted(directory), &rule, &remedy);
         }
     }
     SUBDIRECTORY.to_owned()

@@ -3,7 +3,7 @@
 mod change;
 pub(super) mod conditions;
 
-use super::task::{CANCELLED, Current};
+use super::task::Current;
 use super::{Backups, Next, Origin};
 use crate::assess::availability::not_all_serving;
 use crate::assess::down;
@@ -12,6 +12,7 @@ use crate::world::{Context, Outranked};
 use protocol::backup::{Action, Task};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
+use protocol::internal::cause::Ending;
 use protocol::internal::standby::{
     self, CopyReport, PromotionGoal, REQUEST_KEY, Request, Site, SiteRole, StandbyReport,
 };
@@ -95,7 +96,7 @@ pub(super) fn advance(backups: &Backups<'_>, plan: Plan) -> Decision {
             promotion.attempts > 0 && matches!(TaskKind::decode(&last.work), TaskKind::Promotion { .. })
         });
     let error = last.and_then(|last| last.error.clone());
-    if promotion.attempts >= MOST_ATTEMPTS || error.as_deref() == Some(CANCELLED) {
+    if promotion.attempts >= MOST_ATTEMPTS || last.map(Ending::decode) == Some(Ending::Cancelled) {
         let why = error.unwrap_or_else(|| "its members kept going down: check `pilot status`".to_owned());
         return write(backups, plan, change::called_off(site.clone()), Some(why));
     }

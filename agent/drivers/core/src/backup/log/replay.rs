@@ -11,6 +11,7 @@ use crate::backup::{Backup, Meter, Repository, Result, budget};
 use futures_util::future::try_join_all;
 use policies::job::backup::time;
 use protocol::backup::Failure;
+use protocol::internal::cause::bad_object;
 use protocol::internal::drill::BAD_OBJECT;
 
 /// Further segments are read at once only up to this many bytes.
@@ -258,7 +259,7 @@ impl<'a> Replay<'a> {
 }
 
 fn damaged(after: u64, key: &str) -> Failure {
-    Failure::permanent(format!(
+    bad_object(format!(
         "the log after {} {BAD_OBJECT}: restore to an earlier time, and take a new backup. The object is {key}",
         time::format(after)
     ))
