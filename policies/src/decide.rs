@@ -13,7 +13,7 @@ use crate::operation::leave::{self, Leaving};
 use crate::operation::{
     admin, form, regroup, removal, replace, reseed, restart, retired, spare, switchover, termination, topology_lock,
 };
-use crate::plan::condition::PAUSED;
+use crate::plan::condition::{PAUSED, STATE_UNREADABLE};
 use crate::plan::{Act, Decision, Plan, Rule};
 use crate::reconcile::{
     absence, conditions, datacenters, diverged, document, drift, expansion, group_size, marks, members, pilots, pods,
@@ -21,6 +21,7 @@ use crate::reconcile::{
 };
 use crate::world::{Context, DatabaseFacts, Observed, Outranked, RecordFacts, World};
 use crate::{automation, database, job};
+use protocol::internal::entry::{self, Entry, Unreadable};
 use protocol::record::{Intent, IntentKind};
 use protocol::report::OperationReport;
 use protocol::request;
@@ -129,6 +130,27 @@ const WHILE_PAUSED: &[Step] = &[
     |cx, plan| Ok(Some(job::backup::advance(cx, plan.clone())?).filter(|plan| plan.act.is_some())),
 ];
 
+/// Run instead of all others while a part of the cluster state is unreadable, each if the entries beside it are readable.
+/// They keep the database available, and roll out the pilot image that can read the rest.
+const WHILE_UNREADABLE: &[(Step, &[Entry])] = &[
+    (|cx, plan| fence_cluster_state(cx, plan), &[]),
+    (|cx, plan| diverged::record_members(cx, plan), &[Entry::REGROUP]),
+    (routing::follow, &[]),
+    (|cx, plan| report_pause(cx, plan), &[]),
+    (regroup::advance_while_paused, &[Entry::REGROUP, Entry::STALE]),
+    (|cx, plan| Ok(termination::drain_for_restart(cx, plan)), &[]),
+    (|cx, plan| topology_lock::follow(cx, plan), &[Entry::TOPOLOGY_LOCK]),
+    (|cx, plan| switchover::handle(cx, plan), &[]),
+    (|cx, plan| if cx.world.is_paused() { Ok(None) } else { run(cx, plan, PILOT_UPGRADE) }, &[]),
+];
+
+/// The steps of [`ALWAYS`] that bring a new pilot image to every pod.
+const PILOT_UPGRADE: &[Step] = &[
+    |cx, plan| fence_stateful_sets(cx.world, plan),
+    |cx, plan| sets::follow(plan, cx.world),
+    |cx, plan| sidecar::upgrade(plan, cx.world),
+];
+
 /// The first of these that acts, or that waits and keeps its turn, ends the decision.
 const OPERATIONS: &[fn(&Context<'_>, Plan) -> Decision] = &[
     spare::takeover::begin,
@@ -157,6 +179,12 @@ pub fn decide_with(world: &World, database: &DatabaseFacts, limits: Limits, fact
     let cx = &Context::new(limits, world, facts);
     if world.is_stopped() {
         return stop::stop(world);
+    }
+    if let Err(unreadable) = entry::check(cx.record) {
+        return while_unreadable(cx, &unreadable);
+    }
+    if let Some(cleared) = cx.update_condition(&Plan::default(), STATE_UNREADABLE, None, None)? {
+        return Ok(cleared);
     }
     if is_finished(cx.record) {
         return after_removal(cx);
@@ -218,6 +246,7 @@ pub fn without_majority_with(world: &World, database: &DatabaseFacts) -> Decisio
         return Ok(plan);
     }
     if let Some(facts) = &world.record
+        && Entry::REGROUP.is_readable(&facts.record)
         && let Some(plan) = regroup::report_without_majority(&Context::new((), world, facts))?
     {
         return Ok(plan);
@@ -241,6 +270,27 @@ fn paused(cx: &Context<'_>) -> Decision {
         Some(plan) => Ok(plan),
         None => housekeeping(conditions::report(cx, plan)?, cx.world),
     }
+}
+
+/// Starts and advances nothing, because an unreadable entry may describe work that forbids it.
+fn while_unreadable(cx: &Context<'_>, unreadable: &Unreadable) -> Decision {
+    let message = format!(
+        "the coordinator {unreadable}, so operations, jobs and backups wait: return to the newer pilot image that \
+         wrote it, or undo the manual edit"
+    );
+    if let Some(raised) = cx.update_condition(&Plan::default(), STATE_UNREADABLE, Some(message.clone()), None)? {
+        return Ok(raised);
+    }
+    let mut plan = Plan::default().wait(&cx.world.set.object.name, Rule::UnknownHolds, message);
+    plan.operation = cx.record.intent.as_ref().map(|intent| describe(intent, "waiting"));
+    for (step, needs) in WHILE_UNREADABLE {
+        if needs.iter().all(|entry| entry.is_readable(cx.record))
+            && let Some(plan) = step(cx, &mut plan)?
+        {
+            return Ok(plan);
+        }
+    }
+    housekeeping(conditions::report(cx, plan)?, cx.world)
 }
 
 /// Ends the decommission of a datacenter's last member. Nothing forms, joins or starts after it.

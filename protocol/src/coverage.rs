@@ -12,7 +12,7 @@ pub const STAGING_PREFIX: &str = "pilotmesh_restore_";
 /// The start of a scheduled repair's job name. It tells members to apply the policy's exclusions.
 pub const SCHEDULED_PREFIX: &str = "scheduled-";
 
-const KEY: &str = "repairLeftOut";
+pub(crate) const KEY: &str = "repairLeftOut";
 
 /// Whether this job is a repair that the schedule has started.
 pub fn is_scheduled(job: &OperationId) -> bool {

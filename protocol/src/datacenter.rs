@@ -347,15 +347,17 @@ pub struct LockRecord {
     pub changed_at: Option<u64>,
 }
 
+pub(crate) const LOCK_KEY: &str = "topologyLock";
+
 impl JobsRecord {
     /// This datacenter's part in the topology lock.
     pub fn topology_lock(&self) -> LockRecord {
-        self.entry("topologyLock")
+        self.entry(LOCK_KEY)
     }
 
     /// Replaces it.
     pub fn set_topology_lock(&mut self, lock: &LockRecord) {
-        self.set_entry("topologyLock", lock);
+        self.set_entry(LOCK_KEY, lock);
     }
 }
 

@@ -4,7 +4,7 @@ use crate::job::JobsRecord;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-const KEY: &str = "handledRequests";
+pub(crate) const KEY: &str = "handledRequests";
 
 /// How many requests each of the two lists keeps.
 const KEPT: usize = 64;

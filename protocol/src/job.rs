@@ -254,7 +254,7 @@ impl JobsRecord {
         }
     }
 
-    /// The entry of `later` with this key. One that is missing or unreadable counts as empty.
+    /// The entry of `later` with this key. [`crate::internal::entry`] tells an unreadable one from an empty one.
     pub(crate) fn entry<T: DeserializeOwned + Default>(&self, key: &str) -> T {
         self.later.get(key).and_then(|value| T::deserialize(value).ok()).unwrap_or_default()
     }

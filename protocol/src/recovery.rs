@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// The start of that repair's job name.
 pub const RECOVERY_PREFIX: &str = "recovery-";
 
-const KEY: &str = "recoveryRepair";
+pub(crate) const KEY: &str = "recoveryRepair";
 
 /// Whether this job is such a repair.
 pub fn is_recovery(job: &OperationId) -> bool {

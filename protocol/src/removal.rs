@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// The request annotation. Its value is a [`JobRequest`](crate::request::JobRequest) without a scope.
 pub const REQUEST: &str = "remove-datacenter";
 
-const KEY: &str = "datacenterRemoval";
+pub(crate) const KEY: &str = "datacenterRemoval";
 
 /// A removal in the cluster state, from its request on. A cancelled one is deleted, and a finished one stays.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

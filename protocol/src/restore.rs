@@ -297,7 +297,7 @@ pub struct BackupDetails {
 }
 
 impl BackupDetails {
-    const KEY: &str = "backupDetails";
+    pub(crate) const KEY: &str = "backupDetails";
 
     /// The recorded details. A part that a newer pilot wrote and this one cannot read is left out.
     pub fn of(jobs: &JobsRecord) -> Self {

@@ -5,7 +5,7 @@ use crate::record::ClusterRecord;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 
-const KEY: &str = "stale";
+pub(crate) const KEY: &str = "stale";
 
 /// The field `stale` of the cluster state.
 pub fn members(record: &ClusterRecord) -> BTreeSet<DatabaseIdentity> {

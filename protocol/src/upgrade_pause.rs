@@ -4,7 +4,7 @@ use crate::id::PilotName;
 use crate::record::ClusterRecord;
 use serde::{Deserialize, Serialize};
 
-const KEY: &str = "upgradePause";
+pub(crate) const KEY: &str = "upgradePause";
 
 /// The field `upgradePause` of the cluster state. It is present while one member has yet to start the new release line, or
 /// while irreversible maintenance is due.

@@ -8,6 +8,7 @@ use bootstrap::database::Profile;
 use bootstrap::internal::{ACCESS_FILE, ACCESS_VARIABLE, AccessSpec};
 use clap::Args;
 use protocol::id::PilotName;
+use protocol::internal::entry;
 use protocol::record::ClusterRecord;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -130,8 +131,17 @@ impl Cluster {
         Ok(pods)
     }
 
-    /// The cluster state, once the cluster is initialized.
+    /// The cluster state, if the cluster has one. It is an error if any part of it is unreadable.
     pub(super) async fn record(&self) -> Result<Option<ClusterRecord>, String> {
+        let Some(record) = self.unchecked_record().await? else { return Ok(None) };
+        match entry::check(&record) {
+            Ok(()) => Ok(Some(record)),
+            Err(error) => Err(format!("this CLI {error}: use the release that wrote it, or undo the manual edit")),
+        }
+    }
+
+    /// The cluster state, for a command that relies on none of its untyped [entries](entry).
+    pub(super) async fn unchecked_record(&self) -> Result<Option<ClusterRecord>, String> {
         let name = format!("{}-pilots", self.name);
         let Some(object) = self.read(&format!("configmaps/{name}")).await? else { return Ok(None) };
         serde_json::from_str(&objects::text(&object, "/data/record")?)

@@ -43,7 +43,7 @@ impl RequestArgs {
         let started = Instant::now();
         let mut last_in_place = started;
         while started.elapsed() < self.timeout {
-            if let Some(record) = cluster.record().await?.filter(&is_confirmed) {
+            if let Some(record) = cluster.unchecked_record().await?.filter(&is_confirmed) {
                 return Ok(Some(record));
             }
             let set = objects::read(&cluster.client, &path).await?.unwrap_or_default();

@@ -26,6 +26,7 @@ use crate::database;
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::Limits;
 use crate::world::{Context, DatabaseFacts, Observed, World};
+use protocol::internal::entry;
 use protocol::internal::job::JobType;
 use protocol::job::JobAssignment;
 use protocol::record::{ClusterRecord, Condition};
@@ -48,6 +49,7 @@ pub fn assignment_with(
     limits: Limits,
     record: &ClusterRecord,
 ) -> Option<JobAssignment> {
+    entry::check(record).ok()?;
     let world = &Observed::new(world, database);
     unfinished(&Context { world, record, object: &world.record.as_ref()?.object, limits })
 }

@@ -3,6 +3,7 @@
 use super::{Act, Decision, Plan, Rule};
 use crate::world::{Context, World};
 use protocol::id::{DatabaseIdentity, PilotName, Voter};
+use protocol::internal::entry;
 use protocol::record::{ClusterRecord, Condition, Intent, IntentKind, MemberRecord};
 
 /// The type of the condition that says a size was asked for and is not carried out.
@@ -27,6 +28,7 @@ impl<L> Context<'_, L> {
         let mut record = self.record.clone();
         record.epoch = self.world.epoch;
         change(&mut record);
+        entry::keep_unreadable(self.record, &mut record);
         let members = &record.members;
         record.abandoned.retain(|name, _| !members.contains_key(name));
         forget_the_first_retired(&mut record);

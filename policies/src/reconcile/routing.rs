@@ -9,6 +9,7 @@ use crate::world::{Context, Outranked};
 use protocol::admin::MemberRole;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
+use protocol::internal::entry::Entry;
 use protocol::internal::standby::Site;
 use protocol::primary::{ROLE_LABEL, RoleLabel};
 
@@ -58,8 +59,15 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
 
 /// Whether a pod must stay out of the Services. Before a hand-over, the primary may still refuse its fence.
 fn withholds_label(cx: &Context<'_>, name: &PilotName) -> bool {
-    let site = Site::of(&cx.record.jobs);
     let report = cx.world.admin(name).and_then(|report| report.standby.as_ref());
+    if !Entry::SITE.is_readable(cx.record) {
+        // Only the members' own copies can tell. A site that serves must still fail over, and a closed one must not open.
+        return match report {
+            Some(report) => report.fenced || report.site.is_fenced() || cx.world.database.labels.is_empty(),
+            None => !cx.world.database.labels.contains_key(name),
+        };
+    }
+    let site = Site::of(&cx.record.jobs);
     site.is_fenced() && (site.successor.is_none() || report.is_none_or(|report| report.fenced))
 }
 

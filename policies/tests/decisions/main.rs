@@ -33,6 +33,7 @@ mod search;
 mod self_electing;
 mod standby;
 mod strangers;
+mod unreadable;
 mod versions;
 mod voters;
 mod world;

@@ -4,6 +4,7 @@ pub mod cause;
 pub mod command;
 pub mod departures;
 pub mod drill;
+pub mod entry;
 pub mod hand_over;
 pub mod health;
 pub mod job;

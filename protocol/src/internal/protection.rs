@@ -49,7 +49,7 @@ pub struct Protection {
 }
 
 impl Protection {
-    const KEY: &str = "protection";
+    pub(crate) const KEY: &str = "protection";
 
     /// The recorded field.
     pub fn of(jobs: &JobsRecord) -> Self {

@@ -6,8 +6,8 @@ use crate::record::{ClusterRecord, Retirement};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-const KEY: &str = "spares";
-const GATED_KEY: &str = "gatedMembers";
+pub(crate) const KEY: &str = "spares";
+pub(crate) const GATED_KEY: &str = "gatedMembers";
 
 /// The field `spares` of the cluster state. Each entry raises the replica count of its pod's StatefulSet by one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -88,12 +88,16 @@ pub enum PromotionGoal {
 }
 
 impl Site {
-    const KEY: &str = "site";
-    const SETBACK: &str = "siteSetback";
+    pub(crate) const KEY: &str = "site";
+    pub(crate) const SETBACK: &str = "siteSetback";
 
-    /// The recorded site. One that a newer pilot wrote and this one cannot read counts as the oldest.
+    /// The recorded site. An unreadable one is fenced, and has the oldest serial, so that members keep their own copies.
     pub fn of(jobs: &JobsRecord) -> Self {
-        jobs.later.get(Self::KEY).and_then(|site| Self::deserialize(site).ok()).unwrap_or_default()
+        match jobs.later.get(Self::KEY).map(Self::deserialize) {
+            None => Self::default(),
+            Some(Ok(site)) => site,
+            Some(Err(_)) => Self { role: SiteRole::Demoted, ..Self::default() },
+        }
     }
 
     /// Why the last request was refused, or the last promotion has failed.

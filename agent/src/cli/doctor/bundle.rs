@@ -43,7 +43,8 @@ pub(super) async fn write(path: &Path, cluster: &Cluster, checks: String, timeou
     let pods = cluster.pods().await;
     bundle.add("doctor.txt", Ok(checks))?;
     bundle.add("kubernetes-version.json", objects::read_text(&cluster.client, "/version").await)?;
-    bundle.add("cluster-state.json", cluster.record().await.map(|record| format!("{:#}\n", json!(record))))?;
+    bundle
+        .add("cluster-state.json", cluster.unchecked_record().await.map(|record| format!("{:#}\n", json!(record))))?;
     bundle.add_objects("statefulsets.json", Ok(cluster.sets.clone()))?;
     bundle.add_objects("pods.json", pods.clone())?;
     for (resource, about) in [("persistentvolumeclaims", "metadata"), ("events", "involvedObject")] {

@@ -7,6 +7,7 @@ use super::{Backups, Origin, archive, intake, task};
 use crate::plan::{Decision, Plan};
 use crate::world::World;
 use protocol::backup::{Action, BackupsRecord, LATEST, Step, Task, Work};
+use protocol::internal::entry;
 use protocol::internal::protection::{BackupCause, FIRST_SUFFIX, Protection, ProtectionReport, is_first_backup};
 use protocol::record::ClusterRecord;
 
@@ -88,7 +89,7 @@ pub fn protection_report(world: &World, record: &ClusterRecord) -> Option<Protec
         backup_due: due.is_some(),
         drill_passed: drills.passed,
         drill_failed: drills.failure.is_some(),
-        removal: if record.intent.is_none() && !world.is_paused() { removal } else { None },
+        removal: removal.filter(|_| record.intent.is_none() && !world.is_paused() && entry::check(record).is_ok()),
     };
     (record.epoch == world.epoch && report != ProtectionReport::default()).then_some(report)
 }

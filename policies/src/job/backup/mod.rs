@@ -28,6 +28,7 @@ use protocol::archive::target_time;
 use protocol::backup::{Action, Assignment, BackupReport, BackupsRecord, Outcome, Overview, Step, Task, Work};
 use protocol::id::{OperationId, PilotName};
 use protocol::internal::drill;
+use protocol::internal::entry::{self, Entry};
 use protocol::internal::protection::{BackupCause, DueBackup, Protection};
 use protocol::internal::restore_target::{is_to_latest, left_out_note};
 use protocol::internal::standby::Site;
@@ -79,11 +80,13 @@ pub fn overview(world: &World, record: &ClusterRecord) -> Option<Overview> {
     let newest_first = || state.complete.iter().rev().filter(|backup| !backup.damaged);
     let details = BackupDetails::of(&record.jobs);
     let current = state.task.as_ref().map(|task| Current::new(task, &details));
+    // An unreadable mark of an incomplete restore must not make the pods ready.
+    let stays_unready = !Entry::BACKUP_DETAILS.is_readable(record) && reports(world).any(|report| report.restoring);
     Some(Overview {
         revision: (world.epoch, state.sequence),
         newest: newest_first().next().map(|backup| backup.created),
         newest_verified: newest_first().find(|backup| backup.verified.is_some()).map(|backup| backup.created),
-        restoring: incomplete::keeps_unready(state, &details, current),
+        restoring: stays_unready || incomplete::keeps_unready(state, &details, current),
         task: current.map(|current| assignment(world, record, current)),
     })
 }
@@ -103,7 +106,7 @@ fn assignment(world: &World, record: &ClusterRecord, current: Current<'_>) -> As
         started: task.started,
         member: progress::assignee(world, current).cloned(),
         members: task.members.len(),
-        paused: world.is_paused(),
+        paused: world.is_paused() || entry::check(record).is_err(),
     }
 }
 

@@ -5,6 +5,7 @@ use crate::pilot::Pilot;
 use policies::internal::down::{replace_after, spare_takes_over};
 use protocol::database::{DatabasePhase, RingStatus};
 use protocol::id::{DatabaseIdentity, PilotName};
+use protocol::internal::entry::Entry;
 use protocol::internal::spares::{Spares, vacancies};
 use protocol::internal::start_gate::{self, STATE_LASTS};
 use protocol::record::ClusterRecord;
@@ -57,7 +58,9 @@ impl Pilot {
             return false;
         }
         if let Some(record) = self.last_read_state()
-            && (record.retired.contains_key(identity) || Spares::of(record).0.contains_key(self.own()))
+            && (record.retired.contains_key(identity)
+                || !Entry::SPARES.is_readable(record)
+                || Spares::of(record).0.contains_key(self.own()))
         {
             return false;
         }

@@ -1,6 +1,7 @@
 //! Holds the last member of an upgrade until that is approved, also if a user or a node drain has recreated its pod.
 
 use crate::pilot::Pilot;
+use protocol::internal::entry::Entry;
 use protocol::upgrade_pause::UpgradePause;
 
 impl Pilot {
@@ -17,7 +18,9 @@ impl Pilot {
         if pause.as_ref().is_some_and(|pause| pause.approved) {
             return None;
         }
-        let is_recorded_as_last = pause.is_some_and(|pause| pause.member == *self.own());
+        // An unreadable pause may name this member.
+        let is_unreadable = record.is_some_and(|record| !Entry::UPGRADE_PAUSE.is_readable(record));
+        let is_recorded_as_last = is_unreadable || pause.is_some_and(|pause| pause.member == *self.own());
         let another_stays_behind = self.others_of_the_roster().any(|name| {
             // Holding this member beside one that may be down could cost the majority.
             let Some(report) = self.view.live_report(name) else { return true };

@@ -1,0 +1,97 @@
+//! A cluster state with an entry that this release cannot read.
+
+use crate::log_archive::{backed_up, has_condition, surveys, task};
+use crate::voters::{Cluster, serving};
+use crate::world::{name, pilot};
+use policies::job::backup::overview;
+use protocol::internal::standby::{Site, SiteRole};
+use protocol::primary::RoleLabel;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+const TOP: [&str; 5] = ["spares", "gatedMembers", "regroup", "stale", "upgradePause"];
+const JOBS: [&str; 10] = [
+    "backupDetails",
+    "protection",
+    "site",
+    "siteSetback",
+    "handledRequests",
+    "repairLeftOut",
+    "rebuild",
+    "recoveryRepair",
+    "datacenterRemoval",
+    "topologyLock",
+];
+
+fn map_of<'a>(cluster: &'a mut Cluster, key: &str) -> &'a mut BTreeMap<String, Value> {
+    let record = cluster.record();
+    if TOP.contains(&key) { &mut record.later } else { &mut record.jobs.later }
+}
+
+fn store(cluster: &mut Cluster, key: &str, value: Value) {
+    map_of(cluster, key).insert(key.to_owned(), value);
+}
+
+#[test]
+fn unreadable_entry_is_reported_and_kept_and_holds_up_work() {
+    for key in TOP.into_iter().chain(JOBS) {
+        let cluster = &mut backed_up(&[0, 1, 2]);
+        store(cluster, key, json!(7));
+        surveys(cluster, true);
+        assert!(cluster.condition("StateUnreadable").message.contains(key));
+        assert_eq!(task(cluster), None, "{key}");
+
+        assert_eq!(map_of(cluster, key).remove(key), Some(json!(7)));
+        assert!(!has_condition(cluster, "StateUnreadable"));
+        assert!(task(cluster).is_some(), "{key}");
+    }
+}
+
+#[test]
+fn entry_that_only_a_newer_pilot_knows_holds_up_nothing() {
+    let cluster = &mut backed_up(&[0, 1, 2]);
+    store(cluster, "newer", json!(7));
+    surveys(cluster, true);
+    assert!(task(cluster).is_some());
+}
+
+fn with_unreadable_site(known_role: SiteRole) -> Cluster {
+    let mut cluster = backed_up(&[0, 1, 2]);
+    for member in 0..3 {
+        cluster.admin(member).standby.get_or_insert_default().site =
+            Site { serial: 3, role: known_role, ..Site::default() };
+    }
+    cluster.settle();
+    store(&mut cluster, "site", json!({ "serial": 4, "role": "witness" }));
+    cluster.settle();
+    cluster
+}
+
+#[test]
+fn unreadable_site_is_neither_primary_nor_replaced() {
+    let mut cluster = with_unreadable_site(SiteRole::Demoted);
+    assert!(Site::of(&cluster.record().jobs).is_fenced());
+    assert!(cluster.facts.labels.is_empty());
+    assert_eq!(cluster.record().jobs.later["site"]["role"], "witness");
+}
+
+#[test]
+fn serving_cluster_fails_over_while_its_site_is_unreadable() {
+    let mut cluster = with_unreadable_site(SiteRole::Primary);
+    for member in [0, 1] {
+        let standby = cluster.admin(member).standby.take();
+        *cluster.admin(member) = serving(member == 1);
+        cluster.admin(member).standby = standby;
+    }
+    cluster.settle();
+    assert_eq!(cluster.facts.labels.get(&name(1)), Some(&RoleLabel::Primary));
+}
+
+#[test]
+fn unreadable_mark_of_a_restore_keeps_the_pods_unready() {
+    let cluster = &mut backed_up(&[0, 1, 2]);
+    store(cluster, "backupDetails", json!({ "incomplete": "newer" }));
+    pilot(&mut cluster.world, 1).jobs.backup.get_or_insert_default().restoring = true;
+    let record = cluster.record().clone();
+    assert!(overview(&cluster.world, &record).expect("an overview").restoring);
+}
