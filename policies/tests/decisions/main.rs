@@ -2,6 +2,7 @@
 
 mod absences;
 mod automation;
+mod backup_take_over;
 mod candidates;
 mod capabilities;
 mod cleanups;

@@ -45,17 +45,17 @@ fn protection(cluster: &mut Cluster) -> Protection {
     Protection::of(&cluster.record().jobs)
 }
 
-fn request(cluster: &mut Cluster, fields: &str) {
+pub(crate) fn request(cluster: &mut Cluster, fields: &str) {
     let text = format!(r#"{{"id": "{}", {fields}}}"#, backups(cluster).sequence);
     cluster.world.set.requests.insert("backup".to_owned(), text);
 }
 
-fn named(name: &str) -> Summary {
+pub(crate) fn named(name: &str) -> Summary {
     Summary { name: name.to_owned(), ..Summary::default() }
 }
 
 #[track_caller]
-fn step_ends(cluster: &mut Cluster, result: Result<Summary, Failure>) {
+pub(crate) fn step_ends(cluster: &mut Cluster, result: Result<Summary, Failure>) {
     let task = task(cluster).expect("a task");
     let member = task.members.keys().next().and_then(|name| name.ordinal()).expect("a member");
     let own = StepStatus {

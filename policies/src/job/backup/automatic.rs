@@ -18,7 +18,13 @@ const AWAITS_MEMBERS: u64 = 600;
 
 /// Whether neither a user nor a schedule has asked for this backup.
 pub fn is_automatic(name: &str) -> bool {
-    is_first_backup(name) || name.ends_with(AUTO_SUFFIX) || archive::is_gap_backup(name)
+    !suffix(name).is_empty()
+}
+
+/// The end of an automatic backup's name, which tells its cause. Empty for other backups.
+pub(super) fn suffix(name: &str) -> &'static str {
+    let suffixes = [FIRST_SUFFIX, AUTO_SUFFIX, archive::GAP_SUFFIX];
+    suffixes.into_iter().find(|suffix| name.ends_with(suffix)).unwrap_or_default()
 }
 
 /// Starts the backup that is due. It enters the queue only when it can run, so that it holds up no request.

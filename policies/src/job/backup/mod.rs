@@ -16,6 +16,7 @@ mod ring;
 mod schedule;
 mod secondary;
 pub(crate) mod standby;
+mod take_over;
 mod task;
 pub mod time;
 
@@ -260,12 +261,16 @@ impl Backups<'_> {
 
     /// The name of the task that this write opens, which is also that of its backup.
     fn new_name(&self, next: &Next, origin: &Origin<'_>) -> String {
-        let time = i64::try_from(self.now).ok().and_then(|now| jiff::Timestamp::from_second(now).ok());
         let suffix = match origin {
             Origin::Gap => archive::GAP_SUFFIX,
             Origin::Protection { suffix, .. } => suffix,
             Origin::Automatic(_) | Origin::Request { .. } => "",
         };
+        self.name_with_suffix(next, suffix)
+    }
+
+    fn name_with_suffix(&self, next: &Next, suffix: &str) -> String {
+        let time = i64::try_from(self.now).ok().and_then(|now| jiff::Timestamp::from_second(now).ok());
         format!("{}-{}{suffix}", time.unwrap_or_default().strftime("%Y%m%d-%H%M%S"), next.state.sequence)
     }
 

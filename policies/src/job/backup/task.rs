@@ -3,7 +3,7 @@
 use super::standby;
 use super::{
     Backups, Next, archive, describe, drills, outcome, progress, report, request, reseed, ring, rule, schedule,
-    secondary,
+    secondary, take_over,
 };
 use crate::assess::availability::not_all_serving;
 use crate::assess::peers::schema_unsettled;
@@ -40,7 +40,7 @@ const UNSTAGED: &str = "0.1.";
 /// The most notes that are kept about one restore.
 const MOST_NOTES: usize = 16;
 
-type Members = BTreeMap<PilotName, DatabaseIdentity>;
+pub(super) type Members = BTreeMap<PilotName, DatabaseIdentity>;
 
 pub(super) enum Stage {
     Failed(Failure),
@@ -49,6 +49,8 @@ pub(super) enum Stage {
     Interrupted(String),
     /// The task can leave the queue, with these members.
     Ready(Members),
+    /// Its member is down, and this one takes over.
+    TakenOver(Members),
     /// The cluster has started on the restored data, with these members.
     Reseeded(Members),
     /// The step is done, with each member's result.
@@ -116,6 +118,7 @@ pub(super) fn advance(backups: &Backups<'_>, plan: Plan, current: Current<'_>) -
             let task = &Task { members, started: backups.now, ..task.clone() };
             next_step(backups, plan, Current { task, ..current }, &[])
         }
+        Stage::TakenOver(members) => take_over::reassign(backups, plan, task, members),
         Stage::Reseeded(members) => {
             let task = &Task { members, ..task.clone() };
             next_step(backups, plan, Current { task, ..current }, &[])
@@ -153,10 +156,13 @@ fn stage(backups: &Backups<'_>, current: Current<'_>) -> Stage {
     if let Some(stage) = drills::must_stop(backups, task) {
         return stage;
     }
+    if let Some(members) = take_over::successor(backups, task) {
+        return Stage::TakenOver(members);
+    }
     if let Some(name) = changed_member(world, record, task) {
         return Stage::Failed(Failure::transient(format!("{name} joined, left, returned or was replaced meanwhile")));
     }
-    if let Some(name) = dead_worker(world, current) {
+    if let Some(name) = take_over::dead_worker(backups, current) {
         return Stage::Failed(Failure::transient(format!("{name} went down meanwhile, and has not returned")));
     }
     let stage = if task.step == Step::Queued {
@@ -208,16 +214,6 @@ fn changed_member<'a>(world: &Observed<'_>, record: &'a ClusterRecord, task: &'a
     task.members.iter().find(is_gone).map(|(name, _)| name).or(joined)
 }
 
-/// A member that a backup or verification has waited for long enough. The next one can run without it.
-fn dead_worker<'a>(world: &'a Observed<'_>, current: Current<'a>) -> Option<&'a PilotName> {
-    if current.task.work.action.restores() {
-        return None;
-    }
-    progress::unfinished(world, current)
-        .into_iter()
-        .find(|name| down::downtime(world, name) >= Some(down::patience(world)))
-}
-
 /// A task that has entered the queue at this time.
 pub(super) fn queued(id: OperationId, work: Work, since: u64) -> Task {
     Task {
@@ -240,7 +236,7 @@ pub(super) fn could_back_up(backups: &Backups<'_>, since: u64) -> bool {
 }
 
 /// The members that will run the task, or what it waits for.
-fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members, String> {
+pub(super) fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members, String> {
     let Context { world, record, .. } = *backups.cx;
     let mut members = record.members.iter().map(|(name, member)| (name.clone(), member.identity.clone()));
     if let TaskKind::Drill { .. } = TaskKind::decode(&task.work) {
