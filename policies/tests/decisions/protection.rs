@@ -19,6 +19,7 @@ use protocol::internal::task::TaskKind;
 use protocol::restore::{BackupDetails, pinned};
 
 const DRILL: &str = r#""action": "drill""#;
+const DRY_RUN: &str = r#""action": "replace", "dryRun": true"#;
 
 fn policy_text(section: &str) -> String {
     format!(
@@ -217,6 +218,30 @@ fn backup_after_a_restore_yields_to_the_next_and_displaces_nothing() {
     assert_eq!(task(cluster), None, "retention keeps the earlier backup");
     request(cluster, r#""action": "replace""#);
     assert_eq!(task(cluster).expect("a restore").work.backup, "first");
+}
+
+#[test]
+fn dry_run_waits_for_the_gap_backup() {
+    let cluster = &mut cluster(&[0, 1, 2], "");
+    let due = Some(DueBackup { cause: BackupCause::Reseed, since: NOW });
+    Protection { due, ..Protection::default() }.store(&mut cluster.record().jobs);
+    surveys(cluster, true);
+    let backup = task(cluster).expect("a backup").work.backup;
+    request(cluster, DRY_RUN);
+    for _ in [Step::Snapshot, Step::Upload, Step::Commit] {
+        assert_eq!(task(cluster).expect("the backup").work.backup, backup);
+        step_ends(cluster, Ok(named(&backup)));
+    }
+    assert_eq!(action(cluster), Some(Action::Replace));
+}
+
+#[test]
+fn dry_run_waits_for_a_requested_drill() {
+    let cluster = &mut cluster(&[0, 1, 2], "");
+    request(cluster, DRILL);
+    let drill = task(cluster).expect("a drill");
+    request(cluster, DRY_RUN);
+    assert_eq!(task(cluster), Some(drill));
 }
 
 fn with_old_data(section: &str) -> Cluster {

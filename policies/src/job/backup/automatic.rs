@@ -61,7 +61,7 @@ pub(super) fn start(backups: &Backups<'_>, plan: Plan) -> Decision {
 pub(super) fn delays_restore(backups: &Backups<'_>, task: &Task) -> bool {
     let is_due =
         task.work.action == Action::Create && is_automatic(&task.work.backup) && backups.protection.due.is_some();
-    is_due && task.step < Step::Commit && intake::pending(backups).is_some_and(|work| work.action.restores())
+    is_due && task.step < Step::Commit && intake::restore_is_pending(backups)
 }
 
 /// Drops that backup for now. It has not failed, so it gets no outcome.

@@ -127,7 +127,7 @@ pub(super) fn must_stop(backups: &Backups<'_>, task: &Task) -> Option<Stage> {
 fn interruption(backups: &Backups<'_>, task: &Task) -> Option<String> {
     let cx = backups.cx;
     if let Some(work) = intake::pending(backups)
-        && (task.request.is_none() || work.action.restores() || work.action == Action::Create)
+        && (task.request.is_none() || intake::restore_is_pending(backups) || work.action == Action::Create)
     {
         return Some(format!("a {} was requested", drill::task_noun(&work)));
     }

@@ -53,8 +53,17 @@ pub(super) fn was_handled(backups: &Backups<'_>, text: &str) -> bool {
 
 /// The valid request that waits for the running task.
 pub(super) fn pending(backups: &Backups<'_>) -> Option<Work> {
+    pending_request(backups).map(|request| request.work())
+}
+
+/// Whether that request is a restore. A dry run changes nothing, so it is no reason to abort a task.
+pub(super) fn restore_is_pending(backups: &Backups<'_>) -> bool {
+    pending_request(backups).is_some_and(|pending| pending.request.action.restores() && !pending.dry_run)
+}
+
+fn pending_request(backups: &Backups<'_>) -> Option<ExtendedRequest> {
     let text = backups.cx.world.set.requests.get(KEY).filter(|text| is_pending(backups.state, text))?;
-    ExtendedRequest::parse(text).ok().map(|request| request.work())
+    ExtendedRequest::parse(text).ok()
 }
 
 pub(super) fn ignore(backups: &Backups<'_>, plan: Plan, text: &str) -> Decision {
