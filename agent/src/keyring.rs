@@ -9,6 +9,8 @@
 //! content: watching files for events misses that swap on some volumes. A directory that cannot be read, or that
 //! holds a fault, leaves the ring of before in force.
 
+use base64::engine::general_purpose::{GeneralPurpose, PAD};
+use base64::{Engine, alphabet};
 use ring::hkdf;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -444,33 +446,9 @@ fn secret_of(content: &[u8]) -> Vec<u8> {
 /// Standard base64 with padding; line breaks are allowed, as tools make them.
 fn base64(text: &[u8]) -> Option<Vec<u8>> {
     let digits: Vec<u8> = text.iter().copied().filter(|b| *b != b'\n' && *b != b'\r').collect();
-    if digits.is_empty() || !digits.len().is_multiple_of(4) {
-        return None;
-    }
-    let padding = digits.iter().rev().take_while(|b| **b == b'=').count();
-    if padding > 2 {
-        return None;
-    }
-    let mut bits = 0_u32;
-    let mut out = Vec::with_capacity(digits.len() / 4 * 3);
-    for (at, digit) in digits[..digits.len() - padding].iter().enumerate() {
-        let value = match digit {
-            b'A'..=b'Z' => digit - b'A',
-            b'a'..=b'z' => digit - b'a' + 26,
-            b'0'..=b'9' => digit - b'0' + 52,
-            b'+' => 62,
-            b'/' => 63,
-            _ => return None,
-        };
-        bits = (bits << 6) | u32::from(value);
-        match at % 4 {
-            1 => out.push((bits >> 4) as u8),
-            2 => out.push((bits >> 2) as u8),
-            3 => out.push(bits as u8),
-            _ => {}
-        }
-    }
-    Some(out)
+    // A text with stray bits in its last digit must keep giving the same key, or an upgrade would split the mesh.
+    let engine = GeneralPurpose::new(&alphabet::STANDARD, PAD.with_decode_allow_trailing_bits(true));
+    engine.decode(digits).ok()
 }
 
 #[cfg(test)]
@@ -530,6 +508,14 @@ mod tests {
         let raw = KeyRing::of(&[("k", A)], "k").expect("a ring");
         let coded = KeyRing::of(&[("k", text)], "k").expect("a ring");
         assert!(raw.same_as(&coded));
+    }
+
+    #[test]
+    fn base64_allows_line_breaks_and_stray_bits_but_needs_padding() {
+        assert_eq!(base64(b"QUFB\r\nQUF="), Some(b"AAAAA".to_vec()));
+        for raw in ["QUE", "QQ=", "Q===", "QQ==QUFB", "QU-_", "QUF QUFB"] {
+            assert_eq!(base64(raw.as_bytes()), None, "{raw}");
+        }
     }
 
     #[test]

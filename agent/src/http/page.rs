@@ -5,6 +5,7 @@ mod data;
 pub(super) use data::data;
 
 use super::reply::{self, Body};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use hyper::header::{CONTENT_SECURITY_POLICY, HeaderName, HeaderValue, REFERRER_POLICY};
 use hyper::{Response, StatusCode};
 use ring::digest::{SHA256, digest};
@@ -19,7 +20,8 @@ static PAGE: LazyLock<String> = LazyLock::new(|| {
 /// Only this very script and style may run, and they may only ask this pilot: a name or fact that somebody smuggles into
 /// the state can do nothing, even if the page had a fault.
 static POLICY: LazyLock<String> = LazyLock::new(|| {
-    let allowed = |tag: &str| format!("'sha256-{}'", base64(digest(&SHA256, inside(&PAGE, tag).as_bytes()).as_ref()));
+    let allowed =
+        |tag: &str| format!("'sha256-{}'", BASE64_STANDARD.encode(digest(&SHA256, inside(&PAGE, tag).as_bytes())));
     format!(
         "default-src 'none'; script-src {}; style-src {}; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
         allowed("script"),
@@ -43,32 +45,9 @@ fn inside<'a>(page: &'a str, tag: &str) -> &'a str {
     page.split_once(&open).and_then(|(_, rest)| rest.split_once(&close)).map_or("", |(inside, _)| inside)
 }
 
-/// Base64 with padding (RFC 4648).
-fn base64(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::new();
-    for chunk in bytes.chunks(3) {
-        let bits = (0..3).fold(0_usize, |bits, at| (bits << 8) | chunk.get(at).copied().map_or(0, usize::from));
-        for digit in 0..4 {
-            let shown = if digit <= chunk.len() { char::from(DIGITS[(bits >> (18 - 6 * digit)) & 63]) } else { '=' };
-            text.push(shown);
-        }
-    }
-    text
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn base64_is_that_of_the_standard() {
-        for (plain, coded) in
-            [("", ""), ("f", "Zg=="), ("fo", "Zm8="), ("foo", "Zm9v"), ("foob", "Zm9vYg=="), ("fooba", "Zm9vYmE=")]
-        {
-            assert_eq!(base64(plain.as_bytes()), coded);
-        }
-    }
 
     #[test]
     fn the_page_is_one_script_and_one_style_and_fetches_nothing_from_elsewhere() {

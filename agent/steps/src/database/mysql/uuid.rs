@@ -4,11 +4,12 @@ use protocol::id::DatabaseIdentity;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
+use uuid::fmt::Hyphenated;
 
 /// A `server_uuid` or a group name. It is displayed in lower case, with hyphens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub struct Uuid(u128);
+pub struct Uuid(uuid::Uuid);
 
 /// Text that is not a UUID.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -18,12 +19,12 @@ pub struct UuidError(String);
 impl Uuid {
     /// The UUID with these bytes, in the order of its text and of a binary log.
     pub fn from_bytes(bytes: [u8; 16]) -> Self {
-        Self(u128::from_be_bytes(bytes))
+        Self(uuid::Uuid::from_bytes(bytes))
     }
 
     /// Its bytes, in the same order.
     pub fn to_bytes(self) -> [u8; 16] {
-        self.0.to_be_bytes()
+        self.0.into_bytes()
     }
 
     /// The identity of the member that has this `server_uuid`.
@@ -36,20 +37,17 @@ impl FromStr for Uuid {
     type Err = UuidError;
 
     fn from_str(text: &str) -> Result<Self, UuidError> {
-        let digits = text.replace('-', "");
-        let is_grouped = text.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
-        let is_hexadecimal = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
-        match u128::from_str_radix(&digits, 16) {
-            Ok(number) if is_grouped && is_hexadecimal => Ok(Self(number)),
-            Ok(_) | Err(_) => Err(UuidError(text.to_owned())),
+        // The other forms, such as one without hyphens, could be the tag of a GTID.
+        match text.parse::<Hyphenated>() {
+            Ok(parsed) => Ok(Self(parsed.into_uuid())),
+            Err(_) => Err(UuidError(text.to_owned())),
         }
     }
 }
 
 impl fmt::Display for Uuid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let hex = format!("{:032x}", self.0);
-        write!(f, "{}-{}-{}-{}-{}", &hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..])
+        write!(f, "{}", self.0.hyphenated())
     }
 }
 
