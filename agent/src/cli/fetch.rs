@@ -1,19 +1,34 @@
 //! Asks the endpoints of a pilot.
 
 use super::AskArgs;
-use http_body_util::{BodyExt, Empty, Limited};
+use driver_core::internal::http1;
 use hyper::body::Bytes;
-use hyper::client::conn::http1;
-use hyper::{Request, Uri};
-use hyper_util::rt::TokioIo;
+use hyper::{Request, StatusCode, Uri};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_json::error::Category;
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 /// More than a mesh of a thousand has to say.
 const LONGEST: usize = 64 * 1024 * 1024;
+
+#[derive(Debug, thiserror::Error)]
+enum FetchError {
+    #[error("invalid URL: {0}")]
+    Url(#[from] http::uri::InvalidUri),
+    #[error("only http:// URLs are supported")]
+    Scheme,
+    #[error("the URL has no host")]
+    NoHost,
+    #[error(transparent)]
+    Request(#[from] http::Error),
+    #[error(transparent)]
+    Exchange(#[from] http1::Error),
+    #[error("no answer within {0}")]
+    TimedOut(humantime::Duration),
+    #[error("the server returned {status}: {first_line:.200}")]
+    Status { status: StatusCode, first_line: String },
+}
 
 /// Gets a JSON document from one of a pilot's endpoints. What is to be read is read as it is, without a tree of values between: this may run
 /// beside the pilot, within its memory.
@@ -25,7 +40,7 @@ pub(super) async fn get<T: DeserializeOwned>(ask: &AskArgs, endpoint: &str) -> R
 pub(super) async fn bytes(ask: &AskArgs, endpoint: &str) -> Result<Bytes, String> {
     let url = format!("{}{endpoint}", base(&ask.url));
     let asked = timeout(ask.timeout, request(&url)).await;
-    let answer = asked.unwrap_or_else(|_| Err(format!("no answer within {}", humantime::format_duration(ask.timeout))));
+    let answer = asked.unwrap_or_else(|_| Err(FetchError::TimedOut(ask.timeout.into())));
     answer.map_err(|why| {
         format!(
             "cannot read {url}: {why}; point --url or PILOT_URL at a running pilot, or pass `-n NAMESPACE` to use \
@@ -64,41 +79,25 @@ fn base(url: &str) -> String {
     if url.contains("://") { url.to_owned() } else { format!("http://{url}") }
 }
 
-async fn request(url: &str) -> Result<Bytes, String> {
-    let uri: Uri = url.parse().map_err(|error| format!("invalid URL: {error}"))?;
+async fn request(url: &str) -> Result<Bytes, FetchError> {
+    let uri: Uri = url.parse()?;
     if uri.scheme_str() != Some("http") {
-        return Err("only http:// URLs are supported".to_owned());
+        return Err(FetchError::Scheme);
     }
-    let authority = uri.authority().ok_or("the URL has no host")?;
+    let authority = uri.authority().ok_or(FetchError::NoHost)?;
     let host = authority.host().trim_start_matches('[').trim_end_matches(']');
-    let stream = TcpStream::connect((host, authority.port_u16().unwrap_or(80))).await.map_err(|e| e.to_string())?;
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(|e| e.to_string())?;
-    let asked = async {
-        let request = Request::get(uri.path_and_query().map_or("/", |path| path.as_str()))
-            .header("host", authority.as_str())
-            .header("accept", "application/json")
-            .body(Empty::<Bytes>::new())
-            .map_err(|e| e.to_string())?;
-        let response = sender.send_request(request).await.map_err(|e| e.to_string())?;
-        let status = response.status();
-        let body = Limited::new(response.into_body(), LONGEST).collect().await.map_err(|e| e.to_string())?.to_bytes();
-        if status.is_success() {
-            return Ok(body);
-        }
-        let text = String::from_utf8_lossy(&body);
-        let first: String =
-            super::text::quiet(text.trim().lines().next().unwrap_or_default()).chars().take(200).collect();
-        Err(format!("the server returned {status}: {first}"))
-    };
-    tokio::pin!(asked);
-    tokio::select! {
-        answer = &mut asked => answer,
-        ended = connection => match ended {
-            // The connection may end together with the last of the answer.
-            Ok(()) => asked.await,
-            Err(error) => Err(error.to_string()),
-        },
+    let request = Request::get(uri.path_and_query().map_or("/", |path| path.as_str()))
+        .header("host", authority.as_str())
+        .header("accept", "application/json")
+        .body(String::new())?;
+    let mut connection = http1::Connection::plain((host, authority.port_u16().unwrap_or(80))).await?;
+    let (status, body) = connection.exchange(request, LONGEST).await?;
+    if status.is_success() {
+        return Ok(body);
     }
+    let text = String::from_utf8_lossy(&body);
+    let first_line = super::text::quiet(text.trim().lines().next().unwrap_or_default());
+    Err(FetchError::Status { status, first_line })
 }
 
 #[cfg(test)]

@@ -1,23 +1,17 @@
 //! HTTP/1 to one port of a member.
 
+use driver_core::internal::http1;
 use driver_core::tls::connect::{Connected, connect};
 use driver_core::tls::mounted::Mounted;
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::body::{Bytes, Incoming};
-use hyper::client::conn::http1::{Builder, SendRequest};
-use hyper::{Method, Request, Response, StatusCode, Uri, header};
-use hyper_util::rt::TokioIo;
+use hyper::body::Bytes;
+use hyper::{Method, Request, StatusCode, Uri, header};
 use std::fmt::Display;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 
 /// The longest response that is read whole, in bytes. The metrics have about 200 kB.
 const LONGEST: usize = 8 << 20;
-/// The limit of a connection's buffer, which would otherwise grow to 400 kB and stay that large.
-const READ_BUFFER: usize = 64 << 10;
 
 /// Why a request has no usable answer.
 #[derive(Debug, thiserror::Error)]
@@ -68,7 +62,7 @@ pub(crate) struct Connection {
     /// The mounted Secret with the port's certificate.
     tls: Option<PathBuf>,
     /// Taken for the duration of a request, so that an abandoned request closes the connection.
-    sender: Option<SendRequest<Full<Bytes>>>,
+    sender: Option<http1::Connection>,
 }
 
 impl Connection {
@@ -94,61 +88,32 @@ impl Connection {
         token: Option<&str>,
         body: String,
     ) -> Result<(StatusCode, Bytes), ApiError> {
-        let (sender, response) = self.send(method, path, token, body).await?;
-        let status = response.status();
-        let body = Limited::new(response.into_body(), LONGEST).collect().await.map_err(unreachable)?;
+        let mut request = Request::builder().method(method).uri(path).header(header::HOST, self.address.to_string());
+        if let Some(token) = token {
+            request = request.header(header::AUTHORIZATION, token);
+        }
+        let request = request.body(body).map_err(unreachable)?;
+        let mut sender = match self.sender.take().filter(http1::Connection::is_open) {
+            Some(sender) => sender,
+            None => self.connect().await?,
+        };
+        let response = sender.exchange(request, LONGEST).await.map_err(unreachable)?;
         self.sender = Some(sender);
-        Ok((status, body.to_bytes()))
+        Ok(response)
     }
 
     pub(crate) fn tls(&self) -> Option<&Path> {
         self.tls.as_deref()
     }
 
-    async fn send(
-        &mut self,
-        method: Method,
-        path: &str,
-        token: Option<&str>,
-        body: String,
-    ) -> Result<(SendRequest<Full<Bytes>>, Response<Incoming>), ApiError> {
-        let mut request = Request::builder().method(method).uri(path).header(header::HOST, self.address.to_string());
-        if let Some(token) = token {
-            request = request.header(header::AUTHORIZATION, token);
-        }
-        let request = request.body(Full::from(body)).map_err(unreachable)?;
-        let mut sender = match self.sender.take().filter(|sender| !sender.is_closed()) {
-            Some(sender) => sender,
-            None => self.connect().await?,
-        };
-        sender.ready().await.map_err(unreachable)?;
-        let response = sender.send_request(request).await.map_err(unreachable)?;
-        Ok((sender, response))
-    }
-
-    async fn connect(&self) -> Result<SendRequest<Full<Bytes>>, ApiError> {
+    async fn connect(&self) -> Result<http1::Connection, ApiError> {
         let Some(secret) = &self.tls else {
-            let stream = TcpStream::connect(self.address).await.map_err(unreachable)?;
-            stream.set_nodelay(true).map_err(unreachable)?;
-            return speak_http(stream).await;
+            return http1::Connection::plain(self.address).await.map_err(unreachable);
         };
         let secret = Mounted::read(secret).map_err(|error| ApiError::Denied(error.to_string()))?;
         match connect(self.address, &secret).await.map_err(unreachable)? {
-            Connected::Encrypted(stream) => {
-                stream.get_ref().0.set_nodelay(true).map_err(unreachable)?;
-                speak_http(stream).await
-            }
+            Connected::Encrypted(stream) => http1::Connection::encrypted(stream).await.map_err(unreachable),
             Connected::NotTls => Err(unreachable(format!("{} does not use TLS", self.address))),
         }
     }
-}
-
-async fn speak_http(
-    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-) -> Result<SendRequest<Full<Bytes>>, ApiError> {
-    let handshake = Builder::new().max_buf_size(READ_BUFFER).handshake(TokioIo::new(stream));
-    let (sender, connection) = handshake.await.map_err(unreachable)?;
-    // It ends when the sender is dropped and the last response is read. Its errors reach the sender.
-    tokio::spawn(connection);
-    Ok(sender)
 }

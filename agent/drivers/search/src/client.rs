@@ -2,26 +2,20 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use driver_core::credentials::Credentials;
+use driver_core::internal::http1;
 use driver_core::tls::connect::{Connected, connect};
 use driver_core::tls::mounted::Mounted;
-use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
-use hyper::client::conn::http1::{Builder, SendRequest};
 use hyper::{Method, Request, StatusCode, header};
-use hyper_util::rt::TokioIo;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::fmt::Display;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 
 /// The longest response, in bytes. The routing table of 100,000 shard copies has about 10 MB.
 const LONGEST: usize = 32 << 20;
-/// The limit of the connection's buffer, which would otherwise grow to 400 kB and stay that large.
-const READ_BUFFER: usize = 64 << 10;
 
 /// Part of Elasticsearch's reason for a request that its license does not allow.
 const NO_LICENSE: &str = "license is non-compliant";
@@ -65,7 +59,7 @@ pub(super) struct Client {
     /// Takes the place of the endpoint's Secret.
     login: Option<Credentials>,
     /// Taken for the duration of a request, so that an abandoned request closes the connection.
-    connection: Option<SendRequest<Full<Bytes>>>,
+    connection: Option<http1::Connection>,
 }
 
 impl ApiError {
@@ -117,41 +111,26 @@ impl Client {
             let token = BASE64_STANDARD.encode(format!("{username}:{password}"));
             request = request.header(header::AUTHORIZATION, format!("Basic {token}"));
         }
-        let request = request.body(Full::from(body.map(Value::to_string).unwrap_or_default())).map_err(unreachable)?;
-        let mut connection = match self.connection.take().filter(|connection| !connection.is_closed()) {
+        let request = request.body(body.map(Value::to_string).unwrap_or_default()).map_err(unreachable)?;
+        let mut connection = match self.connection.take().filter(http1::Connection::is_open) {
             Some(connection) => connection,
             None => self.connect().await?,
         };
-        connection.ready().await.map_err(unreachable)?;
-        let response = connection.send_request(request).await.map_err(unreachable)?;
-        let status = response.status();
-        let bytes = Limited::new(response.into_body(), LONGEST).collect().await.map_err(unreachable)?.to_bytes();
+        let (status, bytes) = connection.exchange(request, LONGEST).await.map_err(unreachable)?;
         self.connection = Some(connection);
         if status.is_success() { Ok(bytes) } else { Err(refusal(status, reason(&bytes))) }
     }
 
-    async fn connect(&self) -> Result<SendRequest<Full<Bytes>>, ApiError> {
+    async fn connect(&self) -> Result<http1::Connection, ApiError> {
         let address = self.endpoint.address;
         let Some(secret) = &self.endpoint.tls else {
-            let stream = TcpStream::connect(address).await.map_err(unreachable)?;
-            stream.set_nodelay(true).map_err(unreachable)?;
-            return speak_http(stream).await;
+            return http1::Connection::plain(address).await.map_err(unreachable);
         };
         match connect(address, &Mounted::read(secret).map_err(denied)?).await.map_err(unreachable)? {
-            Connected::Encrypted(stream) => speak_http(stream).await,
+            Connected::Encrypted(stream) => http1::Connection::encrypted(stream).await.map_err(unreachable),
             Connected::NotTls => Err(denied("the server does not use TLS on its HTTP port")),
         }
     }
-}
-
-async fn speak_http(
-    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-) -> Result<SendRequest<Full<Bytes>>, ApiError> {
-    let (sender, connection) =
-        Builder::new().max_buf_size(READ_BUFFER).handshake(TokioIo::new(stream)).await.map_err(unreachable)?;
-    // It ends when the sender is dropped, and its errors reach the sender.
-    tokio::spawn(connection);
-    Ok(sender)
 }
 
 fn refusal(status: StatusCode, reason: String) -> ApiError {

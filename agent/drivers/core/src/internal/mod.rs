@@ -6,6 +6,7 @@ mod certificate;
 pub mod drill;
 mod headroom;
 mod health;
+pub mod http1;
 pub mod import;
 pub mod old_data;
 mod reading;

@@ -1,24 +1,17 @@
 //! One HTTP connection to a member's client port. `kubectl port-forward` may exit when a connection ends.
 
 use anyhow::bail;
+use driver_core::internal::http1;
 use driver_core::tls::connect::{Connected, connect};
 use driver_core::tls::mounted::Mounted;
-use http_body_util::{BodyExt, Limited};
-use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::{Request, header};
-use hyper_util::rt::TokioIo;
 use serde_json::Value;
 use std::net::SocketAddr;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 
 const LONGEST_ANSWER: usize = 1 << 20;
 
-trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
-
 pub(super) struct Client {
-    sender: SendRequest<String>,
+    connection: http1::Connection,
     host: String,
     /// The member's certificate, which is empty without TLS.
     pub(super) certificate: Vec<u8>,
@@ -27,8 +20,8 @@ pub(super) struct Client {
 impl Client {
     pub(super) async fn connect(address: SocketAddr, host: String, tls: Option<&Mounted>) -> anyhow::Result<Self> {
         let mut certificate = Vec::new();
-        let stream: Box<dyn Stream> = match tls {
-            None => Box::new(TcpStream::connect(address).await?),
+        let connection = match tls {
+            None => http1::Connection::plain(address).await?,
             Some(secret) => {
                 let Connected::Encrypted(stream) = connect(address, secret).await? else {
                     bail!("it does not use TLS")
@@ -36,13 +29,10 @@ impl Client {
                 if let Some([first, ..]) = stream.get_ref().1.peer_certificates() {
                     certificate = first.to_vec();
                 }
-                stream
+                http1::Connection::encrypted(stream).await?
             }
         };
-        let (sender, connection) = handshake(TokioIo::new(stream)).await?;
-        // It ends with the sender, which also gets its errors.
-        tokio::spawn(connection);
-        Ok(Self { sender, host, certificate })
+        Ok(Self { connection, host, certificate })
     }
 
     pub(super) async fn get(&mut self, path: &str) -> anyhow::Result<Value> {
@@ -59,10 +49,8 @@ impl Client {
     }
 
     async fn send(&mut self, request: http::request::Builder, body: String) -> anyhow::Result<Value> {
-        self.sender.ready().await?;
-        let response = self.sender.send_request(request.header(header::HOST, &self.host).body(body)?).await?;
-        let body = Limited::new(response.into_body(), LONGEST_ANSWER).collect().await;
-        let bytes = body.map_err(anyhow::Error::msg)?.to_bytes();
+        let request = request.header(header::HOST, &self.host).body(body)?;
+        let (_, bytes) = self.connection.exchange(request, LONGEST_ANSWER).await?;
         match serde_json::from_slice(&bytes) {
             Ok(answer) => Ok(answer),
             Err(_) => bail!("it answered: {:.200}", String::from_utf8_lossy(&bytes).trim()),
