@@ -1,5 +1,6 @@
 //! Where backups are stored.
 
+use crate::internal::sources::Carried;
 use bootstrap::backup::WriteOptions;
 use policies::job::backup::request::check_name;
 use policies::job::backup::time;
@@ -112,8 +113,7 @@ pub struct Destination {
     pub path: String,
     url: String,
     pub(super) options: WriteOptions,
-    pub(crate) restore_source: Option<Box<StorageArgs>>,
-    pub(crate) follow: Option<Box<crate::internal::standby::FollowSettings>>,
+    pub(crate) carried: Carried,
 }
 
 impl Destination {
@@ -156,8 +156,7 @@ impl FromStr for Destination {
             path,
             url: url.to_owned(),
             options: WriteOptions::default(),
-            restore_source: None,
-            follow: None,
+            carried: Carried::default(),
         })
     }
 }

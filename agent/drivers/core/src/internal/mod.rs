@@ -12,6 +12,7 @@ pub mod old_data;
 mod reading;
 pub mod restore_source;
 pub mod sizes;
+pub(crate) mod sources;
 pub mod standby;
 pub mod transition;
 

@@ -1,5 +1,6 @@
 //! The destination that `restoreFrom` reads, if that is not the cluster's own. Only restores open it.
 
+use super::sources::Sources;
 use crate::backup::{BackupSettings, Destination, StorageArgs};
 use protocol::archive::AT;
 use protocol::backup::Work;
@@ -30,17 +31,17 @@ pub struct SourceArgs {
 }
 
 impl SourceArgs {
-    /// Lets these flags travel inside the cluster's own storage, because [`BackupSettings`] cannot grow.
+    /// Makes this a source of the cluster with that storage.
     pub fn attach_to(self, storage: &mut StorageArgs) {
-        let (Some(own), Some(destination)) = (&mut storage.destination, self.restore_destination) else { return };
-        own.restore_source = Some(Box::new(StorageArgs {
+        let (Some(sources), Some(destination)) = (Sources::of_mut(storage), self.restore_destination) else { return };
+        sources.restore = Some(StorageArgs {
             destination: Some(destination),
             endpoint: self.restore_endpoint,
             region: self.restore_region,
             credentials: self.restore_credentials,
             ambient_credentials: self.restore_ambient_credentials,
             encryption_keys: self.restore_encryption_keys,
-        }));
+        });
     }
 }
 
@@ -52,8 +53,7 @@ pub fn names(settings: &BackupSettings) -> Option<(&str, &str)> {
 
 /// The storage that `restoreFrom` reads.
 pub fn storage(settings: &BackupSettings) -> &StorageArgs {
-    let own = &settings.storage;
-    own.destination.as_ref().and_then(|destination| destination.restore_source.as_deref()).unwrap_or(own)
+    Sources::of(settings).and_then(|sources| sources.restore.as_ref()).unwrap_or(&settings.storage)
 }
 
 /// The storage of a task: that of `restoreFrom` for a restore that names the same cluster, and otherwise the cluster's own.

@@ -1,6 +1,7 @@
 //! The archive that a standby reads.
 
 use crate::backup::{BackupSettings, Destination, StorageArgs};
+use crate::internal::sources::Sources;
 use policies::job::backup::request::check_name;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -49,9 +50,9 @@ fn parse_cluster(text: &str) -> Result<String, String> {
 }
 
 impl FollowArgs {
-    /// Lets these flags travel inside the cluster's own storage, because [`BackupSettings`] cannot grow.
+    /// Makes this a source of the cluster with that storage.
     pub fn attach_to(self, storage: &mut StorageArgs) {
-        let (Some(own), Some(cluster)) = (&mut storage.destination, self.follow_cluster) else { return };
+        let (Some(sources), Some(cluster)) = (Sources::of_mut(storage), self.follow_cluster) else { return };
         let storage = StorageArgs {
             destination: self.follow_destination,
             endpoint: self.follow_endpoint,
@@ -60,14 +61,14 @@ impl FollowArgs {
             ambient_credentials: self.follow_ambient_credentials,
             encryption_keys: self.follow_encryption_keys,
         };
-        own.follow = Some(Box::new(FollowSettings { cluster, delay: self.follow_delay.unwrap_or_default(), storage }));
+        sources.follow = Some(FollowSettings { cluster, delay: self.follow_delay.unwrap_or_default(), storage });
     }
 }
 
 impl FollowSettings {
     /// Those of a cluster that has `follow.archive`.
     pub fn of(settings: &BackupSettings) -> Option<&Self> {
-        settings.storage.destination.as_ref()?.follow.as_deref()
+        Sources::of(settings)?.follow.as_ref()
     }
 
     /// Whether they may mean the cluster with this home.
