@@ -7,6 +7,7 @@ use driver_core::internal::import::{Import, Source, SslMode};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::PostParams;
 use protocol::record::ClusterRecord;
+use serde_json::{Value, json};
 use std::time::Duration;
 
 const STATE: &str = "state.json";
@@ -20,6 +21,8 @@ pub(crate) enum StateError {
     Api(#[from] Box<kube::Error>),
     #[error("the Kubernetes API did not answer in time")]
     TimedOut,
+    #[error("the import's ConfigMap was deleted")]
+    Deleted,
     #[error("cannot read ConfigMap {0} ({1}): use the version of `pilot` that has written it")]
     Unreadable(String, serde_json::Error),
 }
@@ -52,15 +55,33 @@ impl ImportStore {
         Ok(parse::<ClusterRecord>(&map, "record")?.cluster.to_string())
     }
 
+    fn unreadable(&self, error: serde_json::Error) -> StateError {
+        StateError::Unreadable(self.name.clone(), error)
+    }
+
     pub(crate) async fn read(&self) -> Result<Option<Import>, StateError> {
-        answer(self.api.get_opt(&self.name)).await?.map(|map| parse(&map, STATE)).transpose()
+        let Some(map) = answer(self.api.get_opt(&self.name)).await? else { return Ok(None) };
+        Import::decode(&parse(&map, STATE)?).map(Some).map_err(|error| self.unreadable(error))
     }
 
     /// Applies `change` to the current state, again after each conflict. Returns the stored result.
-    pub(crate) async fn update(&self, mut change: impl FnMut(&mut Import)) -> Result<Import, StateError> {
+    pub(crate) async fn update(&self, change: impl FnMut(&mut Import)) -> Result<Import, StateError> {
+        self.write(None, change).await
+    }
+
+    /// The same, but begins an import if there is none.
+    pub(crate) async fn create_or_update(&self, change: impl FnMut(&mut Import)) -> Result<Import, StateError> {
+        self.write(Some(json!(Import::default())), change).await
+    }
+
+    async fn write(&self, initial: Option<Value>, mut change: impl FnMut(&mut Import)) -> Result<Import, StateError> {
         loop {
             let found = answer(self.api.get_opt(&self.name)).await?;
-            let before: Import = found.as_ref().map(|map| parse(map, STATE)).transpose()?.unwrap_or_default();
+            let stored = match &found {
+                Some(map) => parse(map, STATE)?,
+                None => initial.clone().ok_or(StateError::Deleted)?,
+            };
+            let before = Import::decode(&stored).map_err(|error| self.unreadable(error))?;
             let mut import = before.clone();
             change(&mut import);
             if import == before {
@@ -69,7 +90,8 @@ impl ImportStore {
             let mut map = found.unwrap_or_default();
             map.metadata.name = Some(self.name.clone());
             let data = map.data.get_or_insert_default();
-            data.insert(STATE.to_owned(), serde_json::json!(import).to_string());
+            let encoded = import.encode_over(&stored).map_err(|error| self.unreadable(error))?;
+            data.insert(STATE.to_owned(), encoded.to_string());
             data.insert(ACTIVE.to_owned(), (!import.is_at_rest()).to_string());
             let options = PostParams::default();
             let written = match map.metadata.resource_version {

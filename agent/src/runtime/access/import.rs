@@ -63,7 +63,11 @@ impl Task<'_> {
 
     async fn pass(&mut self) -> Result<(), StateError> {
         let mut member = self.shared.member.subscribe();
-        let secrets = self.shared.read_spec().ok().flatten();
+        let Ok(secrets) = self.shared.read_spec() else {
+            // The other tasks report that. It does not mean that `follow` was removed.
+            sleep(READ_FILES_EVERY).await;
+            return Ok(());
+        };
         let wanted = secrets.as_ref().and_then(|secrets| secrets.spec.follow.as_ref());
         let (Some(secrets), Some(wanted)) = (&secrets, wanted) else {
             let is_abandoned = self.is_active && member.borrow().is_primary;
@@ -90,7 +94,7 @@ impl Task<'_> {
 
     async fn work(&mut self, store: &ImportStore, secrets: &Secrets, wanted: &SourceServer) -> Result<(), StateError> {
         let cluster = self.cluster.as_deref().unwrap_or_default();
-        let import = store.update(|import| import.claim(&self.shared.pod, cluster, wanted)).await?;
+        let import = store.create_or_update(|import| import.claim(&self.shared.pod, cluster, wanted)).await?;
         self.publish(&import);
         // A server that misses a probe under the load of a copy is still the primary. A successor claims the import.
         let result = tokio::select! {
@@ -135,8 +139,11 @@ async fn superseded(store: &ImportStore, import: &Import, progress: impl Fn() ->
                 stored.problem = None;
             }
         });
-        if stored.await.is_ok_and(|stored| stored.sequence != import.sequence) {
-            return;
+        match stored.await {
+            Ok(stored) if stored.sequence != import.sequence => return,
+            // Nothing shows that the call is still wanted.
+            Err(StateError::Deleted | StateError::Unreadable(..)) => return,
+            Ok(_) | Err(StateError::Api(_) | StateError::TimedOut) => {}
         }
     }
 }
@@ -152,6 +159,7 @@ async fn record(store: &ImportStore, called: &Import, result: &Outcome<Reply>) -
         });
         match stored.await {
             Ok(stored) => return stored,
+            Err(StateError::Deleted | StateError::Unreadable(..)) => return called.clone(),
             Err(error) => tracing::warn!(%error, "cannot record the import's step yet"),
         }
         if called.step != Step::Copy && ended.elapsed() > PROOF_LASTS {

@@ -3,10 +3,13 @@
 //! The primary's pilot makes the one driver call of the recorded step, and records what follows from its reply. The CLI records
 //! approvals and cancellations in the same object, so the decision to open and a cancellation exclude each other.
 
+mod stored;
+
 use bootstrap::internal::SourceServer;
 use policies::internal::{IMPORT_BLOCKED, IMPORTED, IMPORTING, SOURCE_WRITTEN};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Each copy loads the source, so an import gives up after this many were discarded in a row.
@@ -191,6 +194,9 @@ pub struct Import {
     pub source_written: bool,
     /// What the driver keeps between its calls.
     pub driver: Value,
+    /// The fields of a newer pilot.
+    #[serde(flatten)]
+    pub later: BTreeMap<String, Value>,
 }
 
 impl Import {
