@@ -122,6 +122,13 @@ pub(super) async fn catch_up(database: &Database<'_>, schema: &str) -> Outcome<D
         Some(stored) if stored == conninfo => {}
         Some(_) => target.execute(&format!("ALTER SUBSCRIPTION {feed} CONNECTION {}", literal(&conninfo))).await?,
     }
+    // Enabling it could skip changes: the slot may be ahead of a restored copy.
+    let disabled = format!("SELECT 1 FROM pg_subscription WHERE subname = '{feed}' AND NOT subenabled");
+    if !target.rows(&disabled).await?.is_empty() {
+        return Err(Failure::Diverged(format!(
+            "the subscription {feed} was disabled, by hand or by a restore or demotion"
+        )));
+    }
 
     let started = Instant::now();
     let token = rand::random::<u64>();
