@@ -45,6 +45,9 @@ pub(crate) struct Proof {
     /// Whether the default write concern named a mode, and is now `majority`.
     #[serde(default)]
     pub(crate) has_lost_write_mode: bool,
+    /// What becomes of an import's unopened copies.
+    #[serde(default)]
+    pub(crate) import_note: Option<String>,
     /// For a part, what the switch puts in place.
     pub(crate) loaded: Vec<Loaded>,
     /// For a part, what the switch drops.

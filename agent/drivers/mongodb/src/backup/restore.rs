@@ -255,6 +255,7 @@ async fn describe(task: &Task<'_>, staged: &Staged) -> Result<Vec<String>> {
     let Proof { items, invalid, surplus, .. } = &staged.proof;
     let until = time::format(staged.target.time);
     let mut notes = vec![format!("{items} collections and views are staged, with all writes until {until}")];
+    notes.extend(staged.proof.import_note.clone());
     if *invalid > 0 {
         notes.push(format!("MongoDB finds faults in {invalid} collections: run `validate` on them afterwards"));
     }

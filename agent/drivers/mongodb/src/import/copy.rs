@@ -1,5 +1,6 @@
 //! Creates, compares, opens and drops the copies.
 
+use super::marks::MARK;
 use crate::backup::catalog::{self, Item, Namespace, VIEW, is_made_by_users};
 use crate::container::stage::load::{copy_documents, options, secondary_indexes};
 use crate::container::stage::switch::durable;
@@ -10,8 +11,6 @@ use driver_core::internal::import::{Failure, Outcome, name_is_taken, rows_differ
 use ring::digest::{Context, SHA256, digest};
 use serde::{Deserialize, Serialize};
 
-/// The collection that marks a database as an unopened copy.
-const MARK: &str = "pilotmesh-import";
 const EXPIRY: &str = "expireAfterSeconds";
 
 /// The time to live of an index, or of a clustered collection.

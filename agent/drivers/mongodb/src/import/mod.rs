@@ -3,6 +3,7 @@
 mod check;
 mod copy;
 pub(crate) mod fence;
+pub(crate) mod marks;
 mod oplog;
 mod sides;
 

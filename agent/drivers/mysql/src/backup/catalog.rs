@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// The databases that MySQL keeps for itself.
-const INTERNAL: [&str; 4] = ["mysql", "sys", "information_schema", "performance_schema"];
+pub(crate) const INTERNAL: [&str; 4] = ["mysql", "sys", "information_schema", "performance_schema"];
 /// Starts the names of the databases that hold a restore's tables until its switch.
 pub(crate) const STAGED: &str = "pilotmesh-staged-";
 /// The only engine whose rows a clone copies.

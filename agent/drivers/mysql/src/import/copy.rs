@@ -1,6 +1,7 @@
 //! Creates, compares, opens and drops the copies.
 
-use super::schema::{self, MARK, is_true};
+use super::marks::{self, MARK, NEW};
+use super::schema::{self, is_true};
 use crate::backup::catalog::{Catalog, Item, Kind};
 use crate::container::restore::load::create_table;
 use crate::container::restore::programs::{self, Definition};
@@ -10,9 +11,6 @@ use driver_core::internal::import::container::Call;
 use driver_core::internal::import::{Failure, Outcome, name_is_taken, rows_differ};
 use std::collections::BTreeSet;
 use std::fmt::Display;
-
-/// Marks a new database until it has the view [`MARK`]. It is a 7-bit Swedish collation, which no user's empty database has.
-const NEW: &str = "swe7_bin";
 
 fn about<E: Into<Failure>>(object: impl Display) -> impl FnOnce(E) -> Failure {
     move |error| match error.into() {
@@ -27,22 +25,10 @@ async fn hold(target: &mut Connection, database: &str, is_held: bool) -> Outcome
     Ok(target.execute(&format!("ALTER DATABASE {} READ ONLY = {}", identifier(database), u8::from(is_held))).await?)
 }
 
-async fn is_marked(target: &mut Connection, database: &str) -> Outcome<bool> {
-    let name = literal(database);
-    let tables = format!("SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = {name}");
-    let new = format!(
-        "SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = {name} AND DEFAULT_COLLATION_NAME = '{NEW}'"
-    );
-    is_true(
-        target,
-        &format!("EXISTS ({tables} AND TABLE_NAME = '{MARK}') OR (EXISTS ({new}) AND NOT EXISTS ({tables}))"),
-    )
-    .await
-}
-
 pub(super) async fn require_held(call: &Call, target: &mut Connection) -> Outcome {
+    let copies = marks::databases(target).await?.copies;
     for database in &call.import.source.databases {
-        if !is_marked(target, database).await? {
+        if !copies.contains(database) {
             return Err(Failure::Diverged(format!("the copy {database:?} was dropped or opened by hand")));
         }
         let options = format!(
@@ -157,9 +143,10 @@ pub(super) async fn open(call: &Call, target: &mut Connection, events: &[Definit
 }
 
 pub(super) async fn drop_marked(call: &Call, target: &mut Connection) -> Outcome {
+    let copies = marks::databases(target).await?.copies;
     let mut marked = Vec::new();
     for database in &call.import.source.databases {
-        if is_marked(target, database).await? {
+        if copies.contains(database) {
             hold(target, database, false).await?;
             marked.push(identifier(database));
         }

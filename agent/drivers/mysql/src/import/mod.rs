@@ -7,6 +7,7 @@ mod check;
 mod copy;
 mod fence;
 mod labels;
+pub(crate) mod marks;
 mod schema;
 mod sides;
 mod snapshot;

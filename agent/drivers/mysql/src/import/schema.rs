@@ -1,5 +1,6 @@
 //! The objects of the imported databases.
 
+use super::marks::MARK;
 use super::sides::database_list;
 use crate::backup::catalog::{Catalog, Item, Kind, Name};
 use crate::backup::server::require_row;
@@ -9,9 +10,6 @@ use driver_core::internal::import::container::Call;
 use driver_core::internal::import::{Outcome, schema_changed};
 use ring::digest::{Context, SHA256};
 use std::collections::BTreeMap;
-
-/// The view that marks a database as an unopened copy.
-pub(super) const MARK: &str = "pilotmesh_import";
 
 /// In the order of their creation.
 pub(super) async fn catalog(call: &Call, session: &mut Connection) -> Outcome<Catalog> {

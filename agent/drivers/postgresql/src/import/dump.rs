@@ -1,5 +1,6 @@
 //! Creates the copy of a database, and loads it with this image's `pg_dump` and `pg_restore`.
 
+use super::marks;
 use super::sides::{self, Database, PREFIX, keywords, major};
 use crate::access::{DATABASE, SUPERVISOR};
 use crate::container::binaries::Binaries;
@@ -58,7 +59,9 @@ pub(super) async fn create_database(database: &Database<'_>, source: &Connection
         identifier(row.text(6)),
         locale_clauses(&row)
     );
-    Ok(sides::target(database.launch, DATABASE).await?.execute(&create).await?)
+    let target = sides::target(database.launch, DATABASE).await?;
+    target.execute(&create).await?;
+    Ok(marks::set(&target, database.target_name).await?)
 }
 
 /// Creates the slot, and returns the snapshot at its start. That stays valid while the process lives.

@@ -9,6 +9,7 @@ mod dump;
 mod feed;
 mod fence;
 mod finish;
+pub(crate) mod marks;
 mod roles;
 mod sides;
 mod watch;
@@ -174,6 +175,7 @@ impl Importer for Launch {
         let target = sides::target(self, access::DATABASE).await?;
         statements.extend(roles::unmark(&target).await?);
         target.execute(&statements.join("; ")).await?;
+        marks::remove_unused(&target).await?;
         sides::await_majority(self).await
     }
 
@@ -204,6 +206,7 @@ impl Importer for Launch {
             }
             target.execute(&format!("DROP DATABASE {} WITH (FORCE)", identifier(database.target_name))).await?;
         }
+        marks::remove_unused(&target).await?;
         if call.import.cancelling {
             roles::drop_marked(&target).await?;
         }

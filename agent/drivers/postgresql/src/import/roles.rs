@@ -8,7 +8,7 @@ use driver_core::internal::import::Outcome;
 use std::collections::BTreeSet;
 
 /// The comment on a role that an unfinished import has created.
-const MARK: &str = "Being imported by pilotmesh";
+pub(super) const MARK: &str = "Being imported by pilotmesh";
 const ROLES: &str = "FROM pg_roles WHERE rolname !~ '^(pg_|pilotmesh_)'";
 /// Those that give no access to other databases or to the server.
 const HARMLESS_ROLES: [&str; 4] = ["pg_monitor", "pg_read_all_settings", "pg_read_all_stats", "pg_stat_scan_tables"];

@@ -4,6 +4,7 @@
 
 pub mod agent;
 pub mod container;
+pub mod restore;
 mod source;
 
 pub use source::{Source, SslMode};

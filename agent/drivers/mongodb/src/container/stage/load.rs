@@ -1,5 +1,6 @@
 //! Copies collections from a private server into the live replica set, under temporary names.
 
+use super::imports;
 use super::switch::{self, durable, refused};
 use crate::backup::catalog::{self, Namespace, STAGED, VIEW};
 use crate::backup::files::{self, RESERVE};
@@ -21,7 +22,7 @@ const UNKNOWN_FIELD: i32 = 40415;
 
 /// Loads what the user has named. No live collection changes.
 pub(super) async fn part(launch: &Launch, saved: &mut Client, task: &str, part: &Part) -> Result<Proof, TaskError> {
-    let moves = part.moves(&catalog::user_items(saved).await?).map_err(refused)?;
+    let (moves, import_note) = imports::select(saved, part).await?;
     let targets: Vec<&Namespace> = moves.iter().map(|one| &one.to).collect();
     let mut live = switch::primary(launch).await?;
     switch::drop_staged(&mut live, STAGED).await?;
@@ -41,7 +42,7 @@ pub(super) async fn part(launch: &Launch, saved: &mut Client, task: &str, part: 
         };
         loaded.push(Loaded { to: one.to.clone(), source });
     }
-    Ok(Proof { items: loaded.len(), loaded, surplus: part.surplus(&targets, &items), ..Proof::default() })
+    Ok(Proof { items: loaded.len(), loaded, surplus: part.surplus(&targets, &items), import_note, ..Proof::default() })
 }
 
 /// A full volume would stop the live server. The other members' volumes hold no backup, so this one has the least room.

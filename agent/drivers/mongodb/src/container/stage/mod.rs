@@ -2,6 +2,7 @@
 
 mod copy;
 mod drill;
+mod imports;
 pub(crate) mod load;
 mod replay;
 pub(crate) mod switch;
@@ -179,7 +180,13 @@ async fn prove(launch: &Launch, staging: &Staging<'_>, order: &Order) -> Result<
         return server.checked(proof).await;
     }
     let proof = prove_whole(&mut server.client, order).await;
-    let proof = server.checked(proof).await?;
+    let mut proof = server.checked(proof).await?;
+    // A promotion takes the data as it is.
+    if staging.kind() == Reseed::Restore.word() {
+        let left_out = imports::leave_out(launch, &mut server.client).await;
+        proof.import_note = server.checked(left_out).await?;
+        proof.items = catalog::user_items(&mut server.client).await?.len();
+    }
     set_up_users(launch, &mut server.client).await?;
     finish(launch, staging, server, member).await?;
     Ok(proof)

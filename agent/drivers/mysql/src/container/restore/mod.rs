@@ -2,6 +2,7 @@
 
 mod drill;
 mod events;
+mod imports;
 mod json;
 mod keys;
 pub(crate) mod load;
@@ -173,6 +174,10 @@ async fn examine(
     if undecided > 0 {
         lines.push(format!("{undecided} XA transactions were prepared but not committed, and are rolled back"));
     }
+    // A drill and a promotion take the data as it is.
+    if order.part.is_none() && staging.kind() == Reseed::Restore.word() {
+        lines.extend(imports::leave_out(launch, saved).await?);
+    }
     let read_only: Vec<String> = read_only::databases(saved).await?.iter().map(|name| identifier(name)).collect();
     for database in &read_only {
         saved.execute(&format!("ALTER DATABASE {database} READ ONLY = 0")).await?;
@@ -189,7 +194,13 @@ async fn examine(
     }
     match &order.part {
         Some(part) => {
+            let staged = imports::find(saved, &mut catalog).await?;
             let selected = part.select(&catalog).map_err(refused)?;
+            let tables = selected.moves.iter().map(|one| (one.from.database.as_str(), one.from != one.to));
+            // A copy that has no table yet would still replace the live database.
+            let targets =
+                selected.databases.keys().filter(|name| selected.moves.iter().all(|one| one.to.database != **name));
+            lines.extend(staged.allow_part(tables.chain(targets.map(|name| (name.as_str(), false)))).map_err(refused)?);
             stopped.retain(|event| selected.programs.contains(event));
             lines.extend(events::stopped_note(&stopped));
             lines.extend(load::part(launch, staging, saved, part, selected).await?);

@@ -1,7 +1,7 @@
 //! Copies databases from the private server into the live cluster, under names that no client uses.
 
 use super::live::{self, Primary};
-use super::{explained, refused, search_path, switch, whole};
+use super::{explained, imports, refused, search_path, switch, whole};
 use crate::access::DATABASE;
 use crate::backup::files::RESERVE;
 use crate::backup::handover::{LOADING, Loaded, Proof};
@@ -40,9 +40,10 @@ pub(super) async fn part(
     let saved: Vec<String> = server.client.rows(DATABASES).await?.iter().map(|row| row.text(0).to_owned()).collect();
     let moves = part.select(&saved).map_err(refused)?;
     require_none_dropped(&moves, &whole::half_dropped(&server.client).await?)?;
+    let mut notes = Vec::from_iter(imports::allow_part(server, &moves).await?);
     let primary = Primary::find(launch).await?;
     let session = primary.connect().await?;
-    let mut notes = switch::describe(&session, part, &moves).await?;
+    notes.extend(switch::describe(&session, part, &moves).await?);
     let names: Vec<String> = moves.iter().map(|one| literal(&one.from)).collect();
     let chosen = format!("FROM pg_database WHERE datname IN ({})", names.join(", "));
     let size = server.client.row(&format!("SELECT sum(pg_database_size(oid)) {chosen}")).await?.number::<u64>(0);

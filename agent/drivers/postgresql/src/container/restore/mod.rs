@@ -1,6 +1,7 @@
 //! The tasks of a restore and of a recovery. Each works on staged data in a private server, or on the live cluster.
 
 mod drill;
+mod imports;
 mod integrity;
 mod live;
 pub(crate) mod load;
@@ -156,8 +157,10 @@ async fn stage(launch: &Launch, staging: &Staging<'_>) -> Result<Vec<String>, Ta
 async fn prove(launch: &Launch, staging: &Staging<'_>, order: &Order) -> Result<Proof, TaskError> {
     let mut server = replay::recover(launch, staging.kind(), order.end()).await?;
     let Some(part) = &order.part else {
-        let notes = whole::prepare(launch, &server).await;
-        let notes = server.checked(notes).await?;
+        let left_out = imports::leave_out(launch, &server).await;
+        let mut notes = Vec::from_iter(server.checked(left_out).await?);
+        let prepared = whole::prepare(launch, &server).await;
+        notes.extend(server.checked(prepared).await?);
         replay::seal(launch, staging.kind(), server).await?;
         return Ok(Proof { notes, ..Proof::default() });
     };

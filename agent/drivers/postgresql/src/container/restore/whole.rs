@@ -12,7 +12,7 @@ use driver_core::backup::notes::{about, listed};
 pub(super) const DATABASES: &str =
     "SELECT datname, datallowconn FROM pg_database WHERE datname <> 'template0' AND datconnlimit <> -2 ORDER BY 1";
 /// The relations, functions and large objects that belong neither to the server nor to an extension.
-const HAS_OBJECTS: &str = "SELECT EXISTS (SELECT FROM pg_largeobject_metadata) OR EXISTS (\
+pub(super) const HAS_OBJECTS: &str = "SELECT EXISTS (SELECT FROM pg_largeobject_metadata) OR EXISTS (\
     SELECT FROM (SELECT tableoid, oid FROM pg_class WHERE relkind IN ('r', 'p', 'v', 'm', 'S', 'f') AND relpersistence <> 't' \
                  UNION ALL SELECT tableoid, oid FROM pg_proc) o \
     WHERE o.oid >= 16384 \
