@@ -41,7 +41,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     if not database:
         raise pytest.UsageError("no database is named: give one, such as postgresql, as the first argument")
     mode = next((mode for mode in MODES if config.getoption(mode, None)), None)
-    selected = [item for item in items if applies(item, database, mode)]
+    # A scenario without a marker is for all the databases of its suite.
+    known = {name for item in items for marker in item.iter_markers("databases") for name in marker.args}
+    selected = [item for item in items if database in known and applies(item, database, mode)]
     if words := config.getoption("word"):
         for word in words:
             if not any(word in item.name for item in selected):

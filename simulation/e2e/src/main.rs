@@ -10,6 +10,8 @@ mod inputs;
 mod lint;
 #[cfg(test)]
 mod mutants;
+#[cfg(test)]
+mod pytest;
 mod shown;
 mod suites;
 
@@ -36,7 +38,8 @@ The `kubernetes-*` suites run on the cluster that KUBECONFIG names, or else star
 root: see docs/development/kubernetes.md. A test that lacks a prerequisite names it in a line that starts with
 NOT SHOWN, and its suite counts as skipped.
 
-Results are cached in target/e2e/results.json. A suite that passed runs again only if its inputs changed.
+Results are cached in target/e2e/results.json. A suite that passed runs again only if its inputs or the
+PILOT_* variables changed.
 
 Exit codes: 0 no suite failed (some may have been skipped); 1 a suite failed; 2 invalid arguments."
 )]
@@ -102,7 +105,7 @@ fn main() -> ExitCode {
         eprintln!("`git rev-parse --show-toplevel` failed: run `{name}` inside a git checkout");
         return ExitCode::FAILURE;
     };
-    let shown = Shown::of(&root);
+    let shown = Shown::of(&root, std::env::vars_os());
     let (mut passed, mut failed, mut not_shown) = (0u32, 0u32, Vec::new());
     for shard in selected {
         let (reads, call) = (shard.pathspecs(), shard.command);

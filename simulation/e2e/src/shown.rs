@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -38,21 +38,31 @@ struct File(BTreeMap<String, Passed>);
 #[derive(Debug, Clone)]
 pub(crate) struct Shown {
     root: PathBuf,
+    /// The `PILOT_*` variables, which select the versions, programs and cases that a suite runs.
+    variables: BTreeMap<OsString, OsString>,
 }
 
 impl Shown {
-    pub(crate) fn of(root: &Path) -> Self {
-        Self { root: root.to_owned() }
+    pub(crate) fn of(root: &Path, environment: impl IntoIterator<Item = (OsString, OsString)>) -> Self {
+        let variables = environment.into_iter().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"PILOT_"));
+        Self { root: root.to_owned(), variables: variables.collect() }
     }
 
-    /// The digest of a shard's call, and of these files and folders as they are committed; `None` where any of them has changed since, or
-    /// cannot be told.
+    /// The digest of a shard's call, the variables, and these files and folders as they are committed. `None` if they have
+    /// uncommitted changes, or Git fails.
     pub(crate) fn digest(&self, call: &str, reads: &[impl AsRef<OsStr>]) -> Option<String> {
         let of_these =
             |arguments: &[&str]| self.git(arguments.iter().map(OsStr::new).chain(reads.iter().map(AsRef::as_ref)));
         let committed = of_these(&["ls-files", "--stage", "--"]).ok().filter(|files| !files.is_empty())?;
         let changed = of_these(&["status", "--porcelain", "--"]).ok()?;
-        let digest = Sha256::new().chain_update(call).chain_update([0]).chain_update(committed).finalize();
+        let mut hasher = Sha256::new().chain_update(call).chain_update([0]).chain_update(committed);
+        for (name, value) in &self.variables {
+            hasher.update([0]);
+            hasher.update(name.as_encoded_bytes());
+            hasher.update("=");
+            hasher.update(value.as_encoded_bytes());
+        }
+        let digest = hasher.finalize();
         changed.is_empty().then(|| digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect())
     }
 
@@ -95,6 +105,26 @@ mod tests {
     use super::*;
 
     #[test]
+    fn only_pilot_variables_change_the_digest() {
+        let folder = tempfile::tempdir().expect("a folder");
+        std::fs::write(folder.path().join("code"), "1").expect("written");
+        for command in ["init", "add .", "-c user.name=a -c user.email=a@b.example commit --message first"] {
+            Shown::of(folder.path(), []).git(command.split(' ')).expect(command);
+        }
+        let with = |variables: &[(&str, &str)]| {
+            let environment = variables.iter().map(|(name, value)| (name.into(), value.into()));
+            Shown::of(folder.path(), environment).digest("run", &["."]).expect("nothing has changed")
+        };
+        let source = ("PILOT_E2E_SOURCE", "17");
+        let cases = ("PILOT_ALL_CASES", "17");
+        assert_ne!(with(&[source]), with(&[]));
+        assert_ne!(with(&[source]), with(&[("PILOT_E2E_SOURCE", "18")]));
+        assert_ne!(with(&[source]), with(&[cases]));
+        assert_eq!(with(&[source, cases]), with(&[cases, source]));
+        assert_eq!(with(&[("TERM", "dumb")]), with(&[]));
+    }
+
+    #[test]
     fn a_shard_has_passed_until_anything_that_it_reads_changes_and_nothing_else_counts() {
         let folder = tempfile::tempdir().expect("a folder");
         let write = |name: &str, text: &str| {
@@ -111,7 +141,7 @@ mod tests {
         write(".gitignore", "/target\n").expect("written");
         git(&["add", "."]);
         git(&["commit", "--quiet", "--message", "first"]);
-        let shown = Shown::of(folder.path());
+        let shown = Shown::of(folder.path(), []);
         let of = |reads: &[&str]| shown.digest("run", reads).expect("nothing has changed");
         let (a, all) = (of(&["a"]), of(&["."]));
         assert_eq!(shown.passed("swarm", &a).expect("read"), None);
