@@ -69,6 +69,23 @@ macro_rules! chaos {
     };
 }
 
+/// A random life on two sites. The seed is the number of members, so that a database's suites differ.
+macro_rules! life {
+    ($database:literal, members: $members:literal, steps: $steps:literal) => {
+        Suite {
+            name: concat!("life-", $database, "-", $members),
+            tier: Tier::E2e,
+            about: concat!($steps, " random imports, moves, restores and other steps, on two sites of size ", $members),
+            inputs: REAL,
+            command: concat!(
+                "cargo test --workspace --test simulation --no-run && ${CARGO_TARGET_DIR:-target}/debug/sandbox chaos",
+                concat!(" --database ", $database, " --life ", $steps),
+                concat!(" --members ", $members, " --seed ", $members)
+            ),
+        }
+    };
+}
+
 /// Power cuts in quick succession on one major version of PostgreSQL.
 macro_rules! power_cuts {
     ($major:literal) => {
@@ -470,6 +487,12 @@ pub(crate) const SUITES: &[Suite] = &[
     chaos!("mongodb", "real MongoDB under 20 minutes of faults: no lost write, and linearizable reads and updates"),
     chaos!("mysql", "real MySQL under 20 minutes of faults and complete outages: no lost write, and a constant total"),
     chaos!("postgresql", "real PostgreSQL under 20 minutes of faults and outages: no lost write, and a constant total"),
+    life!("postgresql", members: 1, steps: 110),
+    life!("postgresql", members: 3, steps: 40),
+    life!("mysql", members: 1, steps: 44),
+    life!("mysql", members: 3, steps: 16),
+    life!("mongodb", members: 1, steps: 44),
+    life!("mongodb", members: 3, steps: 16),
     power_cuts!("15"),
     power_cuts!("16"),
     power_cuts!("17"),

@@ -4,6 +4,7 @@ use super::check::Verdict;
 use super::cluster::{Cluster, MEMBERS, MOST_MEMBERS};
 use super::console::Console;
 use super::history::Operation;
+use super::life::{self, Life};
 use super::partition::Firewall;
 use super::report::{self, Heading};
 use super::run::{self, Plan};
@@ -29,7 +30,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The pods' grace period in seconds. A decommission must fit into it, also on a busy machine.
-const GRACE: u64 = 600;
+pub(super) const GRACE: u64 = 600;
 /// Slow disks follow each other sooner than the default cooldown allows the primary to move.
 const POLICY: &str = "\
 apiVersion: pilotmesh.io/v1alpha1
@@ -37,6 +38,14 @@ kind: ClusterPolicy
 metadata: { name: chaos }
 spec:
   health: { cooldown: 10s }
+";
+/// A life has many rolling restarts.
+const LIFE_POLICY: &str = "\
+apiVersion: pilotmesh.io/v1alpha1
+kind: ClusterPolicy
+metadata: { name: life }
+spec:
+  rollout: { settle: 2s }
 ";
 /// Reading the pilots' state more often would take CPU time from the databases.
 const OBSERVE_EVERY: Duration = Duration::from_secs(1);
@@ -53,7 +62,14 @@ pub(crate) struct Arguments {
     /// Inject only power cuts, in quick succession, until there have been this many.
     #[arg(long, value_name = "N", conflicts_with = "minutes", value_parser = clap::value_parser!(u32).range(1..=2000))]
     power_cuts: Option<u32>,
-    /// Selects the faults, their order and their victims. Default: random.
+    /// Instead of faults, play a life on two sites: a number of random steps, or a list such as `cut-over,move+backup`.
+    #[arg(long, value_name = "STEPS", conflicts_with_all = ["minutes", "power_cuts", "faults", "skip_repair", "report"])]
+    life: Option<Life>,
+    /// The members at each site of a life, from 1 to 5. Default: 1.
+    #[arg(long, value_name = "N", requires = "life", value_parser = clap::value_parser!(u32).range(1..=5))]
+    #[arg(conflicts_with_all = ["minutes", "power_cuts", "faults", "skip_repair", "report"])]
+    members: Option<u32>,
+    /// Selects the faults or steps, their order and their victims. Default: random.
     #[arg(long, value_name = "S")]
     seed: Option<u64>,
     /// The kinds of fault to inject, separated by commas. Default: all that this machine allows.
@@ -68,7 +84,7 @@ pub(crate) struct Arguments {
     /// The `pilot` binary to test. Default: the pilot built into this program.
     #[arg(long, value_name = "PATH", value_parser = |path: &str| fs::canonicalize(path))]
     pilot: Option<PathBuf>,
-    /// A policy file. Default: the balanced preset with a short `health.cooldown`.
+    /// A policy file. Default: the balanced preset with a short `health.cooldown`, or `rollout.settle` for a life.
     #[arg(long, value_name = "FILE")]
     policy: Option<PathBuf>,
 }
@@ -87,6 +103,10 @@ pub(crate) enum ChaosError {
     Sandbox(#[from] RunError),
     #[error("{0} has no chaos workload")]
     NoWorkload(&'static str),
+    #[error("--life needs imports and standbys, which {database} lacks: set --database to one of {others}")]
+    NoLife { database: &'static str, others: String },
+    #[error("{} is not empty: choose another directory with --dir", .0.display())]
+    NotEmpty(PathBuf),
     #[error("--skip-repair does not apply to {0}, whose replacements need no repair")]
     NoRepair(&'static str),
     #[error("--skip-repair has no effect unless --faults includes wipe-volume")]
@@ -104,7 +124,7 @@ pub(crate) enum ChaosError {
 impl ChaosError {
     /// Whether the flags contradict each other.
     pub(crate) fn is_usage(&self) -> bool {
-        matches!(self, Self::NoRepair(_) | Self::NoWipe | Self::NoPowerCut(_))
+        matches!(self, Self::NoRepair(_) | Self::NoWipe | Self::NoPowerCut(_) | Self::NoLife { .. })
     }
 }
 
@@ -117,15 +137,23 @@ fn parse_minutes(text: &str) -> Result<f64, &'static str> {
 
 /// Runs `sandbox chaos`. The exit code says whether every check passed.
 pub(crate) async fn main(arguments: Arguments, globals: Globals) -> Result<ExitCode, ChaosError> {
+    if let Some(steps) = &arguments.life {
+        let request = life::Request {
+            database: arguments.database,
+            life: steps,
+            members: arguments.members.unwrap_or(1),
+            seed: seed(&arguments),
+            pilot: arguments.pilot.as_deref(),
+            policy: &policy_or(&arguments, LIFE_POLICY)?,
+        };
+        match life::play(&request, &globals)? {}
+    }
     let console = Console { json: globals.json };
     let name = arguments.database.name;
     let mut plan = plan(&arguments)?;
     // This restarts the program, so it precedes all output.
     let namespace = plan.kinds.iter().any(|kind| kind.needs_disks()).then(disk::enter_namespace);
-    let policy = match &arguments.policy {
-        Some(path) => running::read_policy(path)?,
-        None => POLICY.to_owned(),
-    };
+    let policy = policy_or(&arguments, POLICY)?;
     let server = arguments.database.fetch(if globals.json { Progress::Silent } else { Progress::Shown }).await?;
     let workload = server.chaos_workload().ok_or(ChaosError::NoWorkload(name))?;
     let replacement = workload.promises().replacement;
@@ -212,6 +240,17 @@ pub(crate) async fn main(arguments: Arguments, globals: Globals) -> Result<ExitC
     Ok(if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
+fn seed(arguments: &Arguments) -> u64 {
+    arguments.seed.unwrap_or_else(|| rand::random::<u32>().into())
+}
+
+fn policy_or(arguments: &Arguments, default: &str) -> Result<String, RunError> {
+    match &arguments.policy {
+        Some(path) => running::read_policy(path),
+        None => Ok(default.to_owned()),
+    }
+}
+
 fn plan(arguments: &Arguments) -> Result<Plan, ChaosError> {
     let mut kinds = FaultKind::value_variants().to_vec();
     if !arguments.faults.is_empty() {
@@ -227,7 +266,7 @@ fn plan(arguments: &Arguments) -> Result<Plan, ChaosError> {
         return Err(ChaosError::NoWipe);
     }
     Ok(Plan {
-        seed: arguments.seed.unwrap_or_else(|| rand::random::<u32>().into()),
+        seed: seed(arguments),
         duration: Duration::from_secs_f64(arguments.minutes * 60.0),
         kinds,
         skip_repair: arguments.skip_repair,
@@ -369,6 +408,6 @@ fn write_history(path: &Path, operations: &[Operation]) -> io::Result<()> {
     file.flush()
 }
 
-fn write_error(path: &Path) -> impl FnOnce(io::Error) -> ChaosError {
+pub(super) fn write_error(path: &Path) -> impl FnOnce(io::Error) -> ChaosError {
     move |source| ChaosError::Write { path: path.to_owned(), source }
 }

@@ -10,6 +10,7 @@ mod console;
 mod faults;
 pub(crate) mod flow;
 mod history;
+pub(crate) mod life;
 pub(crate) mod partition;
 mod read_back;
 mod report;
@@ -18,7 +19,7 @@ mod schedule;
 mod status;
 mod workload;
 
-pub(crate) use command::{Arguments, Globals, main};
+pub(crate) use command::{Arguments, ChaosError, Globals, main};
 pub(crate) use workload::{
     ACCOUNTS, CallError, CasPromise, CasResult, Client, Habit, LONG_STATEMENT, OPENING_BALANCE, Promises,
     REQUEST_TIMEOUT, Recovery, Replacement, Workload,

@@ -36,6 +36,9 @@ pub static ALL: &[&Entry] = &[
     &postgresql::ENTRY,
 ];
 
+/// The databases of `sandbox chaos --life`.
+pub(crate) static LIVES: &[&crate::chaos::life::Subject] = &[&mongodb::LIFE, &mysql::LIFE, &postgresql::LIFE];
+
 /// What `sandbox` runs without `--database`.
 pub(crate) static SANDBOX_DEFAULT: &Entry = &cassandra::ENTRY;
 

@@ -98,6 +98,9 @@ enum Command {
     Status,
     /// Inject faults into a new cluster under load, and check that the database keeps its promises.
     Chaos(chaos::Arguments),
+    /// Run one site for `chaos --life`.
+    #[command(hide = true)]
+    Site(chaos::life::SiteArguments),
 }
 
 #[derive(Debug, Subcommand)]
@@ -169,8 +172,9 @@ fn run(cli: Cli) -> Result<ExitCode, String> {
             return block(up::run_with(database, options));
         }
         Command::Chaos(arguments) => {
-            return run_chaos(arguments, chaos::Globals { dir: cli.dir, json: cli.json, octet: cli.octet });
+            return run_chaos(chaos::main(arguments, chaos::Globals { dir: cli.dir, json: cli.json, octet: cli.octet }));
         }
+        Command::Site(arguments) => return run_chaos(chaos::life::run_site(arguments, dir()?)),
         Command::Scale { replicas } => Order::Scale { replicas },
         Command::Kill { victim: Victim::Coordinator } => Order::KillCoordinator,
         Command::Kill { victim: Victim::Database { name } } => Order::KillDatabase { pod: name },
@@ -197,9 +201,9 @@ fn run(cli: Cli) -> Result<ExitCode, String> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn run_chaos(arguments: chaos::Arguments, globals: chaos::Globals) -> Result<ExitCode, String> {
+fn run_chaos(work: impl Future<Output = Result<ExitCode, chaos::ChaosError>>) -> Result<ExitCode, String> {
     let runtime = tokio::runtime::Runtime::new().map_err(|error| format!("cannot start: {error}"))?;
-    match runtime.block_on(chaos::main(arguments, globals)) {
+    match runtime.block_on(work) {
         Ok(code) => Ok(code),
         Err(error) if error.is_usage() => Cli::command().error(ErrorKind::ArgumentConflict, error).exit(),
         Err(error) => Err(error.to_string()),

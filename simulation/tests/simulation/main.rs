@@ -2,6 +2,7 @@
 
 mod chaos;
 mod decoders;
+mod life;
 mod model_database;
 mod observe;
 mod release;

@@ -5,12 +5,14 @@ mod chaos;
 mod client;
 mod distribution;
 mod large_transaction;
+mod life;
 mod plain;
 mod pymongo;
 mod scenario;
 mod servers;
 mod tour;
 
+pub(crate) use life::LIFE;
 pub use scenario::lines;
 pub use servers::Setup;
 

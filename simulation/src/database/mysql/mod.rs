@@ -4,6 +4,7 @@ mod bench;
 mod chaos;
 mod client;
 mod distribution;
+mod life;
 mod own_address;
 mod plain;
 mod pymysql;
@@ -11,6 +12,7 @@ mod scenario;
 mod servers;
 mod tour;
 
+pub(crate) use life::LIFE;
 pub use scenario::lines;
 pub use servers::Setup;
 

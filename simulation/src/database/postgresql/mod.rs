@@ -4,6 +4,7 @@ mod bench;
 mod chaos;
 mod client;
 mod distribution;
+mod life;
 mod plain;
 mod scenario;
 mod schedules;
@@ -11,6 +12,7 @@ mod servers;
 mod sql;
 mod tour;
 
+pub(crate) use life::LIFE;
 pub use scenario::lines;
 pub use schedules::SCHEDULES;
 pub use servers::Setup;

@@ -1,0 +1,136 @@
+"""The steps of docs/tasks/backup.md and docs/tasks/restore.md."""
+
+import time
+from contextlib import closing
+from random import Random
+from typing import Any
+
+from cluster import Cluster, Refused
+from ledger import Ledger, Rows, acknowledgements
+from verdicts import Check, Failed, eventually, format_time, parse_time, require
+from world import World
+
+
+def restorable(cluster: Cluster) -> list[tuple[float, float]]:
+    return [(parse_time(span["from"]), parse_time(span["to"])) for span in cluster.backups()["restorable"] or []]
+
+
+def await_archive(world: World) -> list[tuple[float, float]]:
+    """The restorable ranges, once they include a write that follows this call."""
+
+    def reaching(moment: float) -> list[tuple[float, float]]:
+        ranges = restorable(world.primary)
+        return ranges if any(end > max(start + 1, moment) for start, end in ranges) else []
+
+    world.sales.await_write()
+    now = time.time()
+    return eventually(Check.ONE_SITE, f"the present to be restorable at {world.primary.name}", lambda: reaching(now))
+
+
+def back_up(world: World, _random: Random) -> None:
+    cluster = world.primary
+    world.under_way.set()
+    name = cluster.backup("create")["backup"]
+    listed = [backup["name"] for backup in cluster.backups()["backups"]]
+    require(name in listed, Check.DONE, f"the backup {name} has succeeded, but {cluster.name} lists only {listed}")
+
+
+def drill(world: World, _random: Random) -> None:
+    cluster = world.primary
+    eventually(Check.ONE_SITE, f"a backup of {cluster.name}", lambda: cluster.backups()["backups"])
+    world.under_way.set()
+    result = cluster.backup("drill")
+    require("seconds" in result, Check.DONE, f"the drill has succeeded, but none is recorded as passed: {result}")
+
+
+def choose_time(world: World, random: Random, is_away: bool = False) -> tuple[float, bool]:
+    """The time of some write, and whether `pilot backup list` calls it restorable. Most are."""
+    ranges = await_archive(world)
+
+    def is_listed(moment: float) -> bool:
+        return any(start <= moment <= end for start, end in ranges)
+
+    writes = [(round(at, 3), write.place) for at, write in acknowledgements(world.sales.ledger.writes)]
+    away = [at for at, place in writes if place.startswith(world.other_site.name)]
+    times = away if is_away else [at for at, _ in writes]
+    listed = list(filter(is_listed, times))
+    if (is_away or random.random() < 0.8) and listed:
+        times = listed
+    moment = times[int(random.random() * len(times))]
+    place = next(place for at, place in writes if at == moment)
+    world.note(f"restoring {world.primary.name} to {format_time(moment)}, when {place} served")
+    return moment, is_listed(moment)
+
+
+def request_restore(world: World, moment: float, is_listed: bool, *flags: str) -> Any:
+    """None if the pilots rightly refuse that time."""
+    world.under_way.set()
+    try:
+        return world.primary.backup("restore", "--to", format_time(moment), *flags)
+    except Refused as refusal:
+        if "still being imported" in str(refusal):
+            is_true = any(found.was_at_source(moment) for found in world.imports)
+            require(is_true, Check.ROWS, f"no import ran at that time: {refusal}")
+        elif "cannot restore to" in str(refusal):
+            # Retention may have deleted its backup meanwhile.
+            is_offered = is_listed and any(start <= moment <= end for start, end in restorable(world.primary))
+            require(not is_offered, Check.ROWS, f"`pilot backup list` offers a time that is refused: {refusal}")
+        else:
+            raise
+        world.accept(refusal)
+        return None
+
+
+def restore_copy(world: World, random: Random, is_away: bool = False) -> None:
+    cluster = world.primary
+    sales = world.sales
+    moment, is_listed = choose_time(world, random, is_away)
+    name = f"copy{len(sales.ledger.writes)}"
+    if not request_restore(world, moment, is_listed, "--only", sales.name, "--as", name):
+        return
+
+    def check() -> bool:
+        with closing(sales.family.connect(cluster.administrator(sales.await_write().host, name))) as session:
+            found = session.keys()
+        sales.ledger.check_rows(f"the restore of {cluster.name} to {format_time(moment)}", found, expected)
+        return True
+
+    def drop() -> bool:
+        with closing(sales.family.connect(cluster.administrator(sales.await_write().host, sales.name))) as session:
+            session.drop_database(name)
+        return True
+
+    expected = sales.ledger.at(moment)
+    eventually(Check.DONE, f"the restored database {name}", check)
+    eventually(Check.DONE, f"{name} to be dropped", drop)
+
+
+def restore(world: World, random: Random) -> None:
+    cluster = world.primary
+    moment, is_listed = choose_time(world, random)
+    staged = request_restore(world, moment, is_listed, "--replace")
+    if not staged:
+        return
+
+    def base(ledger: Ledger) -> Rows:
+        rows = ledger.at(moment)
+        # Before its cut-over, the cluster had at most a part of an imported database.
+        was_outside = any(ledger.place_at(moment) == found.source.name for found in world.imports)
+        return Rows(allowed=rows.allowed) if was_outside else rows
+
+    def outcome() -> Any:
+        listed = cluster.backups()
+        for finished in listed["finished"]:
+            if finished["request"] == staged["restore"]["request"]:
+                return finished
+        raise Failed(f"the task is {listed['task']}")
+
+    for application in world.residents:
+        application.disconnect(cluster)
+    eventually(Check.ONE_SITE, "the approval", lambda: cluster.pilot("approve", staged["approval"]))
+    # `pilot backup wait` would follow a later request instead.
+    error = eventually(Check.ONE_SITE, f"{staged['approval']} to end", outcome)["error"]
+    require(not error, Check.ROWS, f"{staged['approval']} has failed after its approval: {error}")
+    for application in world.residents:
+        application.ledger.begin_history(time.time(), base(application.ledger))
+    world.serve_at(cluster)
