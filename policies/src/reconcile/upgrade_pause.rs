@@ -106,7 +106,8 @@ fn message(cx: &Context<'_>, last: &PilotName, pause: &UpgradePause, operation: 
     let point = match pause.maintenance {
         Some(_) if cx.world.database_rules().converts_data() => format!(
             "all members have the image of version {line}, and still run the previous one. Clients are refused while the \
-             data is converted and copied to a second member, and afterwards no member can go back"
+             data is converted and copied to a second member, and afterwards no member can go back. A standby cluster \
+             stops following, and must be installed again on the new version"
         ),
         Some(_) => format!("all members run version {line}, and once the upgrade is finished no member can go back"),
         None => {

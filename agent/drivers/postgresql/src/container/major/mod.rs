@@ -13,6 +13,7 @@ use super::accounts::Attributes;
 use super::{TaskError, failed, form};
 use crate::launch::Launch;
 use crate::volume::Files;
+use driver_core::internal::standby::{FENCE, is_fenced};
 use driver_core::member::unblocked;
 use login::Login;
 use staged::Staged;
@@ -47,6 +48,11 @@ const SESSION_OPTIONS: &str = "-c statement_timeout=0 -c lock_timeout=0 -c trans
 ///
 /// Returns which indexes may give wrong results after the conversion, if any.
 pub(crate) async fn check(launch: &Launch) -> Result<Option<String>, TaskError> {
+    if is_fenced(launch.files.volume(), &launch.files.staging_dir(FENCE)) {
+        let problem = "this site is a standby or demoted, and cannot be converted. Once the primary site is upgraded, delete \
+                       this cluster and its volumes, and install it again as a standby on the new version";
+        return Err(TaskError::Refused(problem.to_owned()));
+    }
     let mut session = launch.access.supervisor().await?;
     session.set_deadline(SURVEY_WITHIN);
     let survey = Survey::read(&session).await?;
