@@ -14,7 +14,7 @@ use driver_core::internal::standby::{
 };
 use k8s_openapi::api::core::v1::ConfigMap;
 use protocol::admin::{AdminReport, AdminReports, MemberRole};
-use protocol::backup::Step;
+use protocol::backup::{Overview, Step};
 use protocol::database::DatabasePhase;
 use protocol::internal::standby::{CopyReport, PromotionGoal, Site, SiteRole, StandbyReport};
 use protocol::internal::task::TaskKind;
@@ -24,6 +24,7 @@ use protocol::restore::{RestoreStep, task_name};
 use protocol::view::Liveness;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
@@ -49,6 +50,8 @@ struct Shared {
     name: String,
     /// The number of steps of backup tasks, which also rises with each change of the site.
     sequence: watch::Sender<Option<u64>>,
+    /// Whether the cluster state has an unfinished `restoreFrom`.
+    awaits_restore: AtomicBool,
     instruction: watch::Sender<Instruction>,
     member: watch::Sender<FenceInput>,
     report: watch::Sender<StandbyReport>,
@@ -66,6 +69,7 @@ impl Standby {
             address: settings.address,
             name: backups.settings().cluster.clone(),
             sequence: watch::Sender::default(),
+            awaits_restore: AtomicBool::new(false),
             instruction: watch::Sender::default(),
             member: watch::Sender::default(),
             report: sender,
@@ -88,6 +92,7 @@ impl Standby {
         let mut input = FenceInput {
             home: format!("{}/{cluster}", shared.name),
             others_fenced: Some(u64::MAX),
+            replaced: self.report.borrow().copy.as_ref().and_then(|copy| copy.source_promoted),
             ..FenceInput::default()
         };
         let mut others_applied = None;
@@ -115,6 +120,12 @@ impl Standby {
         };
         let is_switching = task.and_then(RestoreStep::of).is_some_and(RestoreStep::changes_data);
         input.serves &= !(is_switching && shared.instruction.borrow().site.is_fenced());
+        if let Some(backups) = &state.backups {
+            input.awaits_data = awaits_data(backups, shared.awaits_restore.load(Ordering::Relaxed));
+            let step = backups.task.as_ref().and_then(RestoreStep::of);
+            // The fence must not be written into the restored data.
+            input.serves &= !(input.awaits_data == Some(true) && step == Some(RestoreStep::Prepare));
+        }
         input.is_primary &= input.serves;
         update(&shared.member, |known| *known = input);
         update(&shared.instruction, |known| {
@@ -148,6 +159,19 @@ impl Standby {
         let site = &self.shared.instruction.borrow().site;
         site.promoting().is_some() || site.successor.is_some()
     }
+}
+
+/// [`FenceInput::awaits_data`]. After a cancelled `restoreFrom`, the fence stays for as long as the pods are not ready.
+fn awaits_data(backups: &Overview, awaits_restore: bool) -> Option<bool> {
+    let opens = backups.task.as_ref().is_some_and(|task| match RestoreStep::of(task) {
+        // The restore of a part logs in and writes as a client does.
+        Some(step) => step > RestoreStep::Prepare || !task.work.only.is_empty(),
+        None => false,
+    });
+    if opens || !backups.restoring {
+        return Some(false);
+    }
+    awaits_restore.then_some(true)
 }
 
 /// Kills a server that is stopping for a promotion. It has no clients, and those of the copy would wait while it leaves its group.
@@ -211,6 +235,8 @@ impl Shared {
             match map.and_then(|map| serde_json::from_str::<ClusterRecord>(map.data?.get("record")?).ok()) {
                 Some(record) => {
                     self.learn(&Site::of(&record.jobs));
+                    let awaits_restore = record.jobs.backups.is_some_and(|backups| backups.awaits_restore);
+                    self.awaits_restore.store(awaits_restore, Ordering::Relaxed);
                     read = wanted;
                 }
                 None => sleep(2 * FENCE_EVERY).await,
@@ -239,7 +265,7 @@ impl Shared {
                 report.fence_problem = problem;
             });
             tokio::select! {
-                () = sleep(pause), if site.serial > 0 => {}
+                () = sleep(pause), if site.serial > 0 || fence.is_active(&input) => {}
                 _ = instruction.changed() => {}
                 _ = member.changed() => {}
             }
@@ -264,7 +290,8 @@ impl Shared {
             published.notify_one();
             self.report.send_modify(|report| report.copy = Some(copy));
         };
-        let mut follower = Follower::new(driver, JobContext { address: self.address, tools }, settings, &publish);
+        let context = JobContext { address: self.address, tools };
+        let mut follower = Follower::new(driver, context, backups.settings(), settings, &publish);
         let mut instruction = self.instruction.subscribe();
         while let Ok(wanted) =
             instruction.wait_for(|wanted| !wanted.cluster_id.is_empty()).await.map(|wanted| wanted.clone())

@@ -209,4 +209,16 @@ pub struct CopyReport {
     /// After a promotion, whether the source has gone on without a fence.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub source_open: bool,
+    /// The history of the source's log that the copy belongs to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub history: Option<String>,
+    /// Whether another cluster has taken writes that the source lacks. `problem` names it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub outdated: bool,
+    /// Since when the source is fenced.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source_fenced: Option<u64>,
+    /// When the source was promoted in place of this cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source_promoted: Option<u64>,
 }

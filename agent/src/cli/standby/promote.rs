@@ -4,8 +4,10 @@
 //! no help. An abort ends the promotion first, and only then reopens the source.
 
 use super::status::{best, dated};
-use super::{Members, POLL_EVERY, SiteHandle};
+use super::{Members, POLL_EVERY, STATE_WITHIN, SiteHandle};
 use crate::cli::cluster::KubeArgs;
+use crate::cli::source::Source;
+use crate::cli::state::ClusterState;
 use crate::cli::text::quiet;
 use crate::cli::{Done, say};
 use clap::Args;
@@ -14,6 +16,7 @@ use protocol::backup::{Step, Task};
 use protocol::internal::standby::{Change, CopyReport, PromotionGoal, Site, SiteRole};
 use protocol::internal::task::TaskKind;
 use protocol::restore::BackupDetails;
+use protocol::view::Liveness;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -139,9 +142,15 @@ fn plan(members: &Members, is_planned: bool, to: Option<u64>) -> Result<(Promoti
     let applied = copy.applied.unwrap_or_default();
     let archived = copy.archived.unwrap_or_default().max(applied);
     let problem = copy.problem.as_deref().map(quiet);
+    if let Some(outdated) = members.values().filter_map(|report| report.copy.as_ref()).find(|copy| copy.outdated) {
+        return plan_outdated(outdated, to);
+    }
     if is_planned {
         if let Some(problem) = obstacle(copy) {
             return Err(format!("a planned move needs a current copy, but {problem}"));
+        }
+        if let Some(since) = copy.source_fenced {
+            return Ok((PromotionGoal::HandOver, fence_warning(since)));
         }
         return Ok((
             PromotionGoal::HandOver,
@@ -158,9 +167,10 @@ fn plan(members: &Members, is_planned: bool, to: Option<u64>) -> Result<(Promoti
             ));
         }
         let slow = if to < applied { " The copy is past that time, so a backup is staged first." } else { "" };
+        let source = copy.source_fenced.map_or_else(|| "The source is not fenced.".to_owned(), fence_warning);
         return Ok((
             PromotionGoal::Until(to),
-            format!("All commits after {} are left out.{slow} The source is not fenced.", time::format(to)),
+            format!("All commits after {} are left out.{slow} {source}", time::format(to)),
         ));
     }
     let (last, remark) = match problem {
@@ -171,11 +181,36 @@ fn plan(members: &Members, is_planned: bool, to: Option<u64>) -> Result<(Promoti
         None if copy.silent || archived - applied > CURRENT_WITHIN * 1000 => (archived, String::new()),
         None => (applied, " If it still runs, make a planned move with --source-context instead.".to_owned()),
     };
+    if let Some(since) = copy.source_fenced {
+        let last = last.min(since);
+        let effect = format!("Its last commit is of {}.{remark} {}", dated(last), fence_warning(since));
+        return Ok((PromotionGoal::AtLeast(last), effect));
+    }
     let effect = format!(
         "Its last commit is of {}. Later commits may be lost, and the source is not fenced.{remark}",
         dated(last)
     );
     Ok((PromotionGoal::AtLeast(last), effect))
+}
+
+/// A copy that lacks another site's writes is promoted only to a time that the user names.
+fn plan_outdated(copy: &CopyReport, to: Option<u64>) -> Result<(PromotionGoal, String), String> {
+    let problem = quiet(copy.problem.as_deref().unwrap_or_default());
+    let last = copy.archived.max(copy.applied).unwrap_or_default();
+    let Some(to) = to.filter(|to| *to <= last) else {
+        let last = time::format(last);
+        return Err(format!(
+            "the copy is outdated: {problem}. To give up all later writes instead, promote with --to {last}"
+        ));
+    };
+    Ok((PromotionGoal::Until(to), format!("All commits after {} are left out. Note that {problem}.", time::format(to))))
+}
+
+fn fence_warning(since: u64) -> String {
+    format!(
+        "The source has been fenced since {}. If another site was promoted, its writes are missing here.",
+        dated(since)
+    )
 }
 
 fn task(standby: &SiteHandle) -> Option<&Task> {
@@ -200,19 +235,40 @@ async fn promoted_copy(standby: &SiteHandle) -> Option<CopyReport> {
 }
 
 /// Whether the promotion only lacks the source's last commits.
-async fn is_current(standby: &SiteHandle) -> bool {
+///
+/// After a restore or a gap at the source, a recent copy still has to wait for a backup and download it. Without access to the
+/// source, only a commit from after the `approval` rules that out.
+async fn is_current(standby: &SiteHandle, source: Option<&SiteHandle>, approval: Instant) -> bool {
     let fit = promoted_copy(standby).await.filter(|copy| obstacle(copy).is_none() && copy.staging.is_none());
-    fit.and_then(|copy| copy.applied).is_some_and(|applied| super::status::age(applied) <= CURRENT_WITHIN)
+    let Some(CopyReport { applied: Some(applied), history, .. }) = fit else { return false };
+    let age = super::status::age(applied);
+    if age > CURRENT_WITHIN {
+        return false;
+    }
+    match source.zip(history) {
+        Some((source, history)) => archives(source, &history).await,
+        None => age < approval.elapsed().as_secs(),
+    }
+}
+
+/// Whether the source's primary adds its commits to this history.
+async fn archives(source: &SiteHandle, history: &str) -> bool {
+    let Ok(pilot) = Source::best(&source.cluster, STATE_WITHIN).await else { return false };
+    let Ok(state) = pilot.get::<ClusterState>("/state").await else { return false };
+    let live = state.document.members.iter().filter(|member| member.liveness == Liveness::Live);
+    let mut archives = live.filter_map(|member| state.admin.get(&member.name)?.archive.as_ref());
+    archives.any(|archive| archive.history == history && !archive.needs_backup)
 }
 
 /// Shows each step until the standby is open, and fences the source on the way.
 async fn wait(standby: &mut SiteHandle, mut source: Option<&mut SiteHandle>, is_planned: bool) -> Result<(), String> {
     let token = standby.site.token(standby.record.cluster.as_str());
     let mut must_fence = is_planned && source.as_ref().is_none_or(|source| source.site.successor != token);
+    let approval = Instant::now();
     let mut shown = (String::new(), Instant::now());
     while standby.site.role == SiteRole::Promoting || task(standby).is_some() {
         let mut line = activity(task(standby), must_fence);
-        if must_fence && is_current(standby).await {
+        if must_fence && is_current(standby, source.as_deref(), approval).await {
             must_fence = false;
             fence(standby, source.as_deref_mut(), token.clone()).await?;
         }
@@ -253,7 +309,7 @@ async fn wait(standby: &mut SiteHandle, mut source: Option<&mut SiteHandle>, is_
 fn activity(task: Option<&Task>, must_fence: bool) -> String {
     match task {
         Some(task) if task.step == Step::Download && must_fence => {
-            format!("waiting until the copy is at most {CURRENT_WITHIN}s behind")
+            format!("waiting until the copy has the source's present data, and is at most {CURRENT_WITHIN}s behind")
         }
         Some(task) if task.step == Step::Download => "applying the last commits, and checking the copy".to_owned(),
         Some(task) if !task.progress.is_empty() => task.progress.clone(),

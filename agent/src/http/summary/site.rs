@@ -51,6 +51,9 @@ impl<'a> FencedSite<'a> {
             _ if self.site.role == SiteRole::Promoting => "the standby is being promoted",
             _ if !self.is_closed() => "a member is not fenced yet",
             _ if !self.site.follows() => return None,
+            _ if self.copies().any(|copy| copy.outdated || copy.source_fenced.is_some()) => {
+                "the source is no longer the primary site"
+            }
             None => "the standby has no copy of its source yet",
             Some((copy, lag)) if lag.saturating_sub(Duration::from_secs(copy.delay_seconds)) > LONGEST_LAG => {
                 "the standby is more than 5 minutes late"

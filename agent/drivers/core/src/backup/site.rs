@@ -1,6 +1,8 @@
 //! What a standby reads about its source besides the log: its backups, and the notice `HOME/site.json`.
 
-use super::log::Base;
+use super::log::cursor::{last_entry, time_reaching};
+use super::log::{Base, now};
+use super::timeline::{Period, Timeline};
 use super::{Backup, Repository, Result};
 use protocol::backup::Failure;
 use serde::{Deserialize, Serialize};
@@ -15,6 +17,8 @@ pub(crate) struct Notice {
     pub(crate) hand_over: Option<HandOver>,
     /// For the cluster's own next primary.
     pub(crate) first_seal: Option<FirstSeal>,
+    /// An older pilot drops it, so that a timeline never lacks a change of the site unnoticed.
+    pub(crate) timeline: Option<Timeline>,
 }
 
 /// The position after which a client's write has passed the fence of a demoted site.
@@ -60,6 +64,44 @@ impl Repository {
         self.store.get(&key).await?.map(|json| serde_json::from_slice(&json).map_err(corrupt)).transpose()
     }
 
+    /// A cluster's fences. A damaged notice makes them unknown, because it must not prevent a restore.
+    pub(crate) async fn timeline(&self, home: &str) -> Result<Timeline> {
+        let json = self.store.get(&format!("{home}/site.json")).await?;
+        match json.map(|json| serde_json::from_slice::<Notice>(&json)).transpose() {
+            Ok(notice) => self.timeline_in(home, notice.as_ref()).await,
+            Err(_) => Ok(Timeline::unknown(now(), None)),
+        }
+    }
+
+    /// The timeline in a notice, or what can be told without one.
+    pub(crate) async fn timeline_in(&self, home: &str, notice: Option<&Notice>) -> Result<Timeline> {
+        let Some(notice) = notice else { return Ok(Timeline::default()) };
+        if let Some(timeline) = &notice.timeline {
+            return Ok(timeline.clone());
+        }
+        let history = &notice.history;
+        if !notice.fenced && notice.first_seal.is_none() {
+            return Ok(Timeline::unknown(now(), Some(history.clone())));
+        }
+        // The successor has opened only after that segment was stored.
+        let handed_over = match &notice.hand_over {
+            Some(hand_over) => time_reaching(self, home, history, hand_over.position).await?,
+            None => None,
+        };
+        let from = match handed_over {
+            Some(time) => time,
+            None => last_entry(self, home, history).await?.map_or_else(now, |last| last.time),
+        };
+        let mut timeline = Timeline::unknown(now(), handed_over.map(|_| history.clone()));
+        timeline.periods.push(Period {
+            from,
+            successor: notice.hand_over.as_ref().map(|hand_over| hand_over.successor.clone()),
+            follows: notice.first_seal.is_none(),
+            ..Period::default()
+        });
+        Ok(timeline)
+    }
+
     pub(crate) async fn write_notice(&self, home: &str, notice: &Notice) -> Result<()> {
         let json = serde_json::to_vec(notice).map_err(Failure::permanent)?;
         self.store.put(&format!("{home}/site.json"), json).await
@@ -80,29 +122,5 @@ impl Repository {
             }
         }
         Ok(())
-    }
-
-    /// The one cluster of this name that has backups, other than the `own` home.
-    pub(crate) async fn find_source(&self, name: &str, own: &str) -> Result<String> {
-        let mut homes = if name.contains('/') { vec![name.to_owned()] } else { self.homes(name).await? };
-        homes.retain(|home| home != own);
-        let mut found = Vec::new();
-        for home in homes {
-            if !self.store.names(&format!("{home}/complete")).await?.is_empty() {
-                found.push(home);
-            }
-        }
-        let destination = &self.store.destination;
-        match found.as_slice() {
-            [home] => Ok(home.clone()),
-            [] => Err(Failure::permanent(format!(
-                "{destination} has no backup of another cluster `{name}`: check `follow.archive.cluster` and `destination`, or \
-                 wait for the source's first backup"
-            ))),
-            _ => Err(Failure::permanent(format!(
-                "several clusters have had the name `{name}`: set `follow.archive.cluster` to one of {}",
-                found.join(", ")
-            ))),
-        }
     }
 }

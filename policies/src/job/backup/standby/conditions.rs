@@ -41,7 +41,16 @@ fn blocked(backups: &Backups<'_>) -> Option<String> {
                 .to_owned(),
         );
     }
-    copies(backups.cx).find_map(|(name, copy)| Some(format!("{name}: {}", copy.problem.as_ref()?)))
+    let problem = copies(backups.cx).find_map(|(name, copy)| Some(format!("{name}: {}", copy.problem.as_ref()?)));
+    // A planned move fences the source itself.
+    if problem.is_some() || site.role == SiteRole::Promoting {
+        return problem;
+    }
+    let since = time::format(copies(backups.cx).find_map(|(_, copy)| copy.source_fenced)?);
+    Some(format!(
+        "the source has been fenced since {since}. If another site was promoted, set `follow.archive` to it. Otherwise run \
+         `pilot promote` here, or `pilot demote --undo` there"
+    ))
 }
 
 fn silent(backups: &Backups<'_>) -> Option<String> {

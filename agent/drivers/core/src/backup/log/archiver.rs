@@ -7,6 +7,7 @@ use crate::backup::{Repository, Result, StorageArgs};
 use protocol::archive::ArchiveStatus;
 use protocol::backup::Failure;
 use std::convert::Infallible;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
@@ -72,6 +73,9 @@ impl Failing {
 
 /// Ends the pause of this process's archiver, because clients wait for the archive.
 pub(crate) static HURRY: Notify = Notify::const_new();
+
+/// Set when this process has stored a new timeline, which may end or extend a restorable range.
+pub(crate) static TIMELINE_CHANGED: AtomicBool = AtomicBool::new(false);
 
 async fn pause() {
     tokio::select! {
@@ -165,11 +169,12 @@ impl<'a> Archiver<'a> {
             return age >= SURVEY_RETRY;
         }
         let task_has_ended = !tasks.is_running && self.surveyed != Some(tasks.sequence);
-        self.writer.has_moved || task_has_ended || age >= SURVEY_EVERY
+        self.writer.has_moved || task_has_ended || age >= SURVEY_EVERY || TIMELINE_CHANGED.load(Ordering::Relaxed)
     }
 
     /// A survey that borrows nothing from the archiver, because listing a large archive must not hold up the passes.
     pub(super) fn begin_survey(&mut self, tasks: Tasks) -> impl Future<Output = Result<Inventory>> + use<'a> {
+        TIMELINE_CHANGED.store(false, Ordering::Relaxed);
         self.inventory.spans.add_all(&std::mem::take(&mut self.writer.written));
         if std::mem::take(&mut self.writer.has_moved) {
             self.surveyed = None;

@@ -53,6 +53,9 @@ impl Repository {
 }
 
 fn refusal(inventory: &Inventory, name: &str, target: u64) -> Failure {
+    if let Some(elsewhere) = inventory.timeline.refuse_time(target) {
+        return Failure::permanent(elsewhere);
+    }
     let what = if name == LATEST { String::new() } else { format!(" backup {name}") };
     let message = |problem: &str| format!("cannot restore{what} to {}: {problem}", time::format(target));
     let may_arrive = !inventory.bases.is_empty() && now().abs_diff(target) < RECENT;

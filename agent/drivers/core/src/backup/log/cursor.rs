@@ -145,3 +145,18 @@ pub(crate) async fn last_entry(repository: &Repository, home: &str, history: &st
     }
     Ok(None)
 }
+
+/// The time at which the first segment with this position ends.
+pub(crate) async fn time_reaching(
+    repository: &Repository,
+    home: &str,
+    history: &str,
+    position: u64,
+) -> Result<Option<u64>> {
+    let log = Log { repository, home, history };
+    let Some(folder) = log.folders().await?.into_iter().rfind(|folder| *folder < position) else { return Ok(None) };
+    let segments = log.segments(folder).await?;
+    let holding =
+        segments.iter().filter(|segment| (segment.first.position..=segment.last.position).contains(&position));
+    Ok(holding.map(|segment| segment.last.time).min())
+}

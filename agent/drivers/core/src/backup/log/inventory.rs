@@ -2,6 +2,7 @@
 
 use super::segment::{Log, Segment};
 use super::{Base, Point};
+use crate::backup::timeline::{Period, Timeline};
 use crate::backup::{Repository, Result};
 use protocol::archive::TimeRange;
 use std::collections::BTreeMap;
@@ -63,6 +64,7 @@ pub(super) struct Inventory {
     /// The backups that have a base, by name and oldest first.
     pub(super) bases: Vec<(String, Base)>,
     pub(super) spans: Spans,
+    pub(super) timeline: Timeline,
     /// What the listing of each folder showed, by history and folder.
     folders: Arc<BTreeMap<(String, u64), Vec<Span>>>,
 }
@@ -75,9 +77,17 @@ impl Inventory {
         (range.from <= range.to).then_some(range)
     }
 
+    /// The part of that in which this site took the writes.
+    fn served(&self, base: &Base) -> Option<TimeRange> {
+        let mut range = self.reach(base)?;
+        let fence = self.timeline.fence_of(&base.history, base.point.time);
+        range.to = range.to.min(fence.map_or(u64::MAX, Period::complete_until));
+        (range.from <= range.to).then_some(range)
+    }
+
     /// The times to which any backup can be restored, oldest first.
     pub(super) fn ranges(&self) -> Vec<TimeRange> {
-        let mut reaches: Vec<TimeRange> = self.bases.iter().filter_map(|(_, base)| self.reach(base)).collect();
+        let mut reaches: Vec<TimeRange> = self.bases.iter().filter_map(|(_, base)| self.served(base)).collect();
         reaches.sort();
         let mut ranges: Vec<TimeRange> = Vec::new();
         for reach in reaches {
@@ -143,6 +153,7 @@ impl Repository {
                 listed.insert(key, own);
             }
         }
-        Ok(Inventory { bases, spans, folders: Arc::new(listed) })
+        let timeline = self.timeline(home).await?;
+        Ok(Inventory { bases, spans, timeline, folders: Arc::new(listed) })
     }
 }

@@ -30,8 +30,8 @@ mod tests;
 mod walk;
 mod writer;
 
-pub(crate) use archiver::HURRY;
 pub use archiver::{Archiver, Tasks};
+pub(crate) use archiver::{HURRY, TIMELINE_CHANGED};
 pub use base::Base;
 pub use replay::Replay;
 

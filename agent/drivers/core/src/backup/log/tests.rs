@@ -3,6 +3,7 @@
 mod delayed;
 mod following;
 mod long;
+mod sites;
 
 use super::pieces::PIECE_BYTES;
 use super::writer::{Progress, SEGMENT_BYTES};

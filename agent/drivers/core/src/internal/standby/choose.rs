@@ -112,7 +112,7 @@ mod tests {
     #[test]
     fn hand_over_needs_the_token_the_history_and_the_position() {
         let hand_over = Some(HandOver { successor: "west.2".to_owned(), position: 20 });
-        let notice = Notice { history: "a".to_owned(), fenced: true, hand_over, first_seal: None };
+        let notice = Notice { history: "a".to_owned(), fenced: true, hand_over, ..Notice::default() };
         assert!(is_handed_over(&notice, "west.2", &at("a", 20)));
         assert!(!is_handed_over(&notice, "west.5", &at("a", 20)));
         assert!(!is_handed_over(&notice, "west.2", &at("b", 20)));

@@ -3,15 +3,17 @@
 use super::trouble::Trouble;
 use super::{LogWatch, Seal, StandbyDriver, within};
 use crate::BackupDriver;
-use crate::backup::log::HURRY;
+use crate::backup::log::{HURRY, TIMELINE_CHANGED, now};
 use crate::backup::site::{FirstSeal, HandOver, Notice};
 use crate::backup::staging::Staging;
+use crate::backup::timeline::{Observation, Timeline};
 use crate::backup::{Repository, Result, io_failure};
 use crate::volume::Volume;
 use protocol::backup::Failure;
 use protocol::internal::standby::{Site, SiteRole};
 use std::net::IpAddr;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -26,6 +28,8 @@ const BREACH: &str = "breach";
 /// The last seal with its site's serial, by which a restarted pilot notices the writes in between.
 const SEALED: &str = "sealed";
 const FIRST_SEAL: &str = "first-seal";
+/// The site's serial and the time at which the fence was last lifted. The destination may be down then.
+const LIFTED: &str = "lifted";
 /// A deposed primary may have overwritten the notice.
 const REPEAT_EVERY: Duration = Duration::from_secs(30);
 /// An abandoned command that sets the fence may overtake the first that lifts it.
@@ -49,6 +53,10 @@ pub struct FenceInput {
     pub is_primary: bool,
     /// The lowest serial at which the other live members are fenced. `None` if one is not.
     pub others_fenced: Option<u64>,
+    /// When the site's source was promoted in place of it.
+    pub replaced: Option<u64>,
+    /// Whether `restoreFrom` has yet to bring the data. With `None`, the fence stays as it is.
+    pub awaits_data: Option<bool>,
 }
 
 /// One member's fence.
@@ -69,6 +77,8 @@ pub struct Fence<'a> {
     is_breached: bool,
     lifted: Option<Instant>,
     published: Option<(Notice, Instant)>,
+    /// What this primary has last recorded.
+    timeline: Option<Timeline>,
     trouble: Trouble,
     notice_trouble: Trouble,
 }
@@ -94,6 +104,7 @@ impl<'a> Fence<'a> {
             is_breached,
             lifted: None,
             published: None,
+            timeline: None,
             trouble,
             notice_trouble: Trouble::default(),
         }
@@ -103,6 +114,11 @@ impl<'a> Fence<'a> {
     pub fn is_urgent(&self, input: &FenceInput) -> bool {
         self.site.successor.is_some()
             && (!self.holds || input.is_primary && (self.seal.is_none() || self.hurried_passes > 0))
+    }
+
+    /// Whether it needs passes while its input stays the same.
+    pub fn is_active(&self, input: &FenceInput) -> bool {
+        input.awaits_data == Some(true) || self.staging.has(TO_LIFT).unwrap_or(true)
     }
 
     /// Brings the fence in line with the site. Returns a lasting problem.
@@ -116,7 +132,7 @@ impl<'a> Fence<'a> {
         let directory = self.staging.directory();
         let failed = &io_failure("write to", &directory);
         if site.serial == 0 {
-            return Ok(());
+            return self.await_data(input).await;
         }
         if *site != self.site {
             self.staging.volume.create_directories(&directory).map_err(failed)?;
@@ -128,6 +144,7 @@ impl<'a> Fence<'a> {
         }
         if !input.is_primary {
             self.forget_seal();
+            self.timeline = None;
         }
         if site.is_fenced() {
             self.close(input).await?;
@@ -137,7 +154,7 @@ impl<'a> Fence<'a> {
         if input.is_primary {
             self.keep_seal(input).await?;
             let started = Instant::now();
-            let published = self.publish(&input.home).await;
+            let published = self.publish(input).await;
             if site.successor.is_some() && !self.is_breached {
                 return published;
             }
@@ -145,6 +162,23 @@ impl<'a> Fence<'a> {
             self.notice_trouble.note("publish the site's notice", started, published);
         }
         if self.is_breached { Err(Failure::permanent(BREACHED)) } else { Ok(()) }
+    }
+
+    /// Keeps clients out of a new cluster's empty database. A pooler or a list of hosts reaches pods that are not ready.
+    async fn await_data(&mut self, input: &FenceInput) -> Result<()> {
+        let directory = self.staging.directory();
+        let failed = &io_failure("write to", &directory);
+        if self.staging.has(SITE).map_err(failed)? {
+            return Err(Failure::transient(
+                "the site's role on the volume is unreadable, so the fence stays as it is: check that the pilot reaches the API",
+            ));
+        }
+        if !input.awaits_data.unwrap_or(self.staging.has(CLOSED).map_err(failed)?) {
+            return self.open(input).await;
+        }
+        self.staging.volume.create_directories(&directory).map_err(failed)?;
+        self.lifted = None;
+        self.close(input).await
     }
 
     fn forget_seal(&mut self) {
@@ -160,12 +194,12 @@ impl<'a> Fence<'a> {
         if !self.staging.has(CLOSED).map_err(failed)? {
             if input.is_primary && self.site.successor.is_some() {
                 // The hand-over needs the destination.
-                self.publish(&input.home).await?;
+                self.publish(input).await?;
                 self.driver.prepare_fence(self.address).await?;
             }
             self.staging.save(TO_LIFT, &true).map_err(failed)?;
             self.staging.save(CLOSED, &true).map_err(failed)?;
-            tracing::info!("fencing the database, because this is not the primary site");
+            tracing::info!("fencing the database, because it does not have the current data");
         }
         if input.serves {
             self.driver.keep_fence(self.address).await?;
@@ -179,8 +213,12 @@ impl<'a> Fence<'a> {
         let failed = &io_failure("write to", &directory);
         self.holds = false;
         if self.staging.has(CLOSED).map_err(failed)? {
+            // A full volume must not keep the fence up.
+            if let Err(error) = self.staging.save(LIFTED, &(self.site.serial, now())) {
+                tracing::warn!(%error, "cannot record when the fence was lifted");
+            }
             self.staging.volume.remove_file(&self.staging.path(CLOSED)).map_err(failed)?;
-            tracing::info!("lifting the fence, because this is the primary site");
+            tracing::info!("lifting the fence");
         }
         if input.serves && self.staging.has(TO_LIFT).map_err(failed)? {
             self.driver.lift_fence(self.address).await?;
@@ -282,7 +320,28 @@ impl<'a> Fence<'a> {
         self.staging.save(BREACH, &self.site.serial).map_err(io_failure("write to", &self.staging.directory()))
     }
 
-    async fn publish(&mut self, home: &str) -> Result<()> {
+    /// Adds the site's present state to the timeline that this or an earlier primary has left.
+    async fn record(&mut self, repository: &Repository, history: &str, input: &FenceInput) -> Result<Timeline> {
+        if self.published.is_none() {
+            let stored = within(10, "the backup destination", repository.timeline(&input.home)).await?;
+            if self.timeline.as_ref().is_none_or(|known| known.serial < stored.serial) {
+                self.timeline = Some(stored);
+            }
+        }
+        let timeline = self.timeline.get_or_insert_default();
+        timeline.record(Observation {
+            site: &self.site,
+            holds: self.holds,
+            history,
+            lifted: self.staging.load(LIFTED).ok(),
+            replaced: input.replaced,
+            now: now(),
+        });
+        Ok(timeline.clone())
+    }
+
+    async fn publish(&mut self, input: &FenceInput) -> Result<()> {
+        let home = &input.home;
         if self.published.is_none() {
             self.inherit_first_seal(home).await?;
         }
@@ -300,9 +359,14 @@ impl<'a> Fence<'a> {
             return Ok(());
         }
         let Some(mut log) = self.backups.log_source(self.address) else { return Ok(()) };
-        let notice = Notice { history: log.history().await?, fenced, hand_over, first_seal: self.first_seal.clone() };
+        let history = log.history().await?;
         let repository = Repository::open(&self.backups.settings().storage)?;
+        let timeline = Some(self.record(&repository, &history, input).await?);
+        let notice = Notice { history, fenced, hand_over, first_seal: self.first_seal.clone(), timeline };
         within(10, "the backup destination", repository.write_notice(home, &notice)).await?;
+        if self.published.as_ref().is_none_or(|(old, _)| old.timeline != notice.timeline) {
+            TIMELINE_CHANGED.store(true, Ordering::Relaxed);
+        }
         self.published = Some((notice, Instant::now()));
         Ok(())
     }

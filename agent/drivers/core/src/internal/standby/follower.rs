@@ -1,6 +1,7 @@
 //! Keeps a member's copy current, and finishes it for a promotion. Afterwards it watches the former source.
 
 mod restage;
+mod standing;
 
 use super::choose::{self, Need};
 use super::replica::{self, Progress, Replica};
@@ -10,7 +11,7 @@ use super::{CURRENT, FollowSettings, NEXT, StandbyDriver, within};
 use crate::JobContext;
 use crate::backup::log::cursor::Limit;
 use crate::backup::log::now;
-use crate::backup::{Result, io_failure};
+use crate::backup::{BackupSettings, Result, io_failure};
 use policies::job::backup::time;
 use protocol::backup::Failure;
 use protocol::internal::standby::{CopyReport, Promotion, PromotionGoal, Site};
@@ -60,7 +61,12 @@ pub struct Follower<'a> {
     context: JobContext<'a>,
     settings: &'a FollowSettings,
     publish: &'a dyn Fn(CopyReport),
+    own: &'a BackupSettings,
     source: Source,
+    standing: Option<standing::Standing>,
+    earlier: Option<standing::Earlier>,
+    /// The serial of the last promotion for which the source was surveyed.
+    surveyed_for: Option<u64>,
     copy: Option<Replica<'a>>,
     /// Why the backups of these generations are not staged, and since when.
     rejected: BTreeMap<u32, (Failure, Instant)>,
@@ -75,6 +81,7 @@ impl<'a> Follower<'a> {
     pub fn new(
         driver: &'a dyn StandbyDriver,
         context: JobContext<'a>,
+        own: &'a BackupSettings,
         settings: &'a FollowSettings,
         publish: &'a dyn Fn(CopyReport),
     ) -> Self {
@@ -83,7 +90,11 @@ impl<'a> Follower<'a> {
             context,
             settings,
             publish,
+            own,
             source: Source::default(),
+            standing: None,
+            earlier: None,
+            surveyed_for: None,
             copy: None,
             rejected: BTreeMap::new(),
             failures: 0,
@@ -122,6 +133,7 @@ impl<'a> Follower<'a> {
     fn show(&mut self) {
         if let Some(copy) = &self.copy {
             self.report.applied = Some(copy.record.applied);
+            self.report.history = Some(copy.record.end.history.clone());
             if let Some(end) = copy.cursor.end() {
                 self.source.note_archived(end.time);
             }
@@ -129,12 +141,17 @@ impl<'a> Follower<'a> {
         self.report.source.clone_from(&self.source.home);
         self.report.archived = self.source.archived();
         self.report.silent = self.source.is_silent();
+        self.report_standing();
         (self.publish)(self.report.clone());
     }
 
     async fn watch(&mut self, site: &Site) -> Result<Duration> {
         self.copy = None;
         self.report.applied = None;
+        self.report.history = None;
+        self.report.source_promoted = None;
+        self.standing = None;
+        self.earlier = None;
         // A member that has yet to learn the site must keep what it has.
         if site.serial > 0 {
             replica::discard(&self.driver.staging(NEXT)).await?;
@@ -155,6 +172,7 @@ impl<'a> Follower<'a> {
 
     async fn follow(&mut self, wanted: &Instruction) -> Result<Duration> {
         self.report.source_open = false;
+        self.load_standing();
         if self.is_finished(wanted).await? {
             self.source.refresh();
             return Ok(POLL_EVERY);
@@ -234,6 +252,7 @@ impl<'a> Follower<'a> {
         let own = format!("{}/{}", wanted.name, wanted.cluster_id);
         let was_known = self.source.home.is_some();
         self.source.survey(&repository, &self.settings.cluster, &own, followed).await?;
+        self.update_standing(wanted).await?;
         if !was_known {
             self.open_copy().await?;
         }
@@ -271,12 +290,24 @@ impl<'a> Follower<'a> {
     }
 
     async fn promote(&mut self, wanted: &Instruction, promotion: Promotion, task: &str) -> Result<()> {
-        let is_ready = match promotion.goal {
+        // The source may have handed over to another cluster a moment ago.
+        if self.surveyed_for.replace(promotion.serial) != Some(promotion.serial) {
+            self.source.refresh();
+        }
+        // Refuse before an earlier backup replaces the copy.
+        if matches!(promotion.goal, PromotionGoal::Until(_)) {
+            self.require_complete(promotion.goal)?;
+        }
+        let goal = self.simplify(promotion.goal);
+        let is_ready = match goal {
             PromotionGoal::HandOver => self.drain(wanted).await?,
-            PromotionGoal::AtLeast(time) => self.catch_up(wanted, promotion.goal, time, Limit::NONE).await?,
-            PromotionGoal::Until(time) => self.catch_up(wanted, promotion.goal, time, Limit::At(time)).await?,
+            PromotionGoal::AtLeast(time) => self.catch_up(wanted, goal, time, Limit::NONE).await?,
+            PromotionGoal::Until(time) => self.catch_up(wanted, goal, time, Limit::At(time)).await?,
         };
         self.show();
+        self.require_complete(promotion.goal)?;
+        // The survey may have found that the source's fence was undone.
+        let is_ready = is_ready && goal == self.simplify(promotion.goal);
         if is_ready && let Some(copy) = &mut self.copy {
             tracing::info!(until = time::format(copy.record.applied), "promoting the copy");
             copy.finish(task).await?;

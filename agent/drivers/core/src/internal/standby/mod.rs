@@ -8,6 +8,7 @@ mod choose;
 pub mod container;
 mod fence;
 mod follower;
+mod outdated;
 mod replica;
 mod settings;
 mod source;

@@ -4,6 +4,7 @@ use super::{FollowSettings, within};
 use crate::backup::log::cursor::last_entry;
 use crate::backup::log::{Base, now};
 use crate::backup::site::{Notice, Seed};
+use crate::backup::timeline::Timeline;
 use crate::backup::{Repository, Result};
 use std::rc::Rc;
 use std::time::Duration;
@@ -23,6 +24,7 @@ pub(super) struct Source {
     pub(super) home: Option<String>,
     pub(super) seeds: Vec<Seed>,
     pub(super) notice: Option<Notice>,
+    pub(super) timeline: Timeline,
     /// The time of the archive's last entry, and when that was first seen.
     archived: Option<(u64, Instant)>,
 }
@@ -64,7 +66,11 @@ impl Source {
                 let last = last_entry(repository, &home, &newest.history).await?;
                 self.note_archived(last.map_or(0, |last| last.time).max(newest.point.time));
             }
-            self.notice = repository.notice(&home).await?;
+            let notice = repository.notice(&home).await?;
+            if notice != self.notice {
+                self.timeline = repository.timeline_in(&home, notice.as_ref()).await?;
+                self.notice = notice;
+            }
             self.surveyed = Some(Instant::now());
             Ok(())
         };

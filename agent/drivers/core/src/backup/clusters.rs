@@ -1,0 +1,78 @@
+//! The clusters that have had one name in a destination.
+
+use super::format::Marker;
+use super::log::cursor::last_entry;
+use super::timeline::Timeline;
+use super::{BackupSettings, Repository, Result};
+use protocol::backup::Failure;
+
+/// A cluster that has a complete backup.
+#[derive(Debug, Clone)]
+pub struct StoredCluster {
+    /// Its folder, `NAME/CLUSTER-ID`.
+    pub home: String,
+    /// The oldest backup that is kept.
+    pub oldest: Marker,
+    /// The newest backup.
+    pub newest: Marker,
+    /// Up to when it is known to have taken writes, in Unix milliseconds.
+    pub last_write: u64,
+    pub(crate) timeline: Timeline,
+}
+
+/// The other clusters of this name in the cluster's own destination. The one with the latest write comes last.
+///
+/// # Errors
+/// If the destination cannot be read.
+pub async fn earlier_clusters(settings: &BackupSettings, own_id: &str) -> Result<Vec<StoredCluster>> {
+    let repository = Repository::open(&settings.storage)?;
+    let own = format!("{}/{own_id}", settings.cluster);
+    let mut homes = repository.homes(&settings.cluster).await?;
+    homes.retain(|home| *home != own);
+    repository.clusters(&homes).await
+}
+
+impl Repository {
+    async fn clusters(&self, homes: &[String]) -> Result<Vec<StoredCluster>> {
+        let mut clusters = Vec::new();
+        for home in homes {
+            let backups = self.list(home).await?;
+            let Some((oldest, newest)) = backups.first().zip(backups.last()) else { continue };
+            let timeline = self.timeline(home).await?;
+            let mut last_write = newest.marker.created.saturating_mul(1000);
+            if let Some(base) = self.base(newest).await? {
+                let last = last_entry(self, home, &base.history).await?.unwrap_or(base.point);
+                last_write = timeline.data_time(&base.history, last.time.max(base.point.time));
+            }
+            let oldest = oldest.marker.clone();
+            let newest = newest.marker.clone();
+            clusters.push(StoredCluster { home: home.clone(), oldest, newest, last_write, timeline });
+        }
+        clusters.sort_by_key(|cluster| cluster.last_write);
+        Ok(clusters)
+    }
+
+    /// The cluster of this name that a standby follows: the only one with backups other than the `own` home, or else the one
+    /// that was promoted after all others had stopped.
+    pub(crate) async fn find_source(&self, name: &str, own: &str) -> Result<String> {
+        let mut homes = if name.contains('/') { vec![name.to_owned()] } else { self.homes(name).await? };
+        homes.retain(|home| home != own);
+        let found = self.clusters(&homes).await?;
+        let Some((last, others)) = found.split_last() else {
+            return Err(Failure::permanent(format!(
+                "{} has no backup of another cluster `{name}`: check `follow.archive.cluster` and `destination`, or wait \
+                 for the source's first backup",
+                self.store.destination
+            )));
+        };
+        if others.iter().all(|other| Some(other.last_write) <= last.timeline.promoted()) {
+            return Ok(last.home.clone());
+        }
+        let homes: Vec<&str> = found.iter().rev().map(|cluster| cluster.home.as_str()).collect();
+        Err(Failure::permanent(format!(
+            "several clusters have had the name `{name}`: set `follow.archive.cluster` to one of {}. The first has the \
+             latest writes",
+            homes.join(", ")
+        )))
+    }
+}

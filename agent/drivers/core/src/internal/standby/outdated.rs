@@ -1,0 +1,132 @@
+//! Decides whether the writes have moved from a standby's source to another cluster.
+
+use crate::backup::clusters::StoredCluster;
+use crate::backup::timeline::{Period, Timeline};
+use policies::job::backup::time::format;
+use serde::{Deserialize, Serialize};
+
+/// Why a copy lacks writes, however closely it follows its source.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub(super) enum Outdated {
+    #[error(
+        "the source has no write after {}, when it had given way to {other}: set `follow.archive` to that site, or restore \
+         its backups with `restoreFrom`",
+        format(*.since)
+    )]
+    HandedOver { since: u64, other: String },
+    #[error(
+        "{home} took the writes from the source, and this cluster's own destination has them up to {}: install again with \
+         `restoreFrom` and `time: latest` in place of `follow.archive`. If they are not needed, choose another \
+         `backup.destination`",
+        format(*.last_write)
+    )]
+    OwnIsNewer { since: u64, home: String, last_write: u64 },
+}
+
+impl Outdated {
+    /// The time up to which the source has all writes.
+    pub(super) fn since(&self) -> u64 {
+        match self {
+            Self::HandedOver { since, .. } | Self::OwnIsNewer { since, .. } => *since,
+        }
+    }
+}
+
+/// What a standby knows of its source and itself.
+#[derive(Clone, Copy)]
+pub(super) struct Facts<'a> {
+    pub(super) source: &'a str,
+    pub(super) timeline: &'a Timeline,
+    /// The time of the source's last archived entry.
+    pub(super) archived: u64,
+    pub(super) own_id: &'a str,
+    /// The serial of the standby's last promotion.
+    pub(super) completed: Option<u64>,
+    /// The other clusters in the standby's own destination, with the latest writes last.
+    pub(super) earlier: &'a [StoredCluster],
+}
+
+pub(super) fn find(facts: Facts<'_>) -> Option<Outdated> {
+    let fence = facts.timeline.fence();
+    let source_end = fence.map_or(facts.archived, Period::complete_until);
+    let mut earlier = facts.earlier.iter().filter(|cluster| cluster.home != facts.source);
+    if let Some(since) = earlier.clone().filter_map(|cluster| took_over(cluster, facts, source_end)).min()
+        && let Some(last) = earlier.next_back()
+    {
+        return Some(Outdated::OwnIsNewer { since, home: last.home.clone(), last_write: last.last_write });
+    }
+    let fence = fence?;
+    let has_moved = match fence.handed_over_to() {
+        Some((cluster, serial)) => cluster != facts.own_id || Some(serial) <= facts.completed,
+        None => fence.follows,
+    };
+    has_moved.then(|| Outdated::HandedOver { since: source_end, other: fence.other_site() })
+}
+
+/// When this cluster took the writes from the source, unless the source has taken them back.
+fn took_over(cluster: &StoredCluster, facts: Facts<'_>, source_end: u64) -> Option<u64> {
+    let source_promoted = facts.timeline.promoted();
+    if let Some(time) = cluster.timeline.promoted_from(facts.source) {
+        // A source with an older notice does not say when it was promoted.
+        let may_have_it_back = facts.timeline.serial == 0 && cluster.timeline.fence().is_some();
+        return (Some(time) > source_promoted && !may_have_it_back).then_some(time.min(source_end));
+    }
+    // An older notice only shows that the cluster was one of several sites.
+    (cluster.timeline.unrecorded.is_some() && cluster.last_write > source_end).then_some(source_end)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::format::Marker;
+    use crate::backup::timeline::End;
+    use std::collections::BTreeMap;
+
+    fn with(period: Period) -> Timeline {
+        Timeline { serial: 1, periods: vec![period], unrecorded: None }
+    }
+
+    fn fenced(successor: Option<&str>) -> Timeline {
+        with(Period { from: 100, successor: successor.map(str::to_owned), ..Period::default() })
+    }
+
+    fn promoted(source: &str, time: u64) -> Timeline {
+        let end = Some(End::Promotion { time, serial: 1, history: "h".to_owned() });
+        with(Period { source: Some(source.to_owned()), end, ..Period::default() })
+    }
+
+    fn lost(timeline: Timeline) -> StoredCluster {
+        let name = "b".to_owned();
+        let members = BTreeMap::new();
+        let oldest =
+            Marker { format: 1, name, namespace: String::new(), created: 0, generation: 1, key_id: None, members };
+        StoredCluster { home: "orders/lost".to_owned(), newest: oldest.clone(), oldest, last_write: 500, timeline }
+    }
+
+    fn since(timeline: &Timeline, earlier: &[StoredCluster]) -> Option<u64> {
+        let facts =
+            Facts { source: "orders/east", timeline, archived: 900, own_id: "west", completed: Some(3), earlier };
+        find(facts).as_ref().map(Outdated::since)
+    }
+
+    #[test]
+    fn fenced_source_is_outdated_once_it_has_another_successor() {
+        assert_eq!(since(&fenced(Some("north.2")), &[]), Some(100));
+        assert_eq!(since(&fenced(Some("west.3")), &[]), Some(100));
+        assert_eq!(since(&fenced(Some("west.7")), &[]), None);
+        assert_eq!(since(&fenced(None), &[]), None);
+    }
+
+    #[test]
+    fn lost_successor_outranks_the_source_until_that_is_promoted() {
+        let earlier = [lost(promoted("orders/east", 200))];
+        assert_eq!(since(&Timeline::default(), &earlier), Some(200));
+        assert_eq!(since(&promoted("orders/lost", 600), &earlier), None);
+    }
+
+    #[test]
+    fn only_a_cluster_that_was_a_site_outranks_the_source() {
+        assert_eq!(since(&fenced(None), &[lost(Timeline::unknown(999, None))]), Some(100));
+        assert_eq!(since(&fenced(None), &[lost(Timeline::default())]), None);
+    }
+}
