@@ -1,5 +1,6 @@
 //! Which members still need a cleanup, and which operations wait for it.
 
+use crate::assess::activity::{Activity, Running};
 use crate::assess::availability::not_all_serving;
 use crate::assess::jobs::{count, describe, is_supported, progress, ring_digest};
 use crate::assess::peers::line_of;
@@ -45,6 +46,9 @@ pub(crate) fn pending<'a>(world: &World, record: &'a ClusterRecord) -> Vec<&'a P
 
 /// Why this member cannot be decommissioned yet. Its own stale data does not matter: it streams only what it owns.
 pub(crate) fn blocks_decommission(world: &World, record: &ClusterRecord, leaver: Option<&PilotName>) -> Option<String> {
+    if Activity::Decommission.runs_beside(Activity::Cleanup) {
+        return None;
+    }
     pending(world, record).into_iter().find(|name| Some(*name) != leaver)?;
     let job = describe_job(world, record, next_member(world, record, &BTreeSet::new(), leaver));
     Some(format!("decommission waits for cleanup, or deleted rows could reappear: {}", progress(&job)))
@@ -55,6 +59,9 @@ pub(crate) fn blocks_decommission(world: &World, record: &ClusterRecord, leaver:
 /// Cleanup cannot run during another operation or on a pilot that predates jobs. Restoring redundancy comes first then: the
 /// replacement itself streams only to the new, empty member.
 pub(crate) fn blocks_replacement(world: &World, record: &ClusterRecord, lost: &BTreeSet<&PilotName>) -> Option<String> {
+    if Activity::Replacement.runs_beside(Activity::Cleanup) {
+        return None;
+    }
     let survivors: Vec<&PilotName> = pending(world, record).into_iter().filter(|name| !lost.contains(name)).collect();
     if survivors.is_empty() || record.intent.is_some() || survivors.iter().any(|name| predates_jobs(world, name)) {
         return None;
@@ -71,8 +78,8 @@ pub(crate) fn next_member<'a>(
     lost: &BTreeSet<&PilotName>,
     leaver: Option<&PilotName>,
 ) -> Result<&'a PilotName, String> {
-    if let Some(intent) = &record.intent {
-        return Err(format!("operation {} is running", intent.operation));
+    if let Some(why) = Running::of(record).paused(world.is_paused()).wait_reason(Activity::Cleanup) {
+        return Err(why);
     }
     let mut survivors = record.clone();
     survivors.members.retain(|name, _| !lost.contains(name));

@@ -27,14 +27,3 @@ pub(crate) fn most_unbuilt(world: &Observed<'_>, record: &ClusterRecord) -> Opti
 pub(crate) fn active(record: &ClusterRecord) -> Option<RunRecord> {
     record.jobs.rebuild().run.filter(|run| run.state == RunState::Active)
 }
-
-/// Why work that needs complete data must wait.
-pub(crate) fn unfinished(world: &Observed<'_>, record: &ClusterRecord) -> Option<String> {
-    if active(record).is_some() {
-        return Some("a rebuild is unfinished".to_owned());
-    }
-    if is_awaited(world, record) {
-        return Some("this datacenter has no data yet: run `pilot job start rebuild --from DATACENTER`".to_owned());
-    }
-    None
-}

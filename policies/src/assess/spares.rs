@@ -1,12 +1,12 @@
 //! What holds up a spare, and whose tokens one is about to take over.
 
+use super::activity::{Activity, Running};
 use super::availability::not_all_serving;
 use super::down::{self, Cause};
 use super::loss::Lost;
 use super::upgrade;
 use crate::world::spares::spare_takes_over;
 use crate::world::{Observed, PodFacts};
-use protocol::backup::Step;
 use protocol::id::PilotName;
 use protocol::internal::spares::{GatedMembers, Spares, vacancies};
 use protocol::record::ClusterRecord;
@@ -23,8 +23,8 @@ pub(crate) fn objection(world: &Observed<'_>, record: &ClusterRecord, name: &Pil
     let policies: BTreeSet<&String> =
         world.pods.keys().filter_map(|name| Some(&world.live_report(name)?.about.policy)).collect();
     let is_member = record.members.contains_key(name);
-    if world.is_paused() {
-        Some("the cluster is paused")
+    if let Err(conflict) = Running::observed(world, record).admit(Activity::Spare) {
+        Some(conflict.explanation.reason)
     } else if !take_over(world) && !down::majority_has_all_data(world, record) {
         Some("no majority serves all data")
     } else if is_member && down::template_is_suspect(world, record, name) {
@@ -51,18 +51,13 @@ fn objection_in_ring(world: &Observed<'_>, record: &ClusterRecord, name: &PilotN
         Some("another member is not serving")
     } else if may_have_single_replicas(world, record.members.keys().filter(|other| *other != name)) {
         Some("some data has no other replica: bring it back, or give that data up with `pilot replace`")
-    } else if is_switching(record) {
+    } else if Running::observed(world, record).admit(Activity::Takeover).is_err() {
         Some("a restore waits for it, which a takeover would end half done: bring it back, or run `pilot replace`")
     } else if upgrade::blocks_streaming(world, record).is_some() {
         Some("the members run different major versions: bring it back, or run `pilot replace`")
     } else {
         None
     }
-}
-
-fn is_switching(record: &ClusterRecord) -> bool {
-    let task = record.jobs.backups.as_ref().and_then(|backups| backups.task.as_ref());
-    task.is_some_and(|task| task.work.action.restores() && task.step >= Step::Prepare)
 }
 
 /// The pods of members that a spare has replaced, and that run again.

@@ -7,6 +7,7 @@
 pub(crate) mod budget;
 pub(crate) mod scale_in;
 
+use crate::assess::activity::{Activity, Running};
 use crate::assess::availability::not_all_serving;
 use crate::assess::peers::schema_unsettled;
 use crate::assess::stranger::strangers;
@@ -145,17 +146,19 @@ pub(crate) fn version_fits(cx: &Context<'_>, name: &PilotName) -> Check {
     wait_if(Rule::VersionFits, upgrade::goes_too_far(cx.world, name))
 }
 
-/// No backup or restore depends on the present token ranges. This defers, because a restart may be what lets it finish.
-pub(crate) fn no_snapshot_or_restore(cx: &Context<'_>) -> Check {
-    if cx.world.traits().backup != BackupBy::EveryMember {
-        return Ok(());
+/// No running activity holds up `wanted`. This defers, because another operation may be what lets that finish.
+pub(crate) fn admitted(running: &Running, wanted: Activity) -> Check {
+    running.admit(wanted).map_err(|conflict| Blocked::defer(conflict.rule(), conflict.to_string()))
+}
+
+/// As [`admitted`], for a join or decommission.
+pub(crate) fn member_change_admitted(cx: &Context<'_>, wanted: Activity) -> Check {
+    // `scale_in` asks about rebuilds, because it knows whether a decommission moves any data.
+    let running = Running::observed(cx.world, cx.record).without(Activity::REBUILDS);
+    if cx.world.traits().backup == BackupBy::EveryMember {
+        admitted(&running, Activity::RingChange)?;
     }
-    let task = cx.record.jobs.backups.as_ref().and_then(|backups| backups.task.as_ref());
-    let Some(task) = task.filter(|task| task.holds_membership()) else {
-        return Ok(());
-    };
-    let rule = if task.work.action.restores() { Rule::Restore } else { Rule::Backup };
-    Err(Blocked::defer(rule, format!("waiting for {}, which is {}", task.id, task.step)))
+    admitted(&running, wanted)
 }
 
 /// Every host ID in the ring is recorded.

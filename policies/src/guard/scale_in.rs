@@ -2,8 +2,8 @@
 //! for can start.
 
 use super::{Blocked, Check, defer_if};
+use crate::assess::activity::{Activity, Running};
 use crate::assess::peers::replication;
-use crate::assess::rebuild;
 use crate::assess::{cleanup, down, loss, racks, removal, size, voters};
 use crate::database::Quorum;
 use crate::guard;
@@ -128,7 +128,8 @@ fn nothing_depends_on_datacenter(cx: &Context<'_>) -> Check {
 
 /// A member that is not rebuilt would hand incomplete ranges to one that is.
 fn is_rebuilt(cx: &Context<'_>) -> Check {
-    defer_if(Rule::AllServing, rebuild::unfinished(cx.world, cx.record))
+    let rebuilds = Running::observed(cx.world, cx.record).only(Activity::REBUILDS);
+    defer_if(Rule::AllServing, rebuilds.wait_reason(Activity::Decommission))
 }
 
 fn cleanup_finished(cx: &Context<'_>) -> Check {

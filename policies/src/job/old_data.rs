@@ -2,7 +2,7 @@
 
 use super::backup::time;
 use super::run;
-use crate::assess::rebuild;
+use crate::assess::activity::{Activity, Running};
 use crate::plan::record::DATA_LOST;
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::schedule::rfc3339;
@@ -11,7 +11,6 @@ use protocol::id::PilotName;
 use protocol::internal::old_data::{KEPT, OldDataRemoval, OldDataReport, REQUEST};
 use protocol::internal::protection::Protection;
 use protocol::request::PREFIX;
-use protocol::restore::BackupDetails;
 
 /// Records which copy may be removed now, or that none may.
 pub(super) fn advance(cx: &Context<'_>, mut plan: Plan) -> Decision {
@@ -78,11 +77,8 @@ fn expired_until(cx: &Context<'_>) -> Option<u64> {
 /// Why the live data may not be complete and replicated.
 fn obstacle(cx: &Context<'_>) -> Option<String> {
     let Context { world, record, .. } = *cx;
-    let is_restoring = record.jobs.backups.as_ref().is_some_and(|backups| {
-        backups.awaits_restore || backups.task.as_ref().is_some_and(|task| task.work.action.restores())
-    });
-    if is_restoring || BackupDetails::of(&record.jobs).incomplete.is_some() {
-        return Some("a restore has not finished".to_owned());
+    if let Some(why) = Running::observed(world, record).wait_reason(Activity::OldDataRemoval) {
+        return Some(why);
     }
     if record.condition(DATA_LOST).is_some() || world.available() == Some(false) {
         return Some("the cluster does not serve all of its data".to_owned());
@@ -91,5 +87,5 @@ fn obstacle(cx: &Context<'_>) -> Option<String> {
     if u32::try_from(record.members.len()).is_ok_and(|members| members < wanted) {
         return Some(format!("only {} of {wanted} members have joined", record.members.len()));
     }
-    run::unsteady(world, record).or_else(|| rebuild::unfinished(world, record))
+    run::unsteady(world, record)
 }

@@ -3,17 +3,16 @@
 //! The cluster state lists the members that are done. Each member keeps the progress within its own share.
 
 use super::{cleanup, coverage, extent, schedule};
+use crate::assess::activity::{Activity, Running};
 use crate::assess::availability::not_all_serving;
 use crate::assess::jobs::{count, describe, ring_digest, status};
 use crate::assess::peers::schema_unsettled;
-use crate::assess::rebuild;
 use crate::assess::stranger::strangers;
 use crate::assess::{datacenters, upgrade, window};
 use crate::plan::condition::UPGRADE_UNFINISHED;
 use crate::plan::{Plan, Rule};
 use crate::reconcile::storage_mode;
 use crate::world::{Context, Outranked, World};
-use protocol::backup::Step;
 use protocol::coverage::{SCHEDULED_PREFIX, is_scheduled};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
 use protocol::job::{JobAssignment, JobKind, JobState};
@@ -160,24 +159,19 @@ fn obstacle(cx: &Context<'_>, kind: JobKind, run: &RunRecord, next: &PilotName) 
         if run.trigger == Trigger::UrgentRequest { window::not_paused(world) } else { window::may_start(world) };
     let is_scheduled_repair =
         kind == JobKind::FullRepair && run.trigger == Trigger::Automatic && !is_recovery(&run.job);
-    let backup_task = record.jobs.backups.as_ref().and_then(|backups| backups.task.as_ref());
-    let restore =
-        backup_task.filter(|task| task.work.action.restores() && !matches!(task.step, Step::Queued | Step::Approval));
     allowed
         .err()
         .or_else(|| datacenters::unlisted(world))
+        .or_else(|| running_beside(cx, run).wait_reason(Activity::Repair))
         .or_else(|| unsteady(world, record))
         .or_else(|| {
             let has_moved = extent::has_changed(cx, kind, &run.ring);
             if has_moved { Some("token ranges have moved".to_owned()) } else { None }
         })
-        .or_else(|| restore.map(|_| "a restore is running".to_owned()))
-        .or_else(|| waits_for_rebuild(cx, run))
         .or_else(|| extent::foreign_obstacle(world, kind))
         .or_else(|| upgrade::mixed(world, record))
         .or_else(|| schema_unsettled(world, record, None))
         .or_else(|| cleanup::upcoming_operation(cx).filter(|_| world.quiet_for < WAIT_FOR_OPERATION))
-        .or_else(|| cleanup::is_running(cx).then(|| "cleanup runs first".to_owned()))
         .or_else(|| schedule::delegated(world, record).filter(|_| is_scheduled_repair))
         .or_else(|| coverage::policies_differ(world, record).filter(|_| is_scheduled(&run.job)))
         .or_else(|| record.members.keys().find_map(|name| member_obstacle(world, kind, name, name == next)))
@@ -194,12 +188,10 @@ pub(super) fn volume_is_full(world: &World, name: &PilotName) -> Option<String> 
     ))
 }
 
-/// A repair would stream the missing data far more slowly. Before the first rebuild has started, a user may still request one.
-fn waits_for_rebuild(cx: &Context<'_>, run: &RunRecord) -> Option<String> {
-    if run.trigger != Trigger::Automatic && rebuild::active(cx.record).is_none() {
-        return None;
-    }
-    rebuild::unfinished(cx.world, cx.record)
+fn running_beside(cx: &Context<'_>, run: &RunRecord) -> Running {
+    let running = Running::observed(cx.world, cx.record).with(cleanup::is_running(cx).then_some(Activity::Cleanup));
+    // Before the first rebuild has started, a user may still request a repair.
+    if run.trigger == Trigger::Automatic { running } else { running.without(&[Activity::RebuildAwaited]) }
 }
 
 fn member_obstacle(world: &World, kind: JobKind, name: &PilotName, is_next: bool) -> Option<String> {

@@ -1,9 +1,9 @@
 //! Starts repairs on the policy's schedule, and warns about tables that go unrepaired for too long.
 
 use super::{coverage, run};
+use crate::assess::activity::{Activity, Running};
 use crate::assess::datacenters;
 use crate::assess::jobs::is_supported;
-use crate::assess::rebuild;
 use crate::plan::condition::{REPAIR_DELEGATED, REPAIR_OVERDUE};
 use crate::plan::{Plan, Rule};
 use crate::policy::schedule::{Schedule, rfc3339};
@@ -58,7 +58,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
     if next_due(world, record).is_none_or(|due| due > now)
         || run::active(record, JobKind::FullRepair).is_some()
         || delegated(world, record).is_some()
-        || rebuild::unfinished(world, record).is_some()
+        || Running::observed(world, record).only(Activity::REBUILDS).admit(Activity::Repair).is_err()
     {
         return Ok(None);
     }

@@ -3,6 +3,7 @@
 //! Nothing is recorded. Each call checks the database first, so a repeated or late one does no harm.
 
 use super::hand_over;
+use crate::assess::activity::{Activity, Running};
 use crate::assess::availability::not_all_serving;
 use crate::assess::{finalization, voters};
 use crate::guard::{self, budget};
@@ -37,9 +38,10 @@ fn maintain(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
     for (name, report) in world.admin_reports().filter(|(name, _)| record.members.contains_key(*name)) {
         due.extend(report.maintenance.iter().map(|maintenance| (name, maintenance)));
     }
-    if due.is_empty() || record.intent.is_some() || is_any_call_running(cx) {
+    if due.is_empty() || is_any_call_running(cx) {
         return None;
     }
+    Running::observed(world, record).admit(Activity::Maintenance).ok()?;
     // The leader has the most current view of the cluster, and its pause would stop all writes.
     due.sort_by_key(|(name, due)| (due.scope, world.is_leader(name) == (due.scope == MaintenanceScope::Blocking)));
     due.into_iter().find_map(|(name, maintenance)| match maintenance.scope {

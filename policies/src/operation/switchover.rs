@@ -1,6 +1,7 @@
 //! Moves the primary on request. The request is recorded as handled once its result is there, or once it cannot be reached.
 
 use super::hand_over;
+use crate::assess::activity::{Activity, Running};
 use crate::assess::{primary, size};
 use crate::job::request;
 use crate::plan::{Plan, Rule};
@@ -103,12 +104,7 @@ fn successor<'a>(
     {
         return Err(format!("the primary is {primary}, not {from}"));
     }
-    if cx.world.is_paused() {
-        return Err("the cluster is paused: run `pilot resume`, then request it again".to_owned());
-    }
-    if let Some(intent) = &cx.record.intent {
-        return Err(format!("operation {} is running: request it again when that has finished", intent.operation));
-    }
+    Running::observed(cx.world, cx.record).admit(Activity::Switchover).map_err(|conflict| conflict.to_string())?;
     let Some(to) = &request.to else {
         let none = || "no other member serves, votes and has caught up: check `pilot status`".to_owned();
         return primary::successor(cx, &[]).ok_or_else(|| primary::any_loss(cx).unwrap_or_else(none));

@@ -1,5 +1,6 @@
 //! Pilots of another image: their containers are changed in place, one pod after the other, and no database notices.
 
+use crate::assess::activity::{Activity, Running};
 use crate::assess::availability;
 use crate::plan::{Act, Plan, Rule, Verdict};
 use crate::world::{GivenImage, Outranked, PodFacts, SidecarFacts, World};
@@ -69,6 +70,13 @@ pub(crate) fn upgrade(plan: &mut Plan, world: &World) -> Result<Option<Plan>, Ou
     });
     let Some(next) = next else { return Ok(None) };
     let (name, _, sidecar) = next;
+    if sidecar.waits.is_none()
+        && let Some(facts) = &world.record
+        && let Some(why) = Running::of(&facts.record).paused(world.is_paused()).wait_reason(Activity::PilotUpdate)
+    {
+        plan.note(Verdict::Wait, name, Rule::PilotsInPlace, format!("the pilot image update waits, because {why}"));
+        return Ok(None);
+    }
     // Its pod is not ready for a moment, and may be evicted then whatever a budget says.
     if sidecar.waits.is_none()
         && !availability::is_away(world, name)

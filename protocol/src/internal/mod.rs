@@ -7,6 +7,7 @@ pub mod drill;
 pub mod entry;
 pub mod hand_over;
 pub mod health;
+pub mod import_claim;
 pub mod job;
 pub mod old_data;
 pub mod operation;

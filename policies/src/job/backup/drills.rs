@@ -2,6 +2,7 @@
 
 use super::task::Stage;
 use super::{Backups, archive, describe, intake, schedule};
+use crate::assess::activity::{Activity, Running};
 use crate::assess::{primary, upgrade, upgrade_pause};
 use crate::policy::protection::drill_schedule;
 use crate::world::Context;
@@ -72,8 +73,9 @@ fn needs_backup(backups: &Backups<'_>) -> bool {
 /// The member that runs a drill, or what the drill waits for. Of those that are fit, it has the most free space.
 pub(super) fn choose<'a>(cx: &Context<'a>) -> Result<&'a PilotName, String> {
     let Context { world, record, .. } = *cx;
-    if let Some(intent) = &record.intent {
-        return Err(format!("waiting for operation {}", intent.operation));
+    // No task advances during a pause, and a pause alone does not make a drill overdue.
+    if let Some(why) = Running::observed_by_task(world, record).paused(false).wait_reason(Activity::Drill) {
+        return Err(why);
     }
     if let Some(why) = upgrade::mixed(world, record) {
         return Err(why);

@@ -1,7 +1,8 @@
 //! Takes up requests. Each runs once, because a GitOps tool writes its value again whenever the CLI has replaced it.
 
 use super::request::{ANNOTATION, ExtendedRequest, KEY, digest, is_pending};
-use super::{Backups, Next, Origin, describe, outcome, standby};
+use super::{Backups, Next, Origin, describe, outcome};
+use crate::assess::activity::{Activity, RestorePhase, Running};
 use crate::plan::{Decision, Plan};
 use protocol::backup::{Action, LATEST, Outcome, Work};
 
@@ -91,17 +92,9 @@ pub(super) fn take(backups: &Backups<'_>, plan: Plan, text: &str) -> Decision {
     };
     let work = request.work();
     let (id, action) = (request.request.id, work.action);
-    let is_incomplete = backups.details.incomplete.is_some() || backups.state.awaits_restore;
-    let mut refusal = standby::refusal(backups.site, action).map(str::to_owned);
-    if is_incomplete && matches!(action, Action::Create | Action::Delete) {
-        let remedy = if backups.details.incomplete.is_some() {
-            "run the restore again, or accept the data with `pilot backup release`"
-        } else {
-            "wait for `restoreFrom`, or remove it"
-        };
-        refusal = Some(format!("no backup is taken or deleted while a restore is unfinished: {remedy}"));
-    }
-    if let Some(error) = refusal {
+    let wanted = Activity::wanted_by(&work, request.dry_run, RestorePhase::Queued);
+    if let Some(conflict) = Running::observed(backups.cx.world, backups.cx.record).refusal(wanted) {
+        let error = conflict.to_string();
         let work = if action == Action::Create { Work { backup: "request".to_owned(), ..work } } else { work };
         let fact = format!("{} is refused: {error}", describe(&work));
         outcome::add(&mut next.state, Outcome { request: Some(id), work, ended: backups.now, error: Some(error) });

@@ -2,6 +2,7 @@
 
 use super::Backups;
 use super::task::{Current, Stage};
+use crate::assess::activity::{Activity, RestorePhase, Running};
 use crate::assess::availability::not_all_serving;
 use crate::assess::{down, upgrade};
 use crate::world::Context;
@@ -38,7 +39,8 @@ pub(super) fn check_before_switch(backups: &Backups<'_>, current: Current<'_>, s
     if !reseeds(backups.cx, current.task) || !is_last_check {
         return stage;
     }
-    let operation = record.intent.as_ref().map(|intent| format!("operation {} is running", intent.operation));
+    let wanted = Activity::wanted_by(&current.task.work, current.is_dry_run(), RestorePhase::Switching);
+    let other_work = Running::observed_by_task(world, record).wait_reason(wanted);
     let patience = || world.patience.then(|| "a former coordinator's commands may still arrive".to_owned());
     // Clients could have written to the empty cluster since, and nobody has approved replacing that.
     if current.task.work.action != Action::Replace && backups.now.abs_diff(current.task.step_started) > EMPTY_FOR {
@@ -47,7 +49,7 @@ pub(super) fn check_before_switch(backups: &Backups<'_>, current: Current<'_>, s
     // The cluster starts again from the member that has staged the data.
     let founder = current.task.members.keys().find(|name| down::cause(world, name).is_some());
     let rest = down::without_left_out(world, record);
-    let obstacle = operation.or_else(|| founder.map(|name| format!("{name} has staged the data, and is down")));
+    let obstacle = other_work.or_else(|| founder.map(|name| format!("{name} has staged the data, and is down")));
     let obstacle = obstacle.or_else(|| not_all_serving(world, &rest, None)).or_else(patience);
     let obstacle = obstacle.or_else(|| upgrade::mixed(world, record));
     obstacle.map_or(stage, Stage::Blocked)

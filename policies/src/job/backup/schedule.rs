@@ -1,6 +1,7 @@
 //! The tasks that the pilots start by themselves: `restoreFrom`, the schedules and retention.
 
 use super::{Backups, Origin, archive, automatic, drills, reports};
+use crate::assess::activity::{Activity, Running};
 use crate::assess::{removal, upgrade_pause};
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::schedule::Schedule;
@@ -18,16 +19,11 @@ const DELETE_RETRY: u64 = 3600;
 const CLOCK_SKEW: u64 = 300;
 
 pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
-    let Backups { cx, state, details, now, .. } = *backups;
+    let Backups { cx, state, now, .. } = *backups;
     if state.awaits_restore {
         return restore_new_cluster(backups, plan);
     }
-    // A backup of partly restored data would become `latest`, and retention would then delete the good ones.
-    if details.incomplete.is_some() || crate::assess::rebuild::unfinished(cx.world, cx.record).is_some() {
-        return Ok(plan);
-    }
-    // A standby's live data is empty or outdated.
-    if removal::ends_backups(cx.record) || backups.site.follows() {
+    if removal::ends_backups(cx.record) || Running::observed(cx.world, cx.record).admit(Activity::Schedule).is_err() {
         return Ok(plan);
     }
     let work = |action, backup: &str| Work { action, backup: backup.to_owned(), ..Work::default() };

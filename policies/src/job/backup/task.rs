@@ -5,6 +5,7 @@ use super::{
     Backups, Next, archive, describe, drills, outcome, progress, report, request, reseed, ring, rule, schedule,
     secondary, take_over,
 };
+use crate::assess::activity::{Activity, RestorePhase, Running};
 use crate::assess::availability::not_all_serving;
 use crate::assess::peers::schema_unsettled;
 use crate::assess::restore::missing_members;
@@ -244,11 +245,12 @@ pub(super) fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members
         return Ok(members.filter(|(name, _)| name == chosen).collect());
     }
     let wait_if = |why: Option<String>| why.map_or(Ok(()), Err);
-    let operation = record.intent.as_ref().filter(|intent| !may_run_beside(backups, task, intent));
-    wait_if(operation.map(|intent| format!("waiting for operation {}", intent.operation)))?;
-    if task.work.action == Action::Create || task.work.action.restores() {
-        wait_if(crate::assess::rebuild::unfinished(world, record))?;
+    let mut running = Running::observed_by_task(world, record);
+    if record.intent.as_ref().is_some_and(|intent| may_run_beside(backups, task, intent)) {
+        running = running.without(Activity::OPERATIONS);
     }
+    let is_dry_run = Current::new(task, backups.details).is_dry_run();
+    wait_if(running.wait_reason(Activity::wanted_by(&task.work, is_dry_run, RestorePhase::Staging)))?;
     if backups.state.awaits_restore {
         wait_if(missing_members(world, record))?;
     }

@@ -11,6 +11,7 @@ pub(crate) use conditions::report;
 pub(super) use request::handle;
 
 use super::{cleanup, run};
+use crate::assess::activity::{Activity, Running};
 use crate::assess::datacenters;
 use crate::assess::jobs::{count, describe, describe_bytes, status};
 use crate::assess::rebuild::{active, is_awaited, most_unbuilt, stage};
@@ -18,7 +19,6 @@ use crate::assess::recovery::repair_after_rebuild;
 use crate::assess::window;
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked, World};
-use protocol::backup::Step;
 use protocol::coverage::is_scheduled;
 use protocol::id::{OperationId, PilotName};
 use protocol::job::{JobAssignment, JobKind, JobState};
@@ -86,24 +86,14 @@ fn obstacle(cx: &Context<'_>, run: &RunRecord, target: &Target, next: &PilotName
         Trigger::Automatic | Trigger::Request => window::may_start(world),
     };
     let upcoming = if world.quiet_for < run::WAIT_FOR_OPERATION { cleanup::upcoming_operation(cx) } else { None };
-    let cleaning = if cleanup::is_running(cx) { Some("cleanup runs first".to_owned()) } else { None };
+    let running = Running::observed(world, record).with(cleanup::is_running(cx).then_some(Activity::Cleanup));
     allowed
         .err()
+        .or_else(|| running.wait_reason(Activity::Rebuild))
         .or_else(|| run::unsteady(world, record))
         .or_else(|| source::obstacle(cx, target))
         .or(upcoming)
-        .or(cleaning)
-        .or_else(|| running_restore(record))
         .or_else(|| run::volume_is_full(world, next))
-}
-
-/// A restore that was past its queue when the rebuild was requested. It creates and drops tables.
-fn running_restore(record: &ClusterRecord) -> Option<String> {
-    let task = record.jobs.backups.as_ref()?.task.as_ref()?;
-    if task.work.action.restores() && task.step != Step::Queued {
-        return Some("a restore is running".to_owned());
-    }
-    None
 }
 
 /// Records the stage, the members that are done, and the end of the repair that follows.

@@ -1,6 +1,7 @@
 //! Picks the next pod to join, and opens its operation.
 
 use super::{down_voter_in_the_way, old_data};
+use crate::assess::activity::Activity;
 use crate::assess::peers::{PeersSay, peers_say, phase_word};
 use crate::assess::size::{self, PoolSizes};
 use crate::assess::stranger::strangers;
@@ -39,7 +40,7 @@ const GUARDS: &[fn(&Context<'_>, &Candidate<'_>) -> Check] = &[
     |cx, _| ring_is_recorded(cx),
     |cx, candidate| old_data_is_not_needed(cx, candidate.name),
     |cx, _| guard::membership_may_change(cx),
-    |cx, _| guard::no_snapshot_or_restore(cx),
+    |cx, _| guard::member_change_admitted(cx, Activity::Join),
     |cx, candidate| wait_if(Rule::VolumesGrow, expansion::due_before_join(cx.world, candidate.name)),
 ];
 

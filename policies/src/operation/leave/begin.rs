@@ -1,5 +1,6 @@
 //! Picks the next member to decommission, and opens its operation.
 
+use crate::assess::activity::Activity;
 use crate::assess::availability::{is_quiet, will_not_come_up};
 use crate::assess::peers::{PeersSay, peers_say, without_pod_beyond_the_size};
 use crate::assess::{down, removal, size};
@@ -18,7 +19,7 @@ const GUARDS: &[Guard] = &[
     |cx, name| guard::schema_agreed(cx.world, &without_deleted_pods(cx), Some(name)),
     |cx, _| guard::no_unknown_ring_member(cx),
     |cx, _| guard::membership_may_change(cx),
-    |cx, _| guard::no_snapshot_or_restore(cx),
+    |cx, _| guard::member_change_admitted(cx, Activity::Decommission),
 ];
 
 /// Opens a decommission if a member is above the desired size, or its datacenter is being removed, and it may leave.

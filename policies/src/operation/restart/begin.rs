@@ -2,6 +2,7 @@
 
 use super::order::{self, Outdated};
 use super::{eviction_not_refused, stops_rollout};
+use crate::assess::activity::{Activity, Running};
 use crate::assess::availability::broken_on_the_present_template;
 use crate::assess::{upgrade, upgrade_pause, window};
 use crate::guard::{self, Blocked, Check, budget};
@@ -19,6 +20,7 @@ const GUARDS: &[RestartGuard] = &[
     |cx, next| eviction_not_refused(cx, next.pod),
     |cx, _| rollout_not_stopped(cx),
     |cx, next| guard::defer_if(Rule::UpgradeInSteps, upgrade_pause::holds(cx.world, cx.record, next.name)),
+    admitted,
     in_maintenance_window,
     order_is_known,
     |cx, _| guard::settled(cx, cx.limits.rollout.settle),
@@ -71,6 +73,11 @@ fn open_restart(cx: &Context<'_>, plan: Plan, next: &Outdated<'_>) -> Decision {
         None => format!("restarting {}: its pod template is outdated", next.name),
     };
     cx.open_operation(plan, kind, Rule::RollInBudget, fact)
+}
+
+fn admitted(cx: &Context<'_>, next: &Outdated<'_>) -> Check {
+    let wanted = if next.health.serves { Activity::Restart } else { Activity::HealingRestart };
+    guard::admitted(&Running::observed(cx.world, cx.record), wanted)
 }
 
 /// An unavailable member may need its new pod. A major upgrade that has begun blocks scaling and repair until it ends.

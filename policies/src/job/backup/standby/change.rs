@@ -1,19 +1,18 @@
 //! The changes of a site's role that a user can request.
 
+use crate::assess::activity::{Activity, Conflict, Running};
 use protocol::id::PilotName;
 use protocol::internal::standby::{Change, Promotion, Site, SiteRole};
 
 /// What a change depends on.
 #[derive(Debug, Clone, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Facts {
     /// A member whose pilot knows no fence.
     pub(super) unable: Option<PilotName>,
     pub(super) is_configured: bool,
     pub(super) has_copy: bool,
-    pub(super) is_paused: bool,
-    pub(super) is_restoring: bool,
     pub(super) is_switching: bool,
+    pub(super) running: Running,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -24,10 +23,8 @@ pub(super) enum Refusal {
     Unconfigured,
     #[error("no serving member has a copy yet: see `pilot follow status`")]
     NoCopy,
-    #[error("the cluster is paused: run `pilot resume`")]
-    Paused,
-    #[error("a restore is running: wait for it, or run `pilot backup cancel`")]
-    Restoring,
+    #[error(transparent)]
+    Busy(Conflict),
     #[error("the cluster is already switching to its copy: let it finish, and then move back")]
     Switching,
     #[error("it has handed over to another cluster: if that was never promoted, run `pilot demote --undo` first")]
@@ -62,11 +59,11 @@ pub(super) fn apply(site: &Site, change: Change, facts: &Facts) -> Result<Site, 
         (Change::Follow, Primary) if site.completed.is_some() => Err(Refusal::Serving),
         (Change::Follow, _) if !facts.is_configured => Err(Refusal::Unconfigured),
         (Change::Follow, _) => {
-            check_members(facts)?;
+            check_start(facts, Activity::Standby)?;
             Ok(Site { serial: site.serial, role: Standby, completed: site.completed, ..Site::default() })
         }
         (Change::Demote(successor), _) => {
-            check_members(facts)?;
+            check_start(facts, Activity::Demotion)?;
             if let Some(new) = &successor {
                 let cluster = cluster_of(new).ok_or(Refusal::BadToken)?;
                 if site.successor.as_ref().is_some_and(|old| cluster_of(old) != Some(cluster)) {
@@ -75,10 +72,9 @@ pub(super) fn apply(site: &Site, change: Change, facts: &Facts) -> Result<Site, 
             }
             Ok(Site { role: Demoted, successor: successor.or(site.successor), ..site })
         }
-        (Change::Promote(_), Standby) if facts.is_paused => Err(Refusal::Paused),
         (Change::Promote(_), Standby) if !facts.has_copy => Err(Refusal::NoCopy),
         (Change::Promote(goal), Standby) => {
-            check_members(facts)?;
+            check_start(facts, Activity::Promotion)?;
             let promotion = Promotion { serial: site.serial, goal, attempts: 0, archived: None };
             Ok(Site { role: Promoting, promotion: Some(promotion), ..site })
         }
@@ -89,11 +85,14 @@ pub(super) fn called_off(site: Site) -> Site {
     Site { role: SiteRole::Standby, promotion: None, ..site }
 }
 
-fn check_members(facts: &Facts) -> Result<(), Refusal> {
+fn check_start(facts: &Facts, wanted: Activity) -> Result<(), Refusal> {
     if let Some(name) = &facts.unable {
         return Err(Refusal::Unable(name.clone()));
     }
-    if facts.is_restoring { Err(Refusal::Restoring) } else { Ok(()) }
+    match facts.running.refusal(wanted) {
+        Some(conflict) => Err(Refusal::Busy(conflict)),
+        None => Ok(()),
+    }
 }
 
 fn cluster_of(token: &str) -> Option<&str> {

@@ -5,6 +5,7 @@ pub(super) mod conditions;
 
 use super::task::Current;
 use super::{Backups, Next, Origin};
+use crate::assess::activity::Running;
 use crate::assess::availability::not_all_serving;
 use crate::assess::down;
 use crate::plan::{Decision, Plan, Rule};
@@ -141,14 +142,12 @@ fn pending(backups: &Backups<'_>) -> Option<Request> {
 fn facts(backups: &Backups<'_>) -> change::Facts {
     let cx = backups.cx;
     let is_unable = |name: &&PilotName| cx.world.admin(name).is_some() && report(cx, name).is_none();
-    let restore = backups.current().filter(|current| current.task.work.action.restores());
     change::Facts {
         unable: cx.record.members.keys().find(is_unable).cloned(),
         is_configured: copies(cx).next().is_some(),
         has_copy: best_copy(backups).is_some(),
-        is_paused: cx.world.is_paused(),
-        is_restoring: restore.is_some() || backups.state.awaits_restore,
-        is_switching: restore.is_some_and(Current::has_changed_data),
+        is_switching: backups.current().is_some_and(Current::has_changed_data),
+        running: Running::observed(cx.world, cx.record),
     }
 }
 
@@ -196,13 +195,4 @@ pub(super) fn open(backups: &Backups<'_>, next: Next, task: &Task, step: Option<
         promotion.archived = known.or(Some(backups.now.saturating_mul(1000)));
     }
     next.with_site(site, None)
-}
-
-/// Why a fenced cluster does not run this kind of task.
-pub(super) fn refusal(site: &Site, action: Action) -> Option<&'static str> {
-    if site.follows() && action == Action::Create {
-        return Some("a standby takes no backups, because its copy is not its live data: back up its source");
-    }
-    (site.is_fenced() && action.restores())
-        .then_some("the cluster is a standby or demoted: restore into another cluster")
 }
