@@ -1,5 +1,6 @@
 //! Whether a member's volume works, and whether clients can commit. Every database reports both, under one gossip key.
 
+use super::import_claim::ImportReport;
 use super::old_data::OldDataReport;
 use super::protection::ProtectionReport;
 use crate::admin::AdminReport;
@@ -58,6 +59,12 @@ pub struct MemberHealth {
     /// True if the pilot has a backup destination, runs restore drills and reads backup format 2.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub drills: bool,
+    /// True if the pilot, as the coordinator, keeps other work from disturbing an import.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub import_claims: bool,
+    /// The cluster's import, if it has `follow.server`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub import: Option<ImportReport>,
     /// The data that was moved aside on the volume, if there is any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub old_data: Option<OldDataReport>,
@@ -109,7 +116,7 @@ pub fn is_news(old: Option<&MemberHealth>, new: Option<&MemberHealth>) -> bool {
     let facts = |health: &MemberHealth| {
         let slow_flush = health.flush_millis.filter(|millis| *millis >= NOTABLE_FLUSH_MILLIS);
         let is_stalled = health.commits == CommitState::Stalled;
-        (health.volume, slow_flush, health.nearly_full, is_stalled, health.resigned, health.start_gate)
+        (health.volume, slow_flush, health.nearly_full, is_stalled, health.resigned, health.start_gate, health.import)
     };
     let old_data = |health: &MemberHealth| health.old_data.clone();
     old.map(facts) != new.map(facts) || old.and_then(old_data) != new.and_then(old_data)

@@ -8,6 +8,7 @@ use policies::plan::{Reason, Rule, Verdict};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth, VolumeCondition, is_news};
+use protocol::internal::import_claim::ImportReport;
 use protocol::internal::old_data::OldDataReport;
 use protocol::time::{Millis, Timestamp};
 
@@ -26,6 +27,8 @@ pub enum Measurement {
     OnlyCopy(bool),
     /// The data that was moved aside on the volume has changed.
     OldData(Option<OldDataReport>),
+    /// The state of the cluster's import has changed.
+    Import(Option<ImportReport>),
 }
 
 #[derive(Debug, Clone, Default)]
@@ -39,6 +42,7 @@ pub(super) struct Health {
     /// `None` until it has been measured.
     pub(super) has_only_copy: Option<bool>,
     old_data: Option<OldDataReport>,
+    import: Option<ImportReport>,
     peers: HealthReports,
     /// What was gossiped last.
     published: Option<MemberHealth>,
@@ -63,6 +67,7 @@ impl Pilot {
             }
             Measurement::Commit(result) => self.health.commits.record(at, result),
             Measurement::OldData(report) => self.health.old_data = report,
+            Measurement::Import(report) => self.health.import = report,
             Measurement::OnlyCopy(has_only_copy) => self.health.has_only_copy = Some(has_only_copy),
         }
     }
@@ -142,6 +147,8 @@ impl Pilot {
             single_replicas: if is_token_ring { self.health.has_only_copy } else { None },
             start_gate: if is_token_ring { self.has_gate() } else { None },
             drills: self.backups.is_some(),
+            import_claims: true,
+            import: self.health.import,
             old_data: self.health.old_data.clone(),
             protection: self.leadership.as_ref().and_then(|leading| leading.protection.clone()),
         })
