@@ -9,6 +9,7 @@ use super::object::{
     replicas, text,
 };
 use super::placeholder;
+use super::running::{Busy, admit_undo};
 use crate::cli::cluster::{is_ready, owns};
 use crate::cli::objects::{items, name_of};
 use bootstrap::names;
@@ -63,6 +64,8 @@ pub(super) enum Interference {
     Taken(String),
     #[error("deleting StatefulSet {0} would delete its PVCs: set its persistentVolumeClaimRetentionPolicy to Retain")]
     DeletesClaims(String),
+    #[error(transparent)]
+    Busy(#[from] Busy),
 }
 
 type Outcome = Result<Decision, Interference>;
@@ -164,6 +167,10 @@ fn stop_pilots(journal: &Journal, seen: &Objects) -> Outcome {
     }
     if !is_terminating(set) && !has_original_members(journal, seen) {
         return Ok(Decision::Wait("the cluster to have one member and no operation".to_owned()));
+    }
+    // The plan may be old: its confirmation takes any time, and an interrupted undo resumes.
+    if !is_terminating(set) {
+        admit_undo(journal.name(), seen)?;
     }
     delete(set, Dependents::Foreground)
 }
@@ -297,6 +304,9 @@ fn replace(journal: &Journal, set: &Value, seen: &Objects) -> Outcome {
     let is_edited = !journal.is_undo && !has_pilots(found) && found["spec"] != journal.original["spec"];
     if is_edited || replicas(found) != replicas(set) {
         return Err(Interference::Changed(Key::of(set)));
+    }
+    if journal.is_undo && has_pilots(found) {
+        admit_undo(journal.name(), seen)?;
     }
     if ["podManagementPolicy", "serviceName"].iter().any(|field| found["spec"][field] != set["spec"][field]) {
         return delete(found, Dependents::Orphan);

@@ -5,6 +5,7 @@ use super::object::{
     CLAIM, CONFIG_MAP, DEPLOYMENT, Key, Objects, POD, SECRET, SERVICE, SET, VOLUME, mounts_claim, template,
 };
 use super::plan;
+use super::running;
 use crate::cli::deploy;
 use crate::cli::objects::items;
 use anyhow::{Context, Error};
@@ -23,7 +24,8 @@ pub(super) async fn of_namespace(api: &Api, name: &str) -> Result<Objects, ApiEr
         api.list(kind, &mut seen).await?;
     }
     let workload = plan::workload(name, &seen).cloned().unwrap_or_default();
-    let mut keys = Vec::from([names::policy(name), names::record(name)].map(|name| Key::new(CONFIG_MAP, &name)));
+    let mut keys = vec![Key::new(CONFIG_MAP, &names::policy(name))];
+    keys.extend(running::inputs(name));
     let secrets = [names::keys(name), Generated::PilotLogin.name(name), Generated::MemberKey.name(name)];
     keys.extend(secrets.map(|name| Key::new(SECRET, &name)));
     references(&template(&workload)["spec"], &mut keys);

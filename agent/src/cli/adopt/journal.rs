@@ -2,11 +2,11 @@
 //!
 //! It is stored in a Secret, because a workload's manifest may hold passwords. Later releases must keep reading it.
 
-use super::object::{CLAIM, CONFIG_MAP, Key, SECRET, SET, VOLUME, entry, has_pilots, text};
+use super::object::{CLAIM, Key, SECRET, SET, VOLUME, entry, has_pilots, text};
+use super::running;
 use crate::cli::objects::name_of;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use bootstrap::names;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::fmt;
@@ -136,7 +136,7 @@ impl Journal {
     pub(super) fn inputs(&self) -> Vec<Key> {
         let mut keys = vec![Key::of(&self.original), Key::new(SET, self.name())];
         keys.extend(self.remaining().first().map(Step::objects).unwrap_or_default());
-        keys.push(Key::new(CONFIG_MAP, &names::record(self.name())));
+        keys.extend(running::inputs(self.name()));
         keys
     }
 }

@@ -18,6 +18,7 @@ mod placeholder;
 mod plan;
 mod preflight;
 mod refusal;
+mod running;
 mod services;
 mod task;
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Why a workload is not adopted, or an adoption is not undone. Nothing has changed when one is reported.
 
 use super::object::Key;
+use super::running::Busy;
 use policies::fault::Fault;
 
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
@@ -69,6 +70,8 @@ pub(super) enum Refusal {
          statefulset {0} --replicas={1}` in its namespace, and wait until `pilot status` shows no operation"
     )]
     Resized(String, u64),
+    #[error(transparent)]
+    Busy(#[from] Busy),
     #[error(
         "the image was `{0}` and is now `{1}`, so the saved manifest may not open the data: remove the pilots with \
          `pilot inject --remove`, as docs/tasks/adopt.md describes"

@@ -9,7 +9,7 @@ use super::object::{
 };
 use super::plan::bound_spec;
 use super::refusal::Refusal;
-use super::{placeholder, services};
+use super::{placeholder, running, services};
 use crate::cli::cluster::owns;
 use crate::cli::objects::name_of;
 use bootstrap::names;
@@ -64,6 +64,9 @@ fn check(adoption: &Journal, seen: &Objects) -> Result<(), Refusal> {
     let set = seen.get(SET, adoption.name());
     if set.is_none_or(has_pilots) && !has_original_members(adoption, seen) {
         return Err(Refusal::Resized(adoption.name().to_owned(), replicas(&adoption.original)));
+    }
+    if set.is_none_or(has_pilots) {
+        running::admit_undo(adoption.name(), seen)?;
     }
     let image = |workload| text(&container(workload, &adoption.container)["image"]).to_owned();
     match set {

@@ -1,7 +1,7 @@
 mod world;
 
 use super::convert::Request;
-use super::decide::{Decision, Interference, RECLAIM_POLICY, Write};
+use super::decide::{Decision, Interference, RECLAIM_POLICY, Write, decide};
 use super::journal::{Journal, Step};
 use super::object::{
     CLAIM, CONFIG_MAP, DEPLOYMENT, Key, POD, SECRET, SERVICE, SET, VOLUME, has_pilots, is_terminating, replicas,
@@ -232,6 +232,30 @@ fn undo_is_refused_until_a_scale_in_has_finished() {
     let record = json!({ "members": { "orders-0": {}, "orders-1": {} } }).to_string();
     world.patch(CONFIG_MAP, "orders-pilots", json!({ "data": { "record": record } }));
     assert_eq!(undo::plan(&journal, &world.objects), Err(Refusal::Resized("orders".into(), 1)));
+}
+
+#[test]
+fn undo_neither_begins_nor_resumes_beside_a_fence_restore_or_import() {
+    let cases = [
+        (json!({ "jobs": { "site": { "serial": 1, "role": "demoted" } } }), "pilot demote --undo"),
+        (json!({ "jobs": { "backups": { "awaitsRestore": true } } }), "restoreFrom"),
+        (json!({ "importClaim": { "sequence": 3, "held": "import" } }), "pilot follow cancel"),
+        (json!({ "epoch": "next" }), "unreadable"),
+    ];
+    for start in [deployment(), replica_set()] {
+        let (mut world, adopted) = adoption(&start).pop().unwrap();
+        let planned = undo::plan(&adopted, &world.objects).unwrap();
+        let removal = planned.steps.iter().find(|step| matches!(step, Step::StopPilots | Step::Replace(_))).unwrap();
+        let stored = world.objects.get(CONFIG_MAP, "orders-pilots").unwrap()["data"]["record"].clone();
+        for (change, expected) in &cases {
+            let mut record: Value = serde_json::from_str(stored.as_str().unwrap()).unwrap();
+            json_patch::merge(&mut record, change);
+            world.patch(CONFIG_MAP, "orders-pilots", json!({ "data": { "record": record.to_string() } }));
+            let refusal = undo::plan(&adopted, &world.objects).unwrap_err().to_string();
+            assert!(refusal.contains(expected), "{refusal}");
+            assert_eq!(decide(&planned, removal, &world.objects).unwrap_err().to_string(), refusal);
+        }
+    }
 }
 
 #[test]

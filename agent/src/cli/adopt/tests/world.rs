@@ -127,7 +127,11 @@ impl World {
         if workload["status"] != counts || ready < names.len() || !pods.clone().all(has_pilots) {
             return status(workload, counts);
         }
-        let record = json!({ "members": Value::from_iter(names.iter().map(|name| (name, json!({})))) }).to_string();
+        let members = Value::from_iter(names.iter().map(|name| (name, json!({ "claim": name, "identity": name }))));
+        let record = json!({
+            "cluster": "c", "epoch": 1, "roster": [], "roster_revision": 1, "next_operation": 1, "members": members,
+        });
+        let record = record.to_string();
         self.ensure(
             json!({ "kind": CONFIG_MAP, "metadata": { "name": "orders-pilots" }, "data": { "record": record } }),
         )

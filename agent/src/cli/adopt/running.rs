@@ -1,0 +1,33 @@
+//! The work that an undo must not cut short.
+
+use super::object::{CONFIG_MAP, Key, Objects, text};
+use bootstrap::internal::follow_state_name;
+use bootstrap::names;
+use policies::internal::{Activity, Conflict, Running};
+use protocol::record::ClusterRecord;
+
+/// Why the pilots cannot be removed now.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Busy {
+    #[error("the pilots cannot be removed, because {0}")]
+    Running(#[from] Conflict),
+    #[error("cannot tell what is running, because {0} is unreadable ({1}): use the pilots' version of `pilot`")]
+    Unreadable(Key, String),
+}
+
+/// The ConfigMaps that [`admit_undo`] reads: the cluster state, and that of an import.
+pub(super) fn inputs(cluster: &str) -> [Key; 2] {
+    [names::record(cluster), follow_state_name(cluster)].map(|name| Key::new(CONFIG_MAP, &name))
+}
+
+pub(super) fn admit_undo(cluster: &str, seen: &Objects) -> Result<(), Busy> {
+    let [state, import] = inputs(cluster);
+    // Without a cluster state, the pilots have begun nothing.
+    let Some(stored) = seen.find(&state) else { return Ok(()) };
+    let record: ClusterRecord = serde_json::from_str(text(&stored["data"]["record"]))
+        .map_err(|error| Busy::Unreadable(state.clone(), error.to_string()))?;
+    // An import holds no claim under an older coordinator, or while it cleans up its source. It still needs its pilot.
+    let is_importing = seen.find(&import).is_some_and(|stored| stored["data"]["active"] == "true");
+    let running = Running::of(&record).with(is_importing.then_some(Activity::Import));
+    Ok(running.admit(Activity::AdoptionUndo)?)
+}
