@@ -50,9 +50,12 @@ impl ImportStore {
         Self { api, cluster: cluster.to_owned(), name: follow_state_name(cluster) }
     }
 
+    pub(crate) async fn cluster_state(&self) -> Result<ClusterRecord, StateError> {
+        parse(&answer(self.api.get(&bootstrap::names::record(&self.cluster))).await?, "record")
+    }
+
     pub(crate) async fn cluster_id(&self) -> Result<String, StateError> {
-        let map = answer(self.api.get(&bootstrap::names::record(&self.cluster))).await?;
-        Ok(parse::<ClusterRecord>(&map, "record")?.cluster.to_string())
+        Ok(self.cluster_state().await?.cluster.to_string())
     }
 
     fn unreadable(&self, error: serde_json::Error) -> StateError {

@@ -1,6 +1,7 @@
 //! The background tasks that renew a generated certificate, apply declared users and the administrator's password, and run an import.
 
 mod import;
+mod origin;
 
 use super::member::ThroughLauncher;
 use super::settings::AgentSettings;
@@ -14,11 +15,13 @@ use crate::keyring::SharedKeyRing;
 use bootstrap::internal::{ACCESS_FILE, ACCESS_VARIABLE, AccessSpec, Generated, SourceServer, tls_directories};
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Patch, PatchParams};
-use policies::internal::{CERTIFICATE_NOT_RENEWED, IMPORTED, IMPORTING, PASSWORD_NOT_APPLIED, USERS_NOT_APPLIED};
+use policies::internal::{
+    CERTIFICATE_NOT_RENEWED, IMPORT_BLOCKED, IMPORTED, IMPORTING, PASSWORD_NOT_APPLIED, USERS_NOT_APPLIED,
+};
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -38,6 +41,8 @@ const CHECK_CA_EVERY: Duration = Duration::from_hours(1);
 const LONGEST_PAUSE: Duration = Duration::from_hours(1);
 /// A report must fit into a gossip message. The log has the whole text.
 const LONGEST_MESSAGE: usize = 700;
+const WITHHELD: &str = "they are withheld until an import or a restore brings their data. See `pilot follow status`, or remove `follow` \
+    to start with an empty database";
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 struct Member {
@@ -97,7 +102,8 @@ impl AccessTasks {
     /// Takes the result of a probe, and adds the tasks' conditions to it.
     pub(super) fn follow(&self, phase: DatabasePhase, report: &mut Option<AdminReport>) {
         let standby = report.as_ref().and_then(|report| report.standby.as_ref());
-        let serves = phase == DatabasePhase::Serving && standby.is_none_or(|standby| !standby.site.is_fenced());
+        let serves = phase == DatabasePhase::Serving
+            && standby.is_none_or(|standby| !standby.site.is_fenced() && !standby.fenced);
         let is_primary = serves && report.as_ref().is_some_and(|report| report.role == Some(MemberRole::Primary));
         let member = Member { serves, is_primary };
         self.shared.member.send_if_modified(|known| std::mem::replace(known, member) != member);
@@ -130,16 +136,37 @@ impl Shared {
         self.imported.send_replace(source.target_names().map(|name| (name.to_owned(), is_open)).collect());
     }
 
-    /// Leaves out the entries for the databases that an import has yet to open.
-    fn withhold_imported(&self, spec: &mut AccessSpec) {
-        let Some(follow) = &spec.follow else { return };
-        let imported = self.imported.borrow();
-        let is_open = |name: &str| match imported.get(name) {
-            Some(is_open) => *is_open,
-            None => follow.server.target_names().all(|listed| listed != name),
+    /// Leaves out the entries for the databases that an import has yet to open. Returns a problem, unless that is under way.
+    ///
+    /// A database that is missing counts too: its users would find an empty one, and the import would find its name taken.
+    async fn withhold_imported(&self, spec: &mut AccessSpec) -> Option<String> {
+        let mut closed = self.unconfirmed(&spec.follow.as_ref()?.server);
+        closed.retain(|name| {
+            spec.databases.iter().any(|database| database.name == *name)
+                || spec.users.iter().any(|user| user.database == *name)
+        });
+        if closed.is_empty() {
+            return None;
+        }
+        // A restore brings databases that the import's state knows nothing of.
+        let why = match within(self.driver.imports()?.open_databases(self.address)).await {
+            Ok(open) => {
+                closed.retain(|name| !open.contains(name));
+                let is_stuck = !closed.is_empty() && self.conditions.borrow().contains_key(IMPORT_BLOCKED);
+                is_stuck.then(|| WITHHELD.to_owned())
+            }
+            Err(error) => Some(format!("cannot tell whether the import has opened it: {error}")),
         };
-        spec.databases.retain(|database| is_open(&database.name));
-        spec.users.retain(|user| is_open(&user.database));
+        spec.databases.retain(|database| !closed.contains(&database.name));
+        spec.users.retain(|user| !closed.contains(&user.database));
+        Some(format!("the users of {}: {}", Vec::from_iter(closed).join(", "), why?))
+    }
+
+    /// The databases of the wanted and the recorded import, without those that the latter has opened.
+    fn unconfirmed(&self, wanted: &SourceServer) -> BTreeSet<String> {
+        let imported = self.imported.borrow();
+        let names = wanted.target_names().map(str::to_owned).chain(imported.keys().cloned());
+        names.filter(|name| imported.get(name) != Some(&true)).collect()
     }
 
     /// Makes one pass over the declared entries, and describes those that have failed.
@@ -147,16 +174,18 @@ impl Shared {
         let _turn = self.users_turn.lock().await;
         let driver = self.driver.users()?;
         let mut secrets = self.secrets(USERS_NOT_APPLIED)?;
-        self.withhold_imported(&mut secrets.spec);
+        let withheld = self.withhold_imported(&mut secrets.spec).await;
         let [directory, _] = tls_directories(secrets.profile);
         let ca = match secrets.spec.client_tls {
             Some(_) => fs::read_to_string(format!("{directory}/ca.crt")),
             None => Ok(String::new()),
         };
-        Some(match ca {
+        let mut failures = match ca {
             Ok(ca) => users::apply_all(&secrets, driver, self.address, &ca).await,
             Err(error) => vec![format!("all users: cannot read {directory}/ca.crt: {error}")],
-        })
+        };
+        failures.extend(withheld);
+        Some(failures)
     }
 
     fn report(&self, condition: &str, problem: Option<String>) {

@@ -1,13 +1,13 @@
 //! The background task of an import. The primary's pilot makes the calls, and every pilot reports the condition.
 
-use super::{READ_FILES_EVERY, Shared};
+use super::{READ_FILES_EVERY, Shared, origin};
 use crate::access::import::{ImportStore, StateError, source};
 use crate::access::secrets::Secrets;
 use crate::runtime::member::ThroughLauncher;
 use bootstrap::internal::SourceServer;
 use driver_core::internal::import::agent::{self, ImportDriver};
 use driver_core::internal::import::{Failure, Import, Outcome, Progress, Reply, Source, Step};
-use policies::internal::{IMPORT_BLOCKED, IMPORT_CONDITIONS};
+use policies::internal::{Activity, IMPORT_BLOCKED, IMPORT_CONDITIONS, Running};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -58,6 +58,9 @@ impl Task<'_> {
             self.is_active = !import.is_at_rest();
             self.shared.note_import(&import.source, import.step.is_open());
             self.raise(Some(import.condition()));
+        } else if self.cluster.is_some() && !import.is_at_rest() {
+            // The cleanup after a predecessor holds up this cluster's own import.
+            self.raise(Some(import.condition()));
         }
     }
 
@@ -96,6 +99,9 @@ impl Task<'_> {
         let cluster = self.cluster.as_deref().unwrap_or_default();
         let import = store.create_or_update(|import| import.claim(&self.shared.pod, cluster, wanted)).await?;
         self.publish(&import);
+        if import.step == Step::Check && !import.origin_checked {
+            return self.check_origin(store, &import).await;
+        }
         // A server that misses a probe under the load of a copy is still the primary. A successor claims the import.
         let result = tokio::select! {
             result = self.call(secrets, &import) => result,
@@ -108,6 +114,26 @@ impl Task<'_> {
         } else {
             tracing::info!(setback = next.setback, "the import is {}", next.step.describe());
         }
+        Ok(())
+    }
+
+    async fn check_origin(&mut self, store: &ImportStore, import: &Import) -> Result<(), StateError> {
+        // A pending restore decides what the cluster has.
+        let admitted = Running::of(&store.cluster_state().await?).admit(Activity::Import);
+        if let Err(conflict) = admitted {
+            return self.wait(store, |stored| stored.hold(import.sequence, &conflict.to_string())).await;
+        }
+        match origin::read(self.shared, self.driver, import).await {
+            Ok(origin) => store.update(|stored| stored.check_origin(import.sequence, &origin)).await.map(drop),
+            Err(error) => self.wait(store, |stored| stored.hold(import.sequence, &error.to_string())).await,
+        }
+    }
+
+    /// Records why no call is made, and pauses.
+    async fn wait(&mut self, store: &ImportStore, note: impl FnMut(&mut Import)) -> Result<(), StateError> {
+        let import = store.update(note).await?;
+        self.publish(&import);
+        sleep(2 * POLL_EVERY).await;
         Ok(())
     }
 

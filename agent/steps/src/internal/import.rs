@@ -3,7 +3,10 @@
 //! The primary's pilot makes the one driver call of the recorded step, and records what follows from its reply. The CLI records
 //! approvals and cancellations in the same object, so the decision to open and a cancellation exclude each other.
 
+mod origin;
 mod stored;
+
+pub use origin::Origin;
 
 use bootstrap::internal::SourceServer;
 use policies::internal::{IMPORT_BLOCKED, IMPORTED, IMPORTING, SOURCE_WRITTEN};
@@ -194,6 +197,10 @@ pub struct Import {
     pub source_written: bool,
     /// What the driver keeps between its calls.
     pub driver: Value,
+    /// The ID of an earlier cluster of this name that has opened one of these databases.
+    pub opened_by: Option<String>,
+    /// Whether the [`Origin`] has been judged. A retry keeps this, and so overrides that judgement.
+    pub origin_checked: bool,
     /// The fields of a newer pilot.
     #[serde(flatten)]
     pub later: BTreeMap<String, Value>,
@@ -230,7 +237,8 @@ impl Import {
     }
 
     fn start(&mut self, cluster: String, source: SourceServer) {
-        *self = Self { cluster, source, sequence: self.sequence + 1, ..Self::default() };
+        let opened_by = self.opener_of(&cluster, &source);
+        *self = Self { cluster, source, opened_by, sequence: self.sequence + 1, ..Self::default() };
     }
 
     /// Whether the spec asks for what this import does.
@@ -342,6 +350,15 @@ impl Import {
         }
     }
 
+    /// Shows why the call of this sequence is not made yet.
+    pub fn hold(&mut self, sequence: u64, why: &str) {
+        if sequence == self.sequence {
+            self.failures = REPORTED_FAILURES;
+            self.problem = Some(why.to_owned());
+            self.lag_millis = None;
+        }
+    }
+
     fn call_off(&mut self, why: String) {
         let keeps_all = self.survey.online || self.step == Step::Prepare;
         self.setback = Some(why);
@@ -396,7 +413,9 @@ impl Import {
     /// Starts a cancelled import again.
     pub fn retry(&mut self) -> Result<(), WrongStep> {
         self.require(self.step == Step::Cancelled)?;
+        let origin_checked = self.origin_checked;
         self.start(self.cluster.clone(), self.source.clone());
+        self.origin_checked = origin_checked;
         Ok(())
     }
 
@@ -437,7 +456,12 @@ impl Import {
         }
         match self.survey.blockers.first() {
             Some(first) => (IMPORT_BLOCKED, format!("the import cannot start: {first}. See `pilot follow status`")),
-            None => (IMPORTING, format!("the import is {doing}. See `pilot follow status`")),
+            None => (
+                IMPORTING,
+                format!(
+                    "the import is {doing}. Declared users of its databases are applied at the cut-over. See `pilot follow status`"
+                ),
+            ),
         }
     }
 }

@@ -8,14 +8,17 @@ mod oplog;
 mod sides;
 
 use crate::Mongo;
+use crate::backup::catalog;
 use crate::launch::Launch;
 use crate::wire::WireError;
 use driver_core::RenderError;
+use driver_core::internal::accounts::AccountCall;
 use driver_core::internal::import::agent::ImportDriver;
 use driver_core::internal::import::container::{Call, Importer};
 use driver_core::internal::import::{Failure, Outcome, Survey};
 use protocol::launcher::Program;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -30,6 +33,13 @@ impl ImportDriver for Mongo {
 
     fn import_program(&self, address: IpAddr) -> Result<Program, RenderError> {
         self.command(&["import"], &self.launch(address)?)
+    }
+
+    fn open_databases(&self, address: IpAddr) -> AccountCall<'_, BTreeSet<String>> {
+        Box::pin(async move {
+            let mut client = self.access.connect_as_member(&crate::endpoint(address)).await?;
+            Ok(marks::databases(&catalog::user_items(&mut client).await?).open)
+        })
     }
 }
 

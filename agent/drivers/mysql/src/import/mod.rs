@@ -18,14 +18,17 @@ use crate::container::TaskError;
 use crate::container::restore::PASSING;
 use crate::container::restore::programs::Definition;
 use crate::launch::Launch;
+use crate::live::local_account;
 use crate::sql::SqlError;
 use driver_core::RenderError;
+use driver_core::internal::accounts::AccountCall;
 use driver_core::internal::import::agent::ImportDriver;
 use driver_core::internal::import::container::{Call, Importer};
 use driver_core::internal::import::{Failure, Outcome, Step, Survey};
 use protocol::launcher::Program;
 use serde::{Deserialize, Serialize};
 use snapshot::Position;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -40,6 +43,15 @@ impl ImportDriver for Mysql {
 
     fn import_program(&self, address: IpAddr) -> Result<Program, RenderError> {
         self.command(&["import"], &self.launch(address)?)
+    }
+
+    fn open_databases(&self, _address: IpAddr) -> AccountCall<'_, BTreeSet<String>> {
+        Box::pin(async move {
+            let mut session = local_account::connect(&self.access.config).await?;
+            let found = marks::databases(&mut session).await?;
+            session.close().await;
+            Ok(found.open)
+        })
     }
 }
 

@@ -19,13 +19,14 @@ use crate::launch::Launch;
 use crate::sql::{SqlError, identifier};
 use crate::{Postgresql, access};
 use driver_core::RenderError;
+use driver_core::internal::accounts::AccountCall;
 use driver_core::internal::import::agent::ImportDriver;
 use driver_core::internal::import::container::{Call, Importer};
 use driver_core::internal::import::{Failure, Outcome, Survey};
 use protocol::launcher::Program;
 use serde::{Deserialize, Serialize};
 use sides::Database;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -42,6 +43,15 @@ impl ImportDriver for Postgresql {
 
     fn import_program(&self, address: IpAddr) -> Result<Program, RenderError> {
         self.command(&["import"], &self.launch(address))
+    }
+
+    fn open_databases(&self, _address: IpAddr) -> AccountCall<'_, BTreeSet<String>> {
+        Box::pin(async move {
+            // A new copy has its limit before it has its mark.
+            let query = "SELECT datname FROM pg_database WHERE datconnlimit NOT IN (0, -2)";
+            let rows = self.access.supervisor().await?.rows(query).await?;
+            Ok(rows.iter().map(|row| row.text(0).to_owned()).collect())
+        })
     }
 }
 

@@ -5,10 +5,12 @@ use super::{
     Request, Source, Step, TURN, directory, transient,
 };
 use crate::backup::staging::lock_file;
+use crate::internal::accounts::AccountCall;
 use crate::volume::{Volume, if_found};
 use crate::{RenderError, ToolRunner};
 use protocol::launcher::Program;
 use serde::de::DeserializeOwned;
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
 use std::net::IpAddr;
@@ -26,6 +28,9 @@ pub trait ImportDriver: Send + Sync {
 
     /// The task that calls [`super::container::serve`].
     fn import_program(&self, address: IpAddr) -> Result<Program, RenderError>;
+
+    /// The databases of the local server, without unopened copies. The agent asks itself, because the launcher may be older.
+    fn open_databases(&self, address: IpAddr) -> AccountCall<'_, BTreeSet<String>>;
 }
 
 /// Makes the call of the import's step. Dropping the future ends the task.
