@@ -3,6 +3,7 @@
 //! The primary's pilot makes the one driver call of the recorded step, and records what follows from its reply. The CLI records
 //! approvals and cancellations in the same object, so the decision to open and a cancellation exclude each other.
 
+mod claim;
 mod origin;
 mod stored;
 
