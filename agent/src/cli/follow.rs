@@ -3,9 +3,10 @@
 use super::cluster::{Cluster, KubeArgs};
 use super::standby::{self, MoveArgs, SiteHandle};
 use super::text::{bytes, duration, quiet};
-use super::{Done, Output, document, say};
+use super::{Done, Output, admission, document, say};
 use crate::access::import::ImportStore;
 use clap::{Args, Subcommand};
+use policies::internal::Activity;
 use std::time::{Duration, Instant};
 use steps::internal::import::{Approval, Import, Step, WrongStep};
 
@@ -75,15 +76,16 @@ pub(super) struct PromoteArgs {
 }
 
 struct Follower {
-    name: String,
+    cluster: Cluster,
     store: ImportStore,
     import: Import,
 }
 
 impl Follower {
     async fn find(target: &Target) -> Result<Self, String> {
-        let Cluster { client, namespace, name, .. } = Cluster::connect(&target.kube, target.cluster.as_deref()).await?;
-        let store = ImportStore::new(&client, &namespace, &name);
+        let cluster = Cluster::connect(&target.kube, target.cluster.as_deref()).await?;
+        let name = &cluster.name;
+        let store = ImportStore::new(&cluster.client, &cluster.namespace, name);
         let missing = || {
             format!("{name} has no import, and is no standby: set `follow`, and wait until the cluster has a primary")
         };
@@ -91,7 +93,7 @@ impl Follower {
         if import.is_at_rest() && store.cluster_id().await.is_ok_and(|id| id != import.cluster) {
             return Err(missing());
         }
-        Ok(Self { name, store, import })
+        Ok(Self { cluster, store, import })
     }
 
     async fn request(
@@ -104,7 +106,7 @@ impl Follower {
         result.map_err(|WrongStep(step)| {
             format!(
                 "cannot {verb} the import of {}, which is {}: see `pilot follow status`",
-                self.name,
+                self.cluster.name,
                 step.describe()
             )
         })
@@ -209,12 +211,20 @@ pub(super) async fn run(command: FollowCommand) -> Done {
             }
         }
         FollowCommand::Cancel(Confirmed { target, yes }) => {
-            if let Some(site) = target.site().await? {
+            if let Some(site) = target.site().await?
+                && !site.cancels_import().await?
+            {
                 return standby::cancel(site, yes).await;
             }
             let mut follower = Follower::find(&target).await?;
             follower.request("cancel", Import::cancel).await?;
             follower.wait(|import| import.step == Step::Cancelled || !import.cancelling).await?;
+            if follower.import.copy_left {
+                return say(
+                    "the import is cancelled, and the source is as it was. This cluster is fenced, and drops the copy if it takes \
+                     writes again while it has `follow.server`\n",
+                );
+            }
             say("the import is cancelled, and the source is as it was: remove `follow`, or run `pilot follow retry`\n")
         }
         FollowCommand::Retry(target) => {
@@ -251,8 +261,12 @@ async fn cut_over(args: PromoteArgs) -> Done {
     if follower.import.approval.is_none() || follower.import.step == Step::Done {
         let approval = Approval { compare_fenced: args.compare_fenced, writers_stopped: args.writers_stopped };
         say(&report(&follower.import))?;
-        if follower.import.step == Step::Ready && !args.yes {
-            confirm(&follower, approval).await?;
+        if follower.import.step == Step::Ready {
+            let admitted = admission::require(&follower.cluster, Activity::CutOver).await;
+            admitted.map_err(|error| format!("cannot promote the import of {}: {error}", follower.cluster.name))?;
+            if !args.yes {
+                confirm(&follower, approval).await?;
+            }
         }
         let shown = follower.import.source.clone();
         let approve = |import: &mut Import| {
@@ -265,7 +279,7 @@ async fn cut_over(args: PromoteArgs) -> Done {
     if follower.import.step.is_open() {
         return say(&format!(
             "the data is proven equal, and {} is open: point your applications to it\n",
-            follower.name
+            follower.cluster.name
         ));
     }
     let why = follower.import.setback.as_deref().unwrap_or("the import was cancelled");
@@ -283,5 +297,5 @@ async fn confirm(follower: &Follower, approval: Approval) -> Result<(), String> 
         false => "all data is copied and compared",
     };
     say(&format!("\n{effect} This cluster opens once {wait}.\n"))?;
-    super::replace::confirm(&follower.name).await
+    super::replace::confirm(&follower.cluster.name).await
 }

@@ -3,6 +3,7 @@
 //! Exit codes: 0 all is well; 1 it failed; 2 the command line is wrong; 3 the pilot answered, but nobody coordinates or
 //! the coordinator decides nothing. `pilot launch` ends with the database's own code.
 
+mod admission;
 mod adopt;
 pub mod agent;
 #[cfg(target_env = "gnu")]

@@ -48,6 +48,8 @@ const WITHHELD: &str = "they are withheld until an import or a restore brings th
 struct Member {
     serves: bool,
     is_primary: bool,
+    /// It would be the primary, but for the fence of its site.
+    is_fenced_primary: bool,
 }
 
 /// The tasks end when this is dropped.
@@ -104,8 +106,10 @@ impl AccessTasks {
         let standby = report.as_ref().and_then(|report| report.standby.as_ref());
         let serves = phase == DatabasePhase::Serving
             && standby.is_none_or(|standby| !standby.site.is_fenced() && !standby.fenced);
-        let is_primary = serves && report.as_ref().is_some_and(|report| report.role == Some(MemberRole::Primary));
-        let member = Member { serves, is_primary };
+        let leads = phase == DatabasePhase::Serving
+            && report.as_ref().is_some_and(|report| report.role == Some(MemberRole::Primary));
+        let is_fenced_primary = leads && standby.is_some_and(|standby| standby.site.is_fenced());
+        let member = Member { serves, is_primary: leads && serves, is_fenced_primary };
         self.shared.member.send_if_modified(|known| std::mem::replace(known, member) != member);
         let conditions = self.shared.conditions.borrow().clone();
         if !conditions.is_empty() {

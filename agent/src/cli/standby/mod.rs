@@ -10,8 +10,10 @@ use super::cluster::{Cluster, KubeArgs, agent, flag};
 use super::source::Source;
 use super::state::ClusterState;
 use super::text::quiet;
-use super::{Done, request, say};
+use super::{Done, admission, request, say};
+use crate::access::import::ImportStore;
 use clap::Args;
+use policies::internal::Activity;
 use protocol::id::PilotName;
 use protocol::internal::standby::{ANNOTATION, Change, Request, Site, SiteRole, StandbyReport};
 use protocol::record::ClusterRecord;
@@ -19,6 +21,7 @@ use protocol::view::Liveness;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
+use steps::internal::import::Import;
 
 const POLL_EVERY: Duration = Duration::from_millis(250);
 const STATE_WITHIN: Duration = Duration::from_secs(5);
@@ -65,15 +68,39 @@ impl SiteHandle {
     /// `None` if the commands for an import apply instead.
     pub(super) async fn unless_importing(kube: &KubeArgs, name: Option<&str>) -> Result<Option<Self>, String> {
         let cluster = Cluster::connect(kube, name).await?;
-        let mut agents = cluster.sets.iter().filter_map(|set| agent(&set["spec"]["template"]));
-        if agents.any(|agent| flag(agent, "--follow-cluster", "PILOT_FOLLOW_CLUSTER").is_some()) {
+        if follows_archive(&cluster) {
             return Self::read(cluster).await.map(Some);
         }
-        let import =
-            cluster.read(&format!("configmaps/{}", bootstrap::internal::follow_state_name(&cluster.name))).await?;
+        let import = stored_import(&cluster).await?;
+        if import.as_ref().is_some_and(|import| !import.is_at_rest()) {
+            return Ok(None);
+        }
         let found = Self::read(cluster).await.ok();
         let was_site = |found: &Self| found.site.serial > 0 || found.record.condition("StandbyBlocked").is_some();
         Ok(found.filter(|found| found.site.is_fenced() || was_site(found) && import.is_none()))
+    }
+
+    /// Whether `pilot follow cancel` means an import, because this site follows no archive.
+    pub(super) async fn cancels_import(&self) -> Result<bool, String> {
+        if self.site.follows() {
+            return Ok(false);
+        }
+        let Some(import) = stored_import(&self.cluster).await? else { return Ok(false) };
+        if import.is_at_rest() {
+            return Ok(import.only_checks() && import.cluster == self.record.cluster.as_str());
+        }
+        if follows_archive(&self.cluster) {
+            return Err(format!(
+                "{} has an unfinished import, but no `follow.server`: put that back in the place of `follow.archive`, and run \
+                 this command again",
+                self.title()
+            ));
+        }
+        Ok(true)
+    }
+
+    async fn admit(&self, wanted: Activity) -> Result<(), String> {
+        admission::require(&self.cluster, wanted).await.map_err(|error| format!("{}: {error}", self.title()))
     }
 
     async fn refresh(&mut self) -> Result<(), String> {
@@ -181,6 +208,15 @@ impl SiteHandle {
     }
 }
 
+fn follows_archive(cluster: &Cluster) -> bool {
+    let mut agents = cluster.sets.iter().filter_map(|set| agent(&set["spec"]["template"]));
+    agents.any(|agent| flag(agent, "--follow-cluster", "PILOT_FOLLOW_CLUSTER").is_some())
+}
+
+async fn stored_import(cluster: &Cluster) -> Result<Option<Import>, String> {
+    ImportStore::new(&cluster.client, &cluster.namespace, &cluster.name).read().await.map_err(|error| error.to_string())
+}
+
 fn is_made(change: &Change, site: &Site) -> bool {
     match change {
         Change::Follow | Change::Abort => site.role == SiteRole::Standby,
@@ -193,6 +229,7 @@ fn is_made(change: &Change, site: &Site) -> bool {
 
 pub(super) async fn start(mut handle: SiteHandle, yes: bool) -> Done {
     if !handle.site.follows() {
+        handle.admit(Activity::Standby).await?;
         let now = if handle.site.is_fenced() { "stays fenced" } else { "TAKES WRITES NOW, and will stop" };
         let effect = format!(
             "{} {now}. A promotion will replace its data with the source's, and move the present data aside.",
@@ -235,6 +272,9 @@ pub(super) async fn demote(args: DemoteArgs) -> Done {
         (Change::Demote(args.successor), "stop taking writes, until you undo that", "is fenced")
     };
     let is_new = !is_made(&change, &handle.site);
+    if is_new && !args.undo {
+        handle.admit(Activity::Demotion).await?;
+    }
     if is_new {
         handle.confirm(&format!("{title} will {effect}."), args.yes).await?;
     }

@@ -81,7 +81,7 @@ impl Task<'_> {
         };
         let store = ImportStore::new(&self.shared.client, &secrets.namespace, &secrets.spec.cluster);
         let now = *member.borrow_and_update();
-        if now.serves && self.cluster.is_none() {
+        if (now.serves || now.is_fenced_primary) && self.cluster.is_none() {
             self.cluster = Some(store.cluster_id().await?);
         }
         if now.is_primary {
@@ -89,6 +89,9 @@ impl Task<'_> {
         }
         if let Some(import) = store.read().await? {
             self.publish(&import);
+            if now.is_fenced_primary && !import.is_at_rest() {
+                return self.work_fenced(&store, secrets, &wanted.server).await;
+            }
         }
         // Either way, the next pass looks again.
         let _ = tokio::time::timeout(READ_FILES_EVERY, member.changed()).await;
@@ -113,6 +116,30 @@ impl Task<'_> {
             let _ = tokio::time::timeout(next.pause(), superseded(store, &next, || None)).await;
         } else {
             tracing::info!(setback = next.setback, "the import is {}", next.step.describe());
+        }
+        Ok(())
+    }
+
+    async fn work_fenced(
+        &mut self,
+        store: &ImportStore,
+        secrets: &Secrets,
+        wanted: &SourceServer,
+    ) -> Result<(), StateError> {
+        let import = store.update(|import| import.claim_fenced(&self.shared.pod, wanted)).await?;
+        self.publish(&import);
+        let Some(step) = import.fenced_call() else {
+            sleep(POLL_EVERY).await;
+            return Ok(());
+        };
+        let called = Import { step, ..import.clone() };
+        let result = tokio::select! {
+            result = self.call(secrets, &called) => result,
+            () = superseded(store, &import, || None) => return Ok(()),
+        };
+        let next = store.update(|stored| stored.record_fenced(import.sequence, result.clone())).await?;
+        if next.sequence == import.sequence {
+            sleep(next.pause()).await;
         }
         Ok(())
     }

@@ -4,6 +4,7 @@
 //! approvals and cancellations in the same object, so the decision to open and a cancellation exclude each other.
 
 mod claim;
+mod fenced;
 mod origin;
 mod stored;
 
@@ -202,6 +203,8 @@ pub struct Import {
     pub opened_by: Option<String>,
     /// Whether the [`Origin`] has been judged. A retry keeps this, and so overrides that judgement.
     pub origin_checked: bool,
+    /// Whether it was cancelled on a fenced site, which drops the copy only once it takes writes again.
+    pub copy_left: bool,
     /// The fields of a newer pilot.
     #[serde(flatten)]
     pub later: BTreeMap<String, Value>,
@@ -250,6 +253,9 @@ impl Import {
 
     /// Makes this pod the worker, and follows the spec. A reinstalled cluster first cleans up after its predecessor.
     pub fn claim(&mut self, pod: &str, cluster: &str, wanted: &SourceServer) {
+        if std::mem::take(&mut self.copy_left) {
+            self.enter(Step::Discard);
+        }
         let is_foreign = self.cluster != cluster;
         if is_foreign || !self.is_for(wanted) {
             if self.is_at_rest() {
@@ -258,6 +264,10 @@ impl Import {
                 self.give_up();
             }
         }
+        self.take_over(pod, wanted);
+    }
+
+    fn take_over(&mut self, pod: &str, wanted: &SourceServer) {
         self.source.secret.clone_from(&wanted.secret);
         if self.worker != pod {
             pod.clone_into(&mut self.worker);
@@ -414,6 +424,11 @@ impl Import {
     /// Starts a cancelled import again.
     pub fn retry(&mut self) -> Result<(), WrongStep> {
         self.require(self.step == Step::Cancelled)?;
+        if std::mem::take(&mut self.copy_left) {
+            self.cancelling = false;
+            self.enter(Step::Discard);
+            return Ok(());
+        }
         let origin_checked = self.origin_checked;
         self.start(self.cluster.clone(), self.source.clone());
         self.origin_checked = origin_checked;

@@ -190,4 +190,9 @@ impl Importer for Launch {
         channel::remove(target).await?;
         copy::drop_marked(call, target).await
     }
+
+    /// The source has nothing but the channel's session, which is still there if a fenced site has kept its copy.
+    async fn release(&self, _call: &Call) -> Outcome {
+        channel::remove(&mut sides::target(self).await?).await
+    }
 }

@@ -1,0 +1,44 @@
+//! Asks the table of running work, before a command records its request.
+
+use super::cluster::Cluster;
+use crate::access::import::{ImportStore, StateError};
+use policies::internal::{Activity, Conflict, Running};
+use protocol::request::{PAUSE, PREFIX};
+use std::time::{Duration, Instant};
+
+/// How long the coordinator may take to release the claim of an import that has just ended.
+const RELEASED_WITHIN: Duration = Duration::from_secs(10);
+const POLL_EVERY: Duration = Duration::from_millis(250);
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum AdmissionError {
+    #[error(transparent)]
+    State(#[from] StateError),
+    #[error(transparent)]
+    Conflict(#[from] Conflict),
+}
+
+/// Fails if the activity is refused. One that only has to wait is accepted.
+pub(super) async fn require(cluster: &Cluster, wanted: Activity) -> Result<(), AdmissionError> {
+    let store = ImportStore::new(&cluster.client, &cluster.namespace, &cluster.name);
+    let started = Instant::now();
+    loop {
+        let record = store.cluster_state().await?;
+        // An older coordinator records no claim.
+        let import = store.read().await?.filter(|import| import.cluster == record.cluster.as_str());
+        let stage = import.and_then(|import| import.report().stage).map(Activity::from);
+        let Some(conflict) = Running::of(&record).paused(is_paused(cluster)).with(stage).refusal(wanted) else {
+            return Ok(());
+        };
+        let is_outdated = stage.is_none() && matches!(conflict.running, Activity::Import | Activity::CutOver);
+        if !is_outdated || started.elapsed() > RELEASED_WITHIN {
+            return Err(conflict.into());
+        }
+        tokio::time::sleep(POLL_EVERY).await;
+    }
+}
+
+fn is_paused(cluster: &Cluster) -> bool {
+    let key = format!("{PREFIX}{PAUSE}");
+    cluster.sets.iter().any(|set| set["metadata"]["annotations"][&key].as_str().is_some_and(|reason| reason != "false"))
+}
