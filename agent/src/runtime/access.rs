@@ -5,6 +5,7 @@ mod origin;
 
 use super::member::ThroughLauncher;
 use super::settings::AgentSettings;
+use super::vitals::Recorder;
 use crate::access::admin_password::AdminPassword;
 use crate::access::authority::Parsed;
 use crate::access::certificate::{self, MOUNTED_ISSUER};
@@ -79,6 +80,7 @@ impl AccessTasks {
         client: kube::Client,
         keys: SharedKeyRing,
         tools: ThroughLauncher,
+        recorder: Recorder,
         runtime: &Handle,
     ) -> Self {
         let shared = Arc::new(Shared {
@@ -95,7 +97,7 @@ impl AccessTasks {
         });
         let mut tasks = JoinSet::new();
         tasks.spawn_on(keep_certificate(shared.clone()), runtime);
-        tasks.spawn_on(import::keep_import(shared.clone(), tools), runtime);
+        tasks.spawn_on(import::keep_import(shared.clone(), tools, recorder), runtime);
         tasks.spawn_on(keep_users(shared.clone()), runtime);
         tasks.spawn_on(keep_password(shared.clone(), AdminPassword::new(&settings.state_dir), keys), runtime);
         Self { shared, _tasks: tasks }

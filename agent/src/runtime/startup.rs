@@ -122,12 +122,19 @@ pub(super) async fn start<M: Machine>(
     let transfers_data =
         super::consolidation::protect(account.client.clone(), &settings.namespace, settings.pod.to_string());
     let tools = member::ThroughLauncher(executor.launcher.clone());
-    let access = AccessTasks::start(settings, account.client.clone(), keys.ring(), tools, &executor.driver_runtime);
+    let mut vitals = Vitals::new(clock.clone());
+    let access = AccessTasks::start(
+        settings,
+        account.client.clone(),
+        keys.ring(),
+        tools,
+        vitals.recorder(),
+        &executor.driver_runtime,
+    );
     let tools = member::ThroughLauncher(executor.launcher.clone());
     let standby = super::standby::Standby::start(settings, account.client.clone(), tools);
     spawn_permission_check(account, executor.events.clone());
     let probe_target = spawn_probes(&executor, pilot.durable());
-    let mut vitals = Vitals::new(clock.clone());
     if machine.has_real_volume() {
         vitals.watch_volume(&settings.state_dir);
         vitals.watch_old_data(settings.driver.as_ref());

@@ -4,23 +4,31 @@ use super::{READ_FILES_EVERY, Shared, origin};
 use crate::access::import::{ImportStore, StateError, source};
 use crate::access::secrets::Secrets;
 use crate::runtime::member::ThroughLauncher;
+use crate::runtime::vitals::Recorder;
 use bootstrap::internal::SourceServer;
 use driver_core::internal::import::agent::{self, ImportDriver};
 use driver_core::internal::import::{Failure, Import, Outcome, Progress, Reply, Source, Step};
 use policies::internal::{Activity, IMPORT_BLOCKED, IMPORT_CONDITIONS, Running};
+use protocol::internal::import_claim::{Answer, ImportReport};
+use protocol::record::ClusterRecord;
 use std::sync::Arc;
 use std::time::Duration;
+use steps::internal::health::Measurement;
 use tokio::time::{Instant, sleep};
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
 /// An administrator may lift the fence by hand while the API is down, so an older proof does not open the copy.
 const PROOF_LASTS: Duration = Duration::from_secs(10);
+const POLL_CLAIM_EVERY: Duration = Duration::from_millis(100);
+/// Long enough for the election of another coordinator.
+const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+const UNANSWERED: &str = "the coordinator has not answered: check `pilot status`, and finish any upgrade of the pilots";
 const REMOVED: &str = "`follow` was removed during the import, so the source may still be fenced or keep its log for this \
     cluster: put it back, and run `pilot follow cancel`";
 
-pub(super) async fn keep_import(shared: Arc<Shared>, tools: ThroughLauncher) {
+pub(super) async fn keep_import(shared: Arc<Shared>, tools: ThroughLauncher, recorder: Recorder) {
     let Some(driver) = shared.driver.imports() else { return };
-    let mut task = Task { shared: &shared, driver, tools, cluster: None, is_active: false };
+    let mut task = Task { shared: &shared, driver, tools, recorder, cluster: None, is_active: false };
     let mut failures_in_a_row = 0;
     loop {
         match task.pass().await {
@@ -40,6 +48,7 @@ struct Task<'a> {
     shared: &'a Shared,
     driver: &'a dyn ImportDriver,
     tools: ThroughLauncher,
+    recorder: Recorder,
     /// The cluster's ID, once it has been read.
     cluster: Option<String>,
     is_active: bool,
@@ -55,6 +64,7 @@ impl Task<'_> {
 
     fn publish(&mut self, import: &Import) {
         if self.cluster.as_ref() == Some(&import.cluster) {
+            self.recorder.record(Measurement::Import(Some(import.report())));
             self.is_active = !import.is_at_rest();
             self.shared.note_import(&import.source, import.step.is_open());
             self.raise(Some(import.condition()));
@@ -73,6 +83,7 @@ impl Task<'_> {
         };
         let wanted = secrets.as_ref().and_then(|secrets| secrets.spec.follow.as_ref());
         let (Some(secrets), Some(wanted)) = (&secrets, wanted) else {
+            self.recorder.record(Measurement::Import(None));
             let is_abandoned = self.is_active && member.borrow().is_primary;
             self.is_active = is_abandoned;
             self.raise(is_abandoned.then(|| (IMPORT_BLOCKED, REMOVED.to_owned())));
@@ -83,6 +94,10 @@ impl Task<'_> {
         let now = *member.borrow_and_update();
         if (now.serves || now.is_fenced_primary) && self.cluster.is_none() {
             self.cluster = Some(store.cluster_id().await?);
+        } else if self.cluster.is_none() {
+            // The claim must outlast a restart of all servers. A new cluster has no state to read yet.
+            let formed = store.cluster_state().await.ok().filter(ClusterRecord::is_formed);
+            self.cluster = formed.map(|record| record.cluster.to_string());
         }
         if now.is_primary {
             return self.work(&store, secrets, &wanted.server).await;
@@ -92,6 +107,8 @@ impl Task<'_> {
             if now.is_fenced_primary && !import.is_at_rest() {
                 return self.work_fenced(&store, secrets, &wanted.server).await;
             }
+        } else {
+            self.recorder.record(Measurement::Import(None));
         }
         // Either way, the next pass looks again.
         let _ = tokio::time::timeout(READ_FILES_EVERY, member.changed()).await;
@@ -104,6 +121,13 @@ impl Task<'_> {
         self.publish(&import);
         if import.step == Step::Check && !import.origin_checked {
             return self.check_origin(store, &import).await;
+        }
+        let answer = tokio::select! {
+            answer = await_answer(store, import.report()) => answer?,
+            () = superseded(store, &import, || None) => return Ok(()),
+        };
+        if answer != Answer::Granted {
+            return self.wait(store, |stored| stored.heed(import.sequence, &answer)).await;
         }
         // A server that misses a probe under the load of a copy is still the primary. A successor claims the import.
         let result = tokio::select! {
@@ -178,6 +202,23 @@ impl Task<'_> {
         }
         Ok(reply)
     }
+}
+
+/// Waits until the coordinator has recorded the claim, or a reason against it.
+async fn await_answer(store: &ImportStore, report: ImportReport) -> Result<Answer, StateError> {
+    if report.begun {
+        return Ok(Answer::Granted);
+    }
+    let started = Instant::now();
+    while started.elapsed() < ANSWER_WITHIN {
+        let answer = report.answer(&store.cluster_state().await?);
+        if answer != Answer::Pending {
+            return Ok(answer);
+        }
+        // The answer usually comes at once, but an older coordinator gives none.
+        sleep((started.elapsed() / 10).max(POLL_CLAIM_EVERY)).await;
+    }
+    Ok(Answer::Waits(UNANSWERED.to_owned()))
 }
 
 /// Returns once a user or another pilot has moved the import on. Until then, it records the progress.

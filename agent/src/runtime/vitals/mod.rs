@@ -40,14 +40,14 @@ pub(super) struct Vitals {
 
 /// A probe's end of the queue.
 #[derive(Clone)]
-struct Recorder {
+pub(super) struct Recorder {
     queue: mpsc::Sender<(Timestamp, Measurement)>,
     clock: SharedClock,
 }
 
 impl Recorder {
     /// Returns false once the pilot has stopped.
-    fn record(&self, measurement: Measurement) -> bool {
+    pub(super) fn record(&self, measurement: Measurement) -> bool {
         let now = Timestamp::from_millis(Millis::from(self.clock.boot()).0);
         self.queue.send((now, measurement)).is_ok()
     }
@@ -65,6 +65,11 @@ impl Vitals {
             failover_mode: None,
             backup_pause: None,
         }
+    }
+
+    /// For a task that reports through the member's health.
+    pub(super) fn recorder(&self) -> Recorder {
+        self.recorder.clone()
     }
 
     /// Starts measuring the volume that holds the pilot's state directory.
