@@ -172,7 +172,8 @@ fn run(cli: Cli) -> Result<ExitCode, String> {
             return block(up::run_with(database, options));
         }
         Command::Chaos(arguments) => {
-            return run_chaos(chaos::main(arguments, chaos::Globals { dir: cli.dir, json: cli.json, octet: cli.octet }));
+            let globals = chaos::Globals { dir: cli.dir, json: cli.json, octet: cli.octet };
+            return run_chaos(chaos::main(arguments, globals));
         }
         Command::Site(arguments) => return run_chaos(chaos::life::run_site(arguments, dir()?)),
         Command::Scale { replicas } => Order::Scale { replicas },
