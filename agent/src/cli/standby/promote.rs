@@ -11,6 +11,7 @@ use crate::cli::state::ClusterState;
 use crate::cli::text::quiet;
 use crate::cli::{Done, say};
 use clap::Args;
+use policies::internal::Activity;
 use policies::job::backup::time;
 use protocol::backup::{Step, Task};
 use protocol::internal::standby::{Change, CopyReport, PromotionGoal, Site, SiteRole};
@@ -109,6 +110,10 @@ pub(in crate::cli) async fn promote(mut standby: SiteHandle, kube: &KubeArgs, ar
         ));
     }
     if !resumes {
+        standby.admit(Activity::Promotion).await?;
+        if let Some(source) = &source {
+            source.admit(Activity::Demotion).await?;
+        }
         let (goal, effect) = plan(&standby.members().await?, is_planned, args.to)?;
         standby.confirm(&format!("{} will become the primary site. {effect}", standby.title()), yes).await?;
         standby.request(Change::Promote(goal)).await?;
