@@ -62,10 +62,8 @@ fn withholds_label(cx: &Context<'_>, name: &PilotName) -> bool {
     let report = cx.world.admin(name).and_then(|report| report.standby.as_ref());
     if !Entry::SITE.is_readable(cx.record) {
         // Only the members' own copies can tell. A site that serves must still fail over, and a closed one must not open.
-        return match report {
-            Some(report) => report.fenced || report.site.is_fenced() || cx.world.database.labels.is_empty(),
-            None => !cx.world.database.labels.contains_key(name),
-        };
+        let is_fenced = report.is_some_and(|report| report.fenced || report.site.is_fenced());
+        return is_fenced || cx.world.database.labels.is_empty();
     }
     let site = Site::of(&cx.record.jobs);
     site.is_fenced() && (site.successor.is_none() || report.is_none_or(|report| report.fenced))

@@ -5,6 +5,7 @@ use crate::assess::availability;
 use crate::plan::{Act, Plan, Rule, Verdict};
 use crate::world::{GivenImage, Outranked, PodFacts, SidecarFacts, World};
 use protocol::id::{Generation, PilotName};
+use protocol::internal::entry;
 use protocol::internal::spares::vacancies;
 use protocol::report::Role;
 use std::cmp::Reverse;
@@ -70,8 +71,10 @@ pub(crate) fn upgrade(plan: &mut Plan, world: &World) -> Result<Option<Plan>, Ou
     });
     let Some(next) = next else { return Ok(None) };
     let (name, _, sidecar) = next;
+    // No work ends while the cluster state is unreadable, and the new image is the remedy for that.
     if sidecar.waits.is_none()
         && let Some(facts) = &world.record
+        && entry::check(&facts.record).is_ok()
         && let Some(why) = Running::of(&facts.record).paused(world.is_paused()).wait_reason(Activity::PilotUpdate)
     {
         plan.note(Verdict::Wait, name, Rule::PilotsInPlace, format!("the pilot image update waits, because {why}"));

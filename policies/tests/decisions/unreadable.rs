@@ -2,7 +2,7 @@
 
 use crate::log_archive::{backed_up, has_condition, surveys, task};
 use crate::voters::{Cluster, serving};
-use crate::world::{name, pilot};
+use crate::world::{given, name, pilot, plan, record, rewritten, with_pilots};
 use policies::job::backup::overview;
 use protocol::internal::standby::{Site, SiteRole};
 use protocol::primary::RoleLabel;
@@ -78,10 +78,10 @@ fn unreadable_site_is_neither_primary_nor_replaced() {
 #[test]
 fn serving_cluster_fails_over_while_its_site_is_unreadable() {
     let mut cluster = with_unreadable_site(SiteRole::Primary);
+    // The successor may have lost its label during the election.
+    cluster.facts.labels.remove(&name(1));
     for member in [0, 1] {
-        let standby = cluster.admin(member).standby.take();
         *cluster.admin(member) = serving(member == 1);
-        cluster.admin(member).standby = standby;
     }
     cluster.settle();
     assert_eq!(cluster.facts.labels.get(&name(1)), Some(&RoleLabel::Primary));
@@ -94,4 +94,15 @@ fn unreadable_mark_of_a_restore_keeps_the_pods_unready() {
     pilot(&mut cluster.world, 1).jobs.backup.get_or_insert_default().restoring = true;
     let record = cluster.record().clone();
     assert!(overview(&cluster.world, &record).expect("an overview").restoring);
+}
+
+#[test]
+fn pilots_are_upgraded_beside_work_that_cannot_end() {
+    let mut world = with_pilots(&[0, 1, 2], "pilot:1", "pilot:2");
+    // An unreadable claim counts as a cut-over.
+    for key in ["spares", "importClaim"] {
+        record(&mut world).later.insert(key.to_owned(), json!(7));
+    }
+    *record(&mut world) = rewritten(&plan(&world)).expect("the condition").clone();
+    assert!(given(&world).is_some());
 }
