@@ -30,12 +30,25 @@ pub(super) async fn require(cluster: &Cluster, wanted: Activity) -> Result<(), A
         let Some(conflict) = Running::of(&record).paused(is_paused(cluster)).with(stage).refusal(wanted) else {
             return Ok(());
         };
-        let is_outdated = stage.is_none() && matches!(conflict.running, Activity::Import | Activity::CutOver);
+        let is_outdated = stage.is_none() && is_import(&conflict);
         if !is_outdated || started.elapsed() > RELEASED_WITHIN {
             return Err(conflict.into());
         }
         tokio::time::sleep(POLL_EVERY).await;
     }
+}
+
+/// Fails if an import refuses a request that the coordinator answers itself, because an older coordinator would accept it.
+pub(super) async fn require_beside_import(cluster: &Cluster, wanted: Activity) -> Result<(), Conflict> {
+    match require(cluster, wanted).await {
+        Err(AdmissionError::Conflict(conflict)) if is_import(&conflict) => Err(conflict),
+        // The coordinator records any other refusal as the request's outcome, and the user need not be allowed to read imports.
+        Ok(()) | Err(AdmissionError::Conflict(_) | AdmissionError::State(_)) => Ok(()),
+    }
+}
+
+fn is_import(conflict: &Conflict) -> bool {
+    matches!(conflict.running, Activity::Import | Activity::CutOver)
 }
 
 fn is_paused(cluster: &Cluster) -> bool {

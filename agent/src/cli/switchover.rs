@@ -1,11 +1,12 @@
 //! `pilot switchover`.
 
-use super::cluster::KubeArgs;
+use super::cluster::{Cluster, KubeArgs};
 use super::request::RequestArgs;
 use super::source::Source;
 use super::text::quiet;
-use super::{AskArgs, Done, say};
+use super::{AskArgs, Done, admission, say};
 use clap::{Args, Command};
+use policies::internal::Activity;
 use policies::job::outcome;
 use protocol::admin::{AdminReports, MemberRole};
 use protocol::id::PilotName;
@@ -55,6 +56,9 @@ pub(super) async fn run(args: SwitchoverArgs) -> Done {
         }
         (None, primary) => SwitchoverRequest::away_from(id, primary?),
     };
+    let cluster = Cluster::connect(&target.kube, target.cluster.as_deref()).await?;
+    let admitted = admission::require_beside_import(&cluster, Activity::Switchover).await;
+    admitted.map_err(|conflict| format!("the switchover is refused, because {conflict}"))?;
     let value = request.to_string();
     let is_handled = |record: &ClusterRecord| outcome(&record.jobs, SWITCHOVER, &value).is_some();
     let Some(record) = target.send(SWITCHOVER, Some(&value), is_handled).await? else {

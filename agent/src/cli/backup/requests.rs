@@ -4,8 +4,8 @@ use super::view::{self, print};
 use super::{Target, Wait};
 use crate::cli::cluster::Cluster;
 use crate::cli::text::quiet;
-use crate::cli::{Done, objects};
-use policies::internal::is_automatic_backup;
+use crate::cli::{Done, admission, objects};
+use policies::internal::{Activity, RestorePhase, is_automatic_backup};
 use policies::job::backup::describe;
 use policies::job::backup::request::{ANNOTATION, CANCEL_ANNOTATION, ExtendedRequest, RELEASE_ANNOTATION, is_pending};
 use protocol::backup::{Action, BackupsRecord, LATEST, Step, Summary, Work};
@@ -78,12 +78,18 @@ async fn annotate(cluster: &Cluster, name: &str, value: Option<&str>) -> Result<
 
 pub(super) async fn submit(target: &Target, annotation: impl serde::Serialize, wait: &Wait) -> Done {
     let text = json!(annotation).to_string();
-    let request = ExtendedRequest::parse(&text)?.request;
+    let ExtendedRequest { request, dry_run, .. } = ExtendedRequest::parse(&text)?;
     let cluster = target.connect().await?;
     if let (Action::Delete, Some(name)) = (request.action, &request.backup)
         && let Err(unlisted) = listed(&state(&cluster).await?.record, name)
     {
         eprintln!("warning: {unlisted}. It is deleted only if this cluster's folder in the destination has it");
+    }
+    if request.action.restores() {
+        let work = Work { action: request.action, only: request.only.clone(), ..Work::default() };
+        let wanted = Activity::wanted_by(&work, dry_run, RestorePhase::Queued);
+        let admitted = admission::require_beside_import(&cluster, wanted).await;
+        admitted.map_err(|conflict| format!("the restore is refused, because {conflict}"))?;
     }
     annotate(&cluster, ANNOTATION, Some(&text)).await?;
     if wait.no_wait {

@@ -178,7 +178,7 @@ impl Activity {
     pub(crate) const REBUILDS: &[Self] = &[Self::Rebuild, Self::RebuildAwaited];
 
     /// What a backup task asks as. `phase` is the one that it would enter if it is a restore.
-    pub(crate) fn wanted_by(work: &Work, is_dry_run: bool, phase: RestorePhase) -> Self {
+    pub fn wanted_by(work: &Work, is_dry_run: bool, phase: RestorePhase) -> Self {
         let adds_a_part = TaskKind::decode(work) == TaskKind::Restore && !work.only.is_empty();
         if is_dry_run || adds_a_part { Self::SideRestore } else { Self::of_task(work, phase) }
     }
