@@ -34,6 +34,7 @@ class Site:
         self.directory = directory
         self.database = database
         self.members = members
+        self.name_in_bucket = database
         self.gateway = Gateway(minio, self.name)
         self.kubeconfig = directory / "kubeconfig-admin"
         self.environment = {**os.environ, "KUBECONFIG": str(self.kubeconfig)}
@@ -87,7 +88,7 @@ class Site:
     def point_at(self, source: "Site", **changes: object) -> None:
         """Sets `follow.archive`, and restarts the pilots if that is a change."""
         self.copy_keys(source)
-        follow = {"CLUSTER": self.database, **self.storage(source.name, self.source_keys), **changes}
+        follow = {"CLUSTER": source.name_in_bucket, **self.storage(source.name, self.source_keys), **changes}
         if follow != self.follow:
             self.write_variables(follow)
             if self.process:
@@ -115,6 +116,12 @@ class Site:
                 os.kill(pid, signal.SIGKILL)
         self.process.wait()
         self.process = None
+
+    def wipe(self) -> None:
+        """Loses the site, apart from its values, its Secrets and its bucket."""
+        self.cut_power()
+        kept = {"sandbox.json", "policy.yaml", "pilot.env", "secrets", self.keys.name, self.source_keys.name}
+        run("rm", "-rf", *(path for path in self.directory.iterdir() if path.name not in kept))
 
     def sandbox(self, *arguments: object) -> str:
         return run("sandbox", "--dir", self.directory, *arguments)

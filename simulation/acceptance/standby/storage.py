@@ -59,6 +59,9 @@ class Gateway(ThreadingHTTPServer):
         self.url = f"http://{minio.host}:{self.server_port}"
         self.reaches_own = True
         self.reaches_others = True
+        self.serves_chunks = threading.Event()
+        self.serves_chunks.set()
+        self.holds_chunk = threading.Event()
         self.reads: list[str] = []
         self.refused_writes: list[str] = []
         threading.Thread(target=self.serve_forever, daemon=True).start()
@@ -94,6 +97,10 @@ class Relay(BaseHTTPRequestHandler):
             self.server.reads.append(self.path)
         elif not self.server.reaches_own:
             raise ConnectionAbortedError
+        if self.command == "GET" and "/chunks/" in self.path.split("?")[0] and not self.server.serves_chunks.is_set():
+            self.server.holds_chunk.set()
+            self.server.serves_chunks.wait()
+            self.server.holds_chunk.clear()
         self.forward(body)
 
     def forward(self, body: bytes) -> None:
