@@ -28,9 +28,9 @@ class Target:
             self.process = subprocess.Popen(up, stdout=events)
         os.environ["KUBECONFIG"] = str(directory / "kubeconfig-admin")
 
-    def await_ready(self) -> None:
+    def await_ready(self, password: str = PASSWORD) -> None:
         eventually("the sandbox", lambda: '"ready"' in self.events.read_text(), 600)
-        self.secret("clerk", username="clerk", password=PASSWORD)
+        self.secret("clerk", username="clerk", password=password)
         run("kubectl", "annotate", "secret", "clerk", f"pilotmesh.io/user-of={self.name}")
         self.point_at_source()
 
