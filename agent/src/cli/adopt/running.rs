@@ -10,7 +10,7 @@ use protocol::record::ClusterRecord;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Busy {
     #[error("the pilots cannot be removed, because {0}")]
-    Running(#[from] Conflict),
+    Running(Conflict),
     #[error("cannot tell what is running, because {0} is unreadable ({1}): use the pilots' version of `pilot`")]
     Unreadable(Key, String),
 }
@@ -29,5 +29,5 @@ pub(super) fn admit_undo(cluster: &str, seen: &Objects) -> Result<(), Busy> {
     // An import holds no claim under an older coordinator, or while it cleans up its source. It still needs its pilot.
     let is_importing = seen.find(&import).is_some_and(|stored| stored["data"]["active"] == "true");
     let running = Running::of(&record).with(is_importing.then_some(Activity::Import));
-    Ok(running.admit(Activity::AdoptionUndo)?)
+    running.admit(Activity::AdoptionUndo).map_err(Busy::Running)
 }
