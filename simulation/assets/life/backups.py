@@ -50,14 +50,14 @@ def choose_time(world: World, random: Random, is_away: bool = False) -> tuple[fl
     def is_listed(moment: float) -> bool:
         return any(start <= moment <= end for start, end in ranges)
 
-    writes = [(round(at, 3), write.place) for at, write in acknowledgements(world.sales.ledger.writes)]
-    away = [at for at, place in writes if place.startswith(world.other_site.name)]
-    times = away if is_away else [at for at, _ in writes]
+    ledger = world.sales.ledger
+    times = ledger.times_away_from(world.primary.name) if is_away else [at for at, _ in acknowledgements(ledger.writes)]
     listed = list(filter(is_listed, times))
     if (is_away or random.random() < 0.8) and listed:
         times = listed
-    moment = times[int(random.random() * len(times))]
-    place = next(place for at, place in writes if at == moment)
+    chosen = times[int(random.random() * len(times))]
+    place = ledger.place_at(chosen)
+    moment = round(chosen, 3)
     world.note(f"restoring {world.primary.name} to {format_time(moment)}, when {place} served")
     return moment, is_listed(moment)
 

@@ -41,6 +41,7 @@ def await_ready(world: World, found: Import) -> None:
         status = world.primary.following()
         if status.get("databases") != [found.application.name] or status["step"] != "ready":
             raise Failed(str(status))
+        found.is_online = status["online"]
         return True
 
     eventually(Check.ONE_SITE, f"the import of {found.application.name} to be ready", is_ready)

@@ -2,7 +2,7 @@
 
 import math
 from dataclasses import dataclass, field
-from itertools import pairwise
+from itertools import dropwhile, pairwise
 
 from verdicts import Check, format_time, require
 
@@ -79,6 +79,11 @@ class Ledger:
     def place_at(self, moment: float) -> str | None:
         places = [write.place for at, write in acknowledgements(self.writes) if at <= moment]
         return places[-1] if places else None
+
+    def times_away_from(self, place: str) -> list[float]:
+        """When other places acknowledged writes, after this one's first."""
+        since_first = dropwhile(lambda pair: pair[1].place != place, acknowledgements(self.writes))
+        return [at for at, write in since_first if write.place != place]
 
     def check_rows(self, what: str, found: set[int], expected: Rows) -> None:
         lost = expected.required - found

@@ -55,7 +55,6 @@ def promote_command(source: Cluster) -> list[str]:
 
 def move(world: World, _random: Random) -> None:
     new = standby(world)
-    world.note(f"moving from {world.primary.name} to {new.name}")
     world.expect_at(new)
     with world.measuring("move", world.sales):
         world.under_way.set()
@@ -64,6 +63,7 @@ def move(world: World, _random: Random) -> None:
 
 def complete_move(world: World, new: Cluster) -> None:
     old = world.primary
+    world.note(f"moving from {old.name} to {new.name}")
     try:
         new.pilot(*promote_command(old))
     except Refused as refusal:
@@ -73,8 +73,12 @@ def complete_move(world: World, new: Cluster) -> None:
         new.pilot(*promote_command(old))
     require_role(new, "primary")
     require_role(old, "demoted")
-    require(not world.running_import, Check.ONE_SITE, f"the move has left an import behind at the fenced {old.name}")
     world.serve_at(new)
+    if found := world.running_import:
+        # An offline import has neither a copy nor anything on its source before the cut-over.
+        require(not found.is_online, Check.ONE_SITE, f"the move has left an import behind at the fenced {old.name}")
+        eventually(Check.ONE_SITE, f"the import at {old.name} to end", lambda: old.pilot("follow", "cancel", "--yes"))
+        found.is_running = False
 
 
 def abort_move(world: World, random: Random) -> None:
@@ -97,8 +101,8 @@ def abort_move(world: World, random: Random) -> None:
 
 
 def restore_away(world: World, random: Random) -> None:
-    """Restores a copy to a time at which the other site served."""
-    writes = world.sales.ledger.writes
-    if not any(write.acknowledged and write.place.startswith(world.other_site.name) for write in writes):
+    """Restores a copy to a time between a move and the move back."""
+    while not world.sales.ledger.times_away_from(world.primary.name):
         complete_move(world, standby(world))
+        world.check()
     backups.restore_copy(world, random, is_away=True)

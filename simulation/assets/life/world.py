@@ -26,6 +26,7 @@ class Import:
     source: Source
     application: Application
     is_running: bool = True
+    is_online: bool = True
 
     def was_at_source(self, moment: float) -> bool:
         return self.application.ledger.place_at(moment) == self.source.name
