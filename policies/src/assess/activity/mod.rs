@@ -26,9 +26,9 @@ pub enum Activity {
     Decommission,
     /// A join or decommission in a database whose members each back up their own share. It asks as both.
     RingChange,
-    /// A rollout's restart of a member that serves.
+    /// A rollout's restart of a member that may be serving.
     Restart,
-    /// A rollout's restart of a member that does not serve. Once it is open, it is a [`Self::Restart`].
+    /// A rollout's restart of a member that is down. Once it is open, it is a [`Self::Restart`].
     HealingRestart,
     /// The replacement of a member whose data is lost.
     Replacement,

@@ -75,8 +75,9 @@ fn open_restart(cx: &Context<'_>, plan: Plan, next: &Outdated<'_>) -> Decision {
     cx.open_operation(plan, kind, Rule::RollInBudget, fact)
 }
 
+/// A member that has missed a probe, or whose pilot has restarted, needs no healing.
 fn admitted(cx: &Context<'_>, next: &Outdated<'_>) -> Check {
-    let wanted = if next.health.serves { Activity::Restart } else { Activity::HealingRestart };
+    let wanted = if next.health.may_serve { Activity::Restart } else { Activity::HealingRestart };
     guard::admitted(&Running::observed(cx.world, cx.record), wanted)
 }
 

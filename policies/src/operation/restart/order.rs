@@ -23,7 +23,7 @@ pub(super) struct Health {
     /// It serves and its peers see it up. An unavailable member may need the new pod, and uses up the budget meanwhile.
     pub(super) serves: bool,
     /// False if it and its peers agree that it is down. The other unavailable members may be waiting for it.
-    may_serve: bool,
+    pub(super) may_serve: bool,
 }
 
 /// The member to restart next.
