@@ -1,6 +1,7 @@
 //! What a coordinator decides in the situations an operator would name, one world and one plan each.
 
 mod absences;
+mod activities;
 mod automation;
 mod backup_take_over;
 mod candidates;
@@ -11,6 +12,7 @@ mod documents;
 mod downtimes;
 mod etcd;
 mod failing_joins;
+mod import_claims;
 mod joins;
 mod leaves;
 mod log_archive;

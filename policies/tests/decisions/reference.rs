@@ -9,7 +9,7 @@ fn docs(name: &str) -> PathBuf {
 
 /// Compares a generated text with the committed file; writes it instead where that was asked for.
 #[allow(clippy::disallowed_methods, reason = "a test may read and write files; the crate may not")]
-fn check(name: &str, generated: &str) {
+pub(crate) fn check(name: &str, generated: &str) {
     let path = docs(name);
     if std::env::var_os("REGENERATE").is_some() {
         let written = std::fs::create_dir_all(docs("")).and_then(|()| std::fs::write(&path, generated));

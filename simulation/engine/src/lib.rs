@@ -6,6 +6,8 @@
 #[doc(hidden)]
 pub mod internal {
     pub use crate::world::fault::volumes::{break_volume, coordinator, damage_data, measure_health, primary};
+    pub use crate::world::moves::import::{ImportModel, SourceModel, follow_server, import, import_mut};
+    pub use crate::world::moves::site::{change_site, follow_archive};
 
     /// The limit of the cluster's PodDisruptionBudget.
     pub fn max_unavailable(world: &crate::world::World) -> Option<u64> {

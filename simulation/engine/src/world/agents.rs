@@ -265,6 +265,7 @@ impl World {
                 let Some(agent) = self.agents.get(&life) else { return };
                 let pod = agent.place.clone();
                 self.tell(format!("{pod} hands the primary role to {}", successor.name));
+                self.judge_disruption("a hand-over");
                 self.model.hand_over(self, &pod, life, id, &successor);
                 self.step(life, Step::MemberAsked);
             }
@@ -605,10 +606,14 @@ impl World {
         }
     }
 
-    fn report_probe(&mut self, life: Life, state: DatabaseState, admin: Option<AdminReport>) {
+    fn report_probe(&mut self, life: Life, state: DatabaseState, mut admin: Option<AdminReport>) {
+        if let Some(standby) = self.standby_report(life) {
+            admin.get_or_insert_default().standby = Some(standby);
+        }
         if let Some(agent) = self.agents.get_mut(&life) {
             agent.admin = admin;
         }
+        self.run_import(life);
         self.hear(life, Event::Database(Box::new(state)));
     }
 

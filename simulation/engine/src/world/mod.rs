@@ -17,6 +17,7 @@ mod launchers;
 pub mod marks;
 pub mod mass;
 mod mesh;
+pub(crate) mod moves;
 pub mod noticed;
 pub mod outcome;
 mod pods;
@@ -265,6 +266,7 @@ pub struct World {
     /// The backup destination.
     pub backups: database::backups::BackupModel,
     pub(crate) maintenance: database::maintenance::Maintenance,
+    moves: moves::Moves,
     watch: invariant::members::Watch,
     /// Who owned data on a disk that is lost.
     lost_identities: BTreeSet<DatabaseIdentity>,
@@ -344,6 +346,7 @@ impl World {
             steps: plan::Steps::default(),
             rows: database::client::Rows::default(),
             backups: Default::default(),
+            moves: moves::Moves::default(),
             pieces: BTreeMap::new(),
             maintenance: Default::default(),
             watch: invariant::members::Watch::default(),

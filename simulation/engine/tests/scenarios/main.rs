@@ -1,5 +1,6 @@
 //! Named runs of the simulator: what must hold, as sentences. The invariants are checked after every step of each.
 
+mod activities;
 mod adoption;
 mod backups;
 mod cores;

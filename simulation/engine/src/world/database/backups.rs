@@ -36,7 +36,7 @@ pub struct BackupModel {
 }
 
 impl BackupModel {
-    fn apply(&mut self, StepRun { task, host, .. }: StepRun, volume: Uid) -> Result<Summary, Failure> {
+    fn apply(&mut self, StepRun { task, host, .. }: StepRun, volume: Uid, reseeds: bool) -> Result<Summary, Failure> {
         if let Some((_, failure)) = self.failing.as_ref().filter(|(step, _)| *step == task.step) {
             return Err(failure.clone());
         }
@@ -45,7 +45,13 @@ impl BackupModel {
         let restored = |step: RestoreStep| finished(step.assignment_id(&id), step.step());
         let all_have = |step| restored(step) >= task.members;
         let mut name = task.work.backup.clone();
+        let promotes = matches!(TaskKind::decode(&task.work), TaskKind::Promotion { .. });
         let is_safe = match (RestoreStep::of(&task), task.step) {
+            (Some(RestoreStep::Fetch), _) if promotes => true,
+            (Some(RestoreStep::Recheck), _) if promotes => all_have(RestoreStep::Fetch),
+            (Some(RestoreStep::Confirm), _) if promotes => all_have(RestoreStep::Recheck),
+            // The reseed takes the place of the step before.
+            (Some(RestoreStep::Load), _) if reseeds => all_have(RestoreStep::Recheck),
             (Some(RestoreStep::Pin), _) => true,
             (Some(RestoreStep::Plan), _) => restored(RestoreStep::Pin) == 1,
             (Some(RestoreStep::Fetch), _) => all_have(RestoreStep::Plan),
@@ -121,7 +127,10 @@ impl World {
             }
             BackupCall::Run(run) => {
                 self.tell(format!("{pod} ends {:?} of {}", run.task.step, run.task.id));
-                self.backups.apply(*run, volume)
+                if RestoreStep::of(&run.task) == Some(RestoreStep::Fetch) {
+                    self.model.stage_restore(self, &volume, life, &run.task.id);
+                }
+                self.backups.apply(*run, volume, self.model.traits().reseeds)
             }
         };
         self.hear(life, Event::Backup(BackupReply::Ended(result)));

@@ -17,7 +17,7 @@ use policies::database::DatabaseTraits;
 use policies::world::Capabilities;
 use protocol::admin::{AdminReport, Goal};
 use protocol::database::{DatabasePhase, DatabaseState};
-use protocol::id::{DatabaseIdentity, PilotName, Uid};
+use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid};
 use protocol::job::{Job, JobKind};
 use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
@@ -166,6 +166,9 @@ pub(crate) trait DatabaseModel: Sync + RefUnwindSafe {
     fn call_named(&self, world: &mut World, _pod: &PilotName, life: Life, local: u64, call: &NamedCall) {
         world.end_admin_call(life, local, Err(format!("the model does not support `{call}`")));
     }
+
+    /// Stages the data of a restore or promotion that ends in a reseed. The member's present data stands in for it.
+    fn stage_restore(&self, _world: &mut World, _claim: &Uid, _life: Life, _task: &OperationId) {}
 
     /// Makes the staged data this volume's data, before every start of the first member of a reseed.
     fn install_staged(&self, _world: &mut World, _pod: &PilotName, _claim: &Uid) -> Result<(), String> {

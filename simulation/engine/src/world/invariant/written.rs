@@ -97,8 +97,12 @@ impl World {
         if let Call::Scale(set, size) = call {
             self.judge_size(from, record, set.name(), size.now);
         }
+        if let Call::GiveImage { .. } = call {
+            self.judge_disruption("the upgrade of a pilot");
+        }
         let changes = if let Call::ReplaceRecord(_, after) = call {
             self.judge_leaver(from, record, after);
+            self.judge_moves(record, after);
             self.model.judge_record(self, record, after);
             changes_anything(record, after)
         } else if let Call::EvictPod(target) | Call::StampPod(target) = call {

@@ -9,6 +9,7 @@ use crate::world::{Happening, World};
 use policies::replace::DATA_LOST;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid, Voter};
 use protocol::internal::operation::OperationKind;
+use protocol::internal::spares::vacancies;
 use protocol::record::ClusterRecord;
 use std::collections::{BTreeMap, BTreeSet};
 use steps::event::Event;
@@ -35,6 +36,8 @@ pub(super) struct Recovery {
     staged: BTreeMap<Uid, Staged>,
     /// The members that recoveries have retired.
     retired: BTreeSet<DatabaseIdentity>,
+    /// The minority that a restore has gone on without. Such a member may start once more, but finds no majority.
+    left_out: BTreeSet<DatabaseIdentity>,
     /// The number of entries that the chosen survivor had when it was retired.
     promised: u64,
     /// The first member of the recovered cluster, once its data is installed.
@@ -63,6 +66,14 @@ impl World {
         self.consensus.recovery.staged.insert(claim, copy);
         self.marks.mark("a survivor copies its data");
         self.after(STAGES_FOR, Happening::Hear(life, Box::new(Event::Local { id: local, result: Ok(()) })));
+    }
+
+    /// Records that this volume has the data of a restore.
+    pub(crate) fn note_staged_restore(&mut self, claim: &Uid, life: Life, task: &OperationId) {
+        let Some(data) = self.volumes.get(claim).and_then(|volume| volume.data.as_ref()) else { return };
+        let entries = data.log.as_ref().map_or(0, |log| log.entries);
+        let copy = Staged { operation: task.clone(), entries, written: data.written, pilot: life, ready: self.now };
+        self.consensus.recovery.staged.insert(claim.clone(), copy);
     }
 
     /// The recovery for which this volume has a complete copy.
@@ -123,9 +134,9 @@ impl World {
         }
     }
 
-    /// Whether a recovery has retired this member, although the old cluster may still list it.
+    /// Whether a reseed has retired this member, although the old cluster may still list it.
     pub(crate) fn is_retired_by_recovery(&self, identity: &DatabaseIdentity) -> bool {
-        self.consensus.recovery.retired.contains(identity)
+        self.consensus.recovery.retired.contains(identity) || self.consensus.recovery.left_out.contains(identity)
     }
 
     /// Whether the first member of the open recovery has lost both its data and the copy.
@@ -149,13 +160,20 @@ impl World {
         if before.intent.as_ref().is_some_and(|open| open.operation == *operation) {
             return;
         }
-        if !self.oracle.approved.contains(operation.as_str()) {
-            self.oracle.broken(Rule::Approve, format!("{operation} begins without an approval"));
+        // A restore is approved as a task, and goes back in time on purpose.
+        let mut promised = 0;
+        if OperationKind::decode(operation) == OperationKind::Recover {
+            if !self.oracle.approved.contains(operation.as_str()) {
+                self.oracle.broken(Rule::Approve, format!("{operation} begins without an approval"));
+            }
+            if let Some(why) = self.why_recovery_is_wrong(before, operation, first) {
+                self.oracle.broken(Rule::DataStays, format!("{operation} retires all members, but {why}"));
+            }
+            promised = self.directory_of(&first.claim).map_or(0, |directory| directory.entries);
+        } else {
+            let left_out = vacancies(after).into_values().map(|(identity, _)| identity.clone());
+            self.consensus.recovery.left_out.extend(left_out);
         }
-        if let Some(why) = self.why_recovery_is_wrong(before, operation, first) {
-            self.oracle.broken(Rule::DataStays, format!("{operation} retires all members, but {why}"));
-        }
-        let promised = self.directory_of(&first.claim).map_or(0, |directory| directory.entries);
         let retired = after.retired.iter().filter(|(_, retirement)| retirement.operation == *operation);
         let recovery = &mut self.consensus.recovery;
         recovery.retired.extend(retired.map(|(identity, _)| identity.clone()));
@@ -192,7 +210,8 @@ impl World {
             let is_stray = self.pods.get(*name).is_some_and(|pod| pod.stray.is_some());
             let data = self.volumes.get(&process.claim).and_then(|volume| volume.data.as_ref());
             let is_old = self.directory_of(&process.claim).is_some_and(|directory| directory.cluster == old_cluster);
-            is_old && !is_stray && data.is_some_and(Data::is_full_member)
+            let is_left_out = self.consensus.recovery.left_out.contains(&process.identity);
+            is_old && !is_left_out && !is_stray && data.is_some_and(Data::is_full_member)
         });
         if let Some((name, process)) = running {
             let why = format!("{name} runs as {} of the old cluster, beside the recovered one", process.identity);

@@ -14,7 +14,7 @@ use policies::database::{DatabaseTraits, postgresql};
 use policies::world::Capabilities;
 use protocol::admin::{AdminReport, Goal};
 use protocol::database::DatabaseState;
-use protocol::id::{DatabaseIdentity, PilotName, Uid};
+use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid};
 use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
@@ -133,6 +133,12 @@ impl DatabaseModel for Postgresql {
                 world.end_admin_call(life, local, Err(format!("the model does not support `{call}`")));
             }
         }
+    }
+
+    fn stage_restore(&self, world: &mut World, claim: &Uid, life: Life, task: &OperationId) {
+        let Some(wal) = world.states.postgresql.disk_on(world, claim).and_then(|disk| disk.wal.clone()) else { return };
+        world.states.postgresql.copies.insert(claim.clone(), wal);
+        world.note_staged_restore(claim, life, task);
     }
 
     fn install_staged(&self, world: &mut World, pod: &PilotName, claim: &Uid) -> Result<(), String> {

@@ -1,0 +1,38 @@
+//! The members' fences and copies.
+
+use crate::world::World;
+use crate::world::agents::Life;
+use crate::world::racks::OnMachine;
+use protocol::internal::standby::{Change, CopyReport, REQUEST_KEY, Request, Site, StandbyReport};
+
+const SOURCE: &str = "east/1";
+
+/// Gives every pod `follow.archive`.
+pub fn follow_archive(world: &mut World) {
+    world.moves.sites.get_or_insert_default();
+}
+
+/// A user requests this change of the site as it is now.
+pub fn change_site(world: &mut World, change: Change) {
+    let Some(record) = world.cluster.record() else { return };
+    let request = Request { cluster: record.cluster.to_string(), serial: Site::of(&record.jobs).serial, change };
+    world.request(REQUEST_KEY, Some(&serde_json::json!(request).to_string()));
+}
+
+impl World {
+    /// Lets a member read the site if it can, and returns its part in it.
+    pub(crate) fn standby_report(&mut self, life: Life) -> Option<Box<StandbyReport>> {
+        let agent = self.agents.get(&life)?;
+        let site = self.moves.sites.as_mut()?.entry(agent.claim.clone()).or_default();
+        if !self.broken.hinders_calls(self.now, agent.place().machine()?)
+            && let Some(recorded) = self.cluster.record().map(|record| Site::of(&record.jobs))
+            && recorded.serial > site.serial
+        {
+            *site = recorded;
+        }
+        let applied = site.follows().then_some(1);
+        let copy = CopyReport { source: Some(SOURCE.to_owned()), applied, archived: applied, ..CopyReport::default() };
+        let fenced = site.is_fenced();
+        Some(Box::new(StandbyReport { site: site.clone(), fenced, copy: Some(copy), ..StandbyReport::default() }))
+    }
+}
