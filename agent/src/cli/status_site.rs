@@ -57,7 +57,7 @@ fn source(fenced: &FencedSite<'_>) -> Option<Line> {
         ));
     }
     if newest.outdated {
-        return Some(("source", Tone::Bad, "outdated: another cluster was promoted in place of it".to_owned()));
+        return Some(("source", Tone::Bad, "outdated: another cluster has taken its place".to_owned()));
     }
     let age = duration(age(newest.archived?).as_secs());
     Some(if newest.silent {

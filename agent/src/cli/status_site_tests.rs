@@ -33,7 +33,7 @@ async fn get(path: &str, role: SiteRole, copy: CopyReport) -> String {
     report.role = Some(MemberRole::Primary);
     report.available = Some(true);
     report.standby =
-        Some(Box::new(StandbyReport { fenced: site.is_fenced(), site, fence_problem: None, copy: Some(copy) }));
+        Some(Box::new(StandbyReport { fenced: site.is_fenced(), site, copy: Some(copy), ..StandbyReport::default() }));
     let admin = (0..3).map(|ordinal| (name(ordinal), Arc::new(report.clone()))).collect();
     let board = Board::new();
     board.set_member_health([(name(0), MemberHealth { commits: CommitState::Ok, ..MemberHealth::default() })].into());

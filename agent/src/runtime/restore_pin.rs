@@ -1,13 +1,17 @@
 //! The first step of a restore: what `latest` stands for as its backup and as its time, and which archived commits it leaves out.
 
-use crate::backup::{Backup, BackupSettings, Meter, Repository, Result};
+mod outdated;
+
+use crate::backup::{Backup, Meter, Repository, Result};
 use crate::driver::JobContext;
 use driver_core::BackupDriver;
-use driver_core::internal::backup::{ArchiveEnd, Wanted, archive_end, check_sites, earlier_clusters};
+use driver_core::internal::backup::{ArchiveEnd, archive_end};
 use driver_core::internal::restore_source::storage_for;
+use driver_core::internal::standby::has_fence;
+use outdated::{later_cluster_note, other_site_note};
 use policies::job::backup::time;
 use protocol::archive::target_time;
-use protocol::backup::{Action, Assignment, Failure, LATEST, Summary, Work};
+use protocol::backup::{Failure, LATEST, Summary};
 use protocol::internal::protection::is_first_backup;
 use protocol::internal::restore_target::{LEFT_OUT, is_to_latest, pinned_until, set_target};
 use protocol::restore::{self, RestoreStep, Source, pinned, with_notes};
@@ -23,6 +27,13 @@ pub(super) async fn pin(
 ) -> Result<Summary> {
     let task = &run.task;
     let requested = &task.work;
+    // It would have to log in and write as a client does.
+    if !requested.only.is_empty() && driver.standby().is_some_and(has_fence) {
+        return Err(Failure::permanent(
+            "the cluster admits no client until `restoreFrom` has its data, so a part cannot be restored yet: restore without \
+             --only. For only a part, first remove `restoreFrom`, or run `pilot backup release` if you have cancelled it",
+        ));
+    }
     let has_log = driver.log_source(context.address).is_some();
     let replays = has_log && Source::of(requested).target.is_some();
     let mut run = run.clone();
@@ -40,7 +51,7 @@ pub(super) async fn pin(
         notes.push(first_backup_note(name, replays)?);
     }
     if !has_log && !backs_up_itself {
-        require_no_later_cluster(driver.settings(), task, id, result.created.saturating_mul(1000)).await?;
+        notes.extend(later_cluster_note(driver.settings(), task, id, result.created.saturating_mul(1000)).await?);
     }
     let (true, Some(id)) = (has_log, id) else { return Ok(with_notes(result, notes)) };
 
@@ -51,7 +62,7 @@ pub(super) async fn pin(
     let reach = end.as_ref().ok().copied().flatten().map(|end| end.time);
     let target = if is_to_latest(requested) { reach } else { target_time(requested)? };
     let taken = backup.marker.created.saturating_mul(1000);
-    require_no_later_cluster(driver.settings(), task, Some(id), target.unwrap_or(taken)).await?;
+    notes.splice(..0, later_cluster_note(driver.settings(), task, Some(id), target.unwrap_or(taken)).await?);
     let other_site = other_site_note(&repository, &backup, requested, target, reach.unwrap_or(taken)).await?;
     if is_to_latest(requested) {
         result = pin_to_end(&backup, end?)?;
@@ -69,65 +80,6 @@ pub(super) async fn pin(
     }
     notes.splice(..0, other_site);
     Ok(with_notes(result, notes))
-}
-
-/// Refuses a restore that lacks another site's writes, and warns of one that may. The backup's log ends at `end`.
-async fn other_site_note(
-    repository: &Repository,
-    backup: &Backup,
-    requested: &Work,
-    target: Option<u64>,
-    end: u64,
-) -> Result<Option<String>> {
-    let wanted = match target {
-        _ if is_to_latest(requested) => Wanted::Latest(target),
-        Some(target) => Wanted::Time(target),
-        None if requested.backup == LATEST => Wanted::Latest(None),
-        None => Wanted::Backup,
-    };
-    let Some(doubt) = check_sites(repository, backup, wanted).await? else { return Ok(None) };
-    // Only a restore that replaces data waits for an approval, before which the user reads the note.
-    if doubt.needs_consent() && requested.action != Action::Replace && requested.backup == LATEST {
-        return Err(Failure::permanent(format!(
-            "cannot restore to {}: {doubt}. Restore from the other site's destination, or name backup {} to go on without them",
-            target.map_or_else(|| "`latest`".to_owned(), time::format),
-            backup.marker.name
-        )));
-    }
-    Ok(Some(format!("{LEFT_OUT} {}, but {doubt}", time::format(end))))
-}
-
-/// Refuses a `restoreFrom` that was left in the values, if the cluster that it once made has stored newer data.
-///
-/// The restore has the data of the cluster with the ID `chosen`, at the time `restored`.
-async fn require_no_later_cluster(
-    settings: &BackupSettings,
-    task: &Assignment,
-    chosen: Option<&str>,
-    restored: u64,
-) -> Result<()> {
-    let (Some(from), Some(chosen)) = (&task.work.from, chosen) else { return Ok(()) };
-    let backup = &task.work.backup;
-    if settings.restore_from != Some(format!("{from}/{backup}")) || !task.work.only.is_empty() {
-        return Ok(());
-    }
-    let clusters = earlier_clusters(settings, task.cluster.as_str()).await?;
-    let later = clusters.iter().rfind(|cluster| {
-        let began_empty = is_first_backup(&cluster.oldest.name);
-        let is_chosen = cluster.home.rsplit('/').next() == Some(chosen);
-        !is_chosen && !began_empty && cluster.oldest.created.saturating_mul(1000) > restored
-    });
-    let Some(later) = later else { return Ok(()) };
-    Err(Failure::permanent(format!(
-        "`restoreFrom` names data of {}, but {} has later data in this cluster's destination, up to {}: set `restoreFrom: \
-         {{ cluster: {}, backup: {}, time: latest }}`. For the older data, run `pilot backup restore` with `--from {}/{chosen}`",
-        time::format(restored),
-        later.home,
-        time::format(later.last_write),
-        settings.cluster,
-        later.newest.name,
-        Source::of(&task.work).cluster.unwrap_or_default(),
-    )))
 }
 
 /// A whole restore, a recovery or a major upgrade starts a log that no earlier backup leads to.

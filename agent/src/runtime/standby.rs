@@ -163,12 +163,8 @@ impl Standby {
 
 /// [`FenceInput::awaits_data`]. After a cancelled `restoreFrom`, the fence stays for as long as the pods are not ready.
 fn awaits_data(backups: &Overview, awaits_restore: bool) -> Option<bool> {
-    let opens = backups.task.as_ref().is_some_and(|task| match RestoreStep::of(task) {
-        // The restore of a part logs in and writes as a client does.
-        Some(step) => step > RestoreStep::Prepare || !task.work.only.is_empty(),
-        None => false,
-    });
-    if opens || !backups.restoring {
+    let has_switched = backups.task.as_ref().and_then(RestoreStep::of) > Some(RestoreStep::Prepare);
+    if has_switched || !backups.restoring {
         return Some(false);
     }
     awaits_restore.then_some(true)
@@ -262,6 +258,7 @@ impl Shared {
             self.report.send_modify(|report| {
                 report.site = fence.site.clone();
                 report.fenced = fence.holds;
+                report.unrecorded_until = fence.unrecorded_until();
                 report.fence_problem = problem;
             });
             tokio::select! {

@@ -174,6 +174,9 @@ pub struct StandbyReport {
     /// Why the fence is not as the site requires, or the cluster cannot hand over.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fence_problem: Option<Failure>,
+    /// Up to when the log archive may lack a record of the site's fences.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unrecorded_until: Option<u64>,
     /// Present if it has `follow.archive`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub copy: Option<CopyReport>,

@@ -57,6 +57,7 @@ def test_reinstalled_site_opens_only_with_its_own_writes(pair: Pair) -> None:
     pair.move()
     lost = pair.source
     lost.back_up()
+    pair.settle()
     lost.wipe()
     lost.start()
     lost.await_problem("restoreFrom")
@@ -82,3 +83,5 @@ def test_reinstalled_site_opens_only_with_its_own_writes(pair: Pair) -> None:
     lost.await_ready()
     pair.check_data()
     lost.name_in_bucket = f"{lost.database}/{next(iter(lost.states().values()))['cluster']}"
+    pair.standby.await_problem(lost.name_in_bucket)
+    assert "outdated" in refusal(pair.standby.pilot, "promote", "-y")

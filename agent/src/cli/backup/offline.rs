@@ -8,6 +8,7 @@ use crate::cli::Done;
 use crate::cli::text::{bytes, quiet};
 use crate::driver::registry;
 use driver_core::backup::offline::OfflineBackups;
+use driver_core::internal::backup::unrecorded_until;
 use policies::job::backup::request::check_name;
 use protocol::backup::{BackupsRecord, Failure};
 use protocol::restore::BackupDetails;
@@ -57,7 +58,12 @@ pub(super) async fn list(target: &Target, storage: &StorageArgs) -> Done {
         let backups = repository.list(&home).await.map_err(message)?;
         state.complete.extend(backups.iter().map(|backup| backup.marker.summary()));
         clusters.extend(backups.last().map(Backup::describe_as_newest));
-        restorable.add(repository.restorable(&home).await);
+        let ranges = repository.restorable(&home).await;
+        let has_ranges = ranges.as_ref().is_ok_and(|ranges| !ranges.is_empty());
+        restorable.add(ranges);
+        if has_ranges {
+            restorable.warn_until(unrecorded_until(&repository, &home).await.map_err(message)?);
+        }
     }
     if clusters.len() > 1 {
         eprintln!("warning: these backups are of {} clusters:", clusters.len());

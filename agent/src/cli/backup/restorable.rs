@@ -30,7 +30,11 @@ impl Restorable {
             return Self::default();
         }
         match status(cluster).await {
-            Ok(status) => Self::of_status(status),
+            Ok((status, unrecorded)) => {
+                let mut restorable = Self::of_status(status);
+                restorable.warn_until(unrecorded);
+                restorable
+            }
             Err(error) => {
                 let note =
                     format!("warning: the restorable times are unknown: {error}. --backup-destination lists them");
@@ -47,6 +51,17 @@ impl Restorable {
                 self.notes.push(format!("warning: the restorable times are unknown: {error}"));
                 self.is_unknown = true;
             }
+        }
+    }
+
+    /// Warns of the times up to which the archive may lack a record of its site's fences.
+    pub(super) fn warn_until(&mut self, unrecorded: Option<u64>) {
+        if let Some(until) = unrecorded.filter(|until| self.ranges.iter().any(|range| range.from <= *until)) {
+            self.notes.push(format!(
+                "warning: this archive does not record the moves between sites up to {}. It lacks the writes of any time \
+                 at which another site served",
+                time::format(until)
+            ));
         }
     }
 
@@ -85,10 +100,12 @@ impl Restorable {
     }
 }
 
-async fn status(cluster: &Cluster) -> Result<ArchiveStatus, String> {
+/// The primary's report, and the time for [`Restorable::warn_until`].
+async fn status(cluster: &Cluster) -> Result<(ArchiveStatus, Option<u64>), String> {
     let state: ClusterState = Source::best(cluster, ANSWER_WITHIN).await?.get("/state").await?;
     let newest = state.admin.values().filter(|report| report.archive.is_some()).max_by_key(|report| report.term);
-    newest.and_then(|report| report.archive.clone()).ok_or_else(|| "no primary reports on the log archive".to_owned())
+    let status = newest.and_then(|report| report.archive.clone()).ok_or("no primary reports on the log archive")?;
+    Ok((status, newest.and_then(|report| report.standby.as_ref()?.unrecorded_until)))
 }
 
 #[cfg(test)]

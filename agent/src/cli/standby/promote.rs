@@ -143,13 +143,13 @@ pub(in crate::cli) async fn promote(mut standby: SiteHandle, kube: &KubeArgs, ar
 
 /// The goal, and what the user must know before approving it.
 fn plan(members: &Members, is_planned: bool, to: Option<u64>) -> Result<(PromotionGoal, String), String> {
+    if let Some(outdated) = members.values().filter_map(|report| report.copy.as_ref()).find(|copy| copy.outdated) {
+        return plan_outdated(outdated, to);
+    }
     let copy = best(members).ok_or("no member has a copy yet: see `pilot follow status`")?;
     let applied = copy.applied.unwrap_or_default();
     let archived = copy.archived.unwrap_or_default().max(applied);
     let problem = copy.problem.as_deref().map(quiet);
-    if let Some(outdated) = members.values().filter_map(|report| report.copy.as_ref()).find(|copy| copy.outdated) {
-        return plan_outdated(outdated, to);
-    }
     if is_planned {
         if let Some(problem) = obstacle(copy) {
             return Err(format!("a planned move needs a current copy, but {problem}"));

@@ -5,6 +5,7 @@ use super::log::cursor::last_entry;
 use super::timeline::Timeline;
 use super::{BackupSettings, Repository, Result};
 use protocol::backup::Failure;
+use protocol::internal::protection::is_first_backup;
 
 /// A cluster that has a complete backup.
 #[derive(Debug, Clone)]
@@ -25,17 +26,23 @@ pub struct StoredCluster {
 /// # Errors
 /// If the destination cannot be read.
 pub async fn earlier_clusters(settings: &BackupSettings, own_id: &str) -> Result<Vec<StoredCluster>> {
-    let repository = Repository::open(&settings.storage)?;
     let own = format!("{}/{own_id}", settings.cluster);
-    let mut homes = repository.homes(&settings.cluster).await?;
-    homes.retain(|home| *home != own);
-    repository.clusters(&homes).await
+    Repository::open(&settings.storage)?.clusters(&settings.cluster, &[&own]).await
+}
+
+impl StoredCluster {
+    /// Whether it may go on from data of this time: all its backups are later, and it did not begin empty.
+    pub fn may_continue(&self, time: u64) -> bool {
+        !is_first_backup(&self.oldest.name) && self.oldest.created.saturating_mul(1000) > time
+    }
 }
 
 impl Repository {
-    async fn clusters(&self, homes: &[String]) -> Result<Vec<StoredCluster>> {
+    /// The clusters that `NAME` or `NAME/CLUSTER-ID` stands for, except these homes. The latest write comes last.
+    pub(crate) async fn clusters(&self, name: &str, except: &[&str]) -> Result<Vec<StoredCluster>> {
+        let homes = if name.contains('/') { vec![name.to_owned()] } else { self.homes(name).await? };
         let mut clusters = Vec::new();
-        for home in homes {
+        for home in homes.iter().filter(|home| !except.contains(&home.as_str())) {
             let backups = self.list(home).await?;
             let Some((oldest, newest)) = backups.first().zip(backups.last()) else { continue };
             let timeline = self.timeline(home).await?;
@@ -55,9 +62,7 @@ impl Repository {
     /// The cluster of this name that a standby follows: the only one with backups other than the `own` home, or else the one
     /// that was promoted after all others had stopped.
     pub(crate) async fn find_source(&self, name: &str, own: &str) -> Result<String> {
-        let mut homes = if name.contains('/') { vec![name.to_owned()] } else { self.homes(name).await? };
-        homes.retain(|home| home != own);
-        let found = self.clusters(&homes).await?;
+        let found = self.clusters(name, &[own]).await?;
         let Some((last, others)) = found.split_last() else {
             return Err(Failure::permanent(format!(
                 "{} has no backup of another cluster `{name}`: check `follow.archive.cluster` and `destination`, or wait \

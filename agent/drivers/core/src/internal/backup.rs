@@ -3,7 +3,7 @@
 pub use crate::backup::chunk_table::use_scratch_directory;
 pub use crate::backup::clusters::{StoredCluster, earlier_clusters};
 pub use crate::backup::log::end::{ArchiveEnd, archive_end};
-pub use crate::backup::timeline::restore::{Doubt, Wanted, check_sites};
+pub use crate::backup::timeline::restore::{Doubt, Wanted, check_sites, unrecorded_until};
 pub use crate::backup::uploader::Inspector;
 
 use crate::backup::Meter;

@@ -71,6 +71,12 @@ fn fence_problem(backups: &Backups<'_>) -> Option<String> {
 fn old_site_open(backups: &Backups<'_>) -> Option<String> {
     let source = backups.site.source.as_ref()?;
     let is_open = !backups.site.is_fenced() && copies(backups.cx).any(|(_, copy)| copy.source_open);
+    if is_open && let Some(promoted) = copies(backups.cx).find_map(|(_, copy)| copy.source_promoted) {
+        return Some(format!(
+            "this is the old site, and it still takes writes: {source} was promoted in place of it at {}. Run `pilot demote` here",
+            time::format(promoted)
+        ));
+    }
     is_open.then(|| {
         format!(
             "{source} has been open for writes since this cluster was promoted, and none arrives here: run `pilot demote` \

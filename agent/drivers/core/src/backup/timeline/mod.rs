@@ -22,6 +22,8 @@ pub(crate) struct Timeline {
     /// Oldest first. Only the last may be without an end.
     pub(crate) periods: Vec<Period>,
     pub(crate) unrecorded: Option<Unrecorded>,
+    /// While this site is open beside one that was promoted in place of it, that one's home and the time of its promotion.
+    pub(crate) replaced_by: Option<(String, u64)>,
 }
 
 /// A time in which the site was fenced.
@@ -36,7 +38,7 @@ pub(crate) struct Period {
     pub(crate) successor: Option<String>,
     /// Whether the site has become a standby.
     pub(crate) follows: bool,
-    /// The home of the cluster that it followed.
+    /// The home of the cluster that it followed, or that was promoted in place of it.
     pub(crate) source: Option<String>,
     /// When that cluster was promoted, if that was before this site's fence.
     pub(crate) replaced: Option<u64>,
@@ -157,6 +159,7 @@ impl Timeline {
         if let Some(period) = self.periods.last_mut().filter(|period| period.serial == 0 && seen.site.is_fenced()) {
             period.serial = seen.site.serial;
         }
+        self.replaced_by = if seen.holds { None } else { seen.site.source.clone().zip(seen.replaced) };
         self.record_end(seen);
         if seen.site.is_fenced() && seen.holds {
             self.record_fence(seen);
@@ -205,10 +208,10 @@ impl Timeline {
         }
         let Some(period) = self.periods.last_mut() else { return };
         period.successor = site.successor.clone().or(period.successor.take());
-        if !site.follows() {
+        period.follows |= site.follows();
+        if !site.follows() && seen.replaced.is_none() {
             return;
         }
-        period.follows = true;
         period.source = site.source.clone().or(period.source.take());
         // A successor opens only after the fence, whatever its clock says.
         if period.successor.is_none() && seen.replaced > promoted && seen.replaced < Some(period.from) {

@@ -107,6 +107,9 @@ impl Timeline {
         {
             return Some(Doubt::Replaced { other: period.other_site(), since });
         }
+        if let Some((home, since)) = self.replaced_by.as_ref().filter(|(_, since)| time > *since) {
+            return Some(Doubt::Replaced { other: format!("cluster {home}"), since: *since });
+        }
         if self.is_unrecorded(&base.history, time) {
             return Some(Doubt::Unrecorded);
         }
@@ -135,4 +138,12 @@ pub async fn check_sites(repository: &Repository, backup: &Backup, wanted: Wante
         // A backup can be restored without its archive, even if that is damaged.
         Ok(None) | Err(_) => Ok(Some(Doubt::Unrecorded)),
     }
+}
+
+/// Up to when the archive of the cluster with this home may lack a record of its fences.
+///
+/// # Errors
+/// If the destination cannot be read.
+pub async fn unrecorded_until(repository: &Repository, home: &str) -> Result<Option<u64>, Failure> {
+    Ok(repository.timeline(home).await?.unrecorded.map(|past| past.until))
 }

@@ -118,3 +118,16 @@ fn deposed_primary_with_an_older_site_changes_nothing() {
     east.publish(Primary, 160);
     assert_eq!(east.timeline, before);
 }
+
+#[test]
+fn open_site_that_sees_its_replacement_doubts_later_times() {
+    let mut east = East::default();
+    east.publish(Standby, 10);
+    east.publish(Primary, 20);
+    east.replaced = Some(50);
+    for role in [Primary, Demoted] {
+        east.publish(role, 100);
+        assert!(matches!(east.judge("new", 30, Wanted::Time(70)), Ok(Some(Doubt::Replaced { since: 50, .. }))));
+    }
+    assert_eq!(east.timeline.data_time("new", 90), 50);
+}

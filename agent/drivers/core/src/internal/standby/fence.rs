@@ -79,6 +79,8 @@ pub struct Fence<'a> {
     published: Option<(Notice, Instant)>,
     /// What this primary has last recorded.
     timeline: Option<Timeline>,
+    /// The last [`FenceInput::replaced`].
+    replaced: Option<u64>,
     trouble: Trouble,
     notice_trouble: Trouble,
 }
@@ -105,6 +107,7 @@ impl<'a> Fence<'a> {
             lifted: None,
             published: None,
             timeline: None,
+            replaced: None,
             trouble,
             notice_trouble: Trouble::default(),
         }
@@ -114,6 +117,11 @@ impl<'a> Fence<'a> {
     pub fn is_urgent(&self, input: &FenceInput) -> bool {
         self.site.successor.is_some()
             && (!self.holds || input.is_primary && (self.seal.is_none() || self.hurried_passes > 0))
+    }
+
+    /// Up to when the archive may lack a record of the site's fences. Only the primary knows.
+    pub fn unrecorded_until(&self) -> Option<u64> {
+        self.timeline.as_ref()?.unrecorded.as_ref().map(|past| past.until)
     }
 
     /// Whether it needs passes while its input stays the same.
@@ -342,6 +350,9 @@ impl<'a> Fence<'a> {
 
     async fn publish(&mut self, input: &FenceInput) -> Result<()> {
         let home = &input.home;
+        if std::mem::replace(&mut self.replaced, input.replaced) != input.replaced {
+            self.published = None;
+        }
         if self.published.is_none() {
             self.inherit_first_seal(home).await?;
         }
@@ -375,4 +386,9 @@ impl<'a> Fence<'a> {
 /// Whether this member has the fence.
 pub fn has_fence(driver: &dyn StandbyDriver) -> bool {
     driver.staging(FENCE).has(CLOSED).unwrap_or(false)
+}
+
+/// When this member last lifted its fence.
+pub(super) fn lifted_at(driver: &dyn StandbyDriver) -> Option<u64> {
+    driver.staging(FENCE).load::<(u64, u64)>(LIFTED).ok().map(|(_, time)| time)
 }

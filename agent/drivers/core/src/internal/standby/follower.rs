@@ -7,7 +7,7 @@ use super::choose::{self, Need};
 use super::replica::{self, Progress, Replica};
 use super::source::Source;
 use super::trouble::Trouble;
-use super::{CURRENT, FollowSettings, NEXT, StandbyDriver, within};
+use super::{CURRENT, FollowSettings, NEXT, StandbyDriver, fence, within};
 use crate::JobContext;
 use crate::backup::log::cursor::Limit;
 use crate::backup::log::now;
@@ -38,6 +38,12 @@ pub struct Instruction {
     pub site: Site,
     /// The running promotion.
     pub task: Option<PromotionTask>,
+}
+
+impl Instruction {
+    fn home(&self) -> String {
+        format!("{}/{}", self.name, self.cluster_id)
+    }
 }
 
 /// The task of a promotion.
@@ -118,7 +124,7 @@ impl<'a> Follower<'a> {
             return POLL_EVERY;
         }
         self.report.refused = None;
-        let result = if wanted.site.follows() { self.follow(wanted).await } else { self.watch(&wanted.site).await };
+        let result = if wanted.site.follows() { self.follow(wanted).await } else { self.watch(wanted).await };
         let pause = *result.as_ref().unwrap_or(&RETRY_EVERY);
         if result.is_err() {
             self.source.refresh();
@@ -145,11 +151,11 @@ impl<'a> Follower<'a> {
         (self.publish)(self.report.clone());
     }
 
-    async fn watch(&mut self, site: &Site) -> Result<Duration> {
+    async fn watch(&mut self, wanted: &Instruction) -> Result<Duration> {
+        let site = &wanted.site;
         self.copy = None;
         self.report.applied = None;
         self.report.history = None;
-        self.report.source_promoted = None;
         self.standing = None;
         self.earlier = None;
         // A member that has yet to learn the site must keep what it has.
@@ -158,15 +164,20 @@ impl<'a> Follower<'a> {
             replica::discard(&self.driver.staging(CURRENT)).await?;
         }
         let promoted = site.promotion.and_then(|promotion| promotion.archived);
-        if promoted.is_none() || site.is_fenced() || self.source.home != site.source {
+        if promoted.is_none() || self.source.home != site.source {
             self.source = Source::default();
             self.report.source_open = false;
+            self.report.source_promoted = None;
             return Ok(RETRY_EVERY);
         }
         let repository = self.source.repository(self.settings)?;
         self.source.survey(&repository, &self.settings.cluster, "", None).await?;
         let is_fenced = self.source.notice.as_ref().is_some_and(|notice| notice.fenced);
-        self.report.source_open = !is_fenced && self.source.archived() > promoted;
+        // After a disaster here, the former source may be the newer of two open sites.
+        let opened = promoted.max(fence::lifted_at(self.driver));
+        let replaced = self.source.timeline.promoted_from(&wanted.home());
+        self.report.source_promoted = if !is_fenced && replaced > opened { replaced } else { None };
+        self.report.source_open = !is_fenced && !site.is_fenced() && self.source.archived() > promoted;
         Ok(RETRY_EVERY)
     }
 
@@ -249,9 +260,10 @@ impl<'a> Follower<'a> {
             .as_ref()
             .filter(|copy| copy.cursor.end().is_some() && !copy.cursor.has_unread() && !copy.cursor.has_gap);
         let followed = at_end.map(|copy| copy.record.end.history.as_str());
-        let own = format!("{}/{}", wanted.name, wanted.cluster_id);
+        let own = wanted.home();
         let was_known = self.source.home.is_some();
         self.source.survey(&repository, &self.settings.cluster, &own, followed).await?;
+        self.source.find_replacement(&repository, &own).await?;
         self.update_standing(wanted).await?;
         if !was_known {
             self.open_copy().await?;

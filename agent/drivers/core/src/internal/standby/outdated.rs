@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub(super) enum Outdated {
     #[error(
-        "the source has no write after {}, when it had given way to {other}: set `follow.archive` to that site, or restore \
+        "the source lacks the writes after {}, when it had given way to {other}: set `follow.archive` to that site, or restore \
          its backups with `restoreFrom`",
         format(*.since)
     )]
@@ -21,13 +21,19 @@ pub(super) enum Outdated {
         format(*.last_write)
     )]
     OwnIsNewer { since: u64, home: String, last_write: u64 },
+    #[error(
+        "the source has archived nothing since {}, and a later cluster of its name has backups: set \
+         `follow.archive.cluster` to {home}",
+        format(*.since)
+    )]
+    Restored { since: u64, home: String },
 }
 
 impl Outdated {
     /// The time up to which the source has all writes.
     pub(super) fn since(&self) -> u64 {
         match self {
-            Self::HandedOver { since, .. } | Self::OwnIsNewer { since, .. } => *since,
+            Self::HandedOver { since, .. } | Self::OwnIsNewer { since, .. } | Self::Restored { since, .. } => *since,
         }
     }
 }
@@ -39,6 +45,8 @@ pub(super) struct Facts<'a> {
     pub(super) timeline: &'a Timeline,
     /// The time of the source's last archived entry.
     pub(super) archived: u64,
+    /// The home of a cluster that has begun in the source's destination since then.
+    pub(super) replacement: Option<&'a str>,
     pub(super) own_id: &'a str,
     /// The serial of the standby's last promotion.
     pub(super) completed: Option<u64>,
@@ -55,10 +63,16 @@ pub(super) fn find(facts: Facts<'_>) -> Option<Outdated> {
     {
         return Some(Outdated::OwnIsNewer { since, home: last.home.clone(), last_write: last.last_write });
     }
+    if let Some(home) = facts.replacement {
+        return Some(Outdated::Restored { since: source_end, home: home.to_owned() });
+    }
+    if let Some((home, since)) = &facts.timeline.replaced_by {
+        return Some(Outdated::HandedOver { since: *since, other: format!("cluster {home}") });
+    }
     let fence = fence?;
     let has_moved = match fence.handed_over_to() {
         Some((cluster, serial)) => cluster != facts.own_id || Some(serial) <= facts.completed,
-        None => fence.follows,
+        None => fence.follows || fence.replaced.is_some(),
     };
     has_moved.then(|| Outdated::HandedOver { since: source_end, other: fence.other_site() })
 }
@@ -83,7 +97,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     fn with(period: Period) -> Timeline {
-        Timeline { serial: 1, periods: vec![period], unrecorded: None }
+        Timeline { serial: 1, periods: vec![period], ..Timeline::default() }
     }
 
     fn fenced(successor: Option<&str>) -> Timeline {
@@ -104,8 +118,15 @@ mod tests {
     }
 
     fn since(timeline: &Timeline, earlier: &[StoredCluster]) -> Option<u64> {
-        let facts =
-            Facts { source: "orders/east", timeline, archived: 900, own_id: "west", completed: Some(3), earlier };
+        let facts = Facts {
+            source: "orders/east",
+            timeline,
+            archived: 900,
+            replacement: None,
+            own_id: "west",
+            completed: Some(3),
+            earlier,
+        };
         find(facts).as_ref().map(Outdated::since)
     }
 

@@ -25,6 +25,9 @@ pub(super) struct Source {
     pub(super) seeds: Vec<Seed>,
     pub(super) notice: Option<Notice>,
     pub(super) timeline: Timeline,
+    /// A later cluster of its name, which was found while it was silent.
+    pub(super) replacement: Option<String>,
+    searched: Option<Instant>,
     /// The time of the archive's last entry, and when that was first seen.
     archived: Option<(u64, Instant)>,
 }
@@ -75,6 +78,22 @@ impl Source {
             Ok(())
         };
         within(45, "the source's destination", read).await
+    }
+
+    /// A lost source that is restored becomes another cluster, with another home.
+    pub(super) async fn find_replacement(&mut self, repository: &Repository, own: &str) -> Result<()> {
+        let (true, Some(home), Some(end)) = (self.is_silent(), &self.home, self.archived()) else {
+            self.replacement = None;
+            return Ok(());
+        };
+        if self.searched.is_some_and(|at| at.elapsed() < 3 * SURVEY_EVERY) {
+            return Ok(());
+        }
+        self.searched = Some(Instant::now());
+        let name = home.split('/').next().unwrap_or(home);
+        let others = within(45, "the source's destination", repository.clusters(name, &[home.as_str(), own])).await?;
+        self.replacement = others.into_iter().rfind(|cluster| cluster.may_continue(end)).map(|cluster| cluster.home);
+        Ok(())
     }
 
     /// Where the newest backup ends.

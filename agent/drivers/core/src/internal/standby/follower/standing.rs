@@ -56,12 +56,13 @@ impl Follower<'_> {
                 source: &home,
                 timeline: &timeline,
                 archived: self.source.archived().unwrap_or_default(),
+                replacement: self.source.replacement.as_deref(),
                 own_id: &wanted.cluster_id,
                 completed: wanted.site.completed,
                 earlier: earlier.unwrap_or_default(),
             }),
         };
-        self.report.source_promoted = timeline.promoted_from(&format!("{}/{}", wanted.name, wanted.cluster_id));
+        self.report.source_promoted = timeline.promoted_from(&wanted.home());
         let standing = Standing { home, timeline, outdated };
         if self.standing.as_ref() != Some(&standing) {
             let staging = self.driver.staging(FENCE);
