@@ -107,7 +107,7 @@ def test_offline_copy_refuses_a_switchover_and_a_demotion(installs: Installs) ->
     with installs.unopened_copy():
         assert "cutting over" in refusal(run, "pilot", "demote", "--yes")
         if installs.members > 1:
-            assert "cutting over" in refusal(run, "pilot", "switchover", installs.name)
+            assert "cutting over" in refusal(run, "pilot", "switchover")
     installs.write("held")
     run("pilot", "demote", "--yes")
 
