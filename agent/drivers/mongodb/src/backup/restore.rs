@@ -10,6 +10,7 @@ use driver_core::JobContext;
 use driver_core::backup::download::Reader;
 use driver_core::backup::log::{Point, Replay};
 use driver_core::backup::{Backup, Meter, Repository, Result, io_failure};
+use driver_core::internal::standby::has_fence;
 use driver_core::volume::ORDINARY;
 use policies::job::backup::time;
 use protocol::archive::target_time;
@@ -69,7 +70,8 @@ pub(super) async fn clean_up(backups: &Backups, context: JobContext<'_>) -> Resu
     let directory = staging.directory();
     // This also ends a task that is still staging.
     files.volume().remove_all(&staging.data()).map_err(io_failure("remove", &directory))?;
-    if staging.load::<Order>(ORDER).is_ok_and(|order| order.part.is_some()) {
+    // Nothing may be written behind a fence. The next restore of a part drops what is left.
+    if staging.load::<Order>(ORDER).is_ok_and(|order| order.part.is_some()) && !has_fence(backups) {
         backups.in_container(context, &["unstage-part"]).await?;
     }
     let _turn = staging.take_turn().await.map_err(io_failure("lock", &directory))?;

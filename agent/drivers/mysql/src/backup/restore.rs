@@ -13,6 +13,7 @@ use driver_core::backup::download::Reader;
 use driver_core::backup::single::{self, only_member};
 use driver_core::backup::staging::{PROOF, Staging};
 use driver_core::backup::{Backup, Meter, Repository, Result, io_failure};
+use driver_core::internal::standby::has_fence;
 use policies::version::Version;
 use protocol::archive::target_time;
 use protocol::backup::{Action, Failure, Summary};
@@ -68,7 +69,8 @@ pub(super) async fn clean_up(mysql: &Mysql, context: JobContext<'_>) -> Result<(
     // This also ends a task that is still staging.
     mysql.files.volume().remove_all(&staging.data()).map_err(failed)?;
     drop(staging.take_turn().await.map_err(failed)?);
-    if staging.has(LOADING).map_err(failed)? {
+    // Nothing may be written behind a fence. The next restore of a part drops what is left.
+    if staging.has(LOADING).map_err(failed)? && !has_fence(mysql) {
         in_container(mysql, context, "unstage-part").await?;
     }
     staging.remove().map_err(failed)

@@ -12,6 +12,7 @@ use driver_core::backup::download::Reader;
 use driver_core::backup::single::{self, only_member};
 use driver_core::backup::staging::Staging;
 use driver_core::backup::{Backup, BackupSettings, Meter, Repository, Result, Workspace, io_failure};
+use driver_core::internal::standby::has_fence;
 use election::{Lsn, VoterId};
 use policies::job::backup::time;
 use protocol::archive::target_time;
@@ -81,7 +82,8 @@ pub(super) async fn clean_up(driver: &Postgresql, settings: &BackupSettings, con
         // A task that is still staging ends when its data is gone, and then releases the staging directory.
         driver.files.volume().remove_all(&staging.data()).map_err(failed)?;
         staging.take_turn().await.map(drop).map_err(failed)?;
-        if staging.has(LOADING).map_err(failed)? {
+        // Nothing may be written behind a fence. The next restore of a part drops what is left.
+        if staging.has(LOADING).map_err(failed)? && !has_fence(driver) {
             in_container(driver, context, &["unstage-part"]).await?;
         }
         driver.files.clear_staging(staging.kind()).map_err(failed)?;
