@@ -44,7 +44,7 @@ pub(super) fn explain(wanted: Activity, running: Activity) -> Explanation {
             lasting("an import is under way", "finish it with `pilot promote`, or run `pilot follow cancel`")
         }
         Activity::CutOver => lasting("an import is cutting over", "wait for it, or run `pilot promote --abort`"),
-        Activity::Restore(Awaited) => lasting("a restore is unfinished", "wait for `restoreFrom`, or remove it"),
+        Activity::Restore(Awaited) => lasting("a restore is unfinished", "see `pilot backup wait`"),
         Activity::Restore(Incomplete) => {
             lasting("a restore is unfinished", "run the restore again, or accept the data with `pilot backup release`")
         }

@@ -95,6 +95,7 @@ impl Repository {
         let mut timeline = Timeline::unknown(now(), handed_over.map(|_| history.clone()));
         timeline.periods.push(Period {
             from,
+            undated: handed_over.is_none(),
             successor: notice.hand_over.as_ref().map(|hand_over| hand_over.successor.clone()),
             follows: notice.first_seal.is_none(),
             ..Period::default()

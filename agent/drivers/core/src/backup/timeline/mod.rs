@@ -7,6 +7,7 @@ pub(crate) mod restore;
 #[cfg(test)]
 mod tests;
 
+use policies::job::backup::time::format;
 use protocol::internal::standby::Site;
 use serde::{Deserialize, Serialize};
 
@@ -34,6 +35,9 @@ pub(crate) struct Period {
     pub(crate) serial: u64,
     /// No client's commit is later.
     pub(crate) from: u64,
+    /// Whether the fence may be much older than `from`, because an older pilot has set it.
+    #[serde(default)]
+    pub(crate) undated: bool,
     /// The token of the promotion to which the site handed over.
     pub(crate) successor: Option<String>,
     /// Whether the site has become a standby.
@@ -91,6 +95,11 @@ impl Period {
             (None, Some((id, _))) => format!("the cluster with the ID {id}"),
             (None, None) => "any site that was promoted".to_owned(),
         }
+    }
+
+    /// When it began, for a message.
+    pub(crate) fn start(&self) -> String {
+        if self.undated { "an unrecorded time, possibly long ago".to_owned() } else { format(self.from) }
     }
 
     /// The last time up to which this site has all writes.

@@ -54,20 +54,19 @@ impl Doubt {
 /// A restore that is known to lack another site's writes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "cannot restore to {target}: this site took no writes after {}, and has none of {other}. Restore from that site's \
-     destination with `restoreFrom.source`. For the last data of this site, {remedy}",
-    format(*.since)
+    "cannot restore to {target}: this site took no writes after {since}, and has none of {other}. Restore from that site's \
+     destination with `restoreFrom.source`. For the last data of this site, {remedy}"
 )]
 pub(crate) struct Elsewhere {
     target: String,
-    since: u64,
+    since: String,
     other: String,
     remedy: String,
 }
 
 impl Elsewhere {
     fn new(period: &Period, target: String, remedy: String) -> Self {
-        Self { target, since: period.from, other: period.other_site(), remedy }
+        Self { target, since: period.start(), other: period.other_site(), remedy }
     }
 }
 
@@ -110,7 +109,7 @@ impl Timeline {
         if let Some((home, since)) = self.replaced_by.as_ref().filter(|(_, since)| time > *since) {
             return Some(Doubt::Replaced { other: format!("cluster {home}"), since: *since });
         }
-        if self.is_unrecorded(&base.history, time) {
+        if self.is_unrecorded(&base.history, time) || fence.is_some_and(|period| period.undated) {
             return Some(Doubt::Unrecorded);
         }
         let is_undone_later = |period: &&Period| matches!(period.end, Some(End::Undo { time: end }) if time < end);

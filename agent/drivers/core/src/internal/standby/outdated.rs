@@ -9,11 +9,16 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub(super) enum Outdated {
     #[error(
-        "the source lacks the writes after {}, when it had given way to {other}: set `follow.archive` to that site, or restore \
-         its backups with `restoreFrom`",
+        "the source lacks the writes after {}, when it had given way to {other}: set `follow.archive` to that site, with \
+         `cluster: NAME/CLUSTER-ID`, or restore its backups with `restoreFrom`",
         format(*.since)
     )]
     HandedOver { since: u64, other: String },
+    #[error(
+        "the source was fenced at an unrecorded time, so its data may be MUCH OLDER than any time shown here: set \
+         `follow.archive` to the site that takes the writes, with `cluster: NAME/CLUSTER-ID`"
+    )]
+    Undated { since: u64 },
     #[error(
         "{home} took the writes from the source, and this cluster's own destination has them up to {}: install again with \
          `restoreFrom` and `time: latest` in place of `follow.archive`. If they are not needed, choose another \
@@ -33,7 +38,10 @@ impl Outdated {
     /// The time up to which the source has all writes.
     pub(super) fn since(&self) -> u64 {
         match self {
-            Self::HandedOver { since, .. } | Self::OwnIsNewer { since, .. } | Self::Restored { since, .. } => *since,
+            Self::HandedOver { since, .. }
+            | Self::Undated { since }
+            | Self::OwnIsNewer { since, .. }
+            | Self::Restored { since, .. } => *since,
         }
     }
 }
@@ -47,6 +55,8 @@ pub(super) struct Facts<'a> {
     pub(super) archived: u64,
     /// The home of a cluster that has begun in the source's destination since then.
     pub(super) replacement: Option<&'a str>,
+    /// The time of the oldest backup of the source's present history.
+    pub(super) began: u64,
     pub(super) own_id: &'a str,
     /// The serial of the standby's last promotion.
     pub(super) completed: Option<u64>,
@@ -74,6 +84,9 @@ pub(super) fn find(facts: Facts<'_>) -> Option<Outdated> {
         Some((cluster, serial)) => cluster != facts.own_id || Some(serial) <= facts.completed,
         None => fence.follows || fence.replaced.is_some(),
     };
+    if has_moved && fence.undated {
+        return Some(Outdated::Undated { since: source_end });
+    }
     has_moved.then(|| Outdated::HandedOver { since: source_end, other: fence.other_site() })
 }
 
@@ -85,8 +98,11 @@ fn took_over(cluster: &StoredCluster, facts: Facts<'_>, source_end: u64) -> Opti
         let may_have_it_back = facts.timeline.serial == 0 && cluster.timeline.fence().is_some();
         return (Some(time) > source_promoted && !may_have_it_back).then_some(time.min(source_end));
     }
-    // An older notice only shows that the cluster was one of several sites.
-    (cluster.timeline.unrecorded.is_some() && cluster.last_write > source_end).then_some(source_end)
+    // An older notice only shows that the cluster was one of several sites, and whether it was open to its end. A source
+    // that has taken over since has begun a new history.
+    let was_open_site = cluster.timeline.unrecorded.is_some() && cluster.timeline.fence().is_none();
+    let first_backup = cluster.oldest.created.saturating_mul(1000);
+    (was_open_site && cluster.last_write > facts.began.min(source_end)).then_some(source_end.min(first_backup))
 }
 
 #[cfg(test)]
@@ -113,7 +129,7 @@ mod tests {
         let name = "b".to_owned();
         let members = BTreeMap::new();
         let oldest =
-            Marker { format: 1, name, namespace: String::new(), created: 0, generation: 1, key_id: None, members };
+            Marker { format: 1, name, namespace: String::new(), created: 1, generation: 1, key_id: None, members };
         StoredCluster { home: "orders/lost".to_owned(), newest: oldest.clone(), oldest, last_write: 500, timeline }
     }
 
@@ -123,6 +139,7 @@ mod tests {
             timeline,
             archived: 900,
             replacement: None,
+            began: 10,
             own_id: "west",
             completed: Some(3),
             earlier,
@@ -148,6 +165,7 @@ mod tests {
     #[test]
     fn only_a_cluster_that_was_a_site_outranks_the_source() {
         assert_eq!(since(&fenced(None), &[lost(Timeline::unknown(999, None))]), Some(100));
+        assert_eq!(since(&Timeline::default(), &[lost(Timeline::unknown(999, None))]), Some(900));
         assert_eq!(since(&fenced(None), &[lost(Timeline::default())]), None);
     }
 }

@@ -6,6 +6,7 @@ use crate::backup::log::{Base, now};
 use crate::backup::site::{Notice, Seed};
 use crate::backup::timeline::Timeline;
 use crate::backup::{Repository, Result};
+use protocol::backup::Failure;
 use std::rc::Rc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -65,6 +66,14 @@ impl Source {
                 None => self.home.insert(repository.find_source(name, own).await?).clone(),
             };
             repository.update_seeds(&home, &mut self.seeds).await?;
+            // In another destination the source has no notice either, and would pass for a site that was never fenced.
+            if self.seeds.is_empty() {
+                let found = repository.find_source(name, own).await?;
+                return Err(Failure::permanent(format!(
+                    "`follow.archive.destination` has no backup of the source {home}: to follow another cluster, set \
+                     `follow.archive.cluster` to {found}"
+                )));
+            }
             if let Some(newest) = self.newest().filter(|base| Some(base.history.as_str()) != followed).cloned() {
                 let last = last_entry(repository, &home, &newest.history).await?;
                 self.note_archived(last.map_or(0, |last| last.time).max(newest.point.time));
@@ -99,6 +108,13 @@ impl Source {
     /// Where the newest backup ends.
     pub(super) fn newest(&self) -> Option<&Base> {
         self.seeds.iter().rev().find_map(|(_, base)| base.as_ref())
+    }
+
+    /// The time of the oldest backup of that history.
+    pub(super) fn began(&self) -> Option<u64> {
+        let history = &self.newest()?.history;
+        let mut bases = self.seeds.iter().filter_map(|(_, base)| base.as_ref());
+        bases.find(|base| base.history == *history).map(|base| base.point.time)
     }
 
     pub(super) fn note_archived(&mut self, time: u64) {

@@ -32,7 +32,7 @@ async fn range_ends_with_the_segment_of_the_hand_over() {
 #[tokio::test]
 async fn standby_has_no_latest_and_no_certain_time() {
     let site = with_notice(r#"{"history":"h","fenced":true,"handOver":null,"firstSeal":null}"#).await;
-    refused(check(&site, Wanted::Latest(Some(40_000))).await, "`latest`");
+    refused(check(&site, Wanted::Latest(Some(40_000))).await, "an unrecorded time");
     assert_eq!(check(&site, Wanted::Time(35_000)).await, Ok(Some(Doubt::Unrecorded)));
 }
 

@@ -57,6 +57,7 @@ impl Follower<'_> {
                 timeline: &timeline,
                 archived: self.source.archived().unwrap_or_default(),
                 replacement: self.source.replacement.as_deref(),
+                began: self.source.began().unwrap_or_default(),
                 own_id: &wanted.cluster_id,
                 completed: wanted.site.completed,
                 earlier: earlier.unwrap_or_default(),
