@@ -238,7 +238,7 @@ fn undo_is_refused_until_a_scale_in_has_finished() {
 fn undo_neither_begins_nor_resumes_beside_a_fence_restore_or_import() {
     let cases = [
         (json!({ "jobs": { "site": { "serial": 1, "role": "demoted" } } }), "pilot demote --undo"),
-        (json!({ "jobs": { "backups": { "awaitsRestore": true } } }), "restoreFrom"),
+        (json!({ "jobs": { "backups": { "awaitsRestore": true } } }), "pilot backup wait"),
         (json!({ "importClaim": { "sequence": 3, "held": "import" } }), "pilot follow cancel"),
         (json!({ "epoch": "next" }), "unreadable"),
     ];
