@@ -49,15 +49,15 @@ fn copy(fenced: &FencedSite<'_>) -> Line {
 
 fn source(fenced: &FencedSite<'_>) -> Option<Line> {
     let newest = fenced.copies().max_by_key(|copy| copy.archived)?;
+    if newest.outdated {
+        return Some(("source", Tone::Bad, "outdated: another cluster has taken its place".to_owned()));
+    }
     if let Some(since) = newest.source_fenced {
         return Some((
             "source",
             Tone::Bad,
             format!("fenced for {}: it takes no writes", duration(age(since).as_secs())),
         ));
-    }
-    if newest.outdated {
-        return Some(("source", Tone::Bad, "outdated: another cluster has taken its place".to_owned()));
     }
     let age = duration(age(newest.archived?).as_secs());
     Some(if newest.silent {

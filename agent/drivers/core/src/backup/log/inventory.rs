@@ -82,6 +82,9 @@ impl Inventory {
         let mut range = self.reach(base)?;
         let fence = self.timeline.fence_of(&base.history, base.point.time);
         range.to = range.to.min(fence.map_or(u64::MAX, Period::complete_until));
+        if let Some((_, replaced)) = self.timeline.replaced_by {
+            range.to = range.to.min(replaced);
+        }
         (range.from <= range.to).then_some(range)
     }
 

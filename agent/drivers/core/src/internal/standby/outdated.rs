@@ -21,11 +21,11 @@ pub(super) enum Outdated {
     Undated { since: u64 },
     #[error(
         "{home} took the writes from the source, and this cluster's own destination has them up to {}: install again with \
-         `restoreFrom` and `time: latest` in place of `follow.archive`. If they are not needed, choose another \
-         `backup.destination`",
+         `restoreFrom`, `backup: {backup}` and `time: latest` in place of `follow.archive`. If they are not needed, \
+         choose another `backup.destination`",
         format(*.last_write)
     )]
-    OwnIsNewer { since: u64, home: String, last_write: u64 },
+    OwnIsNewer { since: u64, home: String, backup: String, last_write: u64 },
     #[error(
         "the source has archived nothing since {}, and a later cluster of its name has backups: set \
          `follow.archive.cluster` to {home}",
@@ -71,7 +71,12 @@ pub(super) fn find(facts: Facts<'_>) -> Option<Outdated> {
     if let Some(since) = earlier.clone().filter_map(|cluster| took_over(cluster, facts, source_end)).min()
         && let Some(last) = earlier.next_back()
     {
-        return Some(Outdated::OwnIsNewer { since, home: last.home.clone(), last_write: last.last_write });
+        return Some(Outdated::OwnIsNewer {
+            since,
+            home: last.home.clone(),
+            backup: last.newest.name.clone(),
+            last_write: last.last_write,
+        });
     }
     if let Some(home) = facts.replacement {
         return Some(Outdated::Restored { since: source_end, home: home.to_owned() });

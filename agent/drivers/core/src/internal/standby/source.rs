@@ -28,7 +28,7 @@ pub(super) struct Source {
     pub(super) timeline: Timeline,
     /// A later cluster of its name, which was found while it was silent.
     pub(super) replacement: Option<String>,
-    searched: Option<Instant>,
+    others_listed: Option<Instant>,
     /// The time of the archive's last entry, and when that was first seen.
     archived: Option<(u64, Instant)>,
 }
@@ -95,10 +95,10 @@ impl Source {
             self.replacement = None;
             return Ok(());
         };
-        if self.searched.is_some_and(|at| at.elapsed() < 3 * SURVEY_EVERY) {
+        if self.others_listed.is_some_and(|at| at.elapsed() < 3 * SURVEY_EVERY) {
             return Ok(());
         }
-        self.searched = Some(Instant::now());
+        self.others_listed = Some(Instant::now());
         let name = home.split('/').next().unwrap_or(home);
         let others = within(45, "the source's destination", repository.clusters(name, &[home.as_str(), own])).await?;
         self.replacement = others.into_iter().rfind(|cluster| cluster.may_continue(end)).map(|cluster| cluster.home);

@@ -1,4 +1,4 @@
-//! Archives whose site has been fenced, with notices that have no timeline.
+//! Archives whose site has been fenced or replaced. Most notices are those of a pilot that writes no timeline.
 
 use super::{HOME, Site, refused};
 use crate::backup::Result;
@@ -45,4 +45,10 @@ async fn only_the_history_that_serves_is_beyond_doubt() {
     ] {
         assert_eq!(check(&with_notice(notice).await, Wanted::Time(35_000)).await, Ok(doubt), "{notice}");
     }
+}
+
+#[tokio::test]
+async fn range_of_an_open_site_ends_when_it_was_replaced() {
+    let notice = r#"{"history":"h","timeline":{"serial":4,"periods":[],"replacedBy":["orders/2",25000]}}"#;
+    assert_eq!(with_notice(notice).await.ranges().await, [(10, 25)]);
 }
