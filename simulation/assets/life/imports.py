@@ -39,7 +39,12 @@ def new_import(world: World) -> Import:
 def await_ready(world: World, found: Import) -> None:
     def is_ready() -> bool:
         status = world.primary.following()
-        if status.get("databases") != [found.application.name] or status["step"] != "ready":
+        is_current = status.get("databases") == [found.application.name]
+        # A reinstalled cluster cannot tell a new import from one that was left in the values.
+        if is_current and status["step"] == "cancelled" and "the earlier cluster" in str(status.get("setback")):
+            world.note(f"refused: {status['setback']}")
+            world.primary.pilot("follow", "retry")
+        if not is_current or status["step"] != "ready":
             raise Failed(str(status))
         found.is_online = status["online"]
         return True

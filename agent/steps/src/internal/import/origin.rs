@@ -47,9 +47,13 @@ impl Import {
         if origin.has_databases && has_history {
             return Some("this cluster has those databases already, and serves them".to_owned());
         }
-        if let Some(home) = &origin.earlier
-            && !origin.is_restored
-        {
+        if let Some(home) = &origin.earlier {
+            if origin.is_restored {
+                return Some(format!(
+                    "the earlier cluster {home} may have cancelled this import, or finished it after the restored time. \
+                     Retry only if the source has the current data"
+                ));
+            }
             return Some(format!(
                 "the backups of the earlier cluster {home} may be newer than the source. To get them, install this cluster \
                  with `restoreFrom`. Retry only if the source has the current data"
@@ -93,9 +97,11 @@ mod tests {
     }
 
     #[test]
-    fn restored_cluster_imports_only_what_it_lacks() {
-        for (has_databases, step) in [(true, Step::Cancelled), (false, Step::Check)] {
-            let origin = Origin { is_restored: true, has_databases, earlier: Some("orders/c0".to_owned()) };
+    fn restored_cluster_repeats_no_import_of_a_predecessor() {
+        let cases =
+            [(true, None, Step::Cancelled), (false, Some("orders/c0"), Step::Cancelled), (false, None, Step::Check)];
+        for (has_databases, earlier, step) in cases {
+            let origin = Origin { is_restored: true, has_databases, earlier: earlier.map(str::to_owned) };
             assert_eq!(claimed(Import::default(), "c1", &origin).step, step);
         }
     }
