@@ -42,7 +42,10 @@ fn newest_report(cx: &Context<'_>) -> Option<ImportReport> {
 fn answer(cx: &Context<'_>, report: ImportReport, recorded: Option<&ImportClaim>) -> ImportClaim {
     let granted = ImportClaim::holding(report.sequence, report.stage);
     // What has begun needs the protection, even if an older pilot began it without asking.
-    let Some(stage) = report.stage.filter(|_| !report.begun) else { return granted };
+    if report.begun {
+        return granted;
+    }
+    let Some(stage) = report.stage else { return granted };
     if let Some(claim) = recorded
         && claim.sequence == report.sequence
         && (claim.held == report.stage || matches!(claim.obstacle, Some(Obstacle::Refused(_))))

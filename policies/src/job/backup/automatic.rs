@@ -91,11 +91,12 @@ pub(super) fn skip_for_latest(state: &BackupsRecord, work: &mut Work) -> Option<
 /// What the coordinator gossips. `None` if there is nothing, and until it has fenced the cluster state.
 pub fn protection_report(world: &World, record: &ClusterRecord) -> Option<ProtectionReport> {
     let Protection { due, drills, removal } = Protection::of(&record.jobs);
+    let may_remove = record.intent.is_none() && !world.is_paused() && entry::check(record).is_ok();
     let report = ProtectionReport {
         backup_due: due.is_some(),
         drill_passed: drills.passed,
         drill_failed: drills.failure.is_some(),
-        removal: removal.filter(|_| record.intent.is_none() && !world.is_paused() && entry::check(record).is_ok()),
+        removal: if may_remove { removal } else { None },
     };
     (record.epoch == world.epoch && report != ProtectionReport::default()).then_some(report)
 }

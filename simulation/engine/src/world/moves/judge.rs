@@ -55,7 +55,10 @@ impl World {
         if backs_up && Site::of(&after.jobs).follows() {
             self.oracle.broken(Rule::Data, "a standby backs up its outdated data".to_owned());
         }
-        let Some(intent) = after.intent.as_ref().filter(|_| before.intent.is_none()) else { return };
+        if before.intent.is_some() {
+            return;
+        }
+        let Some(intent) = &after.intent else { return };
         let stops_member = matches!(intent.kind, IntentKind::Restart { .. } | IntentKind::Leave { .. });
         if stops_member && self.serving_process(&intent.kind.subject().name).is_some() {
             self.judge_disruption(intent.operation.as_str());
