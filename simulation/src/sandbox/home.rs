@@ -157,7 +157,7 @@ pub struct Home {
     /// It held a sandbox before.
     pub returning: bool,
     database: &'static Entry,
-    _lock: File,
+    _lock: Lock,
     _addresses: UdpSocket,
 }
 
@@ -262,7 +262,18 @@ fn is_sandbox_or_empty(layout: &Layout) -> Result<bool, HomeError> {
     }
 }
 
-fn lock(layout: &Layout) -> Result<File, HomeError> {
+/// The lock on a sandbox's folder.
+#[derive(Debug)]
+struct Lock(File);
+
+impl Drop for Lock {
+    /// Closing is not enough: a child that another thread is starting shares the lock until its `exec`.
+    fn drop(&mut self) {
+        let _ = self.0.unlock();
+    }
+}
+
+fn lock(layout: &Layout) -> Result<Lock, HomeError> {
     let path = layout.lock();
     let mut file = OpenOptions::new()
         .read(true)
@@ -285,7 +296,7 @@ fn lock(layout: &Layout) -> Result<File, HomeError> {
         .and_then(|()| file.rewind())
         .and_then(|()| writeln!(file, "{}", std::process::id()))
         .map_err(failed("write", &path))?;
-    Ok(file)
+    Ok(Lock(file))
 }
 
 /// Removes what a sandbox wrote, but for the lock that we hold. The folder was looked at before.
@@ -396,6 +407,16 @@ mod tests {
         assert!(error.to_string().contains(&format!("process {}", std::process::id())), "{error}");
         drop(home);
         Home::take(folder.path(), wish()).expect("free again");
+    }
+
+    #[test]
+    fn folder_is_free_although_a_child_has_inherited_the_lock() {
+        let folder = tempfile::tempdir().expect("folder");
+        let layout = Layout::new(folder.path());
+        let held = lock(&layout).expect("locked");
+        let _inherited = held.0.try_clone().expect("a second descriptor");
+        drop(held);
+        lock(&layout).expect("free again");
     }
 
     #[test]
