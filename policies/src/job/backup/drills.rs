@@ -116,7 +116,8 @@ fn spares_primary(cx: &Context<'_>) -> bool {
 pub(super) fn must_stop(backups: &Backups<'_>, task: &Task) -> Option<Stage> {
     let TaskKind::Drill { .. } = TaskKind::decode(&task.work) else { return None };
     if let Some(why) = interruption(backups, task) {
-        return Some(Stage::Interrupted(why));
+        let remedy = if task.request.is_some() { ": run it again afterwards" } else { "" };
+        return Some(Stage::Interrupted(format!("{why}{remedy}")));
     }
     // This counts as a failure, because the next drill would end the same way.
     let delayed_since = next_backup(backups)?.max(task.started);
