@@ -172,7 +172,7 @@ impl Task<'_> {
         // A pending restore decides what the cluster has.
         let admitted = Running::of(&store.cluster_state().await?).admit(Activity::Import);
         if let Err(conflict) = admitted {
-            return self.wait(store, |stored| stored.hold(import.sequence, &conflict.to_string())).await;
+            return self.wait(store, |stored| stored.give_way(import.sequence, &conflict.to_string())).await;
         }
         match origin::read(self.shared, self.driver, import).await {
             Ok(origin) => store.update(|stored| stored.check_origin(import.sequence, &origin)).await.map(drop),

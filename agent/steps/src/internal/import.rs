@@ -470,6 +470,9 @@ impl Import {
         {
             return (IMPORT_BLOCKED, format!("the import is held up ({doing}): {problem}"));
         }
+        if let (Some(why), 0) = (&self.problem, self.failures) {
+            return (IMPORTING, format!("the import waits: {why}"));
+        }
         match self.survey.blockers.first() {
             Some(first) => (IMPORT_BLOCKED, format!("the import cannot start: {first}. See `pilot follow status`")),
             None => (

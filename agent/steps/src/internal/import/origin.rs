@@ -28,6 +28,14 @@ impl Import {
         self.opened_by.clone()
     }
 
+    /// Notes that other work decides first what the cluster has. That is no failure, and the work reports its own problems.
+    pub fn give_way(&mut self, sequence: u64, why: &str) {
+        if sequence == self.sequence {
+            self.failures = 0;
+            self.problem = Some(why.to_owned());
+        }
+    }
+
     /// Cancels an import that may be a leftover, before its first check. Older pilots respect a cancellation too.
     pub fn check_origin(&mut self, sequence: u64, origin: &Origin) {
         if sequence != self.sequence {
@@ -86,6 +94,15 @@ mod tests {
         assert_eq!(import.step, Step::Cancelled);
         import.retry().unwrap();
         assert_eq!((import.step, import.origin_checked), (Step::Check, true));
+    }
+
+    #[test]
+    fn waiting_for_a_restore_needs_no_user() {
+        let mut import = Import::default();
+        import.hold(0, "the destination does not answer");
+        import.give_way(0, "a restore is running");
+        let expected = (policies::internal::IMPORTING, "the import waits: a restore is running".to_owned());
+        assert_eq!(import.condition(), expected);
     }
 
     #[test]
