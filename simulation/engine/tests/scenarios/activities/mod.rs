@@ -157,6 +157,11 @@ fn every_pair_ends_well_on_a_token_ring() {
     every_pair(RING, 1);
 }
 
+#[test]
+fn scale_in_after_the_repair_for_an_unneeded_spare_revives_no_row() {
+    play(cluster(RING), Doing::ScaleIn, 0, Doing::LoseNode);
+}
+
 /// The pairs would also pass if everything were refused.
 #[test]
 fn each_doing_takes_effect_alone() {

@@ -42,11 +42,13 @@ impl World {
     /// Whatever one of these holds all of its homes among them have; or only what has one of them for a home.
     fn make_agree(&mut self, members: &[Member], of: Option<&DatabaseIdentity>, covers: impl Fn(u32) -> bool) {
         let racks = self.options.placement();
+        // A member that is left out keeps its ranges, so no other member receives them.
+        let ring = self.full_members();
         let holds = self.rows_held();
         let held = members.iter().filter_map(|member| holds.get(&member.identity));
         let held: BTreeSet<u32> = held.flat_map(|rows| rows.iter().copied()).collect();
         for row in held.difference(&self.states.ring.deletes.done).copied().filter(|row| covers(*row)) {
-            let homes = homes(row, members.iter().map(|m| &m.identity), racks);
+            let homes = homes(row, ring.iter().map(|m| &m.identity), racks);
             if of.is_some_and(|own| !homes.contains(&own)) {
                 continue;
             }
