@@ -453,8 +453,11 @@ mod tests {
         let first = Home::take(one.path(), wish()).expect("taken");
         let second = Home::take(two.path(), wish()).expect("taken");
         assert_ne!(first.made.octet, second.made.octet);
-        let before = second.made.octet;
         drop(second);
+        // Other tests take the lowest free addresses, and their children hold ours until they `exec`.
+        let before = OCTETS.end - 1;
+        drop(Home::take(two.path(), Wish { octet: Some(before), ..wish() }).expect("taken"));
+        std::thread::sleep(std::time::Duration::from_millis(500));
         assert_eq!(Home::take(two.path(), wish()).expect("taken").made.octet, before);
     }
 }
