@@ -51,7 +51,7 @@ pub(super) async fn pin(
         notes.push(first_backup_note(name, replays)?);
     }
     if !has_log && !backs_up_itself {
-        notes.extend(later_cluster_note(driver.settings(), task, id, result.created.saturating_mul(1000)).await?);
+        notes.extend(later_cluster_note(driver.settings(), task, id, result.created.saturating_mul(1000), None).await?);
     }
     let (true, Some(id)) = (has_log, id) else { return Ok(with_notes(result, notes)) };
 
@@ -62,7 +62,8 @@ pub(super) async fn pin(
     let reach = end.as_ref().ok().copied().flatten().map(|end| end.time);
     let target = if is_to_latest(requested) { reach } else { target_time(requested)? };
     let taken = backup.marker.created.saturating_mul(1000);
-    notes.splice(..0, later_cluster_note(driver.settings(), task, Some(id), target.unwrap_or(taken)).await?);
+    let archived = Some((&repository, &backup));
+    notes.splice(..0, later_cluster_note(driver.settings(), task, Some(id), target.unwrap_or(taken), archived).await?);
     let other_site = other_site_note(&repository, &backup, requested, target, reach.unwrap_or(taken)).await?;
     if is_to_latest(requested) {
         result = pin_to_end(&backup, end?)?;

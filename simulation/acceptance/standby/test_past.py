@@ -70,6 +70,16 @@ def test_reinstalled_site_opens_only_with_its_own_writes(pair: Pair) -> None:
     eventually("the refusal without the buckets", lambda: "outdated" in refusal(lost.pilot, "promote", "-y"))
     lost.gateway.reaches_others = lost.gateway.reaches_own = True
 
+    # These are the values of a cluster that was migrated by a restore.
+    lost.wipe()
+    lost.write_variables({})
+    old = {"FROM": f"{lost.database}@latest", **lost.storage(pair.standby.name, lost.source_keys)}
+    with open(lost.directory / "pilot.env", "a") as variables:
+        variables.writelines(f"PILOT_RESTORE_{name}={value}\n" for name, value in old.items())
+    lost.start()
+    lost.await_condition("RestoreFailed")
+    eventually("the own backups to be named", lambda: "has later data" in lost.pilot("status"))
+
     lost.wipe()
     lost.write_variables({})
     with open(lost.directory / "pilot.env", "a") as variables:

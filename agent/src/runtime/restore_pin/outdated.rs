@@ -1,7 +1,7 @@
 //! Keeps a restore from passing off outdated data, when another site or a later cluster has taken the writes.
 
 use crate::backup::{Backup, BackupSettings, Repository, Result};
-use driver_core::internal::backup::{Wanted, check_sites, earlier_clusters};
+use driver_core::internal::backup::{Wanted, check_sites, earlier_clusters, last_write};
 use policies::job::backup::time;
 use protocol::archive::target_time;
 use protocol::backup::{Action, Assignment, Failure, LATEST, Work};
@@ -38,11 +38,13 @@ pub(super) async fn other_site_note(
 ///
 /// The restore has the data of the cluster with the ID `chosen`, at the time `restored`. If that cluster still runs, as when a
 /// test cluster is refreshed from production, its data is the newer, and an earlier installation gets only a warning.
+/// Only a log archive shows that, and `archived` is the backup if it has one.
 pub(super) async fn later_cluster_note(
     settings: &BackupSettings,
     task: &Assignment,
     chosen: Option<&str>,
     restored: u64,
+    archived: Option<(&Repository, &Backup)>,
 ) -> Result<Option<String>> {
     let (Some(from), Some(chosen)) = (&task.work.from, chosen) else { return Ok(None) };
     let backup = &task.work.backup;
@@ -54,7 +56,14 @@ pub(super) async fn later_cluster_note(
     if let Some(index) = own_chosen {
         clusters.remove(index);
     }
-    let Some(later) = clusters.iter().rfind(|cluster| cluster.may_continue(restored)) else {
+    let source_end = match archived.filter(|_| !clusters.is_empty()) {
+        Some((repository, backup)) => last_write(repository, &backup.home).await?,
+        None => None,
+    };
+    let Some(later) = clusters
+        .iter()
+        .rfind(|cluster| cluster.may_continue(restored) || source_end.is_some_and(|end| cluster.outlives(end)))
+    else {
         let (None, Some(earlier)) = (own_chosen, clusters.last()) else { return Ok(None) };
         return Ok(Some(format!(
             "WARNING: this restore has no write of {}, an earlier installation whose backups in this cluster's destination \

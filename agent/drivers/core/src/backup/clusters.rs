@@ -30,7 +30,20 @@ pub async fn earlier_clusters(settings: &BackupSettings, own_id: &str) -> Result
     Repository::open(&settings.storage)?.clusters(&settings.cluster, &[&own]).await
 }
 
+/// Up to when the cluster with this home is known to have taken writes, if it has a backup.
+///
+/// # Errors
+/// If the destination cannot be read.
+pub async fn last_write(repository: &Repository, home: &str) -> Result<Option<u64>> {
+    Ok(repository.clusters(home, &[]).await?.pop().map(|cluster| cluster.last_write))
+}
+
 impl StoredCluster {
+    /// Whether it may have replaced a cluster that took writes until this time: it took later ones, and did not begin empty.
+    pub fn outlives(&self, time: u64) -> bool {
+        !is_first_backup(&self.oldest.name) && self.last_write > time
+    }
+
     /// Whether it may go on from data of this time: all its backups are later, and it did not begin empty.
     pub fn may_continue(&self, time: u64) -> bool {
         !is_first_backup(&self.oldest.name) && self.oldest.created.saturating_mul(1000) > time

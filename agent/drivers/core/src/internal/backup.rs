@@ -1,7 +1,7 @@
 //! What the agent and the drivers need of backups, beyond the released interface.
 
 pub use crate::backup::chunk_table::use_scratch_directory;
-pub use crate::backup::clusters::{StoredCluster, earlier_clusters};
+pub use crate::backup::clusters::{StoredCluster, earlier_clusters, last_write};
 pub use crate::backup::log::end::{ArchiveEnd, archive_end};
 pub use crate::backup::timeline::restore::{Doubt, Wanted, check_sites, unrecorded_until};
 pub use crate::backup::uploader::Inspector;
