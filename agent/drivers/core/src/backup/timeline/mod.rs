@@ -166,7 +166,7 @@ impl Timeline {
         self.serial = seen.site.serial;
         // A fence that was read from an older notice has no serial. If it still stands, it follows all promotions.
         if let Some(period) = self.periods.last_mut().filter(|period| period.serial == 0 && seen.site.is_fenced()) {
-            period.serial = seen.site.serial;
+            period.serial = fence_serial(seen.site);
         }
         self.replaced_by = if seen.holds { None } else { seen.site.source.clone().zip(seen.replaced) };
         self.record_end(seen);
@@ -213,7 +213,7 @@ impl Timeline {
         let site = seen.site;
         let promoted = self.promoted();
         if self.fence().is_none() {
-            self.periods.push(Period { serial: site.serial, from: seen.now, ..Period::default() });
+            self.periods.push(Period { serial: fence_serial(site), from: seen.now, ..Period::default() });
         }
         let Some(period) = self.periods.last_mut() else { return };
         period.successor = site.successor.clone().or(period.successor.take());
@@ -227,4 +227,9 @@ impl Timeline {
             period.replaced = seen.replaced;
         }
     }
+}
+
+/// The serial for a fence that is first seen now. It precedes a promotion that is already under way.
+fn fence_serial(site: &Site) -> u64 {
+    site.promoting().map_or(site.serial, |promotion| promotion.serial)
 }

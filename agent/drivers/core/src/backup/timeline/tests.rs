@@ -2,6 +2,7 @@ use super::restore::{Doubt, Wanted};
 use super::*;
 use crate::backup::log::{Base, Point};
 use protocol::internal::standby::SiteRole::{self, Demoted, Primary, Standby};
+use protocol::internal::standby::{Promotion, PromotionGoal};
 
 /// A site whose log has the history `old` until its promotion.
 #[derive(Default)]
@@ -130,4 +131,15 @@ fn open_site_that_sees_its_replacement_doubts_later_times() {
         assert!(matches!(east.judge("new", 30, Wanted::Time(70)), Ok(Some(Doubt::Replaced { since: 50, .. }))));
     }
     assert_eq!(east.timeline.data_time("new", 90), 50);
+}
+
+#[test]
+fn promotion_that_began_before_the_first_notice_is_no_undo() {
+    let mut east = East::default();
+    east.site.serial = 3;
+    east.site.promotion = Some(Promotion { serial: 2, goal: PromotionGoal::HandOver, attempts: 1, archived: None });
+    east.publish(SiteRole::Promoting, 100);
+    east.site.completed = Some(2);
+    east.publish(Primary, 200);
+    assert_eq!(east.timeline.promoted(), Some(200));
 }
