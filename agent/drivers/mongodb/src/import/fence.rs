@@ -13,6 +13,7 @@ const BLOCKED: i64 = 2;
 /// The fence waits for open transactions, and all other writers wait behind it.
 const SET_WITHIN_MILLIS: i32 = 5000;
 const TIME_LIMIT_EXPIRED: i32 = 50;
+const UNAUTHORIZED: i32 = 13;
 
 async fn mode(source: &mut Client) -> Result<Option<i64>, WireError> {
     let status = source.admin(doc! { "serverStatus": 1 }).await?;
@@ -53,17 +54,38 @@ pub(crate) async fn busy_client(source: &mut Client, host: &str) -> Result<Optio
     ];
     for connected in source.all("admin", doc! { "aggregate": 1, "pipeline": pipeline.to_vec(), "cursor": {} }).await? {
         let user = connected.get_document("_id")?;
+        let name = user.get_str("user")?;
+        if !checks_privileges(source).await? {
+            return Ok(Some(format!(
+                "a client of {host} is connected as {name:?}, and without authorization every user can pass the fence: stop \
+                 it, or have it connect without a user"
+            )));
+        }
         let reply = source.admin(doc! { "usersInfo": user, "showPrivileges": true }).await?;
         let passes =
             |found: &Document| check::actions(found, "inheritedPrivileges").contains("bypassWriteBlockingMode");
         if documents(&reply, "users").any(passes) {
-            let name = user.get_str("user")?;
             return Ok(Some(format!(
                 "a client of {host} is connected as {name:?}, which can pass the fence: stop it, or give it an ordinary user"
             )));
         }
     }
     Ok(None)
+}
+
+async fn checks_privileges(source: &mut Client) -> Result<bool, WireError> {
+    match source.admin(doc! { "getCmdLineOpts": 1 }).await {
+        Ok(reply) => Ok(reply.get_document("parsed")?.get_document("security").is_ok_and(enables_authorization)),
+        Err(error) if error.has_code(UNAUTHORIZED) => Ok(true),
+        Err(error) => Err(error),
+    }
+}
+
+/// Authentication between members implies it.
+fn enables_authorization(security: &Document) -> bool {
+    let is_asked = security.get_str("authorization").is_ok_and(|mode| mode == "enabled");
+    let is_implied = security.contains_key("keyFile") || security.contains_key("clusterAuthMode");
+    (is_asked || is_implied) && !security.get_bool("transitionToAuth").unwrap_or(false)
 }
 
 /// Returns the command that lifts the fence, as a user would type it. There is none if the pilots do not set the fence.
@@ -87,5 +109,18 @@ pub(super) async fn set(launch: &Launch, call: &Call, is_blocked: bool) -> Outco
             "a long transaction or a lagging member of the source holds up the fence: promote after it".to_owned(),
         )),
         result => Ok(result.map(drop)?),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn key_file_enables_authorization_except_in_the_transition() {
+        assert!(enables_authorization(&doc! { "authorization": "enabled" }));
+        assert!(enables_authorization(&doc! { "keyFile": "key" }));
+        assert!(!enables_authorization(&doc! { "keyFile": "key", "transitionToAuth": true }));
+        assert!(!enables_authorization(&doc! { "authorization": "disabled" }));
     }
 }
