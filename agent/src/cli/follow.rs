@@ -87,7 +87,9 @@ impl Follower {
         let name = &cluster.name;
         let store = ImportStore::new(&cluster.client, &cluster.namespace, name);
         let missing = || {
-            format!("{name} has no import, and is no standby: set `follow`, and wait until the cluster has a primary")
+            format!(
+                "{name} has no import, and is no standby: set `follow`, and wait until the cluster has a primary and any `restoreFrom` has ended"
+            )
         };
         let import = store.read().await.map_err(|error| error.to_string())?.ok_or_else(missing)?;
         if import.is_at_rest() && store.cluster_id().await.is_ok_and(|id| id != import.cluster) {

@@ -205,7 +205,7 @@ fn plan_outdated(copy: &CopyReport, to: Option<u64>) -> Result<(PromotionGoal, S
     let Some(to) = to.filter(|to| *to <= last) else {
         let last = time::format(last);
         return Err(format!(
-            "the copy is outdated: {problem}. To give up all later writes instead, promote with --to {last}"
+            "the copy is outdated: {problem}. To give up the other cluster's writes instead, promote with --to {last}"
         ));
     };
     Ok((PromotionGoal::Until(to), format!("All commits after {} are left out. Note that {problem}.", time::format(to))))

@@ -21,7 +21,7 @@ pub(super) enum Refusal {
     Unable(PilotName),
     #[error("no pod has `follow.archive`: set it, and wait for the rollout")]
     Unconfigured,
-    #[error("no serving member has a copy yet: see `pilot follow status`")]
+    #[error("no serving member has a copy yet: try again a few seconds after `pilot follow status` shows one")]
     NoCopy,
     #[error(transparent)]
     Busy(Conflict),

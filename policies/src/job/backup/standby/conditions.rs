@@ -49,7 +49,7 @@ fn blocked(backups: &Backups<'_>) -> Option<String> {
     let since = time::format(copies(backups.cx).find_map(|(_, copy)| copy.source_fenced)?);
     Some(format!(
         "the source has been fenced since {since}. If another site was promoted, set `follow.archive` to it. Otherwise run \
-         `pilot promote` here, or `pilot demote --undo` there"
+         `pilot demote --undo` there, or `pilot promote` here, which applies all commits unless you pass `--to`"
     ))
 }
 
@@ -73,7 +73,8 @@ fn old_site_open(backups: &Backups<'_>) -> Option<String> {
     let is_open = !backups.site.is_fenced() && copies(backups.cx).any(|(_, copy)| copy.source_open);
     if is_open && let Some(promoted) = copies(backups.cx).find_map(|(_, copy)| copy.source_promoted) {
         return Some(format!(
-            "this is the old site, and it still takes writes: {source} was promoted in place of it at {}. Run `pilot demote` here",
+            "this is the old site, and it still takes writes: {source} was promoted in place of it at {}. Run `pilot demote` here. \
+             If that promotion was given up, remove `follow.archive` here instead",
             time::format(promoted)
         ));
     }

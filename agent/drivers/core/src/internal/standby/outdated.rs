@@ -9,11 +9,19 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub(super) enum Outdated {
     #[error(
-        "the source lacks the writes after {}, when it had given way to {other}: set `follow.archive` to that site, with \
-         `cluster: NAME/CLUSTER-ID`, or restore its backups with `restoreFrom`",
+        "the source lacks any writes after {}, when it had given way to {other}: set `follow.archive` to that site, with \
+         `cluster: NAME/CLUSTER-ID`, or restore its backups with `restoreFrom`. If that cluster was lost before it opened, run \
+         `pilot demote --undo` at the source",
         format(*.since)
     )]
     HandedOver { since: u64, other: String },
+    #[error(
+        "{home} was promoted in place of the source at {}, and the source stayed open, so each may have writes that the \
+         other lacks: set `follow.archive` to that site, with `cluster: {home}`. If that promotion was given up, remove \
+         `follow.archive` at the source",
+        format(*.since)
+    )]
+    Diverged { since: u64, home: String },
     #[error(
         "the source was fenced at an unrecorded time, so its data may be MUCH OLDER than any time shown here: set \
          `follow.archive` to the site that takes the writes, with `cluster: NAME/CLUSTER-ID`"
@@ -35,13 +43,14 @@ pub(super) enum Outdated {
 }
 
 impl Outdated {
-    /// The time up to which the source has all writes.
-    pub(super) fn since(&self) -> u64 {
+    /// The time up to which the source has all writes. `None` if its later log is data too, which a user may choose.
+    pub(super) fn since(&self) -> Option<u64> {
         match self {
+            Self::Diverged { .. } => None,
             Self::HandedOver { since, .. }
             | Self::Undated { since }
             | Self::OwnIsNewer { since, .. }
-            | Self::Restored { since, .. } => *since,
+            | Self::Restored { since, .. } => Some(*since),
         }
     }
 }
@@ -82,7 +91,7 @@ pub(super) fn find(facts: Facts<'_>) -> Option<Outdated> {
         return Some(Outdated::Restored { since: source_end, home: home.to_owned() });
     }
     if let Some((home, since)) = &facts.timeline.replaced_by {
-        return Some(Outdated::HandedOver { since: *since, other: format!("cluster {home}") });
+        return Some(Outdated::Diverged { since: *since, home: home.clone() });
     }
     let fence = fence?;
     let has_moved = match fence.handed_over_to() {
@@ -139,6 +148,10 @@ mod tests {
     }
 
     fn since(timeline: &Timeline, earlier: &[StoredCluster]) -> Option<u64> {
+        judge(timeline, earlier).map(|outdated| outdated.since().unwrap())
+    }
+
+    fn judge(timeline: &Timeline, earlier: &[StoredCluster]) -> Option<Outdated> {
         let facts = Facts {
             source: "orders/east",
             timeline,
@@ -149,7 +162,13 @@ mod tests {
             completed: Some(3),
             earlier,
         };
-        find(facts).as_ref().map(Outdated::since)
+        find(facts)
+    }
+
+    #[test]
+    fn replaced_source_that_stayed_open_keeps_its_later_writes() {
+        let timeline = Timeline { replaced_by: Some(("orders/north".to_owned(), 200)), ..Timeline::default() };
+        assert_eq!(judge(&timeline, &[]).unwrap().since(), None);
     }
 
     #[test]

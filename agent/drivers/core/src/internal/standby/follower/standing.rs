@@ -84,7 +84,7 @@ impl Follower<'_> {
             self.report.problem.get_or_insert(problem);
         }
         let Some(Standing { timeline, outdated, .. }) = self.standing().cloned() else { return };
-        let limit = outdated.as_ref().map_or(u64::MAX, Outdated::since);
+        let limit = outdated.as_ref().and_then(Outdated::since).unwrap_or(u64::MAX);
         let date = |time: u64, history: Option<&str>| {
             // Behind a present fence that no other cluster has used, the data is still the newest.
             let left = timeline.fence_of(history.unwrap_or_default(), time).filter(|period| period.end.is_some());
@@ -115,7 +115,9 @@ impl Follower<'_> {
     pub(super) fn require_complete(&self, goal: PromotionGoal) -> Result<()> {
         let Some(Standing { timeline, outdated, .. }) = self.standing() else { return Ok(()) };
         let until = if let PromotionGoal::Until(time) = goal { time } else { u64::MAX };
-        if let Some(outdated) = outdated.as_ref().filter(|outdated| until > outdated.since()) {
+        let names_time = matches!(goal, PromotionGoal::Until(_));
+        let is_refused = |outdated: &&Outdated| !names_time || outdated.since().is_some_and(|since| until > since);
+        if let Some(outdated) = outdated.as_ref().filter(is_refused) {
             return Err(Failure::permanent(outdated));
         }
         let left =
