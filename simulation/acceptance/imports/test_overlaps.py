@@ -79,6 +79,8 @@ def test_restore_never_returns_an_unopened_copy(source: Server, installs: Instal
     note("restoring into a new cluster")
     target = installs.install(f"{installs.name}/{backup}")
     eventually("the other database", lambda: installs.has("kept", kept))
+    target.await_step("cancelled")
+    run("pilot", "follow", "retry")
     eventually("a new check", lambda: target.status()["totalBytes"])
     assert "already" not in str(target.status()["blockers"])
 
