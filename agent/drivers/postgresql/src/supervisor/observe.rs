@@ -2,7 +2,7 @@
 
 use super::processes;
 use super::server::Server;
-use super::session::{DEADLINE, Session};
+use super::session::Session;
 use crate::sql::Row;
 use bootstrap::database::postgresql::PORT;
 use election::{Term, VoterId};
@@ -26,14 +26,15 @@ const SIZE_EVERY: Duration = Duration::from_secs(30);
 
 const STANDBY: &str = "SELECT pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(), \
     (SELECT pid FROM pg_stat_wal_receiver WHERE status = 'streaming')";
-/// It has a row even without a sender.
+/// It has a row even without a sender. The view `pg_stat_replication` would wait for any lock on `pg_authid`.
 const PRIMARY: &str = "SELECT pg_current_wal_flush_lsn(), application_name, flush_lsn, replay_lsn, \
-    (extract(epoch FROM replay_lag) * 1000)::bigint FROM (SELECT) AS one LEFT JOIN pg_stat_replication ON true";
+    (extract(epoch FROM replay_lag) * 1000)::bigint FROM (SELECT) AS one \
+    LEFT JOIN (pg_stat_get_wal_senders() JOIN pg_stat_get_activity(NULL) USING (pid)) ON true";
 const SIZE: &str = "SELECT sum(pg_database_size(oid)) FROM pg_database";
 
 /// A server that neither leads nor follows.
 pub(super) async fn waiting(server: &Server) -> Infallible {
-    let mut session = Session::lasting(&server.launch.access, DEADLINE);
+    let mut session = Session::observing(&server.launch.access);
     loop {
         let row = if server.postmaster().is_some() { session.row(STANDBY).await.ok() } else { None };
         server.observe(|seen| {
@@ -45,7 +46,7 @@ pub(super) async fn waiting(server: &Server) -> Infallible {
 }
 
 pub(super) async fn standby(server: &Server) -> Infallible {
-    let mut session = Session::lasting(&server.launch.access, DEADLINE);
+    let mut session = Session::observing(&server.launch.access);
     let began = Instant::now();
     loop {
         let answer = session.row(STANDBY).await;
@@ -75,7 +76,7 @@ pub(super) async fn standby(server: &Server) -> Infallible {
 }
 
 pub(super) async fn primary(server: &Server, term: Term) -> Infallible {
-    let mut session = Session::lasting(&server.launch.access, DEADLINE);
+    let mut session = Session::observing(&server.launch.access);
     loop {
         let mut query = pin!(session.rows(PRIMARY));
         let answer = match timeout(OVERDUE_AFTER, &mut query).await {

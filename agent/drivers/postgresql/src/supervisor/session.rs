@@ -15,6 +15,9 @@ pub(super) struct Session<'a> {
     access: &'a Access,
     deadline: Duration,
     is_lasting: bool,
+    keeps_slot: bool,
+    /// The last query on the connection has failed.
+    is_suspect: bool,
     connection: Option<Connection>,
 }
 
@@ -24,17 +27,24 @@ impl<'a> Session<'a> {
     }
 
     pub(super) fn with_deadline(access: &'a Access, deadline: Duration) -> Self {
-        Self { access, deadline, is_lasting: false, connection: None }
+        Self { access, deadline, is_lasting: false, keeps_slot: false, is_suspect: false, connection: None }
     }
 
     /// A session that keeps its rights if the supervisor's role is dropped or demoted.
     pub(super) fn lasting(access: &'a Access, deadline: Duration) -> Self {
-        Self { access, deadline, is_lasting: true, connection: None }
+        Self { is_lasting: true, ..Self::with_deadline(access, deadline) }
+    }
+
+    /// A lasting session that gives up its connection only for a new one, because a pool of superusers would take the slot.
+    /// It must only read: a query that has timed out may still run later.
+    pub(super) fn observing(access: &'a Access) -> Self {
+        Self { keeps_slot: true, ..Self::lasting(access, DEADLINE) }
     }
 
     /// The open connection. If a statement on it fails, call [`Self::close`].
     pub(super) async fn connection(&mut self) -> Result<&Connection, SqlError> {
         let mut connection = match self.connection.take() {
+            Some(connection) if !connection.is_closed() && self.is_suspect => self.open().await.unwrap_or(connection),
             Some(connection) if !connection.is_closed() => connection,
             Some(_) | None => self.open().await?,
         };
@@ -56,7 +66,8 @@ impl<'a> Session<'a> {
 
     pub(super) async fn rows(&mut self, sql: &str) -> Result<Vec<Row>, SqlError> {
         let result = self.connection().await?.rows(sql).await;
-        if result.is_err() {
+        self.is_suspect = result.is_err() && self.keeps_slot;
+        if result.is_err() && !self.keeps_slot {
             self.close();
         }
         result
