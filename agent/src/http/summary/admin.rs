@@ -6,6 +6,7 @@ use crate::pilot::state::StateDocument;
 use policies::database::DatabaseTraits;
 use protocol::admin::{AdminReport, AdminReports, ClusterHealth, Column, Drain, HealthLevel, Lag, MemberRole};
 use protocol::id::PilotName;
+use protocol::internal::health::CommitState;
 use protocol::rebuild::RebuildStage;
 use protocol::view::Liveness;
 use std::collections::BTreeMap;
@@ -20,6 +21,8 @@ pub(crate) struct AdminView {
     reports: BTreeMap<PilotName, AdminReport>,
     /// The worst health that a reachable member reports.
     pub(crate) health: Option<ClusterHealth>,
+    /// The member that reports it.
+    health_from: Option<PilotName>,
     /// Whether a reachable member has sent a report in which it is the elected one.
     pub(crate) has_leader: bool,
     /// Whether the status page shows the columns of the reports.
@@ -55,13 +58,43 @@ impl AdminView {
         let reachable = state.members.iter().filter(|member| member.liveness == Liveness::Live);
         let mut roles = reachable.clone().filter_map(|member| sent.get(&member.name)?.role);
         let has_leader = roles.any(|role| role == MemberRole::Primary);
-        let healths = reachable.filter_map(|member| reports.get(&member.name)?.health.as_ref());
-        let health = healths.max_by_key(|health| health.level).cloned();
-        Self { traits, reports, health, has_leader, has_columns: !sent.is_empty(), ring, writes: Writes::default() }
+        let healths = reachable.filter_map(|member| Some((&member.name, reports.get(&member.name)?.health.as_ref()?)));
+        let worst = healths.max_by_key(|(_, health)| health.level);
+        let (health_from, health) = worst.map(|(name, health)| (name.clone(), health.clone())).unzip();
+        Self {
+            traits,
+            reports,
+            health,
+            health_from,
+            has_leader,
+            has_columns: !sent.is_empty(),
+            ring,
+            writes: Writes::default(),
+        }
     }
 
-    pub(crate) fn with_writes(self, writes: Writes) -> Self {
-        Self { writes, ..self }
+    pub(crate) fn with_writes(mut self, writes: Writes) -> Self {
+        self.writes = writes;
+        if let Some(link) = self.broken_link() {
+            self.health = Some(link);
+        }
+        self
+    }
+
+    /// A fresh commit on a majority outranks the view of a member that sees no working primary.
+    fn broken_link(&self) -> Option<ClusterHealth> {
+        let is_outage =
+            |report: &AdminReport| report.health.as_ref().is_some_and(|it| it.level == HealthLevel::Unavailable);
+        let member = self.health_from.as_ref()?;
+        let primary = self.writes.primary_name()?;
+        let of_member = self.report(member)?;
+        let of_primary = self.report(primary)?;
+        let commits = self.writes.members.get(primary)?.commits == CommitState::Ok;
+        let works = commits && of_primary.available == Some(true) && !is_outage(of_primary);
+        (works && is_outage(of_member) && of_member.available != Some(true)).then(|| {
+            let problem = format!("{member} cannot reach the primary {primary}, which commits without it");
+            ClusterHealth::new(HealthLevel::Degraded, problem, "if this lasts, check the network between their nodes")
+        })
     }
 
     /// Whether any member has a report from which the cluster's health should follow.
