@@ -1,5 +1,6 @@
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
 {{- include "pilotmesh.check" . -}}
+{{- include "pilotmesh.checkPolicy" . -}}
 # The policy: what the pilots may do automatically. Changes apply without a restart, once the kubelet syncs them (about
 # a minute).
 apiVersion: v1

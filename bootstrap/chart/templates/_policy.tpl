@@ -1,0 +1,16 @@
+{{/* Refuses the usual mistakes in a policy. The pilots check the rest, and raise PolicyInvalid. */}}
+{{- define "pilotmesh.checkPolicy" -}}
+{{- $policy := .Values.policy | default dict -}}
+{{- range $section := list "backup" "repair" "windows" -}}
+{{- range $key := list "schedule" "verifySchedule" "drillSchedule" -}}
+{{- $cron := get (get $policy $section | default dict) $key | default "" | toString | trim -}}
+{{- if and $cron (not (regexMatch `^(@[A-Za-z]+|\S+(\s+\S+){4})$` $cron)) -}}
+{{- fail (printf "policy.%s.%s is %q but must have five fields: write minute, hour, day of month, month and day of week, for example \"0 3 * * SUN\"" $section $key $cron) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- $failover := ($policy.health).failover | default "automatic" | toString -}}
+{{- if not (has $failover (list "automatic" "manual")) -}}
+{{- fail (printf "policy.health.failover is %q but must be automatic or manual" $failover) -}}
+{{- end -}}
+{{- end -}}
