@@ -274,6 +274,8 @@ spec:
           protocol: TCP
         - port: 7302
           protocol: UDP
+        - port: 7302
+          protocol: TCP
     # CQL clients.
     - from:
         - podSelector: {}

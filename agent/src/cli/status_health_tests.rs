@@ -218,3 +218,28 @@ async fn failed_drill_hides_the_one_that_passed_before() {
     assert_has(&cluster.status().await, "last drill   failed");
     assert_has(&cluster.get("/metrics").await, "\npilot_backup_drill_failed 1\n");
 }
+
+#[tokio::test]
+async fn broken_link_is_no_outage_while_the_primary_commits() {
+    let headline = async |cluster: &Cluster| {
+        let mut state = cluster.served().await;
+        for ordinal in 0..3 {
+            let mut report = AdminReport::default();
+            report.available = Some(ordinal != 2);
+            state.admin.insert(name(ordinal), report.into());
+        }
+        status::render(&state, None, Paint::Plain, false).lines().next().unwrap().to_owned()
+    };
+    let mut cluster = Cluster::new();
+    assert_has(&headline(&cluster).await, "orders-2 cannot reach the primary orders-0");
+    cluster.member(0).commits = CommitState::Unknown;
+    assert_has(&headline(&cluster).await, "needs you");
+}
+
+#[tokio::test]
+async fn gossip_over_tcp_is_a_note() {
+    let mut cluster = Cluster::new();
+    cluster.member(2).pilot.gossip_over_tcp = true;
+    assert_has(&cluster.headline().await, "is healthy");
+    assert_has(&cluster.why().await, "UDP from other pilots does not reach orders-2");
+}

@@ -8,6 +8,7 @@
 mod chitchat;
 mod counters;
 mod cut;
+pub(crate) mod fallback;
 pub mod frame;
 mod heartbeat;
 mod membership;

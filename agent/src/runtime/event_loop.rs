@@ -15,6 +15,7 @@ use super::vitals::Vitals;
 use super::watches::Watches;
 use super::{AgentError, driver_mesh, log_text};
 use crate::event::Event;
+use crate::gossip::fallback::Routes;
 use crate::gossip::{ChitchatMembership, Membership, MembershipView};
 use crate::keyring::KeyRingWatch;
 use crate::launch_client::LauncherEvent;
@@ -26,7 +27,7 @@ use policies::policy::Policy;
 use protocol::admin::AdminReport;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotId;
-use protocol::internal::health::{MemberHealth, is_news as is_health_news};
+use protocol::internal::health::{MemberHealth, PilotProblems, is_news as is_health_news};
 use protocol::job::JobState;
 use protocol::launcher::LauncherStatus;
 use protocol::report::Report;
@@ -63,6 +64,9 @@ pub(super) struct Agent<M: Machine> {
     pub(super) executor: Executor<M>,
     pub(super) sources: Sources<M>,
     pub(super) gossip: ChitchatMembership,
+    pub(super) gossip_routes: Routes,
+    /// What the state machine was told last.
+    pub(super) problems: PilotProblems,
     pub(super) reports: Reports,
     pub(super) policy: Policy,
     pub(super) policy_file: Option<PolicyFile>,
@@ -277,7 +281,9 @@ impl<M: Machine> Agent<M> {
             }
             _ = sources.file_poll.tick() => {
                 self.apply_cuts().await;
-                Some(self.reload_policy().unwrap_or(Event::Tick))
+                let event = self.reload_policy().unwrap_or(Event::Tick);
+                self.report_problems();
+                Some(event)
             }
         })
     }
@@ -333,6 +339,21 @@ impl<M: Machine> Agent<M> {
             tracing::info!("gossip settings take effect when this pilot is restarted");
         }
         Some(Event::Policy(Box::new(rules(&self.policy))))
+    }
+
+    fn report_problems(&mut self) {
+        let problems = PilotProblems {
+            policy_error: self.policy_file.as_ref().and_then(PolicyFile::error),
+            gossip_over_tcp: self.gossip_routes.depend_on_tcp(),
+        };
+        if problems == self.problems {
+            return;
+        }
+        if problems.gossip_over_tcp && !self.problems.gossip_over_tcp {
+            tracing::warn!("no UDP arrives from some pilots, so gossip with them uses TCP");
+        }
+        self.problems = problems.clone();
+        self.vitals.recorder().record(member_health::Measurement::Problems(problems));
     }
 
     fn log_phase_change(&mut self, report: &Report) {

@@ -19,6 +19,7 @@ pub mod member;
 pub mod mesh_view;
 mod named_call;
 mod policy_file;
+mod policy_sharing;
 mod restore_pin;
 mod rights;
 mod seeds;

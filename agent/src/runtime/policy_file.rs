@@ -15,6 +15,14 @@ use tokio::task::JoinHandle;
 /// After so many looks it is told that the file cannot be read: a mount that is swapped is back before.
 const PATIENCE: u32 = 10;
 
+/// An invalid file, and what is in effect instead.
+#[derive(Clone)]
+pub(super) struct Rejection {
+    pub(super) rejected: String,
+    pub(super) accepted: String,
+    faults: String,
+}
+
 /// A policy file that is looked at again and again.
 pub(super) struct PolicyFile {
     path: PathBuf,
@@ -23,16 +31,23 @@ pub(super) struct PolicyFile {
     /// So many looks could not read it since.
     unread: u32,
     accepted: watch::Sender<String>,
+    rejection: watch::Sender<Option<Rejection>>,
     keeps: JoinHandle<()>,
 }
 
 impl PolicyFile {
-    /// Reads the file. Where it is refused, the policy accepted last is in force, whose text is kept at `kept`.
+    /// Reads the file. Where it is refused, the policy accepted last is in force, whose text is kept at `kept`. A new member asks
+    /// `from_peers` for it, with the refused text.
     ///
     /// # Errors
     /// When the file is refused and none was ever accepted: whoever has just written it is looking.
-    pub(super) fn open(machine: &impl Machine, path: &Path, kept: &Path) -> Result<(Self, Policy), AgentError> {
-        let (disk, before) = match machine.memory(kept) {
+    pub(super) async fn open<F: Future<Output = Option<String>>>(
+        machine: &impl Machine,
+        path: &Path,
+        kept: &Path,
+        from_peers: impl FnOnce(String) -> F,
+    ) -> Result<(Self, Policy), AgentError> {
+        let (disk, mut before) = match machine.memory(kept) {
             Ok((disk, loaded)) => (Some(disk), text_of(loaded)),
             Err(error) => {
                 tracing::warn!(%error, "cannot save the accepted policy: the pilot will fail to start if the policy file is invalid at \
@@ -46,6 +61,11 @@ impl PolicyFile {
             Ok(text) => judge(path, text, &accepted),
             Err(error) => Err(format!("cannot read the policy file {}: {error}", path.display())),
         };
+        let faults = judged.as_ref().err().filter(|_| found.is_ok()).cloned();
+        if let (Some(_), None, Ok(text)) = (&faults, &before, &found) {
+            before = from_peers(text.clone()).await;
+            accepted.send_replace(before.clone().unwrap_or_default());
+        }
         let policy = match (judged, before.map(|text| Policy::parse(&text, &kept.display().to_string()))) {
             (Ok(policy), _) => policy,
             (Err(faults), Some(Ok(last))) => {
@@ -56,7 +76,28 @@ impl PolicyFile {
             (Err(faults), None | Some(Err(_))) => return Err(AgentError::Policy(faults)),
         };
         let keeps = tokio::spawn(keep(machine.clone(), disk, newest));
-        Ok((Self { path: path.to_owned(), text: found.ok(), unread: 0, accepted, keeps }, policy))
+        let rejection = watch::Sender::new(None);
+        let file = Self { path: path.to_owned(), text: found.ok(), unread: 0, accepted, rejection, keeps };
+        file.set_faults(faults);
+        Ok((file, policy))
+    }
+
+    fn set_faults(&self, faults: Option<String>) {
+        let accepted = self.accepted.borrow().clone();
+        let rejection =
+            faults.zip(self.text.clone()).map(|(faults, rejected)| Rejection { rejected, accepted, faults });
+        self.rejection.send_replace(rejection);
+    }
+
+    pub(super) fn rejections(&self) -> watch::Receiver<Option<Rejection>> {
+        self.rejection.subscribe()
+    }
+
+    /// Why the file is not in effect, on one line.
+    pub(super) fn error(&self) -> Option<String> {
+        let name = self.path.file_name()?.to_string_lossy();
+        let faults = self.rejection.borrow().as_ref()?.faults.replace(&self.path.display().to_string(), &name);
+        Some(faults.lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join("; "))
     }
 
     /// Looks again: nothing where the file is as it was.
@@ -69,6 +110,7 @@ impl PolicyFile {
                 }
                 let judged = judge(&self.path, &text, &self.accepted);
                 self.text = Some(text);
+                self.set_faults(judged.as_ref().err().cloned());
                 Some(judged)
             }
             Err(error) => {
@@ -167,12 +209,32 @@ mod tests {
 
         /// One start of a pilot, this done while it runs, and its end; the name of the policy that it started with.
         async fn start(&self, then: impl FnOnce(&mut PolicyFile)) -> Result<String, String> {
-            let opened = PolicyFile::open(&Host, &self.file(), &self.0.path().join("policy.state"));
+            let opened =
+                PolicyFile::open(&Host, &self.file(), &self.0.path().join("policy.state"), |_| async { None }).await;
             let (mut file, policy) = opened.map_err(|error| error.to_string())?;
             then(&mut file);
             file.end().await;
             Ok(policy.name)
         }
+    }
+
+    #[tokio::test]
+    async fn new_member_keeps_the_policy_of_its_peers_and_reports_the_file() {
+        let place = Place(tempfile::tempdir().expect("a folder"));
+        place.write("spec: 7");
+        let from_peers =
+            |rejected: String| async move { (rejected == "spec: 7").then(|| GOOD.replace("NAME", "theirs")) };
+        let kept = place.0.path().join("policy.state");
+        let (file, policy) = PolicyFile::open(&Host, &place.file(), &kept, from_peers).await.expect("opened");
+        assert_eq!(policy.name, "theirs");
+        file.end().await;
+        let correct = |file: &mut PolicyFile| {
+            assert!(file.error().is_some_and(|error| error.contains("spec")));
+            place.write(&GOOD.replace("NAME", "own"));
+            file.look();
+            assert_eq!(file.error(), None);
+        };
+        assert_eq!(place.start(correct).await, Ok("theirs".to_owned()));
     }
 
     #[tokio::test]

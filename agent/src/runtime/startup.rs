@@ -13,12 +13,14 @@ use super::keeper::{self, Memory};
 use super::member::{self, Place, Watched};
 use super::mesh_view::Reports;
 use super::policy_file::PolicyFile;
+use super::policy_sharing;
 use super::rights::Account;
 use super::seeds::Seeds;
 use super::settings::AgentSettings;
 use super::vitals::Vitals;
 use super::watches::Watches;
 use crate::event::Event;
+use crate::gossip::fallback::{Routes, WithFallback};
 use crate::gossip::{ChitchatMembership, GossipStart};
 use crate::http::Board;
 use crate::keyring::KeyRingWatch;
@@ -31,8 +33,10 @@ use crate::stream::{StreamEvent, StreamSettings, StreamStart, Streams, StreamsHa
 use bootstrap::database::{self, Profile};
 use policies::policy::Policy;
 use protocol::id::{ClusterId, Generation, PilotId};
+use protocol::internal::health::PilotProblems;
 use rand::RngExt;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::time::{Duration, SystemTime};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, Interval, MissedTickBehavior};
@@ -72,13 +76,14 @@ pub(super) async fn start<M: Machine>(
     // This comes first, because PID 1 of a container loses a SIGTERM that arrives before it has a handler.
     let signals = machine.signals().map_err(AgentError::Signals)?;
     let clock = machine.clock();
-    let Stored { memory, policy, policy_file } = load(&machine, settings, &clock)?;
+    let Stored { memory, policy, policy_file } = load(&machine, settings, &clock).await?;
     let cx = Context::new(&machine, settings, &policy, &memory.durable);
 
     let keys = KeyRingWatch::start(settings.keys.clone(), KEY_POLL).map_err(|e| AgentError::Keys(e.to_string()))?;
     let seeds = Seeds { names: settings.seeds.clone(), file: settings.seed_file.clone() };
     let first_seeds = seeds.resolve(&machine).await;
-    let gossip = cx.start_gossip(&keys, first_seeds.clone()).await?;
+    let gossip_routes = Routes::default();
+    let gossip = cx.start_gossip(&keys, first_seeds.clone(), gossip_routes.clone()).await?;
     let (streams, stream_events) = cx.start_streams(&keys).await?;
 
     let (api, account) = cx.connect_api(&clock).await?;
@@ -133,6 +138,10 @@ pub(super) async fn start<M: Machine>(
     );
     let tools = member::ThroughLauncher(executor.launcher.clone());
     let standby = super::standby::Standby::start(settings, account.client.clone(), tools);
+    if let Some(file) = &policy_file {
+        let pods = kube::Api::namespaced(account.client.clone(), &settings.namespace);
+        tokio::spawn(policy_sharing::offer(pods, settings.pod.to_string(), settings.mesh.clone(), file.rejections()));
+    }
     spawn_permission_check(account, executor.events.clone());
     let probe_target = spawn_probes(&executor, pilot.durable());
     if machine.has_real_volume() {
@@ -160,6 +169,8 @@ pub(super) async fn start<M: Machine>(
         executor,
         sources,
         gossip,
+        gossip_routes,
+        problems: PilotProblems::default(),
         reports: Reports::default(),
         policy,
         policy_file,
@@ -185,11 +196,13 @@ pub(super) async fn start<M: Machine>(
 }
 
 /// Opens the state file and the policy, then persists a new generation.
-fn load<M: Machine>(machine: &M, settings: &AgentSettings, clock: &SharedClock) -> Result<Stored<M>, AgentError> {
+async fn load<M: Machine>(machine: &M, settings: &AgentSettings, clock: &SharedClock) -> Result<Stored<M>, AgentError> {
     let wall = clock.wall().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |d| d.as_millis());
     let (disk, loaded) = machine.memory(&settings.state_dir.join("pilot.state"))?;
-    let accepted = settings.state_dir.join("policy.state");
-    let opened = settings.policy.as_deref().map(|path| PolicyFile::open(machine, path, &accepted)).transpose()?;
+    let opened = match &settings.policy {
+        Some(path) => Some(open_policy(machine, settings, path).await?),
+        None => None,
+    };
     let (policy_file, policy) = opened.unzip();
     let policy = policy.unwrap_or_default();
     let memory = keeper::begin_life(disk, loaded, u64::try_from(wall).unwrap_or(0))?;
@@ -198,6 +211,19 @@ fn load<M: Machine>(machine: &M, settings: &AgentSettings, clock: &SharedClock) 
              epoch from the Kubernetes API");
     }
     Ok(Stored { memory, policy, policy_file })
+}
+
+async fn open_policy(
+    machine: &impl Machine,
+    settings: &AgentSettings,
+    path: &Path,
+) -> Result<(PolicyFile, Policy), AgentError> {
+    let from_peers = |rejected: String| async move {
+        let client = machine.api(settings.kubeconfig.as_deref()).await.ok()?;
+        let pods = kube::Api::namespaced(client, &settings.namespace);
+        policy_sharing::from_peers(&pods, &settings.mesh, &rejected).await
+    };
+    PolicyFile::open(machine, path, &settings.state_dir.join("policy.state"), from_peers).await
 }
 
 impl<'a, M: Machine> Context<'a, M> {
@@ -213,6 +239,7 @@ impl<'a, M: Machine> Context<'a, M> {
         &self,
         keys: &KeyRingWatch,
         seeds: Vec<SocketAddr>,
+        routes: Routes,
     ) -> Result<ChitchatMembership, AgentError> {
         let settings = self.settings;
         let mut last = self.id.generation;
@@ -232,7 +259,14 @@ impl<'a, M: Machine> Context<'a, M> {
             }),
             allow_cuts: settings.cuts.is_some(),
         };
-        ChitchatMembership::start_on(self.machine, start).await.map_err(|e| AgentError::Gossip(e.to_string()))
+        let machine = self.machine;
+        let started = if machine.has_gossip_fallback() {
+            let network = WithFallback { network: machine.network(), address: settings.address, routes };
+            ChitchatMembership::start_with(network, machine.clock(), machine.gossip_codec(), start).await
+        } else {
+            ChitchatMembership::start_on(machine, start).await
+        };
+        started.map_err(|e| AgentError::Gossip(e.to_string()))
     }
 
     async fn start_streams(

@@ -136,6 +136,13 @@ groups:
         annotations:
           summary: A restore of {{ $labels.job }} did not finish. Data may be missing, and backups are held.
           runbook_url: docs/troubleshooting/alerts/PilotmeshRestoreIncomplete.md
+      - alert: PilotmeshPolicyInvalid
+        expr: max by (job, condition) (pilot_condition{job="pilotmesh", condition="PolicyInvalid"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The pilots of {{ $labels.job }} reject their policy, and keep the previous one.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshPolicyInvalid.md
       # Conditions vanish briefly when the coordinator changes, which must not restart the six hours.
       - alert: PilotmeshPausedTooLong
         expr: max by (job) (max_over_time(pilot_condition{job="pilotmesh", condition="Paused"}[5m])) == 1

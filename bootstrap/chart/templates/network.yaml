@@ -31,6 +31,8 @@ spec:
           protocol: TCP
         - port: 7302
           protocol: UDP
+        - port: 7302
+          protocol: TCP
     # {{ $db.title }} clients.
     - ports:
         - port: {{ $db.clientPort.number }}

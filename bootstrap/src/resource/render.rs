@@ -273,7 +273,12 @@ impl Render<'_> {
         let client_port = profile.client_port.number;
         let own = map! { "podSelector": map! { "matchLabels": self.labels.selector() } };
         let mut member_ports = Vec::from_iter(profile.separate_peer_port().map(|port| tcp(port.number)));
-        member_ports.extend([tcp(client_port), tcp(STREAM_PORT), map! { "port": GOSSIP_PORT, "protocol": "UDP" }]);
+        member_ports.extend([
+            tcp(client_port),
+            tcp(STREAM_PORT),
+            map! { "port": GOSSIP_PORT, "protocol": "UDP" },
+            tcp(GOSSIP_PORT),
+        ]);
         let mut read_only_ports = vec![tcp(HTTP_PORT)];
         read_only_ports.extend(profile.rendering.metrics_port.map(|port| tcp(port.number)));
         let mut ingress = vec![

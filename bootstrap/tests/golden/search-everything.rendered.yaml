@@ -305,6 +305,8 @@ spec:
           protocol: TCP
         - port: 7302
           protocol: UDP
+        - port: 7302
+          protocol: TCP
     # HTTP clients.
     - from:
         - podSelector:

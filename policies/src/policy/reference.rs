@@ -19,8 +19,8 @@ pub fn markdown() -> String {
         "<!-- Generated from policies/src/policy/sections.rs. Regenerate: {REGENERATE} -->\n\n\
          # Policy reference\n\n\
          A policy is a YAML file that tunes the pilots. They reload it when it changes. An invalid file is rejected with a \
-         list of all its errors, and the previous policy stays in effect. A new member has none, so its pilot does \
-         not start. Start from \
+         list of all its errors, and the previous policy stays in effect. A new member takes it from the \
+         others. Start from \
          `policies/presets/cautious.yaml`, `balanced.yaml` or `swift.yaml`. An omitted setting has the default given here, \
          which is the balanced preset's value.\n\n\
          ```yaml\napiVersion: {API_VERSION}\nkind: {KIND}\nmetadata:\n  name: my-policy    \

@@ -1,15 +1,25 @@
-//! The conditions for sick volumes and stalled commits.
+//! The conditions for sick volumes, stalled commits and a rejected policy.
 
 use crate::world::Context;
-use protocol::internal::health::{CommitState, VolumeCondition};
+use protocol::internal::health::{CommitState, MAX_ERROR_BYTES, VolumeCondition};
 
 const VOLUME_UNHEALTHY: &str = "VolumeUnhealthy";
 /// A condition names at most this many members.
 const MAX_NAMED: usize = 3;
 
 /// Each condition's type, with its message if it applies. The messages have no figures, because each change is a write.
-pub(super) fn conditions<L>(cx: &Context<'_, L>) -> [(&'static str, Option<String>); 2] {
-    [(VOLUME_UNHEALTHY, sick_volumes(cx).or_else(|| unconfirmed_recovery(cx))), ("CommitsStalled", stalled_commits(cx))]
+pub(super) fn conditions<L>(cx: &Context<'_, L>) -> [(&'static str, Option<String>); 3] {
+    [
+        (VOLUME_UNHEALTHY, sick_volumes(cx).or_else(|| unconfirmed_recovery(cx))),
+        ("CommitsStalled", stalled_commits(cx)),
+        ("PolicyInvalid", invalid_policy(cx)),
+    ]
+}
+
+fn invalid_policy<L>(cx: &Context<'_, L>) -> Option<String> {
+    let error = cx.world.pilots.keys().find_map(|name| cx.world.health(name)?.pilot.policy_error.as_ref())?;
+    let error = &error[..error.floor_char_boundary(MAX_ERROR_BYTES)];
+    Some(format!("the policy is invalid, so none of its changes apply. Correct it: {error}"))
 }
 
 fn sick_volumes<L>(cx: &Context<'_, L>) -> Option<String> {

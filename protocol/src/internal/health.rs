@@ -71,10 +71,31 @@ pub struct MemberHealth {
     /// The state of automatic backups, drills and the removal of old data, if this pilot is the coordinator.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protection: Option<ProtectionReport>,
+    /// What the pilot itself works around, if anything.
+    #[serde(skip_serializing_if = "PilotProblems::is_empty")]
+    pub pilot: PilotProblems,
+}
+
+/// Problems of a pilot that do not affect its database.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct PilotProblems {
+    /// Why the policy file is rejected. The last accepted policy stays in effect.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub policy_error: Option<String>,
+    /// True if some peer's gossip arrives only over TCP.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub gossip_over_tcp: bool,
+}
+
+impl PilotProblems {
+    fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 /// The longest error in gossip, in bytes.
-const MAX_ERROR_BYTES: usize = 240;
+pub const MAX_ERROR_BYTES: usize = 240;
 /// Changes below this flush time do not affect a peer's decision soon.
 const NOTABLE_FLUSH_MILLIS: u64 = 320;
 
@@ -86,7 +107,9 @@ impl MemberHealth {
         if self.commits != CommitState::Stalled {
             self.commit_age_seconds = None;
         }
-        for error in [&mut self.volume_error, &mut self.commit_error].into_iter().flatten() {
+        for error in
+            [&mut self.volume_error, &mut self.commit_error, &mut self.pilot.policy_error].into_iter().flatten()
+        {
             error.truncate(error.floor_char_boundary(MAX_ERROR_BYTES));
         }
         self
@@ -119,7 +142,10 @@ pub fn is_news(old: Option<&MemberHealth>, new: Option<&MemberHealth>) -> bool {
         (health.volume, slow_flush, health.nearly_full, is_stalled, health.resigned, health.start_gate, health.import)
     };
     let old_data = |health: &MemberHealth| health.old_data.clone();
-    old.map(facts) != new.map(facts) || old.and_then(old_data) != new.and_then(old_data)
+    let rejects_policy = |health: &MemberHealth| health.pilot.policy_error.is_some();
+    old.map(facts) != new.map(facts)
+        || old.map(rejects_policy) != new.map(rejects_policy)
+        || old.and_then(old_data) != new.and_then(old_data)
 }
 
 /// The [`HandOver::cause`] of a hand-over that a primary makes by itself, because its volume is sick.

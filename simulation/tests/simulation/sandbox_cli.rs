@@ -422,8 +422,16 @@ fn six_faults_written_into_the_policy_of_a_running_mesh_are_all_told_and_the_old
     }
     assert_eq!(hashes(), all(&good), "a file with faults changes nothing");
 
+    let is_reported =
+        || state(&ready, "cassandra-0").is_some_and(|state| state.to_string().contains("\"PolicyInvalid\""));
+    wait_until("the condition", is_reported);
+    obeyed(&dir, &["scale", "4"]);
+    wait_until("a new member", || text(&run(&dir, &["status"]).stdout).matches(" serving ").count() == 4);
+    assert_eq!(state(&status(&dir), "cassandra-3").expect("its state")["policy"]["hash"], policy_hash(&good));
+
     replace_policy(&dir, &better);
     wait_until("the next good policy", || hashes() == all(&better));
+    wait_until("the end of the condition", || !is_reported());
     up.stop("-TERM");
 }
 

@@ -89,6 +89,7 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
         findings.retain(|finding| finding.action != NOTHING || finding.notice.as_ref().is_some_and(|it| it.approved));
     }
     findings.extend(admin.writes.stalled_commits());
+    findings.extend(admin.writes.gossip_over_tcp());
     // An isolated pilot knows nothing about the others, and must not suggest replacing them.
     let is_isolated = is_isolated(state);
     if !is_isolated {

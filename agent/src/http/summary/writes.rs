@@ -114,6 +114,15 @@ impl Writes {
         findings
     }
 
+    /// A note if UDP does not connect all pilots.
+    pub(super) fn gossip_over_tcp(&self) -> Option<Finding> {
+        let (name, _) = self.members.iter().find(|(_, health)| health.pilot.gossip_over_tcp)?;
+        let message = format!("gossip uses TCP, because UDP from other pilots does not reach {name}");
+        let action =
+            "open port 7302/UDP between the nodes when you can: over TCP, packet loss can make a pilot seem down";
+        Some(Finding::new(Level::Healthy, message, action))
+    }
+
     /// One finding for all members whose commits are stalled.
     pub(crate) fn stalled_commits(&self) -> Option<Finding> {
         let mut stalled = self.members.iter().filter(|(_, health)| health.commits == CommitState::Stalled);

@@ -7,7 +7,7 @@ use policies::internal::health::{
 use policies::plan::{Reason, Rule, Verdict};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth, VolumeCondition, is_news};
+use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth, PilotProblems, VolumeCondition, is_news};
 use protocol::internal::import_claim::ImportReport;
 use protocol::internal::old_data::OldDataReport;
 use protocol::time::{Millis, Timestamp};
@@ -29,6 +29,8 @@ pub enum Measurement {
     OldData(Option<OldDataReport>),
     /// The state of the cluster's import has changed.
     Import(Option<ImportReport>),
+    /// The pilot's own problems have changed.
+    Problems(PilotProblems),
 }
 
 #[derive(Debug, Clone, Default)]
@@ -43,6 +45,7 @@ pub(super) struct Health {
     pub(super) has_only_copy: Option<bool>,
     old_data: Option<OldDataReport>,
     import: Option<ImportReport>,
+    problems: PilotProblems,
     peers: HealthReports,
     /// What was gossiped last.
     published: Option<MemberHealth>,
@@ -68,6 +71,7 @@ impl Pilot {
             Measurement::Commit(result) => self.health.commits.record(at, result),
             Measurement::OldData(report) => self.health.old_data = report,
             Measurement::Import(report) => self.health.import = report,
+            Measurement::Problems(problems) => self.health.problems = problems,
             Measurement::OnlyCopy(has_only_copy) => self.health.has_only_copy = Some(has_only_copy),
         }
     }
@@ -151,6 +155,7 @@ impl Pilot {
             import: self.health.import,
             old_data: self.health.old_data.clone(),
             protection: self.leadership.as_ref().and_then(|leading| leading.protection.clone()),
+            pilot: self.health.problems.clone(),
         })
     }
 

@@ -56,7 +56,7 @@ const HEALTHY: [(&str, &str); 44] = [
 ];
 
 /// A series, its value for 40 minutes, and the alerts that then fire.
-const CASES: [(&str, &str, &[&str]); 66] = [
+const CASES: [(&str, &str, &[&str]); 67] = [
     ("up", "1", &[]),
     ("up", "_", &["NoMetrics"]),
     ("up", "0", &["PilotDown"]),
@@ -83,6 +83,7 @@ const CASES: [(&str, &str, &[&str]); 66] = [
     ("pilot_backup_age_seconds", "700000", &["BackupOld"]),
     ("pilot_backup_drill_failed", "1", &["DrillFailed"]),
     ("pilot_condition condition='RestoreIncomplete'", "1", &["RestoreIncomplete"]),
+    ("pilot_condition condition='PolicyInvalid'", "1", &["PolicyInvalid"]),
     ("pilot_condition condition='Paused'", "1", &[]),
     ("pilot_datacenter_nodes datacenter='dc1',state='down'", "2", &["DatacenterUnreachable"]),
     ("pilot_datacenter_listed datacenter='dc1'", "0", &["DatacenterUnlisted"]),
