@@ -1,9 +1,11 @@
 """The scenarios that only MongoDB has."""
 
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, suppress
 
 import pytest
-from support.commands import eventually, refusal
+from pymongo.errors import OperationFailure
+from support.commands import eventually, refusal, repeating
 
 from imports.mongodb import Mongodb
 from imports.sandbox import Target
@@ -47,3 +49,21 @@ def test_late_write_of_the_same_size_is_reported(source: Mongodb, target: Target
     with source.open(source.admin, database) as shop:
         shop.orders.update_one({"_id": 7}, {"$inc": {"amount": 1}})
     eventually("the late write", lambda: target.status()["sourceWritten"])
+
+
+def test_refused_writes_are_not_reported(source: Mongodb, target: Target) -> None:
+    database = target.new_database()
+    target.follow()
+    target.await_step("ready")
+    with source.open(source.clerk, database) as shop, ExitStack() as writers:
+
+        def insert() -> None:
+            with suppress(OperationFailure):
+                shop.retried.insert_one({})
+
+        insert()
+        for _ in range(16):
+            writers.enter_context(repeating(insert, 0))
+        promote()
+        check_equal(source, target, database)
+    assert not target.status()["sourceWritten"]

@@ -130,6 +130,10 @@ impl Importer for Launch {
             return Ok(true);
         }
         let size = check::size(call, source).await?;
+        // The statistics count a refused write until it is rolled back.
+        if let Some(position) = saved.position.filter(|_| size != saved.size) {
+            return Ok(!oplog::disproves_write(call, source, position).await?);
+        }
         // Without the fence, documents go on expiring.
         Ok(if call.import.fences() { size != saved.size } else { size > saved.size })
     }

@@ -20,6 +20,21 @@ pub(super) async fn has_write_after(call: &Call, source: &mut Client, mut start:
         let [now, _] = position(source).await?;
         start = start.max([now.saturating_sub(RECENT_SECONDS), 0]);
     }
+    scan(call, source, start).await
+}
+
+/// Reads all entries after `start`, and returns true if they are still there and none is a write.
+pub(super) async fn disproves_write(call: &Call, source: &mut Client, start: [u32; 2]) -> Result<bool, WireError> {
+    if scan(call, source, start).await? {
+        return Ok(false);
+    }
+    let find = doc! { "find": "oplog.rs", "sort": { "$natural": 1 }, "projection": { "ts": 1 }, "limit": 1 };
+    let Some(entry) = source.all("local", find).await?.pop() else { return Ok(false) };
+    let oldest = entry.get_timestamp("ts")?;
+    Ok([oldest.time, oldest.increment] <= start)
+}
+
+async fn scan(call: &Call, source: &mut Client, start: [u32; 2]) -> Result<bool, WireError> {
     let [time, increment] = start;
     // No database's name has a backslash.
     let imported = doc! { "$regex": format!(r"^(\Q{}\E)\.", call.import.source.databases.join(r"\E|\Q")) };
