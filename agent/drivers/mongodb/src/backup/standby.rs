@@ -59,7 +59,7 @@ impl Backups {
             return Err(Failure::transient("the primary's change of the write block has not arrived"));
         }
         let command = doc! { "setUserWriteBlockMode": 1, "global": is_blocked, "maxTimeMS": SET_WITHIN_MILLIS };
-        let hint = "a long transaction or a lagging member holds up the write block";
+        let hint = "a long transaction or a lagging member holds up the write block: try again after it";
         ask(local.admin(command))
             .await
             .map(drop)
