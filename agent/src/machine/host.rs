@@ -68,10 +68,6 @@ impl Machine for Host {
         true
     }
 
-    fn has_gossip_fallback(&self) -> bool {
-        true
-    }
-
     async fn beside<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, String> {
         tokio::task::spawn_blocking(work).await.map_err(|error| error.to_string())
     }

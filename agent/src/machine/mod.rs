@@ -67,12 +67,6 @@ pub trait Machine: Clone + Send + Sync + 'static {
         false
     }
 
-    /// Whether the network can take connections on the gossip port too. Unstable.
-    #[doc(hidden)]
-    fn has_gossip_fallback(&self) -> bool {
-        false
-    }
-
     /// Does work that blocks, beside the loop.
     ///
     /// # Errors

@@ -260,7 +260,8 @@ impl<'a, M: Machine> Context<'a, M> {
             allow_cuts: settings.cuts.is_some(),
         };
         let machine = self.machine;
-        let started = if machine.has_gossip_fallback() {
+        // Any other machine is a model, whose tests decide which datagrams are lost.
+        let started = if machine.has_real_volume() {
             let network = WithFallback { network: machine.network(), address: settings.address, routes };
             ChitchatMembership::start_with(network, machine.clock(), machine.gossip_codec(), start).await
         } else {
