@@ -65,7 +65,7 @@ pub(super) struct Agent<M: Machine> {
     pub(super) sources: Sources<M>,
     pub(super) gossip: ChitchatMembership,
     pub(super) gossip_routes: Routes,
-    /// What the state machine was told last.
+    /// The problems that were last reported.
     pub(super) problems: PilotProblems,
     pub(super) reports: Reports,
     pub(super) policy: Policy,

@@ -61,7 +61,7 @@ impl PolicyFile {
             Ok(text) => judge(path, text, &accepted),
             Err(error) => Err(format!("cannot read the policy file {}: {error}", path.display())),
         };
-        let faults = judged.as_ref().err().filter(|_| found.is_ok()).cloned();
+        let faults = if found.is_ok() { judged.as_ref().err().cloned() } else { None };
         if let (Some(_), None, Ok(text)) = (&faults, &before, &found) {
             before = from_peers(text.clone()).await;
             accepted.send_replace(before.clone().unwrap_or_default());

@@ -56,9 +56,9 @@ pub(super) async fn later_cluster_note(
     if let Some(index) = own_chosen {
         clusters.remove(index);
     }
-    let source_end = match archived.filter(|_| !clusters.is_empty()) {
-        Some((repository, backup)) => last_write(repository, &backup.home).await?,
-        None => None,
+    let source_end = match archived {
+        Some((repository, backup)) if !clusters.is_empty() => last_write(repository, &backup.home).await?,
+        Some(_) | None => None,
     };
     let Some(later) = clusters
         .iter()

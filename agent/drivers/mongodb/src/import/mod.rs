@@ -131,7 +131,9 @@ impl Importer for Launch {
         }
         let size = check::size(call, source).await?;
         // The statistics count a refused write until it is rolled back.
-        if let Some(position) = saved.position.filter(|_| size != saved.size) {
+        if let Some(position) = saved.position
+            && size != saved.size
+        {
             return Ok(!oplog::disproves_write(call, source, position).await?);
         }
         // Without the fence, documents go on expiring.
