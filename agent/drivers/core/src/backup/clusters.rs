@@ -72,6 +72,30 @@ impl Repository {
         Ok(clusters)
     }
 
+    /// Fails if a cluster without a backup was promoted after the `last` of those that were `found` had stopped.
+    async fn refuse_replaced(
+        &self,
+        name: &str,
+        own: &str,
+        found: &[StoredCluster],
+        last: &StoredCluster,
+    ) -> Result<()> {
+        if name.contains('/') {
+            return Ok(());
+        }
+        for home in self.homes(name).await? {
+            let is_new = home != own && found.iter().all(|cluster| cluster.home != home);
+            if is_new && self.timeline(&home).await?.promoted() > Some(last.last_write) {
+                return Err(Failure::permanent(format!(
+                    "the source {home} has no backup yet: wait for its first one. If it is lost, set \
+                     `follow.archive.cluster` to {}, whose data is older",
+                    last.home
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// The cluster of this name that a standby follows: the only one with backups other than the `own` home, or else the one
     /// that was promoted after all others had stopped.
     pub(crate) async fn find_source(&self, name: &str, own: &str) -> Result<String> {
@@ -83,6 +107,7 @@ impl Repository {
                 self.store.destination
             )));
         };
+        self.refuse_replaced(name, own, &found, last).await?;
         if others.iter().all(|other| Some(other.last_write) <= last.timeline.promoted()) {
             return Ok(last.home.clone());
         }
