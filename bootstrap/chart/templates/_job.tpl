@@ -20,6 +20,9 @@ metadata:
     helm.sh/hook: {{ . }}
     helm.sh/hook-weight: {{ eq $kind "Job" | ternary "2" "1" | quote }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    {{- if eq $kind "Job" }}
+    helm.sh/hook-output-log-policy: hook-failed
+    {{- end }}
   {{- end }}
 {{- if eq $kind "Role" }}
 rules:

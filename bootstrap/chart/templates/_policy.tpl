@@ -1,4 +1,4 @@
-{{/* Refuses the usual mistakes in a policy. The pilots check the rest, and raise PolicyInvalid. */}}
+{{/* Refuses the usual mistakes in a policy. The hook in policy-check.yaml finds the rest. */}}
 {{- define "pilotmesh.checkPolicy" -}}
 {{- $policy := .Values.policy | default dict -}}
 {{- range $section := list "backup" "repair" "windows" -}}
@@ -13,4 +13,13 @@
 {{- if not (has $failover (list "automatic" "manual")) -}}
 {{- fail (printf "policy.health.failover is %q but must be automatic or manual" $failover) -}}
 {{- end -}}
+{{- end -}}
+
+{{- define "pilotmesh.policy" -}}
+apiVersion: pilotmesh.io/v1alpha1
+kind: ClusterPolicy
+metadata:
+  name: {{ include "pilotmesh.name" . | quote }}
+spec:
+  {{- .Values.policy | default dict | toYaml | nindent 2 }}
 {{- end -}}

@@ -12,12 +12,7 @@ metadata:
     {{- include "pilotmesh.labels" . | nindent 4 }}
 data:
   policy.yaml: |
-    apiVersion: pilotmesh.io/v1alpha1
-    kind: ClusterPolicy
-    metadata:
-      name: {{ include "pilotmesh.name" . | quote }}
-    spec:
-      {{- .Values.policy | default dict | toYaml | nindent 6 }}
+    {{- include "pilotmesh.policy" . | nindent 4 }}
   {{- with include "pilotmesh.access" . }}
   access.json: {{ toJson . }}
   {{- end }}
