@@ -9,9 +9,11 @@
 //! | [`backup`], [`driver`] | The registry of drivers, and re-exports of their crates. |
 //! | `access` | Generated Secrets and declared users. |
 //! | [`gossip`], [`stream`] | Traffic between pilots. |
+//! | `pulse` | What the agent and its watchdog tell each other. |
 //! | [`http`] | Probes, metrics and the status page. |
 //! | [`machine`] | All that a pilot takes from its host, behind one trait. |
 //! | [`launch`], [`launch_client`] | The launcher, and the agent's connection to it. |
+//! | `watchdog` | The parent process that restarts the agent, and answers probes meanwhile. |
 //! | [`runtime`] | The loop that runs the step machine. |
 //! | `forecast` | The planner behind `pilot plan`. |
 //! | [`cli`] | The command line. |
@@ -34,8 +36,10 @@ pub mod launch;
 pub mod launch_client;
 pub mod machine;
 mod network;
+mod pulse;
 pub mod runtime;
 pub mod state_file;
 pub mod stream;
+mod watchdog;
 
 pub use steps::{effect, event, kubernetes, pilot};

@@ -160,8 +160,19 @@ fn storage(args: &AgentArgs, matches: &ArgMatches) -> Result<StorageArgs, String
     Ok(storage)
 }
 
+/// Becomes the watchdog of an agent with these arguments.
+fn watch(args: &CheckedArgs) -> ExitCode {
+    let watching = async {
+        super::logs(args.json_logs)?;
+        crate::watchdog::run(args.http, &args.launcher_socket).await.map_err(|error| error.to_string())
+    };
+    super::blocking(watching).map_or_else(|error| super::fail(&error, super::FAILED), ExitCode::from)
+}
+
 /// Runs the agent to its end.
 pub(super) fn run(args: AgentArgs, matches: &ArgMatches) -> ExitCode {
+    // A program that embeds the pilot may have made up the arguments, and would then run as something else.
+    let may_run_again = std::env::args_os().any(|argument| argument == "agent");
     let storage = match storage(&args, matches) {
         Ok(storage) => storage,
         Err(error) => return super::fail(&error, super::USAGE),
@@ -171,6 +182,11 @@ pub(super) fn run(args: AgentArgs, matches: &ArgMatches) -> ExitCode {
         Ok(checked) => checked,
         Err(faults) => return super::fail(&faults, super::USAGE),
     };
+    match crate::pulse::attach() {
+        Ok(false) if may_run_again => return watch(&args),
+        Ok(_) => {}
+        Err(error) => return super::fail(&format!("cannot reach the watchdog: {error}"), super::FAILED),
+    }
     let backups = storage.destination.is_some().then(|| BackupSettings {
         storage,
         namespace: args.namespace.clone(),

@@ -1,5 +1,6 @@
 //! Finds a cluster's StatefulSets and pods with the user's kubeconfig.
 
+use super::kubectl::Forwarding;
 use super::objects::{self, items, name_of};
 use super::text::quiet;
 use crate::access::secrets::{IfMissing, Secrets};
@@ -13,6 +14,7 @@ use protocol::record::ClusterRecord;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 /// Which Kubernetes cluster and namespace to use.
 #[derive(Debug, Clone, Default, Args)]
@@ -43,6 +45,8 @@ pub(super) struct Cluster {
     pub(super) name: String,
     /// One StatefulSet for each rack or pool.
     pub(super) sets: Vec<Value>,
+    /// Set if the cluster was found through a kubeconfig.
+    pub(super) forwarding: Option<Arc<Forwarding>>,
 }
 
 impl Cluster {
@@ -50,14 +54,15 @@ impl Cluster {
     pub(super) async fn connect(args: &KubeArgs, wanted: Option<&str>) -> Result<Self, String> {
         let connected = api::client_of_a_person(args.kubeconfig.as_deref(), args.context.as_deref()).await;
         let (client, default) = connected.map_err(|error| error.to_string())?;
-        Self::find(client, args.namespace.clone().unwrap_or(default), wanted).await
+        let found = Self::find(client, args.namespace.clone().unwrap_or(default), wanted).await?;
+        Ok(Self { forwarding: Some(Forwarding::new(args)), ..found })
     }
 
     pub(super) async fn find(client: kube::Client, namespace: String, wanted: Option<&str>) -> Result<Self, String> {
         let mut clusters = by_cluster(objects::list(&client, &sets_in(&namespace)?).await?);
         let name = choose(&clusters, wanted).map_err(|problem| format!("namespace {namespace} {problem}"))?;
         let sets = clusters.remove(&name).unwrap_or_default();
-        Ok(Self { client, namespace, name, sets })
+        Ok(Self { client, namespace, name, sets, forwarding: None })
     }
 
     /// The clusters of one namespace, or of all.
@@ -76,7 +81,13 @@ impl Cluster {
         let mut clusters = Vec::new();
         for (namespace, sets) in namespaces {
             for (name, sets) in by_cluster(sets) {
-                clusters.push(Self { client: client.clone(), namespace: namespace.clone(), name, sets });
+                clusters.push(Self {
+                    client: client.clone(),
+                    namespace: namespace.clone(),
+                    name,
+                    sets,
+                    forwarding: Some(Forwarding::new(args)),
+                });
             }
         }
         Ok(clusters)

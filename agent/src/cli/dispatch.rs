@@ -96,7 +96,7 @@ impl Invocation {
             Self::Listed(Command::Inject(args)) => deploy::run_inject(&args, matches),
             Self::Listed(Command::Rbac(args)) => deploy::tell(deploy::rbac(args)),
             Self::Listed(Command::Crd(args)) => deploy::tell(deploy::crd(&args)),
-            Self::Listed(Command::Status(args)) => blocking(status::run(args)),
+            Self::Listed(Command::Status(args)) => blocking(status::run(args, matches)),
             Self::Listed(Command::Why(args)) => blocking(why::run(args)),
             Self::Listed(Command::Plan(args)) => blocking(plan::run(args)),
             Self::Listed(Command::Doctor(args)) => blocking(doctor::run(args)),

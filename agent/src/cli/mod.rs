@@ -1,7 +1,7 @@
 //! The command line of `pilot`: one binary for the agent, the launcher, and reading what a mesh knows.
 //!
 //! Exit codes: 0 all is well; 1 it failed; 2 the command line is wrong; 3 the pilot answered, but nobody coordinates or
-//! the coordinator decides nothing. `pilot launch` ends with the database's own code.
+//! the coordinator decides nothing; 4 `status --check` finds the cluster unhealthy. `pilot launch` ends with the database's own code.
 
 mod admission;
 mod adopt;
@@ -27,6 +27,7 @@ mod follow;
 mod image;
 mod install;
 mod job;
+mod kubectl;
 mod list;
 mod log_filter;
 #[cfg(target_env = "gnu")]
@@ -207,7 +208,7 @@ pub enum Output {
 
 /// `pilot status`.
 #[derive(Debug, Args)]
-#[command(after_help = "\
+#[command(arg = status::check_flag(), after_help = "\
 Examples:
   pilot status -n shop orders   find the coordinator through the kubeconfig
   pilot status                  query the pilot at --url, as inside a pod")]

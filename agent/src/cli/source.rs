@@ -1,6 +1,7 @@
 //! Chooses the pilot that a command reads: one at a URL, or one behind the API server's pod proxy.
 
 use super::cluster::{self, Cluster, KubeArgs};
+use super::kubectl::Forwarding;
 use super::objects::{self, name_of};
 use super::{AskArgs, fetch};
 use bootstrap::pod::HTTP_PORT;
@@ -120,14 +121,27 @@ impl Source {
         match self {
             Self::Url(ask) => Ok(String::from_utf8_lossy(&fetch::bytes(ask, endpoint).await?).into_owned()),
             Self::Pod { cluster, pod, port, timeout } => {
+                let forwarding = cluster.forwarding.as_deref();
+                let forwarded = async || forwarding?.get(&cluster.namespace, pod, *port, endpoint, *timeout).await;
+                let prefers_forwarding = forwarding.is_some_and(Forwarding::is_preferred);
+                if prefers_forwarding && let Some(text) = forwarded().await {
+                    return Ok(text);
+                }
                 let path = cluster.path(&format!("pods/{pod}:{port}/proxy{endpoint}"));
                 let answer = tokio::time::timeout(*timeout, objects::read_text(&cluster.client, &path)).await;
                 let late = |_| Err(format!("no answer within {}", humantime::format_duration(*timeout)));
-                answer.unwrap_or_else(late).map_err(|why| {
+                let answer = answer.unwrap_or_else(late);
+                if answer.is_err()
+                    && !prefers_forwarding
+                    && let Some(text) = forwarded().await
+                {
+                    return Ok(text);
+                }
+                answer.map_err(|why| {
                     format!(
                         "cannot read the pilot of {pod}: {why}. You need permission to get pods/proxy, and the API \
-                         server must reach port {port} of the pods. Otherwise run `kubectl -n {} exec {pod} -c pilot \
-                         -- /pilot status`",
+                         server must reach port {port} of the pods, or `kubectl port-forward` must work. Otherwise run \
+                         `kubectl -n {} exec {pod} -c pilot -- /pilot status`",
                         cluster.namespace
                     )
                 })

@@ -54,6 +54,7 @@ impl TryFrom<Value> for ClusterState {
             }
         }
         state.writes.primary = PrimaryStatus::deserialize(&json["primary"]).ok();
+        state.writes.archive_end = json["archiveEnd"].as_u64();
         Ok(state)
     }
 }

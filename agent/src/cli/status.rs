@@ -19,11 +19,19 @@ use protocol::report::{ApiReach, OperationReport, Role};
 use protocol::view::Liveness;
 use std::fmt::Write;
 
+const UNHEALTHY: u8 = 4;
+
 pub(super) async fn connect(args: &StatusArgs) -> Result<Source, String> {
     Source::of(&args.kube, args.cluster.as_deref(), &args.ask).await
 }
 
-pub(super) async fn run(args: StatusArgs) -> Done {
+/// The flag `--check`, for which the released [`StatusArgs`] has no field.
+pub(super) fn check_flag() -> clap::Arg {
+    let help = "Exit with 4 unless the cluster is healthy";
+    clap::Arg::new("check").long("check").action(clap::ArgAction::SetTrue).conflicts_with("watch").help(help)
+}
+
+pub(super) async fn run(args: StatusArgs, matches: &clap::ArgMatches) -> Done {
     let source = connect(&args).await?;
     if args.watch {
         return super::watch::run(&args, source).await;
@@ -41,6 +49,10 @@ pub(super) async fn run(args: StatusArgs) -> Done {
             state
         }
     };
+    let is_check = matches.subcommand().is_some_and(|(_, status)| status.get_flag("check"));
+    if is_check && Summary::of(&state.document, &state.admin_view(), None).level != Level::Healthy {
+        return Ok(UNHEALTHY);
+    }
     Ok(code(&state.document))
 }
 
@@ -203,7 +215,8 @@ fn write_lines(state: &StateDocument, admin: &AdminView) -> Vec<(&'static str, T
         let bound = if commit.exact { "" } else { "under " };
         lines.push(("last commit", Tone::Plain, format!("{bound}{} ago", duration(commit.seconds))));
     }
-    for finding in writes.sick_volumes().into_iter().chain(writes.stalled_commits()) {
+    let problems = writes.sick_volumes().into_iter().chain(writes.stalled_commits());
+    for finding in problems.chain(writes.failed_logins()).chain(writes.crashing_pilots()) {
         lines.push(("problem", Tone::Bad, finding.message));
         lines.push(("  to do", Tone::Plain, finding.action));
     }
@@ -247,7 +260,7 @@ fn members(state: &StateDocument, admin: &AdminView, paint: Paint, wide: bool) -
     let rows: Vec<Vec<Cell>> = members
         .into_iter()
         .map(|member| {
-            let mut row = narrow(state, member, wide);
+            let mut row = narrow(state, admin, member, wide);
             row.extend(columns.iter().map(|heading| known(admin.cell(&member.name, heading), str::to_owned)));
             row.push(known(summary::disk_percent(member), |used| format!("{used}%")));
             row.push(Cell::plain(quiet(summary::group(member, admin))));
@@ -275,7 +288,7 @@ fn known<T>(value: Option<T>, show: impl FnOnce(T) -> String) -> Cell {
     value.map_or_else(unknown, |value| Cell::plain(quiet(&show(value))))
 }
 
-fn narrow(state: &StateDocument, member: &MemberState, wide: bool) -> Vec<Cell> {
+fn narrow(state: &StateDocument, admin: &AdminView, member: &MemberState, wide: bool) -> Vec<Cell> {
     let database = member.database.as_ref();
     let (liveness, tone) = match member.liveness {
         Liveness::Live => ("live", Tone::Good),
@@ -283,6 +296,8 @@ fn narrow(state: &StateDocument, member: &MemberState, wide: bool) -> Vec<Cell> 
         Liveness::Silent => ("silent", Tone::Bad),
         Liveness::Departed => ("departed", Tone::Dim),
     };
+    let supervised =
+        admin.writes.members.get(&member.name).and_then(|health| health.server_crashes).map_or(0, u64::from);
     let (phase, phase_tone) = shown_phase(state, member);
     vec![
         Cell::plain(member.name.to_string()),
@@ -298,8 +313,8 @@ fn narrow(state: &StateDocument, member: &MemberState, wide: bool) -> Vec<Cell> 
         },
         known(database.and_then(|d| d.version.clone()), |version| version),
         known(database.and_then(|d| d.load), bytes),
-        known(database, |d| d.starts.to_string()),
-        match database.map(|d| d.unintended_ends) {
+        known(database, |d| (d.starts + supervised).to_string()),
+        match database.map(|d| d.unintended_ends + supervised) {
             None => unknown(),
             Some(0) => Cell::plain("0"),
             Some(ends) => Cell::new(Tone::Busy, ends.to_string()),

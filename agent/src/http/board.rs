@@ -2,6 +2,7 @@
 
 use super::counters::{Counters, Task};
 use super::summary::admin::AdminView;
+use super::summary::protection::archive_end;
 use super::summary::ring::RingOverview;
 use super::summary::timeline::{self, Event};
 use super::summary::writes::Writes;
@@ -81,6 +82,9 @@ pub(super) struct StateBody<'a> {
     /// The primary, and its recent failovers and hand-overs. Absent for a database without a primary.
     #[serde(skip_serializing_if = "Option::is_none")]
     primary: Option<&'a PrimaryStatus>,
+    /// The last restorable time that a primary has reported, in Unix seconds. It stays while there is no primary.
+    #[serde(rename = "archiveEnd", skip_serializing_if = "Option::is_none")]
+    archive_end: Option<u64>,
 }
 
 impl Published {
@@ -89,7 +93,14 @@ impl Published {
         let admin = if self.admin.is_empty() { None } else { Some(&self.admin) };
         let health = if self.writes.members.is_empty() { None } else { Some(&self.writes.members) };
         let primary = self.writes.primary.as_ref();
-        StateBody { document: &self.document, admin, ring: self.ring.as_ref(), health, primary }
+        StateBody {
+            document: &self.document,
+            admin,
+            ring: self.ring.as_ref(),
+            health,
+            primary,
+            archive_end: self.writes.archive_end,
+        }
     }
 
     /// The admin reports and the ring, prepared for display.
@@ -188,7 +199,10 @@ impl Board {
         if ring.is_none() && !admin.is_empty() && self.is_ring() {
             ring = Some(RingOverview::default());
         }
-        let writes = lock(&self.0.rest).writes.clone();
+        let mut writes = lock(&self.0.rest).writes.clone();
+        let known = self.latest().and_then(|latest| latest.writes.archive_end);
+        let backup = state.backups.as_ref().and_then(|backups| backups.newest);
+        writes.archive_end = backup.and_then(|backup| archive_end(backup, admin.values().map(Arc::as_ref), known));
         let published = Arc::new(Published { document: state, admin, ring, writes, json: OnceLock::new() });
         let previous = lock(&self.0.latest).replace(published.clone());
         {
@@ -216,6 +230,11 @@ impl Board {
             }
             !same
         });
+    }
+
+    /// Sets what the probes answer, without a state.
+    pub(crate) fn set_health(&self, health: Health) {
+        lock(&self.0.rest).health = health;
     }
 
     /// Sets the health of this member and its reachable peers. It is published with the next state.

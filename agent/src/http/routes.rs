@@ -34,11 +34,16 @@ pub(super) struct Routes {
     board: Board,
     watchers: Arc<Semaphore>,
     heartbeat: Duration,
+    has_only_probes: bool,
 }
 
 impl Routes {
     pub(super) fn new(board: Board, heartbeat: Duration) -> Self {
-        Self { board, watchers: Arc::new(Semaphore::new(MOST_WATCHERS)), heartbeat }
+        Self { board, watchers: Arc::new(Semaphore::new(MOST_WATCHERS)), heartbeat, has_only_probes: false }
+    }
+
+    pub(super) fn only_probes(self) -> Self {
+        Self { has_only_probes: true, ..self }
     }
 
     pub(super) fn answer<B>(&self, request: &Request<B>) -> Response<Body> {
@@ -47,6 +52,13 @@ impl Routes {
         }
         let query = request.uri().query().unwrap_or_default();
         match request.uri().path() {
+            "/livez" => self.probe(Probe::Live, query),
+            "/readyz" => self.probe(Probe::Ready, query),
+            "/startupz" => self.probe(Probe::Started, query),
+            _ if self.has_only_probes => reply::text(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "the pilot is starting, has crashed or hangs: read its log",
+            ),
             "/" => page::answer(),
             "/page.json" => self.board.latest().map_or_else(starting, |latest| {
                 json(&page::data(&self.board, &latest.document, &latest.admin_view()), false)
@@ -60,9 +72,6 @@ impl Routes {
                 .policy()
                 .map_or_else(starting, |policy| reply::text(StatusCode::OK, policy.to_yaml().trim_end())),
             "/metrics" => reply::full(StatusCode::OK, reply::METRICS, metrics::render(&self.board)),
-            "/livez" => self.probe(Probe::Live, query),
-            "/readyz" => self.probe(Probe::Ready, query),
-            "/startupz" => self.probe(Probe::Started, query),
             _ => reply::text(StatusCode::NOT_FOUND, &format!("no such endpoint; the endpoints are\n{ROUTES}")),
         }
     }

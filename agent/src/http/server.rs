@@ -100,8 +100,27 @@ pub async fn serve(listen: SocketAddr, board: Board) -> Result<Handle, ServeErro
 pub(super) fn serve_with(listen: SocketAddr, board: Board, waits: Waits) -> Result<Handle, ServeError> {
     let failed = |source| ServeError { listen, source };
     let listener = bind(listen).map_err(failed)?;
-    let address = listener.local_addr().map_err(failed)?;
-    let routes = Arc::new(Routes::new(board, waits.heartbeat));
+    start(listener, Routes::new(board, waits.heartbeat), waits).map_err(failed)
+}
+
+/// A listener that several processes can serve in turn.
+pub(crate) fn listen(listen: SocketAddr) -> Result<std::net::TcpListener, ServeError> {
+    bind(listen).and_then(TcpListener::into_std).map_err(|source| ServeError { listen, source })
+}
+
+/// [`serve`] on the result of [`listen`].
+pub(crate) fn serve_on(listener: std::net::TcpListener, board: Board) -> io::Result<Handle> {
+    start(TcpListener::from_std(listener)?, Routes::new(board, HEARTBEAT), Waits::default())
+}
+
+/// As [`serve_on`], but everything except the probes is unavailable.
+pub(crate) fn serve_probes(listener: std::net::TcpListener, board: Board) -> io::Result<Handle> {
+    start(TcpListener::from_std(listener)?, Routes::new(board, HEARTBEAT).only_probes(), Waits::default())
+}
+
+fn start(listener: TcpListener, routes: Routes, waits: Waits) -> io::Result<Handle> {
+    let address = listener.local_addr()?;
+    let routes = Arc::new(routes);
     let task = tokio::spawn(accept(listener, routes.clone(), waits));
     Ok(Handle { address, task, routes })
 }

@@ -77,7 +77,12 @@ impl Machine for Host {
     }
 
     async fn serve(&self, listen: SocketAddr, board: Board) -> Result<(SocketAddr, Handle), ServeError> {
-        let handle = crate::http::serve(listen, board).await?;
+        let handle = match crate::pulse::listener() {
+            Some(shared) => shared
+                .and_then(|listener| crate::http::serve_on(listener, board))
+                .map_err(|source| ServeError { listen, source })?,
+            None => crate::http::serve(listen, board).await?,
+        };
         Ok((handle.address(), handle))
     }
 

@@ -5,6 +5,7 @@
 use crate::caught::caught;
 use crate::driver::Driver;
 use crate::pilot::state::StateDocument;
+use crate::pulse::Work;
 use driver_core::backup::log::{Archiver, Tasks};
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::archive::ArchiveStatus;
@@ -100,6 +101,7 @@ impl Worker {
         let Some(backups) = self.driver.backups() else { return };
         let settings = backups.settings();
         let home = format!("{}/{}", settings.cluster, self.cluster);
+        let _work = Work::resume("log archive", |why| self.report.send_modify(|status| status.error = Some(why))).await;
         while let Some(source) = backups.log_source(self.address) {
             let archiver = Archiver::new(&settings.storage, home.clone(), source);
             let report = |status: ArchiveStatus| self.report.send_modify(|known| *known = status);

@@ -6,6 +6,7 @@ use crate::backup::{Meter, Result};
 use crate::caught::caught;
 use crate::driver::{Driver, JobContext};
 use crate::event::Event;
+use crate::pulse;
 use driver_core::BackupDriver;
 use driver_core::internal::backup::{format_1_meter, use_scratch_directory};
 use driver_core::internal::standby::take_copy;
@@ -78,6 +79,13 @@ impl Worker {
         }
         tracing::info!(step = describe(run), "backup step started");
         let kind = TaskKind::decode(&run.task.work);
+        let name = format!("{} {:?}", run.task.id, run.task.step);
+        // A restore that has begun to replace data must not be given up.
+        let _work = if RestoreStep::of(&run.task).is_some_and(RestoreStep::changes_data) {
+            pulse::Work::resume(&name, drop).await
+        } else {
+            pulse::Work::begin(name).map_err(Failure::permanent)?
+        };
         if let Some(standby) = driver.standby()
             && let TaskKind::Promotion { .. } = kind
             && run.task.step == Step::Download

@@ -5,7 +5,7 @@ use super::applied::{gossip_settings, rules};
 use super::archive::Archive;
 use super::cuts::CutFile;
 use super::executor::Executor;
-use super::health::health;
+use super::health::{InheritedReadiness, health};
 use super::keeper::Written;
 use super::member::Watched;
 use super::mesh_view::Reports;
@@ -22,6 +22,7 @@ use crate::launch_client::LauncherEvent;
 use crate::machine::packed;
 use crate::machine::{Machine, SharedClock, Signals};
 use crate::pilot::{PUBLISH_AT_MOST, Pilot, differs_in_usage_only, is_admin_news, is_news};
+use crate::pulse::{self, Server};
 use crate::stream::{Evidence, StreamEvent};
 use policies::policy::Policy;
 use protocol::admin::AdminReport;
@@ -67,6 +68,7 @@ pub(super) struct Agent<M: Machine> {
     pub(super) gossip_routes: Routes,
     /// The problems that were last reported.
     pub(super) problems: PilotProblems,
+    pub(super) inherited: InheritedReadiness,
     pub(super) reports: Reports,
     pub(super) policy: Policy,
     pub(super) policy_file: Option<PolicyFile>,
@@ -159,6 +161,7 @@ impl<M: Machine> Agent<M> {
                 // The state machine holds back a report that follows too soon.
                 self.sources.tick.reset_after(PUBLISH_AT_MOST);
             }
+            self.vitals.follow_clients(&self.pilot, &self.executor.driver, &self.executor.driver_runtime);
             self.follow_role();
             self.update_probe_target();
             if let Some(health) = self.executor.driver.health() {
@@ -280,6 +283,7 @@ impl<M: Machine> Agent<M> {
                 None
             }
             _ = sources.file_poll.tick() => {
+                pulse::beat();
                 self.apply_cuts().await;
                 let event = self.reload_policy().unwrap_or(Event::Tick);
                 self.report_problems();
@@ -345,6 +349,7 @@ impl<M: Machine> Agent<M> {
         let problems = PilotProblems {
             policy_error: self.policy_file.as_ref().and_then(PolicyFile::error),
             gossip_over_tcp: self.gossip_routes.depend_on_tcp(),
+            crashes: pulse::crashes(),
         };
         if problems == self.problems {
             return;
@@ -432,7 +437,12 @@ impl<M: Machine> Agent<M> {
             (self.sources.seeds.borrow().len(), state.members.iter().filter(|member| member.report.is_some()).count());
         state.me.trouble = state.me.trouble.or_else(|| super::discovery::problem(&self.seed_names, addresses, pilots));
         let own = state.members.iter().find(|member| member.name == self.pilot.id().name);
-        let mut health = health(own.and_then(|member| member.database.as_ref()), self.launcher_status.is_some());
+        let database = own.and_then(|member| member.database.as_ref());
+        let mut health = health(database, self.launcher_status.is_some());
+        let inherited = self.inherited.follow(database, self.launcher_status.as_ref());
+        if inherited.is_some() {
+            health.ready.iter_mut().for_each(|(_, check)| *check = Ok(()));
+        }
         if own.and_then(|member| member.report.as_ref()?.jobs.backup.as_ref()).is_some_and(|backup| backup.restoring) {
             health.ready.push(("restore".to_owned(), Err("the backup has not been loaded yet".to_owned())));
         }
@@ -442,6 +452,8 @@ impl<M: Machine> Agent<M> {
         if self.awaits_rebuild() {
             health.ready.push(("rebuild".to_owned(), Err("this datacenter has not been rebuilt yet".to_owned())));
         }
+        let server = inherited.or(self.launcher_status.as_ref().and_then(Server::of));
+        pulse::set_ready(server.filter(|_| health.ready.iter().all(|(_, check)| check.is_ok())));
         let transfers =
             own.and_then(|member| member.report.as_deref()).is_some_and(super::consolidation::transfers_data);
         self.transfers_data.send_if_modified(|known| std::mem::replace(known, transfers) != transfers);

@@ -2,8 +2,41 @@
 
 use super::log_text;
 use crate::http::Health;
+use crate::pulse::{self, Server};
 use protocol::database::DatabasePhase;
+use protocol::launcher::LauncherStatus;
 use protocol::report::DatabaseReport;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long a new agent may take to learn that its server serves.
+const FIRST_PROBE_WITHIN: Duration = Duration::from_secs(10);
+
+/// The server that the previous agent left ready. It stays so until this agent can tell.
+pub(super) struct InheritedReadiness {
+    server: Option<Server>,
+    until: Instant,
+}
+
+impl InheritedReadiness {
+    pub(super) fn new() -> Self {
+        Self { server: pulse::last_ready(), until: Instant::now() + FIRST_PROBE_WITHIN }
+    }
+
+    /// The server, until the first sign for or against it.
+    pub(super) fn follow(
+        &mut self,
+        database: Option<&DatabaseReport>,
+        launcher: Option<&LauncherStatus>,
+    ) -> Option<Server> {
+        let is_same = launcher.is_none_or(|status| Server::of(status) == self.server);
+        let is_unknown = database.is_none_or(|it| matches!(it.phase, DatabasePhase::Unknown | DatabasePhase::Starting));
+        if !is_same || !is_unknown || Instant::now() >= self.until {
+            self.server = None;
+        }
+        self.server
+    }
+}
 
 /// The health of a running pilot. It is ready if its database serves and its launcher is connected.
 pub(super) fn health(database: Option<&DatabaseReport>, launcher_connected: bool) -> Health {

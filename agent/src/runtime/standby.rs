@@ -282,6 +282,12 @@ impl Shared {
     async fn keep_copy(&self, tools: &ThroughLauncher) {
         let Some(backups) = self.driver.backups() else { return };
         let Some((driver, settings)) = backups.standby().zip(FollowSettings::of(backups.settings())) else { return };
+        let mut instruction = self.instruction.subscribe();
+        // A promotion does not wait for the pause after a crash loop.
+        let _work = tokio::select! {
+            work = crate::pulse::Work::resume("standby copy", drop) => Some(work),
+            _ = instruction.wait_for(|wanted| wanted.site.promoting().is_some()) => None,
+        };
         let published = Notify::new();
         let publish = |copy| {
             published.notify_one();
@@ -289,7 +295,6 @@ impl Shared {
         };
         let context = JobContext { address: self.address, tools };
         let mut follower = Follower::new(driver, context, backups.settings(), settings, &publish);
-        let mut instruction = self.instruction.subscribe();
         while let Ok(wanted) =
             instruction.wait_for(|wanted| !wanted.cluster_id.is_empty()).await.map(|wanted| wanted.clone())
         {

@@ -171,6 +171,7 @@ pub(super) async fn start<M: Machine>(
         gossip,
         gossip_routes,
         problems: PilotProblems::default(),
+        inherited: super::health::InheritedReadiness::new(),
         reports: Reports::default(),
         policy,
         policy_file,

@@ -45,11 +45,24 @@ groups:
           summary: The database of {{ $labels.instance }} is not serving.
           runbook_url: docs/troubleshooting/alerts/PilotmeshMemberDown.md
       - alert: PilotmeshDatabaseCrashing
-        expr: increase(pilot_database_unintended_ends_total{job="pilotmesh"}[30m]) > 2
+        expr: increase(pilot_database_unintended_ends_total{job="pilotmesh"}[30m]) > 2 or increase(pilot_server_crashes_total{job="pilotmesh"}[30m]) > 2
         labels: { severity: warning }
         annotations:
           summary: The database of {{ $labels.instance }} keeps crashing.
           runbook_url: docs/troubleshooting/alerts/PilotmeshDatabaseCrashing.md
+      - alert: PilotmeshPilotCrashing
+        expr: increase(pilot_crashes_total{job="pilotmesh"}[30m]) > 2
+        labels: { severity: warning }
+        annotations:
+          summary: The pilot of {{ $labels.instance }} keeps crashing.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshPilotCrashing.md
+      - alert: PilotmeshLoginsFailing
+        expr: pilot_logins_failing{job="pilotmesh"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: New clients cannot use {{ $labels.instance }}.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshLoginsFailing.md
       - alert: PilotmeshDiskFilling
         expr: pilot_database_disk_used_bytes{job="pilotmesh"} / pilot_database_disk_size_bytes{job="pilotmesh"} > 0.7
         for: 15m

@@ -3,7 +3,7 @@
 //! No data depends on the label, because a deposed primary cannot commit. So a pod keeps its label while its pilot cannot tell:
 //! restarting a pilot must not take its database out of a Service.
 
-use crate::assess::primary;
+use crate::assess::{down, primary};
 use crate::plan::{Plan, Rule, Verdict};
 use crate::world::{Context, Outranked};
 use protocol::admin::MemberRole;
@@ -92,7 +92,8 @@ fn wanted_label(
     let keeps_label = match found {
         // Without a known successor, an empty write Service would help no client.
         Some(RoleLabel::Primary) => primary.is_none() && matches!(role, None | Some(MemberRole::Primary)),
-        Some(_) | None => phase == DatabasePhase::Unknown,
+        // The pod can stay ready without its pilot, so it must lose its label once its server stops replicating.
+        Some(_) | None => phase == DatabasePhase::Unknown && !down::database_sees_it_down(cx.world, cx.record, name),
     };
     if keeps_label { found } else { None }
 }

@@ -369,3 +369,32 @@ fn failed_switchover_ends_with_the_error_of_the_database() {
     cluster.attempts(2, &hand_over.operation, Some("no lease"));
     assert_eq!(cluster.records(), Err("the hand-over from c-2 failed: no lease".to_owned()));
 }
+
+/// The successor that is called for after the primary's pod has been unready for so many seconds.
+fn successor_of_unready(cluster: &Cluster, seconds: u64) -> Option<u32> {
+    let mut unready = policies::internal::health::UnreadyPrimary::default();
+    for at in [0, seconds * 1_000].map(protocol::time::Timestamp::from_millis) {
+        unready.follow(at, &cluster.world, &cluster.facts, LIMITS, |pod| pod.object.name == "c-0");
+    }
+    unready.role_move().map(|due| due.to.ordinal())
+}
+
+#[test]
+fn role_moves_off_an_unready_pod_only_to_a_fit_majority() {
+    let mut cluster = Cluster::of(&[0, 1, 2], 0);
+    assert_eq!(successor_of_unready(&cluster, 14), None);
+    assert_eq!(successor_of_unready(&cluster, 15), Some(1));
+    cluster.world.pilots.get_mut(&name(0)).expect("a pilot").liveness = Liveness::Silent;
+    assert_eq!(successor_of_unready(&cluster, 2), None);
+    assert_eq!(successor_of_unready(&cluster, 3), Some(1));
+    cluster.falls_behind(2);
+    assert_eq!(successor_of_unready(&cluster, 99), None);
+    assert_eq!(successor_of_unready(&Cluster::of(&[0, 1], 0), 99), None);
+}
+
+#[test]
+fn ready_primary_keeps_its_role_without_a_pilot() {
+    let mut cluster = Cluster::of(&[0, 1, 2, 3, 4], 1);
+    cluster.world.pilots.get_mut(&name(1)).expect("a pilot").liveness = Liveness::Silent;
+    assert_eq!(successor_of_unready(&cluster, 99), None);
+}

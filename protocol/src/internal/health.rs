@@ -5,7 +5,7 @@ use super::old_data::OldDataReport;
 use super::protection::ProtectionReport;
 use crate::admin::AdminReport;
 use crate::id::PilotName;
-use crate::primary::HandOver;
+use crate::primary::{HandOver, Successor};
 use crate::report::{Identities, Report, ReportError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -44,6 +44,18 @@ pub struct MemberHealth {
     /// Why commits are stalled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub commit_error: Option<String>,
+    /// Why a new client cannot use this member, although it serves, with the remedy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub login_error: Option<String>,
+    /// True for `health.cooldown` after the pilot has killed a server that answered no new connection.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub killed_for_logins: bool,
+    /// The crashes of a server that runs under a supervisor, since that started. `unintendedEnds` does not include them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub server_crashes: Option<u32>,
+    /// The move of the primary role off an unready pod, if this pilot is the coordinator and has called for one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub role_move: Option<RoleMove>,
     /// What the pilot does about its sick volume, or why it does nothing, as a sentence.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub response: Option<String>,
@@ -86,6 +98,64 @@ pub struct PilotProblems {
     /// True if some peer's gossip arrives only over TCP.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub gossip_over_tcp: bool,
+    /// The pilot's crashes in this pod, if it has had any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub crashes: Option<PilotCrashes>,
+}
+
+/// How often a pilot has crashed, hung or run out of memory in its pod.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct PilotCrashes {
+    /// Since the pod was created.
+    pub total: u32,
+    /// In the last ten minutes.
+    pub recent: u32,
+    /// How it ended last.
+    pub last: String,
+}
+
+/// A call to move the primary role off a pod that no Service routes to.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RoleMove {
+    /// The primary.
+    pub from: PilotName,
+    /// The member that should take over.
+    pub to: PilotName,
+    /// The database's term. The call is void in any other.
+    pub term: u64,
+    /// True if the primary's pilot is down, so that the others must act.
+    pub without_pilot: bool,
+}
+
+impl RoleMove {
+    /// The hand-over that the primary's pilot makes, if that runs. It is not recorded, so it has no number.
+    pub fn hand_over(&self) -> HandOver {
+        HandOver::numbered(0, "unready", &self.to)
+    }
+}
+
+/// A member's part in a [`RoleMove`] off a primary whose pilot is down.
+#[derive(Debug, Clone)]
+pub struct Demotion {
+    /// The term of that primary.
+    pub term: u64,
+    /// This member, if it is the one to take over.
+    pub successor: Option<Successor>,
+}
+
+/// The result of one new connection to the port that clients use.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LoginProbe {
+    /// A client could work.
+    Accepted,
+    /// It could not, for this reason. Another member may do no better.
+    Failed(String),
+    /// The server serves its open connections, and does not even greet a new one.
+    Unanswered,
+    /// The pilot cannot tell, for example because its own Secret is wrong.
+    Unknown,
 }
 
 impl PilotProblems {
@@ -108,7 +178,9 @@ impl MemberHealth {
             self.commit_age_seconds = None;
         }
         for error in
-            [&mut self.volume_error, &mut self.commit_error, &mut self.pilot.policy_error].into_iter().flatten()
+            [&mut self.volume_error, &mut self.commit_error, &mut self.login_error, &mut self.pilot.policy_error]
+                .into_iter()
+                .flatten()
         {
             error.truncate(error.floor_char_boundary(MAX_ERROR_BYTES));
         }
@@ -143,7 +215,9 @@ pub fn is_news(old: Option<&MemberHealth>, new: Option<&MemberHealth>) -> bool {
     };
     let old_data = |health: &MemberHealth| health.old_data.clone();
     let rejects_policy = |health: &MemberHealth| health.pilot.policy_error.is_some();
+    let clients = |health: &MemberHealth| (health.login_error.is_some(), health.role_move.clone());
     old.map(facts) != new.map(facts)
+        || old.map(clients) != new.map(clients)
         || old.map(rejects_policy) != new.map(rejects_policy)
         || old.and_then(old_data) != new.and_then(old_data)
 }

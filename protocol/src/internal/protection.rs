@@ -69,6 +69,9 @@ pub struct ProtectionReport {
     /// True if no backup has completed since the cluster was created, restored or recovered.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub backup_due: bool,
+    /// When `backup.schedule` next calls for a backup, in Unix seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub next_backup: Option<u64>,
     /// The last drill that passed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub drill_passed: Option<PassedDrill>,

@@ -22,7 +22,7 @@ struct Look {
 
 async fn look(pod: &PodView) -> Look {
     let text = get(pod.address, "/metrics").await;
-    let used = pod.processes.get("pilot").copied().and_then(process::look);
+    let used = pod.processes.get("pilot").copied().and_then(process::look_at_pilot);
     Look { at: Instant::now(), used, traffic: text.as_deref().and_then(Traffic::read) }
 }
 

@@ -27,6 +27,20 @@ pub(crate) fn look(pid: u32) -> Option<Used> {
     Some(Used { cpu: cpu(&stat)?, resident: field("VmRSS:")?, own: field("RssAnon:")?, peak: field("VmHWM:")? })
 }
 
+/// The sum of the watchdog and the agent in this container. They share their code.
+pub(crate) fn look_at_pilot(container: u32) -> Option<Used> {
+    let agent = crate::sandbox::process::agent_in(container);
+    let mut used = look(agent)?;
+    if agent != container {
+        let watchdog = look(container)?;
+        used.cpu += watchdog.cpu;
+        used.own += watchdog.own;
+        used.resident += watchdog.own;
+        used.peak += watchdog.own;
+    }
+    Some(used)
+}
+
 /// The name and the parent of every process, by PID.
 pub(crate) struct Tree(BTreeMap<u32, (String, u32)>);
 

@@ -293,8 +293,15 @@ impl Sandbox {
         }));
         let options = Arc::new(options);
         let (contacts, _) = watch::channel(Vec::new());
-        let beating =
-            beat(options.clone(), database.clone(), api.clone(), inner.clone(), server.clone(), contacts.clone(), pace.beat);
+        let beating = beat(
+            options.clone(),
+            database.clone(),
+            api.clone(),
+            inner.clone(),
+            server.clone(),
+            contacts.clone(),
+            pace.beat,
+        );
         let task = tokio::spawn(beating);
         let sandbox = Self { options, database, api, inner, server, task, contacts };
         let admin = sandbox.server.kubeconfig_for("admin");
@@ -473,10 +480,19 @@ impl Sandbox {
     /// Sends a signal to a container's process. `false` where it does not run.
     pub fn signal(&self, pod: &str, container: &str, signal: Signal) -> bool {
         let pid = self.pod(pod).and_then(|p| p.processes.get(container).copied());
-        if let Some(pid) = pid {
-            process::signal(pid, signal);
+        match pid {
+            Some(pid) if container == "pilot" => process::signal_pilot(pid, signal),
+            Some(pid) => process::signal(pid, signal),
+            None => return false,
         }
-        pid.is_some()
+        true
+    }
+
+    /// Sends a signal to a pod's agent, and not to its watchdog. Returns false if there is no such process.
+    pub(crate) fn signal_agent(&self, pod: &str, signal: Signal) -> bool {
+        let container = self.pod(pod).and_then(|pod| pod.processes.get("pilot").copied());
+        let agent = container.and_then(|pid| process::children(pid).pop());
+        agent.inspect(|pid| process::signal(*pid, signal)).is_some()
     }
 
     /// Starts no container from now on, or starts what was held back: what ended stays away while somebody measures.
@@ -529,7 +545,7 @@ impl Sandbox {
         lock(&self.api).faults_mut().set_outage(false);
         let pods = self.pods();
         for pid in pods.iter().flat_map(|p| p.processes.values()) {
-            process::signal(*pid, Signal::Continue);
+            process::signal_pilot(*pid, Signal::Continue);
         }
         for pod in &pods {
             // Deleting is what a node does that goes down in order; the volumes stay. First of all, because a database

@@ -147,6 +147,19 @@ pub fn signal(pid: u32, signal: Signal) {
     }
 }
 
+/// The agent in a pilot's container. That is the first process itself while its watchdog has no child, or in an older build.
+pub(crate) fn agent_in(container: u32) -> u32 {
+    children(container).first().copied().unwrap_or(container)
+}
+
+/// Sends a signal to a pilot's container. Its watchdog would answer for a suspended agent, so both are suspended.
+pub(crate) fn signal_pilot(container: u32, kind: Signal) {
+    if matches!(kind, Signal::Stop | Signal::Continue) {
+        signal(agent_in(container), kind);
+    }
+    signal(container, kind);
+}
+
 /// Whether a process runs: one that has ended and was not waited for does not.
 pub fn runs(pid: u32) -> bool {
     std::fs::read_to_string(format!("/proc/{pid}/stat"))
@@ -156,8 +169,7 @@ pub fn runs(pid: u32) -> bool {
 /// The databases among the processes that a launcher has started: the rest are tools.
 pub(crate) fn servers(launcher: u32, is_server: impl Fn(&str) -> bool) -> Vec<u32> {
     let is_database = |pid: &u32| {
-        std::fs::read(format!("/proc/{pid}/cmdline"))
-            .is_ok_and(|line| is_server(&String::from_utf8_lossy(&line)))
+        std::fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| is_server(&String::from_utf8_lossy(&line)))
     };
     children(launcher).into_iter().filter(is_database).collect()
 }

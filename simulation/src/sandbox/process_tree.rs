@@ -18,6 +18,10 @@ impl Frozen {
         Self(suspended)
     }
 
+    pub(crate) fn pids(&self) -> &[u32] {
+        &self.0
+    }
+
     /// Sends SIGKILL to them, so that they never resume.
     pub(crate) fn kill(&mut self) {
         for pid in self.0.drain(..) {

@@ -9,6 +9,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Reads the role labels of a running sandbox.
+#[derive(Clone)]
 pub(crate) struct Routing {
     api: Arc<Mutex<ModelApi>>,
     port: u16,

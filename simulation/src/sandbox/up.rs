@@ -186,8 +186,9 @@ fn signal(stage: &Stage, pod: &str, signal: Signal) -> Result<u32, String> {
     known(stage, pod)?;
     let pid = stage.sandbox.pod(pod).and_then(|p| p.processes.get("pilot").copied());
     let pid = pid.ok_or_else(|| format!("the pilot of {pod} is not running: try again in a moment"))?;
-    process::signal(pid, signal);
-    Ok(pid)
+    let agent = process::agent_in(pid);
+    process::signal_pilot(pid, signal);
+    Ok(agent)
 }
 
 /// Refuses names of pods that are not there.

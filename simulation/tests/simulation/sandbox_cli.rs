@@ -552,3 +552,26 @@ fn a_path_too_long_for_sockets_is_refused_with_the_number_of_bytes() {
     assert_eq!(told.status.code(), Some(1));
     assert!(text(&told.stderr).contains("bytes too long for the sockets inside"), "{}", text(&told.stderr));
 }
+
+#[test]
+fn pod_without_its_agent_is_ready_for_as_long_as_its_server_runs() {
+    let folder = folder();
+    let up = Up::start(folder.path(), &["--database", "model", "--replicas", "1"]);
+    let ready = up.ready();
+    let member = pilots(&ready)[0];
+    let address = member["address"].as_str().expect("an address").parse().expect("an IP address");
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    let read = |path| runtime.block_on(simulation::sandbox::engine::get(address, path));
+    let signal = |name: &str, field: &str| {
+        assert!(Command::new("kill").args([name, &member[field].to_string()]).status().expect("kill runs").success());
+    };
+    wait_until("a ready pod", || read("/readyz").is_some());
+
+    signal("-STOP", "pid");
+    wait_until("the watchdog's answers", || read("/metrics").is_none() && read("/readyz").is_some());
+    signal("-KILL", "databasePid");
+    wait_until("an unready pod", || read("/readyz").is_none() && read("/livez").is_some());
+    signal("-KILL", "pid");
+    wait_until("a new agent", || read("/metrics").is_some_and(|text| text.contains("pilot_crashes_total 1\n")));
+    up.stop("-TERM");
+}

@@ -5,10 +5,10 @@ use crate::figures::SYSTEM;
 use crate::wire::{Connection, CqlError};
 use crate::{Cassandra, access};
 use driver_core::BoxFuture;
-use driver_core::internal::HealthDriver;
+use driver_core::internal::health::{HealthDriver, broken_login, timed_login};
 use policies::internal::health::FailoverMode;
 use protocol::database::{DatabasePhase, DatabaseState, RingStatus};
-use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth, VolumeCondition};
+use protocol::internal::health::{CommitProbe, HealthReports, LoginProbe, MemberHealth, VolumeCondition};
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::{MutexGuard, PoisonError};
@@ -114,6 +114,18 @@ impl Counters {
 impl HealthDriver for Cassandra {
     fn old_data_directory(&self) -> Option<PathBuf> {
         Some(driver_core::internal::old_data::directory(&self.settings.volume))
+    }
+
+    fn probe_login(&self, address: IpAddr) -> BoxFuture<'_, LoginProbe> {
+        Box::pin(timed_login(async move {
+            let server = SocketAddr::new(address, self.settings.ports.native);
+            // It ends where the server asks for the password, whose hash is costly.
+            match Connection::open_as(server, access(&self.settings, true), None).await {
+                Ok(_) | Err(CqlError::NoRole) => LoginProbe::Accepted,
+                Err(error) if error.is_no_silence() => LoginProbe::Unknown,
+                Err(error) => broken_login(error.to_string()),
+            }
+        }))
     }
 
     fn probe_commit(&self, address: IpAddr) -> BoxFuture<'_, CommitProbe> {

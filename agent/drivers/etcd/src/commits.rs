@@ -5,8 +5,8 @@ use crate::gateway::Gateway;
 use crate::http::{ApiError, within};
 use crate::probe::Probe;
 use driver_core::BoxFuture;
-use driver_core::internal::HealthDriver;
-use protocol::internal::health::{CommitProbe, CommitState, HealthReports, MemberHealth};
+use driver_core::internal::health::{HealthDriver, broken_login, timed_login};
+use protocol::internal::health::{CommitProbe, CommitState, HealthReports, LoginProbe, MemberHealth};
 use serde_json::json;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -61,6 +61,19 @@ pub(crate) struct Commits {
 impl HealthDriver for Etcd {
     fn old_data_directory(&self) -> Option<PathBuf> {
         Some(driver_core::internal::old_data::directory(&self.files.root))
+    }
+
+    fn probe_login(&self, address: IpAddr) -> BoxFuture<'_, LoginProbe> {
+        Box::pin(timed_login(async move {
+            let mut gateway = self.gateway(address);
+            let token = self.shared().token.clone();
+            gateway.borrow_token(token);
+            match gateway.command("maintenance/status", json!({})).await {
+                Ok(()) => LoginProbe::Accepted,
+                Err(ApiError::Unreachable(error)) => broken_login(error),
+                Err(_) => LoginProbe::Unknown,
+            }
+        }))
     }
 
     fn probe_commit(&self, address: IpAddr) -> BoxFuture<'_, CommitProbe> {

@@ -1,11 +1,11 @@
 //! Checks whether writes reach a majority.
 
 use crate::wire::{Client, WireError, code, integer, within};
-use crate::{Mongo, probe};
+use crate::{Mongo, election, endpoint, probe};
 use bson::{Document, Timestamp, doc};
-use driver_core::BoxFuture;
-use driver_core::internal::HealthDriver;
-use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth};
+use driver_core::internal::health::{HealthDriver, broken_login, timed_login};
+use driver_core::{AdminError, BoxFuture};
+use protocol::internal::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth};
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -38,6 +38,29 @@ pub(crate) struct Commits {
 impl HealthDriver for Mongo {
     fn old_data_directory(&self) -> Option<PathBuf> {
         Some(driver_core::internal::old_data::directory(&self.files.root))
+    }
+
+    fn probe_login(&self, address: IpAddr) -> BoxFuture<'_, LoginProbe> {
+        Box::pin(timed_login(async move {
+            let greeting = async { self.access.open(&endpoint(address)).await?.admin(doc! { "hello": 1 }).await };
+            match greeting.await {
+                Ok(_) => LoginProbe::Accepted,
+                Err(WireError::Unreachable(error)) => broken_login(error),
+                Err(_) => LoginProbe::Unknown,
+            }
+        }))
+    }
+
+    fn demote_primary<'a>(&'a self, demotion: &'a Demotion) -> BoxFuture<'a, Result<(), AdminError>> {
+        Box::pin(async move {
+            let Some(own) = &demotion.successor else { return Ok(()) };
+            let result = election::take_over(&self.access, &own.identity, &endpoint(own.address)).await;
+            self.called.notify_one();
+            result.map_err(|error| AdminError::Failed {
+                call: "take over the primary role".to_owned(),
+                source: error.into(),
+            })
+        })
     }
 
     fn probe_commit(&self, address: IpAddr) -> BoxFuture<'_, CommitProbe> {

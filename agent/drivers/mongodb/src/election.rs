@@ -85,6 +85,16 @@ pub(crate) async fn hand_over(
     result
 }
 
+/// [`hand_over`] from the side of the successor, which is at `own`.
+pub(crate) async fn take_over(access: &Access, id: &DatabaseIdentity, own: &Endpoint) -> Result<(), WireError> {
+    let (_, view) = ask(access, own).await?;
+    let members = view.members()?;
+    match members.iter().find(|member| member.state == State::Primary && member.id != *id) {
+        Some(primary) => hand_over(access, &Endpoint::Host(primary.host.clone()), id, own).await,
+        None => Ok(()),
+    }
+}
+
 async fn step_down_for(primary: &mut Client, next: &mut Client) -> Result<(), WireError> {
     resign(primary).await?;
     let deadline = Instant::now() + TRY_FOR;

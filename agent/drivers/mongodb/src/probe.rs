@@ -81,8 +81,13 @@ impl Prober {
 
     /// The observation lacks what [`Details`] adds.
     pub(crate) async fn probe(&mut self, mongo: &Mongo) -> Result<Observation, ProbeError> {
-        let mut session = match self.session.take().filter(|session| Instant::now() < session.until) {
-            Some(session) => session,
+        let mut session = match self.session.take() {
+            Some(session) if Instant::now() < session.until => session,
+            // A server that has no connection left still serves this one.
+            Some(old) => {
+                let renewed = within(ANSWER_WITHIN / 2, log_in(mongo, &self.server)).await;
+                renewed.unwrap_or(Session { until: Instant::now() + RETRY_LOGIN_EVERY, ..old })
+            }
             None => within(ANSWER_WITHIN, log_in(mongo, &self.server)).await?,
         };
         let view = match within(ANSWER_WITHIN, read_view(&mut session)).await {

@@ -81,7 +81,12 @@ impl Access {
 
     /// Connects to the member in this pod. Its socket works even if its certificate has expired.
     pub(crate) async fn local(&self) -> Result<Connection, SqlError> {
-        self.connect(&Endpoint::Unix(self.config.join(SOCKET))).await
+        self.connect(&self.socket()).await
+    }
+
+    /// The socket of the member in this pod.
+    pub(crate) fn socket(&self) -> Endpoint {
+        Endpoint::Unix(self.config.join(SOCKET))
     }
 
     /// Where the member in this pod takes administrators beyond `max_connections`.

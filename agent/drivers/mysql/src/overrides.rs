@@ -24,8 +24,13 @@ pub(crate) fn parse(text: &str, errors: &mut Vec<String>) -> Overrides {
 
 /// The value of `default_time_zone`, of which the last counts.
 pub(crate) fn time_zone(overrides: &[String]) -> Option<String> {
+    value(overrides, "default_time_zone")
+}
+
+/// The last value that the user gives this variable.
+pub(crate) fn value(overrides: &[String], variable: &str) -> Option<String> {
     let settings = server_settings(&format!("[mysqld]\n{}", overrides.join("\n"))).ok()?;
-    settings.into_iter().rfind(|setting| setting.variable() == "default_time_zone")?.value
+    settings.into_iter().rfind(|setting| setting.variable() == variable)?.value
 }
 
 #[cfg(test)]

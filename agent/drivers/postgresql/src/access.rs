@@ -94,6 +94,15 @@ impl Access {
         Ok(session)
     }
 
+    /// As [`Self::member`], but it waits for as long as the login takes.
+    pub(crate) async fn member_patiently(&self, address: IpAddr) -> Result<Connection, SqlError> {
+        let pilot = self.pilot()?;
+        let password = Some(pilot.password.as_str());
+        let login =
+            Login { user: &pilot.username, password, database: DATABASE, is_superuser: false, major: dialect::OLDEST };
+        Connection::open_patiently(SocketAddr::new(address, PORT), self.peer_tls(), login).await
+    }
+
     async fn as_pilot(&self, endpoint: Endpoint<'_>, database: &str, major: u32) -> Result<Connection, SqlError> {
         let pilot = self.pilot()?;
         let password = Some(pilot.password.as_str());

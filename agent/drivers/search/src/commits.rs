@@ -4,8 +4,8 @@ use crate::Search;
 use crate::client::{ApiError, Client};
 use crate::cluster::Reader;
 use driver_core::BoxFuture;
-use driver_core::internal::HealthDriver;
-use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth};
+use driver_core::internal::health::{HealthDriver, broken_login, timed_login};
+use protocol::internal::health::{CommitProbe, HealthReports, LoginProbe, MemberHealth};
 use serde_json::Value;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -72,6 +72,16 @@ impl Counters {
 impl HealthDriver for Search {
     fn old_data_directory(&self) -> Option<PathBuf> {
         Some(driver_core::internal::old_data::directory(&self.settings.volume))
+    }
+
+    fn probe_login(&self, address: IpAddr) -> BoxFuture<'_, LoginProbe> {
+        Box::pin(timed_login(async move {
+            match Client::new(self.endpoint(address)).get::<Value>("/").await {
+                Ok(_) => LoginProbe::Accepted,
+                Err(ApiError::Unreachable(error)) => broken_login(error),
+                Err(_) => LoginProbe::Unknown,
+            }
+        }))
     }
 
     fn probe_commit(&self, address: IpAddr) -> BoxFuture<'_, CommitProbe> {

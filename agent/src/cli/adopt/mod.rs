@@ -11,7 +11,6 @@ mod decide;
 mod execute;
 mod inventory;
 mod journal;
-mod kubectl;
 mod object;
 mod obstacles;
 mod placeholder;

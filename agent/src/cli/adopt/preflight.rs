@@ -3,11 +3,11 @@
 use super::api::{Api, ApiError, resource};
 use super::database::{self, Check};
 use super::journal::{Journal, Step};
-use super::kubectl::Pod;
 use super::object::{CLAIM, CONFIG_MAP, Key, Objects, POD, SECRET, SERVICE, SET, VOLUME, is_own_pod, text};
 use super::plan::Plan;
 use super::task;
 use crate::cli::cluster::{KubeArgs, is_ready};
+use crate::cli::kubectl::Pod;
 use crate::cli::objects::name_of;
 use anyhow::Context;
 use std::collections::BTreeSet;

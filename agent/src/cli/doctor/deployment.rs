@@ -9,7 +9,7 @@ use serde_json::json;
 
 /// Asks the API server whether the pods' ServiceAccount has every permission of the pilots' Role.
 pub(super) async fn permissions(cluster: &Cluster, template: Template<'_>) -> Result<Outcome, String> {
-    let Cluster { client, namespace, name, sets } = cluster;
+    let Cluster { client, namespace, name, sets, .. } = cluster;
     let account = template.0["spec"]["serviceAccountName"].as_str().unwrap_or("default");
     let profile = template.flag("--database", "PILOT_DATABASE").and_then(database::named).unwrap_or(database::DEFAULT);
     let document =

@@ -154,6 +154,19 @@ fn write_checks(writes: &Writes, is_fenced: bool) -> Vec<Check> {
     } else if !writes.members.is_empty() {
         checks.push(Check::new("volumes", Outcome::Ok("no member reports a problem".to_owned())));
     }
+    let logins: Vec<String> = writes.failed_logins().iter().map(describe).collect();
+    if !logins.is_empty() {
+        checks.push(Check::new("new clients", Outcome::Failed(logins.join("; "))));
+    }
+    let mut crashes: Vec<String> = writes.crashing_pilots().iter().map(describe).collect();
+    for (name, health) in &writes.members {
+        if let Some(count @ 1..) = health.server_crashes {
+            crashes.push(format!("the server of {name} has crashed ({count} in all): read its log"));
+        }
+    }
+    if !crashes.is_empty() {
+        checks.push(Check::new("crashes", Outcome::Warning(crashes.join("; "))));
+    }
     if let Some(finding) = writes.stalled_commits() {
         checks.push(Check::new("commits", Outcome::Failed(describe(&finding))));
     } else if is_fenced {

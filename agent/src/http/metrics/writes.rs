@@ -16,6 +16,16 @@ const VOLUME_STATES: [VolumeCondition; 6] = [
 ];
 
 pub(super) fn member(metrics: &mut Metrics, health: &MemberHealth) {
+    let help = "1 if this member serves, but a new client cannot use it.";
+    metrics.family("pilot_logins_failing", Kind::Gauge, "", help).sample("", &[], flag(health.login_error.is_some()));
+    let help = "Crashes and hangs of the pilot in this pod.";
+    let crashes = health.pilot.crashes.as_ref().map_or(0, |crashes| crashes.total);
+    metrics.family("pilot_crashes", Kind::Counter, "", help).sample("_total", &[], crashes);
+    let help = "Crashes of a database server that its supervisor has restarted.";
+    let mut family = metrics.family("pilot_server_crashes", Kind::Counter, "", help);
+    if let Some(crashes) = health.server_crashes {
+        family.sample("_total", &[], crashes);
+    }
     let mut family = metrics.family("pilot_volume_state", Kind::Gauge, "", "1 for the state of this member's volume.");
     if health.volume != VolumeCondition::Unknown {
         for state in VOLUME_STATES {

@@ -89,6 +89,9 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
         findings.retain(|finding| finding.action != NOTHING || finding.notice.as_ref().is_some_and(|it| it.approved));
     }
     findings.extend(admin.writes.stalled_commits());
+    findings.extend(admin.writes.failed_logins());
+    findings.extend(admin.writes.unready_primary());
+    findings.extend(admin.writes.crashing_pilots());
     findings.extend(admin.writes.gossip_over_tcp());
     // An isolated pilot knows nothing about the others, and must not suggest replacing them.
     let is_isolated = is_isolated(state);
@@ -130,11 +133,11 @@ fn is_refused_request(notice: &Notice) -> bool {
 }
 
 /// Whether clients cannot write now.
-fn is_outage(state: &StateDocument, admin: &AdminView) -> bool {
+pub(super) fn is_outage(state: &StateDocument, admin: &AdminView) -> bool {
     let serves = |member: &MemberState| member.liveness == Liveness::Live && phase(member) == DatabasePhase::Serving;
     !state.members.iter().any(serves)
         || admin.writes.is_stalled()
-        || admin.lacks_leader()
+        || (admin.lacks_leader() && !writes::has_unreported_primary(state, admin))
         || admin.health.as_ref().is_some_and(|health| health.level == HealthLevel::Unavailable)
 }
 

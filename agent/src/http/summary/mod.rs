@@ -3,6 +3,7 @@
 //! `pilot status`, `pilot why`, `pilot doctor`, the status page and the metrics all use it, so they agree.
 
 pub(crate) mod admin;
+mod clients;
 mod findings;
 pub(crate) mod peers;
 pub(crate) mod protection;
@@ -40,6 +41,8 @@ pub(crate) struct Summary {
     pub(crate) name: String,
     pub(crate) level: Level,
     pub(crate) headline: String,
+    /// Whether the database commits no write, as far as this pilot can tell.
+    pub(crate) outage: bool,
     pub(crate) ready: usize,
     /// Unknown without a coordinator, or with one of an earlier release.
     pub(crate) desired: Option<usize>,
@@ -101,6 +104,7 @@ impl Summary {
         };
         Self {
             headline: format!("{name} {verdict}"),
+            outage: findings::is_outage(state, admin),
             name,
             level,
             ready,

@@ -4,6 +4,7 @@ use super::admin::AdminView;
 use super::site;
 use super::writes::Writes;
 use crate::pilot::state::StateDocument;
+use protocol::admin::AdminReport;
 use protocol::internal::protection::ProtectionReport;
 
 /// The writes that only the members' volumes hold.
@@ -33,7 +34,22 @@ pub(crate) fn at_risk(state: &StateDocument, admin: &AdminView) -> Option<AtRisk
     if report(state, &admin.writes).is_some_and(|report| report.backup_due) {
         return Some(AtRisk::SinceRestore);
     }
-    let archives = state.members.iter().filter_map(|member| admin.report(&member.name)?.archive.as_ref());
+    let reports = state.members.iter().filter_map(|member| admin.report(&member.name));
+    let end = archive_end(backup, reports, admin.writes.archive_end);
+    Some(end.filter(|end| *end >= backup).map_or(AtRisk::SinceBackup(backup), AtRisk::SinceArchive))
+}
+
+/// Up to when the backup of this time and the log after it restore. Only a primary tells, so without one the `known` end stands.
+pub(crate) fn archive_end<'a>(
+    backup: u64,
+    reports: impl Iterator<Item = &'a AdminReport>,
+    known: Option<u64>,
+) -> Option<u64> {
+    let archives = reports.filter_map(|report| report.archive.as_ref());
+    let mut archives = archives.filter(|it| it.surveyed.is_some() || !it.restorable.is_empty()).peekable();
+    if archives.peek().is_none() {
+        return known;
+    }
     let ends = archives.filter_map(|archive| {
         let (last, earlier) = archive.restorable.split_last()?;
         // The later ranges then start with backups that are damaged.
@@ -46,5 +62,20 @@ pub(crate) fn at_risk(state: &StateDocument, admin: &AdminView) -> Option<AtRisk
         let end = if is_unbroken { archive.complete_until.unwrap_or(restorable) } else { restorable };
         Some(end / 1000)
     });
-    Some(ends.max().filter(|end| *end >= backup).map_or(AtRisk::SinceBackup(backup), AtRisk::SinceArchive))
+    ends.max()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn known_end_stands_until_a_primary_has_surveyed_the_archive() {
+        let mut report = AdminReport::default();
+        assert_eq!(archive_end(10, [&report].into_iter(), Some(90)), Some(90));
+        report.archive.get_or_insert_default();
+        assert_eq!(archive_end(10, [&report].into_iter(), Some(90)), Some(90));
+        report.archive.get_or_insert_default().surveyed = Some(100);
+        assert_eq!(archive_end(10, [&report].into_iter(), Some(90)), None);
+    }
 }

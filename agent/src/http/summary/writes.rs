@@ -25,6 +25,8 @@ pub(crate) struct Writes {
     pub(crate) members: HealthReports,
     /// `None` for a database without a primary.
     pub(crate) primary: Option<PrimaryStatus>,
+    /// The last end of the log archive that the answering pilot has heard of, in Unix seconds.
+    pub(crate) archive_end: Option<u64>,
 }
 
 /// The age of the newest commit that a member has seen.
@@ -75,6 +77,9 @@ impl Writes {
         }
         if health.commits == CommitState::Stalled {
             problems.push("commits stalled".to_owned());
+        }
+        if health.login_error.is_some() {
+            problems.push("fails new clients".to_owned());
         }
         problems
     }
@@ -142,6 +147,13 @@ impl Writes {
     }
 }
 
+/// Whether a member follows a primary whose own pilot does not report.
+pub(super) fn has_unreported_primary(state: &StateDocument, admin: &AdminView) -> bool {
+    let reachable = state.members.iter().filter(|member| member.liveness == Liveness::Live);
+    let mut reports = reachable.filter_map(|member| admin.report(&member.name));
+    admin.writes.lacks_primary() && reports.any(|report| report.available == Some(true))
+}
+
 /// The finding for an initialized cluster without a primary.
 pub(super) fn missing_primary(state: &StateDocument, admin: &AdminView) -> Option<Finding> {
     let since = admin.writes.primary.as_ref()?.absent_since?;
@@ -159,7 +171,11 @@ pub(super) fn missing_primary(state: &StateDocument, admin: &AdminView) -> Optio
     });
     let is_overdue = state.me.now.since(since) >= ELECTION_TIME && !is_explained && !is_planned;
     let level = if is_overdue { Level::Attention } else { Level::Working };
-    let action = "an election needs a majority of the members: bring back those that are down, with their volumes";
+    let action = if has_unreported_primary(state, admin) {
+        "the other members still follow a primary: if this lasts, check the container `pilot` in its pod"
+    } else {
+        "an election needs a majority of the members: bring back those that are down, with their volumes"
+    };
     Some(Finding::new(level, "no reachable member is the primary", action))
 }
 

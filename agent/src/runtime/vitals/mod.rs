@@ -2,6 +2,7 @@
 //!
 //! Measurements carry their own time and wait in a queue until the next event, so they do not wake an idle pilot.
 
+mod clients;
 mod commits;
 mod device;
 mod flush;
@@ -32,6 +33,8 @@ pub(super) struct Vitals {
     recorder: Recorder,
     device: Option<Device>,
     old_data: Option<OldDataKeeper>,
+    login_interval: watch::Sender<Option<std::time::Duration>>,
+    demotion: Option<tokio::task::JoinHandle<()>>,
     /// What the driver was given last.
     told_driver: HealthReports,
     failover_mode: Option<FailoverMode>,
@@ -61,6 +64,8 @@ impl Vitals {
             recorder: Recorder { queue: sender, clock },
             device: None,
             old_data: None,
+            login_interval: watch::Sender::default(),
+            demotion: None,
             told_driver: HealthReports::new(),
             failover_mode: None,
             backup_pause: None,
@@ -96,7 +101,7 @@ impl Vitals {
         }
     }
 
-    /// Starts checking for commits, if the driver can.
+    /// Starts checking for commits and logins, if the driver can.
     pub(super) fn watch_commits(
         &self,
         driver: &Arc<dyn Driver>,
@@ -106,6 +111,17 @@ impl Vitals {
     ) {
         if driver.health().is_some() {
             tokio::spawn(commits::run(driver.clone(), runtime.clone(), address, member, self.recorder.clone()));
+            let interval = self.login_interval.subscribe();
+            runtime.spawn(clients::try_logins(driver.clone(), address, interval, self.recorder.clone()));
+        }
+    }
+
+    /// Paces the logins, and starts this member's part in a move off an unready primary.
+    pub(super) fn follow_clients(&mut self, pilot: &Pilot, driver: &Arc<dyn Driver>, runtime: &Handle) {
+        let interval = health::login_interval(pilot);
+        self.login_interval.send_if_modified(|known| std::mem::replace(known, interval) != interval);
+        if self.demotion.as_ref().is_none_or(|running| running.is_finished()) {
+            self.demotion = health::demotion(pilot).map(|due| runtime.spawn(clients::demote(driver.clone(), due)));
         }
     }
 

@@ -2,7 +2,7 @@
 
 use crate::pilot::Pilot;
 use policies::internal::health::FailoverMode;
-use protocol::internal::health::{HealthReports, MemberHealth};
+use protocol::internal::health::{Demotion, HealthReports, MemberHealth};
 use protocol::time::Timestamp;
 
 pub use crate::pilot::health::Measurement;
@@ -50,4 +50,14 @@ pub fn peers_read_format_2(pilot: &Pilot) -> bool {
 /// The ID of the copy of old data that this member is to remove now.
 pub fn old_data_to_remove(pilot: &Pilot) -> Option<&str> {
     pilot.old_data_to_remove()
+}
+
+/// How often to try a new connection to the server. `None` while it does not serve.
+pub fn login_interval(pilot: &Pilot) -> Option<std::time::Duration> {
+    pilot.login_interval()
+}
+
+/// What this member should do now about an unready primary whose pilot is down.
+pub fn demotion(pilot: &Pilot) -> Option<Demotion> {
+    pilot.demotion()
 }

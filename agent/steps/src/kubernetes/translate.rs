@@ -15,6 +15,7 @@ pub use encode::{encode, encode_for};
 pub use items::Item;
 use items::List;
 pub use ownership::LAST_APPLIED;
+pub(crate) use pods::is_unready;
 use pods::{is_made_by, pod, template};
 use policies::document::{DocumentStatus, Kept};
 use policies::fence::{Finding, OUT_OF_SERVICE, Question};

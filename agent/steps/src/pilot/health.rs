@@ -2,12 +2,14 @@
 
 use super::Pilot;
 use policies::internal::health::{
-    CommitMonitor, DeviceCounters, FailoverMode, FlushError, Space, VolumeMonitor, settings,
+    CommitMonitor, DeviceCounters, FailoverMode, FlushError, LoginMonitor, Space, VolumeMonitor, settings,
 };
 use policies::plan::{Reason, Rule, Verdict};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth, PilotProblems, VolumeCondition, is_news};
+use protocol::internal::health::{
+    CommitProbe, HealthReports, LoginProbe, MemberHealth, PilotProblems, VolumeCondition, is_news,
+};
 use protocol::internal::import_claim::ImportReport;
 use protocol::internal::old_data::OldDataReport;
 use protocol::time::{Millis, Timestamp};
@@ -23,6 +25,10 @@ pub enum Measurement {
     Device(DeviceCounters),
     /// A check for commits has ended.
     Commit(CommitProbe),
+    /// A new connection has been tried.
+    Login(LoginProbe),
+    /// The crashes that the server's supervisor has counted.
+    ServerCrashes(Option<u32>),
     /// Whether the member holds the only copy of some data.
     OnlyCopy(bool),
     /// The data that was moved aside on the volume has changed.
@@ -37,6 +43,10 @@ pub enum Measurement {
 pub(super) struct Health {
     pub(super) volume: VolumeMonitor,
     pub(super) commits: CommitMonitor,
+    pub(super) logins: LoginMonitor,
+    /// When the server was last killed because it answered no new connection.
+    pub(super) killed_for_logins: Option<Timestamp>,
+    server_crashes: Option<u32>,
     /// The volume's condition as of the last step.
     pub(super) condition: VolumeCondition,
     /// False until the first measurement. Until then, nothing is reported.
@@ -69,6 +79,8 @@ impl Pilot {
                 self.health.volume.record_device(at, counters, settings(&self.setup.rules.policy))
             }
             Measurement::Commit(result) => self.health.commits.record(at, result),
+            Measurement::Login(result) => self.health.logins.record(at, result),
+            Measurement::ServerCrashes(count) => self.health.server_crashes = count,
             Measurement::OldData(report) => self.health.old_data = report,
             Measurement::Import(report) => self.health.import = report,
             Measurement::Problems(problems) => self.health.problems = problems,
@@ -146,6 +158,10 @@ impl Pilot {
             commits: commits.state(now),
             commit_age_seconds: commits.age(now).map(|age| age.as_secs()),
             commit_error: commits.stall(now).map(str::to_owned),
+            login_error: self.health.logins.error().map(str::to_owned),
+            killed_for_logins: self.health.killed_for_logins.is_some_and(|at| now.since(at) < policy.cooldown),
+            server_crashes: self.health.server_crashes,
+            role_move: self.leadership.as_ref().and_then(|leading| leading.routing.unready.role_move().cloned()),
             response: self.sick_volume.response(),
             resigned: self.sick_volume.resigned_within(now, policy.cooldown),
             single_replicas: if is_token_ring { self.health.has_only_copy } else { None },

@@ -251,6 +251,8 @@ impl Pilot {
         self.care(now);
         self.review_hand_over(now);
         self.respond_to_sick_volume(now);
+        self.respond_to_hung_logins(now);
+        self.hand_over_if_unready(now);
         self.elect(now);
         self.coordinate(now);
         self.run_jobs(now);

@@ -94,6 +94,7 @@ pub fn protection_report(world: &World, record: &ClusterRecord) -> Option<Protec
     let may_remove = record.intent.is_none() && !world.is_paused() && entry::check(record).is_ok();
     let report = ProtectionReport {
         backup_due: due.is_some(),
+        next_backup: world.clock.and_then(|now| world.policy.backup.schedule()?.next_after(now)),
         drill_passed: drills.passed,
         drill_failed: drills.failure.is_some(),
         removal: if may_remove { removal } else { None },

@@ -4,6 +4,7 @@ use super::{MEMBERS, figure};
 use crate::bench::figures::{Figure, Load};
 use crate::bench::mesh::{BenchError, Mesh};
 use crate::bench::process::{self, Used};
+use crate::sandbox::process::agent_in;
 use crate::scenario::sandbox::{StoryError, failed, must};
 use std::time::Duration;
 
@@ -41,6 +42,6 @@ pub(crate) async fn with_peak<T>(
 }
 
 fn agents(mesh: &Mesh) -> Vec<Used> {
-    let pids = mesh.sandbox.pods().into_iter().filter_map(|pod| pod.processes.get("pilot").copied());
+    let pids = mesh.sandbox.pods().into_iter().filter_map(|pod| pod.processes.get("pilot").copied().map(agent_in));
     pids.filter_map(process::look).collect()
 }

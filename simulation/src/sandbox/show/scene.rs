@@ -1,6 +1,7 @@
 //! Everything that is shown of one moment, in the words it is shown in.
 
 use super::tale::Tale;
+use crate::sandbox::process::agent_in;
 use crate::story::Snapshot;
 use agent::pilot::state::{MemberState, StateDocument};
 use protocol::database::DatabasePhase;
@@ -176,7 +177,7 @@ impl Scene {
                     // What a peer remembers may be of the pod before.
                     .filter(|m| m.report.as_ref().is_some_and(|r| r.about.pod.as_str() == pod.uid))
                     .collect();
-                let pilot_pid = pod.processes.get("pilot").copied();
+                let pilot_pid = pod.processes.get("pilot").copied().map(agent_in);
                 let pilot = match (own, pilot_pid) {
                     // Before anybody leads, all are still looking for each other.
                     (Some(_), _)

@@ -1,12 +1,40 @@
 //! The part of a driver that checks whether clients can commit.
 
-use crate::BoxFuture;
+use crate::{AdminError, BoxFuture};
 use policies::internal::health::FailoverMode;
 use protocol::id::DatabaseIdentity;
-use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth};
+use protocol::internal::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth};
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
+
+/// A login that takes longer has failed.
+pub const LOGIN_WITHIN: Duration = Duration::from_secs(4);
+
+/// The result of a login, or a failure if it takes too long.
+pub async fn timed_login(login: impl Future<Output = LoginProbe>) -> LoginProbe {
+    tokio::time::timeout(LOGIN_WITHIN, login).await.unwrap_or_else(|_| slow_login())
+}
+
+/// The result of a login that has taken too long.
+pub fn slow_login() -> LoginProbe {
+    let seconds = LOGIN_WITHIN.as_secs();
+    LoginProbe::Failed(format!("a login takes over {seconds} s. Look for a lock on the catalog, or a lack of CPU"))
+}
+
+/// The result of a connection that the server has refused or closed.
+pub fn broken_login(error: impl std::fmt::Display) -> LoginProbe {
+    LoginProbe::Failed(format!(
+        "a new connection fails ({error:.120}). Check the server's limits on connections and open files"
+    ))
+}
+
+/// The result on a server that has no connection left, with the setting that limits them.
+pub fn server_is_full(setting: &str) -> LoginProbe {
+    LoginProbe::Failed(format!(
+        "all connections are in use. End blocked or idle sessions, shrink the pools, or raise `{setting}`"
+    ))
+}
 
 /// Checks for commits, and learns which members have a sick volume.
 pub trait HealthDriver: Send + Sync {
@@ -18,6 +46,23 @@ pub trait HealthDriver: Send + Sync {
     /// The pilot calls this every three seconds while the server runs, beside [`Driver::probe`](crate::Driver::probe). It cancels a
     /// call after six seconds, which counts as a failure. Cancelled calls must not pile up in the server.
     fn probe_commit(&self, address: IpAddr) -> BoxFuture<'_, CommitProbe>;
+
+    /// Opens a new connection to the clients' port, as a client would, within [`LOGIN_WITHIN`].
+    fn probe_login(&self, _address: IpAddr) -> BoxFuture<'_, LoginProbe> {
+        Box::pin(async { LoginProbe::Unknown })
+    }
+
+    /// Does this member's part to take the role from a primary whose pilot is down. Safe to repeat.
+    ///
+    /// A database whose members all take writes needs no such move.
+    fn demote_primary<'a>(&'a self, _demotion: &'a Demotion) -> BoxFuture<'a, Result<(), AdminError>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// The server's crashes, if a supervisor hides them from the launcher. Must not block.
+    fn server_crashes(&self) -> Option<u32> {
+        None
+    }
 
     /// Whether the last probe found data of which only this member has a copy. Must not block.
     fn has_only_copy(&self) -> bool {

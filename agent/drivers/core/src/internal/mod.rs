@@ -5,7 +5,7 @@ pub mod backup;
 mod certificate;
 pub mod drill;
 mod headroom;
-mod health;
+pub mod health;
 pub mod http1;
 pub mod import;
 pub mod old_data;

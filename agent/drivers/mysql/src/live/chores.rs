@@ -7,7 +7,7 @@ use super::process::{Duty, Process};
 use super::repair::Repair;
 use super::schema::Findings;
 use super::standing::{self, Fitness};
-use super::{LiveError, Task, channels, figures, local_account, marks, read};
+use super::{LiveError, Task, channels, figures, local_account, majority_timeout, marks, read};
 use crate::Mysql;
 use crate::sql::{Connection, SqlError};
 use std::convert::Infallible;
@@ -103,6 +103,7 @@ async fn keep_up(mysql: &Mysql, process: &Process, connection: &mut Connection) 
     let mut renewal = Renewal::default();
     let mut accounts = Accounts::default();
     let mut events = Events::default();
+    let mut has_current_timeout = false;
     loop {
         let mut figures = match figures::read(connection).await {
             Err(error) if connection.is_broken() => return Err(error),
@@ -129,6 +130,10 @@ async fn keep_up(mysql: &Mysql, process: &Process, connection: &mut Connection) 
             events = Events::default();
         }
         record(process, EVENTS, problem);
+        if duty != Duty::None && !has_current_timeout {
+            // The server refuses this while replication starts or stops.
+            has_current_timeout = majority_timeout::raise(&mysql.overrides, connection).await.is_ok();
+        }
         if duty != Duty::None {
             if let Ok(_turn) = mysql.live.handing_over.try_lock()
                 && let Err(error) = channels::resume_on_primary(&mysql.access).await

@@ -7,10 +7,10 @@ use super::read::{self, Server};
 use super::standing::Fitness;
 use crate::Mysql;
 use crate::sql::{Connection, SqlError, within};
-use driver_core::BoxFuture;
-use driver_core::internal::HealthDriver;
+use driver_core::internal::health::{HealthDriver, timed_login};
+use driver_core::{AdminError, BoxFuture};
 use protocol::id::DatabaseIdentity;
-use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth, VolumeCondition};
+use protocol::internal::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth, VolumeCondition};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -118,6 +118,22 @@ impl Mysql {
 impl HealthDriver for Mysql {
     fn old_data_directory(&self) -> Option<PathBuf> {
         Some(self.files.retired_dir())
+    }
+
+    fn probe_login(&self, address: IpAddr) -> BoxFuture<'_, LoginProbe> {
+        Box::pin(timed_login(super::login::probe(&self.access, address)))
+    }
+
+    fn demote_primary<'a>(&'a self, demotion: &'a Demotion) -> BoxFuture<'a, Result<(), AdminError>> {
+        Box::pin(async move {
+            let Some(own) = &demotion.successor else { return Ok(()) };
+            let result = super::hand_over::take_over(self, own).await;
+            self.live.changed.notify_one();
+            result.map_err(|error| AdminError::Failed {
+                call: "take over the primary role".to_owned(),
+                source: error.into(),
+            })
+        })
     }
 
     fn probe_commit(&self, _address: IpAddr) -> BoxFuture<'_, CommitProbe> {

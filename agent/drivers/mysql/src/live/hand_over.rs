@@ -58,12 +58,34 @@ pub(super) async fn run(mysql: &Mysql, successor: &Successor) -> Result<(), Live
         never = unblock_channels(mysql) => match never {},
     };
     let result = match stopped {
-        Ok(()) => elect(mysql, id, &endpoint).await,
+        Ok(()) => elect(mysql, &mysql.access.socket(), id, &endpoint).await,
         Err(error) => Err(error),
     };
     local.close().await;
     resume_channels(mysql).await;
     result
+}
+
+/// [`run`] from the side of the successor, for a primary whose pilot is down. No Service leads there, so it waits for no statement.
+pub(super) async fn take_over(mysql: &Mysql, own: &Successor) -> Result<(), LiveError> {
+    let _turn = mysql.live.handing_over.lock().await;
+    let id = own.identity.as_str();
+    let mut local = mysql.access.local().await?;
+    let view = Server::read_without_statistics(&mut local).await?.peer.view;
+    local.close().await;
+    let Some(primary) = view.primary().filter(|primary| primary.id.to_string() != id) else { return Ok(()) };
+    let primary = Endpoint::Host(primary.host.clone());
+    let mut former = mysql.access.connect(&primary).await?;
+    let channels = channels::active(&mysql.access.config, &mut former).await?;
+    channels::stop(&mysql.access.config, &mut former, &channels).await?;
+    former.close().await;
+    let result = elect(mysql, &primary, id, &mysql.access.socket()).await;
+    resume_channels(mysql).await;
+    result?;
+    let mut former = mysql.access.connect(&primary).await?;
+    clients::disconnect(&mut former).await?;
+    former.close().await;
+    Ok(())
 }
 
 /// A channel stops only after its transaction, which may wait for a client's lock. The hand-over would disconnect that client anyway.
@@ -119,8 +141,8 @@ async fn costly_statement(connection: &mut Connection) -> Result<Option<(String,
     Ok(Some((row.text(0).to_owned(), format!("has changed {} rows and is still running", row.text(1)))))
 }
 
-async fn elect(mysql: &Mysql, id: &str, successor: &Endpoint) -> Result<(), LiveError> {
-    let mut caller = mysql.access.local().await?;
+async fn elect(mysql: &Mysql, primary: &Endpoint, id: &str, successor: &Endpoint) -> Result<(), LiveError> {
+    let mut caller = mysql.access.connect(primary).await?;
     caller.set_deadline(2 * ELECT_WITHIN);
     let statement = format!("SELECT group_replication_set_as_primary({}, 0)", literal(id));
     let call = async {
@@ -129,7 +151,7 @@ async fn elect(mysql: &Mysql, id: &str, successor: &Endpoint) -> Result<(), Live
             result => return result,
         }
         // The call may not have arrived. If it has, the election goes on without its caller, and the server refuses a second one.
-        caller = mysql.access.local().await?;
+        caller = mysql.access.connect(primary).await?;
         caller.set_deadline(2 * ELECT_WITHIN);
         if let Err(error) = caller.execute(&statement).await {
             tracing::debug!(%error, "the repeated call for an election has failed");
@@ -138,26 +160,26 @@ async fn elect(mysql: &Mysql, id: &str, successor: &Endpoint) -> Result<(), Live
     };
     let elected = tokio::select! {
         result = call => Ok(result?),
-        result = timeout(ELECT_WITHIN, clear_the_way(mysql, successor)) => result,
+        result = timeout(ELECT_WITHIN, clear_the_way(mysql, primary, successor)) => result,
     };
     let session = caller.id();
     caller.close().await;
     if elected.is_ok() {
         return Ok(());
     }
-    let mut local = mysql.access.local().await?;
-    if !Server::read_without_statistics(&mut local).await?.is_primary() {
+    let mut former = mysql.access.connect(primary).await?;
+    if !Server::read_without_statistics(&mut former).await?.is_primary() {
         return Err(LiveError::Refused("it takes no writes yet: check its backlog with `pilot status`".to_owned()));
     }
-    local.execute(&format!("KILL QUERY {session}")).await?;
+    former.execute(&format!("KILL QUERY {session}")).await?;
     Err(LiveError::Refused("the election did not finish, and was cancelled: see the server's log".to_owned()))
 }
 
 /// Ends the sessions that delay the election, until the successor takes writes. The call itself also waits for the slowest member.
-async fn clear_the_way(mysql: &Mysql, successor: &Endpoint) {
+async fn clear_the_way(mysql: &Mysql, primary: &Endpoint, successor: &Endpoint) {
     loop {
         sleep(STATEMENTS_WITHIN).await;
-        match advance(mysql, successor).await {
+        match advance(mysql, primary, successor).await {
             Ok(true) => return,
             Ok(false) => {}
             Err(error) => tracing::debug!(%error, "cannot follow the election"),
@@ -165,14 +187,14 @@ async fn clear_the_way(mysql: &Mysql, successor: &Endpoint) {
     }
 }
 
-/// Returns whether the successor takes writes. It holds them until this server is read-only.
-async fn advance(mysql: &Mysql, successor: &Endpoint) -> Result<bool, SqlError> {
-    let mut local = mysql.access.local().await?;
-    let is_read_only = Server::read_without_statistics(&mut local).await?.is_protected;
+/// Returns whether the successor takes writes. It holds them until the former primary is read-only.
+async fn advance(mysql: &Mysql, primary: &Endpoint, successor: &Endpoint) -> Result<bool, SqlError> {
+    let mut former = mysql.access.connect(primary).await?;
+    let is_read_only = Server::read_without_statistics(&mut former).await?.is_protected;
     if !is_read_only {
-        clients::disconnect(&mut local).await?;
+        clients::disconnect(&mut former).await?;
     }
-    local.close().await;
+    former.close().await;
     let mut remote = mysql.access.connect(successor).await?;
     let server = Server::read_without_statistics(&mut remote).await?;
     remote.close().await;

@@ -18,6 +18,8 @@ pub(crate) mod fence;
 mod figures;
 mod hand_over;
 pub(crate) mod local_account;
+mod login;
+mod majority_timeout;
 mod marks;
 mod membership;
 mod notes;

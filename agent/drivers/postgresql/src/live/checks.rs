@@ -16,7 +16,7 @@ struct Check {
 }
 
 /// The first warning under each name is reported.
-const CHECKS: [Check; 7] = [
+const CHECKS: [Check; 8] = [
     Check {
         name: "durability",
         query: "SELECT concat_ws(' in ', 'role ' || r.rolname, 'database ' || d.datname, \
@@ -52,6 +52,13 @@ const CHECKS: [Check; 7] = [
         // `REFRESH COLLATION VERSION` refuses a change from or to no version.
         remedy: "REINDEX, then UPDATE pg_database SET datcollversion = pg_database_collation_actual_version(oid) \
             WHERE datname = current_database()",
+    },
+    Check {
+        name: "read-only",
+        query: "SELECT datname FROM pg_database d JOIN pg_db_role_setting ON setdatabase = d.oid AND setrole = 0, \
+            unnest(setconfig) c WHERE c ~* '^default_transaction_read_only=(on|t|y|1)' ORDER BY 1 LIMIT 100",
+        problem: "`default_transaction_read_only` refuses writes to",
+        remedy: "reset it with ALTER DATABASE, unless that is intended",
     },
     Check {
         name: "wraparound",

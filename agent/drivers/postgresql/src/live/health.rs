@@ -1,16 +1,41 @@
 //! Whether clients can commit, from the heartbeat of the primary's supervisor.
 
 use crate::Postgresql;
-use driver_core::BoxFuture;
+use crate::supervisor::resignation;
 use driver_core::internal::HealthDriver;
-use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth};
+use driver_core::{AdminError, BoxFuture};
+use protocol::internal::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth};
 use std::net::IpAddr;
 use std::path::PathBuf;
+use steps::database::postgresql::internal::{abandon_term, exits};
 use steps::database::postgresql::voter::{Input, Voter};
 
 impl HealthDriver for Postgresql {
     fn old_data_directory(&self) -> Option<PathBuf> {
         Some(driver_core::internal::old_data::directory(&self.files.root))
+    }
+
+    fn probe_login(&self, address: IpAddr) -> BoxFuture<'_, LoginProbe> {
+        Box::pin(super::login::probe(self, self.address(address)))
+    }
+
+    fn demote_primary<'a>(&'a self, demotion: &'a Demotion) -> BoxFuture<'a, Result<(), AdminError>> {
+        Box::pin(async move {
+            if let Some(voter) = &mut self.live.shared().voter {
+                abandon_term(voter, demotion.term);
+            }
+            let primary = self.live.read(|voter| voter.known_primary()?.address.ip);
+            let Some(primary) = primary.filter(|_| demotion.successor.is_some()) else { return Ok(()) };
+            let result = resignation::request(&self.access, primary, demotion.term).await;
+            result.map_err(|error| AdminError::Failed {
+                call: "take over the primary role".to_owned(),
+                source: error.into(),
+            })
+        })
+    }
+
+    fn server_crashes(&self) -> Option<u32> {
+        self.live.read(|voter| voter.observation().map(exits))
     }
 
     fn probe_commit(&self, _address: IpAddr) -> BoxFuture<'_, CommitProbe> {

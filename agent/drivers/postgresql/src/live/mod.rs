@@ -10,6 +10,7 @@ mod departure;
 mod figures;
 mod health;
 mod link_client;
+mod login;
 mod probe;
 mod recall;
 mod recovery;
@@ -22,6 +23,7 @@ mod voting;
 pub(crate) use claim::ClaimError;
 
 use crate::Postgresql;
+use crate::sql::{Connection, SqlError};
 use driver_core::BoxFuture;
 use driver_core::mesh::{Mesh, MeshDriver};
 use election::{Lsn, Term};
@@ -35,6 +37,7 @@ use steps::database::postgresql::Lineage;
 use steps::database::postgresql::observation::Observation;
 use steps::database::postgresql::voter::{Input, Output, Voter};
 use tokio::sync::{Notify, mpsc, watch};
+use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 /// What the driver knows about the running member.
@@ -45,12 +48,14 @@ pub(crate) struct Live {
     claim: watch::Sender<Option<Uid>>,
     /// Wakes the probe.
     changed: Notify,
+    /// The trial login that has not ended yet.
+    login: tokio::sync::Mutex<Option<JoinHandle<Result<Connection, SqlError>>>>,
 }
 
 /// What the tasks, probes and admin calls share.
 #[derive(Default)]
 struct Shared {
-    /// Only the voting task changes it.
+    /// Only the voting task gives it inputs.
     voter: Option<Voter>,
     /// When the voter last had an input.
     stepped: Option<Instant>,

@@ -24,6 +24,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 pub(crate) const UNLIMITED: Duration = Duration::from_secs(365 * 24 * 3600);
 const SOURCE_DEADLINE: Duration = Duration::from_secs(15);
 const DEFAULT_DEADLINE: Duration = Duration::from_secs(5);
+const CLOSE_WITHIN: Duration = Duration::from_millis(200);
 /// So many warnings are kept until they are taken.
 const MOST_WARNINGS: usize = 16;
 /// Every transaction gets this warning near a wraparound. It says nothing about replication.
@@ -119,6 +120,15 @@ impl Connection {
             Endpoint::Unix(path) => within(DEFAULT_DEADLINE, Self::over_socket(config, path)).await,
             Endpoint::Tcp { address, tls } => within(DEFAULT_DEADLINE, Self::over_tcp(config, address, tls)).await,
         }
+    }
+
+    /// [`Self::open`] over TCP, without a deadline.
+    pub(crate) async fn open_patiently(
+        address: SocketAddr,
+        tls: Option<&Path>,
+        login: Login<'_>,
+    ) -> Result<Self, SqlError> {
+        Self::over_tcp(login.config(), address, tls).await
     }
 
     /// Connects to the source of an import. Its statements have no deadline.
@@ -235,6 +245,17 @@ impl Connection {
     /// The warnings since the last call.
     pub(crate) fn take_warnings(&self) -> Vec<String> {
         std::mem::take(&mut *self.warnings.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Says goodbye, without which a server with TLS logs an error.
+    pub(crate) async fn close(mut self) {
+        // The task sends the last message once the client is dropped.
+        let transport = std::mem::replace(&mut self.transport, tokio::spawn(async {}));
+        drop(self);
+        let task = transport.abort_handle();
+        if tokio::time::timeout(CLOSE_WITHIN, transport).await.is_err() {
+            task.abort();
+        }
     }
 
     pub(crate) fn is_closed(&self) -> bool {

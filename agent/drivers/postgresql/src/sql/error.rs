@@ -6,6 +6,7 @@ use std::time::Duration;
 const CANNOT_CONNECT_NOW: &str = "57P03";
 /// The class of the errors of a login.
 const INVALID_AUTHORIZATION: &str = "28";
+const TOO_MANY_CONNECTIONS: &str = "53300";
 const INSUFFICIENT_PRIVILEGE: &str = "42501";
 /// The codes with which a server ends a session when it stops.
 const SHUTDOWN: [&str; 2] = ["57P01", "57P02"];
@@ -33,6 +34,11 @@ impl SqlError {
     /// The SQLSTATE of a failed statement.
     pub(crate) fn code(&self) -> Option<&str> {
         if let Self::Failed { code, .. } = self { Some(code) } else { None }
+    }
+
+    /// Whether the server has no connection left for this role.
+    pub(crate) fn is_server_full(&self) -> bool {
+        self.code() == Some(TOO_MANY_CONNECTIONS)
     }
 
     /// Whether a login has failed because its role is missing, locked, expired or has lost its rights.

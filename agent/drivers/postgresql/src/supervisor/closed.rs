@@ -42,6 +42,8 @@ pub(super) struct Closed {
     pub(super) heard: Instant,
     /// When it last reported a majority without a primary.
     pub(super) election_due: Option<Instant>,
+    /// The postmaster that was killed to take it off the network, which is no crash.
+    pub(super) killed: Option<u32>,
 }
 
 impl Closed {
@@ -53,6 +55,7 @@ impl Closed {
             is_in_touch: true,
             heard: Instant::now(),
             election_due: None,
+            killed: None,
         }
     }
 

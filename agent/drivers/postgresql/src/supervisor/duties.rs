@@ -3,7 +3,7 @@
 use super::server::Server;
 use super::session::{DEADLINE, Session};
 use super::slots::{self, Alarms, Member, Synchronized};
-use super::{accounts, fence, heartbeat, observe, upstream};
+use super::{accounts, fence, heartbeat, observe, resignation, upstream};
 use crate::sql::SqlError;
 use election::Term;
 use election::command::{Role, Status};
@@ -75,6 +75,7 @@ async fn lead(server: Arc<Server>, term: Term) -> Infallible {
         never = observe::primary(&server, term) => never,
         never = observe::size(&server) => never,
         never = heartbeat::beat(&server, term) => never,
+        never = resignation::watch(&server, term) => never,
         never = heartbeat::guard_clients(&server) => never,
     }
 }

@@ -25,7 +25,7 @@ const END_CLIENTS: &str = "SELECT pg_terminate_backend(pid) FROM pg_stat_activit
 /// Commits once a second, and at once for a probe.
 pub(super) async fn beat(server: &Server, term: Term) -> Infallible {
     // A commit that waits for standbys is never abandoned, because its backend would stay.
-    let mut session = Session::lasting(&server.launch.access, UNLIMITED);
+    let mut session = Session::lasting(&server.launch.access, UNLIMITED).essential(server);
     let mut was_failing = false;
     loop {
         let probe = server.take_probe();
@@ -75,6 +75,7 @@ pub(super) async fn guard_clients(server: &Server) -> Infallible {
             && let Some(postmaster) = server.postmaster()
         {
             tracing::warn!("killing the server, because it cannot commit and another member may be the primary");
+            server.closed().killed = Some(postmaster.pid);
             // After any other signal it writes to the volume, which may hang, before it closes its port.
             postmaster.signal(Signal::KILL);
             continue;

@@ -18,6 +18,8 @@ mod observe;
 mod postmaster;
 mod primary;
 mod processes;
+mod reserve;
+pub(crate) mod resignation;
 mod rewind;
 mod rewind_mark;
 mod seal;
@@ -49,6 +51,7 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use steps::database::postgresql::internal::count_exit;
 use steps::database::postgresql::observation::Receiver;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{mpsc, oneshot};
@@ -242,7 +245,11 @@ impl Supervisor {
             return Ok(());
         }
         let Some((postmaster, error)) = self.server.take_exited() else { return Ok(()) };
-        self.fail(error.to_string(), failures::is_crash(postmaster.uptime()))?;
+        let is_intended = self.server.closed().killed.take() == Some(postmaster.pid);
+        if !is_intended {
+            self.server.observe(count_exit);
+            self.fail(error.to_string(), failures::is_crash(postmaster.uptime()))?;
+        }
         self.handle(Event::Exited).await
     }
 

@@ -34,7 +34,7 @@ const SIZE: &str = "SELECT sum(pg_database_size(oid)) FROM pg_database";
 
 /// A server that neither leads nor follows.
 pub(super) async fn waiting(server: &Server) -> Infallible {
-    let mut session = Session::observing(&server.launch.access);
+    let mut session = Session::observing(&server.launch.access).essential(server);
     loop {
         let row = if server.postmaster().is_some() { session.row(STANDBY).await.ok() } else { None };
         server.observe(|seen| {
@@ -46,7 +46,7 @@ pub(super) async fn waiting(server: &Server) -> Infallible {
 }
 
 pub(super) async fn standby(server: &Server) -> Infallible {
-    let mut session = Session::observing(&server.launch.access);
+    let mut session = Session::observing(&server.launch.access).essential(server);
     let began = Instant::now();
     loop {
         let answer = session.row(STANDBY).await;
@@ -76,7 +76,7 @@ pub(super) async fn standby(server: &Server) -> Infallible {
 }
 
 pub(super) async fn primary(server: &Server, term: Term) -> Infallible {
-    let mut session = Session::observing(&server.launch.access);
+    let mut session = Session::observing(&server.launch.access).essential(server);
     loop {
         let mut query = pin!(session.rows(PRIMARY));
         let answer = match timeout(OVERDUE_AFTER, &mut query).await {

@@ -107,7 +107,7 @@ fn all() -> Vec<u32> {
 }
 
 /// Empty if the process has exited.
-fn read(pid: u32, file: &str) -> String {
+pub(super) fn read(pid: u32, file: &str) -> String {
     String::from_utf8_lossy(&fs::read(format!("/proc/{pid}/{file}")).unwrap_or_default()).into_owned()
 }
 

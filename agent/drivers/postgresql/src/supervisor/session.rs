@@ -1,5 +1,7 @@
 //! The supervisor's session with its server, which reconnects after a failure.
 
+use super::reserve;
+use super::server::Server;
 use crate::access::Access;
 use crate::sql::{Connection, Row, SqlError};
 use std::time::Duration;
@@ -7,7 +9,6 @@ use std::time::Duration;
 pub(super) const DEADLINE: Duration = Duration::from_secs(5);
 /// The role that `initdb` has created can be neither dropped nor demoted.
 const BECOME_FIRST_SUPERUSER: &str = "SELECT set_config('role', pg_get_userbyid(10), false)";
-const TOO_MANY_CONNECTIONS: &str = "53300";
 /// The codes of a login to a database that is missing, and to one that is closed or partly dropped.
 const NO_DATABASE: [&str; 2] = ["3D000", "55000"];
 
@@ -16,6 +17,8 @@ pub(super) struct Session<'a> {
     deadline: Duration,
     is_lasting: bool,
     keeps_slot: bool,
+    /// The server, if the session may take a connection from a client.
+    reclaims_from: Option<&'a Server>,
     /// The last query on the connection has failed.
     is_suspect: bool,
     connection: Option<Connection>,
@@ -27,7 +30,15 @@ impl<'a> Session<'a> {
     }
 
     pub(super) fn with_deadline(access: &'a Access, deadline: Duration) -> Self {
-        Self { access, deadline, is_lasting: false, keeps_slot: false, is_suspect: false, connection: None }
+        Self {
+            access,
+            deadline,
+            is_lasting: false,
+            keeps_slot: false,
+            reclaims_from: None,
+            is_suspect: false,
+            connection: None,
+        }
     }
 
     /// A session that keeps its rights if the supervisor's role is dropped or demoted.
@@ -41,15 +52,32 @@ impl<'a> Session<'a> {
         Self { keeps_slot: true, ..Self::lasting(access, DEADLINE) }
     }
 
+    /// Marks a session without which the member would count as down. See [`reserve`].
+    pub(super) fn essential(self, server: &'a Server) -> Self {
+        Self { reclaims_from: Some(server), ..self }
+    }
+
     /// The open connection. If a statement on it fails, call [`Self::close`].
     pub(super) async fn connection(&mut self) -> Result<&Connection, SqlError> {
         let mut connection = match self.connection.take() {
             Some(connection) if !connection.is_closed() && self.is_suspect => self.open().await.unwrap_or(connection),
             Some(connection) if !connection.is_closed() => connection,
-            Some(_) | None => self.open().await?,
+            Some(_) | None => self.open_in_full_server().await?,
         };
         connection.set_deadline(self.deadline);
         Ok(self.connection.insert(connection))
+    }
+
+    async fn open_in_full_server(&self) -> Result<Connection, SqlError> {
+        if let Some(server) = self.reclaims_from {
+            for _ in 0..reserve::ATTEMPTS {
+                match self.open().await {
+                    Err(error) if error.is_server_full() && reserve::reclaim(server).await => {}
+                    result => return result,
+                }
+            }
+        }
+        self.open().await
     }
 
     async fn open(&self) -> Result<Connection, SqlError> {
@@ -89,7 +117,7 @@ pub(super) fn is_temporary(error: &SqlError) -> bool {
 
 /// Clients that log in as a superuser can take the reserved connections too.
 pub(super) fn lacks_connections(error: &SqlError) -> bool {
-    error.code() == Some(TOO_MANY_CONNECTIONS)
+    error.is_server_full()
 }
 
 /// Whether a user has dropped or closed the pilots' database. The next promotion repairs that.

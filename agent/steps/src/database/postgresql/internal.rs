@@ -1,6 +1,7 @@
 //! What the PostgreSQL driver needs of a voter beyond its public methods. **Unstable:** any release may change it.
 
 use crate::database::postgresql::members::Address;
+use crate::database::postgresql::observation::Observation;
 use crate::database::postgresql::voter::Voter;
 use election::VoterId;
 
@@ -17,4 +18,19 @@ pub fn name_of(voter: &Voter, member: VoterId) -> String {
 /// Whether a majority of the voters is running without a primary.
 pub fn is_election_due(voter: &Voter) -> bool {
     voter.is_election_due()
+}
+
+/// Has a standby call for an election shortly, unless the pilot of this term's primary returns. It produces no output.
+pub fn abandon_term(voter: &mut Voter, term: u64) {
+    voter.abandon_term(term);
+}
+
+/// How often the server has exited unexpectedly under its supervisor.
+pub fn exits(seen: &Observation) -> u32 {
+    seen.exits
+}
+
+/// Counts one such exit.
+pub fn count_exit(seen: &mut Observation) {
+    seen.exits = seen.exits.saturating_add(1);
 }

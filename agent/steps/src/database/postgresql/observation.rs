@@ -22,6 +22,8 @@ pub struct Observation {
     pub failure: Option<String>,
     /// How often in a row the server has failed to start, or has exited soon after a start.
     pub crashes: u32,
+    /// How often the server has exited unexpectedly under this supervisor.
+    pub(crate) exits: u32,
     /// Whether the supervisor is shutting the server down in order to exit.
     pub stopping: bool,
     /// Whether the server has answered a query in the last few seconds.

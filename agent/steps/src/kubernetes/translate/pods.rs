@@ -25,16 +25,31 @@ pub(super) fn is_made_by(pod: &Value, set: &str) -> bool {
 }
 
 pub(super) fn pod(body: &Value) -> Result<PodFacts, Failure> {
+    let mut template = template(body);
+    let mut conditions = body["status"]["conditions"].as_array().into_iter().flatten();
+    if conditions.any(|condition| condition["type"] == "Ready" && condition["status"] == "False") {
+        template.pieces.insert(unready_piece());
+    }
     Ok(PodFacts {
         object: object(body)?,
         terminating: body["metadata"]["deletionTimestamp"].is_string(),
         revision: body["metadata"]["labels"]["controller-revision-hash"].as_str().map(str::to_owned),
-        template: template(body),
+        template,
         sidecar: sidecar(body),
         pending: body["status"]["phase"] == "Pending",
         untouched: untouched(&body["status"]),
         stuck: stuck(&body["status"]),
     })
+}
+
+/// [`PodFacts`] is a released type, so readiness travels as the role label does. No template has this piece.
+fn unready_piece() -> u64 {
+    piece_hash(["status", "Ready"], &Value::Bool(false))
+}
+
+/// Whether the pod's condition `Ready` was false when it was read.
+pub(crate) fn is_unready(pod: &PodFacts) -> bool {
+    pod.template.pieces.contains(&unready_piece())
 }
 
 /// The longest message of Kubernetes that is passed on, in characters.

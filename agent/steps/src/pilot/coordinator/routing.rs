@@ -5,6 +5,7 @@
 use super::leadership::Refused;
 use crate::kubernetes::call::{Answer, Call, Failure};
 use crate::kubernetes::translate::role_label;
+use policies::internal::health::UnreadyPrimary;
 use policies::plan::Relabel;
 use policies::world::{DatabaseFacts, Target, World};
 use protocol::id::Uid;
@@ -23,6 +24,7 @@ const ROUTINE_CONFLICTS: u32 = 3;
 pub(crate) struct Routing {
     /// The change in the plan that is being followed.
     pub(crate) planned: Option<Relabel>,
+    pub(crate) unready: UnreadyPrimary,
     /// The pod whose label was written last.
     sent: Option<Target>,
     refused: BTreeMap<Uid, Refused>,

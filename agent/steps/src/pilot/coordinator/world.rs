@@ -2,6 +2,7 @@
 
 use super::leadership::{Leadership, Refused, Seen};
 use super::looking::REFUSED_FOR;
+use crate::kubernetes::translate::is_unready;
 use crate::pilot::{Pilot, Setup};
 use policies::fence::Question;
 use policies::sidecar;
@@ -54,6 +55,7 @@ impl Pilot {
         world.apply_rule_sizes();
         if self.traits.has_primary {
             leadership.routing.describe(now, &world, &mut database);
+            leadership.routing.unready.follow(now, &world, &database, self.setup.rules.limits, is_unready);
         }
         world.rules = leadership.rules.update_with(now, &world, &database);
         world.clock = self.clock.unix;

@@ -130,7 +130,7 @@ impl Pilot {
         Some(HandOverStatus::new(attempt.command.operation.clone(), error, failed))
     }
 
-    fn is_primary(&self) -> bool {
+    pub(super) fn is_primary(&self) -> bool {
         self.runs() && self.admin.of_driver().is_some_and(|report| report.role == Some(MemberRole::Primary))
     }
 }

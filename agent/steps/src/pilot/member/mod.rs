@@ -4,6 +4,7 @@ pub(super) mod admin;
 pub(super) mod adoption;
 pub(super) mod backoff;
 pub(super) mod backups;
+mod clients;
 pub(super) mod hand_over;
 pub(super) mod jobs;
 pub(super) mod join_retry;

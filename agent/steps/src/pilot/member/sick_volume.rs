@@ -218,7 +218,7 @@ impl Pilot {
         reachable.any(|(_, admin)| admin.role == Some(MemberRole::Primary) && admin.term > term)
     }
 
-    fn kill_server(&mut self, now: Timestamp) {
+    pub(super) fn kill_server(&mut self, now: Timestamp) {
         let Some(server) = &mut self.sick_volume.server else { return };
         if server.next_kill.is_some_and(|at| now < at) {
             return;

@@ -177,15 +177,37 @@ pub(super) async fn cut_off_primary(stage: &mut Stage) -> Result<(), StoryError>
     failure.finish(stage, "cut off the primary", took?).await
 }
 
+/// The postmaster hangs, while its sessions go on committing.
+pub(super) async fn freeze_postmaster(stage: &mut Stage) -> Result<(), StoryError> {
+    let failure = Failure::prepare(stage).await?;
+    let pid =
+        member(stage, &failure.pod)?.column("SELECT split_part(pg_read_file('postmaster.pid'), E'\\n', 1)").await?;
+    signal(pid.concat().parse().map_err(failed)?, Signal::Stop);
+    stage.killed += 1;
+    let took = failure.await_successor(stage).await?;
+    failure.finish(stage, "freeze the postmaster", took).await
+}
+
+/// The container of the primary's pilot stays down, so its pod is not ready.
+pub(super) async fn lose_pilot(stage: &mut Stage) -> Result<(), StoryError> {
+    let failure = Failure::prepare(stage).await?;
+    stage.sandbox.hold_pod(&failure.pod);
+    must(stage.sandbox.signal(&failure.pod, "pilot", Signal::Kill), format!("{} runs no pilot", failure.pod))?;
+    let took = failure.await_successor(stage).await;
+    stage.sandbox.release_pod(&failure.pod);
+    failure.check_fenced().await?;
+    failure.finish(stage, "lose the primary's pilot", took?).await
+}
+
 /// The primary's pilot freezes for longer than the failover timeout, and is then killed. No election follows.
 pub(super) async fn dead_pilot_is_no_reason(stage: &mut Stage) -> Result<(), StoryError> {
     Postgres::await_clean(stage).await?;
     let pod = Postgres::leader(stage).await?;
     let starts = Starts::read(stage).await?;
     let before = timeline(stage).await?;
-    must(stage.sandbox.signal(&pod, "pilot", Signal::Stop), format!("{pod} runs no pilot"))?;
+    must(stage.sandbox.signal_agent(&pod, Signal::Stop), format!("{pod} runs no pilot"))?;
     tokio::time::sleep(HELD_FOR).await;
-    stage.sandbox.signal(&pod, "pilot", Signal::Kill);
+    stage.sandbox.signal_agent(&pod, Signal::Kill);
     tokio::time::sleep(HELD_FOR).await;
     Postgres::await_clean(stage).await?;
     starts.check_unchanged(stage, "the death of the primary's pilot").await?;

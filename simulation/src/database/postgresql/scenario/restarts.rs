@@ -16,10 +16,10 @@ pub(super) async fn standby_needs_no_primary_pilot(stage: &mut Stage) -> Result<
     let standby = secondaries::<Postgres>(stage).await?.remove(0);
     let before = timeline(stage).await?;
     let begun = Instant::now();
-    must(stage.sandbox.signal(&primary, "pilot", Signal::Stop), format!("{primary} runs no pilot"))?;
+    must(stage.sandbox.signal_agent(&primary, Signal::Stop), format!("{primary} runs no pilot"))?;
     let restarted = restart_standby(stage, &standby).await;
     let took = begun.elapsed();
-    stage.sandbox.signal(&primary, "pilot", Signal::Continue);
+    stage.sandbox.signal_agent(&primary, Signal::Continue);
     restarted?;
     Postgres::await_clean(stage).await?;
     let after = timeline(stage).await?;

@@ -4,6 +4,7 @@ use super::{ask, await_green, figure};
 use crate::bench::figures::{Figure, Load};
 use crate::bench::mesh::{BenchError, Mesh};
 use crate::bench::process::{self, Used};
+use crate::sandbox::process::agent_in;
 use http::Method;
 use serde_json::json;
 use std::time::{Duration, Instant};
@@ -37,7 +38,8 @@ async fn idle(mesh: &Mesh, with: &str, window: Duration) -> Result<[Figure; 4], 
     // Gossip and probes slow down a few seconds after the last change.
     tokio::time::sleep(Duration::from_secs(10)).await;
     eprintln!("{with}: idle for {} s", window.as_secs());
-    let pids: Vec<u32> = mesh.sandbox.pods().iter().filter_map(|pod| pod.processes.get("pilot").copied()).collect();
+    let pids: Vec<u32> =
+        mesh.sandbox.pods().iter().filter_map(|pod| pod.processes.get("pilot").copied().map(agent_in)).collect();
     let look = || -> Result<Vec<Used>, BenchError> {
         let all: Option<Vec<Used>> = pids.iter().map(|pid| process::look(*pid)).collect();
         all.ok_or_else(|| BenchError::Ended("a pilot exited while it was measured".to_owned()))

@@ -73,6 +73,6 @@ release() {
     const isOwn = name => !/^(oplog\.rs$|startup_log$|replset\.|system\.)/.test(name);
     if (!local.getCollectionNames().some(isOwn)) local.dropDatabase();"
   stop_server
-  for note in member syncing version compatibility known-as; do rm -f "$VOLUME/mongodb-$note"; done
+  for note in member syncing version compatibility known-as locked; do rm -f "$VOLUME/mongodb-$note"; done
   rm -rf "$VOLUME/staged"
 }

@@ -95,6 +95,8 @@ pub struct Voter {
     upgrading: Upgrading,
     failover_slots: FailoverSlots,
     is_sick: bool,
+    /// A term whose primary no new client reaches, and when it is given up.
+    abandoned: Option<(Term, Timestamp)>,
     /// The election has not been given the position of the sealed server.
     withholds_position: bool,
     archiving: Option<bool>,
@@ -129,6 +131,7 @@ impl Voter {
             upgrading: Upgrading::default(),
             failover_slots: FailoverSlots::default(),
             is_sick: false,
+            abandoned: None,
             withholds_position: false,
             archiving: None,
             archived: None,

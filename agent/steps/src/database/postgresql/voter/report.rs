@@ -198,7 +198,13 @@ impl Voter {
             return ClusterHealth::new(HealthLevel::Unavailable, format!("{NO_PRIMARY}: {summary}"), remedy);
         }
         if up < members.len() {
-            return ClusterHealth::new(HealthLevel::Degraded, summary, "start the missing members, or replace them");
+            let has_pilot = |member: &VoterId| *member == self.id() || self.heard.fresh(self.now, *member).is_some();
+            let remedy = if members.iter().all(has_pilot) {
+                "wait while the others rejoin; if this lasts, read the logs of their database containers"
+            } else {
+                "check the pods of the missing members, and the network between them"
+            };
+            return ClusterHealth::new(HealthLevel::Degraded, summary, remedy);
         }
         if self.follows() && !self.server.is_streaming() {
             let problem = format!("{} does not stream from the primary", self.name_of(self.id()));

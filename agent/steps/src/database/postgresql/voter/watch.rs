@@ -16,8 +16,24 @@ const STAGGER: Duration = Duration::from_millis(20);
 const BACKLOG: u64 = 1 << 20;
 /// How long after its last sign of work a primary is reported to commit.
 const RECENT: Duration = Duration::from_secs(4);
+/// How long an abandoned primary gets to resign by itself, which an older supervisor never does.
+const RESIGNS_WITHIN: Duration = Duration::from_secs(3);
+/// For how long after that a standby calls for an election.
+const ABANDONED_FOR: Duration = Duration::from_secs(10);
 
 impl Voter {
+    pub(crate) fn abandon_term(&mut self, term: u64) {
+        if u64::from(self.term().0) == term && self.abandoned_at().is_none() {
+            self.abandoned = Some((self.term(), self.now.plus(RESIGNS_WITHIN)));
+        }
+    }
+
+    fn abandoned_at(&self) -> Option<Timestamp> {
+        let (term, at) = self.abandoned?;
+        let is_current = term == self.term() && self.now.since(at) < ABANDONED_FOR;
+        (is_current && self.follows() && self.leader().is_none() && !self.must_wait()).then_some(at)
+    }
+
     /// Gives the election a timeout when one is due, and withdraws it when it no longer is.
     pub(super) fn watch(&mut self) {
         self.note_work();
@@ -54,6 +70,7 @@ impl Voter {
         if self.has_retired() {
             return deadline;
         }
+        let deadline = self.abandoned_at().map_or(deadline, |at| at.min(deadline));
         let rank = self.members().range(..self.id()).count();
         deadline.plus(STAGGER.saturating_mul(u32::try_from(rank).unwrap_or(u32::MAX)))
     }

@@ -11,6 +11,7 @@ use crate::bench::process;
 use crate::database::cassandra::scenario::tools::nodetool_command;
 use crate::sandbox::backups::variables_file;
 use crate::sandbox::process::Signal;
+use crate::sandbox::process::agent_in;
 use crate::sandbox::s3::S3Server;
 use crate::scenario::observer::read_objects;
 use crate::scenario::sandbox::backup::run_pilot;
@@ -72,7 +73,7 @@ pub(super) async fn measure(
     session.query_unpaged("DROP KEYSPACE bench", &[]).await?;
     let (_, restore, restore_task) = timed(mesh, &["restore", "cassandra", "latest"]).await?;
     read_row(mesh, rows - 1).await?;
-    let pid = mesh.sandbox.pod(POD).and_then(|pod| pod.processes.get("pilot").copied());
+    let pid = mesh.sandbox.pod(POD).and_then(|pod| pod.processes.get("pilot").copied().map(agent_in));
     add(
         "peak resident memory",
         "MB",

@@ -83,3 +83,19 @@ fn lost_slot_is_reported_until_it_is_created_again() {
     cluster.run(100);
     assert!(cluster.nodes[1].voter.report().conditions.is_empty());
 }
+
+#[test]
+fn abandoned_primary_is_replaced_only_while_its_pilot_is_down() {
+    for pilot_runs in [true, false] {
+        let mut cluster = Cluster::of(3);
+        let term = cluster.term();
+        cluster.nodes[0].pilot_runs = pilot_runs;
+        cluster.run(3_000);
+        for standby in [1, 2] {
+            cluster.nodes[standby].voter.abandon_term(term.into());
+        }
+        cluster.run(6_000);
+        let has_new_primary = [1, 2].into_iter().any(|standby| cluster.nodes[standby].voter.opened_term().is_some());
+        assert_eq!(has_new_primary, !pilot_runs);
+    }
+}

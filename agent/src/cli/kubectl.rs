@@ -1,9 +1,13 @@
 //! Reaches into a pod through `kubectl`.
 
-use crate::cli::cluster::KubeArgs;
+use super::cluster::KubeArgs;
+use super::{AskArgs, fetch};
 use anyhow::{Context, bail};
 use std::net::SocketAddr;
 use std::process::{Output, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, Command};
 
@@ -49,5 +53,40 @@ impl Pod<'_> {
         kubectl.args(arguments).kill_on_drop(true);
         kubectl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         kubectl.spawn().context("cannot run kubectl, which must be in PATH")
+    }
+}
+
+/// The way to a pilot that the API server cannot reach. A port-forward goes through the kubelet.
+pub(super) struct Forwarding {
+    kube: KubeArgs,
+    has_worked: AtomicBool,
+}
+
+impl Forwarding {
+    pub(super) fn new(kube: &KubeArgs) -> Arc<Self> {
+        Arc::new(Self { kube: kube.clone(), has_worked: AtomicBool::new(false) })
+    }
+
+    /// Whether it has worked where the proxy had failed, which is then not waited for again.
+    pub(super) fn is_preferred(&self) -> bool {
+        self.has_worked.load(Ordering::Relaxed)
+    }
+
+    /// Reads an endpoint of the pilot in this pod.
+    pub(super) async fn get(
+        &self,
+        namespace: &str,
+        name: &str,
+        port: u16,
+        endpoint: &str,
+        timeout: Duration,
+    ) -> Option<String> {
+        let read = async {
+            let tunnel = Pod { kube: &self.kube, namespace, name }.forward(port).await.ok()?;
+            fetch::bytes(&AskArgs { url: tunnel.address.to_string(), timeout }, endpoint).await.ok()
+        };
+        let body = tokio::time::timeout(timeout, read).await.ok()??;
+        self.has_worked.store(true, Ordering::Relaxed);
+        Some(String::from_utf8_lossy(&body).into_owned())
     }
 }
