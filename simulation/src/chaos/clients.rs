@@ -80,7 +80,9 @@ impl Clients {
             }
         }
         if shared.workload.has_write_service() {
-            tasks.spawn(use_service(Arc::clone(&shared), routing));
+            for caller in [Caller::Service, Caller::Newcomer] {
+                tasks.spawn(use_service(Arc::clone(&shared), routing.clone(), caller));
+            }
         }
         Self { shared, tasks }
     }
@@ -150,8 +152,8 @@ async fn use_accounts(mut session: Session) {
     }
 }
 
-/// Writes rows through the write Service. A label decides only where a new connection goes, so the client stays until an error.
-async fn use_service(shared: Arc<Shared>, routing: Routing) {
+/// Writes rows through the write Service. A label decides only where a new connection goes, so a lasting client stays until an error.
+async fn use_service(shared: Arc<Shared>, routing: Routing, caller: Caller) {
     let mut current = None;
     while !shared.is_stopping.load(Ordering::Relaxed) {
         sleep(SERVICE_PAUSE).await;
@@ -160,7 +162,8 @@ async fn use_service(shared: Arc<Shared>, routing: Routing) {
         }
         if let Some(connection) = &current {
             let call = Call::Write { key: shared.next_row.fetch_add(1, Ordering::Relaxed) };
-            if shared.history.call(Caller::Service, connection, call).await != Outcome::Ok(Reply::Applied) {
+            let outcome = shared.history.call(caller, connection, call).await;
+            if outcome != Outcome::Ok(Reply::Applied) || caller == Caller::Newcomer {
                 current = None;
             }
         } else if let Some(member) = routing.endpoint()

@@ -1,5 +1,6 @@
 //! The command line of `sandbox chaos`, and the sandbox and the files around a run.
 
+use super::cgroup::{Cgroup, Limit};
 use super::check::Verdict;
 use super::cluster::{Cluster, MEMBERS, MOST_MEMBERS};
 use super::console::Console;
@@ -9,7 +10,7 @@ use super::partition::Firewall;
 use super::report::{self, Heading};
 use super::run::{self, Plan};
 use super::schedule::FaultKind;
-use super::workload::{Replacement, Workload};
+use super::workload::{Obstruction, Replacement, Workload};
 use crate::database::{self, Entry, Server};
 use crate::sandbox::disk::{self, Machines};
 use crate::sandbox::distribution::Progress;
@@ -171,10 +172,28 @@ pub(crate) async fn main(arguments: Arguments, globals: Globals) -> Result<ExitC
     let directory = home.layout.root();
     let mut notes = Vec::new();
     let mut firewall = None;
-    if plan.kinds.contains(&FaultKind::Partition) {
+    if plan.kinds.iter().any(|kind| kind.needs_firewall()) {
         match open_firewall(workload.as_ref(), home.made.octet) {
             Ok(opened) => firewall = Some(opened),
-            Err(reason) => notes.push(leave_out(FaultKind::Partition, reason, &arguments, &mut plan)?),
+            Err(reason) => {
+                for kind in plan.kinds.clone().into_iter().filter(|kind| kind.needs_firewall()) {
+                    notes.push(leave_out(kind, reason.clone(), &arguments, &mut plan)?);
+                }
+            }
+        }
+    }
+    for (kind, limit) in
+        [(FaultKind::LimitCpu, Limit::Millicores(100)), (FaultKind::LimitMemory, Limit::Mebibytes(100))]
+    {
+        if plan.kinds.contains(&kind)
+            && let Err(error) = Cgroup::create(limit)
+        {
+            notes.push(leave_out(
+                kind,
+                format!("it needs the right to create cgroups ({error})"),
+                &arguments,
+                &mut plan,
+            )?);
         }
     }
     if plan.kinds.contains(&FaultKind::WipeVolume) && replacement == Replacement::Unprotected && !plan.skip_repair {
@@ -286,6 +305,12 @@ fn unsupported(workload: &dyn Workload) -> Vec<(FaultKind, &'static str)> {
     }
     if workload.promises().replacement == Replacement::Unprotected {
         kinds.push((FaultKind::DeadNode, "has no spares in chaos runs"));
+    }
+    if !workload.obstructions().contains(&Obstruction::AllConnections) {
+        kinds.push((FaultKind::ExhaustConnections, "has no limit on connections"));
+    }
+    if !workload.obstructions().contains(&Obstruction::CatalogLock) {
+        kinds.push((FaultKind::BlockCatalog, "has no catalog whose lock blocks logins"));
     }
     if !workload.has_backups() {
         kinds.push((FaultKind::DiskInBackup, "has no backups"));

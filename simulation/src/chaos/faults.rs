@@ -2,6 +2,7 @@
 
 mod dead_node;
 mod disks;
+mod grey;
 mod operations;
 mod power;
 mod sessions;
@@ -9,12 +10,14 @@ mod sessions;
 pub(super) use power::PowerCuts;
 
 use super::check::availability::WriteGap;
+use super::check::reaction::Cost;
 use super::cluster::{CONVERGE_WITHIN, Cluster, MEMBERS, MOST_MEMBERS, STABLE_FOR, awaited_approval};
 use super::console::Console;
 use super::history::History;
 use super::partition::{Firewall, PartitionError};
 use super::run::Plan;
 use super::schedule::{Fault, FaultKind, Step};
+use super::workload::Obstruction;
 use crate::sandbox::disk::{DiskError, Sickness};
 use crate::sandbox::engine::{PodView, SandboxError};
 use crate::sandbox::process::{self, Signal};
@@ -37,6 +40,8 @@ pub(super) enum FaultError {
     Partition(#[from] PartitionError),
     #[error(transparent)]
     Disk(#[from] DiskError),
+    #[error("cannot limit a pod with a cgroup: {0}")]
+    Cgroup(std::io::Error),
 }
 
 /// A fault that was injected. Times are on the history's clock.
@@ -51,11 +56,13 @@ pub(super) struct Injected {
     pub(super) converged: Option<Duration>,
     /// What the clients saw of a sick disk.
     pub(super) gap: Option<WriteGap>,
+    /// What they saw of a grey failure.
+    pub(super) cost: Option<Cost>,
 }
 
 impl Injected {
     pub(super) fn new(kind: FaultKind, description: String, began: Duration) -> Self {
-        Self { kind, description, began, ended: None, converged: None, gap: None }
+        Self { kind, description, began, ended: None, converged: None, gap: None, cost: None }
     }
 }
 
@@ -163,6 +170,15 @@ impl<'a> Injector<'a> {
             FaultKind::DiskInJoin => self.during_join(fault).await,
             FaultKind::DiskInBackup => self.during_backup(fault).await,
             FaultKind::DiskInRestore => self.during_restore(fault).await,
+            FaultKind::CrashLoop => self.crash_loop(fault).await,
+            FaultKind::LosePilot => self.lose_pilot(fault).await,
+            FaultKind::LimitCpu => self.limit_cpu(fault).await,
+            FaultKind::LimitMemory => self.limit_memory(fault).await,
+            FaultKind::ExhaustConnections => self.obstruct(fault, Obstruction::AllConnections).await,
+            FaultKind::BlockCatalog => self.obstruct(fault, Obstruction::CatalogLock).await,
+            FaultKind::ShortCut => self.short_cut(fault).await,
+            FaultKind::OneWayCut => self.one_way_cut(fault).await,
+            FaultKind::NoUdp => self.no_udp(fault).await,
         }
     }
 
@@ -222,7 +238,7 @@ impl<'a> Injector<'a> {
     }
 
     async fn partition(&self, fault: Fault) -> Result<(), FaultError> {
-        let firewall = self.firewall.ok_or_else(|| ScenarioError::Wrong("partitions are not available".to_owned()))?;
+        let firewall = self.firewall()?;
         let (pod, pid) = self.database(fault.member).await?;
         let description = format!("isolate the database of {} for {} s", pod.name, fault.lasts.as_secs());
         let entry = self.begin(fault.kind, description);

@@ -54,6 +54,8 @@ pub(super) enum Caller {
     Client(usize),
     /// The client that follows the role label, as one of the write Service does.
     Service,
+    /// The client of that Service that opens a new connection for each write.
+    Newcomer,
     /// The reader that runs after the cluster has converged and the clients have stopped.
     ReadBack,
 }
@@ -95,6 +97,8 @@ pub(super) struct History {
     began: Instant,
     operations: Mutex<Vec<Operation>>,
     pauses: Mutex<Pauses>,
+    /// Selects the clients whose commits show that the cluster is usable.
+    is_witness: fn(Caller) -> bool,
 }
 
 /// When the clients made no calls on purpose.
@@ -107,7 +111,12 @@ struct Pauses {
 
 impl History {
     pub(super) fn new() -> Self {
-        Self { began: Instant::now(), operations: Mutex::default(), pauses: Mutex::default() }
+        Self { began: Instant::now(), operations: Mutex::default(), pauses: Mutex::default(), is_witness: |_| true }
+    }
+
+    /// The history of a database that is usable only if a new connection through its write Service is.
+    pub(super) fn with_write_service() -> Self {
+        Self { is_witness: |caller| caller == Caller::Newcomer, ..Self::new() }
     }
 
     pub(super) fn now(&self) -> Duration {
@@ -162,6 +171,11 @@ impl History {
         self.commits_of(since, |caller| caller == Caller::Service)
     }
 
+    /// As [`Self::commits`], of the clients that show whether the cluster is usable.
+    pub(super) fn witness_commits(&self, since: Duration) -> Vec<Duration> {
+        self.commits_of(since, self.is_witness)
+    }
+
     fn commits_of(&self, since: Duration, is_wanted: fn(Caller) -> bool) -> Vec<Duration> {
         let operations = self.lock();
         let recent = &operations[operations.partition_point(|operation| operation.completed < since)..];
@@ -169,12 +183,13 @@ impl History {
         commits.map(|operation| operation.completed).collect()
     }
 
-    /// Since when the clients have been failing to commit.
+    /// Since when those clients have been failing to commit.
     pub(super) fn silent_since(&self) -> Duration {
         if self.is_paused() {
             return self.now();
         }
-        let last = self.lock().iter().rfind(|operation| operation.is_acknowledged()).map(|commit| commit.completed);
+        let is_commit = |operation: &&Operation| operation.is_acknowledged() && (self.is_witness)(operation.caller);
+        let last = self.lock().iter().rfind(is_commit).map(|commit| commit.completed);
         last.unwrap_or_default().max(self.pauses().last_ended)
     }
 
@@ -300,6 +315,7 @@ impl fmt::Display for Caller {
         match self {
             Self::Client(number) => write!(f, "client {number}"),
             Self::Service => f.write_str("Service client"),
+            Self::Newcomer => f.write_str("new Service client"),
             Self::ReadBack => f.write_str("read-back"),
         }
     }

@@ -2,6 +2,7 @@
 //!
 //! Nothing here names a database. A database takes part by implementing [`Workload`] and [`Client`].
 
+mod cgroup;
 mod check;
 mod clients;
 mod cluster;
@@ -21,6 +22,6 @@ mod workload;
 
 pub(crate) use command::{Arguments, ChaosError, Globals, main};
 pub(crate) use workload::{
-    ACCOUNTS, CallError, CasPromise, CasResult, Client, Habit, LONG_STATEMENT, OPENING_BALANCE, Promises,
-    REQUEST_TIMEOUT, Recovery, Replacement, Workload,
+    ACCOUNTS, CallError, CasPromise, CasResult, Client, Habit, LONG_STATEMENT, OPENING_BALANCE, Obstruction, Promises,
+    REQUEST_TIMEOUT, Recovery, Replacement, Workload, fill_connections,
 };

@@ -1,18 +1,22 @@
 //! Cuts one database off from its peers with nftables.
 //!
-//! Every rule matches one of the sandbox's own loopback addresses together with the databases' peer port, so clients, pilots and
-//! other programs are not affected.
+//! Every rule matches one of the sandbox's own loopback addresses together with the databases' peer port or the pilots' ports, so
+//! clients and other programs are not affected.
 //!
 //! Outgoing loopback connections all come from 127.0.0.1, so a packet does not say which member sent it. The victim's open
 //! connections are therefore matched by their ports, and no member can open a new one while the partition lasts.
 
 use crate::sandbox::addresses;
 use crate::sandbox::unprivileged::POD_GROUPS;
+use bootstrap::pod::{GOSSIP_PORT, STREAM_PORT};
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::net::IpAddr;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
+
+/// The mark of a packet that is dropped on arrival.
+const LOST: u32 = 0x706d_0001;
 
 /// Why the rules cannot be changed.
 #[derive(Debug, thiserror::Error)]
@@ -100,6 +104,36 @@ impl Firewall {
             "add table {table}\n\
              add chain {table} output {{ type filter hook output priority 0; }}\n\
              add rule {table} output ip daddr 127.{octet}.0.0/16 meta skgid {group} drop\n"
+        ))
+    }
+
+    /// Drops the pilots' traffic to the pod at this address, or to all pods. `protocols` is `udp`, or `tcp, udp`.
+    pub(super) fn block_pilots(&self, pod: Option<IpAddr>, protocols: &str) -> Result<(), PartitionError> {
+        let pods = pod.map_or_else(|| format!("127.{}.0.0/16", self.octet), |address| address.to_string());
+        self.drop_output(&format!(
+            "ip daddr {pods} meta l4proto {{ {protocols} }} th dport {{ {STREAM_PORT}, {GOSSIP_PORT} }}"
+        ))
+    }
+
+    /// Drops what its peers send to this database's port. With its pod's `group`, its own pod and the clients still get through.
+    pub(super) fn block_incoming(&self, address: IpAddr, group: Option<u32>) -> Result<(), PartitionError> {
+        let other_pods = |own| format!("meta skgid {}-{} meta skgid != {own}", POD_GROUPS.start(), POD_GROUPS.end());
+        self.drop_output(&format!(
+            "ip daddr {address} tcp dport {} {}",
+            self.port,
+            group.map(other_pods).unwrap_or_default()
+        ))
+    }
+
+    fn drop_output(&self, packets: &str) -> Result<(), PartitionError> {
+        let table = &self.table;
+        // Only the output hook knows the sender's group, but a drop there would be reported to the sender.
+        nft(&format!(
+            "add table {table}\n\
+             add chain {table} output {{ type filter hook output priority 0; }}\n\
+             add chain {table} input {{ type filter hook input priority 0; }}\n\
+             add rule {table} output {packets} meta mark set {LOST}\n\
+             add rule {table} input meta mark {LOST} drop\n"
         ))
     }
 

@@ -67,7 +67,8 @@ pub(super) async fn run(
         return Findings { operations: Vec::new(), faults: Vec::new(), duration: Duration::ZERO, verdicts };
     }
 
-    let history = Arc::new(History::new());
+    let history =
+        Arc::new(if cluster.workload.has_write_service() { History::with_write_service() } else { History::new() });
     let members = cluster.stage.sandbox.contacts();
     let routing = Routing::of(&cluster.stage.sandbox);
     let clients = Clients::start(Arc::clone(&cluster.workload), Arc::clone(&history), members, routing, plan.seed);
@@ -108,7 +109,12 @@ pub(super) async fn run(
     if cluster.workload.has_transfers() {
         verdicts.push(check::accounts::check(&operations));
     }
-    verdicts.push(check::truth::check(&readings, &history.commits(Duration::ZERO)));
+    let commits = history.witness_commits(Duration::ZERO);
+    verdicts.push(check::truth::check(&readings, &commits));
+    if cluster.workload.has_write_service() {
+        verdicts.push(check::reaction::alarms(&readings, &commits));
+    }
+    verdicts.extend(check::reaction::costs(&faults));
     verdicts.extend(check::availability::check(&faults));
     if unread > 0 {
         let detail = format!("{unread} final reads got no answer");

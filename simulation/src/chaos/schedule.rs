@@ -53,6 +53,24 @@ pub(super) enum FaultKind {
     DiskInRestore,
     /// A node that never returns. Its member gets a spare, and later a new volume. Only some databases have it.
     DeadNode,
+    /// Kill an agent again and again inside its container, or all agents.
+    CrashLoop,
+    /// Kill a pilot's container, and keep it down.
+    LosePilot,
+    /// Give a pilot or a whole pod little CPU, with a cgroup.
+    LimitCpu,
+    /// Give a pilot too little memory, with a cgroup.
+    LimitMemory,
+    /// Take all connections of the primary. Only some databases have it.
+    ExhaustConnections,
+    /// Lock the catalog that logins read. Only some databases have it.
+    BlockCatalog,
+    /// Cut all databases and pilots off from each other for a few seconds.
+    ShortCut,
+    /// Drop the connections to one member, but not those that it opens.
+    OneWayCut,
+    /// Drop the UDP between the pilots.
+    NoUdp,
 }
 
 impl FaultKind {
@@ -64,6 +82,21 @@ impl FaultKind {
 
     pub(super) fn is_power_cut(self) -> bool {
         matches!(self, Self::PowerCut | Self::PowerCutAll | Self::PowerCutInElection | Self::PowerCutInRewind)
+    }
+
+    pub(super) fn needs_firewall(self) -> bool {
+        matches!(self, Self::Partition | Self::ShortCut | Self::OneWayCut | Self::NoUdp)
+    }
+
+    pub(super) fn needs_cgroups(self) -> bool {
+        matches!(self, Self::LimitCpu | Self::LimitMemory)
+    }
+
+    /// Whether every server works throughout, so that the run measures what the pilots add to the fault.
+    fn is_grey(self) -> bool {
+        self.needs_cgroups()
+            || matches!(self, Self::CrashLoop | Self::LosePilot | Self::ExhaustConnections | Self::BlockCatalog)
+            || matches!(self, Self::ShortCut | Self::OneWayCut | Self::NoUdp)
     }
 
     /// Whether each volume must be a file system of its own.
@@ -170,9 +203,10 @@ impl Iterator for Schedule {
         let kind = self.round.pop()?;
         let fault = self.draw(kind);
         // The promise for a sick disk needs its pilot, and the Service needs the API.
-        let overlaps = !kind.spares_databases() && !kind.needs_disks() && self.random.random();
+        let overlaps = !kind.spares_databases() && !kind.needs_disks() && !kind.is_grey() && self.random.random();
         let overlap = if overlaps { self.draw_overlap() } else { None };
-        let has_sessions = !kind.spares_databases() && kind != FaultKind::DiskInRestore && self.details.random();
+        let has_sessions =
+            !kind.spares_databases() && !kind.is_grey() && kind != FaultKind::DiskInRestore && self.details.random();
         let sessions = has_sessions.then(|| self.details.random_range(1..16));
         Some(Step { fault, overlap, sessions })
     }

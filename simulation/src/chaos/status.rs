@@ -1,4 +1,4 @@
-//! Reads each pilot's verdict on the cluster while no client commits. It is the one that `pilot status` prints.
+//! Reads each pilot's verdict on the cluster. It is the one that `pilot status` prints.
 
 use super::history::History;
 use crate::sandbox::engine::{Sandbox, get};
@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 
 const EVERY: Duration = Duration::from_secs(1);
-/// Shorter silences are not worth the pilots' CPU time.
+/// During shorter silences the pilots are read only this often, to spare their CPU time.
 const AFTER_SILENCE: Duration = Duration::from_secs(5);
 
 /// One request to one pilot. Times are on the history's clock.
@@ -23,6 +23,7 @@ pub(super) struct Reading {
     pub(super) answered: Duration,
     /// False also if the pilot did not answer.
     pub(super) is_healthy: bool,
+    pub(super) is_outage: bool,
 }
 
 impl Reading {
@@ -36,7 +37,8 @@ pub(super) async fn watch(sandbox: &Sandbox, history: &Arc<History>, readings: &
         tokio::time::sleep(EVERY).await;
         let silent_since = history.silent_since();
         let asked = history.now();
-        if asked.saturating_sub(silent_since) < AFTER_SILENCE {
+        let last_asked = readings.last().map(|reading| reading.asked).unwrap_or_default();
+        if asked.saturating_sub(silent_since.min(last_asked)) < AFTER_SILENCE {
             continue;
         }
         let mut requests = JoinSet::new();
@@ -44,9 +46,16 @@ pub(super) async fn watch(sandbox: &Sandbox, history: &Arc<History>, readings: &
             let history = Arc::clone(history);
             requests.spawn(async move {
                 let summary = summary(pod.address).await.unwrap_or_default();
-                tracing::info!(pod = pod.name, status = %summary["headline"], "no client commits");
+                tracing::info!(pod = pod.name, ?asked, status = %summary["headline"], "read a pilot");
                 let is_healthy = summary["level"] == "healthy";
-                Reading { pod: pod.name, silent_since, asked, answered: history.now(), is_healthy }
+                Reading {
+                    pod: pod.name,
+                    silent_since,
+                    asked,
+                    answered: history.now(),
+                    is_healthy,
+                    is_outage: summary["outage"] == true,
+                }
             });
         }
         readings.extend(requests.join_all().await);

@@ -37,6 +37,28 @@ impl Habit {
     }
 }
 
+/// What clients do that keeps new ones out of a working server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Obstruction {
+    /// They take every connection.
+    AllConnections,
+    /// One locks a catalog that logins read.
+    CatalogLock,
+}
+
+/// Keeps every connection that `open` gets, until the future is dropped.
+pub(crate) async fn fill_connections<T, F: Future<Output = Option<T>>>(open: impl Fn() -> F) -> Result<(), CallError> {
+    const MOST: usize = 500;
+    let mut held = Vec::new();
+    while held.len() < MOST {
+        match open().await {
+            Some(connection) => held.push(connection),
+            None => tokio::time::sleep(Duration::from_millis(50)).await,
+        }
+    }
+    Err(CallError::failed(format!("the server takes more than {MOST} connections")))
+}
+
 /// What the members are doing at this moment to recover from a fault.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Recovery {
@@ -174,6 +196,16 @@ pub trait Workload: Send + Sync {
     /// Runs one such session on this member. An idle transaction lasts until the future is dropped.
     async fn hold(&self, _habit: Habit, _member: SocketAddr) -> Result<(), CallError> {
         Err(CallError::failed("this database has no sessions"))
+    }
+
+    /// What [`Self::obstruct`] supports.
+    fn obstructions(&self) -> &'static [Obstruction] {
+        &[]
+    }
+
+    /// Obstructs this member until the future is dropped.
+    async fn obstruct(&self, _obstruction: Obstruction, _member: SocketAddr) -> Result<(), CallError> {
+        Err(CallError::failed("this database cannot be obstructed"))
     }
 
     /// Server settings for the new cluster.

@@ -3,6 +3,7 @@
 pub(super) mod accounts;
 pub(super) mod availability;
 mod progress;
+pub(super) mod reaction;
 mod registers;
 mod rows;
 pub(super) mod truth;

@@ -1,4 +1,4 @@
-//! Checks that no pilot calls the cluster healthy while no client can commit.
+//! Checks that no pilot calls the cluster healthy while no new client can commit.
 
 use super::{Status, Verdict};
 use crate::chaos::console::clock;
@@ -56,6 +56,7 @@ mod tests {
             asked: at(time),
             answered: at(time + 1),
             is_healthy,
+            is_outage: false,
         };
         let readings: Vec<Reading> = readings.iter().map(reading).collect();
         check(&readings, &[at(100), at(next_commit)]).status

@@ -131,6 +131,7 @@ mod tests {
             ended: None,
             converged: None,
             gap: None,
+            cost: None,
         };
         let findings = Findings {
             operations: vec![operation],

@@ -3,7 +3,8 @@
 use super::ENTRY;
 use super::pymongo::{Connection, PymongoError};
 use crate::chaos::{
-    CallError, CasPromise, CasResult, Client, Habit, LONG_STATEMENT, Promises, REQUEST_TIMEOUT, Replacement, Workload,
+    CallError, CasPromise, CasResult, Client, Habit, LONG_STATEMENT, Obstruction, Promises, REQUEST_TIMEOUT,
+    Replacement, Workload, fill_connections,
 };
 use crate::sandbox::addresses;
 use crate::sandbox::client::WriterSettings;
@@ -12,6 +13,8 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+use tokio::net::TcpStream;
 
 const DATABASE: &str = "chaos";
 const ROWS: &str = "rows";
@@ -72,6 +75,23 @@ impl Workload for MongoWorkload {
 
     fn habits(&self) -> &'static [Habit] {
         Habit::ALL
+    }
+
+    fn obstructions(&self) -> &'static [Obstruction] {
+        &[Obstruction::AllConnections]
+    }
+
+    async fn obstruct(&self, _obstruction: Obstruction, member: SocketAddr) -> Result<(), CallError> {
+        let open = || async {
+            let stream = TcpStream::connect(member).await.ok()?;
+            // A full server closes the connection at once.
+            tokio::time::timeout(Duration::from_millis(20), stream.readable()).await.is_err().then_some(stream)
+        };
+        fill_connections(open).await
+    }
+
+    fn server_settings(&self) -> Option<&'static str> {
+        Some("net: { maxIncomingConnections: 200 }")
     }
 
     async fn hold(&self, habit: Habit, member: SocketAddr) -> Result<(), CallError> {

@@ -5,8 +5,8 @@ use super::client::{ROWS, create_table};
 use super::pymysql::{Connection, PATIENT, code};
 use super::servers::{ROOT, log_in};
 use crate::chaos::{
-    ACCOUNTS, CallError, CasPromise, CasResult, Client, Habit, LONG_STATEMENT, OPENING_BALANCE, Promises,
-    REQUEST_TIMEOUT, Replacement, Workload,
+    ACCOUNTS, CallError, CasPromise, CasResult, Client, Habit, LONG_STATEMENT, OPENING_BALANCE, Obstruction, Promises,
+    REQUEST_TIMEOUT, Replacement, Workload, fill_connections,
 };
 use crate::sandbox::addresses;
 use crate::sandbox::client::WriterSettings;
@@ -82,6 +82,18 @@ impl Workload for MySqlWorkload {
 
     fn habits(&self) -> &'static [Habit] {
         Habit::ALL
+    }
+
+    fn obstructions(&self) -> &'static [Obstruction] {
+        &[Obstruction::AllConnections]
+    }
+
+    async fn obstruct(&self, _obstruction: Obstruction, member: SocketAddr) -> Result<(), CallError> {
+        let open = || async {
+            let session = self.client(member);
+            session.run("DO 1", REQUEST_TIMEOUT).await.is_ok().then_some(session)
+        };
+        fill_connections(open).await
     }
 
     async fn hold(&self, habit: Habit, member: SocketAddr) -> Result<(), CallError> {

@@ -4,11 +4,11 @@ mod recovery;
 
 use super::ENTRY;
 use super::client::{ROWS, create_table};
-use super::servers::{APPLICATION, APPLICATION_DATABASE};
+use super::servers::{APPLICATION, APPLICATION_DATABASE, SUPERUSER};
 use super::sql::{PATIENT, Session, SqlError, Target, first};
 use crate::chaos::{
-    ACCOUNTS, CallError, CasPromise, CasResult, Client, Habit, LONG_STATEMENT, OPENING_BALANCE, Promises,
-    REQUEST_TIMEOUT, Recovery, Replacement, Workload,
+    ACCOUNTS, CallError, CasPromise, CasResult, Client, Habit, LONG_STATEMENT, OPENING_BALANCE, Obstruction, Promises,
+    REQUEST_TIMEOUT, Recovery, Replacement, Workload, fill_connections,
 };
 use crate::sandbox::client::WriterSettings;
 use crate::sandbox::layout::Layout;
@@ -100,6 +100,26 @@ impl Workload for PostgresWorkload {
             logs.read(layout, pods);
         }
         Some(logs.recovery())
+    }
+
+    fn obstructions(&self) -> &'static [Obstruction] {
+        &[Obstruction::AllConnections, Obstruction::CatalogLock]
+    }
+
+    async fn obstruct(&self, obstruction: Obstruction, member: SocketAddr) -> Result<(), CallError> {
+        // A superuser takes the reserved connections too.
+        let settings =
+            secrets::log_in(self.layout()?, SUPERUSER, WriterSettings::default()).map_err(CallError::failed)?;
+        let session = open(Target::member(member, &settings)).await?;
+        match obstruction {
+            Obstruction::AllConnections => {
+                fill_connections(|| async { open(Target::member(member, &settings)).await.ok() }).await
+            }
+            Obstruction::CatalogLock => {
+                query(&session, "BEGIN; LOCK pg_authid").await?;
+                std::future::pending().await
+            }
+        }
     }
 
     async fn hold(&self, habit: Habit, member: SocketAddr) -> Result<(), CallError> {

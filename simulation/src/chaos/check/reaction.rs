@@ -1,0 +1,71 @@
+//! Checks that the pilots neither cause nor report an outage of a database that works.
+
+use super::{Status, Verdict};
+use crate::chaos::console::clock;
+use crate::chaos::faults::Injected;
+use crate::chaos::flow::longest_pause;
+use crate::chaos::status::Reading;
+use crate::chaos::workload::REQUEST_TIMEOUT;
+use std::time::Duration;
+
+const COSTS: &str = "The pilots take down no working database";
+const ALARMS: &str = "Status reports no false outage";
+/// By then, the pilots must know that an outage has ended.
+const NOTICED_WITHIN: Duration = Duration::from_secs(15);
+/// Commits with shorter pauses are steady.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// What a grey failure has cost new clients.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::chaos) struct Cost {
+    pub(in crate::chaos) gap: Duration,
+    pub(in crate::chaos) allowed: Duration,
+}
+
+/// There is no verdict without a grey failure.
+pub(in crate::chaos) fn costs(faults: &[Injected]) -> Option<Verdict> {
+    let costs: Vec<(&Injected, Cost)> = faults.iter().filter_map(|fault| Some((fault, fault.cost?))).collect();
+    let mut parts = vec![format!("grey failures: {}", costs.len())];
+    for (fault, cost) in costs.iter().filter(|(_, cost)| cost.gap > cost.allowed + REQUEST_TIMEOUT) {
+        let times = format!("{} s instead of {} s", cost.gap.as_secs(), cost.allowed.as_secs());
+        parts.push(format!("at {}, {}: {times}", clock(fault.began), fault.description));
+    }
+    let status = if parts.len() == 1 { Status::Passed } else { Status::Violated };
+    (!costs.is_empty()).then(|| Verdict::new(COSTS, status, parts.join("; ")))
+}
+
+/// A pilot that is cut off cannot know better, so it takes most of them to be wrong. Both lists are in order of time.
+pub(in crate::chaos) fn alarms(readings: &[Reading], commits: &[Duration]) -> Verdict {
+    let is_steady = |at: Duration| longest_pause(commits, at.saturating_sub(NOTICED_WITHIN)..at + 2 * PAUSE) < PAUSE;
+    let rounds = readings.chunk_by(|one, other| one.asked == other.asked);
+    let due: Vec<&[Reading]> = rounds.filter(|round| is_steady(round[0].asked)).collect();
+    let is_alarm = |round: &[Reading]| round.iter().filter(|reading| reading.is_outage).count() * 2 > round.len();
+    let wrong: Vec<String> = due.iter().filter(|round| is_alarm(round)).map(|round| clock(round[0].asked)).collect();
+    let detail = format!("{} of {} readings beside steady commits showed an outage", wrong.len(), due.len());
+    match wrong.first() {
+        Some(time) => Verdict::new(ALARMS, Status::Violated, format!("{detail}, first at {time}")),
+        None => Verdict::new(ALARMS, Status::Passed, detail),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn outage_is_false_if_most_pilots_report_it_beside_steady_commits() {
+        let asked = Duration::from_secs(30);
+        let reading = |is_outage| Reading {
+            pod: String::new(),
+            silent_since: asked,
+            asked,
+            answered: asked,
+            is_healthy: false,
+            is_outage,
+        };
+        let commits: Vec<Duration> = (0..60).map(Duration::from_secs).collect();
+        assert_eq!(alarms(&[true, true, false].map(reading), &commits).status, Status::Violated);
+        assert_eq!(alarms(&[true, false, false].map(reading), &commits).status, Status::Passed);
+        assert_eq!(alarms(&[true; 3].map(reading), &commits[20..]).status, Status::Passed);
+    }
+}
