@@ -1,6 +1,7 @@
 //! Queries about the observed state: availability, data loss, desired size and versions. They plan nothing.
 
 pub(crate) mod activity;
+pub(crate) mod agents;
 pub(crate) mod approval;
 pub(crate) mod availability;
 pub(crate) mod cleanup;

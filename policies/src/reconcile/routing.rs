@@ -3,7 +3,7 @@
 //! No data depends on the label, because a deposed primary cannot commit. So a pod keeps its label while its pilot cannot tell:
 //! restarting a pilot must not take its database out of a Service.
 
-use crate::assess::{down, primary};
+use crate::assess::{agents, down, primary};
 use crate::plan::{Plan, Rule, Verdict};
 use crate::world::{Context, Outranked};
 use protocol::admin::MemberRole;
@@ -92,8 +92,12 @@ fn wanted_label(
     let keeps_label = match found {
         // Without a known successor, an empty write Service would help no client.
         Some(RoleLabel::Primary) => primary.is_none() && matches!(role, None | Some(MemberRole::Primary)),
-        // The pod can stay ready without its pilot, so it must lose its label once its server stops replicating.
-        Some(_) | None => phase == DatabasePhase::Unknown && !down::database_sees_it_down(cx.world, cx.record, name),
+        // The pod can stay ready without its pilot, so it must lose its label once its data may be old.
+        Some(_) | None => {
+            phase == DatabasePhase::Unknown
+                && !down::database_sees_it_down(cx.world, cx.record, name)
+                && !cx.world.pods.get(name).is_some_and(agents::is_down)
+        }
     };
     if keeps_label { found } else { None }
 }

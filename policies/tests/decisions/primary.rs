@@ -3,9 +3,10 @@
 use crate::world::*;
 use policies::database::{DatabaseTraits, Quorum};
 use policies::decide::decide_with;
+use policies::internal::health::{SilentAgents, UnreadyPrimary};
 use policies::job::outcome;
 use policies::plan::{Act, Plan, Rule, Verdict};
-use policies::world::{DatabaseFacts, World};
+use policies::world::{DatabaseFacts, GivenImage, SidecarFacts, World};
 use protocol::admin::{AdminReport, Lag, MemberRole};
 use protocol::database::DatabasePhase;
 use protocol::id::OperationId;
@@ -14,6 +15,7 @@ use protocol::order::OrderKind;
 use protocol::primary::{HandOver, HandOverStatus, RoleLabel};
 use protocol::record::IntentKind;
 use protocol::request::{PAUSE, SWITCHOVER};
+use protocol::time::Timestamp;
 use protocol::view::Liveness;
 use std::sync::Arc;
 
@@ -372,11 +374,11 @@ fn failed_switchover_ends_with_the_error_of_the_database() {
 
 /// The successor that is called for after the primary's pod has been unready for so many seconds.
 fn successor_of_unready(cluster: &Cluster, seconds: u64) -> Option<u32> {
-    let mut unready = policies::internal::health::UnreadyPrimary::default();
-    for at in [0, seconds * 1_000].map(protocol::time::Timestamp::from_millis) {
+    let mut unready = UnreadyPrimary::default();
+    for at in [0, seconds * 1_000].map(Timestamp::from_millis) {
         unready.follow(at, &cluster.world, &cluster.facts, LIMITS, |pod| pod.object.name == "c-0");
     }
-    unready.role_move().map(|due| due.to.ordinal())
+    unready.role_move()?.to.ordinal()
 }
 
 #[test]
@@ -393,8 +395,29 @@ fn role_moves_off_an_unready_pod_only_to_a_fit_majority() {
 }
 
 #[test]
-fn ready_primary_keeps_its_role_without_a_pilot() {
+fn primary_without_a_pilot_keeps_its_role_only_as_an_endpoint() {
     let mut cluster = Cluster::of(&[0, 1, 2, 3, 4], 1);
     cluster.world.pilots.get_mut(&name(1)).expect("a pilot").liveness = Liveness::Silent;
     assert_eq!(successor_of_unready(&cluster, 99), None);
+    cluster.facts.labels.insert(name(1), RoleLabel::Replica);
+    assert_eq!(successor_of_unready(&cluster, 3), Some(2), "it was elected without its pilot");
+    cluster.facts.labels.clear();
+    assert_eq!(successor_of_unready(&cluster, 99), None, "the site is fenced");
+}
+
+#[test]
+fn agent_that_stays_down_in_a_ready_pod_costs_its_label_and_gets_a_reverted_image() {
+    let mut cluster = Cluster::of(&[0, 1, 2], 0);
+    let pilot = cluster.world.pilots.get_mut(&name(2)).expect("a pilot");
+    pilot.liveness = Liveness::Silent;
+    let given = Some(GivenImage { image: "bad".to_owned(), life: pilot.life });
+    let sidecar = SidecarFacts { image: "bad".to_owned(), native: true, given, waits: None };
+    cluster.world.pods.get_mut(&name(2)).expect("a pod").sidecar = Some(sidecar);
+    cluster.world.set.pilot = Some("good".to_owned());
+    let mut silent = SilentAgents::default();
+    for (millis, is_down) in [(0, false), (59_000, false), (60_000, true)] {
+        silent.follow(Timestamp::from_millis(millis), &mut cluster.world, |_| true);
+        assert_eq!(cluster.relabel() == [(2, None)], is_down);
+        assert_eq!(matches!(cluster.plan().act, Some(Act::GiveImage { .. })), is_down);
+    }
 }

@@ -1,7 +1,7 @@
 //! Checks whether writes reach a majority.
 
 use crate::wire::{Client, WireError, code, integer, within};
-use crate::{Mongo, election, endpoint, probe};
+use crate::{Mongo, endpoint, probe};
 use bson::{Document, Timestamp, doc};
 use driver_core::internal::health::{HealthDriver, broken_login, timed_login};
 use driver_core::{AdminError, BoxFuture};
@@ -54,7 +54,7 @@ impl HealthDriver for Mongo {
     fn demote_primary<'a>(&'a self, demotion: &'a Demotion) -> BoxFuture<'a, Result<(), AdminError>> {
         Box::pin(async move {
             let Some(own) = &demotion.successor else { return Ok(()) };
-            let result = election::take_over(&self.access, &own.identity, &endpoint(own.address)).await;
+            let result = self.take_over(own).await;
             self.called.notify_one();
             result.map_err(|error| AdminError::Failed {
                 call: "take over the primary role".to_owned(),

@@ -85,14 +85,17 @@ pub(crate) async fn hand_over(
     result
 }
 
-/// [`hand_over`] from the side of the successor, which is at `own`.
-pub(crate) async fn take_over(access: &Access, id: &DatabaseIdentity, own: &Endpoint) -> Result<(), WireError> {
+/// [`hand_over`] from the side of the successor, which is at `own`. Returns the former primary, if there was one.
+pub(crate) async fn take_over(
+    access: &Access,
+    id: &DatabaseIdentity,
+    own: &Endpoint,
+) -> Result<Option<Endpoint>, WireError> {
     let (_, view) = ask(access, own).await?;
-    let members = view.members()?;
-    match members.iter().find(|member| member.state == State::Primary && member.id != *id) {
-        Some(primary) => hand_over(access, &Endpoint::Host(primary.host.clone()), id, own).await,
-        None => Ok(()),
-    }
+    let primary = view.members()?.into_iter().find(|member| member.state == State::Primary && member.id != *id);
+    let Some(former) = primary.map(|primary| Endpoint::Host(primary.host)) else { return Ok(None) };
+    hand_over(access, &former, id, own).await?;
+    Ok(Some(former))
 }
 
 async fn step_down_for(primary: &mut Client, next: &mut Client) -> Result<(), WireError> {
@@ -193,7 +196,7 @@ async fn stand(client: &mut Client) -> Result<(), WireError> {
     }
 }
 
-async fn freeze_rival(access: &Access, server: Endpoint) -> Result<Client, WireError> {
+pub(crate) async fn freeze_rival(access: &Access, server: Endpoint) -> Result<Client, WireError> {
     let mut client = within(ASK_WITHIN, access.connect_as_either(&server)).await?;
     freeze(&mut client, FREEZE_SECONDS).await?;
     Ok(client)

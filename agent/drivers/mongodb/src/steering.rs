@@ -4,9 +4,10 @@
 
 use crate::view::View;
 use crate::wire::{Endpoint, WireError, within};
-use crate::{Mongo, election};
+use crate::{Mongo, election, endpoint};
 use bson::doc;
 use protocol::internal::health::{CommitState, HealthReports, MemberHealth, VolumeCondition};
+use protocol::primary::Successor;
 use std::net::IpAddr;
 use std::time::Duration;
 use steps::database::mongodb::member::{State, primary};
@@ -81,6 +82,29 @@ impl Mongo {
         }
         if steering != before {
             self.called.notify_one();
+        }
+    }
+
+    /// Takes the role from a primary whose pilot is down.
+    pub(crate) async fn take_over(&self, own: &Successor) -> Result<(), WireError> {
+        let peers = self.shared().steering.peers;
+        if let Some(former) = election::take_over(&self.access, &own.identity, &endpoint(own.address)).await? {
+            tokio::spawn(self.clone().keep_frozen(former, peers));
+        }
+        Ok(())
+    }
+
+    /// With a higher priority, it would take the role back. This lasts until more than so many `peers` report, or no member is the primary.
+    async fn keep_frozen(self, former: Endpoint, peers: usize) {
+        loop {
+            sleep(2 * STEER_EVERY).await;
+            let has_primary = self.shared().last_seen.as_ref().is_some_and(|seen| primary(&seen.members).is_some());
+            if !has_primary || self.shared().steering.peers > peers {
+                return;
+            }
+            if let Err(error) = election::freeze_rival(&self.access, former.clone()).await {
+                tracing::debug!(%error, "cannot keep the former primary from standing");
+            }
         }
     }
 

@@ -131,6 +131,7 @@ pub struct Pilot {
     leadership: Option<Leadership>,
     absences: coordinator::absences::Absences,
     downtimes: policies::internal::down::Downtimes,
+    silent_agents: policies::internal::health::SilentAgents,
 
     // This pilot's own member.
     member: member::observed::Observed,
@@ -174,6 +175,7 @@ impl Pilot {
             leadership: None,
             absences: coordinator::absences::Absences::default(),
             downtimes: policies::internal::down::Downtimes::default(),
+            silent_agents: policies::internal::health::SilentAgents::default(),
             member: member::observed::Observed::new(),
             learning: member::learning::Learning::default(),
             local: member::local::Local::default(),

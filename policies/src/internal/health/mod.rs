@@ -8,6 +8,7 @@ mod roles;
 mod unready;
 mod volume;
 
+pub use crate::assess::agents::SilentAgents;
 pub use crate::policy::health::{FailoverMode, HealthPolicy};
 pub use absence::{Absence, may_stay_out};
 pub use commits::{COMMIT_PROBE_INTERVAL, COMMIT_PROBE_TIMEOUT, CommitMonitor};

@@ -1,4 +1,4 @@
-//! Moves the primary role off a pod that stays unready, because the write Service then leads nowhere.
+//! Moves the primary role off a pod that stays unready or unlabelled, because the write Service then leads nowhere.
 //!
 //! The database's own election makes the move, so a wrong decision costs one switchover, and never a durable commit.
 
@@ -41,10 +41,11 @@ impl UnreadyPrimary {
         let Some(facts) = &world.record else { return };
         let observed = Observed::new(world, database);
         let cx = Context::new(limits, &observed, facts);
-        let Some((name, pod)) = labelled_primary(&cx) else { return };
+        let Some((name, pod)) = presumed_primary(&cx) else { return };
         let Some(role_move) = possible_move(&cx, name, is_unready) else { return };
-        self.is_in_doubt = role_move.without_pilot || is_unready(pod);
-        if !is_unready(pod) {
+        let is_endpoint = has_label(&cx, name, RoleLabel::Primary) && !is_unready(pod);
+        self.is_in_doubt = role_move.without_pilot || !is_endpoint;
+        if is_endpoint {
             return;
         }
         let since = before.since.filter(|(uid, _)| *uid == pod.object.uid).map_or(now, |(_, since)| since);
@@ -65,14 +66,21 @@ impl UnreadyPrimary {
     }
 }
 
-/// The pod that the write Service selects, unless its label is about to go anyway.
-fn labelled_primary<'a>(cx: &Context<'a>) -> Option<(&'a PilotName, &'a PodFacts)> {
-    let (name, _) = cx.world.database.labels.iter().find(|(_, label)| **label == RoleLabel::Primary)?;
-    let may_be_primary = match primary::current(cx) {
-        Some(current) => current == name,
-        None => cx.world.live_report(name).is_none(),
+fn has_label(cx: &Context<'_>, name: &PilotName, label: RoleLabel) -> bool {
+    cx.world.database.labels.get(name) == Some(&label)
+}
+
+/// The primary, unless its label is about to change anyway.
+fn presumed_primary<'a>(cx: &Context<'a>) -> Option<(&'a PilotName, &'a PodFacts)> {
+    let is_silent = |name: &&PilotName| cx.world.live_report(name).is_none();
+    let labelled = cx.record.members.keys().find(|name| has_label(cx, name, RoleLabel::Primary));
+    let name = match (primary::current(cx), labelled) {
+        (Some(current), _) => labelled.filter(|name| *name == current)?,
+        (None, Some(_)) => labelled.filter(is_silent)?,
+        // The database can elect a member whose pilot is down, which then never reports that.
+        (None, None) => cx.record.members.keys().find(is_silent)?,
     };
-    if !may_be_primary || primary::is_terminating(cx, name) {
+    if primary::is_terminating(cx, name) {
         return None;
     }
     cx.world.pods.get_key_value(name)
@@ -84,7 +92,8 @@ fn possible_move(cx: &Context<'_>, from: &PilotName, is_unready: fn(&PodFacts) -
         return None;
     }
     let is_ready = |name: &&PilotName| cx.world.pods.get(*name).is_some_and(|pod| !is_unready(pod));
-    let others = cx.record.members.keys().filter(|name| *name != from);
+    // A fenced site has no labels, and no clients.
+    let others = cx.record.members.keys().filter(|name| *name != from && has_label(cx, name, RoleLabel::Replica));
     let fit = others.filter(is_ready).filter(|name| primary::why_ineligible(cx, name).is_none());
     if fit.clone().count() * 2 <= cx.record.members.len() {
         return None;

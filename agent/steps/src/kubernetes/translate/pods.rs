@@ -27,8 +27,8 @@ pub(super) fn is_made_by(pod: &Value, set: &str) -> bool {
 pub(super) fn pod(body: &Value) -> Result<PodFacts, Failure> {
     let mut template = template(body);
     let mut conditions = body["status"]["conditions"].as_array().into_iter().flatten();
-    if conditions.any(|condition| condition["type"] == "Ready" && condition["status"] == "False") {
-        template.pieces.insert(unready_piece());
+    if let Some(ready) = conditions.find(|condition| condition["type"] == "Ready") {
+        template.pieces.insert(readiness_piece(ready["status"] == "True"));
     }
     Ok(PodFacts {
         object: object(body)?,
@@ -43,13 +43,18 @@ pub(super) fn pod(body: &Value) -> Result<PodFacts, Failure> {
 }
 
 /// [`PodFacts`] is a released type, so readiness travels as the role label does. No template has this piece.
-fn unready_piece() -> u64 {
-    piece_hash(["status", "Ready"], &Value::Bool(false))
+fn readiness_piece(is_ready: bool) -> u64 {
+    piece_hash(["status", "Ready"], &Value::Bool(is_ready))
 }
 
 /// Whether the pod's condition `Ready` was false when it was read.
 pub(crate) fn is_unready(pod: &PodFacts) -> bool {
-    pod.template.pieces.contains(&unready_piece())
+    pod.template.pieces.contains(&readiness_piece(false))
+}
+
+/// Whether it was true. A new pod has no such condition.
+pub(crate) fn is_ready(pod: &PodFacts) -> bool {
+    pod.template.pieces.contains(&readiness_piece(true))
 }
 
 /// The longest message of Kubernetes that is passed on, in characters.

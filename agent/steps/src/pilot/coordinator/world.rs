@@ -2,7 +2,7 @@
 
 use super::leadership::{Leadership, Refused, Seen};
 use super::looking::REFUSED_FOR;
-use crate::kubernetes::translate::is_unready;
+use crate::kubernetes::translate::{is_ready, is_unready};
 use crate::pilot::{Pilot, Setup};
 use policies::fence::Question;
 use policies::sidecar;
@@ -53,6 +53,7 @@ impl Pilot {
         leadership.expire_reads(now, &seen);
         let mut world = leadership.world(now, &self.setup, seen, pilots);
         world.apply_rule_sizes();
+        self.silent_agents.follow(now, &mut world, is_ready);
         if self.traits.has_primary {
             leadership.routing.describe(now, &world, &mut database);
             leadership.routing.unready.follow(now, &world, &database, self.setup.rules.limits, is_unready);
