@@ -36,7 +36,7 @@ impl Writes {
 
     pub(super) fn unready_primary(&self) -> Option<Finding> {
         let due = self.members.values().find_map(|health| health.role_move.as_ref())?;
-        let message = format!("the pod of the primary {} is not ready, so its role moves to {}", due.from, due.to);
+        let message = format!("no Service leads to the primary {}, so its role moves to {}", due.from, due.to);
         let action = format!("check the containers of {}. If the role stays, read the pilots' logs", due.from);
         Some(Finding::new(Level::Attention, message, action))
     }

@@ -82,6 +82,8 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
     let is_blocked = failed_hand_over.as_ref().is_some_and(|finding| finding.level == Level::Attention);
     let mut findings = admin.writes.sick_volumes();
     findings.extend(mesh(state, &namespace));
+    // A full server also raises conditions, which do not name the cause.
+    findings.extend(admin.writes.failed_logins());
     findings.extend(failed_hand_over);
     findings.extend(notices.map(|notice| of_notice(state, notice, &admin.traits.terms, &namespace)));
     if is_blocked {
@@ -89,7 +91,6 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
         findings.retain(|finding| finding.action != NOTHING || finding.notice.as_ref().is_some_and(|it| it.approved));
     }
     findings.extend(admin.writes.stalled_commits());
-    findings.extend(admin.writes.failed_logins());
     findings.extend(admin.writes.unready_primary());
     findings.extend(admin.writes.crashing_pilots());
     findings.extend(admin.writes.gossip_over_tcp());

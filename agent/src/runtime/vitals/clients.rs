@@ -35,7 +35,7 @@ pub(super) async fn try_logins(
 
 pub(super) async fn demote(driver: Arc<dyn Driver>, demotion: Demotion) {
     let Some(health) = driver.health() else { return };
-    tracing::info!(term = demotion.term, "the primary's pod is not ready, and its pilot is down");
+    tracing::info!(term = demotion.term, "no Service leads to the primary, and its pilot is down");
     match timeout(DEMOTION_WITHIN, health.demote_primary(&demotion)).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => tracing::warn!("{error}"),

@@ -2,9 +2,11 @@
 //!
 //! From the call until the election, MySQL refuses every new transaction, and waits without a limit for running statements.
 
+use super::login::IS_FULL;
 use super::read::Server;
 use super::{LiveError, channels, clients, events};
 use crate::Mysql;
+use crate::access::TOO_MANY_CONNECTIONS;
 use crate::sql::{Connection, Endpoint, SqlError, literal, within};
 use protocol::primary::Successor;
 use std::convert::Infallible;
@@ -15,6 +17,8 @@ use tokio::time::{Instant, sleep, timeout};
 const ELECT_WITHIN: Duration = Duration::from_secs(15);
 const COSTLY_WITHIN: Duration = Duration::from_secs(3);
 const RESUME_WITHIN: Duration = Duration::from_secs(3);
+const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+const CONNECT_EVERY: Duration = Duration::from_millis(20);
 const RECORD_WITHIN: Duration = Duration::from_secs(1);
 /// For how long running statements may delay the election.
 const STATEMENTS_WITHIN: Duration = Duration::from_millis(500);
@@ -75,17 +79,39 @@ pub(super) async fn take_over(mysql: &Mysql, own: &Successor) -> Result<(), Live
     local.close().await;
     let Some(primary) = view.primary().filter(|primary| primary.id.to_string() != id) else { return Ok(()) };
     let primary = Endpoint::Host(primary.host.clone());
-    let mut former = mysql.access.connect(&primary).await?;
+    let mut former = connect_beside_pool(mysql, &primary).await?;
     let channels = channels::active(&mysql.access.config, &mut former).await?;
     channels::stop(&mysql.access.config, &mut former, &channels).await?;
+    // The election needs more connections, and a pool would take each that becomes free.
+    let is_full = former.row(IS_FULL).await?.is_some_and(|row| row.flag(0));
+    if is_full {
+        former.execute("SET GLOBAL offline_mode = ON").await?;
+        sleep(CHECK_EVERY).await;
+    }
     former.close().await;
     let result = elect(mysql, &primary, id, &mysql.access.socket()).await;
     resume_channels(mysql).await;
+    let mut former = connect_beside_pool(mysql, &primary).await?;
+    if is_full {
+        former.execute("SET GLOBAL offline_mode = OFF").await?;
+    }
     result?;
-    let mut former = mysql.access.connect(&primary).await?;
     clients::disconnect(&mut former).await?;
     former.close().await;
     Ok(())
+}
+
+/// A full server has one connection to spare, which each refused client holds for a moment.
+async fn connect_beside_pool(mysql: &Mysql, server: &Endpoint) -> Result<Connection, SqlError> {
+    let deadline = Instant::now() + CONNECT_WITHIN;
+    loop {
+        match mysql.access.connect(server).await {
+            Err(error) if error.code() == Some(TOO_MANY_CONNECTIONS) && Instant::now() < deadline => {
+                sleep(CONNECT_EVERY).await
+            }
+            result => return result,
+        }
+    }
 }
 
 /// A channel stops only after its transaction, which may wait for a client's lock. The hand-over would disconnect that client anyway.

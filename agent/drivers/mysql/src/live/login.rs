@@ -7,7 +7,7 @@ use protocol::internal::health::LoginProbe;
 use std::net::IpAddr;
 
 /// The server admits one administrator beyond its limit, which may be this session.
-const IS_FULL: &str = "SELECT VARIABLE_VALUE > @@max_connections FROM performance_schema.global_status \
+pub(super) const IS_FULL: &str = "SELECT VARIABLE_VALUE > @@max_connections FROM performance_schema.global_status \
     WHERE VARIABLE_NAME = 'Threads_connected'";
 
 pub(super) async fn probe(access: &Access, address: IpAddr) -> LoginProbe {

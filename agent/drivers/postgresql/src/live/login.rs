@@ -23,12 +23,13 @@ const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
 const IS_FULL: &str = "SELECT count(*) > current_setting('max_connections')::int \
     - current_setting('superuser_reserved_connections')::int - coalesce(current_setting('reserved_connections', true)::int, 0) \
     FROM pg_stat_get_activity(NULL) WHERE backend_type = 'client backend'";
-/// Each database, and whether the sessions of its owner begin read-only.
-const READ_ONLY: &str = "SELECT datname, coalesce( \
+/// Each database, whether the sessions of its owner begin read-only, and whether it is closed or full.
+const DATABASES: &str = "SELECT datname, coalesce( \
     (SELECT split_part(c, '=', 2) FROM pg_db_role_setting, unnest(setconfig) c WHERE c ^@ 'default_transaction_read_only=' \
      AND setdatabase IN (0, d.oid) AND setrole IN (0, datdba) ORDER BY setrole DESC, setdatabase DESC LIMIT 1), \
     (SELECT max(setting) FROM pg_show_all_file_settings() WHERE applied AND lower(name) = 'default_transaction_read_only'), \
-    'off')::bool FROM pg_database d WHERE datallowconn AND NOT datistemplate ORDER BY 1";
+    'off')::bool, NOT datallowconn OR datconnlimit BETWEEN 0 AND pg_stat_get_db_numbackends(d.oid) \
+    FROM pg_database d WHERE NOT datistemplate ORDER BY 1";
 
 pub(super) async fn probe(driver: &Postgresql, address: IpAddr) -> LoginProbe {
     let is_open = || driver.live.read(|voter| Some(voter.observation()?.admitted)) == Some(true);
@@ -89,26 +90,31 @@ async fn examine(driver: &Postgresql, session: &Connection) -> Result<LoginProbe
     if driver.live.opened_term().is_none() || driver.access.fence_marker().exists() {
         return Ok(LoginProbe::Accepted);
     }
-    let rows = session.rows(READ_ONLY).await?;
-    let databases: Vec<(&str, bool)> = rows.iter().map(|row| (row.text(0), row.flag(1))).collect();
+    let rows = session.rows(DATABASES).await?;
+    let databases: Vec<(&str, bool)> = rows.iter().map(|row| (row.text(0), row.flag(1) || row.flag(2))).collect();
     let secret = driver.settings.application.as_ref();
     let application = secret.and_then(|secret| std::fs::read_to_string(secret.join("database")).ok());
     let Some(name) = refusing_database(&databases, application.as_deref().map(str::trim)) else {
         return Ok(LoginProbe::Accepted);
     };
+    if rows.iter().any(|row| row.text(0) == name && row.flag(2)) {
+        return Ok(LoginProbe::Failed(format!(
+            "database {name:?} admits no client. Check its ALLOW_CONNECTIONS and CONNECTION LIMIT"
+        )));
+    }
     Ok(LoginProbe::Failed(format!(
         "database {name:?} refuses writes. Reset `default_transaction_read_only`, unless an import has moved it to another cluster"
     )))
 }
 
-/// The application's database if it is read-only, or any if all are. One read-only archive among others is no fault.
+/// The application's database if it refuses clients or their writes, or any if all do. One read-only archive among others is no fault.
 fn refusing_database<'a>(databases: &[(&'a str, bool)], application: Option<&str>) -> Option<&'a str> {
     if let Some((name, true)) = databases.iter().find(|(name, _)| Some(*name) == application) {
         return Some(name);
     }
     let mut used = databases.iter().filter(|(name, _)| *name != DATABASE || databases.len() == 1).peekable();
     let first = used.peek()?.0;
-    used.all(|(_, is_read_only)| *is_read_only).then_some(first)
+    used.all(|(_, refuses)| *refuses).then_some(first)
 }
 
 #[cfg(test)]

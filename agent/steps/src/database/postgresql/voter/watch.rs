@@ -17,7 +17,7 @@ const BACKLOG: u64 = 1 << 20;
 /// How long after its last sign of work a primary is reported to commit.
 const RECENT: Duration = Duration::from_secs(4);
 /// How long an abandoned primary gets to resign by itself, which an older supervisor never does.
-const RESIGNS_WITHIN: Duration = Duration::from_secs(3);
+const RESIGNS_WITHIN: Duration = Duration::from_secs(2);
 /// For how long after that a standby calls for an election.
 const ABANDONED_FOR: Duration = Duration::from_secs(10);
 
