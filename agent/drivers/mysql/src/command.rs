@@ -3,6 +3,7 @@
 use crate::container::{TaskError, clone, failed, restore, start};
 use crate::launch::{Launch, VARIABLE};
 use crate::leave;
+use crate::live::shutdown;
 use driver_core::internal::import::container::serve;
 use driver_core::task;
 
@@ -11,6 +12,8 @@ use driver_core::task;
 pub(crate) enum Task {
     /// Initialize or clone the data if the pilot has allowed it, and replace this process with the server.
     Start,
+    /// End a primary's events and sessions before the server is stopped.
+    Drain,
     /// Finish a decommission that the coordinator has granted.
     Leave,
     /// Clone the running member into the staging directory of this kind.
@@ -28,6 +31,7 @@ impl Task {
         match self {
             Self::Start => start::run(&launch).await,
             Self::Copy { kind } => clone::copy_own(&launch, &kind).await,
+            Self::Drain => Ok(shutdown::drain(&launch.access).await?),
             Self::Leave => leave::run(&launch).await,
             Self::Import => serve(&launch.access.config, &launch.files.root, &launch)
                 .await

@@ -34,7 +34,7 @@ use driver_core::internal::import::agent::ImportDriver;
 use driver_core::internal::transition::mounted_certificate;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
-    UpgradeDriver, VolumeError, member, task,
+    UpgradeDriver, VolumeError, member,
 };
 use overrides::Overrides;
 use policies::database::DatabaseTraits;
@@ -143,10 +143,15 @@ impl Driver for Mysql {
         })
     }
 
-    /// There is no drain: on SIGTERM the server leaves the group, which elects another primary at once.
+    /// The drain hands nothing over: on SIGTERM the server leaves the group, which elects another primary at once.
     fn program(&self, context: &StartContext) -> Result<DatabaseProgram, RenderError> {
         let launch = self.launch(context.address)?;
-        Ok(task::without_drain(self.command(&["start"], &launch)?, self.command(&["leave"], &launch)?))
+        Ok(DatabaseProgram {
+            files: std::collections::BTreeMap::new(),
+            run: self.command(&["start"], &launch)?,
+            drain: self.command(&["drain"], &launch)?,
+            leave: self.command(&["leave"], &launch)?,
+        })
     }
 
     fn volume(&self, known: Option<&DatabaseIdentity>) -> VolumeState {

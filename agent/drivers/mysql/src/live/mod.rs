@@ -32,6 +32,7 @@ mod repair;
 pub(crate) mod replication;
 mod root;
 mod schema;
+pub(crate) mod shutdown;
 mod standing;
 mod turn;
 mod users;
