@@ -635,6 +635,27 @@ pub(crate) const SUITES: &[Suite] = &[
         command: ".ci/kubernetes-secure postgresql && .ci/kubernetes-secure postgresql clients --later",
     },
     Suite {
+        name: "postgresql-drivers",
+        tier: Tier::E2e,
+        about: "real PostgreSQL: a user's Secret in Python, Node.js, Java and Go drivers, also through the pooler",
+        inputs: REAL,
+        command: ".ci/drivers postgresql",
+    },
+    Suite {
+        name: "mysql-drivers",
+        tier: Tier::E2e,
+        about: "real MySQL: a user's Secret in Python, Node.js, Java and Go drivers",
+        inputs: REAL,
+        command: ".ci/drivers mysql",
+    },
+    Suite {
+        name: "mongodb-drivers",
+        tier: Tier::E2e,
+        about: "real MongoDB: a user's Secret in Python, Node.js, Java and Go drivers",
+        inputs: REAL,
+        command: ".ci/drivers mongodb",
+    },
+    Suite {
         name: "postgresql-import",
         tier: Tier::E2e,
         about: "real PostgreSQL: imports from a plain 14 under writes, with faults, a planted difference and cancellations",

@@ -1,0 +1,1 @@
+"""The entries of a declared user's Secret in the usual drivers. Run it with `.ci/drivers`."""
