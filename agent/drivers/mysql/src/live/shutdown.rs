@@ -1,7 +1,7 @@
 //! Stops a primary's writes before the launcher stops it.
 //!
-//! On SIGTERM the server leaves its group while it is still writable. An event that commits then waits for the group
-//! forever, and the shutdown waits for that event.
+//! On SIGTERM the server leaves its group while it is still writable. A session or an event that commits then can
+//! wait for the group forever, and the shutdown waits for it.
 
 use super::clients;
 use crate::access::Access;
@@ -17,7 +17,9 @@ pub(crate) async fn drain(access: &Access) -> Result<(), SqlError> {
         let mut local = access.local().await?;
         if local.value("SELECT @@super_read_only").await?.as_deref() == Some("0") {
             local.execute("SET GLOBAL event_scheduler = OFF").await?;
+            // Their locks would hold up the next statement.
             clients::disconnect(&mut local).await?;
+            local.execute("SET GLOBAL super_read_only = ON").await?;
         }
         local.close().await;
         Ok(())
