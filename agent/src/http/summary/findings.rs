@@ -136,6 +136,11 @@ fn is_refused_request(notice: &Notice) -> bool {
 /// Whether clients cannot write now.
 pub(super) fn is_outage(state: &StateDocument, admin: &AdminView) -> bool {
     let serves = |member: &MemberState| member.liveness == Liveness::Live && phase(member) == DatabasePhase::Serving;
+    let is_unseen = |member: &MemberState| member.liveness != Liveness::Live || phase(member) == DatabasePhase::Unknown;
+    // A pilot that has just started knows neither its peers nor its own server.
+    if is_isolated(state) && state.members.iter().all(is_unseen) {
+        return false;
+    }
     !state.members.iter().any(serves)
         || admin.writes.is_stalled()
         || (admin.lacks_leader() && !writes::has_unreported_primary(state, admin))

@@ -52,6 +52,17 @@ fn isolated_pilot_suggests_replacing_no_member() {
 }
 
 #[test]
+fn pilot_that_has_seen_no_server_claims_no_outage() {
+    for (phase, is_outage) in [(DatabasePhase::Unknown, false), (DatabasePhase::Starting, true)] {
+        let isolated = summary(|state| {
+            [0, 2].into_iter().for_each(|n| state.members[n].liveness = Liveness::Silent);
+            state.members[1].database.as_mut().expect("a report").phase = phase;
+        });
+        assert_eq!(isolated.outage, is_outage);
+    }
+}
+
+#[test]
 fn member_that_was_scaled_in_is_no_problem() {
     let scaled_in = summary(|state| {
         state.members[2].liveness = Liveness::Silent;

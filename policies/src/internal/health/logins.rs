@@ -12,19 +12,25 @@ const FAILING_AFTER: Duration = Duration::from_secs(3);
 const HUNG_AFTER: Duration = Duration::from_secs(10);
 const UNANSWERED: &str = "the server answers no new connection. If this lasts, delete its pod";
 
-/// The results since the last login that did not fail.
+/// The results since logins last worked.
 #[derive(Debug, Clone, Default)]
 pub struct LoginMonitor {
     failing_since: Option<Timestamp>,
     unanswered_since: Option<Timestamp>,
     last: Timestamp,
     error: String,
+    was_accepted: bool,
 }
 
 impl LoginMonitor {
     /// Takes the result of a login that ended at `at`.
     pub fn record(&mut self, at: Timestamp, result: LoginProbe) {
+        let was_accepted = std::mem::replace(&mut self.was_accepted, matches!(result, LoginProbe::Accepted));
         match result {
+            // A full server has a free connection now and then.
+            LoginProbe::Accepted if self.error().is_some() && self.unanswered_since.is_none() && !was_accepted => {
+                return;
+            }
             LoginProbe::Accepted | LoginProbe::Unknown => {
                 *self = Self::default();
                 return;
@@ -88,6 +94,9 @@ mod tests {
         let logins = after(&[(0, full()), (60, full())]);
         assert_eq!(logins.error(), Some("full"));
         assert!(!logins.is_hung());
+        let recovery = [(0, full()), (5, full()), (6, LoginProbe::Accepted), (11, LoginProbe::Accepted)];
+        assert_eq!(after(&recovery[..3]).error(), Some("full"));
+        assert_eq!(after(&recovery).error(), None);
         assert!(!after(&[(0, LoginProbe::Unanswered), (5, full()), (10, LoginProbe::Unanswered)]).is_hung());
         assert!(after(&[(0, LoginProbe::Unanswered), (10, LoginProbe::Unanswered)]).is_hung());
     }
