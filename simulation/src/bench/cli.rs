@@ -5,10 +5,10 @@ use super::figures::{Figure, load};
 use super::mesh::{BenchError, Mesh};
 use super::notice::{self, Fault};
 use super::takeover::{self, Way};
-use super::{idle, scaling, serf, sick_disks, suspicions, table::table};
+use super::{grey, idle, scaling, serf, sick_disks, suspicions, table::table};
 use crate::database;
-use crate::sandbox::{disk, multicall};
 use crate::sandbox::stop::Stop;
+use crate::sandbox::{disk, multicall};
 use clap::{CommandFactory, FromArgMatches, Parser, ValueEnum};
 use serde_json::json;
 use std::ffi::OsString;
@@ -33,7 +33,13 @@ struct Cli {
     #[arg(long, value_name = "N,...", value_delimiter = ',', default_value = "3,9", value_parser = clap::value_parser!(u32).range(3..=250))]
     pilots: Vec<u32>,
     /// What to measure at each size.
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "scaling,idle,failures", default_value_if("adopt", "true", "idle"))]
+    #[arg(
+        long,
+        value_enum,
+        value_delimiter = ',',
+        default_value = "scaling,idle,failures",
+        default_value_if("adopt", "true", "idle")
+    )]
     measure: Vec<Part>,
     /// Adopt a cluster of the full size instead of joining its members one at a time, which is slow above 100. Measures `idle` only.
     #[arg(long, display_order = 3, conflicts_with = "measure")]
@@ -61,6 +67,8 @@ struct Cli {
     output: Output,
     #[command(flatten)]
     sick_disks: sick_disks::Flags,
+    #[command(flatten)]
+    grey: grey::Flags,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -108,12 +116,14 @@ pub fn main() -> ExitCode {
     runtime.block_on(run(&cli, selection))
 }
 
-fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Result<(Cli, Option<Selection>), clap::Error> {
+fn parse(
+    words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
+) -> Result<(Cli, Option<Selection>), clap::Error> {
     let matches = family::add_flags(Cli::command()).try_get_matches_from(words)?;
     let cli = Cli::from_arg_matches(&matches)?;
-    match (cli.sick_disks.select(), family::select(&matches)?) {
+    match (cli.sick_disks.select().or_else(|| cli.grey.select()), family::select(&matches)?) {
         (Some(_), Some(_)) => {
-            let message = "--sick-disks cannot be used with another database's benchmark";
+            let message = "--grey and --sick-disks cannot be used with another database's benchmark";
             Err(Cli::command().error(clap::error::ErrorKind::ArgumentConflict, message))
         }
         (sick_disks, of_family) => Ok((cli, sick_disks.or(of_family))),
@@ -293,7 +303,9 @@ mod tests {
         for line in ["bench --sick-disks cassandra", "bench --sick-disks etcd --etcd 10", "bench --load-minutes 1"] {
             assert!(parse(line.split(' ')).is_err(), "{line}");
         }
-        for line in ["bench --adopt --cassandra", "bench --measure idle --backup 10", "bench --search opensearch --backup 10"] {
+        for line in
+            ["bench --adopt --cassandra", "bench --measure idle --backup 10", "bench --search opensearch --backup 10"]
+        {
             assert!(parse(line.split(' ')).is_err(), "{line}");
         }
     }

@@ -4,6 +4,7 @@
 pub mod cli;
 pub(crate) mod family;
 pub(crate) mod figures;
+mod grey;
 mod idle;
 pub(crate) mod mesh;
 mod metrics;

@@ -216,9 +216,13 @@ impl Session {
     async fn call(&mut self, call: Call) -> Option<Reply> {
         let connection = self.connection.as_ref()?;
         let began = Instant::now();
+        // A former primary still answers these, and the client would never leave it.
+        let keeps_errors = matches!(call, Call::ReadRegister { .. });
         match self.shared.history.call(Caller::Client(self.number), connection, call).await {
             Outcome::Ok(reply) => {
-                self.errors = 0;
+                if !keeps_errors {
+                    self.errors = 0;
+                }
                 Some(reply)
             }
             Outcome::Fail(_) | Outcome::Unknown(_) => {

@@ -37,7 +37,7 @@ impl Flow {
 }
 
 /// The longest time without a commit in a period. `commits` are in order.
-pub(super) fn longest_pause(commits: &[Duration], period: Range<Duration>) -> Duration {
+pub(crate) fn longest_pause(commits: &[Duration], period: Range<Duration>) -> Duration {
     let inside = commits.iter().copied().filter(|time| period.contains(time));
     let starts = [period.start].into_iter().chain(inside.clone());
     starts.zip(inside.chain([period.end])).map(|(start, end)| end - start).max().unwrap_or_default()

@@ -108,7 +108,7 @@ impl Firewall {
     }
 
     /// Drops the pilots' traffic to the pod at this address, or to all pods. `protocols` is `udp`, or `tcp, udp`.
-    pub(super) fn block_pilots(&self, pod: Option<IpAddr>, protocols: &str) -> Result<(), PartitionError> {
+    pub(crate) fn block_pilots(&self, pod: Option<IpAddr>, protocols: &str) -> Result<(), PartitionError> {
         let pods = pod.map_or_else(|| format!("127.{}.0.0/16", self.octet), |address| address.to_string());
         self.drop_output(&format!(
             "ip daddr {pods} meta l4proto {{ {protocols} }} th dport {{ {STREAM_PORT}, {GOSSIP_PORT} }}"
@@ -116,13 +116,18 @@ impl Firewall {
     }
 
     /// Drops what its peers send to this database's port. With its pod's `group`, its own pod and the clients still get through.
-    pub(super) fn block_incoming(&self, address: IpAddr, group: Option<u32>) -> Result<(), PartitionError> {
+    pub(crate) fn block_incoming(&self, address: IpAddr, group: Option<u32>) -> Result<(), PartitionError> {
         let other_pods = |own| format!("meta skgid {}-{} meta skgid != {own}", POD_GROUPS.start(), POD_GROUPS.end());
         self.drop_output(&format!(
             "ip daddr {address} tcp dport {} {}",
             self.port,
             group.map(other_pods).unwrap_or_default()
         ))
+    }
+
+    /// Drops everything to the processes that run beside the pods.
+    pub(crate) fn block_spare_addresses(&self) -> Result<(), PartitionError> {
+        self.drop_output(&format!("ip daddr {}/24", addresses::spare(self.octet, 0)))
     }
 
     fn drop_output(&self, packets: &str) -> Result<(), PartitionError> {
@@ -138,7 +143,7 @@ impl Firewall {
     }
 
     /// Ends the partition, if there is one.
-    pub(super) fn heal(&self) -> Result<(), PartitionError> {
+    pub(crate) fn heal(&self) -> Result<(), PartitionError> {
         let table = &self.table;
         nft(&format!("add table {table}\ndelete table {table}\n"))
     }

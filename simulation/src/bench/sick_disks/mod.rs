@@ -68,7 +68,7 @@ fn with_peer(entry: &'static Entry) -> Option<(&'static Entry, StartPeer)> {
     Some((entry, entry.benchmarks?.start_peer?))
 }
 
-fn databases() -> impl TypedValueParser<Value = (&'static Entry, StartPeer)> {
+pub(super) fn databases() -> impl TypedValueParser<Value = (&'static Entry, StartPeer)> {
     let names = database::ALL.iter().copied().filter_map(with_peer).map(|(entry, _)| entry.name);
     PossibleValuesParser::new(names)
         .try_map(|name| database::named(&name).and_then(with_peer).ok_or("it has no primary"))
@@ -145,7 +145,7 @@ impl Benchmark for Plan {
 }
 
 /// Waits until the cluster is at rest, and returns the primary's pod.
-async fn primary_at_rest(mesh: &Mesh) -> Result<String, BenchError> {
+pub(super) async fn primary_at_rest(mesh: &Mesh) -> Result<String, BenchError> {
     mesh.rest().await?;
     let routing = Routing::of(&mesh.sandbox);
     let labelled = async || -> Result<String, StoryError> {
