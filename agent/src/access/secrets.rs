@@ -119,21 +119,29 @@ impl Secrets {
     }
 
     /// Writes the entries if any differs, and keeps all others. It fails if the Secret has changed since it was read.
-    pub(crate) async fn write(&self, secret: Stored, entries: Entries) -> Result<(), AccessError> {
-        if entries.iter().all(|(entry, text)| secret.text(entry) == text) {
+    pub(crate) async fn write(
+        &self,
+        secret: Stored,
+        entries: Vec<(impl AsRef<str>, String)>,
+    ) -> Result<(), AccessError> {
+        if entries.iter().all(|(entry, text)| secret.text(entry.as_ref()) == text) {
             return Ok(());
         }
         self.store(secret, entries).await
     }
 
     /// The same, even if no entry differs.
-    pub(crate) async fn store(&self, mut secret: Stored, entries: Entries) -> Result<(), AccessError> {
+    pub(crate) async fn store(
+        &self,
+        mut secret: Stored,
+        entries: Vec<(impl AsRef<str>, String)>,
+    ) -> Result<(), AccessError> {
         let data = secret.0.data.get_or_insert_default();
         for (entry, text) in entries {
             if text.is_empty() {
-                data.remove(entry);
+                data.remove(entry.as_ref());
             } else {
-                data.insert(entry.to_owned(), ByteString(text.into_bytes()));
+                data.insert(entry.as_ref().to_owned(), ByteString(text.into_bytes()));
             }
         }
         let name = secret.name();

@@ -3,7 +3,7 @@
 use super::secrets::{Entries, Secrets, Stored, new_password};
 use super::{AccessError, within};
 use bootstrap::internal::{
-    AccessLevel, DeclaredUser, Login, POOLER_LOGINS, PoolerLogin, PoolerLogins, Target, security,
+    AccessLevel, DeclaredUser, Login, POOLER_LOGINS, PoolerLogin, PoolerLogins, Target, Urls, security,
 };
 use driver_core::credentials::Credentials;
 use driver_core::internal::accounts::{Grant, UsersDriver};
@@ -14,6 +14,9 @@ use std::net::IpAddr;
 const USER_OF: &str = "pilotmesh.io/user-of";
 /// The annotation that appears once the database has the user.
 pub(crate) const USER_APPLIED: &str = "pilotmesh.io/user-applied";
+
+/// [`Entries`] whose names are computed.
+type NamedEntries = Vec<(String, String)>;
 
 /// The Secret of a declared user, and the login that it should have.
 pub(crate) struct UserSecret<'a> {
@@ -48,12 +51,12 @@ impl<'a> UserSecret<'a> {
         let mut secret = Self { secrets, user, stored, login };
         let entries = secret.first_entries().await.unwrap_or_else(|error| {
             tracing::warn!("the Secret of the user {:?} has no URLs yet: {error}", user.name);
-            vec![("username", secret.login.username), ("password", secret.login.password)]
+            owned(vec![("username", secret.login.username), ("password", secret.login.password)])
         });
         secrets.write(secret.stored, entries).await
     }
 
-    async fn first_entries(&mut self) -> Result<Entries, AccessError> {
+    async fn first_entries(&mut self) -> Result<NamedEntries, AccessError> {
         if let Some(name) = &self.user.password_secret {
             self.secrets.read_provided(name).await?.line("password")?.clone_into(&mut self.login.password);
         }
@@ -72,7 +75,7 @@ impl<'a> UserSecret<'a> {
     }
 
     /// The names in lower case are those of the Service Binding format. `ca` is empty without TLS.
-    fn entries(&self, ca: &str) -> Entries {
+    fn entries(&self, ca: &str) -> NamedEntries {
         let Secrets { spec, profile, namespace, .. } = self.secrets;
         let host = |service: Option<&String>| format!("{}.{namespace}.svc", service.unwrap_or(&spec.cluster));
         let ca_file = format!("/etc/database/{}/ca.crt", spec.cluster);
@@ -82,8 +85,9 @@ impl<'a> UserSecret<'a> {
             login: Login { username: &self.login.username, password: &self.login.password },
             database: &self.user.database,
             ca_file: (!ca.is_empty()).then_some(&ca_file),
+            ca,
         };
-        let mut entries = vec![
+        let parts = vec![
             ("type", profile.name.to_owned()),
             ("host", target.host.to_owned()),
             ("read-host", host(spec.services.get(1))),
@@ -94,16 +98,34 @@ impl<'a> UserSecret<'a> {
             ("ca.crt", ca.to_owned()),
             ("DATABASE_CA", ca.to_owned()),
         ];
+        let mut entries = owned(parts);
         if let Some(urls_of) = security(profile).urls {
-            let pooled = spec.pooler().map(|service| urls_of(&Target { host: &host(Some(&service)), ..target }).uri);
-            entries.extend(["pooler-uri", "POOLER_URL"].map(|entry| (entry, pooled.clone().unwrap_or_default())));
-            let urls = urls_of(&target);
-            entries.extend(["uri", "DATABASE_URL"].map(|entry| (entry, urls.uri.clone())));
-            entries
-                .extend(["jdbc-url", "JDBC_DATABASE_URL"].map(|entry| (entry, urls.jdbc.clone().unwrap_or_default())));
+            entries.extend(url_entries(urls_of(&target), "", "DATABASE_URL"));
+            let pooler = spec.pooler();
+            let pooled = urls_of(&Target { host: &host(pooler.as_ref()), ..target });
+            for (entry, url) in url_entries(pooled, "pooler-", "POOLER_URL") {
+                entries.push((entry, if pooler.is_some() { url } else { String::new() }));
+            }
         }
         entries
     }
+}
+
+fn owned(entries: Entries) -> NamedEntries {
+    entries.into_iter().map(|(entry, text)| (entry.to_owned(), text)).collect()
+}
+
+/// `prefix` is for the names in lower case, and `variable` is the stem of the others.
+fn url_entries(urls: Urls, prefix: &str, variable: &str) -> NamedEntries {
+    let jdbc = urls.jdbc.unwrap_or_default();
+    let mut entries = vec![
+        (format!("{prefix}uri"), urls.uri.clone()),
+        (variable.to_owned(), urls.uri),
+        (format!("{prefix}jdbc-url"), jdbc.clone()),
+        (format!("JDBC_{variable}"), jdbc),
+    ];
+    entries.extend(urls.by_driver.into_iter().map(|(driver, url)| (format!("{variable}_{driver}"), url)));
+    entries
 }
 
 /// Applies every entry on the primary at this address, and describes those that have failed.

@@ -44,6 +44,8 @@ pub struct Target<'a> {
     pub database: &'a str,
     /// Where the application has the CA certificate, if the cluster has TLS.
     pub ca_file: Option<&'a str>,
+    /// The content of that file, for drivers that read none.
+    pub ca: &'a str,
 }
 
 /// The connection strings of a [`Target`].
@@ -52,6 +54,8 @@ pub struct Urls {
     pub uri: String,
     /// For its JDBC driver, if it has one.
     pub jdbc: Option<String>,
+    /// For the drivers that read neither, by the suffix of their entry.
+    pub by_driver: Vec<(&'static str, String)>,
 }
 
 /// A session of `pilot connect`, in the container of the member that it reaches.

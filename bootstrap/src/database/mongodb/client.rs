@@ -28,7 +28,7 @@ fn urls(target: &Target<'_>) -> Urls {
     if let Some(ca_file) = target.ca_file {
         uri.push_str(&format!("&tls=true&tlsCAFile={}", encoded(ca_file)));
     }
-    Urls { uri, jdbc: None }
+    Urls { uri, jdbc: None, by_driver: Vec::new() }
 }
 
 fn client(session: &Session<'_>) -> Result<ClientProgram, UnsupportedSession> {

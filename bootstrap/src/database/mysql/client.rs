@@ -25,7 +25,27 @@ fn urls(target: &Target<'_>) -> Urls {
         // Connector/J reads no PEM file, so it verifies with the JVM's truststore.
         jdbc.push_str("&sslMode=VERIFY_IDENTITY");
     }
-    Urls { uri, jdbc: Some(jdbc) }
+    Urls { uri, jdbc: Some(jdbc), by_driver: driver_urls(target, &place) }
+}
+
+/// No two drivers spell their TLS options alike, and most refuse or ignore the options of the others.
+fn driver_urls(target: &Target<'_>, place: &str) -> Vec<(&'static str, String)> {
+    let Target { host, login, database, .. } = target;
+    let ca_file = encoded(target.ca_file.unwrap_or_default());
+    let with_tls = |url: String, query: &str| if target.ca_file.is_some() { format!("{url}?{query}") } else { url };
+    let url = |scheme: &str, query: String| with_tls(format!("{scheme}://{}@{place}", login.user_info()), &query);
+    let ssl = serde_json::json!({ "ca": target.ca, "verifyIdentity": true });
+    let mysql2 = url("mysql", format!("ssl={}", encoded(&ssl.to_string())));
+    // This driver decodes only the database.
+    let go = format!("{}:{}@tcp({host}:{PORT})/{}", login.username, login.password, encoded(database));
+    vec![
+        ("PYMYSQL", url("mysql+pymysql", format!("ssl_ca={ca_file}&ssl_check_hostname=true"))),
+        ("DJANGO", url("mysql", format!("ssl-ca={ca_file}&ssl_mode=VERIFY_IDENTITY"))),
+        // It passes parameters on to mysql2 as strings.
+        ("SEQUELIZE", url("mysql", format!("uri={}", encoded(&mysql2)))),
+        ("MYSQL2", mysql2),
+        ("GO", with_tls(go, "tls=true")),
+    ]
 }
 
 fn client(session: &Session<'_>) -> Result<ClientProgram, UnsupportedSession> {

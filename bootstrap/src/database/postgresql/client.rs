@@ -20,11 +20,17 @@ fn urls(target: &Target<'_>) -> Urls {
     let place = format!("{}:{PORT}/{}", target.host, encoded(target.database));
     let mut uri = format!("postgresql://{}@{place}", target.login.user_info());
     let mut jdbc = format!("jdbc:postgresql://{place}?{}", target.login.parameters());
+    let mut postgres_js = uri.clone();
     if let Some(ca_file) = target.ca_file {
+        // It would send `sslrootcert` to the server as a setting.
+        postgres_js.push_str("?sslmode=verify-full");
         uri.push_str(&format!("?sslmode=verify-full&sslrootcert={ca_file}"));
         jdbc.push_str(&format!("&sslmode=verify-full&sslrootcert={ca_file}"));
     }
-    Urls { uri, jdbc: Some(jdbc) }
+    let options = format!("postgresql://?{}", uri.split_once('?').map_or("", |(_, query)| query));
+    // SQLAlchemy passes parameters on as keyword arguments, and asyncpg reads a CA's path only from its `dsn`.
+    let asyncpg = format!("postgresql+asyncpg://{}@{place}?dsn={}", target.login.user_info(), encoded(&options));
+    Urls { uri, jdbc: Some(jdbc), by_driver: vec![("ASYNCPG", asyncpg), ("POSTGRESJS", postgres_js)] }
 }
 
 fn client(session: &Session<'_>) -> Result<ClientProgram, UnsupportedSession> {
