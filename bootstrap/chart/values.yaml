@@ -166,7 +166,7 @@ resources: {}
 # `archive: { cluster: orders, destination: s3://east/shop, credentialsSecret: east-read-only }`
 
 # PostgreSQL only. PgBouncer for those users (docs/databases/postgresql/configure.md).
-# pooler: { image: registry.example/pgbouncer:1.24 }
+# pooler: { image: registry.example/pgbouncer:1.24, disruptionBudget: true }
 
 # PostgreSQL only. How long a silent primary is waited for (docs/databases/postgresql/failover.md).
 # failoverTimeout: 4s

@@ -35,16 +35,22 @@ spec:
           args:
             - {{ $db.name }}
             - pooler
-            - --members={{ $name }}-members.{{ $.Release.Namespace }}.svc
+            - --members={{ $name }}-members.$(POD_NAMESPACE).svc
             - --logins=/etc/pilot/logins
             - --pool-size={{ .poolSize | default 20 | int }}
             - --max-clients={{ .maxClients | default 1000 | int }}
+            {{- if eq (toString .mode) "session" }}
+            - --mode=session
+            {{- end }}
             {{- if $tls }}
             - --tls=/etc/pilot/tls/client
             {{- if ne (toString $.Values.tls.mode) "use" }}
             - --require-tls
             {{- end }}
             {{- end }}
+          # A copy of these objects in another namespace must not reach the original.
+          env:
+            - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
           readinessProbe: { tcpSocket: { port: {{ $db.clientPort.number }} }, periodSeconds: 2 }
           resources:
             {{- hasKey . "resources" | ternary (include "pilotmesh.resources" .resources) (include "pilotmesh.pilotResources" $) | nindent 12 }}
@@ -72,6 +78,16 @@ spec:
   selector: {{ $selector }}
   ports:
     - { name: {{ $db.clientPort.name }}, port: {{ $db.clientPort.number }} }
+{{- if .disruptionBudget }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {{ $metadata }}
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector: { matchLabels: {{ $selector }} }
+{{- end }}
 {{- if $.Values.networkPolicy }}
 ---
 # It admits the same clients as the members.

@@ -13,6 +13,13 @@ end all but the first, before the Job of first-size.yaml can give it their numbe
 {{- end -}}
 {{- end -}}
 {{- end -}}
+{{- /* Kubernetes would refuse these immutable fields, but only after Helm has changed the Services. */ -}}
+{{- with (lookup "apps/v1" "StatefulSet" .Release.Namespace $name).spec -}}
+{{- $selects := and .selector (ne (toJson .selector.matchLabels) (include "pilotmesh.selector" $ | fromYaml | toJson)) -}}
+{{- if or $selects (and .serviceName (ne .serviceName (print $name "-members"))) -}}
+{{- fail (printf "StatefulSet %s has the selector %s and the serviceName %q, which are not this chart's for %s and cannot change: install under another name, or keep managing it with its own manifests (see docs/tasks/adopt.md)" $name (toJson .selector) (.serviceName | default "") $db.name) -}}
+{{- end -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

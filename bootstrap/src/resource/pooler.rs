@@ -1,10 +1,11 @@
-//! The connection pooler's Deployment and Service. The comments on the fields are the reference that people read.
+//! The connection pooler's objects. The comments on the fields are the reference that people read.
 
 use super::reader::{Reader, Section};
 use super::render::{CLIENT_OF, resources};
-use super::{Cluster, Resources, voters};
+use super::{Cluster, Resources};
 use crate::access::{AccessSpec, pooler_name};
 use crate::manifest::tree::{Map, Value, list, map};
+use crate::names;
 use crate::pod::{self, PilotParts};
 use crate::setup::Setup;
 use schemars::JsonSchema;
@@ -12,12 +13,24 @@ use schemars::JsonSchema;
 const LOGINS: &str = "pilot-logins";
 const LOGINS_AT: &str = "/etc/pilot/logins";
 
-/// A pool of connections to the primary, in transaction mode.
+/// For how long a client keeps a connection to the primary.
+#[derive(Debug, Clone, Copy, PartialEq, JsonSchema)]
+#[schemars(rename_all = "camelCase")]
+enum PoolMode {
+    /// Until its transaction ends.
+    Transaction,
+    /// Until it disconnects.
+    Session,
+}
+
+/// A pool of connections to the primary.
 #[derive(Debug, Clone, PartialEq, JsonSchema)]
 #[schemars(rename_all = "camelCase")]
 pub(crate) struct Pooler {
-    /// An image with PgBouncer 1.18 or later in `PATH`. Its entry point is not run.
+    /// An image with PgBouncer 1.18 or later in `PATH`, and 1.21 or later for prepared statements. Its entry point is not run.
     image: String,
+    /// With `session`, `SET` and `LISTEN` work, but a switchover closes the connections. Default: `transaction`.
+    mode: Option<PoolMode>,
     /// The number of pods. Default: `2`.
     #[schemars(range(min = 1, max = 20))]
     replicas: Option<u32>,
@@ -27,6 +40,8 @@ pub(crate) struct Pooler {
     /// The clients that each pod admits. Default: `1000`.
     #[schemars(range(min = 1, max = 50000))]
     max_clients: Option<u32>,
+    /// Adds a disruption budget, so that drains evict one pod at a time. Default: `false`.
+    disruption_budget: Option<bool>,
     /// Each pod's resources. Default: those of the pilot.
     resources: Option<Resources>,
 }
@@ -37,12 +52,18 @@ impl Pooler {
         if spec.get("users").is_none_or(|users| users.items().is_empty()) {
             reader.beyond(&found, "come with `users`, because it admits only those", "declare one");
         }
-        let section = reader.section(&found, &["image", "replicas", "poolSize", "maxClients", "resources"])?;
+        let section = reader.section(
+            &found,
+            &["image", "mode", "replicas", "poolSize", "maxClients", "disruptionBudget", "resources"],
+        )?;
         let image = reader.needed(&section, "image", "name an image that has the pooler");
+        let modes = [("transaction", PoolMode::Transaction), ("session", PoolMode::Session)];
         Some(Self {
+            mode: section.get("mode").and_then(|found| reader.one_of(&found, &modes)),
             replicas: section.get("replicas").and_then(|found| reader.count(&found, 1, 20)),
             pool_size: section.get("poolSize").and_then(|found| reader.count(&found, 1, 1000)),
             max_clients: section.get("maxClients").and_then(|found| reader.count(&found, 1, 50_000)),
+            disruption_budget: section.get("disruptionBudget").and_then(|found| reader.flag(&found)),
             resources: section.get("resources").and_then(|found| reader.resources(&found)),
             image: reader.image(&image?)?,
         })
@@ -56,7 +77,7 @@ impl Pooler {
         access: &AccessSpec,
         set: &Map,
         clients: Map,
-    ) -> [Map; 3] {
+    ) -> Vec<Map> {
         let setup = Setup::of(cluster.profile, set);
         let name = pooler_name(&parts.set);
         let selector = map! { "pilotmesh.io/pooler-of": &parts.set };
@@ -93,20 +114,30 @@ impl Pooler {
                 "Service",
                 map! { "selector": selector, "ports": list![map! { "name": port.name, "port": port.number }] },
             ),
+            (
+                "policy/v1",
+                "PodDisruptionBudget",
+                map! { "maxUnavailable": 1, "unhealthyPodEvictionPolicy": "AlwaysAllow", "selector": matching.clone() },
+            ),
             ("networking.k8s.io/v1", "NetworkPolicy", map! { "podSelector": matching, "ingress": list![clients] }),
         ]
+        .into_iter()
+        .filter(|(_, kind, _)| *kind != "PodDisruptionBudget" || self.disruption_budget == Some(true))
         .map(|(api, kind, spec)| setup.object(api, kind, &name).with("spec", Some(spec)))
+        .collect()
     }
 
     fn container(&self, cluster: &Cluster, parts: &PilotParts, access: &AccessSpec) -> Map {
         let mut args = vec![
             cluster.profile.name.to_owned(),
             "pooler".to_owned(),
-            format!("--members={}", voters::domain(&cluster.metadata)),
+            // A copy of these objects in another namespace must not reach the original.
+            format!("--members={}.$(POD_NAMESPACE).svc", names::members(&parts.set)),
             format!("--logins={LOGINS_AT}"),
             format!("--pool-size={}", self.pool_size.unwrap_or(20)),
             format!("--max-clients={}", self.max_clients.unwrap_or(1000)),
         ];
+        args.extend((self.mode == Some(PoolMode::Session)).then(|| "--mode=session".to_owned()));
         let mut mounts = vec![
             pod::reads(pod::BIN, pod::BIN_AT),
             map! { "name": pod::RUN, "mountPath": pod::RUN_AT },
@@ -123,6 +154,7 @@ impl Pooler {
             "image": &self.image,
             "command": parts.launch_command(),
             "args": args,
+            "env": list![pod::downward("POD_NAMESPACE", "metadata.namespace")],
             "readinessProbe": map! { "tcpSocket": map! { "port": port }, "periodSeconds": 2 },
             "resources": self.resources.as_ref().map_or_else(|| parts.resources.clone(), resources),
             "securityContext": pod::restricted(),

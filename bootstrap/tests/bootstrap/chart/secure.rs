@@ -126,3 +126,38 @@ fn pooler_changes_no_member_and_admits_the_same_clients() {
     assert!(!find(&objects, "Deployment", "orders-pooler").to_string().contains("-login\""));
     refused(&POSTGRESQL, "pooler: {image: bouncer}", "come with `users`");
 }
+
+#[test]
+fn pooler_stays_in_its_namespace_and_loses_one_pod_at_a_time() {
+    let objects =
+        accepted(&POSTGRESQL, "secure: true\npooler: {image: bouncer, mode: session, disruptionBudget: true}");
+    let deployment = &find(&objects, "Deployment", "orders-pooler")["spec"];
+    let container = &deployment["template"]["spec"]["containers"][0];
+    let args = container["args"].as_array().unwrap();
+    assert!(args.contains(&json!("--members=orders-members.$(POD_NAMESPACE).svc")), "{args:?}");
+    assert!(args.contains(&json!("--mode=session")), "{args:?}");
+    assert_eq!(container["env"][0]["name"], "POD_NAMESPACE");
+    let budget = &find(&objects, "PodDisruptionBudget", "orders-pooler")["spec"];
+    assert_eq!(budget["selector"], deployment["selector"]);
+    assert_eq!(budget["maxUnavailable"], 1);
+}
+
+#[test]
+fn foreign_stateful_set_is_refused_before_its_service_changes() {
+    let Some(helm) = helm() else { return };
+    let values = "secure: true\ndatabase: postgresql\npilot: {image: p}";
+    let own =
+        find(&super::objects(&template(super::helm().unwrap(), "orders", values).unwrap()), "StatefulSet", "orders")
+            .clone();
+    let install = |field: &str, value: Value| {
+        let mut set = own.clone();
+        set["spec"][field] = value;
+        let there = json!({ "/apis/apps/v1/namespaces/shop/statefulsets/orders": set });
+        template(beside(helm.get_program(), there), "orders", values)
+    };
+    install("replicas", json!(3)).unwrap();
+    for (field, value) in [("serviceName", json!("db")), ("selector", json!({ "matchLabels": { "app": "db" } }))] {
+        let refusal = install(field, value).unwrap_err();
+        assert!(refusal.contains("install under another name"), "{refusal}");
+    }
+}

@@ -1,6 +1,6 @@
 //! The PgBouncer process, and its files.
 
-use super::Pooler;
+use super::{Mode, Pooler};
 use crate::access::PRIVATE;
 use crate::container::{TaskError, failed};
 use crate::sql::SqlError;
@@ -28,9 +28,25 @@ pub(super) struct Bouncer {
     /// The contents of its files and certificates, as it has loaded them.
     loaded: Vec<String>,
     is_paused: bool,
+    has_prepared_statements: bool,
 }
 
 impl Bouncer {
+    pub(super) async fn new(mode: Mode) -> Result<Self, TaskError> {
+        let output = Command::new(PROGRAM).arg("--version").output().await;
+        let output = output.map_err(failed("run", Path::new(PROGRAM)))?;
+        let printed = String::from_utf8_lossy(&output.stdout);
+        let name = printed.lines().next().unwrap_or(PROGRAM);
+        let has_prepared_statements = version(name).is_some_and(|version| version >= (1, 21));
+        if !has_prepared_statements && mode == Mode::Transaction {
+            tracing::warn!(
+                "{name} cannot pool prepared statements, which most drivers use: set `pooler.image` to one with 1.21 or \
+                 later, or `pooler.mode` to `session`"
+            );
+        }
+        Ok(Self { has_prepared_statements, ..Self::default() })
+    }
+
     /// Starts it, or has it reload what has changed.
     pub(super) async fn configure(
         &mut self,
@@ -44,7 +60,12 @@ impl Bouncer {
         if self.child.is_some() && tokio::time::timeout(ANSWER_WITHIN, console("SHOW VERSION")).await.is_err() {
             return Err(TaskError::Refused(format!("{PROGRAM} has not answered for {} s", ANSWER_WITHIN.as_secs())));
         }
-        let mut contents = vec![settings(pooler, primary, logins), users(logins)];
+        let mut settings = settings(pooler, primary, logins);
+        if self.has_prepared_statements {
+            // This is the default only from 1.24.
+            settings.push_str("max_prepared_statements = 200\n");
+        }
+        let mut contents = vec![settings, users(logins)];
         for name in ["tls.crt", "ca.crt"] {
             contents.extend(pooler.tls.as_ref().and_then(|secret| std::fs::read_to_string(secret.join(name)).ok()));
         }
@@ -95,6 +116,12 @@ impl Bouncer {
     }
 }
 
+/// The major and minor version in a line such as `PgBouncer 1.24.1`.
+fn version(line: &str) -> Option<(u32, u32)> {
+    let mut numbers = line.split_whitespace().nth(1)?.split('.');
+    Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
+}
+
 /// Runs a command of the admin console, which admits the process's own user on its socket.
 async fn console(command: &str) -> Result<(), SqlError> {
     let mut config = tokio_postgres::Config::new();
@@ -108,6 +135,10 @@ fn settings(pooler: &Pooler, primary: SocketAddr, logins: &PoolerLogins) -> Stri
     let databases: BTreeSet<&String> = logins.values().map(|login| &login.database).collect();
     // One user's slow queries must not take all connections from the others.
     let per_user = if databases.len() < logins.len() { pool_size.div_ceil(2) } else { *pool_size };
+    let mode = match pooler.mode {
+        Mode::Transaction => "transaction",
+        Mode::Session => "session",
+    };
     let mut text = format!(
         "[databases]\n\
          * = host={} port={PORT}\n\
@@ -117,7 +148,7 @@ fn settings(pooler: &Pooler, primary: SocketAddr, logins: &PoolerLogins) -> Stri
          unix_socket_dir = {RUN_AT}\n\
          auth_type = scram-sha-256\n\
          auth_file = {RUN_AT}/{USERS}\n\
-         pool_mode = transaction\n\
+         pool_mode = {mode}\n\
          default_pool_size = {per_user}\n\
          max_db_connections = {pool_size}\n\
          max_client_conn = {max_clients}\n\

@@ -52,6 +52,14 @@ pub(crate) struct Pooler {
     pool_size: u32,
     #[arg(long)]
     max_clients: u32,
+    #[arg(long, value_enum, default_value_t = Mode::Transaction)]
+    mode: Mode,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, clap::ValueEnum)]
+enum Mode {
+    Transaction,
+    Session,
 }
 
 /// On the primary, waits briefly until no pooler has an open transaction. They stay paused while the returned session is open.
@@ -76,7 +84,7 @@ impl Pooler {
     pub(crate) async fn run(&self) -> Result<(), TaskError> {
         let mut termination =
             signal(SignalKind::terminate()).map_err(failed("handle signals in", Path::new("pilot")))?;
-        let mut bouncer = Bouncer::default();
+        let mut bouncer = Bouncer::new(self.mode).await?;
         let terminated = async {
             termination.recv().await;
             sleep(LINGER).await;
@@ -134,7 +142,9 @@ impl Pooler {
             let state = if session.rows(&is_requested).await?.is_empty() { ACTIVE } else { PAUSED };
             if state != announced {
                 if state == PAUSED {
-                    drop(timeout(PAUSE_WITHIN, bouncer.pause()).await);
+                    // In session mode, a pause waits until all clients have disconnected.
+                    let patience = if self.mode == Mode::Session { POLL_EVERY } else { PAUSE_WITHIN };
+                    drop(timeout(patience, bouncer.pause()).await);
                 }
                 session.execute(&format!("SET application_name = '{state}'")).await?;
                 // Only a server that still answers has given up its hand-over.
