@@ -9,7 +9,9 @@ use crate::pilot::state::StateDocument;
 pub(super) fn lines(state: &StateDocument, admin: &AdminView) -> Vec<(&'static str, Tone, String)> {
     let mut lines = Vec::new();
     if let Some(report) = protection::report(state, &admin.writes) {
-        if let Some(next) = report.next_backup.filter(|_| protection::at_risk(state, admin).is_some()) {
+        if let Some(next) = report.next_backup
+            && protection::at_risk(state, admin).is_some()
+        {
             let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
             let text = if next > now { format!("in {}", duration(next - now)) } else { "due".to_owned() };
             lines.push(("next backup", Tone::Plain, text));

@@ -453,7 +453,8 @@ impl<M: Machine> Agent<M> {
             health.ready.push(("rebuild".to_owned(), Err("this datacenter has not been rebuilt yet".to_owned())));
         }
         let server = inherited.or(self.launcher_status.as_ref().and_then(Server::of));
-        pulse::set_ready(server.filter(|_| health.ready.iter().all(|(_, check)| check.is_ok())));
+        let passes_checks = health.ready.iter().all(|(_, check)| check.is_ok());
+        pulse::set_ready(if passes_checks { server } else { None });
         let transfers =
             own.and_then(|member| member.report.as_deref()).is_some_and(super::consolidation::transfers_data);
         self.transfers_data.send_if_modified(|known| std::mem::replace(known, transfers) != transfers);

@@ -6,7 +6,7 @@ use driver_core::internal::health::{broken_login, server_is_full};
 use protocol::internal::health::LoginProbe;
 use std::net::IpAddr;
 
-/// The server admits one administrator beyond its limit, which may be this session.
+/// The server admits one administrator beyond its limit, which may be this connection.
 pub(super) const IS_FULL: &str = "SELECT VARIABLE_VALUE > @@max_connections FROM performance_schema.global_status \
     WHERE VARIABLE_NAME = 'Threads_connected'";
 

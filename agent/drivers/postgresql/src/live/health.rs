@@ -25,7 +25,10 @@ impl HealthDriver for Postgresql {
                 abandon_term(voter, demotion.term);
             }
             let primary = self.live.read(|voter| voter.known_primary()?.address.ip);
-            let Some(primary) = primary.filter(|_| demotion.successor.is_some()) else { return Ok(()) };
+            if demotion.successor.is_none() {
+                return Ok(());
+            }
+            let Some(primary) = primary else { return Ok(()) };
             let result = resignation::request(&self.access, primary, demotion.term).await;
             result.map_err(|error| AdminError::Failed {
                 call: "take over the primary role".to_owned(),
