@@ -200,6 +200,8 @@ async fn log_in(mongo: &Mongo, server: &Endpoint) -> Result<Session, WireError> 
     let refusal = match mongo.access.connect(server).await {
         Ok(mut client) => match client.admin(doc! { "replSetGetConfig": 1 }).await {
             Err(error) if error.has_code(code::UNAUTHORIZED) => error,
+            // A full server accepts a connection and closes it, which only the first command shows.
+            Err(error) if !client.is_usable() => return Err(error),
             // A user that exists already may lack the pilot's role.
             _ if mongo.access.credentials.is_some() && !role::is_held(&mut client).await? => {
                 WireError::Denied("the user lacks the pilot's role".to_owned())
@@ -212,7 +214,8 @@ async fn log_in(mongo: &Mongo, server: &Endpoint) -> Result<Session, WireError> 
     match mongo.access.connect_as_member(server).await {
         Ok(client) if mongo.access.key_file.is_some() => Ok(session(client, Login::Member, RETRY_LOGIN_EVERY)),
         Ok(_) | Err(WireError::Denied(_) | WireError::Server { .. }) => {
-            let client = mongo.access.open(server).await?;
+            let mut client = mongo.access.open(server).await?;
+            client.admin(doc! { "hello": 1 }).await?;
             Ok(session(client, Login::Denied(refusal.to_string()), RETRY_LOGIN_EVERY))
         }
         Err(error) => Err(error),
@@ -252,4 +255,19 @@ pub(crate) async fn compatibility(client: &mut Client) -> Result<Compatibility, 
     let mut compatibility = Compatibility::new(version, line("targetVersion"));
     compatibility.previous = line("previousVersion");
     Ok(compatibility)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Endpoint, Mongo, log_in};
+    use std::net::{Ipv4Addr, TcpListener};
+
+    #[tokio::test]
+    async fn connection_that_a_full_server_closes_is_no_session() {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let server = Endpoint::Tcp(listener.local_addr().unwrap());
+        std::thread::spawn(move || drop(listener.accept()));
+        let mongo = Mongo::new(&Default::default(), Default::default(), Default::default());
+        assert!(log_in(&mongo, &server).await.is_err());
+    }
 }
