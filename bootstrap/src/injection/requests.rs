@@ -121,7 +121,7 @@ impl Judge<'_> {
         if adds_tls && self.injection.security_is_fixed() {
             let rule =
                 "be omitted as in the earlier injection, because members with and without TLS cannot communicate";
-            self.conflict(&keys(&["--tls-secret"]), "new", rule, MIGRATE);
+            self.conflict(&keys(&[super::secure::tls_flag(self, options)]), "new", rule, MIGRATE);
         }
     }
 

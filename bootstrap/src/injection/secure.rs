@@ -29,6 +29,12 @@ pub(super) fn with_defaults(
     (options, extras)
 }
 
+/// The flag with which the user has asked for TLS.
+pub(super) fn tls_flag(judge: &Judge<'_>, options: &Options) -> &'static str {
+    let is_generated = judge.extras.secure && options.tls == Some(Generated::Certificate.name(judge.own_name()));
+    if is_generated { "--secure" } else { "--tls-secret" }
+}
+
 /// The certificate covers every Service of the input that leads to the pods.
 pub(super) fn access(judge: &Judge<'_>, facts: &Facts, options: &Options) -> Option<AccessSpec> {
     if !judge.extras.secure {

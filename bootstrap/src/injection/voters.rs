@@ -1,8 +1,8 @@
 //! What a StatefulSet needs if its members know each other by DNS name, and serve only as a majority.
 
-use super::Options;
 use super::edit::keys;
 use super::facts::{Judge, in_container, orphan_command};
+use super::{Options, secure};
 use crate::manifest::Map;
 use crate::pod;
 use crate::resource::voters::even_size_warning;
@@ -74,8 +74,10 @@ pub(crate) fn certificate(
     };
     // Shared code makes this check for a cluster that was not adopted.
     if options.adopt && judge.had_pilots && !had_certificate {
-        let rule = "be omitted as in the earlier injection, because members with it reject the others' certificates";
-        judge.conflict(&flag, "new", rule, "to add TLS, restore a backup into a new cluster");
+        let rule =
+            "be omitted as in the earlier injection, because it would require TLS of members and clients at once";
+        let remedy = "to add TLS in steps, move to the chart with `pilot adopt --values` (docs/tasks/adopt.md)";
+        judge.conflict(&keys(&[secure::tls_flag(judge, options)]), "new", rule, remedy);
     }
     judge.notes.push(format!(
         "all clients must use TLS. The certificate in Secret {} must be valid for each POD.SERVICE.NAMESPACE.svc, for server \

@@ -42,6 +42,17 @@ fn laid_out(image: &str, mount: &str, pgdata: Option<&str>) -> String {
 }
 
 #[test]
+fn secure_after_an_adoption_is_refused_under_its_own_name() {
+    let adopted = inject_file(SINGLE, "file", &running()).unwrap();
+    let text = bootstrap::manifest::print::yaml(&adopted.objects).unwrap();
+    let mut extras = Extras::default();
+    bootstrap::internal::set_secure(&mut extras, true);
+    let refusal = inject_file_with(&text, "file", &running(), &extras).unwrap_err().to_string();
+    assert!(refusal.contains("--secure") && refusal.contains("pilot adopt --values"), "{refusal}");
+    assert!(!refusal.contains("--tls-secret"), "{refusal}");
+}
+
+#[test]
 fn example_is_translated_repeatably_and_reversibly() {
     let expected = json!({
         "volume": "/var/lib/postgresql",

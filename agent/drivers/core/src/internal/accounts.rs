@@ -26,8 +26,20 @@ pub struct Grant {
 #[derive(Debug, thiserror::Error)]
 pub enum Refusal {
     /// The name is not the user's to declare.
-    #[error("the name is too long, or belongs to the server or to `authentication`: choose another")]
+    #[error("the name is too long, or belongs to the server: choose another")]
     Name,
+    /// Two Secrets would set its password.
+    #[error(
+        "a Secret in `authentication` manages this account, and its login keeps working: remove the entry, or declare a user \
+         with another name"
+    )]
+    Managed,
+    /// No grant could limit it.
+    #[error(
+        "the account is a superuser, which `access` cannot limit, and its login keeps working: remove the entry, or declare \
+         a user with another name (docs/tasks/users.md#if-your-application-is-a-superuser)"
+    )]
+    Superuser,
     /// A new password would lock out the account's clients.
     #[error(
         "it exists with another password: name a Secret with that password in `passwordSecret`, or choose another name"
@@ -72,7 +84,7 @@ pub trait PasswordDriver: Send + Sync {
 pub fn refuse_own_account(name: &str, secrets: &[Option<&Path>]) -> Result<(), AccountError> {
     for secret in secrets.iter().flatten() {
         if Credentials::read(secret)?.username == name {
-            return Err(Refusal::Name.into());
+            return Err(Refusal::Managed.into());
         }
     }
     Ok(())

@@ -218,7 +218,7 @@ async fn find_or_create_role(session: &Connection, user: &Credentials) -> Result
     let row = found.unwrap_or_default();
     let mark = row.text(1).strip_prefix(COMMENT);
     if row.flag(2) && mark.is_none() {
-        return Err(Refusal::Name.into());
+        return Err(Refusal::Superuser.into());
     }
     if row.flag(3) {
         return Err(CannotLogIn.into());
