@@ -32,9 +32,10 @@
 {{- end -}}
 {{- if has (print $name "-certificate") $generated }}{{ $generated = append $generated (print $name "-authority") }}{{ end -}}
 {{- $access := dict "database" $db.name "cluster" $name "clusterName" (.Values.clusterName | default $name) -}}
-{{- $_ := set $access "services" (empty $db.hasPrimary | ternary (list $name) (list $name (print $name "-read"))) -}}
+{{- $_ := set $access "services" (empty $db.hasPrimary | ternary (list $name) (list (include "pilotmesh.clientService" .) (print $name "-read"))) -}}
 {{- if .Values.pooler }}{{ $_ := set $access "services" (append $access.services (print $name "-pooler")) }}{{ end -}}
-{{- $_ := set $access "headlessService" (print $name "-members") -}}
+{{- with (.Values.adopted).services }}{{ $_ := set $access "services" (concat $access.services .) }}{{ end -}}
+{{- $_ := set $access "headlessService" (include "pilotmesh.serviceName" .) -}}
 {{- $_ := set $access "generated" (sortAlpha $generated) -}}
 {{- $_ := set $access "meshKeys" (empty .Values.keys | ternary (include "pilotmesh.keys" .) nil) -}}
 {{- $_ := set $access "clientTls" (eq (toString $tls.mode) "offer" | ternary nil ($tls.client).secret) -}}

@@ -20,7 +20,7 @@ tls:
   client:
     secret: {{ $db.tlsDir }}/client
 {{- end }}
-domain: {{ include "pilotmesh.name" . }}-members.{{ .Release.Namespace }}.svc
+{{ include "pilotmesh.driverLayout" . }}
 replica_set: {{ .Values.clusterName | default (include "pilotmesh.name" .) | quote }}
 {{- with .Values.settings }}
 overrides: |

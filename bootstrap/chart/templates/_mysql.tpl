@@ -18,7 +18,7 @@ tls: { client: { secret: {{ $db.tlsDir }}/client } }
 {{- if (.Values.authentication).application }}
 application: /etc/pilot/application
 {{- end }}
-domain: {{ include "pilotmesh.name" . }}-members.{{ .Release.Namespace }}.svc
+{{ include "pilotmesh.driverLayout" . }}
 {{- with .Values.settings }}
 overrides: |
   [mysqld]

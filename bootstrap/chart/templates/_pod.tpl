@@ -66,8 +66,11 @@
 {{- $pool := include "pilotmesh.firstPool" . | fromJson -}}
 metadata:
   labels:
-    {{- include "pilotmesh.podLabels" . | nindent 4 }}
+    {{- $labels := include "pilotmesh.podLabels" . }}
+    {{- with .Values.adopted }}{{ $labels = mergeOverwrite (fromYaml $labels) .selector | toYaml }}{{ end }}
+    {{- $labels | nindent 4 }}
   {{- $annotations := include "pilotmesh.transition" . | fromJson }}
+  {{- with include "pilotmesh.adoptedLayout" . }}{{ $_ := set $annotations "pilotmesh.io/adopted-layout" . }}{{ end }}
   {{- with include (printf "pilotmesh.%s.settingsDigest" $db.family) . }}{{ $_ := set $annotations "pilotmesh.io/settings" . }}{{ end }}
   {{- with $annotations }}
   annotations:
@@ -174,7 +177,7 @@ spec:
         {{- with and $db.tlsDir (include "pilotmesh.secretMounts" .) }}
         {{- . | trim | nindent 8 }}
         {{- end }}
-        - { name: data, mountPath: {{ $db.dataDir }} }
+        - {{ include "pilotmesh.dataMount" (list . $db) }}
         - { name: tmp, mountPath: /tmp }
         {{- with ($db.rendering).socketDir }}
         - { name: tmp, mountPath: {{ . }} }

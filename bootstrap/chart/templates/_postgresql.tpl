@@ -10,7 +10,7 @@
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
 volume: {{ $db.dataDir }}
 config: /var/run/pilot/config
-domain: {{ include "pilotmesh.name" . }}-members.{{ .Release.Namespace }}.svc
+{{ include "pilotmesh.driverLayout" . }}
 credentials: /etc/pilot/credentials
 superuser: /etc/pilot/superuser
 {{- if (.Values.authentication).application }}

@@ -4,7 +4,7 @@
 {{- fail "binding.credentialsSecret must be set with authentication: name the Secret with the applications' username and password" -}}
 {{- end -}}
 {{- $name := printf "%s-binding" (include "pilotmesh.name" .) -}}
-{{- $host := printf "%s.%s.svc" (include "pilotmesh.name" .) .Release.Namespace -}}
+{{- $host := printf "%s.%s.svc" (include "pilotmesh.clientService" .) .Release.Namespace -}}
 {{- $tls := (.Values.tls).client -}}
 # How applications connect, in the Service Binding format. A Job adds the credentials and the CA certificate.
 apiVersion: v1
@@ -23,7 +23,7 @@ stringData:
   ssl: {{ empty $tls | not | quote }}
   {{- $addresses := list }}
   {{- range until (int .Values.members) }}
-  {{- $addresses = append $addresses (printf "%s-%d.%[1]s-members.%[3]s.svc:%[4]v" (include "pilotmesh.name" $) . $.Release.Namespace $db.clientPort.number) }}
+  {{- $addresses = append $addresses (printf "%s-%d.%s.%s.svc:%v" (include "pilotmesh.name" $) . (include "pilotmesh.serviceName" $) $.Release.Namespace $db.clientPort.number) }}
   {{- end }}
   {{- if ($db.rendering).clusterParameter }}
   {{- $cluster := .Values.clusterName | default (include "pilotmesh.name" .) }}

@@ -15,9 +15,9 @@
 {{- range dig "spec" "volumeClaimTemplates" list (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
 {{- $now := .spec.resources.requests.storage -}}
 {{- $growth := sub (include "pilotmesh.bytes" $size) (include "pilotmesh.bytes" $now) -}}
-{{- if and (eq .metadata.name "data") $growth -}}
+{{- if and (eq .metadata.name (include "pilotmesh.claimTemplate" $)) $growth -}}
 {{- /* A lower size withdraws an expansion that has not happened. */ -}}
-{{- $claim := lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-0" $name) -}}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "%s-%s-0" .metadata.name $name) -}}
 {{- $requested := dig "spec" "resources" "requests" "storage" $now $claim -}}
 {{- if and (lt $growth 0) (lt (include "pilotmesh.bytes" $size | int64) (include "pilotmesh.bytes" $requested | int64)) -}}
 {{- fail (printf "storage.size is %v but volumes cannot shrink: set it to %v or more" $size $requested) -}}

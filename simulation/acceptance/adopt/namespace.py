@@ -22,6 +22,7 @@ class Namespace:
     def __init__(self, name: str, directory: Path) -> None:
         self.name = name
         self.directory = directory
+        self.container = "server"
         self.written: list[str] = []
         self.kubeconfig = directory / "kubeconfig"
         create_namespace(name, self.kubeconfig)
@@ -81,7 +82,7 @@ class Namespace:
         return {(one["kind"], one["metadata"]["name"]): one.get("spec") for one in objects}
 
     def inside(self, command: str) -> str:
-        return f"kubectl exec service/orders -c server -- {command}"
+        return f"kubectl exec service/orders -c {self.container} -- {command}"
 
     def query(self, statement: str) -> str:
         arguments = statement if self.server.image == ETCD.image else shlex.quote(statement)

@@ -40,6 +40,7 @@ fn group(kind: &str) -> &'static str {
         "Role" | "RoleBinding" => "rbac.authorization.k8s.io",
         "Lease" => "coordination.k8s.io",
         "NetworkPolicy" => "networking.k8s.io",
+        "PodDisruptionBudget" => "policy",
         _ => "",
     }
 }

@@ -23,6 +23,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 mod undo;
+mod values;
 mod warnings;
 
 use super::cluster::KubeArgs;
@@ -49,6 +50,7 @@ Examples:
   pilot adopt -n shop orders --image IMAGE > orders.yaml   show the plan, ask, adopt, and print the manifests
   pilot adopt -n shop orders > orders.yaml                 resume after an interruption
   pilot adopt -n shop orders --undo                        restore the original workload, with the current data
+  pilot adopt -n shop orders --values > values.yaml        print the Helm values of the adopted server
 
 It needs kubectl. The plan and the progress go to standard error.")]
 pub(super) struct AdoptArgs {
@@ -57,12 +59,16 @@ pub(super) struct AdoptArgs {
     name: String,
     #[command(flatten)]
     kube: KubeArgs,
-    /// The pilot image. Required, except to resume or undo.
+    /// The pilot image. Required, except to resume, undo or print values.
     #[arg(long, env = "PILOT_IMAGE", value_name = "IMAGE")]
     image: Option<String>,
     /// Restore the original workload, after a complete or an interrupted adoption.
     #[arg(long)]
     undo: bool,
+    /// Print the Helm values with which the chart takes over the adopted server. Changes nothing. With passwords, it needs
+    /// --superuser-secret.
+    #[arg(long, conflicts_with_all = ["undo", "file", "credentials_secret", "tls_secret"])]
+    values: bool,
     /// Run the checks, and print the plan and the manifests. Changes nothing.
     #[arg(long)]
     dry_run: bool,
@@ -159,6 +165,9 @@ pub(super) async fn run(args: AdoptArgs) -> anyhow::Result<u8> {
         crate::runtime::api::client_of_a_person(args.kube.kubeconfig.as_deref(), args.kube.context.as_deref());
     let (client, default) = connection.await?;
     let api = Api { client, namespace: namespace.map_or(default, str::to_owned) };
+    if args.values {
+        return values::run(&api, &args).await;
+    }
 
     let key = Key::new(SECRET, &journal::name_for(name));
     let mut stored = Objects::default();
@@ -250,6 +259,7 @@ async fn resume(api: &Api, journal: Journal) -> anyhow::Result<Journal> {
              Secret if you have removed that cluster",
             journal.key()
         );
+        undo::check_not_on_chart(&journal, &seen)?;
         undo::check_not_reapplied(&journal, &seen)?;
         eprintln!("These are the manifests as of the adoption: check `replicas` and the images before you apply them.");
         return Ok(journal);

@@ -12,6 +12,8 @@ pub(super) enum Refusal {
     NotFound(String),
     #[error("{0} has pilots already: to change them, use `pilot inject`")]
     HasPilots(Key),
+    #[error("{0} has moved to the Helm chart, so the adoption's manifests no longer apply: change its values instead")]
+    OnChart(Key),
     #[error("{0} belongs to {1}, which would restore or delete it: leave it running, and {2}")]
     Owned(Key, String, &'static str),
     #[error(

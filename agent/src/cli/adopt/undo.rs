@@ -9,7 +9,7 @@ use super::object::{
 };
 use super::plan::bound_spec;
 use super::refusal::Refusal;
-use super::{placeholder, running, services};
+use super::{placeholder, running, services, values};
 use crate::cli::cluster::owns;
 use crate::cli::objects::name_of;
 use bootstrap::names;
@@ -23,6 +23,7 @@ const CLAIM_ANNOTATIONS: [&str; 3] = ["pilotmesh.io/cluster", "pilotmesh.io/iden
 
 /// `seen` has the namespace's workloads, pods, PVCs and Services, and the cluster state.
 pub(super) fn plan(adoption: &Journal, seen: &Objects) -> Result<Journal, Refusal> {
+    check_not_on_chart(adoption, seen)?;
     check(adoption, seen)?;
     check_not_reapplied(adoption, seen)?;
     check_sole_user(adoption, seen)?;
@@ -58,6 +59,14 @@ pub(super) fn plan(adoption: &Journal, seen: &Objects) -> Result<Journal, Refusa
     steps.extend(reverts);
     steps.push(Step::Delete(created));
     Ok(Journal { manifests, is_undo: true, steps, done: 0, ..adoption.clone() })
+}
+
+/// The saved manifests know nothing of a release's objects, certificates and users.
+pub(super) fn check_not_on_chart(adoption: &Journal, seen: &Objects) -> Result<(), Refusal> {
+    match seen.get(SET, adoption.name()).filter(|set| values::cluster::is_on_chart(set)) {
+        Some(set) => Err(Refusal::OnChart(Key::of(set))),
+        None => Ok(()),
+    }
 }
 
 fn check(adoption: &Journal, seen: &Objects) -> Result<(), Refusal> {

@@ -16,12 +16,13 @@ use clap::Args;
 use protocol::primary::{ROLE_LABEL, RoleLabel};
 use serde_json::Value;
 use std::io::{IsTerminal, Read, Write};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
 const HEARTBEAT_EVERY: Duration = Duration::from_secs(5);
 const REPORT_EVERY: Duration = Duration::from_secs(15);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Args)]
 #[command(after_help = "\
@@ -65,7 +66,10 @@ enum ConnectError {
     NotReady(String),
     #[error("the user {0:?} is not declared in `users`: to log in as another, name its Secret with --secret")]
     Undeclared(String),
-    #[error("the cluster has no administrator's Secret: name one with a `username` and `password` with --secret")]
+    #[error(
+        "the cluster has no administrator's Secret: create one with the entries `username` and `password`, and pass it as \
+         --secret. An adopted server gets one when it moves to the chart (docs/tasks/adopt.md#move-to-the-helm-chart)"
+    )]
     NoAdministrator,
     #[error("pod {0} started with a pilot that lacks this command: restart the members (docs/tasks/restart.md)")]
     OldLauncher(String),
@@ -74,6 +78,28 @@ enum ConnectError {
 }
 
 pub(super) async fn run(args: ConnectArgs) -> anyhow::Result<u8> {
+    let output = session(args, Stdio::inherit(), Stdio::inherit()).await?;
+    Ok(container::exit_code(output.status.code()))
+}
+
+/// What a statement prints on the primary, with this Secret's login. The client's errors go to standard error.
+pub(super) async fn query(kube: &KubeArgs, cluster: &str, secret: &str, statement: &str) -> anyhow::Result<String> {
+    let args = ConnectArgs {
+        cluster: Some(cluster.to_owned()),
+        kube: kube.clone(),
+        replica: false,
+        user: None,
+        secret: Some(secret.to_owned()),
+        database: None,
+        command: Some(statement.to_owned()),
+        timeout: QUERY_TIMEOUT,
+        arguments: Vec::new(),
+    };
+    let output = session(args, Stdio::null(), Stdio::piped()).await?;
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+async fn session(args: ConnectArgs, input: Stdio, output: Stdio) -> anyhow::Result<Output> {
     let cluster = Cluster::connect(&args.kube, args.cluster.as_deref()).await.map_err(Error::msg)?;
     let secrets = cluster.secrets().await.map_err(Error::msg)?;
     let pod = await_member(&args, &cluster, secrets.profile.has_primary).await?;
@@ -92,10 +118,10 @@ pub(super) async fn run(args: ConnectArgs) -> anyhow::Result<u8> {
     };
     let mut heartbeat = deliver(exec("prepare", false), &program, name_of(&pod))?;
     let is_interactive = args.command.is_none() && std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
-    let status = exec("run", is_interactive).status();
+    let result = exec("run", is_interactive).stdin(input).stdout(output).stderr(Stdio::inherit()).output();
     heartbeat.kill()?;
     heartbeat.wait()?;
-    Ok(container::exit_code(status?.code()))
+    Ok(result?)
 }
 
 /// Polls until `find` has a result, and shows progress.

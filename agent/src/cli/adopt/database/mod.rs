@@ -9,10 +9,14 @@ use super::object::Objects;
 use super::plan::Plan;
 use bootstrap::internal::Survey;
 use futures_util::future::BoxFuture;
+use serde_json::Value;
 use std::net::SocketAddr;
 
 const ALL: [&Tasks; 3] = [&mongodb::TASKS, &mysql::TASKS, &postgresql::TASKS];
 const CLUSTERS: [&Members; 2] = [&etcd::MEMBERS, &mongodb::MEMBERS];
+
+/// The line that a [`superuser_check`] prints for a superuser.
+pub(super) const IS_SUPERUSER: &str = "granted";
 
 /// How a running server is compared with the plan.
 #[derive(Clone, Copy)]
@@ -47,6 +51,8 @@ pub(super) struct Tasks {
     check: &'static str,
     /// The functions that `prelude.sh` calls.
     pub(super) script: &'static str,
+    /// A statement for `pilot connect`, which prints [`IS_SUPERUSER`] if the login is one.
+    superuser_check: &'static str,
     /// Present if the tasks apply only to a standalone server, which they convert.
     pub(super) replication: Option<Replication>,
 }
@@ -72,6 +78,12 @@ impl Tasks {
 pub(super) fn tasks(survey: &Survey) -> Option<&'static Tasks> {
     let tasks = ALL.into_iter().find(|tasks| tasks.database == survey.profile.name)?;
     (tasks.replication.is_some() == survey.needs.replication).then_some(tasks)
+}
+
+/// There is one for each database whose adopted StatefulSet can move to the chart.
+pub(super) fn superuser_check(set: &Value) -> Option<&'static str> {
+    let name = bootstrap::database::of_stateful_set(set).name;
+    ALL.into_iter().find(|tasks| tasks.database == name).map(|tasks| tasks.superuser_check)
 }
 
 pub(super) fn members(survey: &Survey) -> Option<&'static Members> {

@@ -1,3 +1,4 @@
+mod values;
 mod world;
 
 use super::convert::Request;

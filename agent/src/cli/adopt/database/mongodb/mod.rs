@@ -13,6 +13,8 @@ pub(super) const TASKS: Tasks = Tasks {
     database: "mongodb",
     check: include_str!("check.sh"),
     script: include_str!("tasks.sh"),
+    superuser_check: "db.runCommand({ connectionStatus: 1 }).authInfo.authenticatedUserRoles\
+                      .some(({ role, db }) => role == 'root' && db == 'admin') ? 'granted' : 'denied'",
     replication: Some(Replication {
         name_flag: "--replSet",
         key_flag: "--keyFile",
