@@ -99,6 +99,24 @@ async fn backup_completes_without_conditional_writes_and_keeps_an_existing_marke
 }
 
 #[tokio::test]
+async fn only_a_lasting_refusal_of_conditional_writes_is_remembered() {
+    for (status, code, tries_again) in [(501, "NotImplemented", false), (400, "RequestTimeout", true)] {
+        let tried = Arc::new(AtomicBool::new(false));
+        let seen = tried.clone();
+        let (site, _) = model(S3, move |request| {
+            request.header("if-none-match")?;
+            seen.store(true, Ordering::Relaxed);
+            Some(error(status, code, ""))
+        });
+        site.back_up("1").await.unwrap();
+        assert!(tried.swap(false, Ordering::Relaxed));
+        site.back_up("2").await.unwrap();
+        assert_eq!(tried.load(Ordering::Relaxed), tries_again, "{code}");
+        assert_eq!(site.read("2").await.unwrap(), b"first");
+    }
+}
+
+#[tokio::test]
 async fn backup_is_deleted_on_a_server_without_bulk_deletes() {
     let (site, _) = model(S3, |request| (request.method == "POST").then(|| error(405, "MethodNotAllowed", "")));
     site.use_every_operation().await;

@@ -75,6 +75,12 @@ pub(super) fn is_unsupported(error: &object_store::Error) -> bool {
     ["501 Not Implemented", "400 Bad Request", "405 Method Not Allowed"].iter().any(|text| cause.contains(text))
 }
 
+/// Whether the server will refuse such a request again. S3 also answers 400 to a slow upload or an expired token.
+pub(super) fn is_not_implemented(error: &object_store::Error) -> bool {
+    let cause = cause(error);
+    ["501 Not Implemented", "<Code>NotImplemented</Code>"].iter().any(|text| cause.contains(text))
+}
+
 pub(super) fn failure(doing: &str, destination: &Destination, error: &object_store::Error) -> Failure {
     let cause = cause(error);
     // A server's answer is XML, and a failed listing has no error variant of its own.

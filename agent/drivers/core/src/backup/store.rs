@@ -18,7 +18,9 @@ use object_store::{
     RetryConfig,
 };
 use protocol::backup::Failure;
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 /// The largest object that is read, in bytes.
@@ -47,6 +49,8 @@ pub(super) struct Store {
     /// The same S3 bucket, for a server that has no request to delete several objects.
     with_single_deletes: Option<Box<dyn ObjectStore>>,
     tiers: Tiers,
+    /// The endpoint and the destination.
+    address: String,
     pub(super) destination: Destination,
 }
 
@@ -134,7 +138,8 @@ impl Store {
         };
         // Amazon accepts the header on every bucket.
         let sends_checksum = AtomicBool::new(endpoint.is_none());
-        Ok(Self { objects, with_checksum, sends_checksum, with_single_deletes, tiers, destination })
+        let address = format!("{} {destination}", endpoint.unwrap_or_default());
+        Ok(Self { objects, with_checksum, sends_checksum, with_single_deletes, tiers, address, destination })
     }
 
     /// An object's content, or `None` if it does not exist.
@@ -192,6 +197,10 @@ impl Store {
     /// Writes an object unless it exists. Without conditional writes or hard links this is not atomic, so all writers of a
     /// key must have the same content.
     pub(super) async fn create(&self, key: &str, content: Vec<u8>) -> Result<()> {
+        if without_conditional_writes().contains(&self.address) {
+            let exists = self.begin_get(key).await?.is_some();
+            return if exists { Ok(()) } else { self.put(key, content).await };
+        }
         let content = PutPayload::from(content);
         let Err(error) = self.write(key, content.clone(), PutMode::Create.into()).await else { return Ok(()) };
         // The library also reports S3's 409 as "exists", though it means "try again".
@@ -199,7 +208,11 @@ impl Store {
             return Ok(());
         }
         if self.destination.provider == Provider::Folder || remedy::is_unsupported(&error) {
-            return self.write(key, content, PutOptions::default()).await.map_err(self.failure("write to"));
+            self.write(key, content, PutOptions::default()).await.map_err(self.failure("write to"))?;
+            if remedy::is_not_implemented(&error) {
+                without_conditional_writes().insert(self.address.clone());
+            }
+            return Ok(());
         }
         Err(self.failure("write to")(error))
     }
@@ -320,6 +333,13 @@ impl Store {
     fn failure(&self, doing: &'static str) -> impl Fn(Error) -> Failure {
         move |error| remedy::failure(doing, &self.destination, &error)
     }
+}
+
+/// The addresses of the stores that have refused a conditional write, which costs five uploads each time. This outlives a
+/// [`Store`], because the archiver opens a new one every minute.
+fn without_conditional_writes() -> MutexGuard<'static, BTreeSet<String>> {
+    static ADDRESSES: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    ADDRESSES.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn name_of(object: &ObjectMeta) -> &str {
