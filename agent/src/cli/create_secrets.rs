@@ -9,6 +9,7 @@ use crate::runtime::api;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bootstrap::internal::{AccessSpec, Generated, PoolerLogins, security};
 use clap::Args;
+use std::path::PathBuf;
 use std::time::SystemTime;
 
 #[derive(Debug, Args)]
@@ -18,6 +19,9 @@ pub(super) struct CreateSecretsArgs {
     /// The cluster's namespace.
     #[arg(long, env = "POD_NAMESPACE")]
     namespace: String,
+    /// A kubeconfig file. Default: the pod's ServiceAccount.
+    #[arg(long, value_name = "FILE")]
+    kubeconfig: Option<PathBuf>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -33,7 +37,7 @@ struct LockedOut {
 pub(super) async fn run(args: CreateSecretsArgs) -> anyhow::Result<u8> {
     super::logs(false).map_err(anyhow::Error::msg)?;
     let spec: AccessSpec = serde_json::from_str(&args.spec)?;
-    let client = api::client(None).await?;
+    let client = api::client(args.kubeconfig.as_deref()).await?;
     let secrets = Secrets::new(&client, &args.namespace, spec, IfMissing::Create)?;
     create_logins(&client, &secrets).await?;
     if secrets.spec.generates(Generated::Certificate) {

@@ -19,6 +19,9 @@ use std::time::Duration;
 
 const PUSH: &str = "push";
 const PLAIN_HTTP: &str = "plain-http";
+const AZURE_DOMAINS: [&str; 3] = [".azurecr.io", ".azurecr.cn", ".azurecr.us"];
+/// Azure's registry takes the token of `az acr login` as this user's password.
+const AZURE_TOKEN_USER: &str = "00000000-0000-0000-0000-000000000000";
 
 /// Adds the flags to `pilot image`, whose released type cannot grow.
 pub(super) fn add_flags(image: Command) -> Command {
@@ -102,11 +105,7 @@ fn stored_login(registry: &str) -> anyhow::Result<RegistryAuth> {
     let server = if registry == "docker.io" { "https://index.docker.io/v1/" } else { registry };
     match docker_credential::get_credential(server).or_else(|_| docker_credential::get_podman_credential(server)) {
         Ok(DockerCredential::UsernamePassword(name, password)) => Ok(RegistryAuth::Basic(name, password)),
-        Ok(DockerCredential::IdentityToken(_)) => {
-            anyhow::bail!(
-                "the login for {registry} is an identity token: log in with a user name and a password or access token"
-            )
-        }
+        Ok(DockerCredential::IdentityToken(token)) => token_login(registry, token),
         Err(error) => {
             if matches!(
                 error,
@@ -116,5 +115,25 @@ fn stored_login(registry: &str) -> anyhow::Result<RegistryAuth> {
             }
             Ok(RegistryAuth::Anonymous)
         }
+    }
+}
+
+fn token_login(registry: &str, token: String) -> anyhow::Result<RegistryAuth> {
+    anyhow::ensure!(
+        AZURE_DOMAINS.iter().any(|domain| registry.ends_with(domain)),
+        "the login for {registry} is an identity token: log in with a user name and a password or access token"
+    );
+    Ok(RegistryAuth::Basic(AZURE_TOKEN_USER.to_owned(), token))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn identity_token_is_a_password_only_on_azure() {
+        let login = token_login("shop.azurecr.io", "token".to_owned()).unwrap();
+        assert!(matches!(login, RegistryAuth::Basic(user, secret) if user == AZURE_TOKEN_USER && secret == "token"));
+        assert!(token_login("registry.example", "token".to_owned()).is_err());
     }
 }
