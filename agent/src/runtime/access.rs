@@ -70,6 +70,7 @@ struct Shared {
     conditions: watch::Sender<BTreeMap<String, String>>,
     /// For each database of an import, whether it is open.
     imported: watch::Sender<BTreeMap<String, bool>>,
+    copies_import: watch::Sender<bool>,
     /// Two passes at once would conflict.
     users_turn: tokio::sync::Mutex<()>,
 }
@@ -93,6 +94,7 @@ impl AccessTasks {
             member: watch::Sender::default(),
             conditions: watch::Sender::default(),
             imported: watch::Sender::default(),
+            copies_import: watch::Sender::default(),
             users_turn: tokio::sync::Mutex::default(),
         });
         let mut tasks = JoinSet::new();
@@ -101,6 +103,11 @@ impl AccessTasks {
         tasks.spawn_on(keep_users(shared.clone()), runtime);
         tasks.spawn_on(keep_password(shared.clone(), AdminPassword::new(&settings.state_dir), keys), runtime);
         Self { shared, _tasks: tasks }
+    }
+
+    /// Whether this pod copies or compares an import's data.
+    pub(super) fn copies_import(&self) -> bool {
+        *self.shared.copies_import.borrow()
     }
 
     /// Takes the result of a probe, and adds the tasks' conditions to it.

@@ -1,6 +1,7 @@
 //! Keeps Karpenter from evicting a member that is not ready because it transfers data. The disruption budget protects only
-//! ready pods.
+//! ready pods, and would let an import lose its copy.
 
+use driver_core::internal::import::{Import, Step};
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Patch, PatchParams};
 use protocol::database::DatabasePhase;
@@ -26,6 +27,11 @@ pub(super) fn transfers_data(report: &Report) -> bool {
         || report.jobs.own.as_ref().is_some_and(|own| {
             JobType::decode(own.kind, &own.job) == JobType::Rebuild && own.state == JobState::Running
         })
+}
+
+/// Whether this pod runs a long step of the import, which an eviction would start over.
+pub(super) fn copies_import(import: &Import, pod: &str) -> bool {
+    import.worker == pod && matches!(import.step, Step::Copy | Step::Compare)
 }
 
 /// Annotates the pod while the returned channel holds `true`.
@@ -78,6 +84,14 @@ fn changes(annotations: &BTreeMap<String, String>, transfers: bool) -> Option<Va
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn import_protects_only_its_worker_during_the_copy() {
+        let at = |step| Import { step, worker: "orders-0".to_owned(), ..Import::default() };
+        assert!(copies_import(&at(Step::Copy), "orders-0"));
+        assert!(!copies_import(&at(Step::Copy), "orders-1"));
+        assert!(!copies_import(&at(Step::Ready), "orders-0"));
+    }
 
     #[test]
     fn only_the_pilots_own_annotation_is_removed() {

@@ -455,8 +455,8 @@ impl<M: Machine> Agent<M> {
         let server = inherited.or(self.launcher_status.as_ref().and_then(Server::of));
         let passes_checks = health.ready.iter().all(|(_, check)| check.is_ok());
         pulse::set_ready(if passes_checks { server } else { None });
-        let transfers =
-            own.and_then(|member| member.report.as_deref()).is_some_and(super::consolidation::transfers_data);
+        let transfers = self.access.copies_import()
+            || own.and_then(|member| member.report.as_deref()).is_some_and(super::consolidation::transfers_data);
         self.transfers_data.send_if_modified(|known| std::mem::replace(known, transfers) != transfers);
         self.archive.follow(&state, self.last_admin_report.as_ref().and_then(|report| report.role));
         let mut admin = self.pilot.admin_reports(self.now());

@@ -3,6 +3,7 @@
 use super::{READ_FILES_EVERY, Shared, origin};
 use crate::access::import::{ImportStore, StateError, source};
 use crate::access::secrets::Secrets;
+use crate::runtime::consolidation::copies_import;
 use crate::runtime::member::ThroughLauncher;
 use crate::runtime::vitals::Recorder;
 use bootstrap::internal::SourceServer;
@@ -63,6 +64,7 @@ impl Task<'_> {
     }
 
     fn publish(&mut self, import: &Import) {
+        self.shared.copies_import.send_replace(copies_import(import, &self.shared.pod));
         if self.cluster.as_ref() == Some(&import.cluster) {
             self.recorder.record(Measurement::Import(Some(import.report())));
             self.is_active = !import.is_at_rest();
@@ -84,6 +86,7 @@ impl Task<'_> {
         let wanted = secrets.as_ref().and_then(|secrets| secrets.spec.follow.as_ref());
         let (Some(secrets), Some(wanted)) = (&secrets, wanted) else {
             self.recorder.record(Measurement::Import(None));
+            self.shared.copies_import.send_replace(false);
             let is_abandoned = self.is_active && member.borrow().is_primary;
             self.is_active = is_abandoned;
             self.raise(is_abandoned.then(|| (IMPORT_BLOCKED, REMOVED.to_owned())));
@@ -109,6 +112,7 @@ impl Task<'_> {
             }
         } else {
             self.recorder.record(Measurement::Import(None));
+            self.shared.copies_import.send_replace(false);
         }
         // Either way, the next pass looks again.
         let _ = tokio::time::timeout(READ_FILES_EVERY, member.changed()).await;
