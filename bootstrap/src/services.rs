@@ -1,6 +1,6 @@
 //! The Services and the PodDisruptionBudget of a cluster.
 
-use crate::manifest::tree::{Map, list, map};
+use crate::manifest::tree::{Map, Value, list, map};
 use crate::names;
 use crate::pod::{GOSSIP_PORT, HTTP_PORT, STREAM_PORT};
 use crate::profile::Profile;
@@ -76,6 +76,15 @@ pub fn all_objects(profile: &Profile, set: &str, namespace: Option<&String>) -> 
         objects.push((owned, service.about("The read Service. It routes to the secondaries that have caught up.")));
     }
     objects
+}
+
+/// Marks a Service's port `http` as encrypted. A service mesh would go by the name, and read TLS as plain HTTP.
+pub(crate) fn declare_https(service: &mut Map) {
+    let ports = service.get_mut("spec").and_then(Value::map_mut).and_then(|spec| spec.get_mut("ports"));
+    let Some(Value::List(ports)) = ports else { return };
+    for port in ports.iter_mut().filter(|port| port.name() == Some("http")).filter_map(Value::map_mut) {
+        port.set("appProtocol", "https");
+    }
 }
 
 fn metadata(profile: &Profile, set: &str, namespace: Option<&String>, owned: &Owned) -> Map {

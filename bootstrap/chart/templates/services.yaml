@@ -1,4 +1,6 @@
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
+{{- /* A service mesh would go by the port's name, and read TLS as plain HTTP. */ -}}
+{{- $isHttps := and (eq $db.clientPort.name "http") (.Values.tls).client -}}
 # The headless Service. Pilots use it to find each other before any pod is ready.
 apiVersion: v1
 kind: Service
@@ -14,6 +16,9 @@ spec:
   ports:
     - name: {{ $db.clientPort.name }}
       port: {{ $db.clientPort.number }}
+      {{- if $isHttps }}
+      appProtocol: https
+      {{- end }}
     - name: pilot
       port: 7300
     # A service mesh passes only the ports that a Service declares.
@@ -50,6 +55,9 @@ spec:
     - name: {{ $db.clientPort.name }}
       port: {{ $db.clientPort.number }}
       targetPort: {{ $db.clientPort.name }}
+      {{- if $isHttps }}
+      appProtocol: https
+      {{- end }}
 {{- if $db.hasPrimary }}
 ---
 # The read Service. It routes to the secondaries that have caught up.

@@ -136,6 +136,9 @@ fn objects(cluster: &Cluster, document: Option<Document>) -> Result<Vec<Map>, Pr
             .into_iter()
             .map(|(_, object)| object),
     );
+    if render.parts().client_tls.is_some() {
+        objects.iter_mut().for_each(services::declare_https);
+    }
     objects.push(render.network());
     let set = render.set()?;
     let access = render.access();

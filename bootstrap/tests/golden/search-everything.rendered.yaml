@@ -224,6 +224,7 @@ spec:
   ports:
     - name: http
       port: 9200
+      appProtocol: https
     - name: pilot
       port: 7300
     - name: transport
@@ -254,6 +255,7 @@ spec:
     - name: http
       port: 9200
       targetPort: http
+      appProtocol: https
 ---
 # Allows one eviction at a time. A pod that is not ready can always be evicted.
 apiVersion: policy/v1
