@@ -10,6 +10,7 @@ pub use crate::access::{
 pub use crate::inject::survey::{Survey, survey};
 pub use crate::injection::AdoptionNeeds;
 pub use crate::profile::security::Security;
+pub use crate::values::{ChartValues, CheckedValues, ValuesError};
 
 use crate::backup::Backup;
 use crate::injection::Extras;

@@ -13,7 +13,7 @@
 //! | `resource` | Reading and rendering a cluster resource, and the traits `Resource` and `DatabaseSpec`. |
 //! | `injection` | Adding pilots to one StatefulSet, and the trait `Injection`. |
 //! | [`database`] | Each database's implementation of those traits, and their registry. |
-//! | [`cluster`], [`inject`], [`owned`], [`rbac`], [`chart`], `unprofiled` | The public functions that look a database up. |
+//! | [`cluster`], [`inject`], [`owned`], [`rbac`], [`chart`], `unprofiled`, `values` | The public functions that look a database up. |
 //! | `internal` | Unstable items for our other crates. |
 
 mod access;
@@ -45,5 +45,6 @@ pub mod ring;
 mod services;
 mod setup;
 mod unprofiled;
+mod values;
 
 pub use database::cassandra;

@@ -11,6 +11,7 @@ use super::{Done, USAGE, say};
 use bootstrap::cluster::{self, Cluster, Loaded};
 use bootstrap::database::{self, Profile};
 use bootstrap::inject::{Companions, Extras, Options, component, derives_settings, inject_file_with, remove_file};
+use bootstrap::internal::{ChartValues, CheckedValues};
 use bootstrap::manifest::read::MAX_FILE_BYTES;
 use bootstrap::manifest::{Map, Value, print};
 use bootstrap::pod::Sidecar;
@@ -69,7 +70,8 @@ pub struct CrdArgs {
 /// `pilot render`.
 #[derive(Debug, Args)]
 pub struct RenderArgs {
-    /// The file with the cluster resource, of any kind that `pilot crd` defines; `-` reads standard input.
+    /// The file with the cluster resource, of any kind that `pilot crd` defines; `-` reads standard input. A file of Helm
+    /// values is only checked.
     #[arg(short, long, value_name = "FILE", required_unless_present = "schema")]
     pub file: Option<String>,
     /// Also print a Job that creates the mesh key in the cluster, so that nothing is left to do by hand.
@@ -315,11 +317,24 @@ pub fn crd(args: &CrdArgs) -> Result<Told, String> {
     Ok(Told { out, remarks: Vec::new() })
 }
 
+fn check_values(values: ChartValues, source: &str) -> Result<Told, String> {
+    let CheckedValues { profile, warnings: mut remarks } = values.check().map_err(|error| error.to_string())?;
+    remarks.push(format!("{source} has valid Helm values for {}. `helm template` prints the manifests", profile.title));
+    Ok(Told { out: String::new(), remarks })
+}
+
 pub(super) fn run_render(args: RenderArgs) -> Result<Told, String> {
     match args.file {
         Some(file) => {
             let (text, source) = read(&file)?;
-            render_objects(&text, &source, args.document, args.output, args.all)
+            match ChartValues::read(&text, &source) {
+                Some(_) if args.all || args.document.is_some() => Err(format!(
+                    "{source} has no `kind`. To check it as Helm values, leave out --all and --document. To get \
+                     manifests, put the values under the `spec` of a cluster resource"
+                )),
+                Some(values) => check_values(values, &source),
+                None => render_objects(&text, &source, args.document, args.output, args.all),
+            }
         }
         None => {
             let profile = args.database.as_deref().and_then(database::named).unwrap_or(database::DEFAULT);

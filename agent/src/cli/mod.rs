@@ -131,7 +131,7 @@ pub enum Command {
     /// Write the mesh key or the Service Binding Secret. Jobs in the rendered manifests run this.
     #[command(subcommand)]
     Setup(setup::SetupCommand),
-    /// Print the Kubernetes manifests for a cluster resource in a file, ready for `kubectl apply`.
+    /// Print the Kubernetes manifests for a cluster resource in a file, ready for `kubectl apply`, or check Helm values.
     Render(deploy::RenderArgs),
     /// Add pilots to an existing StatefulSet manifest, or remove them.
     #[command(arg(deploy::pool_flag()), arg(deploy::secure_flag()), args(deploy::ring::flags()))]

@@ -110,6 +110,10 @@ rules:
     risky: []
     directories: ""
     sizes: []
+    reservedUsers: ""
+    hasOneOwner: false
+    connections: null
+    needsImageUser: false
   writtenPaths: null
   jvmVariable: JVM_OPTS
   backupPlugins: []

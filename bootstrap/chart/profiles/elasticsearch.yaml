@@ -156,6 +156,10 @@ rules:
     risky: []
     directories: ""
     sizes: []
+    reservedUsers: ""
+    hasOneOwner: false
+    connections: null
+    needsImageUser: false
   writtenPaths: >-
     /usr/share/(open|elastic)search/config(/(opensearch-security(/(internal_users|roles|roles_mapping)\.yml)?|users|users_roles|roles\.yml|unicast_hosts\.txt))?/?
   jvmVariable: ES_JAVA_OPTS

@@ -115,6 +115,10 @@ rules:
       unit: 1
       of: volume
       percent: 50
+    reservedUsers: ""
+    hasOneOwner: false
+    connections: null
+    needsImageUser: false
   writtenPaths: null
   jvmVariable: ""
   backupPlugins: []

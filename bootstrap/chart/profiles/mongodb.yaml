@@ -148,6 +148,10 @@ rules:
       unit: 1048576
       of: volume
       percent: 50
+    reservedUsers: ""
+    hasOneOwner: false
+    connections: null
+    needsImageUser: false
   writtenPaths: null
   jvmVariable: ""
   backupPlugins: []

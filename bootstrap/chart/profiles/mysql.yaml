@@ -219,6 +219,10 @@ rules:
       unit: 1
       of: volume
       percent: 50
+    reservedUsers: root|(mysql\.|pilotmesh_(replication|private|local)).*
+    hasOneOwner: false
+    connections: null
+    needsImageUser: false
   writtenPaths: null
   jvmVariable: ""
   backupPlugins: []

@@ -152,6 +152,10 @@ rules:
     risky: []
     directories: ""
     sizes: []
+    reservedUsers: ""
+    hasOneOwner: false
+    connections: null
+    needsImageUser: true
   writtenPaths: >-
     /usr/share/(open|elastic)search/config(/(opensearch-security(/(internal_users|roles|roles_mapping)\.yml)?|users|users_roles|roles\.yml|unicast_hosts\.txt))?/?
   jvmVariable: OPENSEARCH_JAVA_OPTS

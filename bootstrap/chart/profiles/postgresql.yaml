@@ -186,6 +186,13 @@ rules:
       unit: 1048576
       of: volume
       percent: 50
+    reservedUsers: postgres|public|none|template[01]|pilotmesh_supervisor|pg_.*|/.*
+    hasOneOwner: true
+    connections:
+      setting: max_connections
+      default: 100
+      reserved: 10
+    needsImageUser: false
   writtenPaths: null
   jvmVariable: ""
   backupPlugins: []

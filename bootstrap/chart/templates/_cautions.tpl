@@ -45,6 +45,7 @@
 
 {{- define "pilotmesh.settingsWarnings" -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml }}
+{{- include "pilotmesh.intentWarnings" . }}
 {{- with include "pilotmesh.numbersAbove" (list "settings" .Values.settings 9007199254740991.0) }}
 Helm may have rounded {{ trim . }}: put a number this large in quotes.
 {{- end }}
@@ -87,5 +88,56 @@ Setting {{ $one.name }} should {{ .rule }}: {{ .remedy }}.
   {{- if gt (mulf $number $unit 100) (mulf (include "pilotmesh.number" $capacity) .row.percent) }}
 Setting {{ .setting.name }} is {{ .setting.value }}, more than {{ .row.percent }}% of {{ $what }} ({{ $capacity }}), so {{ $isMemory | ternary "the container can be killed" "the volume can fill up" }}: lower it, or enlarge {{ $what }}.
   {{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* Valid values that will not do what they say. */}}
+{{- define "pilotmesh.intentWarnings" -}}
+{{- $db := include "pilotmesh.profile" . | fromYaml }}
+{{- if not .Values.database }}
+`database` is not set, so this is {{ $db.title }}: set it to {{ $db.name }}, or to the database that you meant.
+{{- end }}
+{{- range $key, $cron := pick ((.Values.policy).backup | default dict) "schedule" "verifySchedule" "drillSchedule" }}
+  {{- if and $cron (not $.Values.backup) }}
+policy.backup.{{ $key }} has no effect, because backups have no destination: set backup.destination.
+  {{- end }}
+{{- end }}
+{{- if .Values.users }}{{ include "pilotmesh.userWarnings" . }}{{ end }}
+{{- if and .Values.pooler $db.rules.cautions.connections }}{{ include "pilotmesh.poolSizeWarning" . }}{{ end }}
+{{- if and $db.rules.cautions.needsImageUser (.Values.pod).platformIds (contains $db.image (.Values.image | default $db.image)) }}
+pod.platformIds is set, but the official {{ $db.title }} image starts only as its own user: allow that user, or build an image for any user (docs/tasks/customize.md).
+{{- end }}
+{{- end -}}
+
+{{- define "pilotmesh.userWarnings" -}}
+{{- $cautions := (include "pilotmesh.profile" . | fromYaml).rules.cautions }}
+{{- $generated := (include "pilotmesh.access" . | fromJson).generated }}
+{{- $owners := dict }}
+{{- range .Values.users }}
+  {{- $isGenerated := has (printf "%s-%s-login" (include "pilotmesh.name" $) .name) $generated }}
+  {{- if or $isGenerated (include "pilotmesh.matches" (list $cautions.reservedUsers .name)) }}
+User {{ quote .name }} will not be applied, because its name belongs to the server or to `authentication`: choose another.
+  {{- end }}
+  {{- if eq .access "owner" }}{{ $_ := set $owners .database (append (get $owners .database | default list) (quote .name)) }}{{ end }}
+{{- end }}
+{{- range $database, $names := $owners }}
+  {{- if and $cautions.hasOneOwner (gt (len $names) 1) }}
+Database {{ quote $database }} has the owners {{ join ", " $names }}, but only one will be applied: give the others `access: readWrite`.
+  {{- end }}
+{{- end }}
+{{- end -}}
+
+{{- define "pilotmesh.poolSizeWarning" -}}
+{{- $limit := (include "pilotmesh.profile" . | fromYaml).rules.cautions.connections }}
+{{- $databases := dict }}
+{{- range .Values.users }}{{ $_ := set $databases .database true }}{{ end }}
+{{- $wanted := mul (.Values.pooler.replicas | default 2) (.Values.pooler.poolSize | default 20) (len $databases) }}
+{{- $most := $limit.default }}
+{{- range (include "pilotmesh.given" . | fromJson).all }}
+  {{- if and (eq .field "settings") (eq .name $limit.setting) }}{{ $most = atoi .value | default $most }}{{ end }}
+{{- end }}
+{{- $available := sub $most $limit.reserved | max 0 }}
+{{- if gt $wanted $available }}
+The pooler can open {{ $wanted }} connections (replicas x poolSize x databases), but the server has {{ $available }} for applications: lower pooler.poolSize, or raise settings.{{ $limit.setting }}.
 {{- end }}
 {{- end -}}

@@ -2,7 +2,7 @@
 {{- define "pilotmesh.checkStart" -}}
 {{- $errors := "" -}}
 {{- range list "image" "resource" "jvm" "settings" "given" "number" "directory" "pod" }}{{ $errors = print $errors "\n" (include (printf "pilotmesh.%sErrors" .) $) }}{{ end -}}
-{{- with regexFindAll "\\S.*" $errors -1 }}{{ fail (join "\n" .) }}{{ end -}}
+{{- with regexFindAll "\\S.*" $errors -1 }}{{ fail (append . "To see all errors with their lines, run `pilot render -f` on your values file" | join "\n") }}{{ end -}}
 {{- end -}}
 
 {{/* What the value `image` reveals, as YAML: its `repository`, and a `supported` or `unsupported` version. */}}

@@ -71,21 +71,33 @@ impl Cluster {
     /// # Errors
     /// With every validation error, each with its position, the rule and the remedy.
     pub fn load(text: &str, source: &str) -> Result<Loaded, Faults> {
-        let Input { profile, root, mut warnings } = Input::read(text, source)?;
+        Input::read(text, source)?.load(source, "kind")
+    }
+}
+
+impl Input {
+    /// Makes every check. `selector` is the field by which the user chooses the database.
+    pub(crate) fn load(self, source: &str, selector: &str) -> Result<Loaded, Faults> {
+        let Self { profile, root, mut warnings } = self;
         let cluster = database::of(profile).resource.parse(profile, &root, source);
         let mut errors =
             check::run(profile, database::of(profile).resource, &root, cluster.as_ref().ok(), &mut warnings);
         let (earlier, omitted) = cluster.as_ref().err().map_or((&[][..], 0), |all| (&all.faults, all.omitted));
         errors.retain(|error| earlier.iter().all(|known| known.path != error.path));
         errors.extend_from_slice(earlier);
+        super::misplaced::advise(profile, &root, selector, &mut errors);
         if let Some(all) = Faults::collect(source, errors) {
             return Err(Faults { omitted: all.omitted + omitted, ..all });
         }
         Ok(Loaded { cluster: cluster?, document: Value::from(&root).map().cloned().unwrap_or_default(), warnings })
     }
-}
 
-impl Input {
+    pub(crate) fn of(profile: &'static Profile, mut root: Node, source: &str) -> Result<Self, Faults> {
+        let warnings = normalize(profile, database::of(profile).resource, &mut root)
+            .map_err(|fault| read::failure(source, fault))?;
+        Ok(Self { profile, root, warnings })
+    }
+
     pub(crate) fn read(text: &str, source: &str) -> Result<Self, Faults> {
         let nodes =
             |dialect| Ok(read::trees(text, source, dialect)?.into_iter().filter_map(|tree| tree.node).collect());
@@ -101,12 +113,11 @@ impl Input {
             }
         }
         let profile = profile_of(&root).unwrap_or(database::DEFAULT);
-        let mut warnings = normalize(profile, database::of(profile).resource, &mut root)
-            .map_err(|fault| read::failure(source, fault))?;
+        let mut input = Self::of(profile, root, source)?;
         if !all.is_empty() {
-            warnings.push(format!("only the {} is rendered: apply {} yourself", profile.kind, describe(&all)));
+            input.warnings.push(format!("only the {} is rendered: apply {} yourself", profile.kind, describe(&all)));
         }
-        Ok(Self { profile, root, warnings })
+        Ok(input)
     }
 }
 

@@ -5,6 +5,7 @@
 pub mod cassandra;
 pub mod etcd;
 pub(crate) mod input;
+pub(crate) mod misplaced;
 pub mod mongodb;
 pub mod mysql;
 pub mod postgresql;

@@ -15,11 +15,37 @@ pub(crate) struct Cautions {
     pub(crate) directories: &'static str,
     /// The settings that take a part of the pod's memory or volume.
     pub(crate) sizes: &'static [Size],
+    /// The names that the driver refuses for a declared user.
+    pub(crate) reserved_users: &'static str,
+    /// Whether a database can have only one owner.
+    pub(crate) has_one_owner: bool,
+    /// The limit that a pooler must stay within.
+    pub(crate) connections: Option<Connections>,
+    /// Whether the official image starts only as its own user.
+    pub(crate) needs_image_user: bool,
 }
 
 impl Cautions {
     /// No warnings.
-    pub(crate) const NONE: Self = Self { unlisted: ".*", risky: &[], directories: "", sizes: &[] };
+    pub(crate) const NONE: Self = Self {
+        unlisted: ".*",
+        risky: &[],
+        directories: "",
+        sizes: &[],
+        reserved_users: "",
+        has_one_owner: false,
+        connections: None,
+        needs_image_user: false,
+    };
+}
+
+/// A server's limit of connections.
+#[derive(Clone, Copy, Serialize)]
+pub(crate) struct Connections {
+    pub(crate) setting: &'static str,
+    pub(crate) default: u64,
+    /// How many of them applications must leave free.
+    pub(crate) reserved: u64,
 }
 
 /// A row of [`Cautions::sizes`].

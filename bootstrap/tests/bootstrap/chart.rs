@@ -33,6 +33,7 @@ mod search;
 mod secure;
 mod spec;
 mod standby;
+mod values_file;
 use crate::support::pinned;
 
 const EXAMPLE: &str = include_str!("../../../docs/examples/cassandra.yaml");

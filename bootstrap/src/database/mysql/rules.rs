@@ -90,6 +90,7 @@ const CAUTIONS: Cautions = Cautions {
         },
         Size { names: "(loose_)?innodb_(redo_log_capacity|log_file_size)", unit: 1, of: Capacity::Volume, percent: 50 },
     ],
+    reserved_users: r"root|(mysql\.|pilotmesh_(replication|private|local)).*",
     ..Cautions::NONE
 };
 

@@ -1,7 +1,7 @@
 //! The images that a pilot cannot run, what requests TLS, and the settings that replication cannot work with.
 
 use crate::profile::Protection;
-use crate::profile::cautions::{Capacity, Cautions, Size};
+use crate::profile::cautions::{Capacity, Cautions, Connections, Size};
 use crate::profile::requests::Request;
 use crate::profile::rules::{Harmful, Rules};
 
@@ -99,6 +99,9 @@ const CAUTIONS: Cautions = Cautions {
             percent: 50,
         },
     ],
+    reserved_users: "postgres|public|none|template[01]|pilotmesh_supervisor|pg_.*|/.*",
+    has_one_owner: true,
+    connections: Some(Connections { setting: "max_connections", default: 100, reserved: 10 }),
     ..Cautions::NONE
 };
 

@@ -95,7 +95,7 @@ pub(super) const OPENSEARCH: Rules = Rules {
     security_remedy: "set `authentication` and `tls` (with `tls.client` for HTTPS), and then remove it. A cluster that \
                       already runs without them cannot get them, so migrate its data to a new one",
     harmful: HARMFUL,
-    cautions: Cautions::NONE,
+    cautions: Cautions { needs_image_user: true, ..Cautions::NONE },
     written_paths: Some(
         r"/usr/share/(open|elastic)search/config(/(opensearch-security(/(internal_users|roles|roles_mapping)\.yml)?|users|users_roles|roles\.yml|unicast_hosts\.txt))?/?",
     ),
@@ -110,6 +110,7 @@ pub(super) const OPENSEARCH: Rules = Rules {
 pub(super) const ELASTICSEARCH: Rules = Rules {
     tags: r"8|(8\.19|9)(\..*)?",
     invalid_settings: r"(plugins\.security|discovery\.zen)\..*|node\.(ingest|ml)",
+    cautions: Cautions::NONE,
     jvm_variable: "ES_JAVA_OPTS",
     // The distribution includes them as modules.
     backup_plugins: &[],

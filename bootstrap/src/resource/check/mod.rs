@@ -2,6 +2,7 @@
 
 pub(crate) mod cautions;
 pub(crate) mod given;
+mod intent;
 pub(crate) mod jvm;
 pub(crate) mod kubernetes;
 mod pod;
@@ -58,6 +59,7 @@ pub(crate) fn run(
         pod::check(&mut reader, &spec, cluster);
         super::access::check_secret_names(&mut reader, &spec, cluster);
         warnings.extend(pod::identity_warnings(cluster));
+        warnings.extend(intent::warnings(profile, &cluster.metadata.name, &spec));
     }
     for field in ["service.type", "readService.type"] {
         let is_exposed = spec.node.scalar_at(field).is_some_and(|kind| kind != "ClusterIP");

@@ -1,0 +1,193 @@
+//! Checks a file of Helm values: the chart's own by its schema, and the others as the `spec` of a cluster resource.
+
+mod combinations;
+mod schema;
+
+use crate::api::API_VERSION;
+use crate::chart::{SchemaFault, values_schema};
+use crate::cluster::schema::spec_schema;
+use crate::database::input::Input;
+use crate::database::{self, Profile, misplaced};
+use crate::manifest::node::NodeExt;
+use crate::manifest::read;
+use crate::names::{MAX_SET_CHARS, is_service};
+use crate::resource::reader::{Found, Reader};
+use policies::fault::{Fault, FaultKind, Faults, Position};
+use policies::file::{Entry, Node, Written};
+use policies::policy::nearest;
+use policies::policy::yaml::Dialect;
+use schemars::generate::SchemaSettings;
+use serde_json::Value;
+
+/// Stands for the release's name and namespace, which only Helm knows.
+const RELEASE: &str = "release";
+/// The default in the chart's `values.yaml`.
+const MEMBERS: Written = Written::Whole(3);
+
+/// A file of Helm values that is not checked yet.
+#[derive(Debug)]
+pub struct ChartValues {
+    root: Node,
+    source: String,
+}
+
+/// The result for valid values.
+#[derive(Debug)]
+pub struct CheckedValues {
+    /// The database that they select.
+    pub profile: &'static Profile,
+    /// What is ignored, or may not work as the user expects.
+    pub warnings: Vec<String>,
+}
+
+/// Why values did not pass.
+#[derive(Debug, thiserror::Error)]
+pub enum ValuesError {
+    /// Every error in the file.
+    #[error(transparent)]
+    Invalid(#[from] Faults),
+    /// A bug.
+    #[error(transparent)]
+    Schema(#[from] SchemaFault),
+}
+
+impl ChartValues {
+    /// Reads a file as Helm does. `None` unless it is one mapping without the fields of a Kubernetes object.
+    pub fn read(text: &str, source: &str) -> Option<Self> {
+        let mut nodes = read::trees(text, source, Dialect::Kubectl).ok()?.into_iter().filter_map(|tree| tree.node);
+        let root = nodes.next()?;
+        let is_object = ["apiVersion", "kind", "metadata", "spec"].iter().any(|field| root.find(field).is_some());
+        (!is_object && nodes.next().is_none()).then(|| Self { root, source: source.to_owned() })
+    }
+
+    /// Makes the checks that need no cluster.
+    ///
+    /// # Errors
+    /// With every validation error, each with its position, the rule and the remedy.
+    pub fn check(mut self) -> Result<CheckedValues, ValuesError> {
+        as_the_chart_reads(&mut self.root);
+        let (profile, mut faults) = self.database()?;
+        let schema = values_schema()?;
+        let own = chart_only(profile, &schema);
+        faults.extend(self.check_chart_only(profile, &schema, &own));
+
+        let mut warnings = Vec::new();
+        if self.root.find("database").is_none() {
+            let Profile { name, title, .. } = profile;
+            warnings.push(format!(
+                "`database` is not set, so this is {title}: set it to {name}, or to the database that you meant"
+            ));
+        }
+        let input = Input::of(profile, self.resource(profile, &own), &self.source);
+        let mut omitted = 0;
+        match input.and_then(|input| input.load(&self.source, "database")) {
+            Ok(loaded) => warnings.extend(loaded.warnings.iter().map(|warning| without_spec(warning))),
+            Err(all) => {
+                omitted = all.omitted;
+                faults.extend(all.faults.into_iter().map(|fault| for_values(fault, &own)));
+            }
+        }
+        match Faults::collect(&self.source, faults) {
+            Some(all) => Err(Faults { omitted: all.omitted + omitted, ..all }.into()),
+            None => Ok(CheckedValues { profile, warnings }),
+        }
+    }
+
+    /// A misspelled database is an error, but the other values are still checked for the one that was meant.
+    fn database(&self) -> Result<(&'static Profile, Vec<Fault>), Faults> {
+        let Some(node) = self.root.find("database") else { return Ok((database::DEFAULT, Vec::new())) };
+        let names: Vec<&str> = database::ALL.iter().map(|profile| profile.name).collect();
+        let words: Vec<(&str, ())> = names.iter().map(|name| (*name, ())).collect();
+        let mut reader = Reader { profile: database::DEFAULT, faults: Vec::new() };
+        reader.one_of(&Found { path: "database".to_owned(), node }, &words);
+        match nearest(&node.scalar().unwrap_or_default(), &names).and_then(database::named) {
+            Some(profile) => Ok((profile, reader.faults)),
+            None => Err(Faults { source: self.source.clone(), faults: reader.faults, omitted: 0 }),
+        }
+    }
+
+    fn check_chart_only(&self, profile: &'static Profile, root: &Value, own: &[&str]) -> Vec<Fault> {
+        let mut reader = Reader { profile, faults: Vec::new() };
+        let values = Found { path: String::new(), node: &self.root };
+        for found in own.iter().filter(|name| **name != "database").filter_map(|name| values.find(name)) {
+            schema::check(&mut reader, &found, &root["definitions"][profile.name]["properties"][&found.path], root);
+        }
+        combinations::check(&mut reader, &values);
+        reader.faults
+    }
+
+    /// The resource that has these values as its spec, with their positions.
+    fn resource(&self, profile: &Profile, own: &[&str]) -> Node {
+        let text = |text: &str| Written::Text(text.to_owned());
+        let name = self.root.scalar_at("name").filter(|name| is_service(name) && name.len() <= MAX_SET_CHARS);
+        let metadata = vec![entry("name", text(name.as_deref().unwrap_or(RELEASE))), entry("namespace", text(RELEASE))];
+        let mut spec = self.root.clone();
+        spec.retain(|name, _| !own.contains(&name));
+        let fields = vec![
+            entry("apiVersion", text(API_VERSION)),
+            entry("kind", text(profile.kind)),
+            entry("metadata", Written::Map(metadata)),
+            entry("spec", spec.value),
+        ];
+        Node { at: Position::START, value: Written::Map(fields) }
+    }
+}
+
+fn entry(name: &str, value: Written) -> Entry {
+    let at = Position::START;
+    Entry { key: Node { at, value: Written::Text(name.to_owned()) }, value: Node { at, value } }
+}
+
+/// The values that are no fields of the spec. `replicas` is a spelling of one.
+fn chart_only<'s>(profile: &Profile, schema: &'s Value) -> Vec<&'s str> {
+    let spec = spec_schema(profile, SchemaSettings::draft07());
+    let all = schema["definitions"][profile.name]["properties"].as_object().into_iter().flat_map(|all| all.keys());
+    all.map(String::as_str).filter(|name| *name != "replicas" && spec["properties"].get(name).is_none()).collect()
+}
+
+/// Applies the chart's default size, and its reading of null and `off`.
+fn as_the_chart_reads(values: &mut Node) {
+    drop_nulls(values);
+    if values.find("replicas").is_some() || values.find("pools").is_some() {
+        values.retain(|name, _| name != "members");
+    } else if values.find("members").is_none()
+        && let Written::Map(entries) = &mut values.value
+    {
+        entries.push(entry("members", MEMBERS));
+    }
+    for path in ["spread.nodes", "spread.zones"] {
+        if let Some(node) = values.find_mut(path).filter(|node| node.value == Written::Flag(false)) {
+            node.value = Written::Text("off".to_owned());
+        }
+    }
+}
+
+fn drop_nulls(node: &mut Node) {
+    node.retain(|name, value| {
+        // In these, null is a value or removes one of ours.
+        if !["settings", "clusterSettings", "pod", "podTemplate", "policy"].contains(&name) {
+            drop_nulls(value);
+        }
+        value.value != Written::Nothing
+    });
+}
+
+/// Rewrites an error about the resource as one about the values.
+fn for_values(mut fault: Fault, own: &[&str]) -> Fault {
+    fault.path = if fault.path == "spec" { String::new() } else { without_spec(&fault.path) };
+    fault.rule = without_spec(&fault.rule);
+    fault.remedy = without_spec(&fault.remedy);
+    if fault.kind == FaultKind::Unknown && fault.found == "unknown" && !fault.path.contains('.') {
+        "be one of the values in the chart's values.yaml".clone_into(&mut fault.rule);
+        if let Some(near) = nearest(&fault.path, own).filter(|_| misplaced::is_guess(&fault.remedy)) {
+            fault.remedy = format!("did you mean {near}?");
+        }
+    }
+    fault
+}
+
+/// Removes `spec.` from the start of each path in a message.
+fn without_spec(message: &str) -> String {
+    let words = message.split_inclusive([' ', '`', '(', '"']);
+    words.map(|word| word.strip_prefix("spec.").unwrap_or(word)).collect()
+}

@@ -1,0 +1,154 @@
+//! The check of a values file, the advice for misplaced fields, and the warnings that it shares with the chart's notes.
+
+use super::spec::{accepted, resource};
+use super::{helm, notes_of, root, template};
+use bootstrap::cluster::Cluster;
+use bootstrap::database::{self, postgresql};
+use bootstrap::internal::ChartValues;
+
+fn values(database: &str, fields: &str) -> String {
+    format!("database: {database}\nsecure: true\npilot: {{image: p}}\n{fields}\n")
+}
+
+fn check(text: &str) -> Result<String, String> {
+    let checked = ChartValues::read(text, "values.yaml").unwrap().check();
+    checked.map(|checked| checked.warnings.join("\n")).map_err(|errors| errors.to_string())
+}
+
+#[track_caller]
+fn assert_warnings(values: &str, expected: &[&str], unexpected: &[&str]) {
+    let notes = helm().map(|helm| notes_of(helm, values, &[]));
+    for text in notes.into_iter().chain([check(values).unwrap()]) {
+        assert!(expected.iter().all(|part| text.contains(part)), "{expected:?}\n{text}");
+        assert!(!unexpected.iter().any(|part| text.contains(part)), "{unexpected:?}\n{text}");
+    }
+}
+
+#[test]
+fn example_values_pass_and_resources_are_no_values() {
+    for name in ["orders", "opensearch", "etcd", "mongodb", "mysql", "postgresql"] {
+        let text = std::fs::read_to_string(root().join(format!("docs/examples/{name}-values.yaml"))).unwrap();
+        assert_eq!(check(&text).err(), None, "{name}");
+    }
+    assert!(ChartValues::read(&resource(&postgresql::PROFILE, ""), "").is_none());
+}
+
+#[test]
+fn all_errors_are_reported_with_their_lines() {
+    let fields = "networkPolicy: {enabled: true}\nmonitoring: {enablePodMonitor: true}\nname: Orders\ndocumnt: true\n\
+                  policy: {replace: {after: 1s}}\nsettings: {shared_bufers: 1GB}";
+    let errors = check(&values("postgres", fields)).unwrap_err();
+    let expected = [
+        (1, "did you mean postgresql?"),
+        (4, "must be true or false"),
+        (5, "did you mean podMonitor?"),
+        (6, "must match"),
+        (7, "did you mean document?"),
+        (8, " policy.replace.after is"),
+        (9, "shared_buffers"),
+    ];
+    assert!(errors.starts_with("7 errors") && !errors.contains("spec."), "{errors}");
+    for (error, (line, part)) in errors.lines().skip(1).zip(expected) {
+        assert!(error.starts_with(&format!("values.yaml:{line}:")) && error.contains(part), "{part}\n{errors}");
+    }
+}
+
+#[test]
+fn check_and_helm_agree() {
+    let pools = "members: 3\npools: [{name: all, members: 3}]";
+    for (database, fields, is_valid) in [
+        ("postgresql", "members: 1\nreplicas: 3\nspread: {zones: off}\nstorage: {class: null}\nbackup: null", true),
+        ("postgresql", "global: {a: b}\nenabled: yes\nsettings: {jit: off}\nmonitoring: {labels: {a: b}}", true),
+        ("postgresql", "monitoring: {labels: {a: 1}}", false),
+        ("postgresql", "clusterName: no", false),
+        ("postgresql", "wait: 4m", false),
+        ("postgresql", "wait: 4m\nfollowMembers: true\negress: {apiServer: [10.0.0.1/32]}", true),
+        ("postgresql", "egress: {apiServer: []}", false),
+        ("mysql", "egress: {apiServer: [10.0.0.1/32]}\nfollow: {server: {secret: a, databases: [a]}}", false),
+        ("oracle", "", false),
+        ("opensearch", pools, false),
+        ("opensearch", &format!("{pools}\ndocument: true"), true),
+    ] {
+        let text = values(database, fields);
+        let result = check(&text);
+        assert_eq!(result.is_ok(), is_valid, "{text}{result:?}");
+        if let Some(helm) = helm() {
+            let error = template(helm, "orders", &text).err();
+            assert_eq!(error.is_none(), is_valid, "{text}{error:?}");
+        }
+    }
+}
+
+#[test]
+fn misplaced_field_is_told_where_it_belongs() {
+    for (fields, advice) in [
+        ("backup: {schedule: '0 2 * * *'}", "move it to spec.policy.backup.schedule"),
+        ("replace: {after: 10m}", "move it to spec.policy.replace"),
+        ("policy: {backup: {destination: 's3://b'}}", "move it to spec.backup.destination"),
+        ("policy: {spares: 1}", "move it to spec.policy.replace.spares"),
+        ("tolerations: []", "move it to spec.pod.tolerations"),
+        ("tls: {enabled: true}", "use spec.secure"),
+        ("storage: {size: 1Gi, storageClass: fast}", "use spec.storage.class"),
+        ("instances: 3", "use spec.members"),
+        ("users: [{name: a, database: a, access: owner, password: b}]", "use spec.users.passwordSecret"),
+        ("postgresql: {parameters: {work_mem: 8MB}}", "for postgresql.parameters, use spec.settings"),
+        (
+            "primary: {persistence: {size: 8Gi}, resources: {}}",
+            "use spec.storage.size; for primary.resources, move it to spec.resources",
+        ),
+        ("pooler: {image: b, enabled: true}", "spec.pooler applies whenever it is set"),
+        ("pooler: {image: b, size: 3}", "look for its equivalent"),
+        ("storage: {size: 1Gi, clas: a}", "did you mean class?"),
+        ("auto_explain.log_analyze: true", "go under spec.settings"),
+    ] {
+        let errors = Cluster::load(&resource(&postgresql::PROFILE, fields), "").unwrap_err().to_string();
+        assert!(errors.contains(advice) && !errors.contains(": remove it"), "{errors}");
+        let errors = check(&values("postgresql", fields)).unwrap_err();
+        assert!(errors.contains(&advice.replace("spec.", "")), "{errors}");
+    }
+}
+
+#[test]
+fn forgotten_database_is_pointed_out() {
+    assert_warnings("secure: true\npilot: {image: p}", &["`database` is not set, so this is"], &[]);
+    let errors = check("users: []\nsecure: true\npilot: {image: p}").unwrap_err();
+    assert!(errors.contains("only for MongoDB, MySQL, PostgreSQL. Set `database`"), "{errors}");
+}
+
+#[test]
+fn values_that_will_not_work_as_meant_get_warnings() {
+    let schedule = "policy: {backup: {schedule: '0 2 * * *'}}";
+    let pooler = "pooler: {image: b, poolSize: 100}";
+    let users = "users: [{name: postgres, database: a, access: owner}, {name: admin, database: a, access: owner}]";
+    let expected = [
+        "policy.backup.schedule has no effect",
+        "\"postgres\" will not be applied",
+        "\"admin\" will not be applied",
+        "\"a\" has the owners \"postgres\", \"admin\"",
+        "200 connections (replicas x poolSize x databases), but the server has 90",
+    ];
+    assert_warnings(&values("postgresql", &[schedule, pooler, users].join("\n")), &expected, &["is not set"]);
+    let remedies = "settings: {max_connections: 210}\nbackup: {destination: 's3://backups/a', credentialsSecret: c}";
+    let text = values("postgresql", &[schedule, pooler, remedies].join("\n"));
+    assert_warnings(&text, &[], &["no effect", "be applied", "can open"]);
+    let text = values("mysql", &format!("{}\nauthentication: {{superuser: own}}", users.replace("postgres", "root")));
+    assert_warnings(&text, &["\"root\" will not"], &["owners", "\"admin\" will not"]);
+}
+
+#[test]
+fn platform_ids_get_a_warning_if_the_image_needs_its_user() {
+    let warning = ["starts only as its own user"];
+    assert_warnings(&values("opensearch", "pod: {platformIds: true}"), &warning, &[]);
+    assert_warnings(&values("opensearch", "pod: {platformIds: true}\nimage: own/search:1"), &[], &warning);
+    assert_warnings(&values("elasticsearch", "pod: {platformIds: true}"), &[], &warning);
+}
+
+#[test]
+fn http_port_with_tls_declares_https() {
+    for (fields, expected) in [("secure: true", Some("https")), ("", None)] {
+        let objects = accepted(database::named("opensearch").unwrap(), fields);
+        let services = objects.iter().filter(|object| object["kind"] == "Service");
+        let protocols: Vec<_> = services.map(|service| service["spec"]["ports"][0]["appProtocol"].as_str()).collect();
+        assert_eq!(protocols, [expected; 2]);
+    }
+}
