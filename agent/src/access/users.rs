@@ -56,6 +56,19 @@ impl<'a> UserSecret<'a> {
         secrets.write(secret.stored, entries).await
     }
 
+    /// Corrects the hosts in a Secret that was copied from another namespace. They lead to the original.
+    pub(crate) async fn correct_hosts(secrets: &'a Secrets, user: &'a DeclaredUser) -> Result<(), AccessError> {
+        let mut secret = Self::read(secrets, user).await?;
+        let host = secret.stored.text("host");
+        if host.is_empty() || host.ends_with(&format!(".{}.svc", secrets.namespace)) {
+            return Ok(());
+        }
+        // The database may not have a newer one yet.
+        secret.login.password = secret.stored.line("password")?.to_owned();
+        let entries = secret.entries(secret.stored.text("ca.crt"));
+        secrets.write(secret.stored, entries).await
+    }
+
     async fn first_entries(&mut self) -> Result<NamedEntries, AccessError> {
         if let Some(name) = &self.user.password_secret {
             self.secrets.read_provided(name).await?.line("password")?.clone_into(&mut self.login.password);

@@ -3,6 +3,9 @@
 //! The record of a cluster says which operations wait for one, and on which claim the word is given. It is an annotation, so
 //! whoever may change claims may approve, and nobody else.
 
+mod copies;
+
+use super::cluster::{Cluster, KubeArgs};
 use super::deploy::{Told, tell};
 use super::objects::{change, read, text};
 use super::text::quiet;
@@ -22,9 +25,10 @@ use std::path::PathBuf;
 Examples:
   pilot approve -n shop                                 list pending approvals
   pilot approve -n shop 7-repair-and-replace-orders-2   repair the other members, then replace orders-2
+  pilot approve -n shop 0-accept-copies-orders          start orders in a restored namespace
 
 An approval is an annotation on the member's PVC. The coordinator starts the operation once nothing else
-blocks it; `pilot why` shows what does.
+blocks it; `pilot why` shows what does. For a restored namespace, this command updates the cluster state itself.
 
 The short form, 7-replace-orders-2, SKIPS THE REPAIR. Use it only if you have run a full repair on every other
 member since the data was lost. Otherwise QUORUM reads can miss acknowledged writes after the replacement.")]
@@ -71,14 +75,34 @@ pub(super) async fn run(args: ApproveArgs) -> Done {
         }
     })?;
     let namespace = args.namespace.unwrap_or(own);
+    let kube = KubeArgs { namespace: Some(namespace.clone()), kubeconfig: args.kubeconfig, context: args.context };
+    if let Some(name) = args.operation.as_deref().and_then(copies::cluster_of) {
+        return tell(approve_copies(&Cluster::connect(&kube, Some(name)).await?, args.output).await);
+    }
     if let Some(operation) = &args.operation {
         return tell(approve_and_report(&client, &namespace, operation, args.output).await);
     }
-    let waiting = waiting(&client, &namespace).await?;
+    let mut waiting = waiting(&client, &namespace).await?;
+    // The other approvals need no permission to list StatefulSets.
+    for cluster in Cluster::all(&kube, false).await.unwrap_or_default() {
+        waiting.extend(copies::pending(&cluster).await);
+    }
     match args.output {
         Output::Text | Output::Wide => say(&render(&waiting, &namespace)),
         Output::Json | Output::Yaml => say(&document(&waiting, args.output)?),
     }
+}
+
+async fn approve_copies(cluster: &Cluster, output: Output) -> Result<Told, String> {
+    let given = copies::approve(cluster).await?;
+    let out = match output {
+        Output::Text | Output::Wide => format!(
+            "approved {}: follow the start with `pilot status -n {} {} --watch`\n",
+            given.operation, cluster.namespace, cluster.name
+        ),
+        Output::Json | Output::Yaml => document(&given, output)?,
+    };
+    Ok(Told { out, remarks: copies::helm_warning(cluster).into_iter().collect() })
 }
 
 /// Approves an operation, with a warning if the pilots will not repair before it.

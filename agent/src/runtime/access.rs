@@ -100,6 +100,7 @@ impl AccessTasks {
         let mut tasks = JoinSet::new();
         tasks.spawn_on(keep_certificate(shared.clone()), runtime);
         tasks.spawn_on(import::keep_import(shared.clone(), tools, recorder), runtime);
+        tasks.spawn_on(correct_copied_secrets(shared.clone()), runtime);
         tasks.spawn_on(keep_users(shared.clone()), runtime);
         tasks.spawn_on(keep_password(shared.clone(), AdminPassword::new(&settings.state_dir), keys), runtime);
         Self { shared, _tasks: tasks }
@@ -253,6 +254,24 @@ async fn keep_certificate(shared: Arc<Shared>) {
             if annotated.as_ref() != Some(&issuer) && shared.annotate(issuer.as_deref()).await {
                 annotated = Some(issuer);
             }
+        }
+        sleep(READ_FILES_EVERY).await;
+    }
+}
+
+/// A restored namespace has no primary until it is approved, and its applications must not reach the original meanwhile.
+async fn correct_copied_secrets(shared: Arc<Shared>) {
+    while !shared.member.borrow().serves {
+        let Ok(Some(secrets)) = shared.read_spec() else { return };
+        let mut is_done = true;
+        for user in &secrets.spec.users {
+            if let Err(error) = users::UserSecret::correct_hosts(&secrets, user).await {
+                tracing::debug!(%error, user = user.name, "cannot check the hosts in a user's Secret");
+                is_done = false;
+            }
+        }
+        if is_done {
+            return;
         }
         sleep(READ_FILES_EVERY).await;
     }

@@ -13,6 +13,7 @@ use super::policy_file::PolicyFile;
 use super::standby::Standby;
 use super::vitals::Vitals;
 use super::watches::Watches;
+use super::whereabouts::Whereabouts;
 use super::{AgentError, driver_mesh, log_text};
 use crate::event::Event;
 use crate::gossip::fallback::Routes;
@@ -77,6 +78,7 @@ pub(super) struct Agent<M: Machine> {
     pub(super) probe_target: watch::Sender<Watched>,
     pub(super) vitals: Vitals,
     pub(super) archive: Archive,
+    pub(super) whereabouts: Whereabouts,
     /// Tells the task that annotates the pod whether the member transfers data.
     pub(super) transfers_data: watch::Sender<bool>,
     /// The `--seed` arguments.
@@ -166,6 +168,7 @@ impl<M: Machine> Agent<M> {
             self.update_probe_target();
             if let Some(health) = self.executor.driver.health() {
                 health.set_recorded_identity(membership::recorded_identity(&self.pilot));
+                health.set_accepted_copy(membership::accepted_copy(&self.pilot));
             }
             if let Some(mesh) = &self.executor.driver_mesh {
                 mesh.set_claim(self.pilot.confirmed_claim());
@@ -435,6 +438,10 @@ impl<M: Machine> Agent<M> {
         let mut state = self.pilot.state(self.now());
         let (addresses, pilots) =
             (self.sources.seeds.borrow().len(), state.members.iter().filter(|member| member.report.is_some()).count());
+        if self.logged_phase == Some(DatabasePhase::Serving) {
+            self.whereabouts.note();
+        }
+        state.me.trouble = state.me.trouble.or_else(|| self.whereabouts.problem(&self.pilot, self.now()));
         state.me.trouble = state.me.trouble.or_else(|| super::discovery::problem(&self.seed_names, addresses, pilots));
         let own = state.members.iter().find(|member| member.name == self.pilot.id().name);
         let database = own.and_then(|member| member.database.as_ref());

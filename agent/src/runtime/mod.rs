@@ -30,6 +30,7 @@ mod versions;
 mod vitals;
 mod volume;
 mod watches;
+mod whereabouts;
 
 /// The state file's writer.
 pub mod keeper {

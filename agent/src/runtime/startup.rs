@@ -19,6 +19,7 @@ use super::seeds::Seeds;
 use super::settings::AgentSettings;
 use super::vitals::Vitals;
 use super::watches::Watches;
+use super::whereabouts::Whereabouts;
 use crate::event::Event;
 use crate::gossip::fallback::{Routes, WithFallback};
 use crate::gossip::{ChitchatMembership, GossipStart};
@@ -179,6 +180,7 @@ pub(super) async fn start<M: Machine>(
         probe_target,
         vitals,
         archive: Archive::new(settings.driver.clone(), settings.address),
+        whereabouts: Whereabouts::read(settings, machine.has_real_volume()),
         transfers_data,
         access,
         standby,

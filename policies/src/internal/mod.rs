@@ -1,5 +1,6 @@
 //! Items that only pilotmesh's own crates use. **Unstable:** any release may change them.
 
+pub mod copies;
 pub mod down;
 pub mod health;
 

@@ -12,11 +12,27 @@ use protocol::report::DatabaseReport;
 /// Why a step cannot be taken now: the rule, and the message.
 pub(crate) type Objection = (Rule, String);
 
+/// Where copies of all volumes can start without reaching the original, or disagreeing unnoticed.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum CopyRule {
+    /// The members learn their peers from the pilots.
+    Anywhere,
+    /// The data has the members' host names, which include the namespace.
+    SameNamespace,
+    /// Nowhere, for this reason.
+    Never(&'static str),
+}
+
 /// A family's own rules. They answer questions and plan nothing. Every default uses only the neutral [`AdminReport`].
 pub(crate) trait DatabaseRules: Sync {
     /// The family's sentences.
     fn wording(&self) -> &'static Wording {
         &Wording::NEUTRAL
+    }
+
+    /// Where the restored volumes of so many members can start.
+    fn copies(&self, _members: usize) -> CopyRule {
+        CopyRule::Never("the members may have stored the original's addresses, and would join it")
     }
 
     /// The member that must start together with the first one, if the family ever needs one.

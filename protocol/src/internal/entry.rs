@@ -3,6 +3,7 @@
 //! Their released accessors cannot fail, and return an empty value for an unreadable entry. So code that acts on a
 //! cluster state calls [`check`] first, or [`Entry::is_readable`] for each entry that it needs.
 
+use super::copies::{self, AcceptedCopies};
 use super::protection::Protection;
 use super::spares::{self, GatedMembers, Spares};
 use super::standby::Site;
@@ -61,6 +62,7 @@ impl Entry {
         Self::SITE,
         Self::TOPOLOGY_LOCK,
         Self::new::<GatedMembers>(Place::Top, spares::GATED_KEY),
+        Self::new::<AcceptedCopies>(Place::Top, copies::KEY),
         Self::new::<Protection>(Place::Jobs, Protection::KEY),
         Self::new::<String>(Place::Jobs, Site::SETBACK),
         Self::new::<BTreeMap<String, Handled>>(Place::Jobs, handled::KEY),

@@ -2,6 +2,7 @@
 
 pub mod cause;
 pub mod command;
+pub mod copies;
 pub mod departures;
 pub mod drill;
 pub mod entry;

@@ -1,6 +1,5 @@
 """What a user does with generated Secrets. The last scenario leaves the cluster without its login."""
 
-import json
 import os
 import shlex
 from collections.abc import Iterator
@@ -13,31 +12,11 @@ from support.kubernetes import eventually
 from secure.cluster import Cluster
 from secure.databases import DATABASES
 from secure.installation import install
+from secure.pods import application_output, mount_backups, start_application
 
 pytestmark = pytest.mark.databases(*DATABASES)
 
 PASSWORD = "Pm1 '\"\\%s$(HOME)#@:/?&=;--"
-
-
-def start_application(cluster: Cluster, secret: str, script: str) -> None:
-    container = {
-        "name": "application",
-        "image": cluster.image,
-        "command": ["sh", "-c", script],
-        "envFrom": [{"secretRef": {"name": secret}}],
-        "volumeMounts": [{"name": "database", "mountPath": "/etc/database/orders"}],
-    }
-    start_pod(cluster, {"containers": [container], "volumes": [{"name": "database", "secret": {"secretName": secret}}]})
-
-
-def start_pod(cluster: Cluster, spec: dict[str, object]) -> None:
-    overrides = shlex.quote(json.dumps({"spec": spec}))
-    cluster.run(f"kubectl run application --image={cluster.image} --restart=Never --overrides={overrides}")
-
-
-def application_output(cluster: Cluster) -> str:
-    eventually("the application", lambda: "exitCode" in cluster.run("kubectl get pod application -o json"))
-    return cluster.run("kubectl logs application && kubectl delete pod application >/dev/null")
 
 
 def restart(cluster: Cluster) -> None:
@@ -68,36 +47,6 @@ def single_member_with_backups(parent: Cluster, suffix: str) -> Iterator[Cluster
     finally:
         cluster.delete_namespace()
         shell(f"kubectl delete pv {cluster.namespace} --wait=false")
-
-
-def mount_backups(cluster: Cluster, node: str, directory: str) -> None:
-    spec = {"accessModes": ["ReadWriteMany"], "storageClassName": cluster.namespace}
-    size = {"storage": "1Gi"}
-    selector = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}]}
-    source = {
-        "capacity": size,
-        "hostPath": {"path": directory, "type": "DirectoryOrCreate"},
-        "nodeAffinity": {"required": {"nodeSelectorTerms": [selector]}},
-    }
-    request: dict[str, object] = {"resources": {"requests": size}, "volumeName": cluster.namespace}
-    for kind, name, fields in [
-        ("PersistentVolume", cluster.namespace, source),
-        ("PersistentVolumeClaim", "backups", request),
-    ]:
-        manifest = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, "spec": {**spec, **fields}}
-        shell(f"kubectl -n {cluster.namespace} create -f - <<<{shlex.quote(json.dumps(manifest))}")
-    container = {
-        "name": "application",
-        # etcd's own image has no other programs.
-        "image": os.environ["PILOT_E2E_BITNAMI_ETCD_IMAGE"] if cluster.name == "etcd" else cluster.image,
-        "command": ["chmod", "777", "/backups"],
-        "securityContext": {"runAsUser": 0},
-        "volumeMounts": [{"name": "backups", "mountPath": "/backups"}],
-    }
-    volume = {"name": "backups", "persistentVolumeClaim": {"claimName": "backups"}}
-    start_pod(cluster, {"containers": [container], "volumes": [volume]})
-    assert not application_output(cluster)
-    cluster.values["backup"] = {"destination": "file:///backups", "claim": "backups"}
 
 
 def test_installation_is_healthy(cluster: Cluster) -> None:

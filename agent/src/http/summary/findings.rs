@@ -116,6 +116,11 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
         let is_last = is_outage && (finding.is_background() || finding.level == Level::Healthy);
         (is_last && !is_planned, std::cmp::Reverse(finding.level), is_last, finding.is_past())
     });
+    if let Some(restored) = super::copies::finding(state, &namespace) {
+        // The missing quorum and the stopped members follow from it, and their advice would mislead.
+        findings.retain(Finding::awaits_approval);
+        findings.insert(0, restored);
+    }
     findings
 }
 

@@ -4,6 +4,7 @@
 
 pub(crate) mod admin;
 mod clients;
+mod copies;
 mod findings;
 pub(crate) mod peers;
 pub(crate) mod protection;

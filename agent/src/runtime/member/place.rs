@@ -2,6 +2,7 @@
 
 use crate::driver::{StartContext, StartKind};
 use protocol::id::{ClusterId, Uid};
+use protocol::internal::copies::stem;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -48,8 +49,7 @@ impl Place {
 /// StatefulSet of the same name in another namespace, so two clusters could merge. Ten digits of the cluster ID prevent that, and
 /// keep the name within the databases' limits.
 fn database_cluster_name(name: &str, cluster: &ClusterId) -> String {
-    let id: String = cluster.as_str().chars().take(10).collect();
-    format!("{name}-{id}")
+    format!("{name}-{}", stem(cluster))
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ mod admin;
 mod adoption;
 mod backoff;
 mod coordinating;
+mod copies;
 mod database;
 mod discovery;
 mod earlier_builds;

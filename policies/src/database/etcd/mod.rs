@@ -3,7 +3,7 @@
 pub use super::even_size::EVEN_SIZE;
 
 use crate::rule::Rule;
-use crate::world::rules::{ConditionCheck, DatabaseRules};
+use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules};
 use crate::world::traits::{DatabaseTraits, Terms};
 use crate::world::version::VersionRules;
 use crate::world::wording::Wording;
@@ -50,6 +50,14 @@ static WORDING: Wording = Wording {
 struct EtcdRules;
 
 impl DatabaseRules for EtcdRules {
+    fn copies(&self, members: usize) -> CopyRule {
+        if members == 1 {
+            CopyRule::SameNamespace
+        } else {
+            CopyRule::Never("members from snapshots of different moments may disagree on what is committed")
+        }
+    }
+
     fn wording(&self) -> &'static Wording {
         &WORDING
     }

@@ -7,7 +7,7 @@ pub use op_time::OpTime;
 
 use super::even_size;
 use crate::rule::Rule;
-use crate::world::rules::{ConditionCheck, DatabaseRules, Objection};
+use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules, Objection};
 use crate::world::traits::{DatabaseTraits, Terms};
 use crate::world::version::{UpgradeGate, VersionRules};
 use crate::world::wording::Wording;
@@ -64,6 +64,10 @@ static WORDING: Wording = Wording {
 struct MongoRules;
 
 impl DatabaseRules for MongoRules {
+    fn copies(&self, _members: usize) -> CopyRule {
+        CopyRule::SameNamespace
+    }
+
     fn wording(&self) -> &'static Wording {
         &WORDING
     }

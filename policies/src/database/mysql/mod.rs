@@ -5,7 +5,7 @@ pub use super::even_size::EVEN_SIZE;
 use super::{even_size, size_limit};
 use crate::assess::regroup::LOGIN_REFUSED;
 use crate::rule::Rule;
-use crate::world::rules::{ConditionCheck, DatabaseRules, Objection};
+use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules, Objection};
 use crate::world::traits::{DatabaseTraits, Terms};
 use crate::world::version::{UpgradeGate, VersionRules};
 use crate::world::wording::Wording;
@@ -66,6 +66,10 @@ static WORDING: Wording = Wording {
 struct MysqlRules;
 
 impl DatabaseRules for MysqlRules {
+    fn copies(&self, _members: usize) -> CopyRule {
+        CopyRule::SameNamespace
+    }
+
     fn wording(&self) -> &'static Wording {
         &WORDING
     }

@@ -7,7 +7,7 @@ pub use position::position;
 
 use super::{even_size, size_limit};
 use crate::rule::Rule;
-use crate::world::rules::{ConditionCheck, DatabaseRules, Objection};
+use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules, Objection};
 use crate::world::traits::{DatabaseTraits, Terms};
 use crate::world::version::VersionRules;
 use crate::world::wording::Wording;
@@ -75,6 +75,10 @@ static WORDING: Wording = Wording {
 struct PostgresqlRules;
 
 impl DatabaseRules for PostgresqlRules {
+    fn copies(&self, _members: usize) -> CopyRule {
+        CopyRule::Anywhere
+    }
+
     fn wording(&self) -> &'static Wording {
         &WORDING
     }

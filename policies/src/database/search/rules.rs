@@ -4,7 +4,7 @@ use super::reports::{health, needed_by, reports, search_of};
 use super::{WORDING, conditions, roles};
 use crate::assess::availability;
 use crate::plan::Rule;
-use crate::world::rules::{ConditionCheck, HealthCondition, Objection, SecondMember};
+use crate::world::rules::{ConditionCheck, CopyRule, HealthCondition, Objection, SecondMember};
 use crate::world::traits::Predicted;
 use crate::world::wording::Wording;
 use crate::world::{DatabaseRules, DocumentStatus, Observed, World};
@@ -26,6 +26,10 @@ static FIRST_DATA_NODE: SecondMember = SecondMember {
 pub(super) struct SearchRules;
 
 impl DatabaseRules for SearchRules {
+    fn copies(&self, _members: usize) -> CopyRule {
+        CopyRule::Never("the servers have stored the original's snapshot repository, and their shards may disagree")
+    }
+
     fn wording(&self) -> &'static Wording {
         &WORDING
     }

@@ -2,7 +2,7 @@
 
 use crate::{AdminError, BoxFuture};
 use policies::internal::health::FailoverMode;
-use protocol::id::DatabaseIdentity;
+use protocol::id::{ClusterId, DatabaseIdentity};
 use protocol::internal::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth};
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -89,4 +89,7 @@ pub trait HealthDriver: Send + Sync {
     ///
     /// A driver uses it to keep clients from committing on a member that is not recorded.
     fn set_recorded_identity(&self, _identity: Option<&DatabaseIdentity>) {}
+
+    /// Receives the cluster's ID in the same way, if the user has approved this volume as a restored copy that may vote.
+    fn set_accepted_copy(&self, _cluster: Option<&ClusterId>) {}
 }

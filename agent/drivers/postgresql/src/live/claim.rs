@@ -4,7 +4,7 @@
 //! the other members are seen to commit without it. It is then replaced like a lost volume.
 //!
 //! If a majority are copies, the user writes one word to a majority, which derive a new lineage from it and elect a primary.
-//! The others are replaced.
+//! The others are replaced. The approval of a restored namespace does the same, with the new cluster ID as the word.
 
 use crate::Postgresql;
 use crate::volume::{CLAIM, Files, Member, RESTORED};
@@ -34,8 +34,8 @@ pub(crate) enum ClaimError {
     Unknown,
     #[error(
         "this volume is a copy from another PVC, and may lack commits. It is replaced once the other members have a \
-         primary. If a majority are copies, and you accept that loss, write the same new word, such as the time, to {} on \
-         just enough of the most recent ones to make a majority",
+         primary, so wait if you have run `pilot approve`. Otherwise, if a majority are copies, and you accept that loss, \
+         write the same new word, such as the time, to {} on just enough of the most recent ones to make a majority",
         note.display()
     )]
     Copied { note: PathBuf },
@@ -81,6 +81,14 @@ fn check(files: &Files, claim: Option<&Uid>) -> Result<(), ClaimError> {
         Some(_) => Err(ClaimError::Copied { note: files.root.join(RESTORED) }),
         None => Err(ClaimError::Unknown),
     }
+}
+
+/// Writes an approval's word in the user's place. The approval stays recorded, so it applies only while the volume is a copy.
+fn note_approval(files: &Files, claim: Option<&Uid>, word: &str) -> io::Result<()> {
+    if matches!(check(files, claim), Err(ClaimError::Copied { .. })) {
+        files.write_note(RESTORED, word)?;
+    }
+    Ok(())
 }
 
 /// Reads the word that the user has written, if there is one, and makes this PVC the volume's own. Safe to repeat.
@@ -157,7 +165,11 @@ impl Postgresql {
             return Err(ClaimError::Unknown);
         }
         let claim = self.live.known_claim();
+        let approved_word = self.live.shared().approved_word.clone();
         self.on_volume(move |files| {
+            if let Some(word) = &approved_word {
+                note_approval(files, claim.as_ref(), word)?;
+            }
             accept_restored(files, claim.as_ref())?;
             Ok(check(files, claim.as_ref()))
         })
@@ -218,6 +230,19 @@ mod tests {
         assert_eq!(files.note(RESTORED).unwrap(), None);
         assert_eq!(files.pilot_memory().unwrap().promised, Term(101));
         assert!(disown_copy(&bound(&other), Some(&second), lineage).unwrap());
+    }
+
+    #[test]
+    fn approval_applies_only_to_the_first_start() {
+        let pod = Pod::new();
+        let files = bound(&pod);
+        let second = Uid::new("second");
+        for _ in 0..2 {
+            note_approval(&files, Some(&second), "id").unwrap();
+            accept_restored(&files, Some(&second)).unwrap();
+            check(&files, Some(&second)).unwrap();
+            assert_eq!(files.pilot_memory().unwrap().promised, Term(101));
+        }
     }
 
     #[test]

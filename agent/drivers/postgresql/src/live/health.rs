@@ -4,6 +4,7 @@ use crate::Postgresql;
 use crate::supervisor::resignation;
 use driver_core::internal::HealthDriver;
 use driver_core::{AdminError, BoxFuture};
+use protocol::id::ClusterId;
 use protocol::internal::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth};
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -35,6 +36,10 @@ impl HealthDriver for Postgresql {
                 source: error.into(),
             })
         })
+    }
+
+    fn set_accepted_copy(&self, cluster: Option<&ClusterId>) {
+        self.live.shared().approved_word = cluster.map(ToString::to_string);
     }
 
     fn server_crashes(&self) -> Option<u32> {

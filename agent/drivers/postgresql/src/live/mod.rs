@@ -63,6 +63,8 @@ struct Shared {
     inputs: Option<mpsc::UnboundedSender<Input>>,
     /// Why this member cannot vote, with the remedy.
     abstention: Option<String>,
+    /// The word with which `pilot approve` has accepted this volume as a copy.
+    approved_word: Option<String>,
     /// The report of the last probe.
     report: AdminReport,
     /// Whether this member's volume is sick.

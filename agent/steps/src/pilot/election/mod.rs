@@ -15,6 +15,7 @@ use policies::plan::{Reason, Rule, Verdict};
 use policies::world::ResourceVersion;
 use protocol::epoch::Epoch;
 use protocol::id::{PilotId, PilotName, Voter};
+use protocol::internal::copies::AcceptedCopies;
 use protocol::message::Message;
 use protocol::record::ClusterRecord;
 use protocol::time::{Millis, Timestamp};
@@ -429,7 +430,8 @@ impl Pilot {
         }
         let mut content = leading.lease.content.clone();
         content.duration = Millis::from(self.setup.rules.lease);
-        if content.cluster.is_none() {
+        let copied_from = leading.record.as_ref().map(AcceptedCopies::of).unwrap_or_default().earlier_ids;
+        if content.cluster.as_ref().is_none_or(|cluster| copied_from.contains(cluster)) {
             content.cluster = self.durable.cluster.clone();
         }
         let call =

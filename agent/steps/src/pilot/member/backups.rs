@@ -145,6 +145,9 @@ impl Pilot {
     }
 
     fn step_run(&self, task: &Assignment) -> Option<StepRun> {
+        if self.may_be_originals_task(task) {
+            return None;
+        }
         let ring = self.member.database.ring.iter().flat_map(|ring| ring.iter());
         let mut owners: Vec<_> =
             ring.filter(|member| !matches!(member.status, RingStatus::Joining | RingStatus::Left)).collect();

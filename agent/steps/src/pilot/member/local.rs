@@ -253,6 +253,7 @@ impl Pilot {
             return self.care_replaced(now);
         }
         self.care_unheard_end(now);
+        self.take_copys_id(now);
         self.recall_join(now);
         self.recall_identity(now);
         self.adopt_identity(now);

@@ -5,6 +5,7 @@ pub(super) mod adoption;
 pub(super) mod backoff;
 pub(super) mod backups;
 mod clients;
+mod copies;
 pub(super) mod hand_over;
 pub(super) mod jobs;
 pub(super) mod join_retry;

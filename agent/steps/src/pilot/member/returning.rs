@@ -23,8 +23,15 @@ impl Pilot {
             && !self.database_left()
             && !self.has_missed_too_much()
             && !self.is_retired(identity)
-            && (self.api_says_current(identity)
-                || (self.peers_say_current(identity) || self.group_needs(identity)) && !self.is_anothers(identity))
+            // A copy of a volume remembers the original's PVC.
+            && self.claim_is_known()
+            && (self.api_says_current(identity) || self.peers_let_return(identity))
+    }
+
+    fn peers_let_return(&self, identity: &DatabaseIdentity) -> bool {
+        (self.peers_say_current(identity) || self.group_needs(identity))
+            && !self.is_anothers(identity)
+            && !self.has_missed_approval()
     }
 
     /// Stands in for the word of the peers where a group forgets the members that are down.

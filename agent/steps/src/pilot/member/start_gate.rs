@@ -35,7 +35,7 @@ impl Pilot {
         self.wants_gate() || self.has_gate() == Some(true)
     }
 
-    fn last_read_state(&self) -> Option<&ClusterRecord> {
+    pub(super) fn last_read_state(&self) -> Option<&ClusterRecord> {
         Some(&self.learning.record.as_ref()?.as_ref()?.record)
     }
 
