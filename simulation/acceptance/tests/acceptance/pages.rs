@@ -40,6 +40,15 @@ const TYPED: &[(&str, &[&str])] = &[
     ),
     ("simulation/acceptance/secure/cluster.py", &["pilot list -n shop"]),
     (
+        "simulation/acceptance/secure/test_restored_namespace.py",
+        &[
+            "pilot approve -n shop 0-accept-copies-orders",
+            "helm get values -n shop-copy ",
+            "kubectl -n shop-copy delete secret ",
+            "helm install -n shop-copy ",
+        ],
+    ),
+    (
         "simulation/acceptance/secure/test_scenarios.py",
         &[
             "pilot certificate show ",

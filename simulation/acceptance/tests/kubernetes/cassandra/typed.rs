@@ -11,7 +11,7 @@ use tempfile::TempDir;
 /// The pilot's image, as the pages name it.
 pub(crate) const IMAGE: &str = "registry.example/pilot:0.2.0";
 
-const PAGES: [&str; 18] = [
+const PAGES: [&str; 19] = [
     include_str!("../../../../../README.md"),
     include_str!("../../../../../SECURITY.md"),
     include_str!("../../../../../docs/databases/cassandra/quick-start.md"),
@@ -19,6 +19,7 @@ const PAGES: [&str; 18] = [
     include_str!("../../../../../docs/databases/cassandra/troubleshooting.md"),
     include_str!("../../../../../docs/databases/cassandra/adopt.md"),
     include_str!("../../../../../docs/databases/cassandra/maintenance.md"),
+    include_str!("../../../../../docs/tasks/restore-namespace.md"),
     include_str!("../../../../../docs/databases/cassandra/racks.md"),
     include_str!("../../../../../docs/databases/cassandra/replace-member.md"),
     include_str!("../../../../../docs/databases/cassandra/security.md"),
