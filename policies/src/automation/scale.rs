@@ -49,7 +49,7 @@ pub(super) fn forget_superseded(world: &World) -> Option<Change<'_>> {
     let is_superseded = |set: &&SetFacts| match (set.automation.scaled, set.automation.declared) {
         (None, _) => false,
         (Some(scaled), Some(declared)) => declared != scaled.from && world.racks.refused.is_none(),
-        (Some(scaled), None) => !has_resource(world) && ![scaled.from, scaled.to].contains(&set.wanted()),
+        (Some(scaled), None) => !world.has_resource() && ![scaled.from, scaled.to].contains(&set.wanted()),
     };
     let set = world.sets().find(is_superseded)?;
     let (name, automation) = (&set.object.name, &set.automation);
@@ -68,11 +68,6 @@ pub(super) fn forget_superseded(world: &World) -> Option<Change<'_>> {
 
 fn total(world: &World) -> u32 {
     world.requested_size().unwrap_or_else(|| world.wanted())
-}
-
-/// Whether a cluster resource sets the size, even if it cannot be read now.
-fn has_resource(world: &World) -> bool {
-    world.document.is_some() || world.set.document.is_some() || world.racks.are_in_use()
 }
 
 /// The StatefulSet that records the rule's change, and the size of the pool or cluster that it changes.
@@ -106,7 +101,7 @@ fn owns_size(world: &World, set: &SetFacts) -> Check {
             "it does not scale, because {owner} sets the size of {name}. Give the size one owner (docs/tasks/tune.md)"
         )));
     }
-    if has_resource(world) {
+    if world.has_resource() || world.annotated_size().is_some() {
         let is_unusable = automation.declared.is_none() || world.racks.refused.is_some();
         return wait(is_unusable.then(|| "the cluster resource is missing or invalid".to_owned()));
     }

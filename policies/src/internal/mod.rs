@@ -14,3 +14,4 @@ pub use crate::reconcile::conditions::{
     CERTIFICATE_NOT_RENEWED, IMPORT_BLOCKED, IMPORT_CONDITIONS, IMPORTED, IMPORTING, PASSWORD_NOT_APPLIED,
     SOURCE_WRITTEN, USERS_NOT_APPLIED,
 };
+pub use crate::world::declared_size::MEMBERS;

@@ -11,17 +11,24 @@ use crate::assess::spares::pods_for_takeover;
 use crate::guard::scale_in;
 use crate::plan::record::{SIZE_REFUSED, record_refusal, refusal_is_recorded};
 use crate::plan::{Act, Plan, Rule, Verdict};
+use crate::world::declared_size::MEMBERS;
 use crate::world::{Context, Outranked, SetFacts, Size, World};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::record::{ClusterRecord, Condition, IntentKind, MemberRecord};
+use protocol::request::PREFIX;
 
 /// Tells of a size that the document asks for and the cluster never has; and no more of one when it is as the document asks.
 pub(crate) fn refuse(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
+    if world.set.requests.get(MEMBERS).is_some_and(|text| text.parse::<u32>().is_err()) {
+        let why = format!("annotation {PREFIX}{MEMBERS} is not a number: correct or remove it");
+        plan.note(Verdict::Refuse, &world.set.object.name, Rule::Bounds, why);
+    }
     let Some(wanted) = world.requested_size() else { return Ok(None) };
     let asked = match world.racks.fixed_total() {
         Some(_) => format!("the pools have {wanted} members in total"),
+        None if world.annotated_size().is_some() => format!("`members` is {wanted}"),
         None => format!("`spec.members` is {wanted}"),
     };
     let said = record.condition(SIZE_REFUSED);

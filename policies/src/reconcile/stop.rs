@@ -4,6 +4,7 @@
 
 use crate::assess::size::{held_by, with_whom_is_replaced};
 use crate::plan::{Act, Decision, Plan, Rule};
+use crate::world::declared_size::MEMBERS;
 use crate::world::{Outranked, Owned, SetFacts, Size, WANTED_SIZE, World};
 use protocol::report::Role;
 use serde_json::json;
@@ -25,7 +26,8 @@ pub(crate) fn stop(world: &World) -> Decision {
 
 /// Gives the members their pods back, if the cluster was started with too few for a majority. Helm starts it with one.
 pub(crate) fn start(world: &World) -> Result<Option<Plan>, Outranked> {
-    let Some(record) = world.record.as_ref().map(|facts| &facts.record).filter(|_| world.was_stopped) else {
+    let owns_replicas = world.was_stopped || world.set.requests.contains_key(MEMBERS);
+    let Some(record) = world.record.as_ref().map(|facts| &facts.record).filter(|_| owns_replicas) else {
         return Ok(None);
     };
     if record.roster.iter().filter(|voter| world.declares(&voter.name)).count() * 2 > record.roster.len() {

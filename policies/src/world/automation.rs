@@ -86,6 +86,8 @@ impl World {
             }
         } else if let Some(size) = self.document.as_mut().and_then(|document| document.size.as_mut()) {
             apply(&mut self.set, size);
+        } else if let Some(size) = self.annotated_size() {
+            self.set.automation.declared = Some(size);
         }
     }
 

@@ -8,6 +8,7 @@ mod automation;
 mod capabilities;
 mod context;
 mod database;
+pub(crate) mod declared_size;
 pub mod digests;
 mod document;
 mod drift;
@@ -559,9 +560,9 @@ impl World {
     }
 
     /// The number of members that the cluster resource asks for: the sum of its pools if all have a fixed size, otherwise
-    /// its own size. `None` leaves the size to the StatefulSet.
+    /// its own size. Without a resource, an annotation may ask. `None` leaves the size to the StatefulSet.
     pub fn requested_size(&self) -> Option<u32> {
-        self.racks.fixed_total().or_else(|| self.document.as_ref()?.size)
+        self.racks.fixed_total().or_else(|| self.document.as_ref()?.size).or_else(|| self.annotated_size_after_rules())
     }
 
     /// The pool of this pod, if the cluster resource describes it. Roles and zone are not stored per member.

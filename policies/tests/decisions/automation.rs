@@ -159,6 +159,33 @@ fn rule_adds_members_after_the_cooldown_and_within_the_bounds() {
 }
 
 #[test]
+fn rule_overrides_a_declared_count_without_changing_it() {
+    let mut world = cluster(ADD);
+    world.set.requests.insert("members".into(), "4".into());
+    world.apply_rule_sizes();
+    assert_eq!(patch(&world), json!({ "metadata": { "annotations": { SCALED_BY_RULE: "4 to 6" } } }));
+    world.set.automation.scaled = Some(Scaled { from: 4, to: 6 });
+    assert_eq!(world.requested_size(), Some(6));
+    world.set.requests.insert("members".into(), "3".into());
+    assert_eq!(world.requested_size(), Some(3));
+}
+
+#[test]
+fn declared_count_removes_members_before_their_pods() {
+    let next = |members: &str| {
+        let mut world = healthy(&[0, 1, 2, 3, 4], 5);
+        world.set.requests.insert("members".into(), members.into());
+        match after(0, &world).act {
+            Some(Act::Scale(_, size)) => Some((size.now, size.wanted)),
+            _ => None,
+        }
+    };
+    assert_eq!(next("3"), Some((5, 3)));
+    assert_eq!(next("6"), Some((6, 6)));
+    assert_eq!([next("5"), next("0"), next("three")], [None; 3]);
+}
+
+#[test]
 fn rule_waits_for_a_steady_cluster_and_yields_to_other_owners() {
     let held_back = |why, change: fn(&mut World)| {
         let mut world = cluster(ADD);

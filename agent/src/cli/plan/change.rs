@@ -8,6 +8,7 @@ use crate::kubernetes::call::Call;
 use crate::kubernetes::translate::{self, LAST_APPLIED};
 use bootstrap::pod::{POLICY, RESTARTED};
 use bootstrap::{database, manifest, owned};
+use policies::internal::MEMBERS;
 use policies::policy::Policy;
 use policies::world::Kept;
 use protocol::request::{PREFIX, STORAGE_SIZE};
@@ -24,6 +25,10 @@ impl Snapshot {
             Some(document) if members > 0 => {
                 document.size = Some(members);
                 Ok(())
+            }
+            None if members > 0 && self.world.set.requests.contains_key(MEMBERS) => {
+                let annotations = json!({ format!("{PREFIX}{MEMBERS}"): members.to_string() });
+                Ok(self.patch_set(&name, &json!({ "metadata": { "annotations": annotations } }))?)
             }
             Some(_) | None => Ok(self.patch_set(&name, &json!({ "spec": { "replicas": members } }))?),
         }

@@ -4,3 +4,5 @@ pub mod health;
 pub mod import;
 pub mod membership;
 pub mod primary;
+
+pub use crate::kubernetes::translate::pods::{pod as pod_facts, template as template_facts};

@@ -3,7 +3,7 @@
 mod encode;
 mod items;
 mod ownership;
-mod pods;
+pub(crate) mod pods;
 mod role;
 mod sets;
 

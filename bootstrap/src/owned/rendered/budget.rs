@@ -1,4 +1,5 @@
-//! The PodDisruptionBudget of a cluster without a cluster resource. The pilots only make up for the pods of retired members.
+//! The PodDisruptionBudget of a cluster without a cluster resource. The pilots set a limit that is missing, and make up for
+//! the pods of retired members.
 
 use super::DRIFT;
 use policies::drift::Drift;
@@ -11,12 +12,15 @@ const RAISED_TO: &str = "pilotmesh.io/raised-to";
 /// The change that lets one member be evicted beside these pods. A budget with any other limit is the user's choice, and stays.
 pub fn allow_for_vacant_pods((object, found): &(ObjectRead, Value), vacant_pods: usize) -> Option<Drift> {
     let annotations = &found["metadata"]["annotations"];
-    let limit = found["spec"]["maxUnavailable"].as_u64()?;
+    let limit = match &found["spec"]["maxUnavailable"] {
+        Value::Null if found["spec"]["minAvailable"].is_null() => None,
+        given => Some(given.as_u64()?),
+    };
     let raised_to = annotations[RAISED_TO].as_str().and_then(|text| text.parse::<u64>().ok());
-    let is_ours = limit == 1 || raised_to == Some(limit);
-    let wanted = if is_ours { 1 + vacant_pods as u64 } else { limit };
-    let note = (is_ours && vacant_pods > 0).then_some(wanted);
-    if annotations[DRIFT] == "ignore" || (wanted == limit && note == raised_to) {
+    let chosen = limit.filter(|limit| *limit != 1 && raised_to != Some(*limit));
+    let wanted = chosen.unwrap_or(1 + vacant_pods as u64);
+    let note = (chosen.is_none() && vacant_pods > 0).then_some(wanted);
+    if annotations[DRIFT] == "ignore" || (Some(wanted) == limit && note == raised_to) {
         return None;
     }
     let patch = json!({

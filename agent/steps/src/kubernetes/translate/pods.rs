@@ -24,7 +24,11 @@ pub(super) fn is_made_by(pod: &Value, set: &str) -> bool {
     }
 }
 
-pub(super) fn pod(body: &Value) -> Result<PodFacts, Failure> {
+/// The facts of a pod.
+///
+/// # Errors
+/// If its metadata is malformed.
+pub fn pod(body: &Value) -> Result<PodFacts, Failure> {
     let mut template = template(body);
     let mut conditions = body["status"]["conditions"].as_array().into_iter().flatten();
     if let Some(ready) = conditions.find(|condition| condition["type"] == "Ready") {
@@ -138,7 +142,7 @@ pub(super) fn piece_hash(path: [&str; 2], value: &Value) -> u64 {
 }
 
 /// What a restart can change, of a pod or of a template of pods.
-pub(super) fn template(pod: &Value) -> Template {
+pub fn template(pod: &Value) -> Template {
     let ranged = annotation(pod, LIMIT_RANGER).unwrap_or_default();
     let containers = pod["spec"]["containers"].as_array().into_iter().flatten();
     let containers =

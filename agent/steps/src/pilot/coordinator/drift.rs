@@ -6,6 +6,7 @@ use crate::kubernetes::call::{Answer, Call, Failure};
 use crate::pilot::{Pilot, Purpose};
 use bootstrap::owned::rendered;
 use policies::drift::{Drift, Owned};
+use policies::internal::MEMBERS;
 use policies::internal::down::{has_had_vacant_pods, vacant_pods};
 use policies::plan::{Reason, Rule, Verdict};
 use policies::racks::RackFacts;
@@ -75,7 +76,8 @@ impl Pilot {
             known.drift.retain(|owned, _| !matches!(owned, Owned::Budget(_)));
             known.tried.retain(|owned, _| !matches!(owned, Owned::Budget(_)));
         }
-        if world.document.is_none() && has_had_vacant_pods(world) {
+        let keeps_limit = world.set.requests.contains_key(MEMBERS) || has_had_vacant_pods(world);
+        if world.document.is_none() && keeps_limit {
             if known.first.take().is_some() {
                 known.drift.clear();
             }
