@@ -19,7 +19,9 @@ pub(crate) enum AccessError {
     Api { verb: &'static str, name: String, reason: String },
     #[error("Secret {0} was changed at the same time: try again")]
     Conflict(String),
-    #[error("Secret {0} does not exist: restore it, or apply the manifests or run `helm upgrade` to generate it")]
+    #[error(
+        "Secret {0} does not exist: restore it, or generate it with `helm upgrade`, or delete the completed keys Job and apply the manifests"
+    )]
     Missing(String),
     #[error("Secret {0} does not exist: create it")]
     NotProvided(String),

@@ -31,6 +31,8 @@ pub(super) enum Added {
     List(list::ListArgs),
     /// Print the logs of all members, merged by time.
     Logs(pod_logs::LogsArgs),
+    /// Wait until the database serves with what was last deployed.
+    Wait(super::wait::WaitArgs),
     /// Show a generated certificate, or rotate its CA.
     #[command(subcommand)]
     Certificate(certificate::CertificateCommand),
@@ -116,6 +118,7 @@ impl Invocation {
             Self::Added(Added::Promote(args)) => blocking(follow::promote(args)),
             Self::Added(Added::Demote(args)) => blocking(super::standby::demote(args)),
             Self::Added(Added::List(args)) => blocking(list::run(args)),
+            Self::Added(Added::Wait(args)) => blocking(super::wait::run(args)),
             Self::Added(Added::Logs(args)) => blocking(pod_logs::run(args)),
             Self::Added(Added::Certificate(command)) => with_causes(certificate::run(command)),
             Self::Added(Added::CreateSecrets(args)) => with_causes(create_secrets::run(args)),

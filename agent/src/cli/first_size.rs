@@ -2,7 +2,7 @@
 //! [`bootstrap::first_size`]; here it is only carried out.
 
 use super::objects::{change, read, text};
-use super::{Done, say};
+use super::{Done, say, stuck_pods};
 use crate::kubernetes::translate::{WANTED_SIZE, noted};
 use crate::runtime::api;
 use bootstrap::cluster;
@@ -53,6 +53,9 @@ pub(super) async fn run(args: FirstSizeArgs) -> Done {
     let given = give(&client, namespace, set, args.members, args.racks, args.document).await?;
     if args.stopped {
         follow_stopped(&client, namespace, set, true).await?;
+    }
+    if std::env::var_os(stuck_pods::VARIABLE).is_some() {
+        stuck_pods::repair(&client, namespace, set).await;
     }
     say(&format!("{given}\n"))
 }

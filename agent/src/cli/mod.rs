@@ -33,6 +33,7 @@ mod log_filter;
 #[cfg(target_env = "gnu")]
 mod name_service;
 mod objects;
+mod obstacles;
 mod old_data;
 mod paint;
 mod pause;
@@ -56,9 +57,11 @@ mod status_ring_tests;
 mod status_site;
 #[cfg(test)]
 mod status_site_tests;
+mod stuck_pods;
 mod switchover;
 mod table;
 mod text;
+mod wait;
 mod watch;
 mod why;
 

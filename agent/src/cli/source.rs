@@ -3,7 +3,7 @@
 use super::cluster::{self, Cluster, KubeArgs};
 use super::kubectl::Forwarding;
 use super::objects::{self, name_of};
-use super::{AskArgs, fetch};
+use super::{AskArgs, fetch, obstacles};
 use bootstrap::pod::HTTP_PORT;
 use futures_util::{StreamExt, stream};
 use protocol::datacenter::RingDetails;
@@ -37,11 +37,26 @@ impl Source {
 
     /// The coordinator if it answers, otherwise any pilot that does.
     pub(super) async fn best(cluster: &Cluster, timeout: Duration) -> Result<Self, String> {
-        let mut pods = cluster.pods().await?;
+        let pods = cluster.pods().await?;
+        match Self::best_of(cluster, pods.clone(), |pod| Self::pod(cluster, pod, timeout)).await {
+            Ok(source) => Ok(source),
+            Err(error) => match obstacles::find(cluster, &pods).await.as_slice() {
+                [] => Err(error),
+                found => Err(format!("no pilot of {} answers. Kubernetes reports: {}", cluster.name, found.join("; "))),
+            },
+        }
+    }
+
+    /// The same among these pods, each reached in this way.
+    pub(super) async fn best_of(
+        cluster: &Cluster,
+        mut pods: Vec<Value>,
+        reach: impl Fn(&Value) -> Self,
+    ) -> Result<Self, String> {
         pods.retain(|pod| cluster::agent(pod).is_some() && pod["status"]["podIP"].is_string());
         pods.sort_by_key(|pod| !cluster::is_ready(pod));
         let query = async |pod: &Value| {
-            let source = Self::pod(cluster, pod, timeout);
+            let source = reach(pod);
             source.get::<Value>("/state").await.map(|state| (source, state))
         };
         let mut answers = stream::iter(&pods).map(&query).buffer_unordered(PARALLEL);
@@ -65,9 +80,14 @@ impl Source {
 
     /// The pilot in this pod.
     pub(super) fn pod(cluster: &Cluster, pod: &Value, timeout: Duration) -> Self {
-        let listen = cluster::agent(pod).and_then(|agent| cluster::flag(agent, "--http-listen", "PILOT_HTTP_LISTEN"));
-        let port = listen.and_then(|address| address.rsplit(':').next()?.parse().ok()).unwrap_or(HTTP_PORT);
-        Self::Pod { cluster: cluster.clone(), pod: name_of(pod).to_owned(), port, timeout }
+        Self::Pod { cluster: cluster.clone(), pod: name_of(pod).to_owned(), port: http_port(pod), timeout }
+    }
+
+    /// The same over the pod network, which needs no permission for pods/proxy.
+    pub(super) fn direct(pod: &Value, timeout: Duration) -> Self {
+        let address = pod["status"]["podIP"].as_str().unwrap_or_default();
+        let host = if address.contains(':') { format!("[{address}]") } else { address.to_owned() };
+        Self::Url(AskArgs { url: format!("http://{host}:{}", http_port(pod)), timeout })
     }
 
     /// The cluster, if it was found through the kubeconfig.
@@ -148,4 +168,9 @@ impl Source {
             }
         }
     }
+}
+
+fn http_port(pod: &Value) -> u16 {
+    let listen = cluster::agent(pod).and_then(|agent| cluster::flag(agent, "--http-listen", "PILOT_HTTP_LISTEN"));
+    listen.and_then(|address| address.rsplit(':').next()?.parse().ok()).unwrap_or(HTTP_PORT)
 }

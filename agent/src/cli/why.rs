@@ -42,6 +42,12 @@ pub(super) async fn run(args: WhyArgs) -> Done {
             let decisions: DecisionsDocument = source.get("/decisions").await?;
             let state: ClusterState = source.get("/state").await?;
             say(&render(&state, &decisions, &args, Paint::for_stdout()))?;
+            if let Some(cluster) = source.cluster() {
+                let pods = cluster.pods().await.unwrap_or_default();
+                for obstacle in super::obstacles::find(cluster, &pods).await {
+                    say(&format!("\nKubernetes reports: {obstacle}\n"))?;
+                }
+            }
             Ok(status::code(&state.document))
         }
     }

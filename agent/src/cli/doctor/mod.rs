@@ -118,6 +118,10 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> Result<Vec<Check>, Str
         reported.extend(datacenters::checks(source, state).await);
         reported.extend(spares::check(source, state).await);
     }
+    let obstacles = super::obstacles::find(cluster, &cluster.pods().await.unwrap_or_default()).await;
+    if source.is_ok() && !obstacles.is_empty() {
+        reported.push(Check::new("pods", Outcome::Warning(obstacles.join("; "))));
+    }
     let state = || state.as_ref().map(|state| &state.document).map_err(|_| "no pilot answered".to_owned());
     let outcomes = [
         ("health", Ok(health)),

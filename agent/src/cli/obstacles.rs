@@ -1,0 +1,95 @@
+//! Kubernetes' own reasons why a cluster's pods do not run. They need no pilot.
+
+use super::cluster::{self, Cluster};
+use super::objects::{self, items, name_of};
+use super::text::quiet;
+use serde_json::Value;
+use steps::internal::pod_facts;
+
+/// One sentence for each object that is held up. Without the permission to list Events, only the pods' status is used.
+pub(super) async fn find(cluster: &Cluster, pods: &[Value]) -> Vec<String> {
+    if pods.iter().all(cluster::is_ready) && !cluster.sets.iter().any(lacks_pods) {
+        return Vec::new();
+    }
+    let path = cluster.path("events?fieldSelector=type%3DWarning");
+    let warnings = objects::list(&cluster.client, &path).await.unwrap_or_default();
+    describe(&cluster.sets, pods, &warnings)
+}
+
+fn lacks_pods(set: &Value) -> bool {
+    set["status"]["replicas"].as_u64().unwrap_or(0) < set["spec"]["replicas"].as_u64().unwrap_or(0)
+}
+
+fn describe(sets: &[Value], pods: &[Value], warnings: &[Value]) -> Vec<String> {
+    let mut found = Vec::new();
+    for set in sets.iter().filter(|set| lacks_pods(set)) {
+        found.extend(newest(warnings, |object| object["uid"] == set["metadata"]["uid"]));
+    }
+    for pod in pods {
+        let Ok(facts) = pod_facts(pod) else { continue };
+        match facts.stuck {
+            Some(why) => found.push(format!("Pod {}: {why}", name_of(pod))),
+            None if facts.pending => found.extend(newest(warnings, |object| object["uid"] == pod["metadata"]["uid"])),
+            None => {}
+        }
+        if pod["spec"]["nodeName"].is_null() {
+            for volume in items(&pod["spec"]["volumes"]) {
+                let claim = &volume["persistentVolumeClaim"]["claimName"];
+                found.extend(newest(warnings, |object| {
+                    object["kind"] == "PersistentVolumeClaim" && object["name"] == *claim
+                }));
+            }
+        }
+    }
+    // The pods may be waiting for the Secrets that this Job creates.
+    if let Some(set) = sets.first().filter(|_| !found.is_empty()) {
+        let prefix = format!("{}-keys", name_of(set));
+        let has_prefix = |name: &Value| name.as_str().is_some_and(|name| name.starts_with(&prefix));
+        found.extend(newest(warnings, |object| object["kind"] == "Job" && has_prefix(&object["name"])));
+    }
+    found.iter().map(|sentence| quiet(sentence)).collect()
+}
+
+/// The latest warning about an object that matches.
+fn newest(warnings: &[Value], matches: impl Fn(&Value) -> bool) -> Option<String> {
+    let related = warnings.iter().filter(|event| matches(&event["involvedObject"]));
+    let event = related.max_by_key(|event| event["lastTimestamp"].as_str().or(event["eventTime"].as_str()))?;
+    let object = &event["involvedObject"];
+    Some(format!("{} {}: {}", object["kind"].as_str()?, object["name"].as_str()?, event["message"].as_str()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn warning(kind: &str, name: &str, time: &str, message: &str) -> Value {
+        json!({ "involvedObject": { "kind": kind, "name": name, "uid": name }, "lastTimestamp": time, "message": message })
+    }
+
+    #[test]
+    fn quota_is_named_only_while_pods_are_missing() {
+        let set = |pods: u32| {
+            let metadata = json!({ "name": "orders", "uid": "orders" });
+            json!({ "metadata": metadata, "spec": { "replicas": 3 }, "status": { "replicas": pods } })
+        };
+        let warnings = [
+            warning("StatefulSet", "orders", "2", "exceeded quota"),
+            warning("StatefulSet", "orders", "1", "earlier"),
+            warning("StatefulSet", "other", "3", "unrelated"),
+        ];
+        assert_eq!(describe(&[set(2)], &[], &warnings), ["StatefulSet orders: exceeded quota"]);
+        assert!(describe(&[set(3)], &[], &warnings).is_empty());
+    }
+
+    #[test]
+    fn unscheduled_pod_gets_the_warning_of_its_volume() {
+        let pod = json!({
+            "metadata": { "name": "orders-0", "uid": "pod", "resourceVersion": "1" },
+            "spec": { "volumes": [{ "emptyDir": {} }, { "persistentVolumeClaim": { "claimName": "data-orders-0" } }] },
+            "status": { "phase": "Pending" },
+        });
+        let warnings = [warning("PersistentVolumeClaim", "data-orders-0", "1", "no such class")];
+        assert_eq!(describe(&[], &[pod], &warnings), ["PersistentVolumeClaim data-orders-0: no such class"]);
+    }
+}

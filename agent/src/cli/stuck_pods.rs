@@ -1,0 +1,156 @@
+//! What the chart's Job does to the pods after a deployment. It repairs those in which no pilot runs that could do so.
+
+use super::cluster::Cluster;
+use super::objects::{self, items, name_of};
+use crate::kubernetes::translate;
+use anyhow::{Context, Error};
+use bootstrap::pod::PILOT;
+use policies::world::{PodFacts, SetFacts};
+use protocol::request::PAUSE;
+use serde_json::{Value, json};
+use std::time::{Duration, SystemTime};
+use steps::internal::pod_facts;
+
+/// Set by the chart. An older pilot ignores a variable, but fails on a flag that it does not know.
+pub(super) const VARIABLE: &str = "PILOT_REPAIR_PODS";
+/// Any change of a pod makes its kubelet refresh the mounted ConfigMaps at once.
+const DEPLOYED: &str = "pilotmesh.io/deployed";
+const ATTEMPTS: u32 = 10;
+const PAUSE_BETWEEN: Duration = Duration::from_secs(1);
+
+#[derive(Debug, PartialEq, Eq)]
+enum Repair<'a> {
+    /// Its database has never run, so nothing is lost with it.
+    Recreate,
+    /// Its database may be serving, so only the pilot's container changes.
+    PilotImage(&'a str),
+}
+
+fn repair_for<'a>(set: &'a SetFacts, pod: &PodFacts) -> Option<Repair<'a>> {
+    let is_paused = set.requests.get(PAUSE).is_some_and(|reason| reason != "false");
+    if is_paused || pod.terminating || set.rolls_itself {
+        return None;
+    }
+    if pod.untouched && pod.revision.as_ref()? != set.revision.as_ref()? {
+        return Some(Repair::Recreate);
+    }
+    let sidecar = pod.sidecar.as_ref().filter(|sidecar| sidecar.waits.is_some())?;
+    set.pilot.as_deref().filter(|image| *image != sidecar.image).map(Repair::PilotImage)
+}
+
+/// A failure is only printed: the deployment itself has been applied.
+pub(super) async fn repair(client: &kube::Client, namespace: &str, name: &str) {
+    for _ in 0..ATTEMPTS {
+        match attempt(client, namespace, name).await {
+            Ok(()) => return,
+            Err(error) => eprintln!("cannot check the pods of {name}: {error:#}"),
+        }
+        tokio::time::sleep(PAUSE_BETWEEN).await;
+    }
+}
+
+async fn attempt(client: &kube::Client, namespace: &str, name: &str) -> anyhow::Result<()> {
+    let path = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}");
+    let object = objects::read(client, &path).await.map_err(Error::msg)?.context("the StatefulSet is missing")?;
+    let set = translate::set(&object).map_err(Error::msg)?;
+    set.revision.as_ref().context("the StatefulSet controller has not seen the change yet")?;
+    let cluster = Cluster {
+        client: client.clone(),
+        namespace: namespace.to_owned(),
+        name: name.to_owned(),
+        sets: vec![object],
+        forwarding: None,
+    };
+    let pods = kube::Api::<k8s_openapi::api::core::v1::Pod>::namespaced(client.clone(), namespace);
+    for pod in cluster.pods().await.map_err(Error::msg)? {
+        let facts = pod_facts(&pod).map_err(Error::msg)?;
+        let now = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
+        let mut patch = json!({ "metadata": { "annotations": { DEPLOYED: now } } });
+        match repair_for(&set, &facts) {
+            Some(Repair::Recreate) => {
+                recreate(&cluster, &pod).await?;
+                continue;
+            }
+            Some(Repair::PilotImage(image)) => {
+                let is_native = facts.sidecar.is_some_and(|sidecar| sidecar.native);
+                let list = if is_native { "initContainers" } else { "containers" };
+                patch["spec"] = json!({ list: [{ "name": PILOT, "image": image }] });
+                eprintln!("the pilot of {} does not run: changing its image to {image}", name_of(&pod));
+            }
+            None if facts.pending || facts.terminating => continue,
+            None => {}
+        }
+        pods.patch(name_of(&pod), &kube::api::PatchParams::default(), &kube::api::Patch::Strategic(patch)).await?;
+    }
+    Ok(())
+}
+
+/// The eviction names the version that was read, so the pod has still not started when it goes.
+async fn recreate(cluster: &Cluster, pod: &Value) -> anyhow::Result<()> {
+    let name = name_of(pod);
+    let volumes = items(&pod["spec"]["volumes"]);
+    for claim in volumes.filter_map(|volume| volume["persistentVolumeClaim"]["claimName"].as_str()) {
+        let found = cluster.read(&format!("persistentvolumeclaims/{claim}")).await.map_err(Error::msg)?;
+        if found.is_some_and(|found| found["metadata"]["deletionTimestamp"].is_string()) {
+            eprintln!("pod {name} stays: PVC {claim} is being deleted, and would go with it");
+            return Ok(());
+        }
+    }
+    let metadata = &pod["metadata"];
+    let eviction = json!({
+        "apiVersion": "policy/v1",
+        "kind": "Eviction",
+        "metadata": { "name": name },
+        "deleteOptions": { "preconditions": { "uid": metadata["uid"], "resourceVersion": metadata["resourceVersion"] } },
+    });
+    let path = cluster.path(&format!("pods/{name}/eviction"));
+    objects::create(&cluster.client, &path, &eviction).await.map_err(Error::msg)?;
+    eprintln!("recreating pod {name}: it has never started, and its template has changed");
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn set() -> SetFacts {
+        let set = json!({
+            "metadata": { "name": "orders", "uid": "set", "resourceVersion": "1" },
+            "spec": { "template": { "spec": { "initContainers": [{ "name": PILOT, "image": "good" }] } } },
+            "status": { "updateRevision": "new" },
+        });
+        translate::set(&set).unwrap()
+    }
+
+    fn pod(revision: &str, status: &Value) -> PodFacts {
+        let labels = json!({ "controller-revision-hash": revision });
+        let pod = json!({
+            "metadata": { "name": "orders-0", "uid": "pod", "resourceVersion": "1", "labels": labels },
+            "spec": { "initContainers": [{ "name": PILOT, "image": "mistyped" }] },
+            "status": status,
+        });
+        pod_facts(&pod).unwrap()
+    }
+
+    #[test]
+    fn only_an_outdated_pod_that_never_ran_is_recreated() {
+        let pending = json!({ "phase": "Pending" });
+        assert_eq!(repair_for(&set(), &pod("old", &pending)), Some(Repair::Recreate));
+        assert_eq!(repair_for(&set(), &pod("new", &pending)), None);
+        let rebooted = json!({ "phase": "Pending", "containerStatuses": [{ "restartCount": 1 }] });
+        assert_eq!(repair_for(&set(), &pod("old", &rebooted)), None);
+        let mut paused = set();
+        paused.requests.insert(PAUSE.to_owned(), "incident".to_owned());
+        assert_eq!(repair_for(&paused, &pod("old", &pending)), None);
+    }
+
+    #[test]
+    fn only_a_pilot_that_cannot_start_gets_the_templates_image() {
+        let with = |state: Value| {
+            pod("old", &json!({ "phase": "Running", "initContainerStatuses": [{ "name": PILOT, "state": state }] }))
+        };
+        let failing = with(json!({ "waiting": { "reason": "ImagePullBackOff" } }));
+        assert_eq!(repair_for(&set(), &failing), Some(Repair::PilotImage("good")));
+        assert_eq!(repair_for(&set(), &with(json!({ "running": {} }))), None);
+    }
+}

@@ -1,0 +1,184 @@
+//! `pilot wait`: returns once the database serves with what was deployed.
+
+mod pods;
+
+use super::cluster::{self, Cluster, KubeArgs};
+use super::objects::{self, name_of};
+use super::source::Source;
+use super::state::ClusterState;
+use super::text::quiet;
+use super::{Done, obstacles, say};
+use crate::access::users::USER_APPLIED;
+use crate::http::summary::{Summary, site};
+use crate::kubernetes::translate;
+use clap::{Args, ValueEnum};
+use policies::internal::MEMBERS;
+use policies::world::SetFacts;
+use protocol::internal::spares::vacancies;
+use serde_json::Value;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout_at};
+
+const POLL_EVERY: Duration = Duration::from_secs(1);
+const PILOT_TIMEOUT: Duration = Duration::from_secs(5);
+/// One check is finished even if the timeout is shorter.
+const SHORTEST_CHECK: Duration = Duration::from_secs(15);
+const LONGEST_WAIT: Duration = Duration::from_hours(24 * 365);
+
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Prints what it waits for on standard error. Exits with 1 at the timeout, with the last reason."
+)]
+pub(super) struct WaitArgs {
+    /// The cluster. Default: the only one in the namespace.
+    cluster: Option<String>,
+    /// What to wait for.
+    #[arg(long = "for", value_enum, default_value_t = Goal::Rollout)]
+    goal: Goal,
+    /// How long to wait. `0s` checks once.
+    #[arg(long, default_value = "10m", value_parser = humantime::parse_duration)]
+    timeout: Duration,
+    /// Query the pilots at their pods' addresses, as a Job in the same Kubernetes cluster can.
+    #[arg(long)]
+    direct: bool,
+    #[command(flatten)]
+    kube: KubeArgs,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Goal {
+    /// The requested number of members serve in up-to-date pods, and the declared users exist.
+    Rollout,
+    /// The database serves, perhaps with members missing or outdated.
+    Serving,
+}
+
+/// Why the goal is not reached yet. A failed request is one such reason.
+#[derive(Debug, PartialEq, Eq)]
+struct Pending(String);
+
+impl<T: std::fmt::Display> From<T> for Pending {
+    fn from(reason: T) -> Self {
+        Self(quiet(&reason.to_string()))
+    }
+}
+
+pub(super) async fn run(args: WaitArgs) -> Done {
+    let deadline = Instant::now() + args.timeout.min(LONGEST_WAIT);
+    let mut cluster = Cluster::connect(&args.kube, args.cluster.as_deref()).await?;
+    let mut last = String::new();
+    loop {
+        let outcome = timeout_at(deadline + SHORTEST_CHECK, check(&mut cluster, &args)).await;
+        let Pending(reason) = match outcome {
+            Ok(Ok(headline)) => return say(&format!("{}\n", quiet(&headline))),
+            Ok(Err(pending)) => pending,
+            Err(_) => "the Kubernetes API or the pilots do not answer".into(),
+        };
+        if Instant::now() >= deadline {
+            let Cluster { name, namespace, .. } = &cluster;
+            let waited = humantime::format_duration(args.timeout);
+            return Err(format!("gave up on {name} after {waited}: {reason}. See `pilot why -n {namespace} {name}`"));
+        }
+        if reason != last {
+            eprintln!("waiting: {reason}");
+            last = reason;
+        }
+        sleep(POLL_EVERY).await;
+    }
+}
+
+/// The cluster's headline, if the goal is reached.
+async fn check(cluster: &mut Cluster, args: &WaitArgs) -> Result<String, Pending> {
+    cluster.sets = Cluster::find(cluster.client.clone(), cluster.namespace.clone(), Some(&cluster.name)).await?.sets;
+    let pods = cluster.pods().await?;
+    let first = cluster.sets.iter().find(|set| name_of(set) == cluster.name).ok_or("the StatefulSet is missing")?;
+    if args.goal == Goal::Rollout && first["metadata"]["annotations"]["pilotmesh.io/stopped"] == "true" {
+        return match pods.first() {
+            Some(pod) => Err(format!("{} has not stopped", name_of(pod)).into()),
+            None => Ok(format!("{} is stopped, as its values say", cluster.name)),
+        };
+    }
+    match check_running(cluster, &translate::set(first)?, &pods, args).await {
+        Ok(headline) => Ok(headline),
+        Err(pending) => match obstacles::find(cluster, &pods).await.first() {
+            Some(obstacle) => Err(format!("{}. Kubernetes reports: {obstacle}", pending.0).into()),
+            None => Err(pending),
+        },
+    }
+}
+
+async fn check_running(
+    cluster: &Cluster,
+    first: &SetFacts,
+    pods: &[Value],
+    args: &WaitArgs,
+) -> Result<String, Pending> {
+    let reach = |pod: &Value| {
+        if args.direct { Source::direct(pod, PILOT_TIMEOUT) } else { Source::pod(cluster, pod, PILOT_TIMEOUT) }
+    };
+    let state: ClusterState = Source::best_of(cluster, pods.to_vec(), reach).await?.get("/state").await?;
+    let admin = state.admin_view();
+    let summary = Summary::of(&state.document, &admin, Some(&cluster.namespace));
+    let is_fenced = site::is_fenced(&state.document, &admin);
+    let lacks_primary = cluster.profile().has_primary && !is_fenced && !pods.iter().any(pods::is_ready_primary);
+    if summary.outage || summary.ready == 0 || lacks_primary || !pods.iter().any(cluster::is_ready) {
+        return Err(format!("the database does not serve ({})", summary.headline).into());
+    }
+    if args.goal == Goal::Serving {
+        return Ok(summary.headline);
+    }
+
+    let record = cluster.unchecked_record().await?.ok_or("the cluster is not initialized")?;
+    let desired = summary.desired.ok_or("there is no coordinator")?;
+    if !has_seen_size(first, desired) || !has_seen_resource(cluster, first).await? {
+        return Err("the coordinator has not seen the change".into());
+    }
+    if record.intent.is_some() || record.members.len() != desired || summary.ready < desired {
+        return Err(summary.headline.into());
+    }
+    let vacant = vacancies(&record).into_keys().cloned().collect();
+    if let Err(Pending(reason)) = pods::are_current(cluster, pods, &vacant).await {
+        return Err(format!("{reason} ({})", summary.headline).into());
+    }
+    if !is_fenced {
+        have_users(cluster).await?;
+    }
+    Ok(summary.headline)
+}
+
+fn has_seen_size(set: &SetFacts, desired: usize) -> bool {
+    if set.document.is_some() {
+        return true;
+    }
+    let Some(declared) = set.requests.get(MEMBERS).and_then(|text| text.parse().ok()) else {
+        // Adopted pools add to the count. Otherwise a pod that is missing or surplus shows the change.
+        return set.wanted() as usize <= desired;
+    };
+    let scaled = set.automation.scaled.filter(|scaled| scaled.overrides(declared));
+    scaled.map_or(declared, |scaled| scaled.to) as usize == desired
+}
+
+/// Whether the status of the cluster resource, if there is one, describes its current spec.
+async fn has_seen_resource(cluster: &Cluster, first: &SetFacts) -> Result<bool, Pending> {
+    if first.document.is_none() {
+        return Ok(true);
+    }
+    let Cluster { client, namespace, name, .. } = cluster;
+    let version = bootstrap::cluster::API_VERSION;
+    let path = format!("/apis/{version}/namespaces/{namespace}/{}/{name}", cluster.profile().plural);
+    let resource = objects::read(client, &path).await?.unwrap_or_default();
+    Ok(resource["status"]["observedGeneration"] == resource["metadata"]["generation"])
+}
+
+/// An import withholds its users until the promotion, which no deployment can wait for.
+async fn have_users(cluster: &Cluster) -> Result<(), Pending> {
+    let secrets = cluster.secrets().await?;
+    let imported: Vec<&str> = secrets.spec.follow.iter().flat_map(|follow| follow.server.target_names()).collect();
+    for user in secrets.spec.users.iter().filter(|user| !imported.contains(&user.database.as_str())) {
+        let mut secret = secrets.read(&user.secret_name(&cluster.name)).await?;
+        if !secret.annotations().contains_key(USER_APPLIED) {
+            return Err(format!("the user {:?} does not exist", user.name).into());
+        }
+    }
+    Ok(())
+}

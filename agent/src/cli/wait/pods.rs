@@ -1,0 +1,124 @@
+//! Whether the pods are those that the StatefulSets now describe.
+
+use super::Pending;
+use crate::cli::cluster::{self, Cluster};
+use crate::cli::objects::{self, items, name_of};
+use crate::kubernetes::translate;
+use bootstrap::pod::PILOT;
+use policies::world::{PodFacts, SetFacts};
+use protocol::id::PilotName;
+use protocol::primary::ROLE_LABEL;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use steps::internal::{pod_facts, template_facts};
+
+/// Whether the write Service routes to this pod.
+pub(super) fn is_ready_primary(pod: &Value) -> bool {
+    pod["metadata"]["labels"][ROLE_LABEL] == "primary" && cluster::is_ready(pod)
+}
+
+/// `vacant` are the pods of retired members, which may stay on a dead node.
+pub(super) async fn are_current(
+    cluster: &Cluster,
+    pods: &[Value],
+    vacant: &BTreeSet<PilotName>,
+) -> Result<(), Pending> {
+    let mut expected = vacant.clone();
+    for set in &cluster.sets {
+        let set = translate::set(set)?;
+        for name in set.declared().into_iter().filter(|name| !vacant.contains(name)) {
+            let pod = pods.iter().find(|pod| name_of(pod) == name.as_str());
+            let pod = pod.ok_or_else(|| format!("pod {name} does not exist"))?;
+            let facts = pod_facts(pod)?;
+            if facts.terminating || !cluster::is_ready(pod) {
+                return Err(format!("pod {name} is not ready").into());
+            }
+            if is_outdated(cluster, &set, &facts).await? {
+                return Err(format!("pod {name} has yet to restart").into());
+            }
+            if facts.sidecar.map(|sidecar| sidecar.image) != set.pilot || !is_observed(pod) {
+                return Err(format!("pod {name} has the previous pilot image").into());
+            }
+            expected.insert(name);
+        }
+    }
+    match pods.iter().find(|pod| !expected.iter().any(|name| name.as_str() == name_of(pod))) {
+        Some(pod) => Err(format!("pod {} is being scaled in", name_of(pod)).into()),
+        None => Ok(()),
+    }
+}
+
+/// Whether the kubelet has acted on a changed image. Before Kubernetes 1.34, only the container's state tells.
+fn is_observed(pod: &Value) -> bool {
+    let status = &pod["status"];
+    let mut containers = items(&status["initContainerStatuses"]).chain(items(&status["containerStatuses"]));
+    let is_down = containers.any(|container| container["name"] == PILOT && container["state"]["running"].is_null());
+    let observed = &status["observedGeneration"];
+    !is_down && (observed.is_null() || *observed == pod["metadata"]["generation"])
+}
+
+/// As the coordinator sees it: a revision that differs only in the pilot restarts nothing.
+async fn is_outdated(cluster: &Cluster, set: &SetFacts, pod: &PodFacts) -> Result<bool, Pending> {
+    let wanted = set.revision.as_ref().ok_or("the StatefulSet controller has not seen the change")?;
+    let Some(made) = pod.revision.as_ref().filter(|made| *made != wanted) else { return Ok(false) };
+    let path = format!("/apis/apps/v1/namespaces/{}/controllerrevisions/{made}", cluster.namespace);
+    let revision = objects::read(&cluster.client, &path).await?;
+    Ok(revision.is_none_or(|revision| template_facts(&revision["data"]["spec"]["template"]) != set.template))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::answered::answered;
+    use serde_json::json;
+
+    fn spec(database: &str, pilot: &str) -> Value {
+        json!({ "containers": [{ "name": "database", "image": database }], "initContainers": [{ "name": PILOT, "image": pilot }] })
+    }
+
+    fn pod(ordinal: u32, pilot: &str) -> Value {
+        let labels = json!({ "controller-revision-hash": "old" });
+        json!({
+            "metadata": { "name": format!("orders-{ordinal}"), "uid": "pod", "resourceVersion": "1", "labels": labels },
+            "spec": spec("1", pilot),
+            "status": { "conditions": [{ "type": "Ready", "status": "True" }] },
+        })
+    }
+
+    /// Two replicas, of which the second is retired. The pods were created with the images `1`.
+    async fn outcome(wanted: Value, pods: &[Value]) -> Result<(), Pending> {
+        let set = json!({
+            "metadata": { "name": "orders", "uid": "set", "resourceVersion": "1" },
+            "spec": { "replicas": 2, "template": { "spec": wanted } },
+            "status": { "updateRevision": "new" },
+        });
+        let cluster = Cluster {
+            client: answered(|_, _| json!({ "data": { "spec": { "template": { "spec": spec("1", "1") } } } })),
+            namespace: "shop".to_owned(),
+            name: "orders".to_owned(),
+            sets: vec![set],
+            forwarding: None,
+        };
+        are_current(&cluster, pods, &BTreeSet::from([PilotName::parse("orders-1").unwrap()])).await
+    }
+
+    #[tokio::test]
+    async fn new_database_image_needs_a_restart_but_new_pilot_does_not() {
+        assert_eq!(outcome(spec("2", "1"), &[pod(0, "1")]).await, Err("pod orders-0 has yet to restart".into()));
+        assert_eq!(
+            outcome(spec("1", "2"), &[pod(0, "1")]).await,
+            Err("pod orders-0 has the previous pilot image".into())
+        );
+        assert_eq!(outcome(spec("1", "2"), &[pod(0, "2")]).await, Ok(()));
+    }
+
+    #[tokio::test]
+    async fn missing_and_surplus_pods_are_awaited_but_not_retired_ones() {
+        assert_eq!(outcome(spec("1", "1"), &[]).await, Err("pod orders-0 does not exist".into()));
+        assert_eq!(
+            outcome(spec("1", "1"), &[pod(0, "1"), pod(2, "1")]).await,
+            Err("pod orders-2 is being scaled in".into())
+        );
+        assert_eq!(outcome(spec("1", "1"), &[pod(0, "1"), pod(1, "0")]).await, Ok(()));
+    }
+}
