@@ -9,8 +9,8 @@
 # secure: true
 # certificates: { lifetime: 30d, names: [orders.example.com] }
 
-# The initial number of members, used only when the StatefulSet is created. Afterwards, use `kubectl scale` or an
-# autoscaler. Helm upgrades and rollbacks do not change the replica count.
+# The number of members. Without `followMembers`, it is used only when the StatefulSet is created, and you scale with
+# `kubectl scale` or an autoscaler.
 members: 3
 # The same under its Kubernetes name. It takes precedence.
 # replicas: 3
@@ -193,6 +193,21 @@ resources: {}
 # Whether to create a CassandraCluster resource (docs/tasks/install.md). It then holds the member count, and `kubectl
 # get cassandraclusters,pilots` shows the status. Install the CRDs first with `pilot crd | kubectl apply -f -`.
 document: false
+
+# Whether every upgrade and rollback scales the cluster to `members` (docs/tasks/gitops.md). Recommended.
+# followMembers: true
+
+# How long Helm waits until the database serves with these values. It needs `followMembers`, and a longer --timeout.
+# wait: 4m
+
+# Labels for the pods of the pooler and the Jobs.
+# helperLabels: { team: web }
+
+# NetworkPolicies for outgoing traffic (docs/tasks/customize.md).
+# egress: { apiServer: [10.0.0.1/32], rules: [{ ports: [{ port: 443 }] }] }
+
+# PostgreSQL, MySQL and MongoDB only. Where an adopted server has its data. `pilot adopt --values` writes the value `adopted`
+# (docs/tasks/adopt.md).
 
 # Whether to create a NetworkPolicy.
 networkPolicy: true

@@ -3,6 +3,9 @@
 //! The schema of the values is made from the very types of the document, so that a name that `pilot render` refuses is
 //! refused by Helm as well. What the templates make of the values is held against [`crate::cluster::Cluster::render`] by a test.
 
+mod adopted;
+mod deployment;
+
 use crate::cluster::schema::{REGENERATE, close, spec_schema};
 use crate::database::{self, Profile};
 use crate::manifest::print::PrintError;
@@ -128,6 +131,8 @@ fn database_schema(profile: &Profile) -> Result<Value, SchemaFault> {
         json!({ "description": "Whether to create a NetworkPolicy.", "type": "boolean" }),
     );
     properties.insert("monitoring".to_owned(), monitoring_schema());
+    properties.extend(adopted::property(profile));
+    properties.extend(deployment::properties().map(|(name, schema)| (name.to_owned(), schema)));
     // What Helm itself hands to a chart that another one contains.
     properties.insert("global".to_owned(), json!({ "description": "Not used.", "type": "object" }));
     properties.insert(

@@ -12,7 +12,7 @@ import pytest
 # The helpers have assertions too.
 pytest.register_assert_rewrite("adopt", "drivers", "imports", "secure", "standby", "support")
 
-MODES = ["hold", "benchmark", "runbook"]
+MODES = ["deployment", "hold", "benchmark", "runbook"]
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -4,7 +4,9 @@ named pilotmesh.FAMILY.*, which are in _FAMILY.tpl. The first call also normaliz
 */}}
 {{- define "pilotmesh.profile" -}}
 {{- $profile := include "pilotmesh.profileFile" . -}}
+{{- with .Values.adopted }}{{ $profile = regexReplaceAllLiteral "(?m)^dataDir: .*$" $profile (print "dataDir: " .mountPath) }}{{ end -}}
 {{- if not (hasKey . "IgnoredSettings") -}}
+{{- if .Values.adopted }}{{ include "pilotmesh.checkAdoptedLogins" (list .Values (fromYaml $profile)) }}{{ end -}}
 {{- if .Values.secure }}{{ include "pilotmesh.secureDefaults" (dict "root" . "db" (fromYaml $profile)) }}{{ end -}}
 {{- $_ := set . "SettingsAreText" (kindIs "string" .Values.settings) -}}
 {{- $_ := set . "IgnoredSettings" (include "pilotmesh.normalize" (dict "values" .Values "db" (fromYaml $profile))) -}}
@@ -33,13 +35,17 @@ named pilotmesh.FAMILY.*, which are in _FAMILY.tpl. The first call also normaliz
 
 {{/* What pods are selected by. Never add to it: selectors cannot be changed. */}}
 {{- define "pilotmesh.selector" -}}
+{{- with .Values.adopted }}{{ toYaml .selector }}{{ else }}{{ include "pilotmesh.nameLabels" . }}{{ end -}}
+{{- end -}}
+
+{{- define "pilotmesh.nameLabels" -}}
 app.kubernetes.io/name: {{ (include "pilotmesh.profile" . | fromYaml).name }}
 app.kubernetes.io/instance: {{ include "pilotmesh.name" . | quote }}
 {{- end -}}
 
 {{/* What pods carry. Nothing that changes with the chart's version: that would restart every member. */}}
 {{- define "pilotmesh.podLabels" -}}
-{{ include "pilotmesh.selector" . }}
+{{ include "pilotmesh.nameLabels" . }}
 app.kubernetes.io/part-of: pilotmesh
 {{- end -}}
 
@@ -68,11 +74,14 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- define "pilotmesh.otherPodLabels" -}}
 app.kubernetes.io/part-of: pilotmesh
 pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
+{{- with include "pilotmesh.helperLabels" . | fromJson }}
+{{ toYaml . }}
+{{- end }}
 {{- end -}}
 
 {{/* The `spec` of the cluster's document, as JSON: the values that are its own. */}}
 {{- define "pilotmesh.document" -}}
-{{- $spec := omit .Values "database" "enabled" "members" "name" "networkPolicy" "monitoring" "document" "global" | deepCopy -}}
+{{- $spec := omit .Values "database" "enabled" "members" "name" "networkPolicy" "monitoring" "followMembers" "wait" "helperLabels" "egress" "document" "global" | deepCopy -}}
 {{- /* The Kubernetes API takes an amount as a text or as a whole number, and nothing else. */ -}}
 {{- range $of := concat (list $spec $spec.pilot) ($spec.pools | default list) -}}
 {{- range $amounts := $of.resources -}}
@@ -217,6 +226,7 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 {{- include "pilotmesh.checkHeap" . -}}
 {{- include "pilotmesh.checkBackup" . -}}
 {{- include "pilotmesh.checkStart" . -}}
+{{- include "pilotmesh.checkAdopted" . -}}
 {{- end -}}
 
 {{/* One rule of spreading; nothing where it is off. An `off` without quotes comes here as false. */}}
@@ -313,7 +323,7 @@ tolerations:
   args:
     - agent
     - --set={{ include "pilotmesh.name" . }}
-    - --claim-template=data
+    - --claim-template={{ include "pilotmesh.claimTemplate" . }}
     - --data-dir={{ $db.dataDir }}
     - --state-dir={{ $db.dataDir }}/pilot
     - --launcher-socket=/var/run/pilot/launcher.sock
@@ -325,10 +335,13 @@ tolerations:
     - --client-port={{ $db.clientPort.number }}
     {{- end }}
     - --database-settings=/etc/pilot/settings/driver.yaml
+    {{- if .Values.adopted }}
+    - --adopt
+    {{- end }}
     {{- if .Values.document }}
     - --document=object
     {{- end }}
-    {{- with .Values.clusterName }}
+    {{- with and (not .Values.adopted) .Values.clusterName }}
     - {{ printf "--cluster-name=%s" . | quote }}
     {{- end }}
     {{- with include (printf "pilotmesh.%s.agentArgs" $db.family) . }}
@@ -371,7 +384,7 @@ tolerations:
   securityContext:
     {{- include "pilotmesh.restricted" true | nindent 4 }}
   volumeMounts:
-    - { name: data, mountPath: {{ $db.dataDir }} }
+    - {{ include "pilotmesh.dataMount" (list . $db) }}
     - { name: pilot-run, mountPath: /var/run/pilot }
     - { name: pilot-policy, mountPath: /etc/pilot/policy, readOnly: true }
     - { name: pilot-settings, mountPath: /etc/pilot/settings, readOnly: true }

@@ -24,6 +24,10 @@ metadata:
     helm.sh/hook-output-log-policy: hook-failed
     {{- end }}
   {{- end }}
+  {{- if and (eq $kind "Job") (not $.hook) $.root.Values.followMembers }}
+  annotations:
+    {{- include "pilotmesh.atEachSync" $.root | nindent 4 }}
+  {{- end }}
 {{- if eq $kind "Role" }}
 rules:
   {{- toYaml $.rules | nindent 2 }}

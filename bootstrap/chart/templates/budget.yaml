@@ -7,7 +7,11 @@ metadata:
   labels:
     {{- include "pilotmesh.labels" . | nindent 4 }}
 spec:
+  {{- if .Values.followMembers }}
+  # The pilots own `maxUnavailable`, because a spare raises it. Until they have set it, no ready pod can be evicted.
+  {{- else }}
   maxUnavailable: 1
+  {{- end }}
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:

@@ -1,23 +1,32 @@
 {{- /*
 Gives the set its first size. Kubernetes makes a set without `replicas` with one pod; this raises it once to `members`, or
 to the size that the cluster's record tells where the cluster was there before. What it did is noted on the set, so that
-running it again changes nothing. It also scales to zero and back when `stopped` changes.
+running it again changes nothing. It also scales to zero and back when `stopped` changes, and repairs pods that never started.
+
+With `followMembers` it is no hook, because a hook runs only once the whole release is ready, which may depend on this Job.
+Each revision then has a Job of its own, which a rollback creates again.
 */ -}}
 {{- $_ := include "pilotmesh.profile" . -}}
+{{- $isHook := not .Values.followMembers -}}
+{{- $revision := list .Release.Revision .Chart.Version .Values | toJson | sha256sum | trunc 5 -}}
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ include "pilotmesh.name" . }}-first-size
+  name: {{ include "pilotmesh.name" . }}-{{ ternary "first-size" (print "sync-" $revision) $isHook }}
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "pilotmesh.otherPodLabels" . | nindent 4 }}
     {{- include "pilotmesh.chart" . | nindent 4 }}
   annotations:
+    {{- if $isHook }}
     helm.sh/hook: post-install,post-upgrade,post-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     {{- if .Values.restoreFrom }}
     # Argo CD would run this once the pods are ready, but they wait for the restore, and the restore waits for this.
     argocd.argoproj.io/hook: Sync
+    {{- end }}
+    {{- else }}
+    {{- include "pilotmesh.atEachSync" . | nindent 4 }}
     {{- end }}
 spec:
   backoffLimit: 6
@@ -62,6 +71,7 @@ spec:
           env:
             - name: POD_NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            - { name: PILOT_REPAIR_PODS, value: "true" }
           resources:
             {{- include "pilotmesh.pilotResources" . | nindent 12 }}
           securityContext:

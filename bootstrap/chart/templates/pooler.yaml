@@ -14,7 +14,7 @@ spec:
   selector: { matchLabels: {{ $selector }} }
   template:
     metadata:
-      labels: { pilotmesh.io/pooler-of: {{ quote $name }}, pilotmesh.io/client-of: {{ quote $name }} }
+      labels: {{ merge (dict "pilotmesh.io/pooler-of" $name "pilotmesh.io/client-of" $name) (include "pilotmesh.helperLabels" $ | fromJson) | toJson }}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false

@@ -16,8 +16,10 @@ end all but the first, before the Job of first-size.yaml can give it their numbe
 {{- /* Kubernetes would refuse these immutable fields, but only after Helm has changed the Services. */ -}}
 {{- with (lookup "apps/v1" "StatefulSet" .Release.Namespace $name).spec -}}
 {{- $selects := and .selector (ne (toJson .selector.matchLabels) (include "pilotmesh.selector" $ | fromYaml | toJson)) -}}
-{{- if or $selects (and .serviceName (ne .serviceName (print $name "-members"))) -}}
-{{- fail (printf "StatefulSet %s has the selector %s and the serviceName %q, which are not this chart's for %s and cannot change: install under another name, or keep managing it with its own manifests (see docs/tasks/adopt.md)" $name (toJson .selector) (.serviceName | default "") $db.name) -}}
+{{- if or $selects (and .serviceName (ne .serviceName (include "pilotmesh.serviceName" $))) -}}
+{{- /* A changed `database` has a simpler remedy. */ -}}
+{{- include "pilotmesh.check" $ -}}
+{{- fail (printf "StatefulSet %s has the selector %s and the serviceName %q, which are not this chart's for %s and cannot change: install under another name, keep managing it with its own manifests, or use `pilot adopt --values` (see docs/tasks/adopt.md)" $name (toJson .selector) (.serviceName | default "") $db.name) -}}
 {{- end -}}
 {{- end -}}
 apiVersion: apps/v1
@@ -28,11 +30,15 @@ metadata:
   labels:
     {{- include "pilotmesh.labels" . | nindent 4 }}
     app.kubernetes.io/version: {{ $version | quote }}
-  {{- if or .Values.document .Values.stopped .Values.restoreFrom }}
+  {{- if or .Values.document .Values.stopped .Values.restoreFrom .Values.followMembers }}
   annotations:
   {{- end }}
   {{- if .Values.stopped }}
     pilotmesh.io/stopped: "true"
+  {{- end }}
+  {{- if .Values.followMembers }}
+    {{- include "pilotmesh.checkFollowMembers" . }}
+    request.pilotmesh.io/members: {{ int64 $pool.members | quote }}
   {{- end }}
   {{- if .Values.restoreFrom }}
     # The restore waits for this many members, although the StatefulSet starts with one pod.
@@ -45,7 +51,7 @@ metadata:
     pilotmesh.io/shared-placement: {{ pick (include "pilotmesh.sharedPodTemplate" . | fromYaml).spec "nodeSelector" "tolerations" "affinity" | toJson | quote }}
   {{- end }}
 spec:
-  serviceName: {{ include "pilotmesh.name" . }}-members
+  serviceName: {{ include "pilotmesh.serviceName" . }}
   # `replicas` is left out on purpose: Helm would reset it, and so scale the cluster, at every upgrade and
   # rollback. The Job in first-size.yaml sets the initial count.
   # All pods are created at once, and the pilots decide when each database starts.
@@ -63,7 +69,7 @@ spec:
   volumeClaimTemplates:
     {{- range $number, $storage := list $pool.storage .Values.commitLog | compact }}
     - metadata:
-        name: {{ index (list "data" "commitlog") $number }}
+        name: {{ index (list (include "pilotmesh.claimTemplate" $) "commitlog") $number }}
         {{- range $field, $entries := include "pilotmesh.nonEmpty" $.Values.volumeClaims | fromJson }}
         {{ $field }}: {{ toJson $entries }}
         {{- end }}

@@ -22,6 +22,7 @@ mod backup;
 mod cautions;
 mod checks;
 mod customize;
+mod deployment;
 mod etcd;
 mod mongodb;
 mod mysql;

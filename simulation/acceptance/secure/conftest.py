@@ -11,6 +11,7 @@ from secure.installation import install, turn_on_later
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--deployment", action="store_true", help="run the scenarios of Helm and GitOps instead")
     parser.addoption("--later", action="store_true", help="start without TLS, and turn it on in steps")
 
 

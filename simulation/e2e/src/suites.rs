@@ -632,7 +632,8 @@ pub(crate) const SUITES: &[Suite] = &[
         tier: Tier::E2e,
         about: "generated passwords and certificates, their rotation, and `pilot connect`, declared users, and TLS in steps",
         inputs: REAL_AND_PAGES,
-        command: ".ci/kubernetes-secure postgresql && .ci/kubernetes-secure postgresql clients --later",
+        command: ".ci/kubernetes-secure postgresql && .ci/kubernetes-secure postgresql clients --later \
+                  && .ci/kubernetes-secure postgresql --deployment",
     },
     Suite {
         name: "postgresql-drivers",

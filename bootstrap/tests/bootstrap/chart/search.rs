@@ -159,7 +159,8 @@ fn upgrade(helm: &Command, spec: &Value, extra: &str) -> Result<String, String> 
 #[test]
 fn upgrade_cannot_change_the_database() {
     let Some(helm) = helm() else { return };
-    let running = json!({ "selector": { "matchLabels": { "app.kubernetes.io/name": "opensearch" } } });
+    let labels = json!({ "app.kubernetes.io/name": "opensearch", "app.kubernetes.io/instance": "a" });
+    let running = json!({ "selector": { "matchLabels": labels } });
     assert!(upgrade(&helm, &running, "").unwrap_err().contains("set database to opensearch"));
     upgrade(&helm, &running, "database: opensearch").unwrap();
 }

@@ -1,0 +1,35 @@
+{{/* The user's labels for pods that are no members, as JSON. */}}
+{{- define "pilotmesh.helperLabels" -}}
+{{- $labels := .Values.helperLabels | default dict -}}
+{{- $selected := true -}}
+{{- range $key, $value := include "pilotmesh.selector" . | fromYaml -}}
+  {{- $selected = and $selected (eq (get $labels $key) $value) -}}
+{{- end -}}
+{{- if $selected }}{{ fail "helperLabels match the members' selector, so the Services would route to other pods: use other labels" }}{{ end -}}
+{{- omit $labels "app.kubernetes.io/part-of" "app.kubernetes.io/managed-by" "helm.sh/chart" "pilotmesh.io/set" "sidecar.istio.io/inject" | toJson -}}
+{{- end -}}
+
+{{/* The annotations with which Argo CD runs a Job at each sync, beside the other objects. */}}
+{{- define "pilotmesh.atEachSync" -}}
+argocd.argoproj.io/hook: Sync
+argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
+{{- end -}}
+
+{{/* `members` had no effect before `followMembers`, so it may be stale. Turning that on must not remove members. */}}
+{{- define "pilotmesh.checkFollowMembers" -}}
+{{- $name := include "pilotmesh.name" . -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $annotations := dig "metadata" "annotations" dict $set -}}
+{{- if and $set (not .Values.pools) (not (hasKey $annotations "request.pilotmesh.io/members")) -}}
+  {{- $size := get $annotations "pilotmesh.io/size-before-stop" | default $set.spec.replicas | int -}}
+  {{- $noted := get $annotations "pilotmesh.io/wanted-size" | splitList " of " -}}
+  {{- if eq (last $noted | int) $size }}{{ $size = first $noted | int }}{{ end -}}
+  {{- if .Values.document -}}
+    {{- $kind := (include "pilotmesh.profile" . | fromYaml).kind -}}
+    {{- $size = dig "spec" "members" $size (lookup "pilotmesh.io/v1alpha1" $kind .Release.Namespace $name) | int -}}
+  {{- end -}}
+  {{- if lt (int .Values.members) $size -}}
+    {{- fail (printf "followMembers would scale %s in from %d to %d members: turn it on with `members: %[2]d`, and lower that in a later upgrade" $name $size (int .Values.members)) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}

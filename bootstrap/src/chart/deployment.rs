@@ -1,0 +1,47 @@
+//! The values that fit the chart to a deployment tool and a platform. No cluster resource has them.
+
+use serde_json::{Value, json};
+
+pub(super) fn properties() -> [(&'static str, Value); 4] {
+    let follow_members = json!({
+        "description": "Whether every upgrade and rollback scales the cluster to `members`.",
+        "type": "boolean",
+    });
+    let wait = json!({
+        "description": "How long a hook waits until the database serves with these values, such as 4m. Helm's --timeout must be longer.",
+        "type": "string",
+        "pattern": "^([0-9]{1,5}[hms]){1,3}$",
+    });
+    let helper_labels = json!({
+        "description": "Labels for the pods of the pooler and the Jobs.",
+        "type": "object",
+        "additionalProperties": { "type": "string" },
+    });
+    [("followMembers", follow_members), ("wait", wait), ("helperLabels", helper_labels), ("egress", egress())]
+}
+
+fn egress() -> Value {
+    json!({
+        "description": "Creates NetworkPolicies for outgoing traffic, which deny all that they do not list.",
+        "type": "object",
+        "additionalProperties": false,
+        "required": ["apiServer"],
+        "properties": {
+            "apiServer": {
+                "description": "The address ranges of the Kubernetes API server's endpoints.",
+                "type": "array",
+                "minItems": 1,
+                "items": { "type": "string", "pattern": "^[0-9a-fA-F.:]+/[0-9]{1,3}$" },
+            },
+            "rules": {
+                "description": "Further egress rules of the members, for example to the backup store.",
+                "type": "array",
+                "items": {
+                    "type": "object",
+                    "additionalProperties": false,
+                    "properties": { "to": { "type": "array" }, "ports": { "type": "array" } },
+                },
+            },
+        },
+    })
+}

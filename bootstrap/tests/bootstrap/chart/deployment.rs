@@ -1,0 +1,68 @@
+//! `followMembers`, `wait`, `helperLabels` and `egress`.
+
+use super::{NAMESPACE, beside, helm, is_hook, named, objects, template};
+use serde_json::json;
+
+const BASE: &str = "database: postgresql\nsecure: true\npilot: { image: pilot:1 }\n";
+const POOLER: &str = "users: [{ name: shop, database: shop, access: owner }]\npooler: { image: bouncer:1 }\n";
+
+#[test]
+fn following_release_owns_no_field_that_the_pilots_change() {
+    let Some(helm) = helm() else { return };
+    let values = format!("{BASE}followMembers: true\nmembers: 5\nwait: 4m\ndocument: true");
+    let made = named(objects(&template(helm, "orders", &values).unwrap()));
+    let set = &made["StatefulSet orders"];
+    assert_eq!(set["metadata"]["annotations"]["request.pilotmesh.io/members"], "5");
+    assert_eq!(set["spec"].get("replicas"), None);
+    assert_eq!(made["PodDisruptionBudget orders"]["spec"].get("maxUnavailable"), None);
+    let resource = &made["PostgreSQLCluster orders"]["spec"];
+    assert_eq!((&resource["members"], resource.get("wait")), (&json!(5), None));
+
+    let (hooks, others): (Vec<_>, Vec<_>) = made.values().filter(|it| it["kind"] == "Job").partition(|it| is_hook(it));
+    let hooks: Vec<_> = hooks.iter().map(|job| &job["metadata"]["name"]).collect();
+    assert_eq!(hooks, ["orders-rollback", "orders-wait"]);
+    let phases: Vec<_> = others.iter().map(|job| &job["metadata"]["annotations"]["argocd.argoproj.io/hook"]).collect();
+    assert_eq!(phases, ["Sync", "Sync"]);
+}
+
+#[test]
+fn stale_count_is_refused_only_when_following_begins() {
+    let Some(helm) = helm() else { return };
+    let upgrade = |annotations| {
+        let set = json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": { "annotations": annotations }, "spec": { "replicas": 4 } });
+        let there = json!({ format!("/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets/orders"): set });
+        template(beside(helm.get_program(), there), "orders", &format!("{BASE}followMembers: true"))
+    };
+    let error = upgrade(json!({})).unwrap_err();
+    assert!(error.contains("turn it on with `members: 4`"), "{error}");
+    upgrade(json!({ "pilotmesh.io/wanted-size": "3 of 4" })).expect("the fourth is a spare");
+    upgrade(json!({ "request.pilotmesh.io/members": "4" })).expect("a deliberate scale-in");
+}
+
+#[test]
+fn every_pod_has_an_egress_policy_and_helpers_have_their_labels() {
+    let Some(helm) = helm() else { return };
+    let values = format!("{BASE}{POOLER}helperLabels: {{ team: web }}\negress: {{ apiServer: [10.0.0.1/32] }}");
+    let made = objects(&template(helm, "orders", &values).unwrap());
+    let policies: Vec<_> = made.iter().map(|it| &it["spec"]).filter(|spec| spec["egress"].is_array()).collect();
+    assert_eq!(policies.len(), 3);
+    for workload in made.iter().filter(|object| object["spec"]["template"].is_object()) {
+        let labels = &workload["spec"]["template"]["metadata"]["labels"];
+        assert_eq!(labels["team"] == "web", workload["kind"] != "StatefulSet", "{labels}");
+        let policy = policies.iter().find(|policy| {
+            let selector = policy["podSelector"]["matchLabels"].as_object().unwrap();
+            selector.iter().all(|(key, value)| labels[key] == *value)
+        });
+        let reaches_api = policy.unwrap().to_string().contains("10.0.0.1/32");
+        assert_eq!(reaches_api, workload["kind"] != "Deployment", "{labels}");
+    }
+}
+
+#[test]
+fn egress_that_would_stop_backups_is_refused() {
+    let Some(helm) = helm() else { return };
+    let backup = "backup: { destination: s3://backups/shop, credentialsSecret: s3 }";
+    let error =
+        template(helm, "orders", &format!("{BASE}{backup}\negress: {{ apiServer: [10.0.0.1/32] }}")).unwrap_err();
+    assert!(error.contains("admit those in egress.rules"), "{error}");
+}

@@ -1,0 +1,103 @@
+"""`followMembers` and `wait`, with the `helm` in PATH and an imitation of Argo CD. The scenarios share one cluster."""
+
+import json
+import re
+from typing import Any
+
+import pytest
+from support.commands import refusal, repeating, run_line
+from support.kubernetes import eventually
+
+from secure.cluster import Cluster
+
+pytestmark = [pytest.mark.databases("postgresql"), pytest.mark.mode("deployment")]
+
+
+def get(cluster: Cluster, name: str) -> Any:
+    return json.loads(cluster.run(f"kubectl get {name} -o json"))
+
+
+@pytest.fixture(scope="session")
+def cluster(uninstalled: Cluster) -> Cluster:
+    uninstalled.helm(followMembers=True, wait="4m", members=1, resources={"limits": {"memory": "512Mi"}})
+    uninstalled.connect("--timeout 1s " + uninstalled.database.create)
+    uninstalled.write()
+    return uninstalled
+
+
+def test_rollback_repairs_a_pod_that_never_started(cluster: Cluster) -> None:
+    assert refusal(lambda: cluster.helm(wait="40s", resources={"limits": {"memory": "900Gi"}}))
+    eventually("the reason", lambda: "Insufficient memory" in refusal(cluster.run, "pilot why -n shop orders"))
+    cluster.run("helm rollback orders --wait")
+    cluster.run("pilot wait -n shop orders --timeout 0s")
+    cluster.check_rows()
+
+
+def test_quota_is_named(cluster: Cluster) -> None:
+    quota = f"-n {cluster.namespace} quota volumes"
+    run_line(f"kubectl create {quota} --hard=persistentvolumeclaims=1")
+    assert refusal(lambda: cluster.helm(wait="20s", members=2))
+    for command in ["kubectl logs job/orders-wait", "pilot why -n shop orders", "pilot doctor -n shop orders"]:
+        assert "exceeded quota" in cluster.run(f"{command} || true"), command
+    cluster.run("pilot wait -n shop orders --for serving --timeout 0s")
+    run_line(f"kubectl delete {quota}")
+    cluster.helm()
+
+
+def test_values_scale_out(cluster: Cluster) -> None:
+    cluster.helm(members=3)
+    assert get(cluster, "statefulset orders")["status"]["readyReplicas"] == 3
+    assert get(cluster, "pdb orders")["spec"]["maxUnavailable"] == 1
+
+
+def phases(cluster: Cluster, **changes: object) -> dict[str, list[str]]:
+    """The manifests of each of Argo CD's phases. It renders without a cluster, and ignores rollback and test hooks."""
+    values = cluster.directory / "values.json"
+    values.write_text(json.dumps({**cluster.values, **changes}))
+    found: dict[str, list[str]] = {"PreSync": [], "Objects": [], "Sync": [], "PostSync": []}
+    for text in cluster.run(f"helm template orders bootstrap/chart --kube-version 1.37.0 -f {values}").split("\n---\n"):
+        hook = "".join(re.findall("helm.sh/hook: (.*)", text))
+        if "argocd.argoproj.io/hook: Sync" in text:
+            found["Sync"].append(text)
+        elif re.search("pre-(install|upgrade)", hook):
+            found["PreSync"].append(text)
+        elif re.search("post-(install|upgrade)", hook):
+            found["PostSync"].append(text)
+        elif not hook:
+            found["Objects"].append(text)
+    return found
+
+
+def kubectl(cluster: Cluster, command: str, manifests: list[str]) -> str:
+    return run_line(f"kubectl {command} -f -", "\n---\n".join(manifests), KUBECONFIG=str(cluster.kubeconfig))
+
+
+def run_hooks(cluster: Cluster, manifests: list[str]) -> None:
+    kubectl(cluster, "delete --ignore-not-found", manifests)
+    kubectl(cluster, "create", manifests)
+    kubectl(cluster, "wait --for=condition=complete --timeout=5m", [text for text in manifests if "kind: Job" in text])
+    kubectl(cluster, "delete", manifests)
+
+
+def test_sync_scales_in_under_self_heal_and_regenerates_a_secret(cluster: Cluster) -> None:
+    cluster.helm(members=3)
+    secret = cluster.run("kubectl get secrets -o name | grep app").strip()
+    cluster.run(f"kubectl delete {secret}")
+    wanted = phases(cluster, members=1)
+    run_hooks(cluster, wanted["PreSync"])
+    kubectl(cluster, "apply", wanted["Objects"])
+    ended_as_member: set[str] = set()
+
+    def heal() -> None:
+        kubectl(cluster, "apply", wanted["Objects"])
+        ending = {pod["metadata"]["name"] for pod in cluster.pods() if "deletionTimestamp" in pod["metadata"]}
+        record = json.loads(get(cluster, "configmap orders-pilots")["data"]["record"])
+        ended_as_member.update(ending.intersection(record["members"]))
+
+    with repeating(heal, 3):
+        run_hooks(cluster, wanted["Sync"])
+        run_hooks(cluster, wanted["PostSync"])
+    assert not ended_as_member
+    assert len(cluster.pods()) == 1
+    cluster.write()
+    cluster.check_rows()
