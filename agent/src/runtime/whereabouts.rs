@@ -3,7 +3,7 @@
 use super::settings::AgentSettings;
 use crate::pilot::Pilot;
 use driver_core::notes;
-use policies::internal::copies::{Namespaces, describe};
+use policies::internal::copies::{Namespaces, describe, operation};
 use protocol::time::Timestamp;
 use std::path::PathBuf;
 use steps::internal::membership::judge_copies;
@@ -44,6 +44,11 @@ impl Whereabouts {
     /// What to report if the cluster is a restored copy.
     pub(super) fn problem(&self, pilot: &Pilot, now: Timestamp) -> Option<String> {
         let namespaces = Namespaces { present: &self.present, noted: self.noted.as_deref() };
-        Some(describe(&self.cluster, &judge_copies(pilot, now, namespaces)?))
+        let verdict = judge_copies(pilot, now, namespaces)?;
+        let mut problem = describe(&self.cluster, &verdict);
+        if verdict.is_ok() {
+            problem += &format!(", then run `pilot approve -n {} {}`", self.present, operation(&self.cluster));
+        }
+        Some(problem)
     }
 }
