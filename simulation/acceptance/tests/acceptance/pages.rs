@@ -68,6 +68,12 @@ const TYPED: &[(&str, &[&str])] = &[
             "pilot demote --context east",
         ],
     ),
+    ("simulation/acceptance/adopt/test_chart.py", &["pilot adopt -n shop orders --values"]),
+    (
+        "simulation/acceptance/secure/test_deployment.py",
+        &["pilot wait -n shop orders --timeout ", "pilot wait -n shop orders --for serving"],
+    ),
+    (".github/workflows/manual.yaml", &[".ci/manual"]),
     (".ci/run", &["cargo test --workspace", ".ci/lint"]),
     (
         "simulation/acceptance/tests/kubernetes/cassandra/backup.rs",
@@ -351,7 +357,7 @@ const HERE: &[&str] = &[
 /// Not typed as they stand, and why.
 const NOT_TYPED: &[(&str, &str)] = &[
     (
-        "helm install orders bootstrap/chart -n shop --create-namespace --set database=",
+        "helm install orders bootstrap/chart -n shop --create-namespace --timeout 11m --set database=",
         "the kubernetes-secure suites pass these values in a file, with their own images",
     ),
     (
@@ -359,6 +365,17 @@ const NOT_TYPED: &[(&str, &str)] = &[
         "the kubernetes-secure suites patch in a password with special characters",
     ),
     ("kubectl -n shop create secret generic orders-s3 ", "S3 is tested in the sandbox, with the mounted files"),
+    ("helm upgrade --install orders ", "the deployment tests pass values of their own"),
+    ("helm rollback orders -n shop ", "the deployment tests roll back with the default timeout"),
+    ("helm install orders bootstrap/chart -n shop -f values.yaml ", "the adoption tests use `helm upgrade --install`"),
+    (
+        "kubectl -n shop create secret generic orders-superuser --from-literal=username=shop ",
+        "it needs the reader's own password",
+    ),
+    ("kubectl -n shop get pdb ", "it only reads the PodDisruptionBudget"),
+    ("kubectl -n shop logs job/orders-wait", "the deployment tests read this log in their own namespace"),
+    ("kubectl -n default get endpointslice ", "it only reads the API server's addresses"),
+    ("pilot render -f orders.yaml", "the chart's tests check the files that the reader copies"),
     ("pilot approve -n shop restore-", "the tests approve the name that the restore prints"),
     ("pilot backup list orders ", "the cassandra-backup suite reads a destination with its own server's address"),
     ("pilot backup restore -n shop orders 2030", "the cassandra-restores suite chooses between its own clusters"),

@@ -3,6 +3,9 @@
 use super::{ROOT, files, pages, read};
 use std::path::Path;
 
+/// The site's table of contents.
+const CONTENTS: &str = "docs/SUMMARY.md";
+
 /// The lines of a page that are outside its code blocks.
 fn prose(page: &str) -> Vec<&str> {
     let parts = page.split("```").step_by(2);
@@ -47,7 +50,7 @@ fn every_relative_link_and_anchor_resolves() {
 fn every_page_can_be_reached_from_the_readme() {
     let real = |path: &Path| Path::new(ROOT).join(path).canonicalize().ok();
     let mut unreached = pages();
-    unreached.retain(|page| page != "README.md" && !read(page).contains("This page has moved."));
+    unreached.retain(|page| page != "README.md" && page != CONTENTS && !read(page).contains("This page has moved."));
     let mut pending = vec!["README.md".to_owned()];
     while let Some(page) = pending.pop() {
         let folder = Path::new(&page).parent().expect("a folder");
@@ -59,6 +62,18 @@ fn every_page_can_be_reached_from_the_readme() {
         }
     }
     assert!(unreached.is_empty(), "link to these pages from README.md or a page that it links to: {unreached:?}");
+}
+
+#[test]
+fn every_page_is_in_the_table_of_contents() {
+    let listed = links(CONTENTS);
+    let mut missing = pages();
+    missing.retain(|page| page != CONTENTS && !read(page).contains("This page has moved."));
+    missing.retain(|page| {
+        let link = page.strip_prefix("docs/").map_or_else(|| format!("../{page}"), str::to_owned);
+        !listed.contains(&link)
+    });
+    assert!(missing.is_empty(), "add these pages to {CONTENTS}: {missing:?}");
 }
 
 #[test]

@@ -1,0 +1,44 @@
+# Helm values for Cassandra in production. docs/start/production.md has the steps and the Secrets.
+database: cassandra
+version: "5.0.9"
+pilot:
+  image: registry.example/pilot:0.2.0  # CHANGE
+
+# Generates the passwords and certificates.
+secure: true
+
+# Each deployment scales to `members`, and fails unless the database serves within `wait`.
+# Raise `wait` before you scale a cluster with much data.
+members: 3
+followMembers: true
+wait: 20m
+spread: { nodes: required }
+# To survive a zone outage, choose racks before you install (docs/databases/cassandra/racks.md).
+
+# CHANGE: see docs/databases/cassandra/checklist.md#sizing.
+storage: { size: 200Gi }
+resources:
+  requests: { cpu: 4, memory: 16Gi }
+  limits: { memory: 16Gi }
+
+backup:
+  destination: s3://backups/shop  # CHANGE
+  region: eu-central-1  # CHANGE
+  credentialsSecret: orders-s3
+  encryptionSecret: orders-backup-keys
+
+policy:
+  scale:
+    bounds: { min: 3, max: 9 }
+  # A spare stands in for a member that is down for this long. It needs a node without a member.
+  replace: { after: 10m, spares: 1 }
+  backup:
+    schedule: "0 2 * * *"
+    verifySchedule: "30 6 * * SUN"
+    drillSchedule: "30 4 * * SAT"
+    timeZone: UTC
+    keepFor: 14d
+  repair: { schedule: "0 4 * * MON", timeZone: UTC }
+
+# With the Prometheus Operator (docs/tasks/monitor.md):
+# monitoring: { podMonitor: true, alerts: true, dashboard: true, labels: { release: kube-prometheus-stack } }

@@ -1,0 +1,50 @@
+# Helm values for MySQL in production. docs/start/production.md has the steps and the Secrets.
+database: mysql
+version: "8.4.10"
+pilot:
+  image: registry.example/pilot:0.2.0  # CHANGE
+
+# Generates the passwords and certificates.
+secure: true
+databases:
+  - { name: shop }
+users:
+  - { name: shop, database: shop, access: owner }
+
+# Each deployment scales to `members`, and fails unless the database serves within `wait`.
+# Raise `wait` before you scale a cluster with much data.
+members: 3
+followMembers: true
+wait: 20m
+spread: { nodes: required }
+
+# CHANGE: see docs/databases/mysql/checklist.md#sizing.
+storage: { size: 100Gi }
+resources:
+  requests: { cpu: 2, memory: 8Gi }
+  limits: { memory: 8Gi }
+
+settings:
+  sql_require_primary_key: true
+
+# The log archive, for point-in-time recovery, goes here too.
+backup:
+  destination: s3://backups/shop  # CHANGE
+  region: eu-central-1  # CHANGE
+  credentialsSecret: orders-s3
+  encryptionSecret: orders-backup-keys
+
+policy:
+  scale:
+    bounds: { min: 3, max: 5 }
+  # A spare stands in for a member that is down for this long. It needs a node without a member.
+  replace: { after: 10m, spares: 1 }
+  backup:
+    schedule: "0 2 * * *"
+    verifySchedule: "30 6 * * SUN"
+    drillSchedule: "30 4 * * SAT"
+    timeZone: UTC
+    keepFor: 14d
+
+# With the Prometheus Operator (docs/tasks/monitor.md):
+# monitoring: { podMonitor: true, alerts: true, dashboard: true, labels: { release: kube-prometheus-stack } }
