@@ -30,6 +30,8 @@ mod job;
 mod kubectl;
 mod list;
 mod log_filter;
+#[cfg(test)]
+mod manual_tests;
 #[cfg(target_env = "gnu")]
 mod name_service;
 mod objects;
