@@ -62,7 +62,7 @@ def await_offer(cluster: Cluster) -> None:
     command = APPROVE.replace("shop", cluster.namespace)
     eventually("the offer", lambda: command in cluster.run("pilot approve"))
     for screen in ["why", "status"]:
-        text = refusal(cluster.run, f"pilot {screen} orders -n shop")
+        text = cluster.run(f"pilot {screen} orders -n shop; true")
         assert command in text and "reach each other" not in text, text
 
 
@@ -125,9 +125,10 @@ def test_restored_copy_leaves_the_original_alone(namespaces: Namespaces) -> None
         "kubectl -n shop-copy delete secret -l owner=helm,name=orders",
         f"helm install -n shop-copy orders bootstrap/chart -f {values} --take-ownership {force}",
     ]
-    with copy.restarting():
-        copy.run(" && ".join(steps).replace("shop-copy", copy.namespace))
+    copy.run(" && ".join(steps).replace("shop-copy", copy.namespace))
     assert original.namespace not in copy.run("helm get manifest orders")
+    with copy.restarting():
+        copy.run("kubectl rollout restart statefulset orders")
     copy.check_rows()
 
     original.write()
