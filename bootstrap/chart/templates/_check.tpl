@@ -128,7 +128,8 @@ repository: {{ trimSuffix $tag $image | quote }}
 {{- if $pod.hostNetwork }}
   the pod template must not use hostNetwork, because each pilot needs its own ports: remove it
 {{- end }}
-{{- $volumes := list "data" (empty .Values.commitLog | ternary "data" "commitlog") }}
+{{- $claim := include "pilotmesh.claimTemplate" . }}
+{{- $volumes := list $claim (empty .Values.commitLog | ternary $claim "commitlog") }}
 {{- range $pod.volumes }}
   {{- if has .name $volumes }}
     the pod template defines volume {{ .name }} twice: rename yours
@@ -162,7 +163,7 @@ repository: {{ trimSuffix $tag $image | quote }}
   {{- if and $db.rules.writtenPaths (or .readOnly (has .name $readOnly)) (include "pilotmesh.matches" (list $db.rules.writtenPaths .mountPath)) }}
     the pod template mounts a read-only volume at {{ .mountPath }} but must leave that path writable, because the pilot writes users and seeds there: mount your other files one by one with subPath, and create further users and roles through the server's API
   {{- end }}
-  {{- if and (eq .mountPath $dataDir) (ne .name "data") }}
+  {{- if and (eq .mountPath $dataDir) (ne .name $claim) }}
     the pod template replaces the mount at {{ $dataDir }} but must keep the data on its PVC: choose another path
   {{- end }}
 {{- end }}

@@ -1,6 +1,8 @@
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
 {{- /* A service mesh would go by the port's name, and read TLS as plain HTTP. */ -}}
 {{- $isHttps := and (eq $db.clientPort.name "http") (.Values.tls).client -}}
+{{- /* An adopted pod may have another name for the port, or none. */ -}}
+{{- $target := empty .Values.adopted | ternary $db.clientPort.name $db.clientPort.number -}}
 # The headless Service. Pilots use it to find each other before any pod is ready.
 apiVersion: v1
 kind: Service
@@ -32,7 +34,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "pilotmesh.name" . | quote }}
+  name: {{ include "pilotmesh.clientService" . | quote }}
   namespace: {{ .Release.Namespace | quote }}
   {{- include "pilotmesh.metadata" (list . .Values.service) | nindent 2 }}
 spec:
@@ -54,7 +56,7 @@ spec:
   ports:
     - name: {{ $db.clientPort.name }}
       port: {{ $db.clientPort.number }}
-      targetPort: {{ $db.clientPort.name }}
+      targetPort: {{ $target }}
       {{- if $isHttps }}
       appProtocol: https
       {{- end }}
@@ -79,5 +81,5 @@ spec:
   ports:
     - name: {{ $db.clientPort.name }}
       port: {{ $db.clientPort.number }}
-      targetPort: {{ $db.clientPort.name }}
+      targetPort: {{ $target }}
 {{- end }}
