@@ -1,6 +1,7 @@
 {{/*
 A Job that runs the pilot image with a ServiceAccount and Role of its own, where and as whom the pilots run. Takes `root`, `purpose`,
 the Role's `rules` and the pilot's `args`, and optionally a Helm `hook`, a number of `attempts` and the projected `sources` of /etc/pilot/binding.
+With `duringSync`, Argo CD runs the hook beside the other objects. It would start a PostSync hook only once all pods are ready.
 */}}
 {{- define "pilotmesh.job" -}}
 {{- $name := printf "%s-%s" (include "pilotmesh.name" .root) .purpose -}}
@@ -20,6 +21,10 @@ metadata:
     helm.sh/hook: {{ . }}
     helm.sh/hook-weight: {{ eq $kind "Job" | ternary "2" "1" | quote }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    {{- if $.duringSync }}
+    {{- include "pilotmesh.atEachSync" $.root | nindent 4 }}
+    argocd.argoproj.io/sync-wave: "0"
+    {{- end }}
     {{- if eq $kind "Job" }}
     helm.sh/hook-output-log-policy: hook-failed
     {{- end }}

@@ -13,7 +13,7 @@
   {{- $rules = append $rules (dict "apiGroups" (list "") "resources" (list "secrets") "resourceNames" . "verbs" (list "get")) -}}
 {{- end -}}
 {{- $args := list "wait" $name "--namespace=$(POD_NAMESPACE)" "--direct" (print "--timeout=" .) -}}
-{{- include "pilotmesh.job" (dict "root" $ "purpose" "wait" "hook" "post-install,post-upgrade,post-rollback" "attempts" 1 "rules" $rules "args" $args) }}
+{{- include "pilotmesh.job" (dict "root" $ "purpose" "wait" "hook" "post-install,post-upgrade,post-rollback" "duringSync" true "attempts" 1 "rules" $rules "args" $args) }}
 {{- end }}
 
 {{- define "pilotmesh.waitRules" -}}

@@ -84,6 +84,7 @@ def test_sync_scales_in_under_self_heal_and_regenerates_a_secret(cluster: Cluste
     secret = cluster.run("kubectl get secrets -o name | grep app").strip()
     cluster.run(f"kubectl delete {secret}")
     wanted = phases(cluster, members=1)
+    assert not wanted["PostSync"], "it would never start beside an unready pod"
     run_hooks(cluster, wanted["PreSync"])
     kubectl(cluster, "apply", wanted["Objects"])
     ended_as_member: set[str] = set()
@@ -96,7 +97,6 @@ def test_sync_scales_in_under_self_heal_and_regenerates_a_secret(cluster: Cluste
 
     with repeating(heal, 3):
         run_hooks(cluster, wanted["Sync"])
-        run_hooks(cluster, wanted["PostSync"])
     assert not ended_as_member
     assert len(cluster.pods()) == 1
     cluster.write()
