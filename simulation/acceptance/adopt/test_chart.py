@@ -7,7 +7,7 @@ import shlex
 from dataclasses import replace
 
 import pytest
-from support.commands import note
+from support.commands import note, refusal
 from support.kubernetes import PATIENCE, eventually
 
 from adopt.namespace import ADOPT, UNDO, Namespace
@@ -37,6 +37,10 @@ def roll_out(shop: Namespace, values: Object) -> None:
     shop.check_data()
 
 
+def await_refusal(shop: Namespace, command: str, expected: str) -> None:
+    eventually(f"`{expected}`", lambda: expected in refusal(shop.run, command))
+
+
 def move_to_chart(shop: Namespace, superuser: str) -> None:
     shop.check_data()
     shop.run(f"{ADOPT} --yes")
@@ -45,9 +49,11 @@ def move_to_chart(shop: Namespace, superuser: str) -> None:
     shop.login("wrong", superuser, "another")
     shop.login("orders-superuser", superuser, "secret")
     shop.refused(VALUES, "--superuser-secret")
+    # MySQL starts its group after the adoption, and the command refuses until it is ready again.
     for secret in ["wrong", "orders-pilot-login"]:
-        shop.refused(f"{VALUES} --superuser-secret {secret}", "does not log in as a superuser")
-    (shop.directory / "values.yaml").write_text(shop.run(f"{VALUES} --superuser-secret orders-superuser"))
+        await_refusal(shop, f"{VALUES} --superuser-secret {secret}", "does not log in as a superuser")
+    values = eventually("the values", lambda: shop.run(f"{VALUES} --superuser-secret orders-superuser"))
+    (shop.directory / "values.yaml").write_text(values)
 
     shop.refused(helm(shop), "the values fit")
     shop.run("kubectl -n shop delete statefulset orders --cascade=orphan")
