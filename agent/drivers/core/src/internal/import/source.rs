@@ -99,6 +99,7 @@ impl Source {
     /// The failure of a connection or a login.
     pub fn unreachable(&self, error: impl std::fmt::Display) -> Failure {
         let Self { host, port, .. } = self;
+        let host = if host.contains(':') { format!("[{host}]") } else { host.clone() };
         Failure::Transient(format!("cannot connect to the source {host}:{port} ({error}): check it, and its Secret"))
     }
 }
@@ -157,5 +158,18 @@ impl ServerCertVerifier for Verifier {
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.algorithms.supported_schemes()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn error_sets_an_ipv6_address_apart_from_its_port() {
+        for (host, expected) in [("fd00::1", " [fd00::1]:5432 "), ("old.shop", " old.shop:5432 ")] {
+            let source = Source { host: host.to_owned(), port: 5432, ..Source::default() };
+            assert!(matches!(source.unreachable("refused"), Failure::Transient(text) if text.contains(expected)));
+        }
     }
 }
