@@ -59,7 +59,7 @@ class Pool:
             context.check_hostname = False
             context.load_verify_locations(cadata=self.target["authority"])
         return pymysql.connect(
-            host=address,
+            host=address.strip("[]"),
             port=int(port),
             user=user,
             password=password,

@@ -69,6 +69,19 @@ macro_rules! chaos {
     };
 }
 
+/// A short tour on pods that have only IPv6 addresses.
+macro_rules! ipv6 {
+    ($database:literal, members: $members:literal) => {
+        Suite {
+            name: concat!("ipv6-", $database),
+            tier: Tier::E2e,
+            about: concat!($members, " real members on IPv6 only: a crash, a new address, a backup and a restore"),
+            inputs: REAL,
+            command: concat!(".ci/ipv6 ", $database, " --members ", $members),
+        }
+    };
+}
+
 /// A random life on two sites. The seed is the number of members, so that a database's suites differ.
 macro_rules! life {
     ($database:literal, members: $members:literal, steps: $steps:literal) => {
@@ -635,6 +648,13 @@ pub(crate) const SUITES: &[Suite] = &[
         command: ".ci/kubernetes-secure postgresql && .ci/kubernetes-secure postgresql clients --later \
                   && .ci/kubernetes-secure postgresql --deployment",
     },
+    ipv6!("cassandra", members: 2),
+    ipv6!("opensearch", members: 2),
+    ipv6!("elasticsearch", members: 2),
+    ipv6!("etcd", members: 3),
+    ipv6!("mongodb", members: 3),
+    ipv6!("mysql", members: 3),
+    ipv6!("postgresql", members: 3),
     Suite {
         name: "postgresql-drivers",
         tier: Tier::E2e,

@@ -1,21 +1,22 @@
-//! Loopback addresses within a sandbox's `127.OCTET.0.0/16` that no pod gets.
+//! Loopback addresses within a sandbox's `127.OCTET.0.0/16`, or its IPv6 counterpart, that no pod gets.
 
+use super::ip_family;
 use std::net::{IpAddr, Ipv4Addr};
 
 /// The address for the peer traffic of this pod. It depends only on the name, so a recreated pod has the same one.
 pub(crate) fn peer(pod: &str, pod_address: IpAddr) -> Option<IpAddr> {
-    let IpAddr::V4(pod_address) = pod_address else { return None };
+    let [octet, ..] = ip_family::suffix(pod_address);
     let (_, ordinal) = pod.rsplit_once('-')?;
-    Some(peer_of_ordinal(pod_address.octets()[1], ordinal.parse().ok()?))
+    Some(peer_of_ordinal(octet, ordinal.parse().ok()?))
 }
 
 pub(crate) fn peer_of_ordinal(octet: u8, ordinal: u8) -> IpAddr {
-    Ipv4Addr::new(127, octet, 254, ordinal).into()
+    ip_family::address([octet, 254, ordinal])
 }
 
 /// An address for a process that runs beside the pods.
 pub(crate) fn spare(octet: u8, number: u8) -> IpAddr {
-    Ipv4Addr::new(127, octet, 255, number).into()
+    ip_family::address([octet, 255, number])
 }
 
 /// The addresses that the members' certificate covers: those of the first pods, and their peer addresses.
@@ -23,7 +24,7 @@ pub(crate) fn certified(octet: u8) -> Vec<IpAddr> {
     // A server may compare a peer's certificate with the source of its connection, which on loopback is 127.0.0.1.
     let mut addresses = vec![IpAddr::from(Ipv4Addr::LOCALHOST)];
     addresses.extend((0..16).map(|ordinal| peer_of_ordinal(octet, ordinal)));
-    addresses.extend((2..=u8::MAX).map(|number| IpAddr::from([127, octet, 0, number])));
+    addresses.extend((2..=u8::MAX).map(|number| ip_family::address([octet, 0, number])));
     addresses
 }
 

@@ -1,11 +1,12 @@
 //! The command line of `sandbox`.
 
 use super::control::{self, Answer, Order};
+use super::distribution::Progress;
 use super::home::default_dir;
 use super::layout::Layout;
 use super::tour;
 use super::up::{self, UpOptions};
-use super::{multicall, relocation, running::RunError, unprivileged};
+use super::{ip_family, ipv6, multicall, relocation, running::RunError, unprivileged};
 use crate::chaos;
 use crate::database::{self, Entry};
 use clap::error::ErrorKind;
@@ -101,6 +102,19 @@ enum Command {
     /// Run one site for `chaos --life`.
     #[command(hide = true)]
     Site(chaos::life::SiteArguments),
+    /// Run a short tour on IPv6 addresses, for `.ci/ipv6`.
+    #[command(hide = true)]
+    Ipv6 {
+        /// The database to run.
+        #[arg(long, value_enum)]
+        database: &'static Entry,
+        /// The number of members.
+        #[arg(long, value_name = "N", default_value = "3", value_parser = clap::value_parser!(u32).range(2..=5))]
+        members: u32,
+        /// Only download the database.
+        #[arg(long)]
+        fetch_only: bool,
+    },
 }
 
 #[derive(Debug, Subcommand)]
@@ -176,6 +190,14 @@ fn run(cli: Cli) -> Result<ExitCode, String> {
             return run_chaos(chaos::main(arguments, globals));
         }
         Command::Site(arguments) => return run_chaos(chaos::life::run_site(arguments, dir()?)),
+        Command::Ipv6 { database, fetch_only: true, .. } => {
+            return block(async { database.fetch(Progress::Shown).await.map(|_| ExitCode::SUCCESS) });
+        }
+        Command::Ipv6 { database, members, fetch_only: false } => {
+            ip_family::select_ipv6().map_err(|e| format!("cannot use the pods' addresses ({e}): run `.ci/ipv6`"))?;
+            let options = tour::Settings { dir: cli.dir, keep: false, json: cli.json, database, octet: cli.octet };
+            return block(tour::run_chapters(options, ipv6::CHAPTERS, members));
+        }
         Command::Scale { replicas } => Order::Scale { replicas },
         Command::Kill { victim: Victim::Coordinator } => Order::KillCoordinator,
         Command::Kill { victim: Victim::Database { name } } => Order::KillDatabase { pod: name },

@@ -3,6 +3,7 @@
 mod beat;
 
 use super::distribution::CassandraHome;
+use super::ip_family;
 use super::layout::Layout;
 use super::manifests::{self, NAMESPACE, PORTS, Template};
 use super::process::{self, Signal};
@@ -133,7 +134,7 @@ pub struct PodView {
 impl PodView {
     /// Where its state is read.
     pub fn state_url(&self) -> String {
-        format!("http://{}:{}/state", self.address, PORTS.2)
+        format!("http://{}/state", SocketAddr::new(self.address, PORTS.2))
     }
 }
 
@@ -272,11 +273,11 @@ impl Sandbox {
         controllers::register_node(&mut api, now, NODE, "zone-1")
             .map_err(|e| SandboxError::Api { what: "registering the node".into(), why: e.to_string() })?;
         let api = Arc::new(Mutex::new(api));
-        let server = server::serve(api.clone(), SocketAddr::from(([127, 0, 0, 1], 0)))
+        let server = server::serve(api.clone(), SocketAddr::new(ip_family::localhost(), 0))
             .await
             .map_err(|e| SandboxError::Api { what: "listening on its address".into(), why: e.to_string() })?;
         let server = Arc::new(server);
-        let pool = LoopbackPool::new(options.octet, restored.addresses);
+        let pool = ip_family::Pool(LoopbackPool::new(options.octet, restored.addresses));
         let settings = KubeletSettings {
             backoff_from: Duration::from_secs(2),
             backoff_to: pace.longest_backoff,
@@ -607,7 +608,7 @@ pub async fn get(address: IpAddr, path: &str) -> Option<String> {
         tokio::spawn(connection);
         let request = http::Request::builder()
             .uri(path)
-            .header("host", address.to_string())
+            .header("host", SocketAddr::new(address, PORTS.2).to_string())
             .body(http_body_util::Empty::<hyper::body::Bytes>::new())
             .ok()?;
         let response = sender.send_request(request).await.ok()?;

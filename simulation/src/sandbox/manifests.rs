@@ -152,13 +152,14 @@ fn agent(parts: &PilotParts, template: &Template) -> Value {
     let rendered = container["args"].as_array().into_iter().flatten().filter_map(Value::as_str);
     let is_kept = |arg: &&str| !arg.starts_with("--seed=") && !arg.starts_with("--database=");
     let mut args: Vec<String> = rendered.filter(is_kept).map(localize).collect();
+    let host = if super::ip_family::is_ipv6() { "[$(POD_IP)]" } else { "$(POD_IP)" };
     args.extend([
         format!("--database={}", template.database),
         "--seed-file=$(SANDBOX_SEEDS)".to_owned(),
         "--kubeconfig=$(SANDBOX_KUBECONFIG)".to_owned(),
-        format!("--gossip-listen=$(POD_IP):{GOSSIP_PORT}"),
-        format!("--stream-listen=$(POD_IP):{STREAM_PORT}"),
-        format!("--http-listen=$(POD_IP):{HTTP_PORT}"),
+        format!("--gossip-listen={host}:{GOSSIP_PORT}"),
+        format!("--stream-listen={host}:{STREAM_PORT}"),
+        format!("--http-listen={host}:{HTTP_PORT}"),
     ]);
     args.extend(template.faults.then(|| "--cuts=$(SANDBOX_CUTS)".to_owned()));
     args.extend(template.json_logs.then(|| "--json-logs".to_owned()));

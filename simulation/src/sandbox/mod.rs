@@ -12,6 +12,8 @@ pub(crate) mod disk;
 pub mod distribution;
 pub mod engine;
 pub mod home;
+pub(crate) mod ip_family;
+mod ipv6;
 pub mod layout;
 pub mod manifests;
 pub mod multicall;

@@ -52,7 +52,17 @@ pub async fn run(options: TourOptions) -> Result<ExitCode, RunError> {
 }
 
 pub(super) async fn run_with(options: Settings) -> Result<ExitCode, RunError> {
-    let tour = options.database.tour;
+    let chapters = options.database.tour.chapters;
+    run_chapters(options, chapters, 3).await
+}
+
+/// Runs these chapters on a new cluster of this size.
+pub(super) async fn run_chapters(
+    options: Settings,
+    chapters: &'static [Chapter],
+    replicas: u32,
+) -> Result<ExitCode, RunError> {
+    let tour = Tour { chapters, ..options.database.tour };
     let stop = Stop::listen().map_err(|source| RunError::System { doing: "install signal handlers", source })?;
     let form = Form::choose(options.json);
     // Removed when it is dropped, also when something fails.
@@ -83,7 +93,7 @@ pub(super) async fn run_with(options: Settings) -> Result<ExitCode, RunError> {
     if form != Form::Json {
         tell(&introduction(tour, &dir, options.dir.is_some() || options.keep));
     }
-    let plan = Plan { home, replicas: 3, policy: None, grace: GRACE, streaming: Some(STREAMING) };
+    let plan = Plan { home, replicas, policy: None, grace: GRACE, streaming: Some(STREAMING) };
     let footer = "Ctrl-C or q ends the tour: databases drain and all processes stop".to_owned();
     let titles: Vec<&str> = tour.chapters.iter().map(|chapter| chapter.title).collect();
     let mut running = Running::start(plan, form, Tale::new(&titles), footer, stop.clone()).await?;

@@ -25,6 +25,7 @@ pub struct Settings {
     /// The DNS name of the headless Service. The group knows a member as `POD.DOMAIN`.
     pub domain: Option<String>,
     /// Replaces `domain` if pods share one network: the member's address in the group, which must outlive the pod.
+    /// An IPv6 address needs `domain` too, because MySQL clones only from a name or an IPv4 address.
     pub peer_address: Option<IpAddr>,
     /// The text of the user's `my.cnf`. The header `[mysqld]` is optional.
     pub overrides: Option<String>,
@@ -75,7 +76,9 @@ impl Settings {
     pub(crate) fn validate(&self) -> Result<Overrides, String> {
         let mut errors = member::check_directories(&self.volume, &self.config);
         errors.extend(member::check_data_path(&self.data));
-        errors.extend(member::check_address(self.domain.as_deref(), self.peer_address));
+        if !self.peer_address.is_some_and(|address| address.is_ipv6()) {
+            errors.extend(member::check_address(self.domain.as_deref(), self.peer_address));
+        }
         if self.credentials.is_none() {
             errors.push("set `credentials` to a Secret with the pilot's `username` and `password`".to_owned());
         }
@@ -97,6 +100,23 @@ impl Settings {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_an_ipv6_peer_address_may_have_a_domain() {
+        let is_accepted = |address: &str| {
+            let settings = Settings {
+                volume: "/v".into(),
+                config: "/c".into(),
+                credentials: Some("/s".into()),
+                domain: Some("orders.shop.svc".to_owned()),
+                peer_address: Some(address.parse().unwrap()),
+                ..Settings::default()
+            };
+            settings.validate().is_ok()
+        };
+        assert!(is_accepted("fd00::2"));
+        assert!(!is_accepted("10.0.0.2"));
+    }
 
     #[test]
     fn every_error_is_named_at_once() {

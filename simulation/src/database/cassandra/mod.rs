@@ -13,6 +13,7 @@ use super::{ClientError, Entry, Pod, Server};
 use crate::chaos::Workload;
 use crate::sandbox::chapters::{self, Tour};
 use crate::sandbox::client::WriterSettings;
+use crate::sandbox::ip_family;
 use crate::sandbox::layout::Layout;
 use crate::sandbox::process;
 use crate::sandbox::secrets::{ADMIN_USER, PILOT_USER, secret};
@@ -140,10 +141,7 @@ fn small_settings(home: &CassandraHome, address: IpAddr, data: PathBuf, config: 
 /// JMX listens on 127.0.0.1 whatever the pod's address is, so each pod needs a port of its own.
 /// All are below 32768, where Linux begins to assign ports to outgoing connections.
 fn jmx_port(address: IpAddr) -> u16 {
-    let IpAddr::V4(v4) = address else {
-        return 7199;
-    };
-    let [_, octet, high, low] = v4.octets();
+    let [octet, high, low] = ip_family::suffix(address);
     let number = u16::from(octet % 16) * 1024 + u16::from(high % 4) * 256 + u16::from(low);
     16_000 + number
 }

@@ -112,6 +112,8 @@ impl Server for Servers {
         let mut settings = Settings::default();
         settings.bin = Some(own_address::wrap(layout, bin, version, address)?);
         settings.peer_address = Some(address);
+        // MySQL cannot clone from an IPv6 address, so `.ci/ipv6` gives the members names.
+        settings.domain = address.is_ipv6().then(|| "members.test".to_owned());
         settings.pilot = pilot_command(pod.options)?;
         settings.config.clone_from(&pod.config);
         settings.volume.clone_from(&pod.data);

@@ -70,7 +70,7 @@ pub(super) async fn beat(
             let (held, commands): (Vec<_>, Vec<_>) = commands.into_iter().partition(is_held);
             inner.held = held;
             let pods = pods(&api, &inner);
-            let seeds: Vec<String> = pods.iter().map(|p| format!("{}:{}", p.address, PORTS.0)).collect();
+            let seeds: Vec<String> = pods.iter().map(|p| SocketAddr::new(p.address, PORTS.0).to_string()).collect();
             let port = database.entry().client_port;
             let known: Vec<SocketAddr> = pods.iter().map(|p| SocketAddr::new(p.address, port)).collect();
             if last_write.elapsed() >= WRITE_EVERY && api.store().revision() != inner.written {

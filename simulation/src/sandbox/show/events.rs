@@ -7,6 +7,7 @@ use protocol::database::DatabasePhase;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::path::Path;
 
 /// One pilot, as programs find it.
@@ -31,7 +32,7 @@ pub struct PilotLine {
 pub fn pilots(scene: &Scene) -> Vec<PilotLine> {
     let line = |member: &Member| PilotLine {
         name: member.pod.clone(),
-        state_url: format!("http://{}:{}/state", member.address, PORTS.2),
+        state_url: format!("http://{}/state", SocketAddr::new(member.address, PORTS.2)),
         pid: member.pilot_pid,
         database_pid: member.database_pid,
         address: member.address.to_string(),
