@@ -19,7 +19,7 @@ pub(super) fn select_ipv6() -> io::Result<()> {
     Ok(())
 }
 
-pub(super) fn is_ipv6() -> bool {
+pub(crate) fn is_ipv6() -> bool {
     IS_IPV6.load(Ordering::Relaxed)
 }
 

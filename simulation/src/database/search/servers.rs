@@ -5,6 +5,7 @@ pub use crate::sandbox::secrets::{ADMIN_USER, PILOT_USER, secret};
 use super::distribution::SearchHome;
 use crate::sandbox::certificates::{Authority, Secret};
 use crate::sandbox::client::{ClientTls, Protocol, WriterSettings};
+use crate::sandbox::ip_family;
 use crate::sandbox::layout::Layout;
 use crate::sandbox::manifests::NAMESPACE;
 use agent::driver::search::{Certificate, Product, Settings, Tls};
@@ -25,7 +26,7 @@ pub const SERVER_NAME: &str = "search.test";
 pub const KEYSTORE_VALUE: &str = "from-the-keystore";
 
 /// Options that trade throughput for a quick start and little memory.
-const FRUGAL: [&str; 4] = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-AlwaysPreTouch", "-XX:-UsePerfData"];
+const FRUGAL: [&str; 3] = ["-XX:TieredStopAtLevel=1", "-XX:-AlwaysPreTouch", "-XX:-UsePerfData"];
 /// All members share the machine's disk, whose usage says nothing about them.
 const DEFAULTS: &str = "cluster.routing.allocation.disk.threshold_enabled: false\n";
 
@@ -177,10 +178,12 @@ impl Servers {
         let certificate = mounted(TLS_SECRET).map(|secret| Certificate { secret });
         let awareness =
             self.awareness().get(AWARENESS).map(|zone| format!("{AWARENESS}: {zone}\n")).unwrap_or_default();
+        // On any address but a loopback one, a bootstrap check refuses the serial collector.
+        let collector = if ip_family::is_ipv6() { "-XX:+UseParallelGC" } else { "-XX:+UseSerialGC" };
         Settings {
             archive: Some(home.archive.clone()),
             heap: Some("384m".to_owned()),
-            jvm_options: FRUGAL.map(str::to_owned).into(),
+            jvm_options: [collector].into_iter().chain(FRUGAL).map(str::to_owned).collect(),
             overrides: Some(format!("{DEFAULTS}{awareness}{}", overrides.unwrap_or_default())),
             cluster_settings: fs::read_to_string(cluster_settings(layout)).ok(),
             plugins: home.plugins.clone(),
