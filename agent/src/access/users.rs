@@ -15,6 +15,20 @@ const USER_OF: &str = "pilotmesh.io/user-of";
 /// The annotation that appears once the database has the user.
 pub(crate) const USER_APPLIED: &str = "pilotmesh.io/user-applied";
 
+/// The annotation with the [`grant_of`] the user that was last applied. Older pilots do not write it.
+const GRANT_APPLIED: &str = "pilotmesh.io/grant-applied";
+
+fn grant_of(user: &DeclaredUser) -> String {
+    serde_json::json!([user.database, user.access]).to_string()
+}
+
+/// Whether the database has this user as it is now declared.
+pub(crate) fn is_applied(secret: &mut Stored, user: &DeclaredUser) -> bool {
+    let annotations = secret.annotations();
+    annotations.contains_key(USER_APPLIED)
+        && annotations.get(GRANT_APPLIED).is_none_or(|grant| *grant == grant_of(user))
+}
+
 /// [`Entries`] whose names are computed.
 type NamedEntries = Vec<(String, String)>;
 
@@ -81,9 +95,14 @@ impl<'a> UserSecret<'a> {
 
     async fn record_applied(mut self, ca: &str) -> Result<(), AccessError> {
         let entries = self.entries(ca);
-        match self.stored.annotations().insert(USER_APPLIED.to_owned(), "true".to_owned()) {
-            Some(_) => self.secrets.write(self.stored, entries).await,
-            None => self.secrets.store(self.stored, entries).await,
+        let annotations = self.stored.annotations();
+        let before = annotations.clone();
+        annotations.insert(USER_APPLIED.to_owned(), "true".to_owned());
+        annotations.insert(GRANT_APPLIED.to_owned(), grant_of(self.user));
+        if *annotations == before {
+            self.secrets.write(self.stored, entries).await
+        } else {
+            self.secrets.store(self.stored, entries).await
         }
     }
 

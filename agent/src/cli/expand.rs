@@ -73,6 +73,7 @@ pub(super) async fn run(args: ExpandArgs) -> Done {
     };
     let (name, size) = (&target.name, &args.size);
     target.resize(size).await?;
+    super::stale_jobs::delete(&target.client, &target.namespace).await?;
     if let Err(why) = target.adopt_racks().await {
         eprintln!("the StatefulSets of other racks or pools, if any, are left for the coordinator to adopt: {why}");
     }

@@ -48,6 +48,7 @@ mod replace;
 mod request;
 pub mod setup;
 mod source;
+mod stale_jobs;
 mod standby;
 mod state;
 mod status;

@@ -52,6 +52,11 @@ domain: {{ include "pilotmesh.name" . }}-members.{{ .Release.Namespace }}.svc
 {{- end -}}
 {{- if .Values.adopted }}{{ include "pilotmesh.checkAdoptedDomain" . }}{{ end -}}
 {{- if $installed -}}
+  {{- /* A restored copy still names the original's namespace. */ -}}
+  {{- $layout := fromJson $installed -}}
+  {{- $inNamespace := printf "^%s[.][^.]+" $layout.serviceName -}}
+  {{- $domain := regexReplaceAllLiteral $inNamespace $layout.domain (print $layout.serviceName "." .Release.Namespace) -}}
+  {{- $installed = set $layout "domain" $domain | toJson -}}
   {{- if ne $installed (include "pilotmesh.adoptedLayout" .) -}}
     {{- fail (printf "adopted cannot change, because it says where %s has its data: set it to %s" $name $installed) -}}
   {{- end -}}

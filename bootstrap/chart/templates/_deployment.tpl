@@ -33,3 +33,12 @@ argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
   {{- end -}}
 {{- end -}}
 {{- end -}}
+
+{{/* The name of this revision's Job in first-size.yaml. It is computed once, because templates change the values. */}}
+{{- define "pilotmesh.syncJob" -}}
+{{- if not .SyncJob -}}
+  {{- $digest := list .Release.Revision .Chart.Version .Values | toJson | sha256sum | trunc 5 -}}
+  {{- $_ := set . "SyncJob" (printf "%s-sync-%s" (include "pilotmesh.name" .) $digest) -}}
+{{- end -}}
+{{- .SyncJob -}}
+{{- end -}}

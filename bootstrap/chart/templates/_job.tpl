@@ -74,6 +74,9 @@ spec:
         - name: POD_NAMESPACE
           valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
         {{- /* An older pilot ignores a variable, but fails on a flag that it does not know. */}}
+        {{- with .staleJobs }}
+        - { name: PILOT_STALE_JOBS, value: {{ join " " . | quote }} }
+        {{- end }}
         {{- with .flag }}
         - { name: {{ . }}, value: "true" }
         {{- end }}

@@ -15,6 +15,8 @@ OpenShift serves it on port 5353. */ -}}
 {{- with ($.Values.ring).peerCidrs }}{{ $further = append $further (include "pilotmesh.toRanges" . | fromJson) }}{{ end -}}
 {{- $policies := dict "egress" (list $selector (concat (list $dns $members $api) $further)) -}}
 {{- $_ := set $policies "jobs-egress" (list (dict "pilotmesh.io/set" $name) (list $dns $members $api)) -}}
+{{- /* The hooks before an upgrade would otherwise run under the policy that it corrects. */ -}}
+{{- $_ := set $policies "hooks-egress" (get $policies "jobs-egress") -}}
 {{- if $.Values.pooler -}}
   {{- $_ := set $policies "pooler-egress" (list (dict "pilotmesh.io/pooler-of" $name) (list $dns $members)) -}}
 {{- end -}}
@@ -27,6 +29,11 @@ metadata:
   namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "pilotmesh.labels" $ | nindent 4 }}
+  {{- if eq $suffix "hooks-egress" }}
+  annotations:
+    helm.sh/hook: pre-upgrade,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  {{- end }}
 spec:
   podSelector: { matchLabels: {{ first $policy | toJson }} }
   policyTypes: [Egress]

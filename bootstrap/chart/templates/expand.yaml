@@ -25,8 +25,15 @@
 {{- include "pilotmesh.job" (dict "root" $ "purpose" "expand" "hook" "pre-upgrade" "rules" $rules "args" $args) }}
 {{- end -}}
 {{- end -}}
+{{- /* After a failed upgrade, this revision's Jobs still exist. They would not run again, and Helm 3 refuses to roll back over them. */ -}}
+{{- $jobs := list -}}
+{{- if .Values.followMembers -}}
+{{- $keys := print (include (print .Template.BasePath "/access.yaml") .) (include (print .Template.BasePath "/keys.yaml") .) -}}
+{{- $jobs = list (include "pilotmesh.syncJob" .) (regexFind (print $name "-keys-[0-9a-f]{5}") $keys) | compact -}}
+{{- $rules = append $rules (dict "apiGroups" (list "batch") "resources" (list "jobs") "resourceNames" $jobs "verbs" (list "delete")) -}}
+{{- end -}}
 {{- /* A rollback renders nothing and runs the hooks of the revision that it returns to, so every revision needs this one. */}}
-{{- include "pilotmesh.job" (dict "root" $ "purpose" "rollback" "hook" "pre-rollback" "rules" $rules "args" $args "flag" "PILOT_EXPAND_ROLLBACK") }}
+{{- include "pilotmesh.job" (dict "root" $ "purpose" "rollback" "hook" "pre-rollback" "rules" $rules "args" $args "flag" "PILOT_EXPAND_ROLLBACK" "staleJobs" $jobs) }}
 
 {{- define "pilotmesh.expandRules" -}}
 - { apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ quote . }}], verbs: [get, patch, delete] }

@@ -8,11 +8,10 @@ Each revision then has a Job of its own, which a rollback creates again.
 */ -}}
 {{- $_ := include "pilotmesh.profile" . -}}
 {{- $isHook := not .Values.followMembers -}}
-{{- $revision := list .Release.Revision .Chart.Version .Values | toJson | sha256sum | trunc 5 -}}
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ include "pilotmesh.name" . }}-{{ ternary "first-size" (print "sync-" $revision) $isHook }}
+  name: {{ ternary (print (include "pilotmesh.name" .) "-first-size") (include "pilotmesh.syncJob" .) $isHook }}
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "pilotmesh.otherPodLabels" . | nindent 4 }}

@@ -5,6 +5,11 @@
 {{- $name := include "pilotmesh.name" $ -}}
 {{- $rules := include "pilotmesh.waitRules" $name | fromYamlArray -}}
 {{- if $.Values.document -}}
+  {{- with lookup "apps/v1" "StatefulSet" $.Release.Namespace $name -}}
+    {{- if not (dig "metadata" "annotations" "pilotmesh.io/document" "" .) -}}
+      {{- fail "running pilots do not follow a new `document`, so `wait` would time out: upgrade once without `wait`, and run `kubectl rollout restart` on the StatefulSet" -}}
+    {{- end -}}
+  {{- end -}}
   {{- $rules = append $rules (dict "apiGroups" (list "pilotmesh.io") "resources" (list $db.plural) "resourceNames" (list $name) "verbs" (list "get")) -}}
 {{- end -}}
 {{- $secrets := list -}}

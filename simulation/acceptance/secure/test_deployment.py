@@ -25,6 +25,12 @@ def cluster(uninstalled: Cluster) -> Cluster:
     return uninstalled
 
 
+def test_rollback_follows_a_failed_hook(cluster: Cluster) -> None:
+    assert "orders-check" in refusal(lambda: cluster.helm(policy={"backup": {"schedule": "99 3 * * *"}}))
+    cluster.run("helm rollback orders")
+    cluster.check_rows()
+
+
 def test_rollback_repairs_a_pod_that_never_started(cluster: Cluster) -> None:
     assert refusal(lambda: cluster.helm(wait="40s", resources={"limits": {"memory": "900Gi"}}))
     eventually("the reason", lambda: "Insufficient memory" in refusal(cluster.run, "pilot why -n shop orders"))

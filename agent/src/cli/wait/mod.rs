@@ -8,7 +8,7 @@ use super::source::Source;
 use super::state::ClusterState;
 use super::text::quiet;
 use super::{Done, obstacles, say};
-use crate::access::users::USER_APPLIED;
+use crate::access::users::is_applied;
 use crate::http::summary::{Summary, site};
 use crate::kubernetes::translate;
 use clap::{Args, ValueEnum};
@@ -134,7 +134,12 @@ async fn check_running(
         return Err("the coordinator has not seen the change".into());
     }
     if record.intent.is_some() || record.members.len() != desired || summary.ready < desired {
-        return Err(summary.headline.into());
+        let running = summary.tasks.first().map(|task| format!(", {}", task.title)).unwrap_or_default();
+        return Err(format!(
+            "{} members serve, {desired} are requested{running} ({})",
+            summary.ready, summary.headline
+        )
+        .into());
     }
     let vacant = vacancies(&record).into_keys().cloned().collect();
     if let Err(Pending(reason)) = pods::are_current(cluster, pods, &vacant).await {
@@ -143,7 +148,10 @@ async fn check_running(
     if !is_fenced {
         have_users(cluster).await?;
     }
-    Ok(summary.headline)
+    if pods::lack_pilot_resources(cluster, pods) {
+        eprintln!("warning: the pods keep their previous `pilot.resources` until you run `kubectl rollout restart`");
+    }
+    Ok(format!("the rollout is complete ({})", summary.headline))
 }
 
 fn has_seen_size(set: &SetFacts, desired: usize) -> bool {
@@ -176,8 +184,8 @@ async fn have_users(cluster: &Cluster) -> Result<(), Pending> {
     let imported: Vec<&str> = secrets.spec.follow.iter().flat_map(|follow| follow.server.target_names()).collect();
     for user in secrets.spec.users.iter().filter(|user| !imported.contains(&user.database.as_str())) {
         let mut secret = secrets.read(&user.secret_name(&cluster.name)).await?;
-        if !secret.annotations().contains_key(USER_APPLIED) {
-            return Err(format!("the user {:?} does not exist", user.name).into());
+        if !is_applied(&mut secret, user) {
+            return Err(format!("the user {:?} is not applied", user.name).into());
         }
     }
     Ok(())

@@ -17,6 +17,18 @@ pub(super) fn is_ready_primary(pod: &Value) -> bool {
     pod["metadata"]["labels"][ROLE_LABEL] == "primary" && cluster::is_ready(pod)
 }
 
+/// Whether a pod lacks an amount that the template gives the pilot. Such a change restarts nothing. Admission may add amounts.
+pub(super) fn lack_pilot_resources(cluster: &Cluster, pods: &[Value]) -> bool {
+    let Some(wanted) = cluster.sets.first().and_then(|set| cluster::agent(&set["spec"]["template"])) else {
+        return false;
+    };
+    let differs = |found: &Value, kind: &str| {
+        let mut amounts = wanted["resources"][kind].as_object().into_iter().flatten();
+        amounts.any(|(name, amount)| found["resources"][kind][name] != *amount)
+    };
+    pods.iter().filter_map(cluster::agent).any(|found| differs(found, "requests") || differs(found, "limits"))
+}
+
 /// `vacant` are the pods of retired members, which may stay on a dead node.
 pub(super) async fn are_current(
     cluster: &Cluster,

@@ -23,6 +23,8 @@ fn following_release_owns_no_field_that_the_pilots_change() {
     assert_eq!(hooks, ["orders-rollback", "orders-wait"]);
     let phases: Vec<_> = others.iter().map(|job| &job["metadata"]["annotations"]["argocd.argoproj.io/hook"]).collect();
     assert_eq!(phases, ["Sync", "Sync"]);
+    let rollback = made["Job orders-rollback"].to_string();
+    assert!(others.iter().all(|job| rollback.contains(job["metadata"]["name"].as_str().unwrap())), "{rollback}");
 }
 
 #[test]
@@ -45,7 +47,8 @@ fn every_pod_has_an_egress_policy_and_helpers_have_their_labels() {
     let values = format!("{BASE}{POOLER}helperLabels: {{ team: web }}\negress: {{ apiServer: [10.0.0.1/32] }}");
     let made = objects(&template(helm, "orders", &values).unwrap());
     let policies: Vec<_> = made.iter().map(|it| &it["spec"]).filter(|spec| spec["egress"].is_array()).collect();
-    assert_eq!(policies.len(), 3);
+    assert_eq!(policies.len(), 4);
+    assert!(made.iter().any(|object| object["kind"] == "NetworkPolicy" && is_hook(object)));
     for workload in made.iter().filter(|object| object["spec"]["template"].is_object()) {
         let labels = &workload["spec"]["template"]["metadata"]["labels"];
         assert_eq!(labels["team"] == "web", workload["kind"] != "StatefulSet", "{labels}");
