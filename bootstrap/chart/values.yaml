@@ -206,8 +206,9 @@ document: false
 # NetworkPolicies for outgoing traffic (docs/tasks/customize.md).
 # egress: { apiServer: [10.0.0.1/32], rules: [{ ports: [{ port: 443 }] }] }
 
-# PostgreSQL, MySQL and MongoDB only. Where an adopted server has its data. `pilot adopt --values` writes the value `adopted`
+# PostgreSQL, MySQL and MongoDB only. Where an adopted server has its data. Take it from `pilot adopt --values`
 # (docs/tasks/adopt.md).
+# adopted: { selector: { app: orders }, serviceName: orders, domain: orders.shop.svc, claimTemplate: data, mountPath: /data, directory: db }
 
 # Whether to create a NetworkPolicy.
 networkPolicy: true

@@ -34,7 +34,7 @@ const EQUIVALENTS: &[(&str, &str, &str)] = &[
     (r"superuserSecret|auth\.(existingSecret|rootPassword)", "authentication.superuser", ", which names a Secret"),
     (r"databases\.owner", "users.access", ""),
     (r"(\w+\.)?parameters|config|configuration|extendedConfiguration|extraFlags", "settings", ""),
-    (r"(\w+\.)?pg_hba|pgHbaConfiguration", "hba", ""),
+    (r"(\w+\.)?\w+_hba|\w+HbaConfiguration", "hba", ""),
     (
         r"backups?\.(cronjob(\.schedule)?|scheduledBackups)",
         "policy.backup.schedule",

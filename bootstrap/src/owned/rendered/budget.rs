@@ -12,10 +12,9 @@ const RAISED_TO: &str = "pilotmesh.io/raised-to";
 /// The change that lets one member be evicted beside these pods. A budget with any other limit is the user's choice, and stays.
 pub fn allow_for_vacant_pods((object, found): &(ObjectRead, Value), vacant_pods: usize) -> Option<Drift> {
     let annotations = &found["metadata"]["annotations"];
-    let limit = match &found["spec"]["maxUnavailable"] {
-        Value::Null if found["spec"]["minAvailable"].is_null() => None,
-        given => Some(given.as_u64()?),
-    };
+    let given = &found["spec"]["maxUnavailable"];
+    let is_missing = given.is_null() && found["spec"]["minAvailable"].is_null();
+    let limit = if is_missing { None } else { Some(given.as_u64()?) };
     let raised_to = annotations[RAISED_TO].as_str().and_then(|text| text.parse::<u64>().ok());
     let chosen = limit.filter(|limit| *limit != 1 && raised_to != Some(*limit));
     let wanted = chosen.unwrap_or(1 + vacant_pods as u64);

@@ -30,10 +30,14 @@ fn following_release_owns_no_field_that_the_pilots_change() {
 #[test]
 fn stale_count_is_refused_only_when_following_begins() {
     let Some(helm) = helm() else { return };
+    let program = helm.get_program().to_owned();
+    let installed = named(objects(&template(helm, "orders", BASE).unwrap()));
     let upgrade = |annotations| {
-        let set = json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": { "annotations": annotations }, "spec": { "replicas": 4 } });
+        let mut set = installed["StatefulSet orders"].clone();
+        set["metadata"]["annotations"] = annotations;
+        set["spec"]["replicas"] = json!(4);
         let there = json!({ format!("/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets/orders"): set });
-        template(beside(helm.get_program(), there), "orders", &format!("{BASE}followMembers: true"))
+        template(beside(&program, there), "orders", &format!("{BASE}followMembers: true"))
     };
     let error = upgrade(json!({})).unwrap_err();
     assert!(error.contains("turn it on with `members: 4`"), "{error}");
