@@ -1,7 +1,8 @@
 //! The lists of scenarios. Each runs on a replica set of its own, with `Setup::Plain` unless it names another setup.
 
 use super::{
-    Mongo, accounts, adoption, archive, backup, drill, locks, operations, recovery, security, streams, sync, upgrade,
+    Mongo, accounts, adoption, archive, backup, drill, locks, new_cluster, operations, recovery, security, streams,
+    sync, upgrade,
 };
 use crate::scenario::ScenarioError;
 use crate::scenario::runner::Needs::{Check, Members, Previous, Setup};
@@ -128,6 +129,7 @@ pub const BACKUP: &[Story] = &[
     (Members(3), "restore_survives_killed_pilots", |s| Box::pin(restores::restore_survives_killed_pilots::<Mongo>(s))),
     (Members(3), "change_stream_ends_at_a_restore", |s| Box::pin(streams::do_not_resume_across_a_restore(s))),
     (Members(3), "export_is_opened_by_a_plain_server", |s| Box::pin(backup::export_is_opened_by_a_plain_server(s))),
+    (Members(3), "empty_cluster_refuses_its_first_write", |s| Box::pin(new_cluster::first_write_is_refused(s))),
     READ,
 ];
 

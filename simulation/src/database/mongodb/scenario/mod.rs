@@ -7,6 +7,7 @@ mod backup;
 mod drill;
 pub mod lines;
 mod locks;
+mod new_cluster;
 pub(super) mod operations;
 mod recovery;
 mod security;

@@ -182,6 +182,17 @@ pub(super) async fn start_cluster_from(
     variable: &str,
     suffix: &str,
 ) -> Result<(), StoryError> {
+    install_cluster_from(stage, directory, variable, suffix).await?;
+    stage.until("the new cluster", WITHIN, |seen| seen.is_settled(3)).await.map(drop)
+}
+
+/// As [`start_cluster_from`], without waiting for the members.
+pub(crate) async fn install_cluster_from(
+    stage: &mut Stage,
+    directory: &str,
+    variable: &str,
+    suffix: &str,
+) -> Result<(), StoryError> {
     let old = stage.sandbox.options().clone();
     let layout = Layout::new(old.layout.root().with_file_name(directory));
     let destination = format!("{variable}=file://{}", folder(&old.layout).display());
@@ -193,7 +204,7 @@ pub(super) async fn start_cluster_from(
     let former = std::mem::replace(stage, Stage::new(sandbox));
     stage.evidence = former.evidence;
     former.sandbox.shutdown().await;
-    stage.until("the new cluster", WITHIN, |seen| seen.is_settled(3)).await.map(drop)
+    Ok(())
 }
 
 /// The error of a backup command that must fail.

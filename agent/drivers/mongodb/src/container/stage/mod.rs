@@ -106,6 +106,10 @@ pub(super) async fn form(launch: &Launch) -> Result<(), TaskError> {
     server.client.admin(doc! { "replSetInitiate": configuration }).await?;
     server.await_primary().await?;
     set_up_users(launch, &mut server.client).await?;
+    // Only a primary can set the fence, and a waiting client would write before the pilot has seen the election.
+    if standby::is_fenced(launch.files.volume(), &launch.files.staging_dir(standby::FENCE)) {
+        server.client.admin(doc! { "setUserWriteBlockMode": 1, "global": true }).await?;
+    }
     finish(launch, &staging, server, member).await
 }
 
