@@ -13,6 +13,7 @@ use crate::backup::{BackupSettings, StorageArgs, WriteArgs, parse_source};
 use crate::driver::registry;
 use crate::machine::Host;
 use crate::runtime;
+use crate::watchdog::LabelledPod;
 use clap::{ArgMatches, Args, FromArgMatches};
 use driver_core::internal::restore_source::SourceArgs;
 use driver_core::internal::standby::FollowArgs;
@@ -161,10 +162,15 @@ fn storage(args: &AgentArgs, matches: &ArgMatches) -> Result<StorageArgs, String
 }
 
 /// Becomes the watchdog of an agent with these arguments.
-fn watch(args: &CheckedArgs) -> ExitCode {
+fn watch(args: &CheckedArgs, entry: &dyn DriverEntry) -> ExitCode {
+    let pod = entry.traits().has_primary.then(|| LabelledPod {
+        kubeconfig: args.kubeconfig.clone(),
+        namespace: args.namespace.clone(),
+        name: args.pod.to_string(),
+    });
     let watching = async {
         super::logs(args.json_logs)?;
-        crate::watchdog::run(args.http, &args.launcher_socket).await.map_err(|error| error.to_string())
+        crate::watchdog::run(args.http, &args.launcher_socket, pod).await.map_err(|error| error.to_string())
     };
     super::blocking(watching).map_or_else(|error| super::fail(&error, super::FAILED), ExitCode::from)
 }
@@ -183,7 +189,7 @@ pub(super) fn run(args: AgentArgs, matches: &ArgMatches) -> ExitCode {
         Err(faults) => return super::fail(&faults, super::USAGE),
     };
     match crate::pulse::attach() {
-        Ok(false) if may_run_again => return watch(&args),
+        Ok(false) if may_run_again => return watch(&args, entry),
         Ok(_) => {}
         Err(error) => return super::fail(&format!("cannot reach the watchdog: {error}"), super::FAILED),
     }

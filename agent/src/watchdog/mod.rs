@@ -2,7 +2,10 @@
 //! container out of its Services, and delays each restart for longer.
 
 mod child;
+mod role_label;
 mod stand_in;
+
+pub(crate) use role_label::LabelledPod;
 
 use crate::gossip::boottime;
 use crate::http::{self, ServeError};
@@ -37,13 +40,14 @@ pub(crate) enum WatchdogError {
 struct Watchdog {
     listener: TcpListener,
     launcher: PathBuf,
+    pod: Option<LabelledPod>,
     history: History,
     stand_in: Option<StandIn>,
     is_terminating: bool,
 }
 
 /// Runs the agent until it ends on purpose, and returns the container's exit code.
-pub(crate) async fn run(listen: SocketAddr, launcher: &Path) -> Result<u8, WatchdogError> {
+pub(crate) async fn run(listen: SocketAddr, launcher: &Path, pod: Option<LabelledPod>) -> Result<u8, WatchdogError> {
     let mut signals = Host.signals()?;
     let mut history = read_history(launcher).unwrap_or_default();
     if history.is_running {
@@ -51,7 +55,7 @@ pub(crate) async fn run(listen: SocketAddr, launcher: &Path) -> Result<u8, Watch
     }
     let listener = http::listen(listen)?;
     let mut watchdog =
-        Watchdog { listener, launcher: launcher.to_owned(), history, stand_in: None, is_terminating: false };
+        Watchdog { listener, launcher: launcher.to_owned(), pod, history, stand_in: None, is_terminating: false };
     let code = watchdog.keep_agent(&mut signals).await?;
     watchdog.history.is_running = false;
     watchdog.save();
@@ -76,8 +80,11 @@ impl Watchdog {
             self.history.add_crash(boottime(), cause.clone());
             self.save();
             // With no server to keep reachable, Kubernetes shows a failed start best.
-            if !self.stand_in()?.is_ready() && !agent.has_started {
-                return Ok(exit_code(status));
+            if !self.stand_in()?.is_ready() {
+                self.history.last.ready = None;
+                if !agent.has_started {
+                    return Ok(exit_code(status));
+                }
             }
             if began.elapsed() >= SETTLED {
                 pause = Duration::ZERO;
@@ -120,7 +127,7 @@ impl Watchdog {
     fn stand_in(&mut self) -> io::Result<&StandIn> {
         let stand_in = match self.stand_in.take() {
             Some(running) => running,
-            None => StandIn::start(&self.listener, &self.launcher, self.history.last.ready)?,
+            None => StandIn::start(&self.listener, &self.launcher, self.pod.as_ref(), self.history.last.ready)?,
         };
         Ok(self.stand_in.insert(stand_in))
     }

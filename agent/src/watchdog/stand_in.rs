@@ -1,8 +1,9 @@
 //! Answers the kubelet's probes while the agent cannot.
 //!
 //! The pod stays ready only while the very process runs that the agent last found ready. A server that is deposed or fenced
-//! meanwhile loses its role label through the other pilots.
+//! meanwhile loses its role label through the other pilots, and then its readiness.
 
+use super::LabelledPod;
 use crate::http::{self, Board, Handle, Health};
 use crate::launch_client::{LauncherClient, LauncherEvent};
 use crate::pulse::Server;
@@ -22,12 +23,17 @@ pub(super) struct StandIn {
 }
 
 impl StandIn {
-    pub(super) fn start(listener: &TcpListener, launcher: &Path, server: Option<Server>) -> io::Result<Self> {
+    pub(super) fn start(
+        listener: &TcpListener,
+        launcher: &Path,
+        pod: Option<&LabelledPod>,
+        server: Option<Server>,
+    ) -> io::Result<Self> {
         let board = Board::new();
         let endpoints = http::serve_probes(listener.try_clone()?, board.clone())?;
         let check = server.map(|server| {
             board.set_health(health(Ok(())));
-            tokio::spawn(check(launcher.to_owned(), server, board))
+            tokio::spawn(check(launcher.to_owned(), pod.cloned(), server, board))
         });
         Ok(Self { _endpoints: endpoints, check })
     }
@@ -50,8 +56,23 @@ fn health(database: Result<(), String>) -> Health {
     Health { alive: Ok(()), started: true, ready: vec![("database".to_owned(), database)] }
 }
 
+/// Returns once it has made the pod unready.
+async fn check(launcher: PathBuf, pod: Option<LabelledPod>, server: Server, board: Board) {
+    let loses_label = async {
+        match pod {
+            Some(pod) => pod.loses_label().await,
+            None => std::future::pending().await,
+        }
+    };
+    let reason = tokio::select! {
+        () = server_stops(launcher, server) => "the database has stopped while the pilot was down",
+        () = loses_label => "the pilot is down, and the pod has no role",
+    };
+    board.set_health(health(Err(reason.to_owned())));
+}
+
 /// Returns once the server has stopped or is about to. A terminating launcher would take this connection for an agent's, and wait.
-async fn check(launcher: PathBuf, server: Server, board: Board) {
+async fn server_stops(launcher: PathBuf, server: Server) {
     let (_client, mut events) = LauncherClient::connect(launcher);
     let mut event = timeout(LAUNCHER_WITHIN, events.recv()).await.ok().flatten();
     while let Some(LauncherEvent::Connected(status) | LauncherEvent::Changed(status)) = &event
@@ -59,5 +80,4 @@ async fn check(launcher: PathBuf, server: Server, board: Board) {
     {
         event = events.recv().await;
     }
-    board.set_health(health(Err("the database has stopped while the pilot was down".to_owned())));
 }
