@@ -7,12 +7,15 @@ use crate::container::binaries::Binaries;
 use crate::container::control::Control;
 use crate::container::{TaskError, failed};
 use rustix::process::Signal;
+use std::convert::Infallible;
+use std::path::Path;
 use std::time::{Duration, Instant};
 use tokio::process::Command;
 use tokio::sync::{mpsc, watch};
 
 /// A label in the control file.
 pub(super) const SYSTEM_IDENTIFIER: &str = "Database system identifier";
+const READ_STATUS_EVERY: Duration = Duration::from_secs(2);
 
 /// A postmaster that runs, or has exited.
 #[derive(Clone)]
@@ -33,6 +36,7 @@ impl Postmaster {
     pub(super) fn spawn(
         mut command: Command,
         binaries: Binaries,
+        data_dir: &Path,
         control: &Control,
         reach: Reach,
         inputs: mpsc::UnboundedSender<Input>,
@@ -43,8 +47,13 @@ impl Postmaster {
         let pid = child.id().ok_or_else(|| refused("the server has no process ID"))?;
         tracing::info!(pid, version = %binaries.version, "started the server");
         let (exited, exit) = watch::channel(None);
+        let pid_file = data_dir.join("postmaster.pid");
         tokio::spawn(async move {
-            let how = child.wait().await.map_or_else(|error| error.to_string(), |status| status.to_string());
+            let status = tokio::select! {
+                status = child.wait() => status,
+                never = hurry_shutdown(pid, &pid_file) => match never {},
+            };
+            let how = status.map_or_else(|error| error.to_string(), |status| status.to_string());
             tracing::info!(pid, %how, "the server has exited");
             exited.send_replace(Some(how));
             // This fails only while the supervisor exits.
@@ -82,6 +91,23 @@ impl Postmaster {
     pub(super) fn startup(&self) -> Startup {
         Startup::find(self.pid)
     }
+}
+
+/// Turns a smart shutdown, as after a plain `kill`, into a fast one. It admits no new client, and would wait for the pilots'
+/// sessions without end. The server ignores the signal in any other shutdown.
+async fn hurry_shutdown(pid: u32, pid_file: &Path) -> Infallible {
+    loop {
+        tokio::time::sleep(READ_STATUS_EVERY).await;
+        if tokio::fs::read_to_string(pid_file).await.is_ok_and(|text| is_stopping(&text, pid)) {
+            processes::signal(pid, Signal::INT);
+        }
+    }
+}
+
+/// The first line of `postmaster.pid` has the process ID, and the eighth its status.
+fn is_stopping(pid_file: &str, pid: u32) -> bool {
+    let lines: Vec<&str> = pid_file.lines().map(str::trim).collect();
+    lines.first() == Some(&pid.to_string().as_str()) && lines.get(7) == Some(&"stopping")
 }
 
 /// The error for a field that is missing in a control file.

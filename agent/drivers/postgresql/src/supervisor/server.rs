@@ -317,7 +317,8 @@ impl Server {
         if reach == Reach::Pod {
             command.arg("--listen_addresses=");
         }
-        let postmaster = Postmaster::spawn(command, binaries, control, reach, self.inputs.clone())?;
+        let data_dir = &self.launch.files.data_dir;
+        let postmaster = Postmaster::spawn(command, binaries, data_dir, control, reach, self.inputs.clone())?;
         *lock(&self.postmaster) = Some(postmaster.clone());
         self.observe(|seen| {
             seen.version = Some(postmaster.binaries.version.to_string());

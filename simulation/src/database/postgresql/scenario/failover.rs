@@ -108,13 +108,22 @@ pub(in crate::database::postgresql) async fn kill_primary_without_api(stage: &mu
 
 /// Only the postmaster dies. Its supervisor restarts it as a standby, and an election follows.
 pub(super) async fn kill_postmaster(stage: &mut Stage) -> Result<(), StoryError> {
+    end_postmaster(stage, Signal::Kill, "kill -9 the postmaster").await
+}
+
+/// A smart shutdown refuses new clients, and waits for the sessions that are open.
+pub(super) async fn terminate_postmaster(stage: &mut Stage) -> Result<(), StoryError> {
+    end_postmaster(stage, Signal::Term, "kill the postmaster").await
+}
+
+async fn end_postmaster(stage: &mut Stage, how: Signal, what: &str) -> Result<(), StoryError> {
     let failure = Failure::prepare(stage).await?;
     let pid = primary(stage)?.text("SELECT split_part(pg_read_file('postmaster.pid'), chr(10), 1)").await?;
-    signal(pid.parse().map_err(failed)?, Signal::Kill);
+    signal(pid.parse().map_err(failed)?, how);
     eventually(async || must(timeline(stage).await? > failure.timeline, "the old term goes on")).await?;
     primary(stage)?.execute(FENCE).await?;
     let took = failure.begun.elapsed();
-    failure.finish(stage, "kill -9 the postmaster", took).await
+    failure.finish(stage, what, took).await
 }
 
 /// The supervisor and the server freeze, while their pilot keeps running.

@@ -44,6 +44,7 @@ pub const FAILOVER: &[Story] = &[
     (Members(3), "pgbench_loses_no_transaction", |s| Box::pin(clients::pgbench_spans_a_failover(s))),
     WITHOUT_API,
     (Members(3), "crashed_postmaster_needs_an_election", |s| Box::pin(failover::kill_postmaster(s))),
+    (Members(3), "smart_shutdown_ends_in_an_election", |s| Box::pin(failover::terminate_postmaster(s))),
     (Members(3), "thawed_server_commits_nothing", |s| Box::pin(failover::freeze_server(s))),
     FREEZE,
     (Members(3), "cut_off_primary_commits_nothing", |s| Box::pin(failover::cut_off_primary(s))),
