@@ -12,6 +12,7 @@ use super::state::ClusterState;
 use super::text::quiet;
 use super::{Done, admission, request, say};
 use crate::access::import::ImportStore;
+use crate::http::summary::site::hears_primary;
 use clap::Args;
 use policies::internal::Activity;
 use protocol::id::PilotName;
@@ -113,13 +114,20 @@ impl SiteHandle {
         format!("{} (namespace {}, ID {:.8})", self.cluster.name, self.cluster.namespace, self.record.cluster.as_str())
     }
 
-    /// The reports of the live members.
+    async fn state(&self) -> Result<ClusterState, String> {
+        Source::best(&self.cluster, STATE_WITHIN).await?.get("/state").await
+    }
+
     async fn members(&self) -> Result<Members, String> {
-        let state: ClusterState = Source::best(&self.cluster, STATE_WITHIN).await?.get("/state").await?;
-        let live = state.document.members.into_iter().filter(|member| member.liveness == Liveness::Live);
-        Ok(live
-            .filter_map(|member| Some((member.name.clone(), *state.admin.get(&member.name)?.standby.clone()?)))
-            .collect())
+        Ok(live_members(&self.state().await?))
+    }
+
+    /// A member without a pilot whose server may be the primary. That server goes on as before, whatever the site's role is.
+    fn possible_primary(&self, state: &ClusterState, members: &Members) -> Option<&PilotName> {
+        if hears_primary(&state.document, &state.admin_view()) {
+            return None;
+        }
+        self.record.members.keys().find(|name| !members.contains_key(*name))
     }
 
     async fn confirm(&self, effect: &str, yes: bool) -> Result<(), String> {
@@ -189,15 +197,22 @@ impl SiteHandle {
         self.fence_problem(&self.members().await.unwrap_or_default()).map_or(Ok(()), Err)
     }
 
-    /// Waits until all live members have set or lifted the fence.
+    /// Waits until the primary and all other live members have set or lifted the fence.
     async fn await_fence(&self) -> Result<(), String> {
         let started = Instant::now();
         let is_done =
             |report: &StandbyReport| report.site.serial >= self.site.serial && report.fenced == self.site.is_fenced();
         while started.elapsed() < 5 * CONFIRM_WITHIN {
-            let members = self.members().await?;
+            let state = self.state().await?;
+            let members = live_members(&state);
             if !members.is_empty() && members.values().all(is_done) {
-                return Ok(());
+                let Some(name) = self.possible_primary(&state, &members) else { return Ok(()) };
+                if started.elapsed() >= CONFIRM_WITHIN {
+                    return Err(format!(
+                        "the change is recorded, but the pilot of {name} is down, and its server may be the primary and go on \
+                         as before: repair that pilot or delete its pod, and run this command again"
+                    ));
+                }
             }
             if let Some(problem) = self.fence_problem(&members) {
                 return Err(format!("{problem}. The pilots keep trying. `pilot demote --undo` stops that"));
@@ -206,6 +221,11 @@ impl SiteHandle {
         }
         Err("the change is recorded, but not all members have made it: see `pilot follow status`".to_owned())
     }
+}
+
+fn live_members(state: &ClusterState) -> Members {
+    let live = state.document.members.iter().filter(|member| member.liveness == Liveness::Live);
+    live.filter_map(|member| Some((member.name.clone(), *state.admin.get(&member.name)?.standby.clone()?))).collect()
 }
 
 fn follows_archive(cluster: &Cluster) -> bool {

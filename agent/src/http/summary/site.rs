@@ -3,6 +3,7 @@
 use super::admin::AdminView;
 use super::{Finding, Level};
 use crate::pilot::state::StateDocument;
+use protocol::admin::MemberRole;
 use protocol::internal::standby::{CopyReport, Site, SiteRole, StandbyReport};
 use protocol::view::Liveness;
 use std::time::{Duration, UNIX_EPOCH};
@@ -14,6 +15,8 @@ const LONGEST_LAG: Duration = Duration::from_mins(5);
 pub(crate) struct FencedSite<'a> {
     pub(crate) site: &'a Site,
     reports: Vec<&'a StandbyReport>,
+    /// A member whose pilot is down may be the primary, and has then set no fence.
+    may_miss_primary: bool,
 }
 
 impl<'a> FencedSite<'a> {
@@ -22,7 +25,9 @@ impl<'a> FencedSite<'a> {
         let reports: Vec<&StandbyReport> =
             reachable.filter_map(|member| admin.report(&member.name)?.standby.as_deref()).collect();
         let site = reports.iter().copied().map(|report| &report.site).max_by_key(|site| site.serial)?;
-        site.is_fenced().then_some(Self { site, reports })
+        let misses_member = state.members.iter().any(|member| member.liveness != Liveness::Live);
+        let may_miss_primary = misses_member && !hears_primary(state, admin);
+        site.is_fenced().then_some(Self { site, reports, may_miss_primary })
     }
 
     pub(crate) fn copies(&self) -> impl Iterator<Item = &'a CopyReport> {
@@ -35,9 +40,9 @@ impl<'a> FencedSite<'a> {
         Some((copy, age(copy.applied?)))
     }
 
-    /// Whether every reachable member has set its fence.
+    /// Whether every reachable member has set its fence, and no other can be the primary.
     pub(crate) fn is_closed(&self) -> bool {
-        self.reports.iter().all(|report| report.fenced && report.fence_problem.is_none())
+        !self.may_miss_primary && self.reports.iter().all(|report| report.fenced && report.fence_problem.is_none())
     }
 
     /// What replaces "is healthy" in the headline.
@@ -62,6 +67,12 @@ impl<'a> FencedSite<'a> {
         };
         Some(Finding::new(Level::Working, message, "follow the progress with `pilot follow status`"))
     }
+}
+
+/// Whether a reachable member reports that it is the primary.
+pub(crate) fn hears_primary(state: &StateDocument, admin: &AdminView) -> bool {
+    let reachable = state.members.iter().filter(|member| member.liveness == Liveness::Live);
+    reachable.filter_map(|member| admin.report(&member.name)).any(|report| report.role == Some(MemberRole::Primary))
 }
 
 /// Whether the cluster is a standby or demoted.
