@@ -267,8 +267,10 @@ fn of_member(state: &StateDocument, member: &MemberState, namespace: &str) -> Op
     match member.liveness {
         Liveness::Silent | Liveness::Departed if !should_serve => None,
         Liveness::Silent => {
-            let action =
-                format!("{}; if its node and disk are gone, run `pilot replace{namespace} {name}`", describe());
+            let action = format!(
+                "{} and the log of its container `pilot`; if its node and disk are gone, run `pilot replace{namespace} {name}`",
+                describe()
+            );
             Some(Finding::new(Level::Attention, format!("the pilot of {name} is unreachable"), action))
         }
         Liveness::Departed => {
