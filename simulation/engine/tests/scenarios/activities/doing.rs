@@ -1,19 +1,24 @@
 //! What a user or a fault does to bring each activity about.
 
+use super::setting::Setting;
 use super::{MEMBERS, WITHIN, record, role, step};
-use crate::support::{pass, size};
+use crate::support::{pass, size, until};
 use engine::internal::{change_site, follow_server, import_mut, primary};
 use engine::world::World;
 use engine::world::schedule::Action;
+use engine::world::versions::holding;
 use policies::internal::Activity;
+use policies::plan::condition::{REBUILD_NEEDED, UPGRADE_PAUSED};
 use protocol::internal::standby::{Change, PromotionGoal, Site, SiteRole};
+use protocol::rebuild::REBUILD;
+use protocol::regroup::RegroupRecord;
 use protocol::request::{PAUSE, SWITCHOVER};
 use serde_json::{Value, json};
 use steps::internal::import::{Approval, Step};
 
 /// For how long a node is down, in milliseconds: too short for a spare, and long enough.
 const BRIEFLY: u64 = 30_000;
-const LONG: u64 = 150_000;
+pub(super) const LONG: u64 = 150_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Doing {
@@ -39,6 +44,12 @@ pub(super) enum Doing {
     DryRun,
     Repair,
     Pause,
+    Delete,
+    LoseMajority,
+    KillAll,
+    Defragment,
+    FinishUpgrade,
+    Rebuild,
 }
 
 impl Doing {
@@ -54,7 +65,7 @@ impl Doing {
             Activity::Cancellation => &[Self::Cancel],
             Activity::Switchover => &[Self::Switchover],
             Activity::Failover => &[Self::Failover],
-            Activity::Join | Activity::RingChange | Activity::Cleanup => &[Self::ScaleOut],
+            Activity::Join | Activity::RingChange | Activity::Cleanup | Activity::TopologyLock => &[Self::ScaleOut],
             Activity::Decommission => &[Self::ScaleIn],
             Activity::PilotUpdate => &[Self::PilotUpgrade],
             Activity::Replacement => &[Self::LoseVolume],
@@ -65,24 +76,30 @@ impl Doing {
             Activity::SideRestore => &[Self::DryRun],
             Activity::Repair => &[Self::Repair],
             Activity::Pause => &[Self::Pause],
-            // These need another model or layout, and have scenarios of their own.
-            Activity::Recovery
-            | Activity::Regroup
-            | Activity::Maintenance
-            | Activity::UpgradePause
-            | Activity::TopologyLock
-            | Activity::Rebuild
-            | Activity::RebuildAwaited
-            | Activity::Deletion => &[],
+            Activity::Deletion => &[Self::Delete],
+            Activity::Recovery => &[Self::LoseMajority],
+            Activity::Regroup => &[Self::KillAll],
+            Activity::Maintenance => &[Self::Defragment],
+            Activity::UpgradePause => &[Self::FinishUpgrade],
+            Activity::Rebuild | Activity::RebuildAwaited => &[Self::Rebuild],
             // These act on files and Secrets, which the simulator does not have.
             Activity::MajorUpgrade | Activity::OldDataRemoval | Activity::Rotation | Activity::AdoptionUndo => &[],
         }
     }
 
-    pub(super) fn needs_primary(self) -> bool {
-        let moves =
-            [Self::CutOver, Self::Import, Self::OfflineImport, Self::Demote, Self::Follow, Self::Promote, Self::Cancel];
-        moves.contains(&self) || [Self::Switchover, Self::Failover].contains(&self)
+    /// Whether the simulator can bring it about there.
+    pub(super) fn applies(self, setting: Setting) -> bool {
+        match self {
+            Self::CutOver | Self::Import | Self::OfflineImport | Self::Cancel => setting == Setting::Postgresql,
+            Self::Demote | Self::Follow | Self::Promote | Self::LoseMajority => setting == Setting::Postgresql,
+            Self::Restore => setting == Setting::Postgresql || setting.is_ring(),
+            Self::Switchover | Self::Failover => !setting.is_ring(),
+            Self::Repair => setting.is_ring(),
+            Self::KillAll | Self::Defragment | Self::FinishUpgrade | Self::Rebuild => setting.purpose() == Some(self),
+            Self::Rollout | Self::PilotUpgrade | Self::ScaleOut | Self::ScaleIn | Self::Pause => true,
+            Self::LoseVolume | Self::LoseNode => true,
+            Self::Backup | Self::Verify | Self::Drill | Self::DryRun | Self::Delete => true,
+        }
     }
 
     /// Brings about the state that it starts from, unless the other doing's state prevents that.
@@ -93,6 +110,12 @@ impl Doing {
         } else if self == Self::Promote {
             change_site(world, Change::Follow);
             pass(world, 15_000);
+        } else if self == Self::Delete {
+            Self::Backup.begin(world);
+            world.run_while_not(60_000, |world| world.backups.complete.len() > 1);
+        } else if self == Self::FinishUpgrade {
+            world.act(&Action::Template(holding(1)));
+            until(world, WITHIN, "the upgrade's pause", |world| record(world).condition(UPGRADE_PAUSED.name).is_some());
         }
     }
 
@@ -117,7 +140,10 @@ impl Doing {
             Self::Backup => request_task(world, json!({ "action": "create" })),
             Self::Verify => request_task(world, json!({ "action": "verify" })),
             Self::Drill => request_task(world, json!({ "action": "drill" })),
-            Self::Rollout => world.act(&Action::Template(1)),
+            Self::Rollout => {
+                let release = world.releases().into_values().max().unwrap_or(0);
+                world.act(&Action::Template(holding(release) + 1));
+            }
             Self::PilotUpgrade => world.act(&Action::PilotImage(1)),
             Self::ScaleOut => world.act(&Action::Scale(MEMBERS + 1)),
             Self::ScaleIn => world.act(&Action::Scale(MEMBERS - 1)),
@@ -127,6 +153,20 @@ impl Doing {
             Self::Switchover => world.request(SWITCHOVER, Some(&format!("{serial} from=db-{primary}"))),
             Self::Repair => world.request("repair", Some(&serial.to_string())),
             Self::Pause => world.request(PAUSE, Some("test")),
+            Self::Delete => {
+                if let [oldest, _, ..] = &world.backups.complete[..] {
+                    let request = json!({ "action": "delete", "backup": oldest });
+                    request_task(world, request);
+                }
+            }
+            Self::LoseMajority => {
+                world.act(&Action::LoseVolume(0));
+                world.act(&Action::LoseVolume(2));
+            }
+            Self::KillAll => (0..MEMBERS).for_each(|ordinal| world.act(&Action::KillDatabase(ordinal))),
+            Self::Defragment => world.fragment_etcd(),
+            Self::FinishUpgrade => world.act(&Action::Approve),
+            Self::Rebuild => world.request(REBUILD, Some(&format!("{serial} now from=dc1"))),
         }
     }
 
@@ -154,6 +194,14 @@ impl Doing {
                 Self::Failover | Self::Switchover => primary(world).is_some_and(|now| Some(now) != primary(before)),
                 Self::Repair => new.jobs.repair.is_some(),
                 Self::Pause => new.condition("Paused").is_some(),
+                Self::Delete => !world.backups.complete.contains(&before.backups.complete[0]),
+                Self::LoseMajority => {
+                    new.awaited().any(|(_, approval)| approval.operation.as_str().contains("recover"))
+                }
+                Self::KillAll => RegroupRecord::of(&new).open.is_some(),
+                Self::Defragment => world.marks.count("maintenance defragment") > 0,
+                Self::FinishUpgrade => world.compatibility_of_mongodb() == 1,
+                Self::Rebuild => new.condition(REBUILD_NEEDED.name).is_none(),
             }
         })
     }

@@ -1,7 +1,8 @@
 //! An import's claim under faults.
 
 use super::doing::Doing;
-use super::{POSTGRESQL, WITHIN, cluster, finish, held, step};
+use super::setting::Setting;
+use super::{WITHIN, finish, held, step};
 use crate::support::{at_rest, pass, sound, until};
 use engine::internal::{import_mut, primary};
 use engine::world::World;
@@ -11,7 +12,7 @@ use summary::internal::sample;
 
 /// An offline copy has begun, and a rollout waits for it.
 fn copying() -> World {
-    let mut world = cluster(POSTGRESQL);
+    let mut world = Setting::Postgresql.cluster();
     Doing::OfflineImport.prepare(&mut world);
     Doing::OfflineImport.begin(&mut world);
     until(&mut world, 30_000, "the copy", |world| step(world) == Some(Step::Copy));
@@ -53,7 +54,7 @@ fn claim_of_an_abandoned_import_lapses_and_the_rollout_ends() {
 
 #[test]
 fn routine_work_runs_beside_an_online_import() {
-    let mut start = cluster(POSTGRESQL);
+    let mut start = Setting::Postgresql.cluster();
     Doing::CutOver.prepare(&mut start);
     let routine = [
         Doing::Switchover,
@@ -76,7 +77,7 @@ fn routine_work_runs_beside_an_online_import() {
 
 #[test]
 fn invariants_catch_each_overlap_of_an_import_without_a_claim() {
-    let mut start = cluster(POSTGRESQL);
+    let mut start = Setting::Postgresql.cluster();
     Doing::OfflineImport.prepare(&mut start);
     import_mut(&mut start).expect("an import").claims_nothing = true;
     Doing::OfflineImport.begin(&mut start);

@@ -1,28 +1,27 @@
 //! Any two activities, the second while the first is under way.
 //!
 //! Nothing here asks the table. The simulator's invariants say what must not overlap, and each run must end with a cluster
-//! that serves and a source that is free. `PAIR=Import,Restore` runs one pair, and `PAIR=Import,` all that begin so.
+//! that serves and a source that is free. `PAIR=Import,Restore` runs one pair, and `PAIR=Import` all with that word.
 
 mod doing;
 mod imports;
+mod setting;
 
-use crate::spares::{REPLACE, policy};
 use crate::support::{at_rest, pass, sound, until};
 use doing::{Doing, step_back};
-use engine::internal::{follow_archive, import, measure_health};
+use engine::internal::import;
 use engine::world::World;
-use engine::world::database::Model;
-use engine::world::run::Options;
 use engine::world::schedule::Action;
-use policies::internal::Activity;
 use policies::job::backup::RESTORE_PENDING;
+use policies::plan::condition::{GROUP_DOWN, REBUILD_NEEDED, UPGRADE_PAUSED};
 use policies::replace::DATA_LOST;
 use protocol::internal::import_claim::{ImportClaim, ImportStage};
 use protocol::internal::standby::{Site, SiteRole};
 use protocol::maintenance::RunState;
+use protocol::rebuild::RebuildStage;
 use protocol::record::ClusterRecord;
 use protocol::request::PAUSE;
-use std::collections::BTreeSet;
+use setting::Setting;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use steps::internal::import::Step;
@@ -33,8 +32,6 @@ const MEMBERS: u32 = 4;
 const WITHIN: u64 = 900_000;
 /// The second comes so long after the first: before any pilot has seen that, and in the middle of it.
 const AFTER: [u64; 2] = [0, 12_000];
-const POSTGRESQL: &str = "postgresql";
-const RING: &str = "ring";
 
 fn record(world: &World) -> Arc<ClusterRecord> {
     world.kubernetes().record().expect("a cluster state")
@@ -52,47 +49,35 @@ fn held(world: &World) -> Option<ImportStage> {
     ImportClaim::of(&record(world))?.held
 }
 
-/// A cluster at rest, with one backup.
-fn cluster(model: &str) -> World {
-    let mut options = Options { aloud: std::env::var_os("ALOUD").is_some(), ..Options::calm(1, MEMBERS) };
-    options.maintained = model == RING;
-    options.rules.policy = Arc::new(policy(REPLACE));
-    let mut world = World::with_model(options, Model::named(model).expect("a registered model"));
-    world.backups.enabled = true;
-    measure_health(&mut world);
-    until(&mut world, WITHIN, "the first backup", |world| !world.backups.complete.is_empty());
-    if model == POSTGRESQL {
-        follow_archive(&mut world);
-    }
-    at_rest(&mut world, WITHIN);
-    world
-}
-
-fn doings(model: &str) -> BTreeSet<Doing> {
-    let applies = |doing: &Doing| if model == RING { !doing.needs_primary() } else { *doing != Doing::Repair };
-    Activity::ALL.iter().flat_map(|activity| Doing::causing(*activity)).copied().filter(applies).collect()
-}
-
 fn is_idle(world: &World) -> bool {
     let record = record(world);
     record.intent.is_none()
         && record.awaited().next().is_none()
         && record.jobs.backups.as_ref().is_some_and(|backups| backups.task.is_none())
         && record.jobs.repair.as_ref().is_none_or(|repair| repair.state != RunState::Active)
+        && [DATA_LOST, REBUILD_NEEDED.name].iter().all(|name| record.condition(name).is_none())
         && role(world) == SiteRole::Primary
         && step(world).is_none_or(|step| matches!(step, Step::Ready | Step::Done | Step::Cancelled))
 }
 
 /// Gives each approval and reopens the site, until no work is left.
 fn see_through(world: &mut World) {
-    let end = world.now() + WITHIN;
+    let start = world.now();
+    let end = start + WITHIN;
     while !is_idle(world) {
         assert!(world.now() < end, "the work does not end\n{}", world.story.last(40).join("\n"));
         if record(world).condition(RESTORE_PENDING).is_some() {
             world.approve_restore();
         }
-        if record(world).condition(DATA_LOST).is_some() {
+        if [DATA_LOST, UPGRADE_PAUSED.name].iter().any(|name| record(world).condition(name).is_some()) {
             world.act(&Action::Approve);
+        }
+        // A group starts by itself once a lost node is back, unless a member has lost its data.
+        if record(world).condition(GROUP_DOWN.name).is_some() && world.now() > start + 2 * doing::LONG {
+            world.act(&Action::Approve);
+        }
+        if record(world).jobs.rebuild().stage == Some(RebuildStage::Awaited) {
+            Doing::Rebuild.begin(world);
         }
         if role(world) != SiteRole::Promoting {
             step_back(world);
@@ -126,14 +111,19 @@ fn play(mut world: World, first: Doing, after: u64, second: Doing) {
     finish(&mut world);
 }
 
-fn every_pair(model: &str, sampled: usize) {
-    let doings = doings(model);
-    let chosen = std::env::var("PAIR").unwrap_or_default();
+fn is_played(setting: Setting, first: Doing, second: Doing) -> bool {
+    let name = format!("{first:?},{second:?}");
+    let is_chosen = std::env::var("PAIR").map_or(true, |chosen| name.contains(&chosen));
+    first != second && is_chosen && setting.purpose().is_none_or(|purpose| [first, second].contains(&purpose))
+}
+
+fn every_pair(setting: Setting, sampled: usize) {
+    let doings = setting.doings();
     let pairs = doings.iter().flat_map(|first| doings.iter().map(move |second| (*first, *second)));
-    let pairs = pairs.filter(|(first, second)| first != second && format!("{first:?},{second:?}").starts_with(&chosen));
+    let pairs = pairs.filter(|(first, second)| is_played(setting, *first, *second));
     let pairs: Vec<_> = sample(sampled, pairs).collect();
     assert!(!pairs.is_empty(), "PAIR names none of {doings:?}");
-    let start = cluster(model);
+    let start = setting.cluster();
     let mut failed = Vec::new();
     for (first, second) in pairs {
         // Two that come at once have no order.
@@ -149,26 +139,51 @@ fn every_pair(model: &str, sampled: usize) {
 
 #[test]
 fn every_pair_ends_well_on_postgresql() {
-    every_pair(POSTGRESQL, 3);
+    every_pair(Setting::Postgresql, 3);
 }
 
 #[test]
 fn every_pair_ends_well_on_a_token_ring() {
-    every_pair(RING, 1);
+    every_pair(Setting::Ring, 1);
+}
+
+#[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
+fn every_pair_with_a_regroup_ends_well() {
+    every_pair(Setting::Mysql, 1);
+}
+
+#[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
+fn every_pair_with_a_defragmentation_ends_well() {
+    every_pair(Setting::Etcd, 1);
+}
+
+#[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
+fn every_pair_with_a_paused_upgrade_ends_well() {
+    every_pair(Setting::Mongodb, 1);
+}
+
+#[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
+fn every_pair_with_a_rebuild_ends_well() {
+    every_pair(Setting::NewDatacenter, 1);
 }
 
 #[test]
 fn scale_in_after_the_repair_for_an_unneeded_spare_revives_no_row() {
-    play(cluster(RING), Doing::ScaleIn, 0, Doing::LoseNode);
+    play(Setting::Ring.cluster(), Doing::ScaleIn, 0, Doing::LoseNode);
 }
 
 /// The pairs would also pass if everything were refused.
 #[test]
 fn each_doing_takes_effect_alone() {
-    for model in sample(1, [POSTGRESQL, RING]) {
-        let start = cluster(model);
-        for doing in sample(2, doings(model)) {
-            println!("{doing:?} on {model}");
+    for setting in sample(1, Setting::ALL) {
+        let start = setting.cluster();
+        let doings = setting.purpose().map_or_else(|| setting.doings(), |purpose| [purpose].into());
+        for doing in sample(2, doings) {
+            println!("{doing:?} in {setting:?}");
             let mut world = start.clone();
             doing.prepare(&mut world);
             doing.begin(&mut world);

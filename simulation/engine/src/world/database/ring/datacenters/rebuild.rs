@@ -81,8 +81,10 @@ impl World {
         }
         let rows = self.rows_to_rebuild();
         let held = self.rows_held();
+        // A retired member's volume still has its data, but owns no range.
+        let members = self.full_members();
         let lacking = rows.iter().find_map(|row| {
-            let replicas = homes(*row, held.keys().copied(), self.options.placement());
+            let replicas = homes(*row, members.iter().map(|member| &member.identity), self.options.placement());
             let replica =
                 replicas.into_iter().find(|replica| held.get(*replica).is_none_or(|own| !own.contains(row)))?;
             Some(format!("a pod is ready before its datacenter is rebuilt: {replica} lacks row {row}"))
