@@ -6,7 +6,7 @@
   {{- $selected = and $selected (eq (get $labels $key) $value) -}}
 {{- end -}}
 {{- if $selected }}{{ fail "helperLabels match the members' selector, so the Services would route to other pods: use other labels" }}{{ end -}}
-{{- omit $labels "app.kubernetes.io/part-of" "app.kubernetes.io/managed-by" "helm.sh/chart" "pilotmesh.io/set" "sidecar.istio.io/inject" | toJson -}}
+{{- omit $labels "app.kubernetes.io/part-of" "app.kubernetes.io/managed-by" "helm.sh/chart" "pilotmesh.io/set" "pilotmesh.io/egress" "sidecar.istio.io/inject" | toJson -}}
 {{- end -}}
 
 {{/* The annotations with which Argo CD runs a Job at each sync, beside the other objects. */}}
@@ -15,7 +15,7 @@ argocd.argoproj.io/hook: Sync
 argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
 {{- end -}}
 
-{{/* `members` had no effect before `followMembers`, so it may be stale. Turning that on must not remove members. */}}
+{{/* `members` had no effect before `followMembers`, so it may be stale. Neither turning that on nor a reinstall may remove members. */}}
 {{- define "pilotmesh.checkFollowMembers" -}}
 {{- $name := include "pilotmesh.name" . -}}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
@@ -31,7 +31,21 @@ argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
   {{- if lt (int .Values.members) $size -}}
     {{- fail (printf "followMembers would scale %s in from %d to %d members: turn it on with `members: %[2]d`, and lower that in a later upgrade" $name $size (int .Values.members)) -}}
   {{- end -}}
+{{- else if not (or $set .Values.pools) -}}
+  {{- $state := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-pilots") -}}
+  {{- $size := dig "data" "record" "{}" $state | fromJson | dig "members" dict | len -}}
+  {{- if lt (int .Values.members) $size -}}
+    {{- fail (printf "followMembers would scale %s in from its recorded %d to %d members: install it with `members: %[2]d`, and lower that in a later upgrade" $name $size (int .Values.members)) -}}
+  {{- end -}}
 {{- end -}}
+{{- end -}}
+
+{{/*
+The `type` of a Service with these values. If `wait` fails, Helm compares the next upgrade with the last good revision, so a default
+that is not written out would leave the failed revision's load balancer.
+*/}}
+{{- define "pilotmesh.serviceType" -}}
+{{- (last .).type | default ((first .).Values.wait | empty | ternary "" "ClusterIP") -}}
 {{- end -}}
 
 {{/* The name of this revision's Job in first-size.yaml. It is computed once, because templates change the values. */}}

@@ -74,6 +74,10 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- define "pilotmesh.otherPodLabels" -}}
 app.kubernetes.io/part-of: pilotmesh
 pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
+{{- /* The hooks of a revision without `egress` must escape its policies, or they could not remove wrong ones. */}}
+{{- if .Values.egress }}
+pilotmesh.io/egress: limited
+{{- end }}
 {{- with include "pilotmesh.helperLabels" . | fromJson }}
 {{ toYaml . }}
 {{- end }}

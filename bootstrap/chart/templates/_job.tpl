@@ -1,12 +1,13 @@
 {{/*
 A Job that runs the pilot image with a ServiceAccount and Role of its own, where and as whom the pilots run. Takes `root`, `purpose`,
 the Role's `rules` and the pilot's `args`, and optionally a Helm `hook`, a number of `attempts` and the projected `sources` of /etc/pilot/binding.
+Without `args`, there is no Job, and the Role is empty.
 With `duringSync`, Argo CD runs the hook beside the other objects. It would start a PostSync hook only once all pods are ready.
 */}}
 {{- define "pilotmesh.job" -}}
 {{- $name := printf "%s-%s" (include "pilotmesh.name" .root) .purpose -}}
 {{- $template := include "pilotmesh.jobPod" (set . "account" $name) -}}
-{{- range $kind := list "ServiceAccount" "Role" "RoleBinding" "Job" }}
+{{- range $kind := list "ServiceAccount" "Role" "RoleBinding" (empty .args | ternary "" "Job") | compact }}
 ---
 apiVersion: {{ get (dict "ServiceAccount" "v1" "Job" "batch/v1") $kind | default "rbac.authorization.k8s.io/v1" }}
 kind: {{ $kind }}

@@ -29,6 +29,8 @@ existing cluster the Job is a hook, so that a refusal stops the upgrade before a
 {{- $jobRules = append $jobRules (dict "apiGroups" (list "") "resources" (list "persistentvolumeclaims") "verbs" (list "list")) -}}
 {{- $job := dict "root" . "purpose" "keys" "rules" $jobRules "args" (list "create-secrets" (replace "$" "$$" $json)) -}}
 {{- if and .Release.IsUpgrade (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
+  {{- /* Helm 3 cannot roll back to an object that the failed revision lacks, and the first revision has these. */ -}}
+  {{- if .Values.followMembers }}{{ include "pilotmesh.job" (dict "root" . "purpose" "keys" "rules" list) }}{{ end -}}
   {{- $job = set (set (set $job "purpose" "new-keys") "hook" "pre-upgrade,pre-rollback") "attempts" 2 -}}
 {{- end -}}
 {{- include "pilotmesh.job" $job }}

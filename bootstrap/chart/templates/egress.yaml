@@ -14,7 +14,7 @@ OpenShift serves it on port 5353. */ -}}
 {{- $further := .rules | default list -}}
 {{- with ($.Values.ring).peerCidrs }}{{ $further = append $further (include "pilotmesh.toRanges" . | fromJson) }}{{ end -}}
 {{- $policies := dict "egress" (list $selector (concat (list $dns $members $api) $further)) -}}
-{{- $_ := set $policies "jobs-egress" (list (dict "pilotmesh.io/set" $name) (list $dns $members $api)) -}}
+{{- $_ := set $policies "jobs-egress" (list (dict "pilotmesh.io/set" $name "pilotmesh.io/egress" "limited") (list $dns $members $api)) -}}
 {{- /* The hooks before an upgrade would otherwise run under the policy that it corrects. */ -}}
 {{- $_ := set $policies "hooks-egress" (get $policies "jobs-egress") -}}
 {{- if $.Values.pooler -}}

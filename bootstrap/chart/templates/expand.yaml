@@ -29,7 +29,8 @@
 {{- $jobs := list -}}
 {{- if .Values.followMembers -}}
 {{- $keys := print (include (print .Template.BasePath "/access.yaml") .) (include (print .Template.BasePath "/keys.yaml") .) -}}
-{{- $jobs = list (include "pilotmesh.syncJob" .) (regexFind (print $name "-keys-[0-9a-f]{5}") $keys) | compact -}}
+{{- $binding := include (print .Template.BasePath "/binding.yaml") . -}}
+{{- $jobs = list (include "pilotmesh.syncJob" .) (regexFind (print $name "-keys-[0-9a-f]{5}") $keys) (regexFind (print $name "-bind-[0-9a-f]{5}") $binding) | compact -}}
 {{- $rules = append $rules (dict "apiGroups" (list "batch") "resources" (list "jobs") "resourceNames" $jobs "verbs" (list "delete")) -}}
 {{- end -}}
 {{- /* A rollback renders nothing and runs the hooks of the revision that it returns to, so every revision needs this one. */}}

@@ -9,4 +9,7 @@ Secret exists, and before the pods are ready.
 {{- $rule := dict "apiGroups" (list "") "resources" (list "secrets") "verbs" (list "create") -}}
 {{- $labels := printf "--labels=app.kubernetes.io/name=%s,app.kubernetes.io/instance=%s" $db.name (include "pilotmesh.name" .) -}}
 {{- include "pilotmesh.job" (dict "root" . "purpose" "keys" "rules" (list $rule) "args" (list "setup" "keys" $secret $labels)) }}
+{{- else if and .Values.followMembers (not (or .Values.keys (include "pilotmesh.access" .))) -}}
+{{- /* Helm 3 cannot roll back to an object that the failed revision lacks, and the first revision has these. */ -}}
+{{- include "pilotmesh.job" (dict "root" . "purpose" "keys" "rules" list) }}
 {{- end }}

@@ -38,10 +38,11 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   {{- include "pilotmesh.metadata" (list . .Values.service) | nindent 2 }}
 spec:
-  {{- range $field, $value := pick (.Values.service | default dict) "type" "loadBalancerSourceRanges" }}
-  {{- with $value }}
-  {{ $field }}: {{ toJson . }}
+  {{- with include "pilotmesh.serviceType" (list . .Values.service) }}
+  type: {{ toJson . }}
   {{- end }}
+  {{- with (.Values.service).loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}
   selector:
     {{- include "pilotmesh.selector" . | nindent 4 }}
@@ -70,10 +71,11 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   {{- include "pilotmesh.metadata" (list . .Values.readService) | nindent 2 }}
 spec:
-  {{- range $field, $value := pick (.Values.readService | default dict) "type" "loadBalancerSourceRanges" }}
-  {{- with $value }}
-  {{ $field }}: {{ toJson . }}
+  {{- with include "pilotmesh.serviceType" (list . .Values.readService) }}
+  type: {{ toJson . }}
   {{- end }}
+  {{- with (.Values.readService).loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}
   selector:
     {{- include "pilotmesh.selector" . | nindent 4 }}

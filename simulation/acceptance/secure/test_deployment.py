@@ -50,6 +50,13 @@ def test_quota_is_named(cluster: Cluster) -> None:
     cluster.helm()
 
 
+def test_upgrade_after_a_failed_one_closes_its_service(cluster: Cluster) -> None:
+    assert refusal(lambda: cluster.helm(wait="1s", members=2, service={"type": "NodePort"}))
+    assert get(cluster, "service orders")["spec"]["type"] == "NodePort"
+    cluster.helm()
+    assert get(cluster, "service orders")["spec"]["type"] == "ClusterIP"
+
+
 def test_values_scale_out(cluster: Cluster) -> None:
     cluster.helm(members=3)
     assert get(cluster, "statefulset orders")["status"]["readyReplicas"] == 3

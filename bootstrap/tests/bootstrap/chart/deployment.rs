@@ -14,6 +14,7 @@ fn following_release_owns_no_field_that_the_pilots_change() {
     let set = &made["StatefulSet orders"];
     assert_eq!(set["metadata"]["annotations"]["request.pilotmesh.io/members"], "5");
     assert_eq!(set["spec"].get("replicas"), None);
+    assert_eq!(made["Service orders"]["spec"]["type"], "ClusterIP");
     assert_eq!(made["PodDisruptionBudget orders"]["spec"].get("maxUnavailable"), None);
     let resource = &made["PostgreSQLCluster orders"]["spec"];
     assert_eq!((&resource["members"], resource.get("wait")), (&json!(5), None));
@@ -43,6 +44,20 @@ fn stale_count_is_refused_only_when_following_begins() {
     assert!(error.contains("turn it on with `members: 4`"), "{error}");
     upgrade(json!({ "pilotmesh.io/wanted-size": "3 of 4" })).expect("the fourth is a spare");
     upgrade(json!({ "request.pilotmesh.io/members": "4" })).expect("a deliberate scale-in");
+}
+
+#[test]
+fn reinstall_is_refused_below_the_recorded_count() {
+    let Some(helm) = helm() else { return };
+    let install = |members| {
+        let record = json!({ "members": { "orders-0": {}, "orders-1": {} } });
+        let state = json!({ "apiVersion": "v1", "kind": "ConfigMap", "data": { "record": record.to_string() } });
+        let there = json!({ format!("/api/v1/namespaces/{NAMESPACE}/configmaps/orders-pilots"): state });
+        template(beside(helm.get_program(), there), "orders", &format!("{BASE}followMembers: true\nmembers: {members}"))
+    };
+    let error = install(1).unwrap_err();
+    assert!(error.contains("install it with `members: 2`"), "{error}");
+    install(2).unwrap();
 }
 
 #[test]
