@@ -31,6 +31,11 @@ pub(crate) fn news<'a>(world: &'a Observed<'_>) -> Option<(&'a DocumentFacts, Do
     (before != Some(&status) && !told).then_some((document, status))
 }
 
+/// An additional pool's StatefulSet that differs from the spec, perhaps because Kubernetes rejects the change.
+fn outdated_set(world: &World) -> Option<&String> {
+    world.racks.drift.iter().find(|(_, drift)| !drift.is_of_owner_only()).map(|(set, _)| set)
+}
+
 fn status(world: &Observed<'_>, document: &DocumentFacts) -> DocumentStatus {
     let record = world.record.as_ref().map(|facts| &facts.record);
     let phase = |name: &PilotName| world.live_report(name).map(|report| report.database.phase);
@@ -74,6 +79,9 @@ fn status(world: &Observed<'_>, document: &DocumentFacts) -> DocumentStatus {
         (None, Some(operation)) => (true, "Operation", operation.clone()),
         (None, None) if members != wanted => {
             (true, "Size", format!("the cluster has {members} members, {wanted} are requested"))
+        }
+        (None, None) if let Some(set) = outdated_set(world) => {
+            (true, Rule::OneSetPerRack.word(), format!("the StatefulSet {set} is not updated yet"))
         }
         (None, None) => match record.and_then(|record| uneven(world, record, wanted)) {
             Some(why) => (true, "Racks", why),

@@ -272,6 +272,17 @@ fn nothing_is_decided_while_the_set_of_a_member_cannot_be_made() {
 }
 
 #[test]
+fn resource_names_a_set_whose_change_is_rejected() {
+    let mut world = two([2, 2], [2, 2], 4);
+    let change = Drift::Changed { object: object(SECOND), fields: vec!["spec.template".to_owned()], patch: json!({}) };
+    world.racks.drift.insert(SECOND.to_owned(), change);
+    world.corrections_paused.insert(Owned::Rack(SECOND.to_owned()), "invalid".to_owned());
+    let Some(Act::Tell(_, _, status)) = plan(&world).act else { panic!("the status changes") };
+    let reason = status.conditions.iter().find(|told| told.kind == "Progressing").map(|told| told.reason.as_str());
+    assert_eq!(reason, Some(Rule::OneSetPerRack.word()));
+}
+
+#[test]
 fn drift_is_corrected_by_name_and_one_object_that_is_refused_holds_no_other_up() {
     let mut world = healthy(&[0, 1, 2], 3);
     let (service, budget) = (Owned::Service("c".to_owned()), Owned::Budget("c".to_owned()));

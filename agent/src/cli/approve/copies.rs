@@ -78,8 +78,8 @@ impl Found {
             let uid = Uid::new(text(&claim, "/metadata/uid")?);
             let is_recorded = uid == member.claim;
             claims.insert(name.clone(), uid);
-            // One is enough to decide, however large the cluster is.
-            if is_recorded {
+            // Unless it was approved before, one is enough to decide, however large the cluster is.
+            if is_recorded && AcceptedCopies::of(&record).earlier_ids.is_empty() {
                 break;
             }
         }
@@ -92,7 +92,8 @@ impl Found {
     }
 
     fn is_approved(&self) -> bool {
-        self.member_on_recorded_claim().is_some() && !AcceptedCopies::of(&self.record).earlier_ids.is_empty()
+        let is_recorded = self.record.members.iter().all(|(name, member)| self.claims.get(name) == Some(&member.claim));
+        is_recorded && !self.claims.is_empty() && !AcceptedCopies::of(&self.record).earlier_ids.is_empty()
     }
 
     async fn check(&self, cluster: &Cluster) -> Result<(), String> {

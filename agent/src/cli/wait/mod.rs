@@ -12,7 +12,8 @@ use crate::access::users::is_applied;
 use crate::http::summary::{Summary, site};
 use crate::kubernetes::translate;
 use clap::{Args, ValueEnum};
-use policies::internal::MEMBERS;
+use policies::internal::{IMPORTED, MEMBERS};
+use policies::plan::Rule;
 use policies::world::SetFacts;
 use protocol::internal::spares::vacancies;
 use serde_json::Value;
@@ -146,7 +147,7 @@ async fn check_running(
         return Err(format!("{reason} ({})", summary.headline).into());
     }
     if !is_fenced {
-        have_users(cluster).await?;
+        have_users(cluster, record.condition(IMPORTED).is_some()).await?;
     }
     if pods::lack_pilot_resources(cluster, pods) {
         eprintln!("warning: the pods keep their previous `pilot.resources` until you run `kubectl rollout restart`");
@@ -166,7 +167,7 @@ fn has_seen_size(set: &SetFacts, desired: usize) -> bool {
     scaled.map_or(declared, |scaled| scaled.to) as usize == desired
 }
 
-/// Whether the status of the cluster resource, if there is one, describes its current spec.
+/// Whether the status of the cluster resource, if there is one, describes its current spec. A pool that does not follow it is an error.
 async fn has_seen_resource(cluster: &Cluster, first: &SetFacts) -> Result<bool, Pending> {
     if first.document.is_none() {
         return Ok(true);
@@ -175,14 +176,19 @@ async fn has_seen_resource(cluster: &Cluster, first: &SetFacts) -> Result<bool, 
     let version = bootstrap::cluster::API_VERSION;
     let path = format!("/apis/{version}/namespaces/{namespace}/{}/{name}", cluster.profile().plural);
     let resource = objects::read(client, &path).await?.unwrap_or_default();
+    let mut conditions = resource["status"]["conditions"].as_array().into_iter().flatten();
+    if let Some(pools) = conditions.find(|found| found["reason"] == Rule::OneSetPerRack.word()) {
+        return Err(pools["message"].as_str().unwrap_or_default().into());
+    }
     Ok(resource["status"]["observedGeneration"] == resource["metadata"]["generation"])
 }
 
 /// An import withholds its users until the promotion, which no deployment can wait for.
-async fn have_users(cluster: &Cluster) -> Result<(), Pending> {
+async fn have_users(cluster: &Cluster, is_imported: bool) -> Result<(), Pending> {
     let secrets = cluster.secrets().await?;
-    let imported: Vec<&str> = secrets.spec.follow.iter().flat_map(|follow| follow.server.target_names()).collect();
-    for user in secrets.spec.users.iter().filter(|user| !imported.contains(&user.database.as_str())) {
+    let import = if is_imported { None } else { secrets.spec.follow.as_ref() };
+    let withheld: Vec<&str> = import.iter().flat_map(|follow| follow.server.target_names()).collect();
+    for user in secrets.spec.users.iter().filter(|user| !withheld.contains(&user.database.as_str())) {
         let mut secret = secrets.read(&user.secret_name(&cluster.name)).await?;
         if !is_applied(&mut secret, user) {
             return Err(format!("the user {:?} is not applied", user.name).into());
