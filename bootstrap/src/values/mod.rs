@@ -65,6 +65,7 @@ impl ChartValues {
     /// # Errors
     /// With every validation error, each with its position, the rule and the remedy.
     pub fn check(mut self) -> Result<CheckedValues, ValuesError> {
+        let members = self.root.scalar_at("members");
         as_the_chart_reads(&mut self.root);
         let (profile, mut faults) = self.database()?;
         let schema = values_schema()?;
@@ -77,6 +78,11 @@ impl ChartValues {
             warnings.push(format!(
                 "`database` is not set, so this is {title}: set it to {name}, or to the database that you meant"
             ));
+        }
+        if let Some((members, replicas)) = members.zip(self.root.scalar_at("replicas"))
+            && members != replicas
+        {
+            warnings.push(format!("`replicas: {replicas}` overrides `members: {members}`: keep only one of them"));
         }
         let input = Input::of(profile, self.resource(profile, &own), &self.source);
         let mut omitted = 0;
@@ -182,6 +188,12 @@ fn for_values(mut fault: Fault, own: &[&str]) -> Fault {
         if let Some(near) = nearest(&fault.path, own).filter(|_| misplaced::is_guess(&fault.remedy)) {
             fault.remedy = format!("did you mean {near}?");
         }
+    }
+    // Other sections have a `name`, a `database` or an `enabled` of their own in other charts.
+    let is_distinct = |name: &str| own.contains(&name) && !["name", "database", "enabled"].contains(&name);
+    let is_nested_own_value = fault.path.rsplit_once('.').is_some_and(|(_, name)| is_distinct(name));
+    if fault.kind == FaultKind::Unknown && is_nested_own_value && misplaced::is_guess(&fault.remedy) {
+        "move it to the top level".clone_into(&mut fault.remedy);
     }
     fault
 }

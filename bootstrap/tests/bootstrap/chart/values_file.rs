@@ -136,6 +136,14 @@ fn values_that_will_not_work_as_meant_get_warnings() {
 }
 
 #[test]
+fn nested_chart_value_and_second_count_are_named() {
+    let errors = check(&values("postgresql", "pod: {networkPolicy: false}")).unwrap_err();
+    assert!(errors.contains("move it to the top level"), "{errors}");
+    let warnings = check(&values("postgresql", "members: 3\nreplicas: 5")).unwrap();
+    assert!(warnings.contains("`replicas: 5` overrides `members: 3`"), "{warnings}");
+}
+
+#[test]
 fn platform_ids_get_a_warning_if_the_image_needs_its_user() {
     let warning = ["starts only as its own user"];
     assert_warnings(&values("opensearch", "pod: {platformIds: true}"), &warning, &[]);
