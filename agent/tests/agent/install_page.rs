@@ -40,7 +40,8 @@ fn run() -> BTreeMap<String, Ran> {
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
         let (out, remarks) = (text(&output.stdout), text(&output.stderr));
         assert!(output.status.success(), "`{line}` ended with {}: {remarks}", output.status);
-        assert!(!out.is_empty(), "`{line}` said nothing");
+        // Helm values are only checked, and give a pipe into kubectl nothing.
+        assert_eq!(out.is_empty(), remarks.contains("has valid Helm values"), "`{line}`: {remarks}");
         if let Some(file) = file {
             std::fs::write(folder.path().join(file), &out).unwrap();
         }

@@ -61,7 +61,8 @@ fn merge_keys_repeated_keys_and_json_streams_work() {
 fn unusable_file_is_described_in_plain_words() {
     for (command, text, expected) in [
         ("render", MANIFEST, "StatefulSet orders (apps/v1)"),
-        ("render", "members: 3\nheap: 1G", "no kind (members, heap)"),
+        ("render", "members: 3\nheap: 1G", "pilot is missing"),
+        (INJECT, "members: 3\nheap: 1G", "no kind (members, heap)"),
         ("render", "# nothing", "no objects"),
         ("render", &format!("{RESOURCE}---\n{RESOURCE}"), "its own file"),
         (INJECT, RESOURCE, "use `pilot render`"),
