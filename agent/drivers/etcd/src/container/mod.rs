@@ -6,6 +6,7 @@ mod leave;
 mod private;
 mod program;
 mod raft_index;
+mod received_snapshot;
 mod stage;
 mod start;
 

@@ -2,7 +2,7 @@
 
 use super::error::{TaskError, failed};
 use super::program::{installed_version, is_at_least, program};
-use super::stage;
+use super::{received_snapshot, stage};
 use crate::launch::{Launch, WithoutLog};
 use crate::settings::Flags;
 use crate::volume::VERSION;
@@ -29,7 +29,10 @@ pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
     check_requests(launch, &inherited, !has_log && launch.without_log == WithoutLog::Form)?;
     let mut cluster = format!("{}={}", launch.name, launch.peer_url);
     match &launch.without_log {
-        _ if has_log => copy_before_upgrade(launch, &version)?,
+        _ if has_log => {
+            received_snapshot::install(files).map_err(failed("install the leader's snapshot in", &files.data_dir))?;
+            copy_before_upgrade(launch, &version)?;
+        }
         WithoutLog::Form => stage::form(launch).await?,
         WithoutLog::Join(members) => {
             files.clear_leftovers().map_err(failed("move aside", &files.member_dir()))?;
