@@ -11,6 +11,11 @@ from support.commands import refusal, repeating
 from standby.pair import Pair
 
 
+def parent_of(pid: int) -> int:
+    _state, parent, *_ = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    return int(parent)
+
+
 def kill_agent(watchdog: int) -> None:
     for children in Path(f"/proc/{watchdog}/task").glob("*/children"):
         with suppress(OSError):
@@ -23,7 +28,8 @@ def test_demotion_fails_until_the_primary_is_fenced(pair: Pair) -> None:
     if source.members < 3:
         pytest.skip("a demotion without the primary's agent: needs three members")
     primary = source.primary()
-    with repeating(lambda: kill_agent(primary["pid"]), 0.02):
+    watchdog = parent_of(primary["pid"])
+    with repeating(lambda: kill_agent(watchdog), 0.02):
         error = refusal(source.pilot, "demote", "-y")
         assert f"the pilot of {primary['name']} is down" in error, error
     source.pilot("demote", "-y")
