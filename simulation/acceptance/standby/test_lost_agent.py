@@ -2,6 +2,7 @@
 
 import os
 import signal
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
@@ -16,11 +17,28 @@ def parent_of(pid: int) -> int:
     return int(parent)
 
 
-def kill_agent(watchdog: int) -> None:
-    for children in Path(f"/proc/{watchdog}/task").glob("*/children"):
+def children_of(pid: int) -> list[int]:
+    return [int(child) for task in Path(f"/proc/{pid}/task").glob("*/children") for child in task.read_text().split()]
+
+
+def invocation(pid: int) -> list[bytes]:
+    return [Path(f"/proc/{pid}/{name}").read_bytes() for name in ("cmdline", "environ")]
+
+
+def killer_of(agent: int) -> Callable[[], None]:
+    """Kills this agent and its successors, also after their container has restarted."""
+    watchdog = parent_of(agent)
+    sandbox = parent_of(watchdog)
+    container = invocation(watchdog)
+
+    def kill() -> None:
         with suppress(OSError):
-            for agent in children.read_text().split():
-                os.kill(int(agent), signal.SIGKILL)
+            for process in children_of(sandbox):
+                if invocation(process) == container:
+                    for child in children_of(process):
+                        os.kill(child, signal.SIGKILL)
+
+    return kill
 
 
 def test_demotion_fails_until_the_primary_is_fenced(pair: Pair) -> None:
@@ -28,8 +46,7 @@ def test_demotion_fails_until_the_primary_is_fenced(pair: Pair) -> None:
     if source.members < 3:
         pytest.skip("a demotion without the primary's agent: needs three members")
     primary = source.primary()
-    watchdog = parent_of(primary["pid"])
-    with repeating(lambda: kill_agent(watchdog), 0.02):
+    with repeating(killer_of(primary["pid"]), 0.02):
         error = refusal(source.pilot, "demote", "-y")
         assert f"the pilot of {primary['name']} is down" in error, error
     source.pilot("demote", "-y")
