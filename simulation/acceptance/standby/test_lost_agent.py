@@ -21,22 +21,26 @@ def children_of(pid: int) -> list[int]:
     return [int(child) for task in Path(f"/proc/{pid}/task").glob("*/children") for child in task.read_text().split()]
 
 
-def invocation(pid: int) -> list[bytes]:
-    return [Path(f"/proc/{pid}/{name}").read_bytes() for name in ("cmdline", "environ")]
+def log_of(pid: int) -> Path:
+    return Path(f"/proc/{pid}/fd/2").readlink()
 
 
 def killer_of(agent: int) -> Callable[[], None]:
     """Kills this agent and its successors, also after their container has restarted."""
     watchdog = parent_of(agent)
     sandbox = parent_of(watchdog)
-    container = invocation(watchdog)
+    log = log_of(watchdog)
+
+    def kill_agent_of(container: int) -> None:
+        with suppress(OSError):
+            if log_of(container) == log:
+                for child in children_of(container):
+                    os.kill(child, signal.SIGKILL)
 
     def kill() -> None:
         with suppress(OSError):
-            for process in children_of(sandbox):
-                if invocation(process) == container:
-                    for child in children_of(process):
-                        os.kill(child, signal.SIGKILL)
+            for container in children_of(sandbox):
+                kill_agent_of(container)
 
     return kill
 
