@@ -10,6 +10,7 @@ mod command;
 mod container;
 mod dialect;
 mod entry;
+mod greeting;
 #[doc(hidden)]
 pub mod harness;
 mod import;

@@ -10,14 +10,11 @@ use std::io;
 use std::net::IpAddr;
 use std::pin::pin;
 use std::time::Duration;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 /// Beside a login that takes longer, the postmaster itself is tried.
 const USUALLY_WITHIN: Duration = Duration::from_secs(1);
-/// A new backend answers this before it reads any catalog.
-const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
 
 /// This session may have one of the reserved connections.
 const IS_FULL: &str = "SELECT count(*) > current_setting('max_connections')::int \
@@ -54,9 +51,7 @@ pub(super) async fn probe(driver: &Postgresql, address: IpAddr) -> LoginProbe {
 }
 
 async fn greet(address: IpAddr) -> io::Result<()> {
-    let mut stream = TcpStream::connect((address, PORT)).await?;
-    stream.write_all(&SSL_REQUEST).await?;
-    stream.read_u8().await.map(drop)
+    crate::greeting::exchange(TcpStream::connect((address, PORT)).await?).await
 }
 
 /// A login that waits for a lock keeps its backend even if the client has gone, so it is awaited instead of repeated.

@@ -12,11 +12,14 @@ use crate::access::PRIVATE;
 use crate::container::{TaskError, failed};
 use crate::upgrade::commits_alone_at_start;
 use crate::volume::Files;
+use driver_core::internal::health::LOGIN_WITHIN;
 use election::gate::Outcome;
 use election::{Term, VoterId, Voters};
 use rustix::process::Signal;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use tokio::net::UnixStream;
+use tokio::time::timeout;
 
 const STANDBY_NAMES: &str = "synchronous_standby_names";
 const SENDERS_EXIT_WITHIN: Duration = Duration::from_secs(30);
@@ -25,7 +28,8 @@ const BUSY_FOR: Duration = Duration::from_secs(300);
 /// Clients keep working during the checkpoint, which only makes the shutdown shorter.
 const CHECKPOINT_WITHIN: Duration = Duration::from_secs(120);
 const STOP_WITHIN: Duration = Duration::from_secs(30);
-/// On a sick volume, a checkpoint may take minutes or fail. The standbys have every acknowledged commit without it.
+/// On a sick volume or under a hung postmaster, a checkpoint may take minutes or fail. The standbys have every acknowledged
+/// commit without it.
 const SICK_STOP_WITHIN: Duration = Duration::from_secs(1);
 
 const WRITTEN_SEGMENT: &str = "SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_walfile_name(pg_current_wal_lsn()) END";
@@ -169,7 +173,7 @@ async fn replace_senders(server: &Server, names: &str) -> Result<(), TaskError> 
 
 /// See [`election::gate::Action::Stop`].
 pub(super) async fn resign(server: &Server) {
-    if server.is_sick.load(Ordering::Relaxed) {
+    if server.is_sick.load(Ordering::Relaxed) || postmaster_hangs(server).await {
         return server.stop(SICK_STOP_WITHIN).await;
     }
     let mut session = Session::with_deadline(&server.launch.access, CHECKPOINT_WITHIN);
@@ -185,6 +189,11 @@ pub(super) async fn resign(server: &Server) {
     let _pause = showing_progress(server, prepare).await;
     server.stop(STOP_WITHIN).await;
     server.closed().clean_state = Some(STOPPED_PRIMARY);
+}
+
+async fn postmaster_hangs(server: &Server) -> bool {
+    let greeting = async { crate::greeting::exchange(UnixStream::connect(server.launch.access.socket()).await?).await };
+    timeout(LOGIN_WITHIN, greeting).await.is_err()
 }
 
 /// The upkeep tries again, and no commit is acknowledged until enough standbys have their slots.

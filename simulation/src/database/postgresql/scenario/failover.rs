@@ -8,6 +8,7 @@ use crate::database::postgresql::sql::{Session, Target};
 use crate::sandbox::process::{Signal, signal};
 use crate::sandbox::process_tree::{self, Frozen};
 use crate::sandbox::unprivileged;
+use crate::scenario::sandbox::command::pilot;
 use crate::scenario::sandbox::voters::faults::server_process;
 use crate::scenario::sandbox::voters::operations::await_primary_label;
 use crate::scenario::sandbox::voters::{HELD_FOR, Inspector, WITHIN, admin, contacts, eventually, secondaries, writer};
@@ -62,6 +63,13 @@ impl Failure {
         let took = self.await_successor(stage).await;
         stage.sandbox.signal(&self.pod, "database", Signal::Continue);
         took
+    }
+
+    async fn freeze_postmaster(&self, stage: &Stage) -> Result<(), StoryError> {
+        let pid =
+            member(stage, &self.pod)?.text("SELECT split_part(pg_read_file('postmaster.pid'), chr(10), 1)").await?;
+        signal(pid.parse().map_err(failed)?, Signal::Stop);
+        Ok(())
     }
 
     async fn check_fenced(&self) -> Result<(), StoryError> {
@@ -189,12 +197,20 @@ pub(super) async fn cut_off_primary(stage: &mut Stage) -> Result<(), StoryError>
 /// The postmaster hangs, while its sessions go on committing.
 pub(super) async fn freeze_postmaster(stage: &mut Stage) -> Result<(), StoryError> {
     let failure = Failure::prepare(stage).await?;
-    let pid =
-        member(stage, &failure.pod)?.column("SELECT split_part(pg_read_file('postmaster.pid'), E'\\n', 1)").await?;
-    signal(pid.concat().parse().map_err(failed)?, Signal::Stop);
+    failure.freeze_postmaster(stage).await?;
     stage.killed += 1;
     let took = failure.await_successor(stage).await?;
     failure.finish(stage, "freeze the postmaster", took).await
+}
+
+/// A switchover does not wait for the pilot to kill a hung server, which would make the command fail.
+pub(super) async fn switch_from_hung_postmaster(stage: &mut Stage) -> Result<(), StoryError> {
+    let failure = Failure::prepare(stage).await?;
+    let successor = stage.pod_name(usize::from(failure.pod == stage.pod_name(0)));
+    failure.freeze_postmaster(stage).await?;
+    pilot(stage, &format!("switchover {successor}")).await?;
+    let took = failure.await_successor(stage).await?;
+    failure.finish(stage, "switch from a hung postmaster", took).await
 }
 
 /// The container of the primary's pilot stays down, so its pod is not ready.

@@ -50,6 +50,7 @@ pub const FAILOVER: &[Story] = &[
     (Members(3), "cut_off_primary_commits_nothing", |s| Box::pin(failover::cut_off_primary(s))),
     (Members(3), "libpq_passes_a_closed_member", |s| Box::pin(clients::libpq_passes_a_closed_member(s))),
     (Members(3), "hung_postmaster_is_succeeded", |s| Box::pin(failover::freeze_postmaster(s))),
+    (Members(3), "switchover_leaves_a_hung_postmaster", |s| Box::pin(failover::switch_from_hung_postmaster(s))),
     (Members(3), "unready_primary_is_succeeded", |s| Box::pin(failover::lose_pilot(s))),
     (Members(3), "dead_pilot_causes_no_election", |s| Box::pin(failover::dead_pilot_is_no_reason(s))),
     (Members(3), "standby_needs_no_primary_pilot", |s| Box::pin(restarts::standby_needs_no_primary_pilot(s))),
