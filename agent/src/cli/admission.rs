@@ -3,6 +3,7 @@
 use super::cluster::Cluster;
 use crate::access::import::{ImportStore, StateError};
 use policies::internal::{Activity, Conflict, Running};
+use protocol::internal::entry;
 use protocol::request::{PAUSE, PREFIX};
 use std::time::{Duration, Instant};
 
@@ -16,6 +17,8 @@ pub(super) enum AdmissionError {
     State(#[from] StateError),
     #[error(transparent)]
     Conflict(#[from] Conflict),
+    #[error("this CLI {0}: use the release that wrote it, or undo the manual edit")]
+    Unreadable(#[from] entry::Unreadable),
 }
 
 /// Fails if the activity is refused. One that only has to wait is accepted.
@@ -28,7 +31,7 @@ pub(super) async fn require(cluster: &Cluster, wanted: Activity) -> Result<(), A
         let import = store.read().await?.filter(|import| import.cluster == record.cluster.as_str());
         let stage = import.and_then(|import| import.report().stage).map(Activity::from);
         let Some(conflict) = Running::of(&record).paused(is_paused(cluster)).with(stage).refusal(wanted) else {
-            return Ok(());
+            return Ok(entry::check(&record)?);
         };
         let is_outdated = stage.is_none() && is_import(&conflict);
         if !is_outdated || started.elapsed() > RELEASED_WITHIN {
@@ -43,7 +46,7 @@ pub(super) async fn require_beside_import(cluster: &Cluster, wanted: Activity) -
     match require(cluster, wanted).await {
         Err(AdmissionError::Conflict(conflict)) if is_import(&conflict) => Err(conflict),
         // The coordinator records any other refusal as the request's outcome, and the user need not be allowed to read imports.
-        Ok(()) | Err(AdmissionError::Conflict(_) | AdmissionError::State(_)) => Ok(()),
+        Ok(()) | Err(AdmissionError::Conflict(_) | AdmissionError::State(_) | AdmissionError::Unreadable(_)) => Ok(()),
     }
 }
 

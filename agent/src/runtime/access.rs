@@ -14,6 +14,7 @@ use crate::access::{users, within};
 use crate::driver::Driver;
 use crate::keyring::SharedKeyRing;
 use bootstrap::internal::{ACCESS_FILE, ACCESS_VARIABLE, AccessSpec, Generated, SourceServer, tls_directories};
+use driver_core::volume::if_found;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Patch, PatchParams};
 use policies::internal::{
@@ -140,7 +141,10 @@ impl Shared {
     }
 
     fn read_spec(&self) -> anyhow::Result<Option<Secrets>> {
-        let file = self.spec_file.as_ref().and_then(|path| fs::read_to_string(path).ok());
+        let file = match &self.spec_file {
+            Some(path) => if_found(fs::read_to_string(path))?,
+            None => None,
+        };
         let Some(text) = file.or_else(|| env::var(ACCESS_VARIABLE).ok()) else { return Ok(None) };
         let spec: AccessSpec = serde_json::from_str(&text)?;
         Ok(Some(Secrets::new(&self.client, &self.namespace, spec, IfMissing::Fail)?))

@@ -3,6 +3,7 @@
 //! No recorded voter exists there, so no coordinator can act. An approval replaces the cluster state in one write. The copy
 //! gets another cluster ID, and with it a folder of its own in the backup destination.
 
+use crate::assess::activity::Running;
 use crate::world::rules::CopyRule;
 use crate::world::traits::DatabaseTraits;
 use protocol::backup::BackupsRecord;
@@ -21,7 +22,7 @@ use protocol::restore::BackupDetails;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 
-/// The first sentence of every message about such a cluster.
+/// The first sentence of every message about such a cluster. The CLI reads it from other pilots, so it must not be reworded.
 pub const RECOGNIZED: &str = "all volumes were restored onto new PVCs";
 /// The page that explains it.
 pub const GUIDE: &str = "docs/tasks/restore-namespace.md";
@@ -131,7 +132,7 @@ fn check_at_rest(record: &ClusterRecord) -> Result<(), Obstacle> {
         &format!("during operation {}", intent.operation)
     } else if Site::of(&record.jobs).is_fenced() {
         "of a standby or a demoted site"
-    } else if is_restoring(&record.jobs) {
+    } else if Running::of(record).has_restore() {
         "during a restore"
     } else if ImportClaim::of(record).is_some_and(|claim| claim.held.is_some()) {
         "during an import"
@@ -141,13 +142,6 @@ fn check_at_rest(record: &ClusterRecord) -> Result<(), Obstacle> {
         return Ok(());
     };
     Err(Obstacle::OpenWork(when.to_owned()))
-}
-
-fn is_restoring(jobs: &JobsRecord) -> bool {
-    let Some(backups) = &jobs.backups else { return false };
-    backups.awaits_restore
-        || backups.task.as_ref().is_some_and(|task| task.work.action.restores())
-        || BackupDetails::of(jobs).incomplete.is_some()
 }
 
 /// The cluster state of the copy, whose members are on these PVCs. `now` is in Unix seconds.

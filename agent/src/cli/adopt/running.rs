@@ -4,6 +4,7 @@ use super::object::{CONFIG_MAP, Key, Objects, text};
 use bootstrap::internal::follow_state_name;
 use bootstrap::names;
 use policies::internal::{Activity, Conflict, Running};
+use protocol::internal::entry;
 use protocol::record::ClusterRecord;
 
 /// Why the pilots cannot be removed now.
@@ -26,6 +27,7 @@ pub(super) fn admit_undo(cluster: &str, seen: &Objects) -> Result<(), Busy> {
     let Some(stored) = seen.find(&state) else { return Ok(()) };
     let record: ClusterRecord = serde_json::from_str(text(&stored["data"]["record"]))
         .map_err(|error| Busy::Unreadable(state.clone(), error.to_string()))?;
+    entry::check(&record).map_err(|error| Busy::Unreadable(state.clone(), error.to_string()))?;
     // An import holds no claim under an older coordinator, or while it cleans up its source. It still needs its pilot.
     let is_importing = seen.find(&import).is_some_and(|stored| stored["data"]["active"] == "true");
     let running = Running::of(&record).with(is_importing.then_some(Activity::Import));

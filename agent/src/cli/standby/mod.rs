@@ -76,6 +76,10 @@ impl SiteHandle {
         if import.as_ref().is_some_and(|import| !import.is_at_rest()) {
             return Ok(None);
         }
+        if import.is_none() {
+            // An unreadable state may be that of a demoted site.
+            cluster.record().await?;
+        }
         let found = Self::read(cluster).await.ok();
         let was_site = |found: &Self| found.site.serial > 0 || found.record.condition("StandbyBlocked").is_some();
         Ok(found.filter(|found| found.site.is_fenced() || was_site(found) && import.is_none()))

@@ -10,6 +10,7 @@ use bootstrap::internal::SourceServer;
 use driver_core::internal::import::agent::{self, ImportDriver};
 use driver_core::internal::import::{Failure, Import, Outcome, Progress, Reply, Source, Step};
 use policies::internal::{Activity, IMPORT_BLOCKED, IMPORT_CONDITIONS, Running};
+use protocol::internal::entry;
 use protocol::internal::import_claim::{Answer, ImportReport};
 use protocol::record::ClusterRecord;
 use std::sync::Arc;
@@ -173,9 +174,12 @@ impl Task<'_> {
     }
 
     async fn check_origin(&mut self, store: &ImportStore, import: &Import) -> Result<(), StateError> {
+        let record = store.cluster_state().await?;
+        if let Err(unreadable) = entry::check(&record) {
+            return self.wait(store, |stored| stored.hold(import.sequence, &unreadable.to_string())).await;
+        }
         // A pending restore decides what the cluster has.
-        let admitted = Running::of(&store.cluster_state().await?).admit(Activity::Import);
-        if let Err(conflict) = admitted {
+        if let Err(conflict) = Running::of(&record).admit(Activity::Import) {
             return self.wait(store, |stored| stored.give_way(import.sequence, &conflict.to_string())).await;
         }
         match origin::read(self.shared, self.driver, import).await {

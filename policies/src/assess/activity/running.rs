@@ -47,6 +47,11 @@ impl Running {
         running
     }
 
+    /// Whether a restore is awaited, under way or incomplete.
+    pub(crate) fn has_restore(&self) -> bool {
+        self.activities.iter().any(|activity| matches!(activity, Activity::Restore(_)))
+    }
+
     /// As [`Self::of`], without the open backup task.
     fn beside_task(record: &ClusterRecord) -> Self {
         let jobs = &record.jobs;

@@ -125,7 +125,7 @@ fn drain_blocked(world: &World, record: &ClusterRecord) -> Option<String> {
     let without_figures = |text: &str| text.replace(|c: char| c.is_ascii_digit() || c == '.', "");
     let message = format!("{name} cannot be drained: {why}. Remove the cause, or raise the replica count to cancel");
     let same = recorded(record, DRAIN_BLOCKED)
-        .filter(|old| why.contains("disk") && without_figures(old) == without_figures(&message));
+        .filter(|old| why.contains("(disk_threshold)") && without_figures(old) == without_figures(&message));
     same.or(Some(message))
 }
 

@@ -242,6 +242,7 @@ fn undo_neither_begins_nor_resumes_beside_a_fence_restore_or_import() {
         (json!({ "jobs": { "backups": { "awaitsRestore": true } } }), "pilot backup wait"),
         (json!({ "importClaim": { "sequence": 3, "held": "import" } }), "pilot follow cancel"),
         (json!({ "epoch": "next" }), "unreadable"),
+        (json!({ "jobs": { "backupDetails": { "incomplete": 7 } } }), "unreadable"),
     ];
     for start in [deployment(), replica_set()] {
         let (mut world, adopted) = adoption(&start).pop().unwrap();

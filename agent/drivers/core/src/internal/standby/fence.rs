@@ -37,9 +37,9 @@ const LIFT_FOR: Duration = Duration::from_secs(60);
 const BREACHED: &str = "an administrator has passed the fence, and the other site may lack those writes: stop that client, and \
     save what it wrote. `pilot demote` then clears this";
 
-/// Whether the server must admit no client. `directory` is that of [`FENCE`].
+/// Whether the server must admit no client. `directory` is that of [`FENCE`]. A volume that cannot tell counts as fenced.
 pub fn is_fenced(volume: Volume<'_>, directory: &Path) -> bool {
-    volume.exists(&directory.join(CLOSED)).unwrap_or(false)
+    volume.exists(&directory.join(CLOSED)).unwrap_or(true)
 }
 
 /// What the member knows.
@@ -383,12 +383,26 @@ impl<'a> Fence<'a> {
     }
 }
 
-/// Whether this member has the fence.
+/// Whether this member has the fence, or may have it.
 pub fn has_fence(driver: &dyn StandbyDriver) -> bool {
-    driver.staging(FENCE).has(CLOSED).unwrap_or(false)
+    driver.staging(FENCE).has(CLOSED).unwrap_or(true)
 }
 
 /// When this member last lifted its fence.
 pub(super) fn lifted_at(driver: &dyn StandbyDriver) -> Option<u64> {
     driver.staging(FENCE).load::<(u64, u64)>(LIFTED).ok().map(|(_, time)| time)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fence_that_cannot_be_read_counts_as_set() {
+        let root = tempfile::tempdir().unwrap();
+        let directory = root.path().join(FENCE);
+        assert!(!is_fenced(Volume::new(root.path()), &directory));
+        std::fs::write(&directory, "").unwrap();
+        assert!(is_fenced(Volume::new(root.path()), &directory));
+    }
 }
