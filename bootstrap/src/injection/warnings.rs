@@ -55,8 +55,8 @@ pub(super) fn of(judge: &Judge<'_>, facts: &Facts, injected: &Map) -> Vec<String
         let labels = policy.get("spec").and_then(|spec| spec.at(&["podSelector", "matchLabels"])?.map());
         if !is_generated_for(policy, &facts.set) && labels.is_none_or(|labels| selects(labels, judge.set)) {
             warnings.push(format!(
-                "NetworkPolicy {} applies to the pods: let them reach the Kubernetes API, and each other on TCP port \
-                 {STREAM_PORT} and UDP port {GOSSIP_PORT}{further_ports}",
+                "NetworkPolicy {} applies to the pods: let them reach the Kubernetes API, and each other on TCP ports \
+                 {STREAM_PORT} and {GOSSIP_PORT} and UDP port {GOSSIP_PORT}{further_ports}",
                 quiet(identity(policy).1)
             ));
         }

@@ -165,7 +165,7 @@ fn mesh(state: &StateDocument, namespace: &str) -> Vec<Finding> {
     if is_isolated(state) {
         add(
             format!("{me} cannot reach any other pilot"),
-            "check their pods, the headless Service, ports 7301/TCP and 7302/UDP, and the mesh keys",
+            "check their pods, the headless Service, any firewall for ports 7301/TCP and 7302 (UDP or TCP), and the mesh keys",
         );
     }
     let quorum = "make sure that most pilots run, and reach each other and the Kubernetes API";
