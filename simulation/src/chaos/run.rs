@@ -111,9 +111,7 @@ pub(super) async fn run(
     }
     let commits = history.witness_commits(Duration::ZERO);
     verdicts.push(check::truth::check(&readings, &commits));
-    if cluster.workload.has_write_service() {
-        verdicts.push(check::reaction::alarms(&readings, &commits));
-    }
+    verdicts.push(check::reaction::alarms(&readings, &commits));
     verdicts.extend(check::reaction::costs(&faults));
     verdicts.extend(check::availability::check(&faults));
     if unread > 0 {

@@ -1,5 +1,6 @@
 //! What a database provides for a chaos run: its promises, its schema and a client.
 
+use crate::sandbox::disk::Sickness;
 use async_trait::async_trait;
 use std::fmt::Display;
 use std::net::{IpAddr, SocketAddr};
@@ -178,9 +179,9 @@ pub trait Workload: Send + Sync {
         false
     }
 
-    /// The longest write gap that one sick disk may cause, given that of a database with a primary.
-    fn longest_gap(&self, with_primary: Duration) -> Duration {
-        with_primary
+    /// The longest write gap that one sick disk may cause.
+    fn longest_gap(&self, sickness: Sickness) -> Duration {
+        sickness.longest_gap()
     }
 
     /// What the members in these pods are doing, if the workload can see that. It is called every few milliseconds.

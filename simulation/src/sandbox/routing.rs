@@ -28,8 +28,7 @@ impl Routing {
     /// Where the write Service sends a new connection: to that pod, if it is ready.
     pub(crate) fn endpoint(&self) -> Option<SocketAddr> {
         self.read_primary(|pod| {
-            let conditions = pod["status"]["conditions"].as_array()?;
-            if !conditions.iter().any(|condition| condition["type"] == "Ready" && condition["status"] == "True") {
+            if !is_ready(pod) {
                 return None;
             }
             let address = pod["status"]["podIP"].as_str()?.parse().ok()?;
@@ -37,9 +36,22 @@ impl Routing {
         })
     }
 
+    /// The names of the pods that a Service for all members leads to.
+    pub(crate) fn ready_pods(&self) -> Vec<String> {
+        let api = self.api.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(kind) = api.kind("", "pods") else { return Vec::new() };
+        let ready = api.store().list(kind, Some(NAMESPACE)).filter(|pod| is_ready(pod));
+        ready.filter_map(|pod| pod["metadata"]["name"].as_str().map(str::to_owned)).collect()
+    }
+
     fn read_primary<T>(&self, read: impl Fn(&Value) -> Option<T>) -> Option<T> {
         let api = self.api.lock().unwrap_or_else(PoisonError::into_inner);
         let mut pods = api.store().list(api.kind("", "pods")?, Some(NAMESPACE));
         read(pods.find(|pod| pod["metadata"]["labels"][ROLE_LABEL] == RoleLabel::Primary.as_str())?)
     }
+}
+
+fn is_ready(pod: &Value) -> bool {
+    let mut conditions = pod["status"]["conditions"].as_array().into_iter().flatten();
+    conditions.any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
 }

@@ -68,7 +68,7 @@ impl Injector<'_> {
         occasion: &str,
     ) -> Result<(), FaultError> {
         let description = format!("{} disk on {}{occasion}", sickness.name(), self.title(pod));
-        let promised = self.cluster.workload.longest_gap(sickness.longest_gap());
+        let promised = self.cluster.workload.longest_gap(sickness);
         let watch = async {
             let entry = self.begin(fault.kind, description);
             (entry, self.watch_writes(pod, fault.lasts, promised).await)

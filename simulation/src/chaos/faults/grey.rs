@@ -10,6 +10,7 @@ use crate::chaos::workload::Obstruction;
 use crate::sandbox::engine::PodView;
 use crate::sandbox::process::{Signal, agent_in};
 use crate::sandbox::process_tree::Frozen;
+use crate::sandbox::routing::Routing;
 use crate::scenario::ScenarioError;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -31,16 +32,25 @@ impl Injector<'_> {
         } else {
             (self.title(&victim), vec![victim])
         };
+        let routing = Routing::of(&self.cluster.stage.sandbox);
+        let ready_before = routing.ready_pods();
+        // Returns a pod that has left its Service, which a client with the members' addresses would not notice.
         let crash = async {
             loop {
                 for pod in &pods {
                     self.cluster.stage.sandbox.signal_agent(pod, Signal::Kill);
                 }
                 sleep(CRASH_EVERY).await;
+                let ready = routing.ready_pods();
+                if let Some(pod) = pods.iter().find(|pod| ready_before.contains(pod) && !ready.contains(pod)) {
+                    return pod;
+                }
             }
         };
         let entry = self.begin_timed(fault, &format!("keep killing the agent of {title}"));
-        let _: Result<(), _> = timeout(fault.lasts, crash).await;
+        if let Ok(pod) = timeout(fault.lasts, crash).await {
+            return Err(ScenarioError::Wrong(format!("{pod} became unready, although only its agent crashed")).into());
+        }
         self.measure(entry, NO_REACTION).await
     }
 

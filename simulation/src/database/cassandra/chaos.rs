@@ -1,6 +1,7 @@
 //! Cassandra's workload for `sandbox chaos`: rows at `QUORUM`, and registers with lightweight transactions.
 
 use crate::chaos::{CallError, CasPromise, CasResult, Client, Habit, Promises, REQUEST_TIMEOUT, Replacement, Workload};
+use crate::sandbox::disk::Sickness;
 use agent::driver::cassandra::Ports;
 use async_trait::async_trait;
 use scylla::client::execution_profile::ExecutionProfile;
@@ -56,7 +57,7 @@ impl Workload for CassandraWorkload {
         Some(SETTINGS)
     }
 
-    fn longest_gap(&self, _with_primary: Duration) -> Duration {
+    fn longest_gap(&self, _sickness: Sickness) -> Duration {
         Duration::from_secs(60)
     }
 

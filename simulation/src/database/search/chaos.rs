@@ -3,6 +3,7 @@
 use super::client::Rest;
 use crate::chaos::{CallError, CasPromise, CasResult, Client, Habit, Promises, REQUEST_TIMEOUT, Replacement, Workload};
 use crate::sandbox::client::WriterSettings;
+use crate::sandbox::disk::Sickness;
 use async_trait::async_trait;
 use bootstrap::database::search::TRANSPORT_PORT;
 use http::{Method, StatusCode};
@@ -32,7 +33,7 @@ impl Workload for SearchWorkload {
         Some(TRANSPORT_PORT)
     }
 
-    fn longest_gap(&self, _with_primary: Duration) -> Duration {
+    fn longest_gap(&self, _sickness: Sickness) -> Duration {
         Duration::from_secs(60)
     }
 

@@ -15,7 +15,7 @@ const WORKS_FOR: Duration = Duration::from_millis(20);
 
 /// What is wrong with a disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum Sickness {
+pub enum Sickness {
     /// Writes block.
     Hung,
     /// Writes stall for 2 s at a time.
