@@ -37,6 +37,8 @@ pub(super) enum Added {
     #[command(subcommand)]
     Certificate(certificate::CertificateCommand),
     #[command(hide = true)]
+    CheckNames(super::check_names::CheckNamesArgs),
+    #[command(hide = true)]
     CreateSecrets(create_secrets::CreateSecretsArgs),
     #[command(hide = true, subcommand)]
     Client(connect::container::ClientCommand),
@@ -118,6 +120,7 @@ impl Invocation {
             Self::Added(Added::Promote(args)) => blocking(follow::promote(args)),
             Self::Added(Added::Demote(args)) => blocking(super::standby::demote(args)),
             Self::Added(Added::List(args)) => blocking(list::run(args)),
+            Self::Added(Added::CheckNames(args)) => blocking(super::check_names::run(args)),
             Self::Added(Added::Wait(args)) => blocking(super::wait::run(args)),
             Self::Added(Added::Logs(args)) => blocking(pod_logs::run(args)),
             Self::Added(Added::Certificate(command)) => with_causes(certificate::run(command)),

@@ -11,6 +11,7 @@ mod allocator;
 pub mod approve;
 pub mod backup;
 mod certificate;
+mod check_names;
 mod cluster;
 mod completions;
 mod connect;

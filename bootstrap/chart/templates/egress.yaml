@@ -15,7 +15,7 @@ OpenShift serves it on port 5353. */ -}}
 {{- with ($.Values.ring).peerCidrs }}{{ $further = append $further (include "pilotmesh.toRanges" . | fromJson) }}{{ end -}}
 {{- $policies := dict "egress" (list $selector (concat (list $dns $members $api) $further)) -}}
 {{- $_ := set $policies "jobs-egress" (list (dict "pilotmesh.io/set" $name "pilotmesh.io/egress" "limited") (list $dns $members $api)) -}}
-{{- /* The hooks before an upgrade would otherwise run under the policy that it corrects. */ -}}
+{{- /* The hooks that come first would otherwise run under no policy of ours, or under the one that an upgrade corrects. */ -}}
 {{- $_ := set $policies "hooks-egress" (get $policies "jobs-egress") -}}
 {{- if $.Values.pooler -}}
   {{- $_ := set $policies "pooler-egress" (list (dict "pilotmesh.io/pooler-of" $name) (list $dns $members)) -}}
@@ -31,7 +31,7 @@ metadata:
     {{- include "pilotmesh.labels" $ | nindent 4 }}
   {{- if eq $suffix "hooks-egress" }}
   annotations:
-    helm.sh/hook: pre-upgrade,pre-rollback
+    helm.sh/hook: pre-install,pre-upgrade,pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
   {{- end }}
 spec:

@@ -1,4 +1,4 @@
-"""Times `helm install` up to a commit on three ready members, with generated and with handmade Secrets."""
+"""Times `helm install` up to a commit on three ready members, as the quick start runs it and with handmade Secrets."""
 
 import os
 import statistics
@@ -21,7 +21,9 @@ def measure(database: str, is_secure: bool) -> float:
         cluster.create_namespace()
         try:
             del cluster.values["policy"]
-            if not is_secure:
+            if is_secure:
+                cluster.values.update(followMembers=True, wait="4m")
+            else:
                 use_handmade_secrets(cluster)
                 cluster.values["users"] = []
             began = time.monotonic()

@@ -63,12 +63,13 @@ def test_values_scale_out(cluster: Cluster) -> None:
     assert get(cluster, "pdb orders")["spec"]["maxUnavailable"] == 1
 
 
-def phases(cluster: Cluster, **changes: object) -> dict[str, list[str]]:
+def phases(cluster: Cluster, release: str = "orders", **changes: object) -> dict[str, list[str]]:
     """The manifests of each of Argo CD's phases. It renders without a cluster, and ignores rollback and test hooks."""
     values = cluster.directory / "values.json"
     values.write_text(json.dumps({**cluster.values, **changes}))
     found: dict[str, list[str]] = {"PreSync": [], "Objects": [], "Sync": [], "PostSync": []}
-    for text in cluster.run(f"helm template orders bootstrap/chart --kube-version 1.37.0 -f {values}").split("\n---\n"):
+    rendered = cluster.run(f"helm template {release} bootstrap/chart --kube-version 1.37.0 -f {values}")
+    for text in rendered.split("\n---\n"):
         hook = "".join(re.findall("helm.sh/hook: (.*)", text))
         if "argocd.argoproj.io/hook: Sync" in text:
             found["Sync"].append(text)
@@ -90,6 +91,15 @@ def run_hooks(cluster: Cluster, manifests: list[str]) -> None:
     kubectl(cluster, "create", manifests)
     kubectl(cluster, "wait --for=condition=complete --timeout=5m", [text for text in manifests if "kind: Job" in text])
     kubectl(cluster, "delete", manifests)
+
+
+def test_sync_refuses_the_service_of_another_server(cluster: Cluster) -> None:
+    cluster.run("kubectl create service clusterip legacy --tcp=5432")
+    hooks = [text for text in phases(cluster, "legacy")["PreSync"] if "name: legacy-names" in text]
+    kubectl(cluster, "create", hooks)
+    cluster.run("kubectl wait job/legacy-names --for=condition=failed --timeout=2m")
+    assert "Service legacy leads to another server" in cluster.run("kubectl logs job/legacy-names")
+    kubectl(cluster, "delete", hooks)
 
 
 def test_sync_scales_in_under_self_heal_and_regenerates_a_secret(cluster: Cluster) -> None:

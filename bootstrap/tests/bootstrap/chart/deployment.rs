@@ -21,7 +21,7 @@ fn following_release_owns_no_field_that_the_pilots_change() {
 
     let (hooks, others): (Vec<_>, Vec<_>) = made.values().filter(|it| it["kind"] == "Job").partition(|it| is_hook(it));
     let hooks: Vec<_> = hooks.iter().map(|job| &job["metadata"]["name"]).collect();
-    assert_eq!(hooks, ["orders-rollback", "orders-wait"]);
+    assert_eq!(hooks, ["orders-names", "orders-rollback", "orders-wait"]);
     let phases: Vec<_> = others.iter().map(|job| &job["metadata"]["annotations"]["argocd.argoproj.io/hook"]).collect();
     assert_eq!(phases, ["Sync", "Sync"]);
     let rollback = made["Job orders-rollback"].to_string();

@@ -1,0 +1,93 @@
+//! `pilot check-names`: the chart's refusal of another server's objects, for a tool that renders without a cluster.
+
+use super::objects::read;
+use super::{Done, say};
+use crate::runtime::api;
+use clap::Args;
+use serde_json::{Map, Value};
+
+type Labels = Map<String, Value>;
+
+#[derive(Debug, Args)]
+pub(super) struct CheckNamesArgs {
+    /// The StatefulSet's name.
+    set: String,
+    /// Its `matchLabels`, as JSON.
+    #[arg(long, value_parser = |text: &str| serde_json::from_str::<Labels>(text))]
+    selector: Labels,
+    /// Its `serviceName`.
+    #[arg(long)]
+    headless_service: String,
+    /// The Service for clients.
+    #[arg(long)]
+    client_service: String,
+    #[arg(short, long, env = "POD_NAMESPACE")]
+    namespace: String,
+}
+
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+enum Foreign {
+    #[error("StatefulSet {0} has another selector or serviceName than this chart's, and those cannot change")]
+    StatefulSet(String),
+    #[error("Service {0} leads to another server, and the sync would redirect its clients")]
+    Service(String),
+}
+
+pub(super) async fn run(args: CheckNamesArgs) -> Done {
+    let client = api::client(None).await.map_err(|error| error.to_string())?;
+    let namespace = &args.namespace;
+    let set = read(&client, &format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{}", args.set)).await?;
+    let mut services = Vec::new();
+    for name in [&args.client_service, &args.headless_service] {
+        services.extend(read(&client, &format!("/api/v1/namespaces/{namespace}/services/{name}")).await?);
+    }
+    match check(&args, set.as_ref(), &services) {
+        Ok(()) => say("no other server has these names\n"),
+        Err(foreign) => Err(format!(
+            "{foreign}: install under another name, or use `pilot adopt --values` (see docs/tasks/adopt.md)"
+        )),
+    }
+}
+
+fn check(args: &CheckNamesArgs, set: Option<&Value>, services: &[Value]) -> Result<(), Foreign> {
+    if let Some(set) = set {
+        let has_selector = set["spec"]["selector"]["matchLabels"].as_object() == Some(&args.selector);
+        let has_service = set["spec"]["serviceName"].as_str().is_none_or(|name| name == args.headless_service);
+        // An adopted server's Service may select its pods by other labels.
+        return if has_selector && has_service { Ok(()) } else { Err(Foreign::StatefulSet(args.set.clone())) };
+    }
+    let is_ours = |service: &Value| args.selector.iter().all(|(key, value)| service["spec"]["selector"][key] == *value);
+    match services.iter().find(|service| !is_ours(service)) {
+        Some(service) => Err(Foreign::Service(service["metadata"]["name"].as_str().unwrap_or_default().to_owned())),
+        None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn only_objects_of_another_server_are_refused() {
+        let args = CheckNamesArgs {
+            set: "orders".to_owned(),
+            selector: Labels::from_iter([("app".to_owned(), json!("orders"))]),
+            headless_service: "orders-members".to_owned(),
+            client_service: "orders".to_owned(),
+            namespace: "shop".to_owned(),
+        };
+        let set = |app, name| json!({ "spec": { "selector": { "matchLabels": { "app": app } }, "serviceName": name } });
+        let service = |selector| json!({ "metadata": { "name": "orders" }, "spec": { "selector": selector } });
+        let ours = [service(json!({ "app": "orders", "pilotmesh.io/role": "primary" }))];
+        assert_eq!(check(&args, None, &[]), Ok(()));
+        assert_eq!(check(&args, None, &ours), Ok(()));
+        assert_eq!(check(&args, Some(&set("orders", "orders-members")), &ours), Ok(()));
+        for other in [set("db", "orders-members"), set("orders", "db")] {
+            assert_eq!(check(&args, Some(&other), &ours), Err(Foreign::StatefulSet("orders".to_owned())));
+        }
+        for selector in [json!({ "app": "db" }), Value::Null] {
+            assert_eq!(check(&args, None, &[service(selector)]), Err(Foreign::Service("orders".to_owned())));
+        }
+    }
+}
