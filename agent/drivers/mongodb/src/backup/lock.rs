@@ -6,10 +6,12 @@
 use super::need::Need;
 use super::server;
 use crate::Mongo;
+use crate::import::fence;
 use crate::volume::Files;
 use crate::wire::{Client, WireError, integer, within};
 use bson::doc;
 use driver_core::backup::staging::{lock_file, try_lock_file};
+use driver_core::internal::standby::{FENCE, is_fenced};
 use std::fs::File;
 use std::io;
 use std::net::IpAddr;
@@ -72,12 +74,20 @@ impl<'a> Lock<'a> {
             return Ok(());
         }
         self.asked = Instant::now();
-        let need = within(ANSWER_WITHIN, server::need(&mut self.client)).await.map_err(LockError::Lost)?;
+        let need = within(ANSWER_WITHIN, self.need()).await.map_err(LockError::Lost)?;
         match need {
             Some(Need::Majority) if self.requested.elapsed() + ASK_EVERY < pause => Ok(()),
             Some(need) => Err(LockError::Needed(need)),
             None => Ok(()),
         }
+    }
+
+    async fn need(&mut self) -> Result<Option<Need>, WireError> {
+        // A move to another site waits for every member's fence, and its writes have stopped meanwhile.
+        if is_fenced(self.files.volume(), &self.files.staging_dir(FENCE)) && !fence::is_set(&mut self.client).await? {
+            return Ok(Some(Need::Fence));
+        }
+        server::need(&mut self.client).await
     }
 
     /// Unlocks the server. What was read from its files is consistent only if this succeeds.

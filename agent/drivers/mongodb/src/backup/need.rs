@@ -15,6 +15,8 @@ pub(crate) enum Need {
     Election,
     #[error("another member is down, so writes would reach no majority while this one is locked")]
     Majority,
+    #[error("the site is being fenced, and a locked member does not receive the write block")]
+    Fence,
 }
 
 /// Judges by the member's `replSetGetStatus` and its configuration. One or two voters have none to spare, so they must wait.

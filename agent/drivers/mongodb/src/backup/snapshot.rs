@@ -187,7 +187,7 @@ async fn catch_up(task: &Task<'_>, client: &mut Client, pause: Duration) -> Resu
     followers::move_to_primary(&task.driver.mongo.access, client, &mut primary).await;
     match ask(server::need(client)).await? {
         Some(Need::Majority) if !pause.is_zero() => Ok(Some(pause)),
-        Some(need @ (Need::Election | Need::Majority)) => Err(Failure::transient(need)),
+        Some(need @ (Need::Election | Need::Majority | Need::Fence)) => Err(Failure::transient(need)),
         // A copy that ends before the lock's first question does a primary no harm.
         Some(Need::Writes) | None => Ok(None),
     }
