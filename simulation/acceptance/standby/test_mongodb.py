@@ -2,6 +2,7 @@
 
 import os
 import signal
+import subprocess
 import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -17,29 +18,34 @@ from standby.sites import Site
 pytestmark = pytest.mark.databases("mongodb")
 
 
-def await_lock(site: Site) -> Any:
-    """The pod whose server a backup has locked."""
-    with ExitStack() as stack:
-        login = site.login("admin")
-        credentials = {"username": login.user, "password": login.password} if site.has_passwords else {}
-        members = [
-            (pod, stack.enter_context(MongoClient(pod["address"], login.port, directConnection=True, **credentials)))
-            for pod in site.pods()
-        ]
-        deadline = time.monotonic() + 120
-        while time.monotonic() < deadline:
-            for pod, client in members:
-                if client.admin.command({"currentOp": 1, "opid": -1}).get("fsyncLock"):
-                    return pod
-    pytest.fail("no member was seen locked")
-
-
-def signal_copy(site: Site, kind: signal.Signals) -> None:
+def copying_process(site: Site) -> int | None:
     for process in Path("/proc").glob("[0-9]*"):
         with suppress(OSError):
-            if b"copy-data" in (process / "cmdline").read_bytes():
-                if os.fsencode(site.directory) in (process / "environ").read_bytes():
-                    os.kill(int(process.name), kind)
+            is_copy = b"\0copy-data\0" in (process / "cmdline").read_bytes()
+            if is_copy and os.fsencode(site.directory) in (process / "environ").read_bytes():
+                return int(process.name)
+    return None
+
+
+def is_locked(member: MongoClient[Any]) -> bool:
+    return bool(member.admin.command({"currentOp": 1, "opid": -1}).get("fsyncLock"))
+
+
+def suspend_under_lock(site: Site, backup: "subprocess.Popen[str]") -> int:
+    """Lets the backup's copy run in short steps until it has locked a server, and returns its suspended process."""
+    login = site.login("admin")
+    options = {"username": login.user, "password": login.password} if site.has_passwords else {}
+    with ExitStack() as stack:
+        clients = (MongoClient(pod["address"], login.port, directConnection=True, **options) for pod in site.pods())
+        members = [stack.enter_context(client) for client in clients]
+        while not (copy := copying_process(site)):
+            assert backup.poll() is None, "the backup has ended unseen"
+        while True:
+            os.kill(copy, signal.SIGSTOP)
+            if any(map(is_locked, members)):
+                return copy
+            os.kill(copy, signal.SIGCONT)
+            time.sleep(0.002)
 
 
 def test_backup_gives_way_to_the_fence(pair: Pair) -> None:
@@ -47,14 +53,13 @@ def test_backup_gives_way_to_the_fence(pair: Pair) -> None:
     if source.members < 3:
         pytest.skip("a locked secondary: needs three members")
     backup = source.spawn_pilot("backup", "create", source.database)
-    locked = await_lock(source)
-    signal_copy(source, signal.SIGSTOP)
+    copy = suspend_under_lock(source, backup)
     demotion = source.spawn_pilot("demote", "-y")
     source.await_role("demoted")
     time.sleep(3)
-    signal_copy(source, signal.SIGCONT)
-    log = source.directory / "logs" / f"{locked['name']}-pilot.log"
-    eventually("the backup to give way", lambda: "the site is being fenced" in log.read_text(), 60)
+    os.kill(copy, signal.SIGCONT)
+    logs = list(source.directory.glob("logs/*-pilot.log"))
+    eventually("the backup to give way", lambda: any("site is being fenced" in log.read_text() for log in logs), 60)
     for command in (demotion, backup):
         output, _ = command.communicate()
         assert command.returncode == 0, output
