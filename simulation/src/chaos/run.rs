@@ -111,6 +111,9 @@ pub(super) async fn run(
     }
     let commits = history.witness_commits(Duration::ZERO);
     verdicts.push(check::truth::check(&readings, &commits));
+    if !cluster.workload.has_write_service() {
+        readings.retain(|reading| check::reaction::all_members_commit(&operations, reading.asked));
+    }
     verdicts.push(check::reaction::alarms(&readings, &commits));
     verdicts.extend(check::reaction::costs(&faults));
     verdicts.extend(check::availability::check(&faults));

@@ -4,8 +4,11 @@ use super::{Status, Verdict};
 use crate::chaos::console::clock;
 use crate::chaos::faults::Injected;
 use crate::chaos::flow::longest_pause;
+use crate::chaos::history::Operation;
 use crate::chaos::status::Reading;
 use crate::chaos::workload::REQUEST_TIMEOUT;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::time::Duration;
 
 const COSTS: &str = "The pilots take down no working database";
@@ -46,6 +49,17 @@ pub(in crate::chaos) fn alarms(readings: &[Reading], commits: &[Duration]) -> Ve
         Some(time) => Verdict::new(ALARMS, Status::Violated, format!("{detail}, first at {time}")),
         None => Verdict::new(ALARMS, Status::Passed, detail),
     }
+}
+
+/// Whether each member that clients called before this time kept committing. Without a write Service, a client may be led to any.
+pub(in crate::chaos) fn all_members_commit(operations: &[Operation], at: Duration) -> bool {
+    let period = at.saturating_sub(NOTICED_WITHIN)..at;
+    let mut commits: BTreeMap<IpAddr, Vec<Duration>> = BTreeMap::new();
+    for operation in operations.iter().filter(|operation| period.contains(&operation.completed)) {
+        let commit = operation.is_acknowledged().then_some(operation.completed);
+        commits.entry(operation.member).or_default().extend(commit);
+    }
+    commits.values().all(|commits| longest_pause(commits, period.clone()) < REQUEST_TIMEOUT)
 }
 
 #[cfg(test)]

@@ -65,7 +65,8 @@ impl Workload for SearchWorkload {
 
     async fn connect(&self, member: SocketAddr) -> Result<Box<dyn Client>, CallError> {
         let rest = rest(&[member]);
-        rest.ask(Method::GET, "/", Value::Null).await.map_err(CallError::failed)?;
+        // Elasticsearch serves `/` only with a module that the minimal distribution lacks.
+        rest.ask(Method::GET, "/_nodes/_local/process", Value::Null).await.map_err(CallError::failed)?;
         Ok(Box::new(DocumentClient(rest)))
     }
 
