@@ -59,12 +59,27 @@ pub(in crate::chaos) fn all_members_commit(operations: &[Operation], at: Duratio
         let commit = operation.is_acknowledged().then_some(operation.completed);
         commits.entry(operation.member).or_default().extend(commit);
     }
-    commits.values().all(|commits| longest_pause(commits, period.clone()) < REQUEST_TIMEOUT)
+    commits.into_values().all(|mut commits| {
+        commits.sort_unstable();
+        longest_pause(&commits, period.clone()) < REQUEST_TIMEOUT
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::chaos::history::build::{ok, unknown};
+    use crate::chaos::history::{Call, Reply};
+
+    #[test]
+    fn one_member_without_commits_makes_an_outage_true() {
+        let write = Call::Write { key: 1 };
+        let at = Duration::from_secs(30);
+        let mut operations: Vec<Operation> = (0..30).rev().map(|end| ok(0, end, write, Reply::Applied)).collect();
+        assert!(all_members_commit(&operations, at));
+        operations.push(Operation { member: IpAddr::from([127, 64, 0, 2]), ..unknown(20, 25, write) });
+        assert!(!all_members_commit(&operations, at));
+    }
 
     #[test]
     fn outage_is_false_if_most_pilots_report_it_beside_steady_commits() {
