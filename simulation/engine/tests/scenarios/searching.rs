@@ -434,3 +434,11 @@ fn planted_bugs_are_found() {
     }
     assert!(unfound.is_empty(), "{unfound:?} were not found in 30 seeds");
 }
+
+#[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
+fn rollout_of_several_members_is_no_excess_of_writes() {
+    let options = Options::of_seed(2_128_518_890);
+    let outcome = run(options.clone());
+    assert!(outcome.verdict.is_none(), "{}", report(&options, &outcome, 60));
+}

@@ -244,6 +244,7 @@ impl World {
     /// little. Where it lacks something again that was excused for a moment, it has the time that it had before.
     fn watch_core(&mut self, core: &Core, until: u64) {
         let (writes, members) = (self.oracle.writes, self.members());
+        let pods: Vec<_> = self.pods.iter().map(|(name, pod)| (name.clone(), pod.uid.clone())).collect();
         let mut leader: Option<(Life, u64)> = None;
         let (mut unexplained, mut handed_over) = (Vec::new(), 0);
         let end = self.now + WATCHED;
@@ -270,6 +271,9 @@ impl World {
         }
         let written = self.oracle.writes - writes;
         let came_or_went = self.members().symmetric_difference(&members).count() as u64;
+        let restarted = pods.iter().filter(|(name, uid)| self.pods.get(name).is_some_and(|pod| pod.uid != *uid));
+        // A rollout may restart several members meanwhile, each in an operation of its own.
+        let operations = came_or_went + (restarted.count() as u64).max(1);
         // Just then one may be handing over.
         let until = until.max(self.now + HANDS_OVER);
         while let Some((rule, why)) = self.lacking(core) {
@@ -279,7 +283,7 @@ impl World {
             }
             self.run_until(self.now + 1_000);
         }
-        if written > WRITES * (came_or_went + 1) + handed_over * self.cluster.further_sets() {
+        if written > WRITES * operations + handed_over * self.cluster.further_sets() {
             let why = format!("{written} writes within {WATCHED} ms, by a mesh that can do next to nothing");
             self.oracle.broken(Rule::Quiet, why);
         }
