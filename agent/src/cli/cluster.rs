@@ -52,10 +52,17 @@ pub(super) struct Cluster {
 impl Cluster {
     /// Finds the cluster that `wanted` names or has as a StatefulSet or pod. Without a name, the namespace must hold only one.
     pub(super) async fn connect(args: &KubeArgs, wanted: Option<&str>) -> Result<Self, String> {
+        let Self { client, namespace, forwarding, .. } = Self::expected(args, "").await?;
+        Ok(Self { forwarding, ..Self::find(client, namespace, wanted).await? })
+    }
+
+    /// A cluster that need not exist yet. Its StatefulSets are not read.
+    pub(super) async fn expected(args: &KubeArgs, name: &str) -> Result<Self, String> {
         let connected = api::client_of_a_person(args.kubeconfig.as_deref(), args.context.as_deref()).await;
         let (client, default) = connected.map_err(|error| error.to_string())?;
-        let found = Self::find(client, args.namespace.clone().unwrap_or(default), wanted).await?;
-        Ok(Self { forwarding: Some(Forwarding::new(args)), ..found })
+        let namespace = args.namespace.clone().unwrap_or(default);
+        let forwarding = Some(Forwarding::new(args));
+        Ok(Self { client, namespace, name: name.to_owned(), sets: Vec::new(), forwarding })
     }
 
     pub(super) async fn find(client: kube::Client, namespace: String, wanted: Option<&str>) -> Result<Self, String> {

@@ -66,7 +66,11 @@ impl<T: std::fmt::Display> From<T> for Pending {
 
 pub(super) async fn run(args: WaitArgs) -> Done {
     let deadline = Instant::now() + args.timeout.min(LONGEST_WAIT);
-    let mut cluster = Cluster::connect(&args.kube, args.cluster.as_deref()).await?;
+    let mut cluster = match &args.cluster {
+        // The deployment tool may not have created it yet.
+        Some(name) => Cluster::expected(&args.kube, name).await?,
+        None => Cluster::connect(&args.kube, None).await?,
+    };
     let mut last = String::new();
     loop {
         let outcome = timeout_at(deadline + SHORTEST_CHECK, check(&mut cluster, &args)).await;
@@ -90,7 +94,9 @@ pub(super) async fn run(args: WaitArgs) -> Done {
 
 /// The cluster's headline, if the goal is reached.
 async fn check(cluster: &mut Cluster, args: &WaitArgs) -> Result<String, Pending> {
-    cluster.sets = Cluster::find(cluster.client.clone(), cluster.namespace.clone(), Some(&cluster.name)).await?.sets;
+    let found = Cluster::find(cluster.client.clone(), cluster.namespace.clone(), Some(&cluster.name)).await?;
+    cluster.name = found.name;
+    cluster.sets = found.sets;
     let pods = cluster.pods().await?;
     let first = cluster.sets.iter().find(|set| name_of(set) == cluster.name).ok_or("the StatefulSet is missing")?;
     if args.goal == Goal::Rollout && first["metadata"]["annotations"]["pilotmesh.io/stopped"] == "true" {
