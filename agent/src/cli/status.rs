@@ -183,7 +183,9 @@ fn header(state: &StateDocument, admin: &AdminView, summary: &Summary, paint: Pa
     if let Some(trouble) = &me.trouble {
         line("trouble", Tone::Bad, trouble.clone());
     }
-    if state.gossip.lonely && state.roster.len().max(state.members.len()) > 1 {
+    // Gossip remembers a member for a while after it has left.
+    let expected_pilots = if state.roster.is_empty() { state.members.len() } else { state.roster.len() };
+    if state.gossip.lonely && expected_pilots > 1 {
         line(
             "gossip",
             Tone::Bad,
