@@ -66,8 +66,10 @@ impl ChartValues {
     /// With every validation error, each with its position, the rule and the remedy.
     pub fn check(mut self) -> Result<CheckedValues, ValuesError> {
         let members = self.root.scalar_at("members");
+        let written = self.root.clone();
         as_the_chart_reads(&mut self.root);
         let (profile, mut faults) = self.database()?;
+        faults.extend(removed_defaults(profile, &written));
         let schema = values_schema()?;
         let own = chart_only(profile, &schema);
         faults.extend(self.check_chart_only(profile, &schema, &own));
@@ -151,6 +153,20 @@ fn chart_only<'s>(profile: &Profile, schema: &'s Value) -> Vec<&'s str> {
     all.map(String::as_str).filter(|name| *name != "replicas" && spec["properties"].get(name).is_none()).collect()
 }
 
+/// In Helm, a field without a value removes the chart's default, and the templates need these.
+fn removed_defaults(profile: &'static Profile, values: &Node) -> Vec<Fault> {
+    let mut reader = Reader { profile, faults: Vec::new() };
+    let Written::Map(entries) = &values.value else { return reader.faults };
+    let has_other_size = values.find("replicas").is_some() || values.find("pools").is_some();
+    for entry in entries.iter().filter(|entry| entry.value.value == Written::Nothing) {
+        let path = entry.key.scalar().unwrap_or_default();
+        if path == "monitoring" || (path == "members" && !has_other_size) {
+            reader.beyond(&Found { path, node: &entry.value }, "have a value", "give it one, or delete the line");
+        }
+    }
+    reader.faults
+}
+
 /// Applies the chart's default size, and its reading of null and `off`.
 fn as_the_chart_reads(values: &mut Node) {
     drop_nulls(values);
@@ -188,6 +204,9 @@ fn for_values(mut fault: Fault, own: &[&str]) -> Fault {
         if let Some(near) = nearest(&fault.path, own).filter(|_| misplaced::is_guess(&fault.remedy)) {
             fault.remedy = format!("did you mean {near}?");
         }
+    }
+    if fault.path == "policy.spec" {
+        "put its fields directly under policy".clone_into(&mut fault.remedy);
     }
     // Other sections have a `name`, a `database` or an `enabled` of their own in other charts.
     let is_distinct = |name: &str| own.contains(&name) && !["name", "database", "enabled"].contains(&name);

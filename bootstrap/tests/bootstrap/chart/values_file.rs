@@ -61,6 +61,8 @@ fn check_and_helm_agree() {
         ("postgresql", "global: {a: b}\nenabled: yes\nsettings: {jit: off}\nmonitoring: {labels: {a: b}}", true),
         ("postgresql", "monitoring: {labels: {a: 1}}", false),
         ("postgresql", "clusterName: no", false),
+        ("postgresql", "members:", false),
+        ("postgresql", "monitoring:", false),
         ("postgresql", "wait: 4m", false),
         ("postgresql", "wait: 4m\nfollowMembers: true\negress: {apiServer: [10.0.0.1/32]}", true),
         ("postgresql", "egress: {apiServer: []}", false),
@@ -139,6 +141,8 @@ fn values_that_will_not_work_as_meant_get_warnings() {
 fn nested_chart_value_and_second_count_are_named() {
     let errors = check(&values("postgresql", "pod: {networkPolicy: false}")).unwrap_err();
     assert!(errors.contains("move it to the top level"), "{errors}");
+    let errors = check(&values("postgresql", "policy: {spec: {replace: {after: 10m}}}")).unwrap_err();
+    assert!(errors.contains("put its fields directly under policy"), "{errors}");
     let warnings = check(&values("postgresql", "members: 3\nreplicas: 5")).unwrap();
     assert!(warnings.contains("`replicas: 5` overrides `members: 3`"), "{warnings}");
 }
