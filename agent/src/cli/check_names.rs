@@ -1,6 +1,6 @@
 //! `pilot check-names`: the chart's refusal of another server's objects, for a tool that renders without a cluster.
 
-use super::objects::read;
+use super::objects::{name_of, read};
 use super::{Done, say};
 use crate::runtime::api;
 use clap::Args;
@@ -21,6 +21,9 @@ pub(super) struct CheckNamesArgs {
     /// The Service for clients.
     #[arg(long)]
     client_service: String,
+    /// A further Service, such as the pooler's.
+    #[arg(long)]
+    other_service: Vec<String>,
     #[arg(short, long, env = "POD_NAMESPACE")]
     namespace: String,
 }
@@ -38,7 +41,7 @@ pub(super) async fn run(args: CheckNamesArgs) -> Done {
     let namespace = &args.namespace;
     let set = read(&client, &format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{}", args.set)).await?;
     let mut services = Vec::new();
-    for name in [&args.client_service, &args.headless_service] {
+    for name in args.other_service.iter().chain([&args.client_service, &args.headless_service]) {
         services.extend(read(&client, &format!("/api/v1/namespaces/{namespace}/services/{name}")).await?);
     }
     match check(&args, set.as_ref(), &services) {
@@ -53,14 +56,20 @@ fn check(args: &CheckNamesArgs, set: Option<&Value>, services: &[Value]) -> Resu
     if let Some(set) = set {
         let has_selector = set["spec"]["selector"]["matchLabels"].as_object() == Some(&args.selector);
         let has_service = set["spec"]["serviceName"].as_str().is_none_or(|name| name == args.headless_service);
-        // An adopted server's Service may select its pods by other labels.
-        return if has_selector && has_service { Ok(()) } else { Err(Foreign::StatefulSet(args.set.clone())) };
+        if !has_selector || !has_service {
+            return Err(Foreign::StatefulSet(args.set.clone()));
+        }
     }
-    let is_ours = |service: &Value| args.selector.iter().all(|(key, value)| service["spec"]["selector"][key] == *value);
-    match services.iter().find(|service| !is_ours(service)) {
-        Some(service) => Err(Foreign::Service(service["metadata"]["name"].as_str().unwrap_or_default().to_owned())),
+    // An adopted server's own Services may select its pods by other labels.
+    let is_checked = |service: &&Value| set.is_none() || args.other_service.iter().any(|name| name == name_of(service));
+    match services.iter().filter(is_checked).find(|service| !is_ours(args, &service["spec"]["selector"])) {
+        Some(service) => Err(Foreign::Service(name_of(service).to_owned())),
         None => Ok(()),
     }
+}
+
+fn is_ours(args: &CheckNamesArgs, selector: &Value) -> bool {
+    selector["pilotmesh.io/pooler-of"] == args.set || args.selector.iter().all(|(key, value)| selector[key] == *value)
 }
 
 #[cfg(test)]
@@ -75,17 +84,22 @@ mod tests {
             selector: Labels::from_iter([("app".to_owned(), json!("orders"))]),
             headless_service: "orders-members".to_owned(),
             client_service: "orders".to_owned(),
+            other_service: vec!["orders-read".to_owned()],
             namespace: "shop".to_owned(),
         };
         let set = |app, name| json!({ "spec": { "selector": { "matchLabels": { "app": app } }, "serviceName": name } });
         let service = |selector| json!({ "metadata": { "name": "orders" }, "spec": { "selector": selector } });
-        let ours = [service(json!({ "app": "orders", "pilotmesh.io/role": "primary" }))];
+        let primary = json!({ "app": "orders", "pilotmesh.io/role": "primary" });
+        let ours = [service(primary), service(json!({ "pilotmesh.io/pooler-of": "orders" }))];
         assert_eq!(check(&args, None, &[]), Ok(()));
         assert_eq!(check(&args, None, &ours), Ok(()));
         assert_eq!(check(&args, Some(&set("orders", "orders-members")), &ours), Ok(()));
         for other in [set("db", "orders-members"), set("orders", "db")] {
             assert_eq!(check(&args, Some(&other), &ours), Err(Foreign::StatefulSet("orders".to_owned())));
         }
+        let read = json!({ "metadata": { "name": "orders-read" }, "spec": { "selector": { "app": "db" } } });
+        let beside_ours = check(&args, Some(&set("orders", "orders-members")), &[service(json!({ "a": "b" })), read]);
+        assert_eq!(beside_ours, Err(Foreign::Service("orders-read".to_owned())));
         for selector in [json!({ "app": "db" }), Value::Null] {
             assert_eq!(check(&args, None, &[service(selector)]), Err(Foreign::Service("orders".to_owned())));
         }

@@ -33,7 +33,9 @@ argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
   {{- end -}}
 {{- else if not (or $set .Values.pools) -}}
   {{- $state := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-pilots") -}}
-  {{- $size := dig "data" "record" "{}" $state | fromJson | dig "members" dict | len -}}
+  {{- $record := dig "data" "record" "{}" $state | fromJson -}}
+  {{- $size := dig "members" dict $record | len -}}
+  {{- range dig "spares" dict $record }}{{ $size = min $size (int .requestedSize) | int }}{{ end -}}
   {{- if lt (int .Values.members) $size -}}
     {{- fail (printf "followMembers would scale %s in from its recorded %d to %d members: install it with `members: %[2]d`, and lower that in a later upgrade" $name $size (int .Values.members)) -}}
   {{- end -}}

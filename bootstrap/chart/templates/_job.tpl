@@ -45,6 +45,10 @@ subjects:
 spec:
   {{- with $.attempts }}
   backoffLimit: {{ sub . 1 }}
+  {{- if $.hook }}
+  # An eviction must not fail the release.
+  podFailurePolicy: { rules: [{ action: Ignore, onPodConditions: [{ type: DisruptionTarget, status: "True" }] }] }
+  {{- end }}
   {{- end }}
   template:
     {{- $template | nindent 4 }}
@@ -65,6 +69,8 @@ spec:
   restartPolicy: Never
   serviceAccountName: {{ .account }}
   enableServiceLinks: false
+  {{- /* A parent chart's PriorityClass does not exist before the installation. */}}
+  {{- if contains "pre-install" (.hook | default "") }}{{ $pod = omit $pod "priorityClassName" }}{{ end }}
   {{- range $field, $value := pick $pod "securityContext" "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" }}
   {{ $field }}: {{ toJson $value }}
   {{- end }}

@@ -24,6 +24,7 @@ fn following_release_owns_no_field_that_the_pilots_change() {
     assert_eq!(hooks, ["orders-names", "orders-rollback", "orders-wait"]);
     let phases: Vec<_> = others.iter().map(|job| &job["metadata"]["annotations"]["argocd.argoproj.io/hook"]).collect();
     assert_eq!(phases, ["Sync", "Sync"]);
+    assert_eq!(made["Job orders-wait"]["spec"]["podFailurePolicy"]["rules"][0]["action"], "Ignore");
     let rollback = made["Job orders-rollback"].to_string();
     assert!(others.iter().all(|job| rollback.contains(job["metadata"]["name"].as_str().unwrap())), "{rollback}");
 }
@@ -49,15 +50,16 @@ fn stale_count_is_refused_only_when_following_begins() {
 #[test]
 fn reinstall_is_refused_below_the_recorded_count() {
     let Some(helm) = helm() else { return };
-    let install = |members| {
-        let record = json!({ "members": { "orders-0": {}, "orders-1": {} } });
+    let install = |members, spares| {
+        let record = json!({ "members": { "orders-0": {}, "orders-1": {} }, "spares": spares });
         let state = json!({ "apiVersion": "v1", "kind": "ConfigMap", "data": { "record": record.to_string() } });
         let there = json!({ format!("/api/v1/namespaces/{NAMESPACE}/configmaps/orders-pilots"): state });
         template(beside(helm.get_program(), there), "orders", &format!("{BASE}followMembers: true\nmembers: {members}"))
     };
-    let error = install(1).unwrap_err();
+    let error = install(1, json!({})).unwrap_err();
     assert!(error.contains("install it with `members: 2`"), "{error}");
-    install(2).unwrap();
+    install(2, json!({})).unwrap();
+    install(1, json!({ "orders-0": { "requestedSize": 1 } })).expect("the second is a spare");
 }
 
 #[test]
