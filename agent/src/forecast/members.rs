@@ -64,9 +64,9 @@ impl Snapshot {
     /// Whether this member's drain has begun.
     pub(super) fn is_draining(&self, name: &PilotName) -> bool {
         let Some(report) = self.world.live_report(name) else { return false };
-        match self.database.admin.get(name) {
-            Some(sent) => sent.drain != Drain::None,
-            None => AdminReport::derived_facts(&report.database).is_some_and(|derived| derived.drain != Drain::None),
+        match AdminReport::derived_facts(&report.database) {
+            Some(derived) => derived.drain != Drain::None,
+            None => self.database.admin.get(name).is_some_and(|sent| sent.drain != Drain::None),
         }
     }
 

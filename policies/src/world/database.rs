@@ -50,7 +50,7 @@ impl DatabaseFacts {
 pub(crate) struct Observed<'a> {
     world: &'a World,
     pub(crate) database: &'a DatabaseFacts,
-    /// The reports of pilots that send none, derived on first use.
+    /// The reports that follow from the pilots' main reports, derived on first use.
     derived: OnceCell<BTreeMap<PilotName, AdminReport>>,
 }
 
@@ -74,10 +74,8 @@ impl<'a> Observed<'a> {
     /// The admin report of a live pilot.
     pub(crate) fn admin(&self, name: &PilotName) -> Option<&AdminReport> {
         self.live_report(name)?;
-        match self.database.admin.get(name) {
-            Some(sent) => Some(sent),
-            None => self.derived.get_or_init(|| derive(self.world)).get(name),
-        }
+        let derived = self.derived.get_or_init(|| derive(self.world, self.database));
+        derived.get(name).or_else(|| self.database.admin.get(name).map(Arc::as_ref))
     }
 
     /// The health report of a live pilot.
@@ -117,10 +115,14 @@ impl Deref for Observed<'_> {
     }
 }
 
-fn derive(world: &World) -> BTreeMap<PilotName, AdminReport> {
+/// Such a pilot sends an admin report only to raise conditions, and leaves its other fields empty.
+fn derive(world: &World, database: &DatabaseFacts) -> BTreeMap<PilotName, AdminReport> {
     let mut derived = BTreeMap::new();
     for (name, pilot) in &world.pilots {
-        if let Some(report) = AdminReport::derived_facts(&pilot.report.database) {
+        if let Some(mut report) = AdminReport::derived_facts(&pilot.report.database) {
+            if let Some(sent) = database.admin.get(name) {
+                report.conditions.extend(sent.conditions.clone());
+            }
             derived.insert(name.clone(), report);
         }
     }

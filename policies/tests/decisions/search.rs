@@ -442,3 +442,15 @@ fn node_for_searchable_snapshots_gets_a_hold_and_a_manager_does_not() {
         assert_eq!(commanded(&world), expected, "{role}");
     }
 }
+
+#[test]
+fn condition_of_a_pilot_does_not_hold_up_its_drain() {
+    let mut world = draining();
+    node(&mut world, 3).drained = true;
+    let mut sent = protocol::admin::AdminReport::default();
+    sent.conditions.insert("UsersNotApplied".to_owned(), "cannot apply a template".to_owned());
+    let mut database = policies::world::DatabaseFacts::new(policies::world::DatabaseTraits::of(world.capabilities));
+    database.admin.insert(name(3), sent.into());
+    let plan = policies::decide::decide_with(&world, &database, LIMITS, world.record.as_ref().unwrap()).unwrap();
+    assert!(matches!(intent_of(&plan), Some(IntentKind::Leave { granted: true, .. })));
+}

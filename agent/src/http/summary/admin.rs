@@ -39,6 +39,10 @@ impl AdminView {
 
     /// As [`Self::of`], with the ring that the answering pilot has published.
     pub(crate) fn with_ring(state: &StateDocument, sent: &AdminReports, ring: Option<RingOverview>) -> Self {
+        // A pilot whose report is derived sends one only to raise conditions.
+        let mut databases = state.members.iter().filter_map(|member| member.database.as_ref());
+        let is_derived = databases.any(|database| AdminReport::derived_facts(database).is_some());
+        let sent = if is_derived { &AdminReports::new() } else { sent };
         let traits = if sent.is_empty() || ring.is_some() {
             DatabaseTraits::of_reports(state.members.iter().filter_map(|member| member.database.as_ref()))
         } else {

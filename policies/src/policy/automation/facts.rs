@@ -93,9 +93,9 @@ pub(super) fn value(name: &str, members: &Members<'_>, sent: &AdminReports) -> O
     let mut values = Vec::new();
     for (name, report) in members {
         let report = (*report)?;
-        let admin = match sent.get(*name) {
-            Some(sent) => Cow::Borrowed(&**sent),
-            None => Cow::Owned(AdminReport::derived_facts(report).unwrap_or_default()),
+        let admin = match (AdminReport::derived_facts(report), sent.get(*name)) {
+            (None, Some(sent)) => Cow::Borrowed(&**sent),
+            (derived, _) => Cow::Owned(derived.unwrap_or_default()),
         };
         if admin.holds_no_data || (is_about_disk && admin.disk_is_cache) {
             continue;

@@ -181,7 +181,7 @@ impl Pilot {
     fn describe_peer<'a>(&'a self, now: Timestamp, name: &'a PilotName) -> Peer<'a> {
         let database = self.view.live_report(name).map(|report| &report.database);
         let derived = database.and_then(AdminReport::derived_facts);
-        let admin = self.admin.of_peers().get(name).map(AsRef::as_ref).or(derived.as_ref());
+        let admin = derived.as_ref().or(self.admin.of_peers().get(name).map(AsRef::as_ref));
         let is_serving =
             database.is_some_and(|database| database.phase == DatabasePhase::Serving && !database.terminating);
         let is_unfit = admin.is_some_and(|admin| admin.unfit_successor.is_some());
