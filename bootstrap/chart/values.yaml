@@ -155,9 +155,19 @@ resources: {}
 # The backup from which a new cluster gets its data. It is in that destination, unless `source` names another.
 # restoreFrom: { cluster: orders, time: latest }
 
-# PostgreSQL, MySQL and MongoDB only. Each user gets a Secret for an application (docs/tasks/users.md).
-# databases: [{ name: shop }]
+# For every database but etcd. Each user gets a Secret for an application (docs/tasks/users.md).
 # users: [{ name: shop, database: shop, access: owner }]
+
+# Cassandra only (docs/databases/cassandra/keyspaces.md).
+# keyspaces: [{ name: shop, replicationFactor: 3 }]
+
+# OpenSearch and Elasticsearch only (docs/databases/search/configure.md).
+# ingestPipelines: [{ name: shop, body: { processors: [{ lowercase: { field: email } }] } }]
+# componentTemplates: [{ name: small, body: { template: { settings: { number_of_shards: 1 } } } }]
+# indexTemplates: [{ name: shop, body: { index_patterns: [shop-*], composed_of: [small] } }]
+
+# PostgreSQL, MySQL and MongoDB only.
+# databases: [{ name: shop }]
 # readService: { type: LoadBalancer }
 
 # For the same three: import databases from another server (docs/tasks/import.md).

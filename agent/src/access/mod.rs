@@ -7,6 +7,7 @@ pub(crate) mod admin_password;
 pub(crate) mod authority;
 pub(crate) mod certificate;
 pub(crate) mod import;
+pub(crate) mod schema;
 pub(crate) mod secrets;
 pub(crate) mod users;
 

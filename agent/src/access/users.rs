@@ -131,6 +131,17 @@ impl<'a> UserSecret<'a> {
             ("DATABASE_CA", ca.to_owned()),
         ];
         let mut entries = owned(parts);
+        // These drivers take no URL.
+        if let Some(data_center) = &spec.data_center {
+            entries.extend(owned(vec![
+                ("local-datacenter", data_center.clone()),
+                ("DATABASE_DATACENTER", data_center.clone()),
+                ("DATABASE_HOST", target.host.to_owned()),
+                ("DATABASE_NAME", self.user.database.clone()),
+                ("DATABASE_USERNAME", self.login.username.clone()),
+                ("DATABASE_PASSWORD", self.login.password.clone()),
+            ]));
+        }
         if let Some(urls_of) = security(profile).urls {
             entries.extend(url_entries(urls_of(&target), "", "DATABASE_URL"));
             let pooler = spec.pooler();
@@ -160,7 +171,7 @@ fn url_entries(urls: Urls, prefix: &str, variable: &str) -> NamedEntries {
     entries
 }
 
-/// Applies every entry on the primary at this address, and describes those that have failed.
+/// Applies every entry through the member at this address, and describes those that have failed.
 pub(crate) async fn apply_all(secrets: &Secrets, driver: &dyn UsersDriver, address: IpAddr, ca: &str) -> Vec<String> {
     let spec = &secrets.spec;
     let mut failures = Vec::new();

@@ -1,5 +1,6 @@
 //! The background tasks that renew a generated certificate, apply declared users and the administrator's password, and run an import.
 
+mod declared;
 mod import;
 mod origin;
 
@@ -13,6 +14,7 @@ use crate::access::secrets::{IfMissing, Secrets};
 use crate::access::{users, within};
 use crate::driver::Driver;
 use crate::keyring::SharedKeyRing;
+use crate::pilot::state::StateDocument;
 use bootstrap::internal::{ACCESS_FILE, ACCESS_VARIABLE, AccessSpec, Generated, SourceServer, tls_directories};
 use driver_core::volume::if_found;
 use k8s_openapi::api::core::v1::Pod;
@@ -28,7 +30,8 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
-use std::{env, fs};
+use std::{env, fs, io};
+use steps::internal::declared::is_applier;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -68,6 +71,7 @@ struct Shared {
     address: IpAddr,
     spec_file: Option<PathBuf>,
     member: watch::Sender<Member>,
+    turn: watch::Sender<Option<declared::Turn>>,
     conditions: watch::Sender<BTreeMap<String, String>>,
     /// For each database of an import, whether it is open.
     imported: watch::Sender<BTreeMap<String, bool>>,
@@ -93,6 +97,7 @@ impl AccessTasks {
             address: settings.address,
             spec_file: settings.policy.as_ref().map(|policy| policy.with_file_name(ACCESS_FILE)),
             member: watch::Sender::default(),
+            turn: watch::Sender::default(),
             conditions: watch::Sender::default(),
             imported: watch::Sender::default(),
             copies_import: watch::Sender::default(),
@@ -102,7 +107,11 @@ impl AccessTasks {
         tasks.spawn_on(keep_certificate(shared.clone()), runtime);
         tasks.spawn_on(import::keep_import(shared.clone(), tools, recorder), runtime);
         tasks.spawn_on(correct_copied_secrets(shared.clone()), runtime);
-        tasks.spawn_on(keep_users(shared.clone()), runtime);
+        if shared.driver.traits().has_primary {
+            tasks.spawn_on(keep_users(shared.clone()), runtime);
+        } else {
+            tasks.spawn_on(declared::keep_declared(shared.clone()), runtime);
+        }
         tasks.spawn_on(keep_password(shared.clone(), AdminPassword::new(&settings.state_dir), keys), runtime);
         Self { shared, _tasks: tasks }
     }
@@ -110,6 +119,13 @@ impl AccessTasks {
     /// Whether this pod copies or compares an import's data.
     pub(super) fn copies_import(&self) -> bool {
         *self.shared.copies_import.borrow()
+    }
+
+    /// Notes whether this pilot applies the declared entries, if the database has no primary.
+    pub(super) fn follow_mesh(&self, state: &StateDocument) {
+        let sizes = state.members.iter().filter_map(|member| member.report.as_ref()?.overview.desired);
+        let turn = is_applier(state).then(|| declared::Turn { wanted_members: sizes.max().unwrap_or_default() });
+        self.shared.turn.send_if_modified(|known| std::mem::replace(known, turn) != turn);
     }
 
     /// Takes the result of a probe, and adds the tasks' conditions to it.
@@ -140,12 +156,16 @@ impl Shared {
         None
     }
 
-    fn read_spec(&self) -> anyhow::Result<Option<Secrets>> {
+    fn spec_text(&self) -> io::Result<Option<String>> {
         let file = match &self.spec_file {
             Some(path) => if_found(fs::read_to_string(path))?,
             None => None,
         };
-        let Some(text) = file.or_else(|| env::var(ACCESS_VARIABLE).ok()) else { return Ok(None) };
+        Ok(file.or_else(|| env::var(ACCESS_VARIABLE).ok()))
+    }
+
+    fn read_spec(&self) -> anyhow::Result<Option<Secrets>> {
+        let Some(text) = self.spec_text()? else { return Ok(None) };
         let spec: AccessSpec = serde_json::from_str(&text)?;
         Ok(Some(Secrets::new(&self.client, &self.namespace, spec, IfMissing::Fail)?))
     }
@@ -204,6 +224,15 @@ impl Shared {
         };
         failures.extend(withheld);
         Some(failures)
+    }
+
+    /// Returns the pause before the next pass.
+    fn report_pass(&self, failures: &[String], failures_in_a_row: &mut u32) -> Duration {
+        *failures_in_a_row = if failures.is_empty() { 0 } else { *failures_in_a_row + 1 };
+        // One pass may meet a hand-over, or a Secret that the Job has not created yet.
+        let problem = (*failures_in_a_row > 1).then(|| format!("cannot apply {}", failures.join("; ")));
+        self.report(USERS_NOT_APPLIED, problem);
+        if *failures_in_a_row == 1 { READ_FILES_EVERY } else { PASS_EVERY }
     }
 
     fn report(&self, condition: &str, problem: Option<String>) {
@@ -285,15 +314,10 @@ async fn keep_users(shared: Arc<Shared>) {
     let mut member = shared.member.subscribe();
     let mut failures_in_a_row = 0;
     while member.wait_for(|member| member.is_primary).await.is_ok() {
-        if let Some(failures) = shared.apply_users().await {
-            failures_in_a_row = if failures.is_empty() { 0 } else { failures_in_a_row + 1 };
-            // One pass may meet a hand-over, or a Secret that the Job has not created yet.
-            shared.report(
-                USERS_NOT_APPLIED,
-                (failures_in_a_row > 1).then(|| format!("cannot apply {}", failures.join("; "))),
-            );
-        }
-        let pause = if failures_in_a_row == 1 { READ_FILES_EVERY } else { PASS_EVERY };
+        let pause = match shared.apply_users().await {
+            Some(failures) => shared.report_pass(&failures, &mut failures_in_a_row),
+            None => PASS_EVERY,
+        };
         if timeout(pause, member.wait_for(|member| !member.is_primary)).await.is_ok() {
             failures_in_a_row = 0;
             shared.report(USERS_NOT_APPLIED, None);

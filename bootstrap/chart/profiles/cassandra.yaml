@@ -50,6 +50,15 @@ poolsGuide: docs/databases/cassandra/racks.md
 security:
   memory: 2Gi
   hasUsers: false
+  declarations:
+    fields:
+    - users
+    - keyspaces
+    userNames: null
+    databaseNames:
+      pattern: ^[A-Za-z0-9_]{1,48}$
+      rule: be up to 48 letters, digits and underscores
+    defaultDatacenter: datacenter1
   hasExtensions: false
   hasInternodeTls: true
   hasKeyFile: false

@@ -75,6 +75,21 @@ poolsGuide: docs/databases/search/configure.md
 security:
   memory: 2Gi
   hasUsers: false
+  declarations:
+    fields:
+    - users
+    - ingestPipelines
+    - componentTemplates
+    - indexTemplates
+    userNames:
+      pattern: "[A-Za-z0-9][-A-Za-z0-9_.@]*"
+      rule: be letters, digits and `-_.@`, starting with a letter or digit
+    databaseNames:
+      pattern: "[a-z0-9][-a-z0-9_.]*"
+      rule: >-
+        be an index prefix of lower-case letters, digits and `-_.`, starting with a
+        letter or digit
+    defaultDatacenter: null
   hasExtensions: false
   hasInternodeTls: true
   hasKeyFile: false

@@ -21,7 +21,9 @@
 {{/* What the setup Job and the pilots know about generated Secrets and declared users, as JSON. Empty if there are none. */}}
 {{- define "pilotmesh.access" -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
-{{- if or .Values.secure .Values.users .Values.databases (.Values.follow).server -}}
+{{- $declared := dict -}}
+{{- range $field := ($db.security.declarations).fields }}{{ with get $.Values $field }}{{ $_ := set $declared $field . }}{{ end }}{{ end -}}
+{{- if or .Values.secure .Values.users .Values.databases (.Values.follow).server $declared -}}
 {{- $name := include "pilotmesh.name" . -}}
 {{- $logins := .Values.authentication | default dict -}}
 {{- $tls := .Values.tls | default dict -}}
@@ -44,6 +46,11 @@
 {{- $_ := set $access "databases" (.Values.databases | default list) -}}
 {{- $_ := set $access "users" (.Values.users | default list) -}}
 {{- with (.Values.follow).server }}{{ $_ := set $access "follow" (dict "server" .) }}{{ end -}}
+{{- range $field, $entries := $declared }}{{ $_ := set $access $field $entries }}{{ end -}}
+{{- if and .Values.users ($db.security.declarations).defaultDatacenter -}}
+  {{- $_ := set $access "dataCenter" (.Values.dataCenter | default $db.security.declarations.defaultDatacenter) -}}
+  {{- $_ := set $access "members" (int64 .Values.members) -}}
+{{- end -}}
 {{- toRawJson $access -}}
 {{- end -}}
 {{- end -}}
@@ -66,7 +73,11 @@
     {{- fail "follow cannot be removed during the import, because the source would not be cleaned up: run `pilot follow cancel` first" -}}
   {{- end -}}
 {{- end -}}
-{{- range $field, $entries := pick .Values "users" "databases" -}}
+{{- range $field := ($db.security.declarations).fields | default (list "databases" "users") -}}
+  {{- $entries := get $.Values $field | default list -}}
+  {{- if and $entries $db.security.declarations $.Values.authentication (not ($.Values.authentication).superuser) -}}
+    {{- fail (printf "%s must come with `authentication.superuser`, which the pilots apply them with: name your superuser's Secret there" $field) -}}
+  {{- end -}}
   {{- $names := list -}}
   {{- range $number, $entry := $entries -}}
     {{- if has .name $names }}{{ fail (printf "%s.%d.name is %q but must be listed only once: remove one of the two entries" $field $number .name) }}{{ end -}}
@@ -79,6 +90,13 @@
 {{- $taken := list -}}
 {{- range .Values.users }}{{ $taken = append $taken .passwordSecret }}{{ end -}}
 {{- range $number, $user := .Values.users -}}
+  {{- range $field, $names := dict "name" ($db.security.declarations).userNames "database" ($db.security.declarations).databaseNames -}}
+    {{- with $names -}}
+      {{- if not (include "pilotmesh.matches" (list .pattern (get $user $field))) -}}
+        {{- fail (printf "users.%d.%s is %q but must %s: choose another name" $number $field (get $user $field) .rule) -}}
+      {{- end -}}
+    {{- end -}}
+  {{- end -}}
   {{- $secret := include "pilotmesh.userSecret" (list $ $user) -}}
   {{- if or (has $secret $taken) (not (regexMatch `^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$` $secret)) -}}
     {{- fail (printf "users.%d must have a Secret of its own with a valid name: name one in its field `secret`" $number) -}}

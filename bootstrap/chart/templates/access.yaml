@@ -27,7 +27,12 @@ existing cluster the Job is a hook, so that a refusal stops the upgrade before a
 {{- end -}}
 {{- $jobRules = append $jobRules (merge (dict "verbs" (list "create")) $secrets) -}}
 {{- $jobRules = append $jobRules (dict "apiGroups" (list "") "resources" (list "persistentvolumeclaims") "verbs" (list "list")) -}}
-{{- $job := dict "root" . "purpose" "keys" "rules" $jobRules "args" (list "create-secrets" (replace "$" "$$" $json)) -}}
+{{- /* Linux limits an argument to 128 KiB, so it leaves out what no Secret depends on. */ -}}
+{{- $argument := omit $access "members" -}}
+{{- range ((include "pilotmesh.profile" . | fromYaml).security.declarations).fields -}}
+  {{- if ne . "users" }}{{ $argument = omit $argument . }}{{ end -}}
+{{- end -}}
+{{- $job := dict "root" . "purpose" "keys" "rules" $jobRules "args" (list "create-secrets" (replace "$" "$$" (toRawJson $argument))) -}}
 {{- if and .Release.IsUpgrade (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
   {{- /* Helm 3 cannot roll back to an object that the failed revision lacks, and the first revision has these. */ -}}
   {{- if .Values.followMembers }}{{ include "pilotmesh.job" (dict "root" . "purpose" "keys" "rules" list) }}{{ end -}}

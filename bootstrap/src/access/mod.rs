@@ -3,6 +3,7 @@
 pub(crate) mod client;
 pub(crate) mod declared;
 pub(crate) mod follow;
+pub(crate) mod schema;
 pub(crate) mod tls_mode;
 
 use declared::{DeclaredDatabase, DeclaredUser};
@@ -127,6 +128,15 @@ pub struct AccessSpec {
     /// The source of an import.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub follow: Option<follow::Follow>,
+    /// The other declared objects.
+    #[serde(flatten)]
+    pub schema: schema::DeclaredSchema,
+    /// The members' datacenter, if the users' drivers need it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub data_center: Option<String>,
+    /// That datacenter's initial size. The chart's StatefulSet starts with one pod, which must not decide a replication factor.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub members: Option<u32>,
 }
 
 impl AccessSpec {
@@ -182,7 +192,10 @@ impl AccessSpec {
     }
 
     /// The same for a container's argument or variable, in which Kubernetes would expand `$(NAME)`.
+    ///
+    /// Linux limits one to 128 KiB, so it leaves out what no Secret depends on.
     pub(crate) fn to_argument(&self) -> String {
-        self.to_json().replace('$', "$$")
+        let for_secrets = Self { schema: schema::DeclaredSchema::default(), members: None, ..self.clone() };
+        for_secrets.to_json().replace('$', "$$")
     }
 }

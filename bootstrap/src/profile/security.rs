@@ -9,8 +9,11 @@ use serde::Serialize;
 pub struct Security {
     /// The memory limit that `secure` defaults to.
     pub(crate) memory: &'static str,
-    /// Whether the spec has `users` and `databases`.
+    /// Whether the spec has `users` and `databases`, which a primary applies, and `secure` adds a default user.
     pub(crate) has_users: bool,
+    /// What the spec of a database without a primary can declare instead.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) declarations: Option<Declarations>,
     /// Whether a declared database can have extensions.
     pub(crate) has_extensions: bool,
     /// Whether the spec has `tls.internode`. Otherwise it has `tls.mode`.
@@ -29,4 +32,26 @@ pub struct Security {
     /// The database's own client.
     #[serde(skip)]
     pub client: fn(&Session<'_>) -> Result<ClientProgram, UnsupportedSession>,
+}
+
+/// The declared entries of a database without a primary.
+#[derive(Clone, Copy, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Declarations {
+    /// The spec's lists of named entries.
+    pub(crate) fields: &'static [&'static str],
+    /// What a user's `name` must be, if not any text.
+    pub(crate) user_names: Option<NameRule>,
+    /// What its `database` must be.
+    pub(crate) database_names: NameRule,
+    /// The default of `dataCenter`, if the spec has that.
+    pub(crate) default_datacenter: Option<&'static str>,
+}
+
+/// The names that a server takes literally.
+#[derive(Clone, Copy, Serialize)]
+pub(crate) struct NameRule {
+    pub(crate) pattern: &'static str,
+    /// The same in words, after "must".
+    pub(crate) rule: &'static str,
 }

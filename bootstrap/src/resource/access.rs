@@ -14,6 +14,7 @@ use crate::manifest::node::NodeExt;
 use crate::names;
 use crate::pod::PilotParts;
 use crate::profile::rules::matches;
+use crate::profile::security::NameRule;
 use policies::file::Written;
 use schemars::JsonSchema;
 use std::collections::BTreeSet;
@@ -78,7 +79,11 @@ impl Reader {
         }
     }
 
-    fn named_entries<T>(&mut self, list: &Found<'_>, read: fn(&mut Self, &Found<'_>) -> Option<T>) -> Vec<T> {
+    pub(crate) fn named_entries<T>(
+        &mut self,
+        list: &Found<'_>,
+        read: fn(&mut Self, &Found<'_>) -> Option<T>,
+    ) -> Vec<T> {
         if !matches!(&list.node.value, Written::List(items) if items.len() <= MOST_ENTRIES) {
             let remedy = "start each entry with a dash, and create further ones in the database itself";
             self.beyond(list, &format!("be a list of at most {MOST_ENTRIES} entries"), remedy);
@@ -98,6 +103,14 @@ impl Reader {
         self.text_like(&found, |text| matches(NAME, text), "have at most 64 characters", "shorten it")
     }
 
+    fn check_name(&mut self, section: &Section<'_>, field: &str, names: Option<NameRule>) {
+        if let (Some(found), Some(names)) = (section.get(field), names)
+            && found.node.scalar().is_some_and(|text| !matches(names.pattern, &text))
+        {
+            self.beyond(&found, names.rule, "choose another name");
+        }
+    }
+
     fn declared_database(&mut self, found: &Found<'_>) -> Option<DeclaredDatabase> {
         let fields: &[&str] = if self.profile.security.has_extensions { &["name", "extensions"] } else { &["name"] };
         let section = self.section(found, fields)?;
@@ -111,6 +124,10 @@ impl Reader {
             [("owner", AccessLevel::Owner), ("readWrite", AccessLevel::ReadWrite), ("readOnly", AccessLevel::ReadOnly)];
         let name = self.object_name(&section, "name");
         let database = self.object_name(&section, "database");
+        if let Some(declarations) = self.profile.security.declarations {
+            self.check_name(&section, "name", declarations.user_names);
+            self.check_name(&section, "database", Some(declarations.database_names));
+        }
         let access = self.needed(&section, "access", "choose owner, readWrite or readOnly");
         Some(DeclaredUser {
             secret: section.get("secret").and_then(|found| self.name_of_secret(&found)),
@@ -142,7 +159,8 @@ pub(super) fn spec_of(cluster: &Cluster, parts: &PilotParts) -> Option<AccessSpe
     let databases = features.clients.databases.clone().unwrap_or_default();
     let users = features.clients.users.clone().unwrap_or_default();
     let follow = features.clients.import();
-    if !is_secure && databases.is_empty() && users.is_empty() && follow.is_none() {
+    let schema = features.schema.clone();
+    if !is_secure && databases.is_empty() && users.is_empty() && follow.is_none() && schema.objects().is_empty() {
         return None;
     }
     let mut mounted = parts.mounted_secrets();
@@ -150,6 +168,8 @@ pub(super) fn spec_of(cluster: &Cluster, parts: &PilotParts) -> Option<AccessSpe
     let mut services = vec![name.clone()];
     services.extend(cluster.profile.has_primary.then(|| names::read_service(name)));
     services.extend(features.pooler.is_some().then(|| pooler_name(name)));
+    let declarations = cluster.profile.security.declarations.filter(|_| !users.is_empty());
+    let default_datacenter = declarations.and_then(|declarations| declarations.default_datacenter);
     Some(AccessSpec {
         database: cluster.profile.name.to_owned(),
         cluster: name.clone(),
@@ -164,5 +184,8 @@ pub(super) fn spec_of(cluster: &Cluster, parts: &PilotParts) -> Option<AccessSpe
         databases,
         users,
         follow,
+        schema,
+        data_center: default_datacenter.map(|default| parts.data_center.as_deref().unwrap_or(default).to_owned()),
+        members: default_datacenter.map(|_| cluster.spec.members),
     })
 }

@@ -5,6 +5,7 @@ use super::pooler::Pooler;
 use super::reader::{Found, Reader, Section};
 use super::transition::Transition;
 use crate::access::Certificates;
+use crate::access::schema::DeclaredSchema;
 use crate::backup::{Backup, BackupSection, Problem, RestoreFrom, RestoreSection, WriteOptions, source, time_problem};
 use crate::manifest::Map;
 use crate::profile::rules::matches;
@@ -54,6 +55,9 @@ pub struct Features {
     /// The same holds for this one.
     #[schemars(skip)]
     pub(crate) pooler: Option<Pooler>,
+    /// The declared objects, which each family reads itself.
+    #[schemars(skip)]
+    pub(crate) schema: DeclaredSchema,
     /// The fields `tls.mode` and `authentication.optional`.
     #[schemars(skip)]
     pub(crate) transition: Transition,
@@ -156,6 +160,7 @@ impl Reader {
             certificates: self.certificates(spec),
             clients: self.client_fields(spec, backup.as_ref()),
             pooler: Pooler::read(self, spec),
+            schema: DeclaredSchema::default(),
             transition: Transition::read(self, spec),
             backup,
             restore_source,

@@ -23,6 +23,7 @@ mod backup;
 mod cautions;
 mod checks;
 mod customize;
+mod declared;
 mod deployment;
 mod etcd;
 mod manual;

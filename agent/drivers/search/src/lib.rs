@@ -8,9 +8,11 @@ mod backup;
 mod calls;
 mod client;
 mod cluster;
+mod cluster_filters;
 mod cluster_settings;
 mod commits;
 mod container;
+mod declared;
 mod entry;
 mod explain;
 mod figures;
@@ -18,6 +20,7 @@ mod files;
 mod filters;
 mod history;
 mod launch;
+mod load;
 mod password;
 mod placement;
 mod probe;
@@ -27,6 +30,7 @@ mod routing;
 mod security;
 mod settings;
 mod subject;
+mod top;
 mod volume;
 mod watermark;
 
@@ -39,7 +43,7 @@ use bootstrap::pod::SUPERUSER_AT;
 use client::{ApiError, Client};
 use cluster::Reader;
 use driver_core::backup::BackupSettings;
-use driver_core::internal::accounts::PasswordDriver;
+use driver_core::internal::accounts::{PasswordDriver, UsersDriver};
 use driver_core::internal::{HealthDriver, VolumeReading};
 use driver_core::{
     AdminDriver, AdminError, BackupDriver, BoxFuture, Driver, Figure, JobContext, Look, MovedAside, RenderError,
@@ -87,6 +91,7 @@ pub struct Search {
     overrides: settings::Flat,
     prober: tokio::sync::Mutex<Option<Prober>>,
     commits: tokio::sync::Mutex<Option<commits::Commits>>,
+    declared: tokio::sync::Mutex<Option<declared::Session>>,
     /// The volume's usage, and whether it records a granted decommission.
     on_volume: tokio::sync::Mutex<VolumeReading<(Option<Disk>, bool)>>,
     shared: Arc<Mutex<Shared>>,
@@ -128,8 +133,20 @@ impl Search {
     /// With every error in the settings, one per line.
     pub fn new(product: Product, member: Member, settings: Settings) -> Result<Self, String> {
         let overrides = settings.validate(member.adopted)?;
-        let (prober, commits, on_volume, shared, called) = Default::default();
-        Ok(Self { product, member, settings, backups: None, overrides, prober, commits, on_volume, shared, called })
+        let (prober, commits, declared, on_volume, shared, called) = Default::default();
+        Ok(Self {
+            product,
+            member,
+            settings,
+            backups: None,
+            overrides,
+            prober,
+            commits,
+            declared,
+            on_volume,
+            shared,
+            called,
+        })
     }
 
     /// Adds backups, if there are settings for them.
@@ -165,6 +182,7 @@ impl Search {
         report.roles.clone_from(&self.member.roles);
         report.awaits_data_node = contact == Contact::SecurityPending && !holds_data(&report.roles);
         shared.figures = figures::of(report);
+        shared.figures.extend_from_slice(prober.figures());
         shared.has_only_copy = prober.has_only_copy();
         shared.is_in_cluster = contact == Contact::InCluster;
         shared.has_lost_manager = contact == Contact::NoManager && state.phase == DatabasePhase::Serving;
@@ -322,7 +340,15 @@ impl Driver for Search {
         self.command("seeds", &self.launch(context)?)
     }
 
+    fn users(&self) -> Option<&dyn UsersDriver> {
+        Some(self)
+    }
+
     fn passwords(&self) -> Option<&dyn PasswordDriver> {
+        Some(self)
+    }
+
+    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
         Some(self)
     }
 

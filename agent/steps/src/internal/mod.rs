@@ -1,5 +1,6 @@
 //! Items that only pilotmesh's own crates use. **Unstable:** any release may change them.
 
+pub mod declared;
 pub mod health;
 pub mod import;
 pub mod membership;

@@ -6,6 +6,7 @@ use crate::profile::security::Security;
 pub(super) const SECURITY: Security = Security {
     memory: "2Gi",
     has_users: false,
+    declarations: Some(super::declared::DECLARATIONS),
     has_extensions: false,
     has_internode_tls: true,
     has_key_file: false,

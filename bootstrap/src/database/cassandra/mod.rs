@@ -3,6 +3,7 @@
 mod adoption;
 mod client;
 mod configuration;
+mod declared;
 mod inject;
 mod layout;
 mod racks;

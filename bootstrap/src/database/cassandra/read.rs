@@ -1,6 +1,6 @@
 //! Parsing and validation of a `CassandraCluster`.
 
-use super::{Authentication, CassandraCluster, OWNED, PROFILE, Racks, Spec, Spread, racks, ring, tls};
+use super::{Authentication, CassandraCluster, OWNED, PROFILE, Racks, Spec, Spread, declared, racks, ring, tls};
 use crate::database::input::Input;
 use crate::manifest::Map;
 use crate::resource::features;
@@ -50,7 +50,7 @@ fn read_spec(reader: &mut Reader, found: &Found<'_>, name: &str) -> Option<Spec>
         "network",
         "pod",
     ];
-    let s = reader.section(found, &[&NAMES, features::FIELDS].concat())?;
+    let s = reader.section(found, &[&NAMES, declared::DECLARATIONS.fields, features::FIELDS].concat())?;
     let members = reader.needed(&s, "members", "add the line \"members: 3\"");
     let members = members.and_then(|found| reader.count(&found, 1, 1000));
     let version = s.get("version").map(|found| {
@@ -94,6 +94,7 @@ fn read_spec(reader: &mut Reader, found: &Found<'_>, name: &str) -> Option<Spec>
     let racks = s.get("racks").map(|found| racks::read(reader, &found, name, members));
     racks::check_placement(reader, &s, spread.flatten(), pod.as_ref().and_then(Option::as_ref));
     let mut features = reader.features(&s);
+    features.schema = declared::read(reader, &s);
     features.ring = ring::read::section(reader, found);
     Some(Spec {
         features,

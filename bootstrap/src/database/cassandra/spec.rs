@@ -78,7 +78,7 @@ pub struct Spec {
     /// Scheduling of the members' pods, and additions to them.
     pub pod: Option<Pod>,
     /// The optional fields that every database has, and `ring`.
-    #[schemars(flatten, with = "super::ring::schema::FeaturesSection")]
+    #[schemars(flatten, with = "super::declared::DeclaredFields")]
     pub features: Features,
 }
 

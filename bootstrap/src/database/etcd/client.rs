@@ -7,6 +7,7 @@ use crate::profile::security::Security;
 pub(super) const SECURITY: Security = Security {
     memory: "1Gi",
     has_users: false,
+    declarations: None,
     has_extensions: false,
     has_internode_tls: true,
     has_key_file: false,

@@ -7,6 +7,7 @@ use crate::profile::security::Security;
 pub(super) const SECURITY: Security = Security {
     memory: "2Gi",
     has_users: true,
+    declarations: None,
     has_extensions: false,
     has_internode_tls: false,
     has_key_file: false,

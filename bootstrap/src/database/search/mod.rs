@@ -3,6 +3,7 @@
 mod adoption;
 mod check;
 mod client;
+mod declared;
 mod discovery;
 mod inject;
 mod pools;

@@ -1,7 +1,7 @@
 //! Parsing, validation and schemas of an `OpenSearchCluster` or `ElasticsearchCluster`.
 
 use super::spec::{SearchCluster, Spec, Spread};
-use super::{Product, check, pools, rules, security, settings, status};
+use super::{Product, check, declared, pools, rules, security, settings, status};
 use crate::names::is_label;
 use crate::profile::Profile;
 use crate::resource::Resource;
@@ -111,7 +111,7 @@ impl Product {
     }
 
     fn read_spec(&self, reader: &mut Reader, found: &Found<'_>, cluster: &str) -> Option<Spec> {
-        let s = reader.section(found, &[FIELDS, features::FIELDS].concat())?;
+        let s = reader.section(found, &[FIELDS, declared::DECLARATIONS.fields, features::FIELDS].concat())?;
         let pools = s.get("pools").map(|found| self.read_pools(reader, &found, &s, cluster));
         let listed = pools.as_ref().and_then(Option::as_deref);
         let members = pools.is_none().then(|| {
@@ -145,8 +145,10 @@ impl Product {
         let network = s.get("network").map(|found| reader.network(&found));
         let pod = s.get("pod").map(|found| reader.pod(&found));
         pools::check_conflicts(reader, &s, listed.unwrap_or_default(), pod.as_ref().and_then(Option::as_ref));
+        let mut features = reader.features(&s);
+        features.schema = declared::read(reader, &s);
         Some(Spec {
-            features: reader.features(&s),
+            features,
             members: all(members)?,
             pools: all(pools)?,
             version: all(version)?,

@@ -86,7 +86,7 @@ pub(super) struct Spec {
     /// Scheduling of the members' pods, and additions to them.
     pub(super) pod: Option<Pod>,
     /// The optional fields that every database has.
-    #[schemars(flatten)]
+    #[schemars(flatten, with = "super::declared::FeaturesSection")]
     pub(super) features: Features,
 }
 

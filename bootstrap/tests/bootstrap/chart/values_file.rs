@@ -113,7 +113,7 @@ fn misplaced_field_is_told_where_it_belongs() {
 #[test]
 fn forgotten_database_is_pointed_out() {
     assert_warnings("secure: true\npilot: {image: p}", &["`database` is not set, so this is"], &[]);
-    let errors = check("users: []\nsecure: true\npilot: {image: p}").unwrap_err();
+    let errors = check("databases: []\nsecure: true\npilot: {image: p}").unwrap_err();
     assert!(errors.contains("only for MongoDB, MySQL, PostgreSQL. Set `database`"), "{errors}");
 }
 

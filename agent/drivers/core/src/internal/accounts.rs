@@ -2,7 +2,8 @@
 
 use crate::BoxFuture;
 use crate::credentials::Credentials;
-use bootstrap::internal::AccessLevel;
+use bootstrap::internal::{AccessLevel, DeclaredSchema, SchemaObject};
+use protocol::record::ClusterRecord;
 use serde::{Deserialize, Serialize};
 use std::error::Error;
 use std::net::IpAddr;
@@ -50,14 +51,27 @@ pub enum Refusal {
     Unsupported,
 }
 
-/// Creates what the spec declares. The pilot calls it on the primary, twice a minute, so a call that finds nothing to do must
-/// write nothing. No call drops anything.
+/// Creates what the spec declares. One pilot calls it twice a minute, on the primary if there is one, so a call that finds
+/// nothing to do must write nothing. No call drops anything.
 pub trait UsersDriver: Send + Sync {
     /// Creates a database if it is missing.
     fn create_database<'a>(&'a self, name: &'a str) -> AccountCall<'a>;
 
     /// Creates an extension if it is missing.
     fn create_extension<'a>(&'a self, _database: &'a str, _extension: &'a str) -> AccountCall<'a> {
+        Box::pin(async { Err(Refusal::Unsupported.into()) })
+    }
+
+    /// Gives every pilot of a database without a primary the declared objects, at its start and after each change.
+    fn declare(&self, _schema: &DeclaredSchema) {}
+
+    /// Creates or updates an object of such a database. It is not called during a restore.
+    fn apply_object<'a>(
+        &'a self,
+        _address: IpAddr,
+        _record: &'a ClusterRecord,
+        _object: SchemaObject<'a>,
+    ) -> AccountCall<'a> {
         Box::pin(async { Err(Refusal::Unsupported.into()) })
     }
 

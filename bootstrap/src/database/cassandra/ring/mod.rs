@@ -9,7 +9,7 @@ use crate::manifest::Map;
 use crate::ring::Ring;
 
 /// The datacenter of a cluster that pilots initialize, if it names none.
-const DEFAULT_DATACENTER: &str = "datacenter1";
+pub(super) const DEFAULT_DATACENTER: &str = "datacenter1";
 
 /// The `ring` section of the driver's settings.
 pub(super) fn driver_section(ring: &Ring) -> Map {

@@ -1,0 +1,54 @@
+//! Declared users, templates and pipelines, which one pilot applies as the superuser.
+
+mod roles;
+mod session;
+mod users;
+
+pub(crate) use session::Session;
+
+use crate::Search;
+use crate::client::Endpoint;
+use bootstrap::internal::{JsonKind, SchemaObject};
+use driver_core::credentials::Credentials;
+use driver_core::internal::accounts::{AccountCall, Grant, Refusal, UsersDriver, refuse_own_account};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use protocol::record::ClusterRecord;
+use std::net::IpAddr;
+use tokio::sync::{MappedMutexGuard, MutexGuard};
+
+impl UsersDriver for Search {
+    /// A database is a prefix of index names, so there is nothing to create.
+    fn create_database<'a>(&'a self, name: &'a str) -> AccountCall<'a> {
+        Box::pin(async move { if roles::is_own_prefix(name) { Ok(()) } else { Err(Refusal::Name.into()) } })
+    }
+
+    fn apply_user<'a>(&'a self, address: IpAddr, user: &'a Credentials, grant: &'a Grant) -> AccountCall<'a> {
+        Box::pin(async move {
+            let own = [self.settings.credentials.as_deref(), self.settings.superuser.as_deref()];
+            refuse_own_account(&user.username, &own)?;
+            let mut session = self.declaring_session(address).await;
+            users::apply(self.product, &mut session, &self.endpoint(address), user, grant).await
+        })
+    }
+
+    fn apply_object<'a>(&'a self, address: IpAddr, _: &'a ClusterRecord, object: SchemaObject<'a>) -> AccountCall<'a> {
+        Box::pin(async move {
+            let (api, entry) = match object {
+                SchemaObject::Json(JsonKind::IngestPipeline, entry) => ("_ingest/pipeline", entry),
+                SchemaObject::Json(JsonKind::ComponentTemplate, entry) => ("_component_template", entry),
+                SchemaObject::Json(JsonKind::IndexTemplate, entry) => ("_index_template", entry),
+                SchemaObject::UserDatabase { .. } => return Ok(()),
+                SchemaObject::Keyspace(_) => return Err(Refusal::Unsupported.into()),
+            };
+            let path = format!("/{api}/{}", utf8_percent_encode(&entry.name, NON_ALPHANUMERIC));
+            Ok(self.declaring_session(address).await.keep(&path, &entry.body).await?)
+        })
+    }
+}
+
+impl Search {
+    async fn declaring_session(&self, address: IpAddr) -> MappedMutexGuard<'_, Session> {
+        let superuser = Endpoint { credentials: self.settings.superuser.clone(), ..self.endpoint(address) };
+        MutexGuard::map(self.declared.lock().await, |session| session.get_or_insert_with(|| Session::new(superuser)))
+    }
+}

@@ -1,0 +1,87 @@
+//! The role that gives a declared user its access.
+
+use crate::Product;
+use bootstrap::internal::AccessLevel;
+use driver_core::internal::accounts::Grant;
+use serde_json::{Value, json};
+
+/// The servers' own indices that have no leading dot. They record the requests of all users.
+const SERVER_PREFIXES: [&str; 3] = ["security-auditlog-", "top_queries-", "ilm-history-"];
+/// Clients and frameworks request these when they connect, and in their health checks.
+const CONNECT: [&str; 2] = ["cluster:monitor/main", "cluster:monitor/health"];
+const REFRESH: &str = "indices:admin/refresh*";
+
+/// Whether the name means only itself in a role, and covers none of the server's indices.
+pub(super) fn is_own_prefix(name: &str) -> bool {
+    let prefix = format!("{name}-");
+    is_literal(name) && !SERVER_PREFIXES.iter().any(|own| own.starts_with(&prefix) || prefix.starts_with(own))
+}
+
+/// Whether the servers find no pattern or variable in the name, and a URL can have it as it is.
+pub(super) fn is_literal(name: &str) -> bool {
+    name.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && name.chars().all(|character| character.is_ascii_alphanumeric() || "-_.@".contains(character))
+}
+
+pub(super) fn body(product: Product, grant: &Grant) -> Value {
+    let indices = [grant.database.clone(), format!("{}-*", grant.database)];
+    match product {
+        Product::OpenSearch => opensearch(&indices, grant.access),
+        Product::Elasticsearch => elasticsearch(&indices, grant.access),
+    }
+}
+
+fn elasticsearch(indices: &[String], access: AccessLevel) -> Value {
+    let privileges: &[&str] = match access {
+        AccessLevel::Owner => &["all"],
+        AccessLevel::ReadWrite => &["read", "view_index_metadata", "write", "auto_configure", REFRESH],
+        AccessLevel::ReadOnly => &["read", "view_index_metadata"],
+    };
+    json!({ "cluster": CONNECT, "indices": [{ "names": indices, "privileges": privileges }] })
+}
+
+fn opensearch(indices: &[String], access: AccessLevel) -> Value {
+    // A request with several parts needs a cluster permission. Each part is then checked against its index.
+    let mut cluster = CONNECT.to_vec();
+    cluster.extend([
+        "indices:data/read/mget",
+        "indices:data/read/msearch*",
+        "indices:data/read/mtv",
+        "indices:data/read/scroll*",
+    ]);
+    if access != AccessLevel::ReadOnly {
+        cluster.extend(["indices:data/write/bulk", "indices:data/write/reindex"]);
+    }
+    let mut actions = vec![
+        "read",
+        "indices:admin/get",
+        "indices:admin/aliases/get",
+        "indices:admin/mappings/get",
+        "indices:admin/data_stream/get",
+        "indices:admin/validate/query*",
+        "indices:monitor/settings/get",
+    ];
+    match access {
+        AccessLevel::Owner => actions = vec!["indices_all"],
+        // The plugin has no separate permission for the index that a first write creates.
+        AccessLevel::ReadWrite => actions.extend(["write", "indices:admin/create", REFRESH]),
+        AccessLevel::ReadOnly => {}
+    }
+    json!({
+        "cluster_permissions": cluster,
+        "index_permissions": [{ "index_patterns": indices, "allowed_actions": actions }],
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn prefix_that_reaches_other_indices_is_refused() {
+        for name in ["", "*", "a?", "/.+/", "${user.name}", ".security", "security", "security-auditlog-2030.01.01"] {
+            assert!(!is_own_prefix(name), "{name}");
+        }
+        assert!(is_own_prefix("security-events"));
+    }
+}

@@ -1,0 +1,121 @@
+//! A declared user in the server's security index. It has a role of its own, which also marks it as declared.
+
+use super::{Session, roles};
+use crate::Product;
+use crate::client::{ApiError, Client, Endpoint};
+use driver_core::credentials::Credentials;
+use driver_core::internal::accounts::{AccountError, Grant, Refusal};
+use serde_json::{Value, json};
+
+/// What the two security APIs call the same things.
+struct Api {
+    users: &'static str,
+    roles: &'static str,
+    /// Lists the `roles` of the caller, including mapped ones.
+    caller: &'static str,
+    superuser_role: &'static str,
+    /// A user's field with its roles.
+    roles_field: &'static str,
+    /// Its other fields, which an update would otherwise reset.
+    kept_fields: &'static [&'static str],
+    /// Points to the flag of a built-in user.
+    reserved: &'static str,
+}
+
+const OPENSEARCH: Api = Api {
+    users: "/_plugins/_security/api/internalusers",
+    roles: "/_plugins/_security/api/roles",
+    caller: "/_plugins/_security/authinfo",
+    superuser_role: "all_access",
+    roles_field: "opendistro_security_roles",
+    kept_fields: &["backend_roles", "attributes", "description"],
+    reserved: "/reserved",
+};
+
+const ELASTICSEARCH: Api = Api {
+    users: "/_security/user",
+    roles: "/_security/role",
+    caller: "/_security/_authenticate",
+    superuser_role: "superuser",
+    roles_field: "roles",
+    kept_fields: &["full_name", "email", "metadata"],
+    reserved: "/metadata/_reserved",
+};
+
+#[derive(Debug, thiserror::Error)]
+enum LoginError {
+    #[error("it is disabled in the server: enable it, or remove the entry")]
+    Disabled,
+    #[error("the server has stored it, but refuses its login: enable password logins for the server's internal users")]
+    Refused,
+}
+
+pub(super) async fn apply(
+    product: Product,
+    session: &mut Session,
+    endpoint: &Endpoint,
+    user: &Credentials,
+    grant: &Grant,
+) -> Result<(), AccountError> {
+    let api = match product {
+        Product::OpenSearch => &OPENSEARCH,
+        Product::Elasticsearch => &ELASTICSEARCH,
+    };
+    let name = &user.username;
+    if !roles::is_literal(name) {
+        return Err(Refusal::Name.into());
+    }
+    let path = format!("{}/{name}", api.users);
+    let answer = session.find(&path).await?;
+    let found = &answer[name];
+    if found.pointer(api.reserved) == Some(&Value::Bool(true)) {
+        return Err(Refusal::Name.into());
+    }
+    if found["enabled"] == false {
+        return Err(LoginError::Disabled.into());
+    }
+    let role = format!("pilotmesh-user-{name}");
+    let is_declared = contains(&found[api.roles_field], &role);
+    let has_password = !found.is_null() && logs_in(api, endpoint, user).await?;
+    if !found.is_null() && !is_declared && !has_password {
+        return Err(Refusal::Taken.into());
+    }
+    session.keep(&format!("{}/{role}", api.roles), &roles::body(product, grant)).await?;
+    if is_declared && has_password {
+        return Ok(());
+    }
+    let mut body = with_role(api, found, &role);
+    if !has_password {
+        body["password"] = json!(user.password);
+    }
+    session.put(&path, &body).await?;
+    if logs_in(api, endpoint, user).await? { Ok(()) } else { Err(LoginError::Refused.into()) }
+}
+
+/// A superuser is an error.
+async fn logs_in(api: &Api, endpoint: &Endpoint, user: &Credentials) -> Result<bool, AccountError> {
+    match Client::with_login(endpoint.clone(), user).get::<Value>(api.caller).await {
+        Ok(caller) if contains(&caller["roles"], api.superuser_role) => Err(Refusal::Superuser.into()),
+        Ok(_) => Ok(true),
+        Err(ApiError::Denied(_)) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// The body that gives a user this role, and keeps all that an administrator has given it.
+fn with_role(api: &Api, found: &Value, role: &str) -> Value {
+    let mut roles = found[api.roles_field].as_array().cloned().unwrap_or_default();
+    roles.retain(|other| other != role);
+    roles.push(json!(role));
+    let mut body = json!({ (api.roles_field): roles });
+    for &field in api.kept_fields {
+        if !found[field].is_null() {
+            body[field] = found[field].clone();
+        }
+    }
+    body
+}
+
+fn contains(list: &Value, item: &str) -> bool {
+    list.as_array().is_some_and(|items| items.iter().any(|own| own == item))
+}

@@ -1,0 +1,98 @@
+//! The background tasks that apply the declared entries of a database without a primary.
+
+use super::{PASS_EVERY, READ_FILES_EVERY, Shared};
+use crate::access::schema;
+use bootstrap::internal::AccessSpec;
+use driver_core::internal::accounts::UsersDriver;
+use k8s_openapi::api::core::v1::ConfigMap;
+use policies::internal::{Running, USERS_NOT_APPLIED};
+use protocol::internal::entry;
+use protocol::record::ClusterRecord;
+use std::sync::Arc;
+use steps::internal::declared::Scope;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+/// This pilot's turn to apply the entries.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Turn {
+    pub(super) wanted_members: u32,
+}
+
+pub(super) async fn keep_declared(shared: Arc<Shared>) {
+    let Some(driver) = shared.driver.users() else { return };
+    let (edited, edits) = watch::channel(());
+    tokio::join!(follow_file(&shared, driver, edited), take_turns(&shared, driver, edits));
+}
+
+/// Templates can be large, so the file is parsed only after a change. The passes report one that is unreadable.
+async fn follow_file(shared: &Shared, driver: &dyn UsersDriver, edited: watch::Sender<()>) {
+    let mut known = None;
+    loop {
+        if let Ok(text) = shared.spec_text()
+            && known.as_ref() != Some(&text)
+        {
+            if let Ok(spec) = serde_json::from_str::<AccessSpec>(text.as_deref().unwrap_or("{}")) {
+                driver.declare(&spec.schema);
+            }
+            known = Some(text);
+            edited.send_replace(());
+        }
+        sleep(READ_FILES_EVERY).await;
+    }
+}
+
+async fn take_turns(shared: &Shared, driver: &dyn UsersDriver, mut edits: watch::Receiver<()>) {
+    let mut turn = shared.turn.subscribe();
+    while turn.wait_for(Option::is_some).await.is_ok() {
+        let ended = async { turn.wait_for(Option::is_none).await.is_ok() };
+        tokio::select! {
+            () = repeat_passes(shared, driver, &mut edits) => {}
+            _ = ended => shared.report(USERS_NOT_APPLIED, None),
+        }
+    }
+}
+
+async fn repeat_passes(shared: &Shared, driver: &dyn UsersDriver, edits: &mut watch::Receiver<()>) {
+    let mut failures_in_a_row = 0;
+    loop {
+        edits.mark_unchanged();
+        let pause = match pass(shared, driver).await {
+            Some(failures) => shared.report_pass(&failures, &mut failures_in_a_row),
+            None => READ_FILES_EVERY,
+        };
+        // An edit only brings the next pass forward.
+        let _ = timeout(pause, edits.changed()).await;
+    }
+}
+
+/// Describes the entries that have failed. `None` if none could be tried.
+async fn pass(shared: &Shared, driver: &dyn UsersDriver) -> Option<Vec<String>> {
+    let spec = shared.secrets(USERS_NOT_APPLIED)?.spec;
+    if spec.users.is_empty() && spec.schema.objects().is_empty() {
+        return Some(Vec::new());
+    }
+    let record = match cluster_state(shared, &spec.cluster).await {
+        Ok(record) if record.is_formed() => record,
+        Ok(_) => return None,
+        Err(error) => return Some(vec![format!("any entry, because the cluster state is unreadable: {error}")]),
+    };
+    let turn = (*shared.turn.borrow())?;
+    let mut failures = match Scope::beside(&Running::of(&record)) {
+        Scope::Nothing => return None,
+        Scope::Users => Vec::new(),
+        // Before the users, whose first write must find its template.
+        Scope::Everything => schema::apply_all(&spec, driver, shared.address, &record, turn.wanted_members).await,
+    };
+    failures.extend(shared.apply_users().await?);
+    Some(failures)
+}
+
+async fn cluster_state(shared: &Shared, cluster: &str) -> anyhow::Result<ClusterRecord> {
+    let maps = kube::Api::<ConfigMap>::namespaced(shared.client.clone(), &shared.namespace);
+    let map = timeout(PASS_EVERY, maps.get(&bootstrap::names::record(cluster))).await??;
+    let text = map.data.unwrap_or_default().remove("record").unwrap_or_default();
+    let record: ClusterRecord = serde_json::from_str(&text)?;
+    entry::check(&record)?;
+    Ok(record)
+}
