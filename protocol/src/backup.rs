@@ -172,7 +172,7 @@ pub struct Summary {
     pub added_bytes: u64,
     /// When it last passed a verification, in Unix seconds.
     pub verified: Option<u64>,
-    /// True if its last verification could not read it.
+    /// True if it is damaged or partial, and so does not count as protection.
     pub damaged: bool,
 }
 

@@ -2,23 +2,26 @@
 
 use super::member::ThroughLauncher;
 use super::restore_pin;
-use crate::backup::{Meter, Result};
+use crate::backup::{Meter, Repository, Result};
 use crate::caught::caught;
 use crate::driver::{Driver, JobContext};
 use crate::event::Event;
 use crate::pulse;
 use driver_core::BackupDriver;
-use driver_core::internal::backup::{format_1_meter, use_scratch_directory};
+use driver_core::internal::backup::{format_1_meter, read_all_files, use_scratch_directory};
+use driver_core::internal::restore_source::storage_for;
 use driver_core::internal::standby::take_copy;
 use futures_util::future::LocalBoxFuture;
 use protocol::archive::target_time;
 use protocol::backup::{Action, Failure, Step, Summary, Work};
 use protocol::id::{OperationId, PilotName};
+use protocol::internal::backup_scope::Scope;
 use protocol::internal::drill;
+use protocol::internal::findings::NO_EARLIER_BACKUP;
 use protocol::internal::restore_target::is_to_latest;
 use protocol::internal::task::TaskKind;
 use protocol::report::Report;
-use protocol::restore::{RestoreStep, describe_step, task_name};
+use protocol::restore::{RestoreStep, describe_step, task_name, with_notes};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -93,18 +96,22 @@ impl Worker {
             take_copy(standby, driver.settings(), task_name(&run.task.id)).await?;
         }
         use_scratch_directory(&driver.settings().workspace);
-        let meter = if self.may_write_format_2 { Meter::new(run.bandwidth) } else { format_1_meter(run.bandwidth) };
+        let mut meter = if self.may_write_format_2 { Meter::new(run.bandwidth) } else { format_1_meter(run.bandwidth) };
+        if Scope::of(&run.task.work).fresh {
+            read_all_files(&mut meter);
+        }
         // If the queue is full, the next report replaces this one.
         let report = |done, total| drop(self.events.try_send(Event::Backup(BackupReply::Progress(done, total))));
+        let profile = bootstrap::database::named(self.driver.name());
+        let backs_up_itself = profile.is_none_or(|profile| profile.backs_up_itself);
         let step: LocalBoxFuture<'_, _> = match kind {
+            TaskKind::Backup if run.task.step == Step::Upload && !backs_up_itself => {
+                Box::pin(upload_step(driver, run, context, &meter))
+            }
             TaskKind::Backup | TaskKind::Verification | TaskKind::Deletion => driver.run(run, context, &meter),
             TaskKind::Drill { queries } => Box::pin(drill_step(driver, run, queries, context, &meter)),
             TaskKind::Restore | TaskKind::Replace | TaskKind::Promotion { .. } => match RestoreStep::of(&run.task) {
-                Some(RestoreStep::Pin) => {
-                    let profile = bootstrap::database::named(self.driver.name());
-                    let backs_up_itself = profile.is_none_or(|profile| profile.backs_up_itself);
-                    Box::pin(restore_pin::pin(driver, backs_up_itself, run, context, &meter))
-                }
+                Some(RestoreStep::Pin) => Box::pin(restore_pin::pin(driver, backs_up_itself, run, context, &meter)),
                 Some(step) => driver.restore(step, run, context, &meter),
                 None => return Err(unknown("the restore's step")),
             },
@@ -116,6 +123,20 @@ impl Worker {
 
 fn unknown(what: &str) -> Failure {
     Failure::permanent(format!("this pilot does not know {what}: upgrade the pilot image"))
+}
+
+/// An upload into an emptied destination succeeds, so nothing else would show that the earlier backups are gone.
+async fn upload_step(
+    driver: &dyn BackupDriver,
+    run: &StepRun,
+    context: JobContext<'_>,
+    meter: &Meter,
+) -> Result<Summary> {
+    let settings = driver.settings();
+    let home = format!("{}/{}", settings.cluster, run.task.cluster);
+    let is_first = Repository::open(storage_for(settings, &run.task.work))?.list(&home).await?.is_empty();
+    let result = driver.run(run, context, meter).await?;
+    Ok(with_notes(result, is_first.then(|| NO_EARLIER_BACKUP.to_owned())))
 }
 
 /// The driver sees a task about the whole backup, and gets the queries beside it.

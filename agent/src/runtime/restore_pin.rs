@@ -12,6 +12,7 @@ use outdated::{later_cluster_note, other_site_note};
 use policies::job::backup::time;
 use protocol::archive::target_time;
 use protocol::backup::{Failure, LATEST, Summary};
+use protocol::internal::findings;
 use protocol::internal::protection::is_first_backup;
 use protocol::internal::restore_target::{LEFT_OUT, is_to_latest, pinned_until, set_target};
 use protocol::restore::{self, RestoreStep, Source, pinned, with_notes};
@@ -47,6 +48,15 @@ pub(super) async fn pin(
     }
     let mut result = driver.restore(RestoreStep::Pin, &run, context, meter).await?;
     let (name, id) = restore::pin(&result);
+    // An earlier backup lacks the later writes, so only the user can choose.
+    if requested.backup == LATEST
+        && let Some(missing) = restore::notes(&result).find_map(findings::missing)
+    {
+        return Err(Failure::permanent(format!(
+            "the newest backup, {name}, is partial: name it to restore what it has, or name an earlier one from `pilot \
+             backup list`. Note that {missing}"
+        )));
+    }
     if requested.backup == LATEST && is_first_backup(name) {
         notes.push(first_backup_note(name, replays)?);
     }

@@ -5,6 +5,7 @@
 
 pub mod automation;
 mod backup;
+pub(crate) mod backup_exclusions;
 mod exclusions;
 pub mod fault;
 pub mod file;

@@ -43,6 +43,7 @@ pub(super) const KEEP_OLD_DATA_FOR: Setting = Setting {
 pub(crate) struct ProtectionPolicy {
     drill_schedule: Option<Cron>,
     pub(super) drill_queries: Vec<String>,
+    pub(super) excluded: Vec<String>,
     pub(crate) keep_old_data_for: Option<Duration>,
 }
 

@@ -1,6 +1,7 @@
 //! From a file as written to a policy as meant: typed reading that collects every fault.
 
 mod automation;
+mod backup_exclusions;
 mod drills;
 mod exclusions;
 
@@ -151,6 +152,8 @@ impl Reader {
                 self.time_window_tables(&entry.value);
             } else if here == super::protection::QUERIES {
                 self.drill_queries(&entry.value);
+            } else if here == super::backup_exclusions::PATH {
+                self.backup_exclusions(&entry.value);
             } else if is_section(&here) {
                 self.section(&entry.value, &here);
             } else if let Some((_, purpose)) = UNSUPPORTED.iter().find(|(path, _)| *path == here) {
@@ -405,6 +408,7 @@ fn places() -> impl Iterator<Item = &'static str> {
         super::exclusions::EXCLUDE,
         super::exclusions::TIME_WINDOW,
         super::protection::QUERIES,
+        super::backup_exclusions::PATH,
     ])
 }
 

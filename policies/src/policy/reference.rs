@@ -63,6 +63,7 @@ pub fn markdown() -> String {
         }
         if section.path == Backup::SECTION.path {
             page.push_str(&protection::queries_reference());
+            page.push_str(&super::backup_exclusions::reference());
         }
     }
     page.push_str(&automation::facts_reference());
@@ -132,6 +133,7 @@ fn section_schema(path: &str) -> Json {
     }
     if path == Backup::SECTION.path {
         properties.insert(name(protection::QUERIES), protection::queries_schema());
+        properties.insert(name(super::backup_exclusions::PATH), super::backup_exclusions::schema());
     }
     let mut schema = json!({ "type": "object", "additionalProperties": false, "properties": properties });
     if let (Some(about), Json::Object(schema)) = (about, &mut schema) {

@@ -99,6 +99,7 @@ fn message(cx: &Context<'_>, last: &PilotName, pause: &UpgradePause, operation: 
     let backups = cx.record.jobs.backups.as_deref();
     let newest = backups.and_then(|backups| backups.complete.last()).filter(|backup| backup.created >= pause.since);
     let backup = match newest {
+        Some(backup) if backup.damaged => format!("Backup {} is damaged or partial, so take another", backup.name),
         Some(backup) => format!("Backup {} was taken for it", backup.name),
         None => "No backup has been taken for it yet".to_owned(),
     };

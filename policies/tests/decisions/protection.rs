@@ -21,13 +21,13 @@ use protocol::restore::{BackupDetails, pinned};
 const DRILL: &str = r#""action": "drill""#;
 const DRY_RUN: &str = r#""action": "replace", "dryRun": true"#;
 
-fn policy_text(section: &str) -> String {
+pub(crate) fn policy_text(section: &str) -> String {
     format!(
         "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: {{ name: t }}\nspec: {{ backup: {{ {section} }} }}"
     )
 }
 
-fn cluster(members: &[u32], section: &str) -> Cluster {
+pub(crate) fn cluster(members: &[u32], section: &str) -> Cluster {
     let mut cluster = backed_up(members);
     cluster.world.policy = Policy::parse(&policy_text(section), "test").expect("a policy").into();
     backups(&mut cluster).last_scheduled = NOW;

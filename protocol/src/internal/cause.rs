@@ -8,6 +8,11 @@ use std::fmt::Display;
 
 const CANCELLED: &str = "cancelled";
 const BAD_OBJECT_CODE: &str = "[BadObject]";
+/// Marks the message of a [`bad_data`], also if a task in the database's container prints it.
+pub const BAD_DATA_CODE: &str = "[BadData]";
+/// How older launchers report it. They run until their pods are recreated.
+const BAD_DATA_WORDS: [&str; 5] =
+    [" is corrupt (", "it is corrupt: ", "it has a corrupt row", "has a corrupt page (", "a page is corrupt, so"];
 const JOIN_IN_PROGRESS: &str = "this join is already in progress";
 
 /// Why the coordinator ends a backup task early. It is displayed as [`Outcome::error`] stores it.
@@ -29,6 +34,34 @@ pub fn bad_object(message: impl Display) -> Failure {
     Failure::permanent(format!("{BAD_OBJECT_CODE} {message}"))
 }
 
+/// The failure of a step that finds a backup's content corrupt, although its objects are as they were stored.
+pub fn bad_data(message: impl Display) -> Failure {
+    Failure::permanent(format!("{BAD_DATA_CODE} {message}"))
+}
+
+/// What is wrong with a backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Damage {
+    /// A [`bad_object`], which a verification finds too.
+    Object,
+    /// [`bad_data`], which only the database can see.
+    Data,
+}
+
+impl Damage {
+    /// The damage that an error or a note reports.
+    pub fn decode(text: &str) -> Option<Self> {
+        if text.contains(BAD_DATA_CODE) {
+            return Some(Self::Data);
+        }
+        // Older pilots send no code.
+        if text.contains(BAD_OBJECT_CODE) || text.contains(BAD_OBJECT) {
+            return Some(Self::Object);
+        }
+        BAD_DATA_WORDS.iter().any(|words| text.contains(words)).then_some(Self::Data)
+    }
+}
+
 /// How a recorded backup task has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ending {
@@ -48,8 +81,7 @@ impl Ending {
         match outcome.error.as_deref() {
             None => Self::Succeeded,
             Some(CANCELLED) => Self::Cancelled,
-            // Older pilots send no code.
-            Some(error) if error.contains(BAD_OBJECT_CODE) || error.contains(BAD_OBJECT) => Self::BadObject,
+            Some(error) if Damage::decode(error) == Some(Damage::Object) => Self::BadObject,
             Some(_) => Self::Failed,
         }
     }

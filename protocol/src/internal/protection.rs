@@ -5,6 +5,7 @@ use super::old_data::OldDataRemoval;
 use crate::job::JobsRecord;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// Ends the name of the backup that a new cluster takes of itself, usually before it has any data.
 pub const FIRST_SUFFIX: &str = "-first";
@@ -46,6 +47,9 @@ pub struct Protection {
     pub drills: Drills,
     /// The old data that is being removed.
     pub removal: Option<OldDataRemoval>,
+    /// The backups that the pilots have yet to verify, because a task has found a bad object.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub suspects: BTreeSet<String>,
 }
 
 impl Protection {

@@ -13,9 +13,9 @@ use policies::job::backup::{describe, time};
 use policies::policy::schedule::rfc3339;
 use protocol::archive::target_time;
 use protocol::backup::{Action, BackupsRecord, Outcome, Summary, Task};
-use protocol::internal::drill;
 use protocol::internal::restore_target::left_out_note;
 use protocol::internal::task::TaskKind;
+use protocol::internal::{drill, findings};
 use protocol::restore::{BackupDetails, Restore, Source};
 use serde_json::{Value, json};
 
@@ -73,13 +73,14 @@ fn failure(outcome: &Outcome) -> Option<String> {
     Some(if TaskKind::decode(&outcome.work) == TaskKind::Unreadable {
         error
     } else {
-        format!("{} failed: {error}", quiet(&describe(&outcome.work)))
+        findings::describe_error(&quiet(&describe(&outcome.work)), &error)
     })
 }
 
-fn table(backups: &[Summary]) -> String {
+fn table(backups: &[Summary], is_partial: impl Fn(&Summary) -> bool) -> String {
     let row = |backup: &Summary| {
         let verified = match backup.verified {
+            _ if is_partial(backup) => Cell::new(Tone::Bad, "partial"),
             _ if backup.damaged => Cell::new(Tone::Bad, "failed"),
             verified => Cell::plain(verified.map_or_else(|| "-".to_owned(), rfc3339)),
         };
@@ -91,8 +92,13 @@ fn table(backups: &[Summary]) -> String {
 }
 
 pub(super) fn list(state: &BackupsRecord, details: &BackupDetails, restorable: &Restorable, output: Output) -> Done {
-    let mut lines =
-        vec![if state.complete.is_empty() { "no complete backups".to_owned() } else { table(&state.complete) }];
+    let is_partial = |backup: &Summary| findings::is_partial(warnings(details, &backup.name));
+    let partial: Vec<&String> = state.complete.iter().filter(|it| is_partial(it)).map(|it| &it.name).collect();
+    let mut lines = vec![if state.complete.is_empty() {
+        "no complete backups".to_owned()
+    } else {
+        table(&state.complete, is_partial)
+    }];
     lines.extend(restorable.lines());
     for (backup, warnings) in &details.warnings {
         lines.push(quiet(&format!("warning: backup {backup}: {}", warnings.join("; "))));
@@ -102,6 +108,7 @@ pub(super) fn list(state: &BackupsRecord, details: &BackupDetails, restorable: &
     lines.extend(state.task.as_ref().map(|running| task(running, details)));
     let json = json!({
         "backups": state.complete,
+        "partial": partial,
         "task": state.task,
         "finished": state.outcomes,
         "warnings": details.warnings,
@@ -118,7 +125,8 @@ pub(super) fn show(
     details: Option<(&Marker, &[Detail])>,
     output: Output,
 ) -> Done {
-    let (mut json, mut lines) = (json!(backup), vec![table(std::slice::from_ref(backup))]);
+    let (mut json, mut lines) =
+        (json!(backup), vec![table(std::slice::from_ref(backup), |_| findings::is_partial(warnings))]);
     json["warnings"] = json!(warnings);
     lines.extend(warnings.iter().map(warning_line));
     if let Some((marker, contents)) = details {
@@ -142,6 +150,12 @@ pub(super) fn show(
 
 pub(super) fn outcome(state: &State, outcome: &Outcome, output: Output) -> Done {
     if let Some(failure) = failure(outcome) {
+        if outcome.work.action == Action::Create {
+            let warnings = warnings(&state.details, &outcome.work.backup);
+            for warning in warnings.iter().filter(|warning| findings::missing(warning).is_none()) {
+                eprintln!("{}", warning_line(warning));
+            }
+        }
         return Err(failure);
     }
     let work = &outcome.work;

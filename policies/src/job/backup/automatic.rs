@@ -3,7 +3,7 @@
 //! They may hold no data yet, or the damage of an accident, so they take the place of no other backup.
 
 use super::schedule::failed_lately;
-use super::{Backups, Origin, archive, intake, task};
+use super::{Backups, Origin, archive, describe, intake, task};
 use crate::plan::{Decision, Plan};
 use crate::world::World;
 use protocol::backup::{Action, BackupsRecord, LATEST, Step, Task, Work};
@@ -64,11 +64,11 @@ pub(super) fn delays_restore(backups: &Backups<'_>, task: &Task) -> bool {
     is_due && task.step < Step::Commit && intake::restore_is_pending(backups)
 }
 
-/// Drops that backup for now. It has not failed, so it gets no outcome.
+/// Drops a task that stays due. It has not failed, so it gets no outcome.
 pub(super) fn postpone(backups: &Backups<'_>, plan: Plan, task: &Task) -> Decision {
     let mut next = backups.next();
     next.state.task = None;
-    backups.write(plan, next, Action::Create, format!("backup {} is postponed for a restore", task.work.backup))
+    backups.write(plan, next, task.work.action, format!("{} is postponed for a restore", describe(&task.work)))
 }
 
 /// Keeps `latest` the same from one restore of the cluster's own backups to the next. Returns a note if that skips a backup.
@@ -90,7 +90,7 @@ pub(super) fn skip_for_latest(state: &BackupsRecord, work: &mut Work) -> Option<
 
 /// What the coordinator gossips. `None` if there is nothing, and until it has fenced the cluster state.
 pub fn protection_report(world: &World, record: &ClusterRecord) -> Option<ProtectionReport> {
-    let Protection { due, drills, removal } = Protection::of(&record.jobs);
+    let Protection { due, drills, removal, .. } = Protection::of(&record.jobs);
     let may_remove = record.intent.is_none() && !world.is_paused() && entry::check(record).is_ok();
     let report = ProtectionReport {
         backup_due: due.is_some(),

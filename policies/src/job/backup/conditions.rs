@@ -1,12 +1,13 @@
 //! The conditions about backups. Each is derived from the cluster state.
 
 use super::archive::{self, LOG_ARCHIVE_FAILING, LOG_ARCHIVE_GAP};
-use super::{Backups, describe, drills, left_out, progress, standby, task, time};
+use super::{Backups, damage, describe, drills, left_out, progress, standby, task, time};
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::schedule::Schedule;
 use protocol::archive::target_time;
-use protocol::backup::{Action, Outcome, Step};
+use protocol::backup::{Action, LATEST, Outcome, Step};
 use protocol::internal::cause::Ending;
+use protocol::internal::findings;
 use protocol::record::{Approval, Condition};
 
 /// The last backup, verification or deletion by retention failed.
@@ -91,7 +92,7 @@ fn restore_failure(backups: &Backups<'_>) -> Option<String> {
         return None;
     }
     (backups.now.abs_diff(last.ended) < RESTORE_FAILURE_SHOWN)
-        .then(|| format!("{} failed: {error}", describe(&last.work)))
+        .then(|| findings::describe_error(&describe(&last.work), error))
 }
 
 fn incomplete(backups: &Backups<'_>) -> Option<String> {
@@ -108,18 +109,32 @@ fn backup_failure(backups: &Backups<'_>) -> Option<String> {
     let failed = [Action::Create, Action::Verify, Action::Delete].into_iter().find_map(|action| {
         // A mistyped name is reported to the user who typed it.
         let last = backups.last_outcome(&[action]).filter(|last| action == Action::Create || last.request.is_none())?;
+        if action == Action::Verify && is_superseded(backups, &last.work.backup) {
+            return None;
+        }
         let error = reported_error(last)?;
-        Some(format!("{} failed: {error}", describe(&last.work)))
+        Some(findings::describe_error(&describe(&last.work), error))
     });
     let damaged = backups.state.complete.last().filter(|newest| newest.damaged);
     failed.or(damaged.map(|newest| {
         let name = &newest.name;
-        let message = format!("the newest backup, {name}, failed its verification: take a new one");
+        let fallback = match damage::newest_good(backups.state) {
+            Some(good) => format!("The newest without known damage is {}", good.name),
+            None => "No good backup is left".to_owned(),
+        };
+        let message = format!("the newest backup, {name}, is damaged: take a new one. {fallback}");
         match backups.details.warnings.get(name) {
             Some(warnings) => format!("{message}. Note that {}", warnings.join("; ")),
             None => message,
         }
     }))
+}
+
+/// Whether a good backup has been taken after this one, which is damaged or has been deleted.
+fn is_superseded(backups: &Backups<'_>, name: &str) -> bool {
+    let listed = &backups.state.complete;
+    let is_written_off = name != LATEST && listed.iter().all(|backup| backup.name != name || backup.damaged);
+    is_written_off && listed.last().is_some_and(|newest| !newest.damaged)
 }
 
 fn overdue(backups: &Backups<'_>) -> Option<String> {

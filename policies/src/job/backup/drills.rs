@@ -7,10 +7,10 @@ use crate::assess::{primary, upgrade, upgrade_pause};
 use crate::policy::protection::drill_schedule;
 use crate::world::Context;
 use protocol::admin::MemberRole;
-use protocol::backup::{Action, Failure, Outcome, Step, Summary, Task};
+use protocol::backup::{Action, Failure, Step, Summary, Task};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::internal::cause::{Ending, TaskError};
+use protocol::internal::cause::TaskError;
 use protocol::internal::drill::{self, Drills, PassedDrill};
 use protocol::internal::task::TaskKind;
 use protocol::restore;
@@ -29,17 +29,6 @@ pub(super) fn should_start(backups: &Backups<'_>) -> bool {
     }
     let backup_is_first = schedule::backup_is_due(backups) && next_backup(backups) <= next_drill(backups);
     !backup_is_first && !needs_backup(backups) && choose(backups.cx).is_ok()
-}
-
-/// The backup in which a drill has found a bad object, until it is verified. That marks all such objects, so that no backup reuses them.
-pub(super) fn suspect_backup<'a>(backups: &Backups<'a>) -> Option<&'a str> {
-    let is_check =
-        |outcome: &&Outcome| matches!(TaskKind::decode(&outcome.work), TaskKind::Verification | TaskKind::Drill { .. });
-    let last = backups.state.outcomes.iter().rfind(is_check)?;
-    let is_listed = backups.state.complete.iter().any(|backup| backup.name == last.work.backup);
-    let found_damage =
-        matches!(TaskKind::decode(&last.work), TaskKind::Drill { .. }) && Ending::decode(last) == Ending::BadObject;
-    (is_listed && found_damage).then_some(&last.work.backup)
 }
 
 /// Why a scheduled drill has not started within `backup.deadline`.
@@ -147,7 +136,7 @@ fn interruption(backups: &Backups<'_>, task: &Task) -> Option<String> {
     (spares_primary(cx) && is_primary(cx, member)).then(|| format!("{member} has become the primary"))
 }
 
-/// Records the result. A failure does not mark the backup as damaged: the cause may be the member, its image or a query.
+/// Records the result. The cause of a failure need not be the backup: it may be the member, its image or a query.
 pub(super) fn record(drills: &mut Drills, task: &Task, result: &Result<Summary, TaskError>, now: u64) {
     let is_scheduled = task.request.is_none();
     match result {

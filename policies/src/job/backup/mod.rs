@@ -5,6 +5,7 @@
 mod archive;
 pub(crate) mod automatic;
 mod conditions;
+mod damage;
 mod drills;
 mod incomplete;
 mod intake;
@@ -12,6 +13,7 @@ mod outcome;
 mod progress;
 pub mod request;
 mod reseed;
+mod retention;
 mod ring;
 mod schedule;
 mod secondary;
@@ -28,6 +30,7 @@ use crate::world::{Context, Outranked, World};
 use protocol::archive::target_time;
 use protocol::backup::{Action, Assignment, BackupReport, BackupsRecord, Outcome, Overview, Step, Task, Work};
 use protocol::id::{OperationId, PilotName};
+use protocol::internal::backup_scope::Scope;
 use protocol::internal::drill;
 use protocol::internal::entry::{self, Entry};
 use protocol::internal::protection::{BackupCause, DueBackup, Protection};
@@ -88,13 +91,14 @@ pub fn overview(world: &World, record: &ClusterRecord) -> Option<Overview> {
         newest: newest_first().next().map(|backup| backup.created),
         newest_verified: newest_first().find(|backup| backup.verified.is_some()).map(|backup| backup.created),
         restoring: stays_unready || incomplete::keeps_unready(state, &details, current),
-        task: current.map(|current| assignment(world, record, current)),
+        task: current.map(|current| assignment(world, record, current, damage::needs_fresh_backup(state, &details))),
     })
 }
 
-fn assignment(world: &World, record: &ClusterRecord, current: Current<'_>) -> Assignment {
+fn assignment(world: &World, record: &ClusterRecord, current: Current<'_>, fresh: bool) -> Assignment {
     let task = current.task;
     let mut work = task.work.clone();
+    Scope { fresh, exclude: Vec::new() }.store(&mut work);
     if let Some(id) = current.restore.and_then(|restore| restore.cluster_id.as_ref()) {
         work.from = Some(Source::of(&task.work).pinned_to(id));
     }
@@ -173,13 +177,16 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan) -> Decision {
         return Ok(plan);
     }
     if let Some(task) = &state.task {
-        if automatic::delays_restore(&backups, task) {
+        if automatic::delays_restore(&backups, task) || damage::delays_restore(&backups) {
             return automatic::postpone(&backups, plan, task);
         }
         return task::advance(&backups, plan, Current::new(task, backups.details));
     }
     if incomplete::is_released(&backups) {
         return incomplete::release(&backups, plan);
+    }
+    if let Some(backup) = damage::to_verify_before_request(&backups) {
+        return damage::verify(&backups, plan, backup);
     }
     match text {
         Some(text) => intake::take(&backups, plan, text),

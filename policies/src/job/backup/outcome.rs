@@ -1,13 +1,14 @@
 //! Ends a task, and records its outcome.
 
 use super::task::Current;
-use super::{Backups, Next, automatic, describe, drills, incomplete, left_out, rule};
+use super::{Backups, Next, automatic, damage, describe, drills, incomplete, left_out, rule};
 use crate::job::cleanup;
 use crate::plan::{Decision, Plan};
 use crate::world::Observed;
 use humantime::format_duration;
-use protocol::backup::{Action, BackupsRecord, Outcome, Step, Summary};
+use protocol::backup::{Action, BackupsRecord, Failure, Outcome, Step, Summary};
 use protocol::internal::cause::TaskError;
+use protocol::internal::findings;
 use protocol::internal::protection::{BackupCause, DueBackup};
 use protocol::internal::task::TaskKind;
 use protocol::record::ClusterRecord;
@@ -28,6 +29,13 @@ pub(super) fn end(
     let work = &task.work;
     next.state.task = None;
     let kind = TaskKind::decode(work);
+    let result = match (kind, result, damage::lasting_fault(&next.details, &work.backup)) {
+        (TaskKind::Verification, Ok(_), Some(fault)) => Err(TaskError::Failed(Failure::permanent(format!(
+            "it can be read, but an earlier finding stands: {fault}"
+        )))),
+        (TaskKind::Backup, Ok(summary), Some(_)) => Ok(Summary { damaged: true, ..summary }),
+        (_, result, _) => result,
+    };
     match kind {
         TaskKind::Backup | TaskKind::Verification | TaskKind::Deletion => {
             update_list(&mut next.state, current, &result, now)
@@ -39,16 +47,22 @@ pub(super) fn end(
             end_restore(backups.cx.world, &mut next, current, &result);
         }
     }
+    damage::record(backups, &mut next, current, &result);
     next.protection.due = due_backup(next.protection.due, current, &result, now);
     let Next { state, details, .. } = &mut next;
-    details.warnings.retain(|name, _| state.complete.iter().any(|backup| backup.name == *name));
+    details
+        .warnings
+        .retain(|name, warnings| !warnings.is_empty() && state.complete.iter().any(|backup| backup.name == *name));
 
     let partly =
         if current.has_changed_data() { ". The data may be partly restored: run the restore again" } else { "" };
-    let error = result.err().map(|failure| format!("{failure}{partly}"));
+    let error = match result {
+        Ok(_) => damage::shortfall(details, current),
+        Err(failure) => Some(format!("{failure}{partly}")),
+    };
     let warnings = details.warnings.get(&work.backup).filter(|_| work.action == Action::Create);
     let fact = match (&error, warnings) {
-        (Some(error), _) => format!("{} failed: {error}", describe(work)),
+        (Some(error), _) => findings::describe_error(&describe(work), error),
         (None, _) if current.is_dry_run() => format!("the dry run for the {} passed its checks", describe(work)),
         (None, _) if matches!(kind, TaskKind::Drill { .. }) => {
             let took = Duration::from_secs(now.saturating_sub(task.step_started));

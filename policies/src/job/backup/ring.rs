@@ -4,12 +4,20 @@ use crate::assess::availability::not_all_serving;
 use crate::assess::down;
 use crate::assess::peers::schema_unsettled;
 use crate::assess::spares::{may_have_single_replicas, take_over};
+use crate::policy::backup_exclusions::backup_exclusions;
 use crate::world::Observed;
 use protocol::internal::spares::vacancies;
 use protocol::record::{ClusterRecord, Intent, IntentKind};
 
+/// For how many seconds a backup waits for a member without which it may be partial. That outlasts a restart.
+const AWAITS_ONLY_REPLICA: u64 = 600;
+
 /// The cluster state without the members that stay down, or what a backup without them waits for. `None` if none does.
-pub(super) fn survivors(world: &Observed<'_>, record: &ClusterRecord) -> Result<Option<ClusterRecord>, String> {
+pub(super) fn survivors(
+    world: &Observed<'_>,
+    record: &ClusterRecord,
+    waited: u64,
+) -> Result<Option<ClusterRecord>, String> {
     if !take_over(world) {
         return Ok(None);
     }
@@ -23,7 +31,9 @@ pub(super) fn survivors(world: &Observed<'_>, record: &ClusterRecord) -> Result<
     if rest.members.len() < down.len() {
         return Err(format!("{} of {} members are down", down.len(), record.members.len()));
     }
-    if may_have_single_replicas(world, rest.members.keys()) {
+    // Only the members can tell whether all such data is excluded.
+    let should_wait = waited < AWAITS_ONLY_REPLICA && backup_exclusions(&world.policy).is_empty();
+    if should_wait && may_have_single_replicas(world, rest.members.keys()) {
         return Err(format!("{dead} is down, and some data may have no other replica"));
     }
     Ok(Some(rest))

@@ -1,16 +1,14 @@
 //! The tasks that the pilots start by themselves: `restoreFrom`, the schedules and retention.
 
-use super::{Backups, Origin, archive, automatic, drills, reports};
+use super::{Backups, Origin, archive, automatic, damage, drills, reports, retention};
 use crate::assess::activity::{Activity, Running};
 use crate::assess::{removal, upgrade_pause};
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::schedule::Schedule;
-use protocol::backup::{Action, LATEST, Summary, Work};
+use protocol::backup::{Action, LATEST, Work};
 use protocol::internal::drill;
 use protocol::restore::Source;
 
-/// The most backups that are kept, because the cluster state lists them all.
-const MOST_KEPT: usize = 1000;
 /// The pause after a failed `restoreFrom`, in seconds.
 const RESTORE_RETRY: u64 = 30;
 /// The pause after a failed deletion, in seconds.
@@ -27,9 +25,8 @@ pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
         return Ok(plan);
     }
     let work = |action, backup: &str| Work { action, backup: backup.to_owned(), ..Work::default() };
-    if let Some(name) = drills::suspect_backup(backups) {
-        let origin = Origin::Automatic("because a drill could not read it");
-        return backups.open(plan, backups.next(), work(Action::Verify, name), origin);
+    if let Some(backup) = damage::to_verify(backups) {
+        return damage::verify(backups, plan, backup);
     }
     if upgrade_pause::awaits_backup(cx.record, state) {
         let origin = Origin::Automatic(if cx.world.traits().last_restart_finalizes {
@@ -48,7 +45,7 @@ pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
         return Ok(plan);
     }
     // Backups come last. If each takes longer than their interval, one is always due.
-    if let Some(expired) = expired(backups)
+    if let Some(expired) = retention::expired(backups)
         && !failed_lately(backups, Action::Delete, DELETE_RETRY)
     {
         let origin = Origin::Automatic("by the retention policy");
@@ -118,19 +115,4 @@ fn restore_new_cluster(backups: &Backups<'_>, plan: Plan) -> Decision {
 pub(super) fn failed_lately(backups: &Backups<'_>, action: Action, pause: u64) -> bool {
     let last = backups.last_outcome(&[action]).filter(|outcome| outcome.request.is_none());
     last.is_some_and(|outcome| outcome.error.is_some() && backups.now.abs_diff(outcome.ended) < pause)
-}
-
-/// The oldest backup that neither `keep` nor `keepFor` covers. Damaged backups do not count towards `keep`, and the clock
-/// can only keep more. Nor do automatic backups count, or an accident would displace the backups from before it.
-fn expired<'a>(backups: &Backups<'a>) -> Option<&'a Summary> {
-    let policy = &backups.cx.world.policy.backup;
-    let (oldest, newer) = backups.state.complete.split_first()?;
-    let keep = usize::try_from(policy.keep).unwrap_or(MOST_KEPT).max(1);
-    let counts = |backup: &&Summary| !backup.damaged && !automatic::is_automatic(&backup.name);
-    let is_surplus = newer.iter().filter(counts).count() >= keep;
-    // With a log archive, a backup restores the times up to the next one.
-    let next = if backups.details.archives_log { newer.iter().find(|backup| !backup.damaged) } else { None };
-    let needed_until = next.map_or(oldest.created, |next| next.created.max(oldest.created));
-    let is_recent = policy.keep_for.is_some_and(|age| backups.now.saturating_sub(needed_until) < age.as_secs());
-    (newer.len() >= MOST_KEPT || is_surplus && !is_recent).then_some(oldest)
 }

@@ -2,7 +2,7 @@
 
 use super::standby;
 use super::{
-    Backups, Next, archive, describe, drills, outcome, progress, report, request, reseed, ring, rule, schedule,
+    Backups, Next, archive, damage, describe, drills, outcome, progress, report, request, reseed, ring, rule, schedule,
     secondary, take_over,
 };
 use crate::assess::activity::{Activity, RestorePhase, Running};
@@ -18,10 +18,10 @@ use humantime::format_duration;
 use protocol::backup::{Action, Failure, Step, Summary, Task, Work};
 use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
-use protocol::internal::cause::TaskError;
-use protocol::internal::drill;
+use protocol::internal::cause::{Damage, TaskError};
 use protocol::internal::restore_target;
 use protocol::internal::task::TaskKind;
+use protocol::internal::{drill, findings};
 use protocol::record::{ClusterRecord, Intent, IntentKind};
 use protocol::reseed::Reseed;
 use protocol::restore::{self, BackupDetails, Restore, RestoreStep, Source};
@@ -40,6 +40,8 @@ const GIVES_WAY_AFTER: u64 = 60;
 const UNSTAGED: &str = "0.1.";
 /// The most notes that are kept about one restore.
 const MOST_NOTES: usize = 16;
+/// The most warnings that are kept about one backup.
+const MOST_WARNINGS: usize = 8;
 
 pub(super) type Members = BTreeMap<PilotName, DatabaseIdentity>;
 
@@ -276,7 +278,7 @@ pub(super) fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members
         return Ok(Members::from([members.find(|(name, _)| serves(name)).ok_or("no member is serving")?]));
     }
     if !task.work.action.restores()
-        && let Some(survivors) = ring::survivors(world, record)?
+        && let Some(survivors) = ring::survivors(world, record, backups.now.saturating_sub(task.step_started))?
     {
         // Members divide a verification by their place in the ring, which changes if the others return.
         let workers = if task.work.action == Action::Verify { 1 } else { usize::MAX };
@@ -368,13 +370,8 @@ fn next_backup_step(next: &mut Next, task: &mut Task, results: &[Summary]) -> Op
     if let (Step::Check, Some(result)) = (task.step, results.first()) {
         task.work.backup.clone_from(&result.name);
     }
-    if let (Step::Snapshot | Step::Upload, Some(first)) = (task.step, results.first()) {
-        // What any member has saved can be restored.
-        let is_general = |note: &&str| results.iter().all(|result| restore::notes(result).any(|own| own == *note));
-        let warnings: Vec<String> = restore::notes(first).filter(is_general).map(str::to_owned).collect();
-        if !warnings.is_empty() {
-            next.details.warnings.entry(task.work.backup.clone()).or_default().extend(warnings);
-        }
+    if matches!(task.step, Step::Snapshot | Step::Upload) {
+        record_warnings(next, &task.work.backup, results);
     }
     let steps: &[Step] = match TaskKind::decode(&task.work) {
         TaskKind::Backup => &[Step::Snapshot, Step::Upload, Step::Commit],
@@ -384,6 +381,30 @@ fn next_backup_step(next: &mut Next, task: &mut Task, results: &[Summary]) -> Op
         TaskKind::Restore | TaskKind::Replace | TaskKind::Promotion { .. } | TaskKind::Unreadable => &[],
     };
     steps.iter().find(|step| **step > task.step).map(|step| (*step, drill::describe_step(&task.work, *step)))
+}
+
+fn record_warnings(next: &mut Next, backup: &str, results: &[Summary]) {
+    // What any member has saved can be restored.
+    let is_general = |note: &str| results.iter().all(|result| restore::notes(result).any(|own| own == note));
+    for note in results.iter().flat_map(restore::notes) {
+        let Some(warning) = findings::standing_alone(note).or_else(|| is_general(note).then_some(note)) else {
+            continue;
+        };
+        if warning == findings::NO_EARLIER_BACKUP {
+            damage::record_empty_destination(next);
+        } else {
+            add_note(next.details.warnings.entry(backup.to_owned()).or_default(), warning, MOST_WARNINGS);
+        }
+    }
+}
+
+/// Adds a new note. The first that reports missing data or a kind of damage has consequences, so it exceeds any limit.
+fn add_note(notes: &mut Vec<String>, note: &str, most: usize) {
+    let meaning = |note: &str| (findings::missing(note).is_some(), Damage::decode(note));
+    let is_first_of_its_kind = notes.iter().all(|known| meaning(known) != meaning(note));
+    if (notes.len() < most || is_first_of_its_kind) && notes.iter().all(|known| known != note) {
+        notes.push(note.to_owned());
+    }
 }
 
 /// As [`next_backup_step`].
@@ -399,7 +420,7 @@ fn next_restore_step(
         let (name, cluster_id, end_of_log) = restore_target::pin(result);
         restore.notes.extend(archive::latest_note(&task.work, name));
         if backups.state.complete.iter().any(|backup| backup.name == name && backup.damaged) {
-            restore.notes.push("this backup has failed its verification: name an earlier one if you can".to_owned());
+            restore.notes.push("this backup is damaged or partial: name an earlier one if you can".to_owned());
         }
         if restore_target::is_to_latest(&task.work) {
             restore_target::set_target(&mut task.work, end_of_log);
@@ -411,9 +432,7 @@ fn next_restore_step(
         found = format!(", which cluster {cluster} took at {}", rfc3339(result.created));
     }
     for note in results.iter().flat_map(restore::notes) {
-        if restore.notes.len() < MOST_NOTES && restore.notes.iter().all(|known| known != note) {
-            restore.notes.push(note.to_owned());
-        }
+        add_note(&mut restore.notes, note, MOST_NOTES);
     }
     let is_needed = |step: &RestoreStep| {
         let is_skipped = *step == RestoreStep::Approval && task.work.action != Action::Replace

@@ -55,7 +55,7 @@ impl Source<'_> {
 
     pub(super) fn corrupt(self, file: &File, Damaged { chunk, damage }: Damaged) -> Failure {
         bad_object(format!(
-            "a chunk of {} {BAD_OBJECT} ({damage}): use another backup. Once this one has been verified, take a new one. The object is {}",
+            "a chunk of {} {BAD_OBJECT} ({damage}): use another backup, and take a new one. The object is {}",
             file.path,
             chunk.key(self.home, self.host)
         ))

@@ -22,6 +22,8 @@ pub struct Meter {
     memory: Semaphore,
     /// Whether uploads keep to the format that every release reads.
     pub(crate) writes_format_1: bool,
+    /// Whether uploads also read the files that seem unchanged.
+    pub(crate) reads_all_files: bool,
 }
 
 impl Meter {
@@ -35,6 +37,7 @@ impl Meter {
             free_at: Cell::new(Instant::now()),
             memory: Semaphore::new(buffered as usize),
             writes_format_1: false,
+            reads_all_files: false,
         }
     }
 

@@ -4,6 +4,7 @@
 
 mod archive;
 mod budget;
+pub(crate) mod checked;
 mod chunk;
 pub(crate) mod chunk_table;
 pub(crate) mod clusters;

@@ -7,8 +7,9 @@ use super::{Backup, BackupSettings, Meter, Repository, Result, Workspace};
 use crate::JobContext;
 use crate::internal::restore_source::storage_for;
 use protocol::backup::{Failure, Step, Summary};
+use protocol::internal::backup_scope::Scope;
 use protocol::launcher::Program;
-use protocol::restore::pinned;
+use protocol::restore::{pinned, with_notes};
 use std::path::Path;
 use steps::backup::StepRun;
 
@@ -124,6 +125,10 @@ impl<D: Snapshots> Task<'_, D> {
         let name = &task.work.backup;
         let repository = self.repository()?;
         match task.step {
+            Step::Snapshot if !Scope::of(&task.work).exclude.is_empty() => {
+                let ignored = "`backup.exclude` has no effect, because this database is backed up as a whole";
+                return Ok(with_notes(D::take(self).await?, [ignored.to_owned()]));
+            }
             Step::Snapshot => return D::take(self).await,
             Step::Upload => D::upload(self, &repository).await?,
             Step::Commit => {

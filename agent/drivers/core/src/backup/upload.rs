@@ -1,5 +1,6 @@
 //! Uploads a member's snapshot.
 
+use super::checked::{CHECKED, CORRUPT, FileCheck};
 use super::format::{File, Manifest};
 use super::reuse::Layout;
 use super::uploader::{Content, Uploader};
@@ -10,6 +11,7 @@ use std::collections::BTreeMap;
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// Where an upload goes.
 #[derive(Debug, Clone, Copy)]
@@ -42,17 +44,37 @@ impl Repository {
         &self,
         volume: Option<Volume<'_>>,
         target: Target<'_>,
-        mut manifest: Manifest,
+        manifest: Manifest,
         sources: &BTreeMap<String, PathBuf>,
         meter: &Meter,
     ) -> Result<()> {
+        self.upload_with(volume, target, manifest, sources, meter, None).await.map(drop)
+    }
+
+    /// Returns the paths of the files that `check` finds corrupt.
+    pub(super) async fn upload_with(
+        &self,
+        volume: Option<Volume<'_>>,
+        target: Target<'_>,
+        mut manifest: Manifest,
+        sources: &BTreeMap<String, PathBuf>,
+        meter: &Meter,
+        check: Option<Arc<dyn FileCheck>>,
+    ) -> Result<Vec<String>> {
         // A member with tokens has only its part of the data.
         let layout = if manifest.member.tokens.is_empty() { Layout::Shared } else { Layout::PerMember };
         let mut uploader = Uploader::begin(self, volume, target, layout, meter).await?;
+        if let Some(check) = check.clone() {
+            uploader.inspector =
+                Some(Arc::new(move |path: &str, offset: u64, chunk: &[u8]| check.inspect(path, offset, chunk)));
+        }
         let mut unchanged = 0;
         manifest.files = Vec::with_capacity(sources.len());
         for (path, source) in sources {
             let mut file = describe(volume, path, source)?;
+            if let Some(expected) = check.as_ref().and_then(|check| check.expected(path)) {
+                file.stamp = format!("{}{CHECKED}{expected}", file.stamp);
+            }
             if uploader.reuse_unchanged(&mut file) {
                 unchanged += file.size;
             }
@@ -62,7 +84,15 @@ impl Repository {
 
         let files = manifest.files.iter_mut().zip(sources.values().map(|source| Content::Fixed(source)));
         uploader.store(files.filter(|(file, _)| file.chunks.is_empty())).await?;
-        uploader.finish(manifest).await
+        let mut corrupt = Vec::new();
+        for file in &mut manifest.files {
+            if check.as_ref().is_some_and(|check| check.is_corrupt(file)) {
+                CORRUPT.clone_into(&mut file.stamp);
+                corrupt.push(file.path.clone());
+            }
+        }
+        uploader.finish(manifest).await?;
+        Ok(corrupt)
     }
 }
 

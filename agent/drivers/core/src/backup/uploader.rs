@@ -95,7 +95,7 @@ impl<'a> Uploader<'a> {
             meter,
             workers: Workers::new(),
             encoder: Arc::new(Encoder { key, layout, generation, reusable: Mutex::new(chunks) }),
-            previous: files,
+            previous: if meter.reads_all_files { BTreeMap::new() } else { files },
             sent_bytes: Cell::new(0),
             inspector: None,
         })

@@ -1,5 +1,6 @@
 //! What the agent and the drivers need of backups, beyond the released interface.
 
+pub use crate::backup::checked::{FileCheck, Integrity, upload_checked, visit_uploaded};
 pub use crate::backup::chunk_table::use_scratch_directory;
 pub use crate::backup::clusters::{StoredCluster, earlier_clusters, last_write};
 pub use crate::backup::log::end::{ArchiveEnd, archive_end};
@@ -19,4 +20,9 @@ pub fn format_1_meter(bandwidth: Option<u64>) -> Meter {
 /// Shows each chunk that the upload reads from now on to `inspector`. A file that has not changed is not read.
 pub fn inspect_with(upload: &mut LiveUpload<'_>, inspector: Inspector) {
     upload.set_inspector(inspector);
+}
+
+/// Makes the uploads of this meter read every file. They then reuse a stored chunk only if its hash is that of the live data.
+pub fn read_all_files(meter: &mut Meter) {
+    meter.reads_all_files = true;
 }

@@ -12,6 +12,7 @@ use driver_core::backup::single::REFUSED;
 use driver_core::backup::staging::Staging;
 use driver_core::internal::drill::{self, Query, Verdict};
 use protocol::backup::Failure;
+use protocol::internal::cause::BAD_DATA_CODE;
 use serde_json::json;
 
 /// What a private server with few keys takes, with a margin.
@@ -40,7 +41,8 @@ pub(super) fn report(result: Result<(), Failure>) -> Result<(), TaskError> {
 async fn rehearse(launch: &Launch, staging: &Staging<'_>, queries: &[Query]) -> Result<Vec<String>, TaskError> {
     if let Err(error) = Database::open(&staging.path(SNAPSHOT_FILE)).and_then(|snapshot| snapshot.check_pages()) {
         return Err(refused(format!(
-            "the snapshot has a corrupt page ({error}): replace the member that took it, and take a new backup"
+            "{BAD_DATA_CODE} the snapshot has a corrupt page ({error}): replace the member that took it, and \
+             take a new backup"
         )));
     }
     let (server, staged) = stage::rehearse(launch, &staging.directory()).await?;

@@ -10,6 +10,7 @@ use crate::launch::Launch;
 use crate::settings::{Overrides, oplog_megabytes};
 use crate::wire::{Client, Endpoint, WireError};
 use bson::doc;
+use protocol::internal::cause::BAD_DATA_CODE;
 use serde_json::Value;
 use std::fs::{self, DirBuilder, File};
 use std::io::{BufRead, BufReader};
@@ -204,10 +205,11 @@ impl Process {
     }
 
     fn ended(&self, status: ExitStatus) -> TaskError {
+        let corrupt = format!("{BAD_DATA_CODE} a page is corrupt, so use another backup or member");
         let remedy = if status.code() == Some(WRONG_VERSION) {
             "use the version of MongoDB that wrote the data"
         } else if self.has_logged("checksum error") {
-            "a page is corrupt, so use another backup or member"
+            corrupt.as_str()
         } else if status.signal() == Some(KILLED) {
             "check that the container has 512 MiB of memory to spare"
         } else {

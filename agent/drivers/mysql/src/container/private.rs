@@ -12,6 +12,7 @@ use crate::sql::{Connection, Endpoint, Security, SqlError, UNLIMITED};
 use driver_core::credentials::Credentials;
 use driver_core::socket::SocketPath;
 use driver_core::volume::if_found;
+use protocol::internal::cause::BAD_DATA_CODE;
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{self, DirBuilder, OpenOptions};
 use std::os::unix::fs::DirBuilderExt;
@@ -164,8 +165,9 @@ impl Home {
         for line in log.lines().filter(|line| line.contains("[ERROR]")).take(10) {
             tracing::error!("{line}");
         }
+        let corrupt = format!("{BAD_DATA_CODE} a page is corrupt, so use another backup or member");
         let remedy = match status.signal() {
-            _ if log.contains("page corruption") => "a page is corrupt, so use another backup or member",
+            _ if log.contains("page corruption") => corrupt.as_str(),
             Some(_) => "check that the container has 384 MiB of memory to spare",
             None => "check the free space, the version and the server's settings",
         };

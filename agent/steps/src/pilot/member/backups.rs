@@ -10,6 +10,7 @@ use crate::pilot::pause::doubled;
 use protocol::backup::{Assignment, BackupReport, Checkpoint, Failure, Overview, Step, StepStatus};
 use protocol::database::RingStatus;
 use protocol::id::OperationId;
+use protocol::internal::backup_scope::Scope;
 use protocol::internal::drill;
 use protocol::internal::task::TaskKind;
 use protocol::report::Report;
@@ -160,6 +161,8 @@ impl Pilot {
         if let TaskKind::Drill { queries: [] } = TaskKind::decode(&task.work) {
             task.work = drill::work(&task.work.backup, policies::internal::drill_queries(&self.setup.rules.policy));
         }
+        let exclude = policies::internal::backup_exclusions(&self.setup.rules.policy).to_vec();
+        Scope { exclude, ..Scope::of(&task.work) }.store(&mut task.work);
         Some(StepRun {
             task,
             host: self.member.database.identity.clone().or_else(|| self.durable.identity.clone())?,

@@ -11,6 +11,7 @@ use crate::volume::new_member_id;
 use crate::wire::{Client, WireError};
 use bson::{Bson, doc};
 use driver_core::internal::drill::{self, KIND, Query};
+use protocol::internal::cause::BAD_DATA_CODE;
 
 /// What a private server with a full cache takes.
 const MEMORY: u64 = 512 << 20;
@@ -66,7 +67,8 @@ async fn validate(client: &mut Client, at: &Namespace) -> Result<(), TaskError> 
     }
     let fault = report.get_array("errors").ok().and_then(|errors| errors.first()).and_then(Bson::as_str);
     Err(refused(format!(
-        "it is corrupt: check the member that took the backup, repair or replace it, and take a new backup ({})",
+        "{BAD_DATA_CODE} it is corrupt: check the member that took the backup, repair or replace it, and \
+         take a new backup ({})",
         fault.unwrap_or("`validate` gives no reason")
     )))
 }

@@ -12,6 +12,7 @@ use crate::sql::{Connection, SqlError, identifier};
 use driver_core::backup::staging::Staging;
 use driver_core::credentials::Credentials;
 use driver_core::internal::drill::{self, KIND, Query, Verdict};
+use protocol::internal::cause::BAD_DATA_CODE;
 
 /// The account that runs the queries. It exists only in the copy.
 const READER: &str = "pilotmesh_drill";
@@ -82,12 +83,12 @@ async fn check_table(client: &mut Connection, table: &Name) -> Result<(), TaskEr
     let report = client.rows(&format!("CHECK TABLE {}", table.quoted())).await.map_err(unreadable)?;
     if report.last().is_none_or(|status| status.text(3) != "OK") {
         let fault = report.first().map_or("no result", |row| row.text(3));
-        return Err(refused(format!("it is corrupt ({fault}): {REPAIR}")));
+        return Err(refused(format!("{BAD_DATA_CODE} it is corrupt ({fault}): {REPAIR}")));
     }
     // CHECK TABLE does not read the pages of long values.
     let sum = client.row(&format!("CHECKSUM TABLE {}", table.quoted())).await.map_err(unreadable)?;
     if sum.is_none_or(|row| row.get(1).is_none()) {
-        return Err(refused(format!("it has a corrupt row: {REPAIR}")));
+        return Err(refused(format!("{BAD_DATA_CODE} it has a corrupt row: {REPAIR}")));
     }
     Ok(())
 }

@@ -8,6 +8,7 @@ use crate::container::private::PrivateServer;
 use crate::container::{TaskError, failed};
 use crate::launch::Launch;
 use crate::sql::{Connection, literal};
+use protocol::internal::cause::BAD_DATA_CODE;
 use std::path::Path;
 
 const MISSING_EXTENSIONS: &str = "SELECT extname FROM pg_extension EXCEPT SELECT name FROM pg_available_extensions";
@@ -67,7 +68,8 @@ async fn check_relations(session: &Connection, database: &str) -> Result<usize, 
         } else {
             format!("SELECT format('block %s: %s', blkno, msg) FROM verify_heapam({oid}::oid::regclass, true)")
         };
-        let problem = format!("{} in the database {database:?} is corrupt", relation.text(1).escape_debug());
+        let problem =
+            format!("{BAD_DATA_CODE} {} in the database {database:?} is corrupt", relation.text(1).escape_debug());
         let faults = session.rows(&check).await.map_err(|error| explained(error, &problem, REPAIR))?;
         if let Some(fault) = faults.first().and_then(|row| row.get(0)) {
             return Err(refused(format!("{problem} ({fault}): {REPAIR}")));
@@ -89,6 +91,11 @@ pub(super) async fn check_pages(launch: &Launch, binaries: &Binaries, data: &Pat
         }
     }
     let checked = binaries.output("pg_checksums", [Path::new("--check"), data]).await;
-    checked.map_err(|error| refused(format!("the copy may have corrupt pages: {REPAIR} ({error})")))?;
-    Ok("all page checksums match".to_owned())
+    match checked.map_err(|error| error.to_string()) {
+        Ok(_) => Ok("all page checksums match".to_owned()),
+        Err(error) if error.contains("checksum verification failed") => {
+            Err(refused(format!("{BAD_DATA_CODE} the copy has corrupt pages: {REPAIR} ({error})")))
+        }
+        Err(error) => Err(refused(format!("the copy may have corrupt pages: {REPAIR} ({error})"))),
+    }
 }

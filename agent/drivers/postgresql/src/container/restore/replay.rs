@@ -12,6 +12,7 @@ use crate::sql::lsn_text;
 use crate::volume::Staged;
 use driver_core::volume::{ORDINARY, if_found};
 use election::Position;
+use protocol::internal::cause::BAD_DATA_CODE;
 use std::io;
 use std::path::Path;
 use std::time::Instant;
@@ -54,7 +55,8 @@ pub(super) async fn recover(launch: &Launch, kind: &str, end: Position) -> Resul
     if replayed < Some(end.lsn) {
         server.kill().await;
         return Err(refused(format!(
-            "the server replayed the WAL only up to {}, and not up to {}: restore another backup, or to an earlier time",
+            "{BAD_DATA_CODE} the server replayed the WAL only up to {}, and not up to {}: restore \
+             another backup, or to an earlier time",
             replayed.map_or_else(|| "its start".to_owned(), lsn_text),
             lsn_text(end.lsn)
         )));

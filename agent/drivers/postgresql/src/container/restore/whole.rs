@@ -7,6 +7,7 @@ use crate::container::private::PrivateServer;
 use crate::launch::Launch;
 use crate::sql::{Connection, Row, SqlError, UNLIMITED, literal};
 use driver_core::backup::notes::{about, listed};
+use protocol::internal::cause::BAD_DATA_CODE;
 
 /// Each database, and whether it takes connections. A limit of -2 marks one whose `DROP DATABASE` was interrupted.
 pub(super) const DATABASES: &str =
@@ -90,8 +91,12 @@ pub(super) async fn prepare(launch: &Launch, server: &PrivateServer) -> Result<V
     let mut with_unlogged = Vec::new();
     for database in client.rows(DATABASES).await?.into_iter().filter(|database| database.flag(1)) {
         let name = database.text(0);
-        let problem = format!("cannot read the database {name:?} of the backup");
+        let mut problem = format!("cannot read the database {name:?} of the backup");
         let counted = server.connect(name).await?.row(TABLES).await;
+        // These are `data_corrupted` and `index_corrupted`.
+        if counted.as_ref().is_err_and(|error| matches!(error.code(), Some("XX001" | "XX002"))) {
+            problem = format!("{BAD_DATA_CODE} {problem}");
+        }
         let counted = counted.map_err(|error| explained(error, &problem, "use another backup"))?;
         tables += counted.number::<u64>(0).unwrap_or_default();
         if counted.number::<u64>(1) > Some(0) {

@@ -1,0 +1,78 @@
+//! Uploads that compare files with the database's own checksums while they read them.
+//!
+//! The result is kept in [`File::stamp`], which older pilots only compare. A corrupt file is stored too, so that it can be
+//! exported and salvaged.
+
+use super::format::{File, Manifest};
+use super::upload::Target;
+use super::{Meter, Repository, Result};
+use crate::volume::Volume;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// Comes between a stamp and the checksum. A file is thus read again if it was never checked, or its checksum has changed.
+pub(super) const CHECKED: &str = ":checksum=";
+/// The stamp of a corrupt file. It equals that of no live file, so the file is never reused.
+pub(super) const CORRUPT: &str = "corrupt";
+
+/// The checksums of a snapshot's files, by their paths in the backup.
+pub trait FileCheck: Send + Sync {
+    /// The checksum that the database has recorded for a file, if any.
+    fn expected(&self, path: &str) -> Option<&str>;
+
+    /// Takes each chunk that is read, in any order.
+    fn inspect(&self, path: &str, offset: u64, chunk: &[u8]);
+
+    /// Whether a file was read, and does not match its checksum.
+    fn is_corrupt(&self, file: &File) -> bool;
+}
+
+/// What the upload has found out about a stored file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Integrity {
+    /// It matched its checksum.
+    Intact,
+    /// It did not.
+    Corrupt,
+    /// It has none, or an earlier release has stored it.
+    Unchecked,
+}
+
+impl Integrity {
+    /// The finding about this file.
+    pub fn of(file: &File) -> Self {
+        if file.stamp == CORRUPT {
+            Self::Corrupt
+        } else if file.stamp.contains(CHECKED) {
+            Self::Intact
+        } else {
+            Self::Unchecked
+        }
+    }
+}
+
+/// [`Repository::upload_from`] with a check. Returns the paths of the corrupt files.
+pub async fn upload_checked(
+    repository: &Repository,
+    volume: Volume<'_>,
+    target: Target<'_>,
+    manifest: Manifest,
+    sources: &BTreeMap<String, PathBuf>,
+    meter: &Meter,
+    check: Arc<dyn FileCheck>,
+) -> Result<Vec<String>> {
+    repository.upload_with(Some(volume), target, manifest, sources, meter, Some(check)).await
+}
+
+/// Visits the host ID and the manifest of each member that has finished its upload of a running backup.
+pub async fn visit_uploaded(
+    repository: &Repository,
+    Target { home, name, .. }: Target<'_>,
+    mut visit: impl FnMut(&str, &Manifest),
+) -> Result<()> {
+    for host in repository.store.names(&format!("{home}/manifests/{name}")).await? {
+        visit(&host, &repository.read_manifest(home, name, &host, repository.keys.current()).await?);
+    }
+    Ok(())
+}

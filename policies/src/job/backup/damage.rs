@@ -1,0 +1,168 @@
+//! What follows when a task finds a backup damaged or partial.
+//!
+//! Both set [`Summary::damaged`], so that older pilots do not count the backup either. If reading it back cannot disprove
+//! the finding, the reason is kept among its warnings.
+
+use super::task::Current;
+use super::{Backups, Next, Origin, intake, schedule};
+use crate::plan::{Decision, Plan};
+use protocol::backup::{Action, BackupsRecord, LATEST, Outcome, Step, Summary, Work};
+use protocol::internal::cause::{Damage, TaskError};
+use protocol::internal::findings;
+use protocol::internal::task::TaskKind;
+use protocol::restore::{BackupDetails, Source};
+
+/// Records what a finished task has shown about its backup.
+pub(super) fn record(
+    backups: &Backups<'_>,
+    next: &mut Next,
+    current: Current<'_>,
+    result: &Result<Summary, TaskError>,
+) {
+    let work = &current.task.work;
+    let kind = TaskKind::decode(work);
+    if matches!(kind, TaskKind::Verification | TaskKind::Deletion) {
+        next.protection.suspects.remove(&work.backup);
+    }
+    let Some(index) = position_of_read_backup(backups, &next.state, current) else { return };
+    let backup = &mut next.state.complete[index];
+    let warnings = next.details.warnings.entry(backup.name.clone()).or_default();
+    if result.is_ok() && matches!(kind, TaskKind::Drill { .. }) && warnings.iter().any(|text| is_bad_data(text)) {
+        warnings.retain(|text| !is_bad_data(text));
+        backup.damaged = findings::is_partial(warnings);
+    }
+
+    let error = result.as_ref().err().map(ToString::to_string);
+    let notes = next.details.restore.iter().filter(|it| it.task == current.task.id).flat_map(|it| &it.notes);
+    let mut has_bad_object = false;
+    for text in error.iter().chain(notes) {
+        match Damage::decode(text) {
+            Some(Damage::Object) => has_bad_object = true,
+            Some(Damage::Data) if warnings.iter().any(|known| is_bad_data(known)) => {}
+            Some(Damage::Data) => warnings.push(text.clone()),
+            None => continue,
+        }
+        backup.damaged = true;
+        backup.verified = None;
+    }
+    if has_bad_object && kind == TaskKind::Verification {
+        next.protection.suspects.extend(neighbours(&next.state, &next.details, index));
+    } else if has_bad_object {
+        // A verification marks all bad objects, so that no backup reuses them.
+        next.protection.suspects.insert(backup.name.clone());
+    }
+}
+
+/// The good backups that may share a bad object with the one at this index. Only consecutive backups share one.
+fn neighbours(state: &BackupsRecord, details: &BackupDetails, index: usize) -> Vec<String> {
+    // The verification of such a backup fails in any case, so it says nothing about the object.
+    let can_tell = |backup: &&Summary| lasting_fault(details, &backup.name).is_none();
+    let earlier = state.complete[..index].iter().rfind(can_tell);
+    let later = state.complete[index + 1..].iter().find(can_tell);
+    earlier.into_iter().chain(later).filter(|backup| !backup.damaged).map(|backup| backup.name.clone()).collect()
+}
+
+/// Marks all listed backups, which the destination no longer has.
+pub(super) fn record_empty_destination(next: &mut Next) {
+    next.protection.suspects.clear();
+    for backup in &mut next.state.complete {
+        backup.damaged = true;
+        backup.verified = None;
+    }
+}
+
+/// Where the backup that this task has read is listed. Another cluster's backup can have the same name as one of ours.
+fn position_of_read_backup(backups: &Backups<'_>, state: &BackupsRecord, current: Current<'_>) -> Option<usize> {
+    let work = &current.task.work;
+    match TaskKind::decode(work) {
+        TaskKind::Verification | TaskKind::Drill { .. } | TaskKind::Restore | TaskKind::Replace => {}
+        TaskKind::Backup | TaskKind::Deletion | TaskKind::Promotion { .. } | TaskKind::Unreadable => return None,
+    }
+    let source = Source::of(work);
+    let is_own = match current.restore.and_then(|restore| restore.cluster_id.as_deref()).or(source.id) {
+        Some(id) => id == backups.cx.record.cluster.as_str(),
+        None => source.cluster.is_none(),
+    };
+    if !is_own || current.task.step == Step::Queued {
+        return None;
+    }
+    let is_newest = work.backup == LATEST && source.target.is_none();
+    state.complete.iter().rposition(|backup| is_newest || backup.name == work.backup)
+}
+
+fn is_bad_data(text: &str) -> bool {
+    Damage::decode(text) == Some(Damage::Data)
+}
+
+/// The warning that keeps a backup from counting, even if all its objects can be read.
+pub(super) fn lasting_fault<'a>(details: &'a BackupDetails, backup: &str) -> Option<&'a String> {
+    details.warnings.get(backup)?.iter().find(|text| is_bad_data(text) || findings::missing(text).is_some())
+}
+
+/// The error to record for a backup or a restore that has finished without some of the data.
+pub(super) fn shortfall(details: &BackupDetails, current: Current<'_>) -> Option<String> {
+    let task = current.task;
+    let notes = if task.work.action == Action::Create {
+        details.warnings.get(&task.work.backup)?
+    } else {
+        &details.restore_of(&task.id).filter(|restore| !restore.dry_run)?.notes
+    };
+    let missing: Vec<&str> = notes.iter().filter_map(|note| findings::missing(note)).collect();
+    if missing.is_empty() { None } else { Some(findings::partial(missing.join("; "))) }
+}
+
+pub(super) fn newest_good(state: &BackupsRecord) -> Option<&Summary> {
+    state.complete.iter().rfind(|backup| !backup.damaged)
+}
+
+/// Whether the next backup must trust nothing that is stored.
+pub(super) fn needs_fresh_backup(state: &BackupsRecord, details: &BackupDetails) -> bool {
+    let Some(newest) = state.complete.last() else { return false };
+    let is_partial = details.warnings.get(&newest.name).is_some_and(|warnings| findings::is_partial(warnings));
+    let took_newest = |outcome: &Outcome| outcome.work.action == Action::Create && outcome.work.backup == newest.name;
+    let since = state.outcomes.iter().rev().take_while(|outcome| !took_newest(outcome));
+    let mut errors = since.filter_map(|outcome| outcome.error.as_deref());
+    (newest.damaged && !is_partial) || errors.any(|error| Damage::decode(error).is_some())
+}
+
+/// The most urgent suspect: one that is known to have bad objects, or else the newest.
+fn suspect<'a>(backups: &Backups<'a>) -> Option<&'a Summary> {
+    let suspects = backups.state.complete.iter().filter(|backup| backups.protection.suspects.contains(&backup.name));
+    suspects.max_by_key(|backup| backup.damaged)
+}
+
+/// The backup to verify now. Marking bad objects goes before a new backup, and the search for a good one after it.
+pub(super) fn to_verify<'a>(backups: &Backups<'a>) -> Option<&'a Summary> {
+    let just_backed_up = backups.state.outcomes.last().is_some_and(|last| last.work.action == Action::Create);
+    let backup_is_due = backups.protection.due.is_some() || schedule::backup_is_due(backups);
+    suspect(backups).filter(|backup| backup.damaged || !backup_is_due || just_backed_up)
+}
+
+/// The backup whose bad objects the requested backup would reuse.
+pub(super) fn to_verify_before_request<'a>(backups: &Backups<'a>) -> Option<&'a Summary> {
+    let damaged = suspect(backups).filter(|backup| backup.damaged && !backups.site.follows())?;
+    (intake::pending(backups)?.action == Action::Create).then_some(damaged)
+}
+
+pub(super) fn verify(backups: &Backups<'_>, plan: Plan, backup: &Summary) -> Decision {
+    let why = if backup.damaged {
+        "because a drill or restore could not read it"
+    } else {
+        "because it may share objects with a damaged backup"
+    };
+    let work = Work { action: Action::Verify, backup: backup.name.clone(), ..Work::default() };
+    backups.open(plan, backups.next(), work, Origin::Automatic(why))
+}
+
+/// Whether the running task is such a verification, and a restore is waiting for it.
+pub(super) fn delays_restore(backups: &Backups<'_>) -> bool {
+    let (Some(task), Some(suspect)) = (&backups.state.task, suspect(backups)) else { return false };
+    let is_own_idea = task.request.is_none() && task.work.action == Action::Verify;
+    is_own_idea && task.work.backup == suspect.name && intake::restore_is_pending(backups)
+}
+
+/// Whether it is unknown which backups are good. Corrupt data comes from a member, so later backups may have it too.
+pub(super) fn holds_retention(backups: &Backups<'_>) -> bool {
+    let has_bad_data = backups.details.warnings.values().flatten().any(|text| is_bad_data(text));
+    suspect(backups).is_some() || (has_bad_data && backups.protection.drills.failure.is_some())
+}

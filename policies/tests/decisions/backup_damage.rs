@@ -1,0 +1,149 @@
+//! Damaged and partial backups, and `backup.exclude`.
+
+use crate::log_archive::{add_backup, backups, has_condition, task};
+use crate::protection::{cluster, named, policy_text, request, step_ends};
+use crate::voters::Cluster;
+use policies::internal::backup_exclusions;
+use policies::job::backup::overview;
+use policies::policy::Policy;
+use protocol::backup::{Action, Failure, Summary};
+use protocol::internal::backup_scope::Scope;
+use protocol::internal::cause::{bad_data, bad_object};
+use protocol::internal::findings;
+use protocol::restore::with_notes;
+
+fn running(cluster: &mut Cluster) -> Option<(Action, String)> {
+    task(cluster).map(|task| (task.work.action, task.work.backup))
+}
+
+fn damaged(cluster: &mut Cluster) -> Vec<bool> {
+    backups(cluster).complete.iter().map(|backup| backup.damaged).collect()
+}
+
+/// Ends the running drill or verification.
+fn finish(cluster: &mut Cluster, name: &str, failure: Option<Failure>) {
+    step_ends(cluster, Ok(named(name)));
+    step_ends(cluster, failure.map_or_else(|| Ok(named(name)), Err));
+}
+
+fn check(cluster: &mut Cluster, action: &str, name: &str, failure: Option<Failure>) {
+    request(cluster, &format!(r#""action": "{action}", "backup": "{name}""#));
+    finish(cluster, name, failure);
+}
+
+/// Takes a backup. Returns its name, and whether the member was told to reuse nothing.
+fn back_up(cluster: &mut Cluster, note: Option<String>) -> (String, bool) {
+    request(cluster, r#""action": "create""#);
+    let name = task(cluster).expect("a backup").work.backup;
+    let record = cluster.record().clone();
+    let assigned = overview(&cluster.world, &record).and_then(|overview| overview.task).expect("an assignment");
+    step_ends(cluster, Ok(Summary::default()));
+    step_ends(cluster, Ok(with_notes(Summary::default(), note)));
+    step_ends(cluster, Ok(named(&name)));
+    (name, Scope::of(&assigned.work).fresh)
+}
+
+#[test]
+fn corrupt_data_is_disproved_only_by_a_drill() {
+    let of_older_launcher = Failure::permanent("table `a`.`b`: it has a corrupt row: take a new backup");
+    for failure in [bad_data("a wrong page"), of_older_launcher] {
+        let cluster = &mut cluster(&[0, 1, 2], "");
+        check(cluster, "drill", "first", Some(failure));
+        assert!(cluster.condition("BackupFailed").message.contains("No good backup is left"));
+        check(cluster, "verify", "first", None);
+        assert_eq!(damaged(cluster), [true]);
+        check(cluster, "drill", "first", None);
+        assert_eq!(damaged(cluster), [false]);
+    }
+}
+
+#[test]
+fn retention_waits_for_a_passed_drill_after_corrupt_data() {
+    let cluster = &mut cluster(&[0, 1, 2], "keep: 2");
+    add_backup(cluster, "second", 1);
+    check(cluster, "drill", "second", Some(bad_data("a wrong page")));
+    assert!(back_up(cluster, None).1, "the next backup reads all files");
+    let (newest, is_fresh) = back_up(cluster, None);
+    assert!(!is_fresh);
+    assert_eq!(running(cluster), None);
+    check(cluster, "drill", &newest, None);
+    assert_eq!(running(cluster), Some((Action::Delete, "first".to_owned())));
+}
+
+#[test]
+fn bad_object_is_looked_for_until_a_backup_passes() {
+    let cluster = &mut cluster(&[0, 1, 2], "");
+    add_backup(cluster, "second", 1);
+    add_backup(cluster, "third", 2);
+    check(cluster, "drill", "second", Some(bad_object("a chunk")));
+    assert_eq!(damaged(cluster), [false, true, false]);
+    for (name, has_it) in [("second", true), ("third", true), ("first", false)] {
+        assert_eq!(running(cluster), Some((Action::Verify, name.to_owned())));
+        finish(cluster, name, has_it.then(|| bad_object("a chunk")));
+    }
+    assert_eq!(running(cluster), None);
+    assert_eq!(damaged(cluster), [false, true, true]);
+}
+
+#[test]
+fn search_for_damage_gives_way_to_a_restore_but_not_to_a_backup() {
+    let cluster = &mut cluster(&[0, 1, 2], "");
+    check(cluster, "drill", "first", Some(bad_object("a chunk")));
+    request(cluster, r#""action": "replace", "backup": "other""#);
+    assert_eq!(running(cluster), Some((Action::Replace, "other".to_owned())));
+    request(cluster, r#""action": "create""#);
+    step_ends(cluster, Err(Failure::permanent("no such backup")));
+    assert_eq!(running(cluster), Some((Action::Verify, "first".to_owned())));
+}
+
+#[test]
+fn restore_marks_only_a_backup_of_this_cluster() {
+    for (source, is_marked) in [("", true), (r#", "from": "other""#, false)] {
+        let cluster = &mut cluster(&[0, 1, 2], "");
+        request(cluster, &format!(r#""action": "replace", "backup": "first"{source}"#));
+        step_ends(cluster, Err(bad_object("the manifest")));
+        assert_eq!(damaged(cluster), [is_marked]);
+    }
+}
+
+#[test]
+fn partial_backup_names_its_lack_and_displaces_nothing() {
+    let cluster = &mut cluster(&[0, 1, 2], "keep: 1");
+    let (name, _) = back_up(cluster, Some(findings::partial("it lacks items")));
+    assert_eq!(cluster.condition("BackupFailed").message, format!("backup {name} is partial: it lacks items"));
+    check(cluster, "verify", &name, None);
+    check(cluster, "drill", &name, None);
+    assert_eq!(damaged(cluster), [false, true]);
+    assert_eq!(running(cluster), None);
+    assert!(!back_up(cluster, None).1, "what a partial backup has can be reused");
+    assert!(!has_condition(cluster, "BackupFailed"));
+}
+
+#[test]
+fn backups_of_an_emptied_destination_stop_counting() {
+    let cluster = &mut cluster(&[0, 1, 2], "");
+    back_up(cluster, Some(findings::NO_EARLIER_BACKUP.to_owned()));
+    assert_eq!(damaged(cluster), [true, false]);
+}
+
+#[test]
+fn last_good_backup_outlasts_any_number_of_damaged_ones() {
+    for keep in ["keep: 1", "keep: 1000"] {
+        let cluster = &mut cluster(&[0, 1, 2], keep);
+        let bad = (0..1000).map(|number| Summary { damaged: true, ..named(&format!("bad-{number}")) });
+        backups(cluster).complete.extend(bad);
+        assert_eq!(running(cluster), Some((Action::Delete, "bad-0".to_owned())));
+    }
+}
+
+#[test]
+fn exclusions_are_validated_hashed_and_written_back() {
+    let parse = |list: &str| Policy::parse(&policy_text(&format!("exclude: {list}")), "test");
+    let policy = parse("[cache, 'tmp-*']").expect("valid");
+    assert_eq!(backup_exclusions(&policy), ["cache", "tmp-*"]);
+    assert_ne!(policy.hash(), Policy::default().hash());
+    assert_eq!(Policy::parse(&policy.to_yaml(), "test").expect("valid"), policy);
+    for invalid in ["cache", "['*']", "['']", "['a,b']", "['a*b']"] {
+        assert!(parse(invalid).is_err(), "{invalid}");
+    }
+}
