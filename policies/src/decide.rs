@@ -11,7 +11,8 @@ use crate::assess::removal::is_finished;
 use crate::operation::join::{self, Joining, failures};
 use crate::operation::leave::{self, Leaving};
 use crate::operation::{
-    admin, form, regroup, removal, replace, reseed, restart, retired, spare, switchover, termination, topology_lock,
+    admin, form, regroup, removal, replace, replication, reseed, restart, retired, spare, switchover, termination,
+    topology_lock,
 };
 use crate::plan::condition::{PAUSED, STATE_UNREADABLE};
 use crate::plan::{Act, Decision, Plan, Rule};
@@ -96,6 +97,8 @@ const MAINTENANCE: &[Step] = &[
     |cx, plan| datacenters::report(cx, plan),
     |cx, plan| expansion::advance(cx, plan),
     automation::advance,
+    // Before anything that starts a repair, which would overwrite the result of the last.
+    replication::advance,
     |cx, plan| job::request::handle(cx, plan),
     |cx, plan| storage_mode::advance(cx, plan),
     |cx, plan| job::run::finish_upgrade(cx, plan),
@@ -383,9 +386,7 @@ fn housekeeping(mut plan: Plan, world: &Observed<'_>) -> Decision {
     {
         return Ok(counted);
     }
-    if !world.is_paused()
-        && let Some(corrected) = drift::next(&plan, world)?
-    {
+    if let Some(corrected) = drift::next(&plan, world)? {
         return Ok(corrected);
     }
     plan.act = match document::news(world) {

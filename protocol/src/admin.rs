@@ -114,6 +114,10 @@ pub struct AdminReport {
     /// The member's part in the removal of its datacenter. Absent unless one is under way.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub removal: Option<RemovalReport>,
+    /// The next step for each keyspace that does not have its declared replication factor.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub factor_steps: Vec<crate::internal::replication::FactorStep>,
     /// The conditions that the member raises, by type, with their messages.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub conditions: BTreeMap<String, String>,

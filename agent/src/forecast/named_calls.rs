@@ -82,6 +82,15 @@ impl Run {
 
     fn maintain(&mut self, name: &PilotName, maintenance: &str) {
         let reports = &mut self.cluster.database.admin;
+        let call = NamedCall::Maintain(maintenance.to_owned());
+        let step = reports.get(name).and_then(|report| report.factor_steps.iter().find(|step| step.call() == call));
+        if let Some(step) = step.cloned() {
+            for report in reports.values_mut() {
+                Arc::make_mut(report).factor_steps.retain(|other| *other != step);
+            }
+            self.step(Action::Maintain, name, step.to_string());
+            return;
+        }
         let due = reports.get(name).and_then(|report| report.maintenance.iter().find(|due| due.name == maintenance));
         let Some(due) = due.cloned() else { return };
         for (member, report) in reports.iter_mut() {

@@ -8,6 +8,7 @@ use super::upgrade;
 use crate::world::spares::spare_takes_over;
 use crate::world::{Observed, PodFacts};
 use protocol::id::PilotName;
+use protocol::internal::replication::ReplicationChange;
 use protocol::internal::spares::{GatedMembers, Spares, vacancies};
 use protocol::record::ClusterRecord;
 use std::collections::BTreeSet;
@@ -15,6 +16,14 @@ use std::collections::BTreeSet;
 /// Whether a spare takes over the member's tokens. Otherwise it joins like any new member.
 pub(crate) fn take_over(world: &Observed<'_>) -> bool {
     spare_takes_over(world.traits(), world.capabilities)
+}
+
+/// Whether a majority serves, but some shards have no copy on it. A spare then restores the replicas of the others, and
+/// the member is not retired.
+pub(crate) fn some_shards_are_unavailable(world: &Observed<'_>, record: &ClusterRecord) -> bool {
+    world.available() == Some(false)
+        && world.database_rules().lacks_replicas(world)
+        && down::majority_serves(world, record, None)
 }
 
 /// What holds up both a spare and a retirement, as the end of a sentence that starts with "while".
@@ -25,7 +34,10 @@ pub(crate) fn objection(world: &Observed<'_>, record: &ClusterRecord, name: &Pil
     let is_member = record.members.contains_key(name);
     if let Err(conflict) = Running::observed(world, record).admit(Activity::Spare) {
         Some(conflict.explanation.reason)
-    } else if !take_over(world) && !down::majority_has_all_data(world, record) {
+    } else if !take_over(world)
+        && !down::majority_has_all_data(world, record)
+        && !some_shards_are_unavailable(world, record)
+    {
         Some("no majority serves all data")
     } else if is_member && down::template_is_suspect(world, record, name) {
         Some("no other member has started with its pod template: fix or revert the template")
@@ -104,6 +116,10 @@ pub(crate) fn may_have_single_replicas<'a>(
     world: &Observed<'_>,
     mut members: impl Iterator<Item = &'a PilotName>,
 ) -> bool {
+    let change = world.record.as_ref().and_then(|facts| ReplicationChange::of(&facts.record.jobs));
+    if change.is_some_and(|change| change.may_have_single_copies()) {
+        return true;
+    }
     members.any(|name| world.health(name).and_then(|health| health.single_replicas) != Some(false))
 }
 

@@ -26,6 +26,7 @@ const BEFORE_GRANT: &[ClusterGuard] = &[
     guard::one_release_line,
     is_rebuilt,
     cleanup_finished,
+    replication_is_settled,
 ];
 
 /// Checked from the grant until the member begins to decommission.
@@ -130,6 +131,12 @@ fn nothing_depends_on_datacenter(cx: &Context<'_>) -> Check {
 fn is_rebuilt(cx: &Context<'_>) -> Check {
     let rebuilds = Running::observed(cx.world, cx.record).only(Activity::REBUILDS);
     defer_if(Rule::AllServing, rebuilds.wait_reason(Activity::Decommission))
+}
+
+/// A factor may be about to rise, or may have fallen without its cleanup being recorded yet.
+fn replication_is_settled(cx: &Context<'_>) -> Check {
+    let changes = Running::of(cx.record).only(&[Activity::ReplicationChange]);
+    defer_if(Rule::AllServing, changes.wait_reason(Activity::Decommission))
 }
 
 fn cleanup_finished(cx: &Context<'_>) -> Check {

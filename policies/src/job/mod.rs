@@ -13,6 +13,7 @@ pub(crate) mod rebuild;
 pub(crate) mod recovery;
 pub(crate) mod removal;
 pub(crate) mod repair;
+pub(crate) mod replication;
 pub(crate) mod request;
 pub(crate) mod run;
 pub(crate) mod schedule;

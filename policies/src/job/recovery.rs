@@ -17,6 +17,7 @@ use protocol::job::JobKind;
 use protocol::maintenance::Trigger;
 use protocol::record::{ClusterRecord, IntentKind};
 use protocol::recovery::{JoinTrouble, RECOVERY_PREFIX, is_recovery};
+use protocol::report::Report;
 
 /// Peers forget a bootstrapping member after five minutes of silence. They take a while to mark it down, hence the margin.
 const FORGOTTEN_AFTER_SECONDS: u64 = 240;
@@ -83,12 +84,23 @@ fn is_joiner_down(world: &World, record: &ClusterRecord) -> Option<bool> {
 /// Part of the write that completes a join: orders the repair if the join was interrupted.
 pub(crate) fn after_join(world: &World, record: &mut ClusterRecord, operation: &OperationId, name: &PilotName) {
     let trouble = trouble(record, operation);
-    let starts = world.live_report(name).map_or(0, |report| report.database.starts);
+    let starts = world.live_report(name).map_or(0, |report| starts_in_join(report, &trouble));
     // A start that follows no failed attempt may have followed one that had finished streaming.
     if trouble.interrupted || starts > u64::from(trouble.failed_attempts) + 1 {
         repair_after_join(world, record, name);
     } else {
         record.jobs.change_recovery(|recovery| recovery.join = None);
+    }
+}
+
+/// The launcher counts starts for as long as its PVC lives. A count that has not risen has begun again.
+fn starts_in_join(report: &Report, trouble: &JoinTrouble) -> u64 {
+    let starts = report.database.starts;
+    match &trouble.earlier_starts {
+        Some((joiner, earlier)) if report.about.claim.as_ref() == Some(&joiner.claim) && starts > *earlier => {
+            starts - earlier
+        }
+        Some(_) | None => starts,
     }
 }
 

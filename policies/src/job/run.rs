@@ -152,6 +152,13 @@ pub(super) fn unsteady(world: &World, record: &ClusterRecord) -> Option<String> 
     not_all_serving(world, record, None).or_else(stranger)
 }
 
+/// Why a repair that was requested now would have to wait.
+pub(super) fn obstacle_to_new_repair(cx: &Context<'_>) -> Option<String> {
+    let run = new(cx, JobKind::FullRepair, Trigger::Request, None);
+    let (first, _) = next_member(cx.record, &run)?;
+    obstacle(cx, JobKind::FullRepair, &run, first)
+}
+
 /// Why `next` may not start a piece now.
 fn obstacle(cx: &Context<'_>, kind: JobKind, run: &RunRecord, next: &PilotName) -> Option<String> {
     let Context { world, record, .. } = *cx;

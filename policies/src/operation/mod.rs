@@ -18,6 +18,7 @@ mod named_calls;
 pub(crate) mod regroup;
 pub(crate) mod removal;
 pub(crate) mod replace;
+pub(crate) mod replication;
 pub(crate) mod reseed;
 pub(crate) mod restart;
 pub(crate) mod retired;

@@ -71,6 +71,9 @@ pub(crate) const MEMBER_DOWN: ConditionType =
 /// A member was retired while it was down, and its pod has not joined again.
 pub(crate) const MEMBER_RETIRED: ConditionType =
     ConditionType { name: "MemberRetired", rule: Rule::ReplaceFromCopies, warns: false };
+/// A keyspace is on its way to its declared replication factor.
+pub(crate) const REPLICATION_CHANGING: ConditionType =
+    ConditionType { name: "ReplicationChanging", rule: Rule::RepairInTime, warns: false };
 /// The coordinator cannot read a part of the cluster state.
 pub(crate) const STATE_UNREADABLE: ConditionType =
     ConditionType { name: "StateUnreadable", rule: Rule::UnknownHolds, warns: true };

@@ -2,9 +2,12 @@
 
 use super::{Act, Decision, Plan, Rule};
 use crate::world::{Context, World};
+use protocol::database::VolumeState;
 use protocol::id::{DatabaseIdentity, PilotName, Voter};
 use protocol::internal::entry;
+use protocol::job::JobKind;
 use protocol::record::{ClusterRecord, Condition, Intent, IntentKind, MemberRecord};
+use protocol::recovery::JoinTrouble;
 
 /// The type of the condition that says a size was asked for and is not carried out.
 pub const SIZE_REFUSED: &str = "SizeRefused";
@@ -67,8 +70,28 @@ pub(crate) fn open(record: &mut ClusterRecord, world: &World, kind: IntentKind) 
     if world.document.is_none() || !matches!(kind, IntentKind::Restart { .. }) {
         record.say_no_more(SIZE_REFUSED);
     }
+    if let Some(earlier) = earlier_starts(record, world, &kind) {
+        let mut join = JoinTrouble::default();
+        join.operation = Some(operation.clone());
+        join.earlier_starts = Some(earlier);
+        record.jobs.change_recovery(|recovery| recovery.join = Some(join));
+    }
     record.intent = Some(Intent { operation, begun: world.epoch, kind });
     record.say_no_more(DATA_LOST);
+}
+
+/// The starts that a joiner's PVC has counted for data that the join does not use. They are no sign of an interruption.
+fn earlier_starts(record: &ClusterRecord, world: &World, kind: &IntentKind) -> Option<(Voter, u64)> {
+    let (IntentKind::Join { joiner, .. } | IntentKind::Replace { joiner, .. }) = kind else { return None };
+    let report = world.live_report(&joiner.name).filter(|report| report.jobs.supports(JobKind::FullRepair))?;
+    let starts_empty = match report.database.volume.as_ref()? {
+        VolumeState::Empty => true,
+        VolumeState::Holds(identity) => record.retired.contains_key(identity) || kind.replaces() == Some(identity),
+        VolumeState::HoldsUnknown | VolumeState::Unreadable | VolumeState::Begun(_) => false,
+    };
+    let moves_aside = matches!(kind, IntentKind::Join { move_aside: Some(_), .. });
+    let starts = report.database.starts;
+    ((starts_empty || moves_aside) && starts > 0).then(|| (joiner.clone(), starts))
 }
 
 /// Whether the record says already that this size was refused for this reason.

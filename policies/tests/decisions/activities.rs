@@ -43,6 +43,7 @@ fn title(activity: Activity) -> &'static str {
         Activity::Takeover => "Cassandra's spare",
         Activity::Cleanup => "Cleanup",
         Activity::Repair => "Repair or SSTable upgrade",
+        Activity::ReplicationChange => "Change of a replication factor",
         Activity::Rebuild => "Rebuild",
         Activity::RebuildAwaited => "Datacenter without data",
         Activity::OldDataRemoval => "Removal of old data",

@@ -5,6 +5,7 @@
 
 use super::copies::{self, AcceptedCopies};
 use super::protection::Protection;
+use super::replication::{self, ReplicationChange};
 use super::spares::{self, GatedMembers, Spares};
 use super::standby::Site;
 use crate::coverage::{self, LeftOut};
@@ -69,6 +70,7 @@ impl Entry {
         Self::new::<LeftOut>(Place::Jobs, coverage::KEY),
         Self::new::<RebuildRecord>(Place::Jobs, REBUILD),
         Self::new::<Recovery>(Place::Jobs, recovery::KEY),
+        Self::new::<ReplicationChange>(Place::Jobs, replication::KEY),
         Self::new::<Removal>(Place::Jobs, removal::KEY),
     ];
 

@@ -15,6 +15,7 @@ mod connections;
 mod cql;
 mod damage;
 mod datacenters;
+mod declared;
 mod disk_failure;
 mod entry;
 mod facts;
@@ -43,6 +44,7 @@ pub mod rows;
 mod settings;
 mod tls;
 mod tools;
+mod top;
 mod unfinished_join;
 mod upgrade;
 mod versions;
@@ -61,7 +63,7 @@ use certificates::Certificates;
 use cql::Node;
 use datacenters::Datacenters;
 use driver_core::backup::BackupSettings;
-use driver_core::internal::accounts::PasswordDriver;
+use driver_core::internal::accounts::{PasswordDriver, UsersDriver};
 use driver_core::internal::{HealthDriver, VolumeReading};
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, Figure, JobDriver, Look, MovedAside, RenderError, RingDriver,
@@ -101,6 +103,7 @@ pub struct Cassandra {
     repair_timeouts: job::Timeouts,
     rebuilds: job::Rebuilds,
     datacenters: Datacenters,
+    declared: declared::Declared,
     /// This member's part in the removal of its datacenter, if one is under way.
     removal: Mutex<Option<protocol::removal::RemovalReport>>,
     damage: Mutex<damage::DamageCheck>,
@@ -206,6 +209,7 @@ impl Cassandra {
             pinned_mode: Mutex::default(),
             repair_timeouts: job::Timeouts::default(),
             datacenters: Datacenters::default(),
+            declared: declared::Declared::default(),
             removal: Mutex::default(),
             damage: Mutex::default(),
             health: Mutex::default(),
@@ -338,7 +342,15 @@ impl Driver for Cassandra {
         self.details()
     }
 
+    fn users(&self) -> Option<&dyn UsersDriver> {
+        Some(self)
+    }
+
     fn passwords(&self) -> Option<&dyn PasswordDriver> {
+        Some(self)
+    }
+
+    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
         Some(self)
     }
 

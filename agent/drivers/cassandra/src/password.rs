@@ -10,7 +10,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 impl Cassandra {
-    async fn log_in(&self, address: IpAddr, login: &Credentials) -> Result<Connection, CqlError> {
+    pub(crate) async fn log_in(&self, address: IpAddr, login: &Credentials) -> Result<Connection, CqlError> {
         let server = SocketAddr::new(address, self.settings.ports.native);
         Connection::open_as(server, access(&self.settings, true), Some(login.clone())).await
     }

@@ -4,6 +4,7 @@
 
 use super::cql::{data_center, has_other_datacenters, may_look};
 use super::datacenters::role;
+use super::datacenters::system_keyspaces::copy_roles;
 use super::rows::{Keyspace, Rows};
 use super::settings::{Settings, Timing};
 use super::wire::{Connection, CqlError};
@@ -307,8 +308,13 @@ impl Keeper {
             return Err(CqlError::Refused(format!("{KEYSPACE} is now shared with another datacenter")));
         }
         let center = data_center(&mut connection).await?;
-        let replication = format!("{{'class': 'NetworkTopologyStrategy', {}: {copies}}}", literal(&center));
-        connection.run(&format!("ALTER KEYSPACE {KEYSPACE} WITH replication = {replication}")).await
+        // Two new replicas at once would be a quorum without any role, and logins would fail.
+        for factor in 2..=copies {
+            let replication = format!("{{'class': 'NetworkTopologyStrategy', {}: {factor}}}", literal(&center));
+            connection.run(&format!("ALTER KEYSPACE {KEYSPACE} WITH replication = {replication}")).await?;
+            copy_roles(&mut connection).await?;
+        }
+        Ok(())
     }
 }
 

@@ -82,6 +82,8 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
     let is_blocked = failed_hand_over.as_ref().is_some_and(|finding| finding.level == Level::Attention);
     let mut findings = admin.writes.sick_volumes();
     findings.extend(mesh(state, &namespace));
+    // Sessions that wait for a lock soon take every connection.
+    findings.extend(admin.writes.bottlenecks(state, &namespace));
     // A full server also raises conditions, which do not name the cause.
     findings.extend(admin.writes.failed_logins());
     findings.extend(failed_hand_over);
@@ -192,7 +194,9 @@ fn of_notice(state: &StateDocument, notice: &Notice, terms: &Terms, namespace: &
         Some("UpgradeUnfinished") if notice.approval.is_none() => Level::Working,
         Some("RebuildNeeded") if is_rebuilding(state) => Level::Working,
         // Their repair starts by itself. If it is cancelled, the next step is the user's.
-        Some("RepairAfterRebuild" | "DatacenterRemoval") if notice.approval.is_none() && is_busy(state) => {
+        Some("RepairAfterRebuild" | "DatacenterRemoval" | "ReplicationChanging")
+            if notice.approval.is_none() && is_busy(state) =>
+        {
             Level::Working
         }
         Some("MemberDown" | "MemberRetired") if heals_itself(notice) => Level::Working,

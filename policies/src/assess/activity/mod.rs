@@ -56,6 +56,8 @@ pub enum Activity {
     Cleanup,
     /// A full repair or an SSTable upgrade.
     Repair,
+    /// A step towards a declared replication factor, until its repair has finished.
+    ReplicationChange,
     /// A datacenter's rebuild.
     Rebuild,
     /// The time before a new datacenter's first rebuild.
@@ -141,6 +143,7 @@ impl Activity {
         Self::Takeover,
         Self::Cleanup,
         Self::Repair,
+        Self::ReplicationChange,
         Self::Rebuild,
         Self::RebuildAwaited,
         Self::OldDataRemoval,

@@ -10,6 +10,7 @@ use protocol::id::OperationId;
 use protocol::internal::import_claim::ImportClaim;
 use protocol::internal::operation::OperationKind;
 use protocol::internal::protection::Protection;
+use protocol::internal::replication::ReplicationChange;
 use protocol::internal::spares::Spares;
 use protocol::internal::standby::{Site, SiteRole};
 use protocol::maintenance::RunState;
@@ -47,6 +48,11 @@ impl Running {
         running
     }
 
+    /// The activities themselves.
+    pub fn activities(&self) -> &[Activity] {
+        &self.activities
+    }
+
     /// Whether a restore is awaited, under way or incomplete.
     pub(crate) fn has_restore(&self) -> bool {
         self.activities.iter().any(|activity| matches!(activity, Activity::Restore(_)))
@@ -67,6 +73,7 @@ impl Running {
             (Activity::Rebuild, rebuild::active(record).is_some()),
             (Activity::RebuildAwaited, jobs.rebuild().stage == Some(RebuildStage::Awaited)),
             (Activity::Repair, repairs),
+            (Activity::ReplicationChange, ReplicationChange::of(jobs).is_some()),
             (Activity::OldDataRemoval, Protection::of(jobs).removal.is_some()),
             (Activity::Spare, !Spares::of(record).0.is_empty()),
             (Activity::Regroup, RegroupRecord::of(record).open.is_some()),

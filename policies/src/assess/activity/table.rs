@@ -3,8 +3,9 @@
 use super::Activity::{
     self, AdoptionUndo, Backup, Cancellation, Cleanup, CutOver, Decommission, Deletion, Demotion, Drill, Failover,
     Formation, HealingRestart, Import, Join, Maintenance, MajorUpgrade, OldDataRemoval, Pause, PilotUpdate, Promotion,
-    Rebuild, RebuildAwaited, Recovery, Regroup, Repair, Replacement, Restart, Restore, RingChange, Rotation, Schedule,
-    SideRestore, Snapshot, Spare, Standby, Switchover, Takeover, TlsChange, TopologyLock, UpgradePause, Verification,
+    Rebuild, RebuildAwaited, Recovery, Regroup, Repair, Replacement, ReplicationChange, Restart, Restore, RingChange,
+    Rotation, Schedule, SideRestore, Snapshot, Spare, Standby, Switchover, Takeover, TlsChange, TopologyLock,
+    UpgradePause, Verification,
 };
 use super::RestorePhase::{Approval, Awaited, Incomplete, Queued, Staging, Switching};
 use super::wording::{Explanation, explain};
@@ -42,6 +43,7 @@ pub fn admit(wanted: Activity, running: Activity) -> Admission {
         Switchover => switchover(running),
         Takeover => takeover(running),
         Repair => repair(running),
+        ReplicationChange => replication_change(running),
         Rebuild => rebuild(running),
         OldDataRemoval => old_data_removal(running),
         Schedule => schedule(running),
@@ -72,7 +74,7 @@ fn unless_paused(running: Activity) -> Cell {
         | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate | Switchover | Maintenance | Spare
         | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited | OldDataRemoval | Schedule | Backup | Snapshot
         | Verification | Deletion | Drill | Restore(_) | SideRestore | Standby | Demotion | Promotion | Import
-        | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation => Cell::Beside,
+        | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -83,7 +85,7 @@ fn between_operations(running: Activity) -> Cell {
         | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Backup | Snapshot | Verification | Deletion | Drill | Restore(_)
         | SideRestore | Standby | Demotion | Promotion | Import | CutOver | AdoptionUndo | Failover | Regroup
-        | Rotation | Cancellation => Cell::Beside,
+        | Rotation | Cancellation | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -93,9 +95,8 @@ fn replacement(running: Activity) -> Cell {
         RingChange | HealingRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate
         | Switchover | Maintenance | Spare | Takeover | Repair | Rebuild | RebuildAwaited | OldDataRemoval
         | Schedule | Backup | Snapshot | Verification | Deletion | Drill | Restore(_) | SideRestore | Standby
-        | Demotion | Promotion | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation => {
-            Cell::Beside
-        }
+        | Demotion | Promotion | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation
+        | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -103,7 +104,7 @@ fn replacement(running: Activity) -> Cell {
 fn decommission(running: Activity) -> Cell {
     match running {
         Formation | Join | Decommission | Restart | Replacement | Recovery | Cleanup | Rebuild | RebuildAwaited
-        | CutOver | Pause => Cell::Waits,
+        | CutOver | ReplicationChange | Pause => Cell::Waits,
         RingChange | HealingRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate
         | Switchover | Maintenance | Spare | Takeover | Repair | OldDataRemoval | Schedule | Backup | Snapshot
         | Verification | Deletion | Drill | Restore(_) | SideRestore | Standby | Demotion | Promotion | Import
@@ -120,7 +121,7 @@ fn ring_change(running: Activity) -> Cell {
         | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Backup | Verification | Deletion | Drill | Restore(Awaited) | Restore(Queued)
         | Restore(Incomplete) | SideRestore | Standby | Demotion | Promotion | Import | CutOver | AdoptionUndo
-        | Failover | Regroup | Rotation | Cancellation => Cell::Beside,
+        | Failover | Regroup | Rotation | Cancellation | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -132,7 +133,7 @@ fn rollout(running: Activity) -> Cell {
         | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Backup | Snapshot | Verification | Deletion | Drill | Restore(_)
         | SideRestore | Standby | Demotion | Promotion | Import | AdoptionUndo | Failover | Regroup | Rotation
-        | Cancellation => Cell::Beside,
+        | Cancellation | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -144,7 +145,7 @@ fn pilot_update(running: Activity) -> Cell {
         | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate | Switchover | Maintenance | Spare
         | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited | OldDataRemoval | Schedule | Backup | Snapshot
         | Verification | Deletion | Drill | Restore(_) | SideRestore | Standby | Demotion | Promotion | Import
-        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation => Cell::Beside,
+        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -156,7 +157,7 @@ fn switchover(running: Activity) -> Cell {
         | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Backup | Snapshot | Verification | Deletion | Drill | Restore(_)
         | SideRestore | Standby | Demotion | Promotion | Import | AdoptionUndo | Failover | Regroup | Rotation
-        | Cancellation => Cell::Beside,
+        | Cancellation | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -169,7 +170,7 @@ fn takeover(running: Activity) -> Cell {
         | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited | OldDataRemoval | Schedule | Backup | Snapshot
         | Verification | Deletion | Drill | Restore(Awaited) | Restore(Queued) | Restore(Staging)
         | Restore(Approval) | Restore(Incomplete) | SideRestore | Standby | Demotion | Promotion | Import | CutOver
-        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation => Cell::Beside,
+        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -182,6 +183,18 @@ fn repair(running: Activity) -> Cell {
         | Switchover | Maintenance | Spare | Takeover | Repair | OldDataRemoval | Schedule | Backup | Snapshot
         | Verification | Deletion | Drill | Restore(Awaited) | Restore(Queued) | Restore(Approval)
         | Restore(Incomplete) | SideRestore | Standby | Demotion | Promotion | Import | CutOver | AdoptionUndo
+        | Failover | Regroup | Rotation | Cancellation | ReplicationChange => Cell::Beside,
+    }
+}
+
+/// Its repair must be able to follow at once. Backups, drills and restores divide their work by the present replicas.
+fn replication_change(running: Activity) -> Cell {
+    match running {
+        Formation | Join | Decommission | Restart | Replacement | Recovery | Cleanup | Repair | Rebuild
+        | RebuildAwaited | Backup | Drill | Restore(_) | Pause => Cell::Waits,
+        RingChange | HealingRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate
+        | Switchover | Maintenance | Spare | Takeover | ReplicationChange | OldDataRemoval | Schedule | Snapshot
+        | Verification | Deletion | SideRestore | Standby | Demotion | Promotion | Import | CutOver | AdoptionUndo
         | Failover | Regroup | Rotation | Cancellation => Cell::Beside,
     }
 }
@@ -195,7 +208,7 @@ fn rebuild(running: Activity) -> Cell {
         | Switchover | Maintenance | Spare | Takeover | Repair | Rebuild | RebuildAwaited | OldDataRemoval
         | Schedule | Backup | Snapshot | Verification | Deletion | Drill | Restore(Awaited) | Restore(Queued)
         | Restore(Incomplete) | SideRestore | Standby | Demotion | Promotion | Import | CutOver | AdoptionUndo
-        | Failover | Regroup | Rotation | Cancellation => Cell::Beside,
+        | Failover | Regroup | Rotation | Cancellation | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -203,7 +216,7 @@ fn rebuild(running: Activity) -> Cell {
 fn old_data_removal(running: Activity) -> Cell {
     match running {
         Formation | Join | Decommission | Restart | Replacement | Recovery | Rebuild | RebuildAwaited | Restore(_)
-        | Promotion | Pause => Cell::Waits,
+        | Promotion | ReplicationChange | Pause => Cell::Waits,
         RingChange | HealingRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate
         | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | OldDataRemoval | Schedule | Backup
         | Snapshot | Verification | Deletion | Drill | SideRestore | Standby | Demotion | Import | CutOver
@@ -219,7 +232,7 @@ fn schedule(running: Activity) -> Cell {
         Formation | Join | Decommission | RingChange | Restart | HealingRestart | Replacement | Recovery
         | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate | Switchover | Maintenance | Spare
         | Takeover | Cleanup | Repair | OldDataRemoval | Schedule | Snapshot | SideRestore | Demotion | Import
-        | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation => Cell::Beside,
+        | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -231,9 +244,8 @@ fn backup(running: Activity) -> Cell {
         | Restore(Switching) | Pause => Cell::Waits,
         RingChange | HealingRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate
         | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | OldDataRemoval | Schedule | Snapshot
-        | SideRestore | Demotion | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation => {
-            Cell::Beside
-        }
+        | SideRestore | Demotion | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation
+        | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -244,9 +256,8 @@ fn backup_check(running: Activity) -> Cell {
         RingChange | HealingRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate
         | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Snapshot | Restore(Awaited) | Restore(Incomplete) | SideRestore | Standby
-        | Demotion | Promotion | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation => {
-            Cell::Beside
-        }
+        | Demotion | Promotion | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation
+        | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -259,7 +270,7 @@ fn deletion(running: Activity) -> Cell {
         RingChange | HealingRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate
         | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Snapshot | SideRestore | Standby | Demotion | Promotion | Import | CutOver
-        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation => Cell::Beside,
+        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -273,7 +284,7 @@ fn restore(running: Activity) -> Cell {
         | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate | Switchover | Maintenance | Spare
         | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited | OldDataRemoval | Schedule | Snapshot
         | Restore(Awaited) | Restore(Incomplete) | SideRestore | AdoptionUndo | Failover | Regroup | Rotation
-        | Cancellation => Cell::Beside,
+        | Cancellation | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -287,7 +298,7 @@ fn side_restore(running: Activity) -> Cell {
         RingChange | HealingRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate
         | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | OldDataRemoval | Schedule | Snapshot
         | Restore(Awaited) | Restore(Incomplete) | SideRestore | Import | AdoptionUndo | Failover | Regroup
-        | Rotation | Cancellation => Cell::Beside,
+        | Rotation | Cancellation | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -299,7 +310,7 @@ fn restore_staging(running: Activity) -> Cell {
         RingChange | HealingRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate
         | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | OldDataRemoval | Schedule | Backup
         | Snapshot | Verification | Deletion | Drill | Restore(_) | SideRestore | Standby | Demotion | Promotion
-        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation => Cell::Beside,
+        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -310,7 +321,7 @@ fn restore_switch(running: Activity) -> Cell {
         | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Backup | Snapshot | Verification | Deletion | Drill | Restore(_)
         | SideRestore | Standby | Demotion | Promotion | AdoptionUndo | Failover | Regroup | Rotation
-        | Cancellation => Cell::Beside,
+        | Cancellation | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -323,7 +334,7 @@ fn fence(running: Activity) -> Cell {
         | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate | Switchover | Maintenance | Spare
         | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited | OldDataRemoval | Schedule | Backup | Snapshot
         | Verification | Deletion | Drill | Restore(Incomplete) | SideRestore | Standby | Demotion | AdoptionUndo
-        | Failover | Regroup | Rotation | Cancellation | Pause => Cell::Beside,
+        | Failover | Regroup | Rotation | Cancellation | ReplicationChange | Pause => Cell::Beside,
     }
 }
 
@@ -337,7 +348,9 @@ fn promotion(running: Activity) -> Cell {
         RingChange | HealingRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate
         | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Snapshot | Restore(Incomplete) | SideRestore | Standby | Demotion | Promotion
-        | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation => Cell::Beside,
+        | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ReplicationChange => {
+            Cell::Beside
+        }
     }
 }
 
@@ -348,9 +361,8 @@ fn import(running: Activity) -> Cell {
         Join | Decommission | RingChange | Restart | HealingRestart | Replacement | TopologyLock | UpgradePause
         | MajorUpgrade | TlsChange | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair
         | Rebuild | RebuildAwaited | OldDataRemoval | Schedule | Backup | Snapshot | Verification | Deletion
-        | Drill | SideRestore | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation => {
-            Cell::Beside
-        }
+        | Drill | SideRestore | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation
+        | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -362,7 +374,7 @@ fn cut_over(running: Activity) -> Cell {
         Join | RingChange | HealingRestart | Replacement | TopologyLock | UpgradePause | MajorUpgrade | TlsChange
         | PilotUpdate | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Backup | Snapshot | Verification | Deletion | Drill | SideRestore | Import
-        | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation => Cell::Beside,
+        | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -370,7 +382,7 @@ fn cut_over(running: Activity) -> Cell {
 fn adoption_undo(running: Activity) -> Cell {
     match running {
         Formation | Join | Decommission | Restart | Replacement | Recovery | Restore(_) | Standby | Demotion
-        | Promotion | Import | CutOver => Cell::Refused,
+        | Promotion | Import | CutOver | ReplicationChange => Cell::Refused,
         RingChange | HealingRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate
         | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Backup | Snapshot | Verification | Deletion | Drill | SideRestore

@@ -62,6 +62,7 @@ pub(super) fn explain(wanted: Activity, running: Activity) -> Explanation {
         }
         Activity::UpgradePause => lasting("an upgrade waits for an approval", "run `pilot approve`"),
         Activity::Rebuild => passing("a rebuild is unfinished"),
+        Activity::ReplicationChange => passing("a replication factor is changing"),
         Activity::Cleanup => passing("cleanup runs first"),
         Activity::Repair | Activity::Maintenance | Activity::OldDataRemoval => passing("maintenance is running"),
         Activity::Snapshot => passing("a backup is taking snapshots"),

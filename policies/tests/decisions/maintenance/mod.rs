@@ -6,6 +6,7 @@ mod exclusions;
 mod rebuild;
 mod recovery;
 mod repair;
+mod replication;
 mod requests;
 mod upgrade;
 

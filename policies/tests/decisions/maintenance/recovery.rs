@@ -68,6 +68,26 @@ fn restarted_joiner_gets_one_repair_of_all_tables_even_with_auto_repair() {
 }
 
 #[test]
+fn starts_of_an_earlier_member_on_the_pvc_are_no_interruption() {
+    for (starts, reason) in [(6, None), (7, Some(JOIN))] {
+        let mut before = cluster(3, "");
+        before.set.replicas = 4;
+        newcomer(&mut before, 3, VolumeState::Empty);
+        pilot(&mut before, 3).jobs.supported = vec![JobKind::FullRepair];
+        pilot(&mut before, 3).database.starts = 5;
+        sized(&mut before);
+        reconcile(&mut before);
+        written(&mut before);
+
+        let mut world = bootstrapping();
+        record(&mut world).intent = record(&mut before).intent.clone();
+        record(&mut world).jobs.later = record(&mut before).jobs.later.clone();
+        pilot(&mut world, 3).database.starts = starts;
+        assert_eq!(complete(&mut world).as_deref(), reason);
+    }
+}
+
+#[test]
 fn joiner_that_continues_in_a_new_pod_is_repaired() {
     let mut world = bootstrapping();
     let database = &mut pilot(&mut world, 3).database;

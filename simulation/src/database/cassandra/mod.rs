@@ -16,7 +16,7 @@ use crate::sandbox::client::WriterSettings;
 use crate::sandbox::ip_family;
 use crate::sandbox::layout::Layout;
 use crate::sandbox::process;
-use crate::sandbox::secrets::{ADMIN_USER, PILOT_USER, secret};
+use crate::sandbox::secrets::{ADMIN_USER, PILOT_USER, create_passwords, has_passwords, secret};
 use agent::driver::cassandra::{Ports, Run, Settings, Timing};
 use async_trait::async_trait;
 use distribution::{CassandraHome, ensure_cassandra};
@@ -74,6 +74,9 @@ impl Server for CassandraHome {
         let options = pod.options;
         let tagged = options.images.iter().find(|other| pod.image == format!("{}:{}", ENTRY.name, other.version));
         let home = tagged.unwrap_or(self);
+        if std::env::var_os("PILOT_SANDBOX_SECURE").is_some() && !has_passwords(&options.layout) {
+            create_passwords(&options.layout)?;
+        }
         let existing_secret = |user| Some(secret(&options.layout, user)).filter(|secret| secret.exists());
         let mut settings = small_settings(home, pod.address, pod.data.clone(), pod.config.clone());
         settings.credentials = existing_secret(PILOT_USER);

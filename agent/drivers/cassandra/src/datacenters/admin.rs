@@ -1,7 +1,9 @@
-//! Cassandra's admin report and calls. They exist only for a ring with several datacenters, and for damaged files.
+//! Cassandra's admin report and calls. They exist only for a ring with several datacenters, for damaged files, and
+//! while a replication factor is to change.
 
 use crate::Cassandra;
 use driver_core::{AdminDriver, AdminError, BoxFuture, Driver, JobContext};
+use policies::internal::USERS_NOT_APPLIED;
 use policies::internal::down::DATA_DAMAGED;
 use protocol::admin::{AdminReport, Goal};
 use protocol::internal::command::Call;
@@ -13,8 +15,12 @@ impl AdminDriver for Cassandra {
         let mut report = AdminReport::default();
         report.datacenters = self.datacenter_report();
         report.removal = self.removal_report();
+        report.factor_steps = self.factor_steps();
+        report.conditions.extend(self.rejected_step().map(|why| (USERS_NOT_APPLIED.to_owned(), why)));
         if let Some(finding) = self.damage().finding.clone() {
             report.conditions.insert(DATA_DAMAGED.to_owned(), finding);
+        }
+        if !report.conditions.is_empty() || !report.factor_steps.is_empty() {
             return Some(report);
         }
         if report.datacenters.is_none() && !report.removal.as_ref().is_some_and(|removal| removal.left) {
@@ -33,8 +39,8 @@ impl AdminDriver for Cassandra {
                 Call::ClaimTopology(id) => self.claim_topology(id, context.address).await,
                 Call::ReleaseTopology(id) => self.release_topology(id, context.address).await,
                 Call::Removal(step) => self.call_removal(step, context.address).await,
+                Call::Maintain(_) => self.call_factor_step(call, context.address).await,
                 Call::RemoveMember(_)
-                | Call::Maintain(_)
                 | Call::StageRecovery(_)
                 | Call::PrepareRegroup(_)
                 | Call::StartGroup { .. } => Err(AdminError::NoSuchCall(call.to_string())),

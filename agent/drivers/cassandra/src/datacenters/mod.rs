@@ -40,7 +40,7 @@ pub(crate) struct Datacenters {
     pub(crate) last_claim: crate::lock::LastClaim,
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

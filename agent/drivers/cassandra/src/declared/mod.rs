@@ -1,0 +1,87 @@
+//! Declared users and keyspaces. Nothing here drops a keyspace, a table or a role.
+
+mod access_role;
+mod factor;
+mod keyspaces;
+mod users;
+
+use crate::datacenters::locked;
+use crate::roles::COPIES;
+use crate::wire::{Access, Connection, CqlError};
+use crate::{Cassandra, access};
+use bootstrap::internal::{DeclaredSchema, SchemaObject};
+use driver_core::credentials::Credentials;
+use driver_core::internal::accounts::{AccountCall, Grant, Refusal, UsersDriver, refuse_own_account};
+use protocol::record::ClusterRecord;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Mutex;
+
+/// What the driver keeps between two passes.
+#[derive(Default)]
+pub(crate) struct Declared {
+    keyspaces: Mutex<keyspaces::Keyspaces>,
+    verified: Mutex<BTreeMap<String, users::Verified>>,
+}
+
+/// Why an entry is not applied.
+#[derive(Debug, thiserror::Error)]
+enum DeclaredError {
+    #[error(transparent)]
+    Server(#[from] CqlError),
+    #[error(transparent)]
+    Refusal(#[from] Refusal),
+    #[error(transparent)]
+    Keyspace(#[from] factor::Obstacle),
+    #[error("Cassandra does not answer on this member: it is tried again")]
+    NotServing,
+    #[error("its keyspace does not exist yet")]
+    NoKeyspace,
+    #[error("the cluster has no passwords: set `authentication`, or remove the entry")]
+    NoPasswords,
+    #[error(
+        "datacenter {0} declares it with another password or access: declare it alike, with the same password in \
+         `passwordSecret`, or choose another name"
+    )]
+    OtherDatacenter(String),
+}
+
+impl Cassandra {
+    /// Logs in as the superuser, if the pilots have its Secret.
+    async fn administer(&self, address: IpAddr) -> Result<Connection, CqlError> {
+        let access = access(&self.settings, true);
+        let superuser = self.superuser();
+        let credentials = superuser.as_deref().or(access.credentials);
+        Connection::open(SocketAddr::new(address, self.settings.ports.native), Access { credentials, ..access }).await
+    }
+}
+
+impl UsersDriver for Cassandra {
+    fn declare(&self, schema: &DeclaredSchema) {
+        let factors = schema.keyspaces.iter().map(|keyspace| (keyspace.name.clone(), keyspace.replication_factor));
+        locked(&self.declared.keyspaces).declare(factors.collect());
+    }
+
+    fn apply_object<'a>(&'a self, address: IpAddr, _: &'a ClusterRecord, object: SchemaObject<'a>) -> AccountCall<'a> {
+        Box::pin(async move {
+            let (name, factor) = match object {
+                SchemaObject::Keyspace(keyspace) => (keyspace.name.as_str(), keyspace.replication_factor),
+                SchemaObject::UserDatabase { name, members } => (name, u32::try_from(members.min(COPIES))?),
+                SchemaObject::Json(..) => return Err(Refusal::Unsupported.into()),
+            };
+            Ok(self.ensure_keyspace(address, name, factor).await?)
+        })
+    }
+
+    fn create_database<'a>(&'a self, name: &'a str) -> AccountCall<'a> {
+        Box::pin(async move { Ok(factor::check_name(name)?) })
+    }
+
+    fn apply_user<'a>(&'a self, address: IpAddr, user: &'a Credentials, grant: &'a Grant) -> AccountCall<'a> {
+        Box::pin(async move {
+            let own = self.settings.credentials.as_deref().ok_or(DeclaredError::NoPasswords)?;
+            refuse_own_account(&user.username, &[Some(own), self.superuser().as_deref()])?;
+            Ok(self.ensure_user(address, user, grant).await?)
+        })
+    }
+}

@@ -1,0 +1,92 @@
+//! A change of a declared replication factor. Every decision sees only the cluster state and the reports.
+
+use super::*;
+use crate::voters::Cluster;
+use policies::database::DatabaseTraits;
+use policies::internal::{Activity, Running};
+use policies::job::cleanup::outstanding;
+use policies::world::DatabaseFacts;
+use protocol::database::DatabasePhase;
+use protocol::internal::replication::{FactorStep, ReplicationChange};
+use protocol::maintenance::RunState;
+
+fn ring() -> Cluster {
+    let world = cluster(3, "");
+    Cluster { facts: DatabaseFacts::new(DatabaseTraits::of(world.capabilities)), world }
+}
+
+fn step(from: u32, to: u32) -> FactorStep {
+    FactorStep { keyspace: "shop".to_owned(), from, to }
+}
+
+fn all_report(ring: &mut Cluster, steps: &[FactorStep]) {
+    for member in 0..3 {
+        ring.admin(member).factor_steps = steps.to_vec();
+    }
+    ring.settle();
+}
+
+fn repair_ends(ring: &mut Cluster, state: RunState) {
+    let repair = ring.record().jobs.repair.as_mut().expect("a repair");
+    assert_eq!(repair.state, RunState::Active);
+    repair.state = state;
+    ring.settle();
+}
+
+#[test]
+fn factor_rises_again_only_after_a_repair_that_began_later() {
+    let mut ring = ring();
+    request(&mut ring.world, "repair", "1");
+    all_report(&mut ring, &[step(1, 2)]);
+    assert_eq!(ring.call(), None);
+    repair_ends(&mut ring, RunState::Finished);
+    assert_eq!(ring.call(), Some((name(0), step(1, 2).call())));
+
+    all_report(&mut ring, &[step(2, 3)]);
+    assert_eq!(ring.call(), None);
+    assert!(Running::of(ring.record()).admit(Activity::Decommission).is_err());
+    repair_ends(&mut ring, RunState::Finished);
+    assert_eq!(ring.call(), Some((name(0), step(2, 3).call())));
+
+    all_report(&mut ring, &[]);
+    repair_ends(&mut ring, RunState::Finished);
+    assert_eq!(ReplicationChange::of(&ring.record().jobs), None);
+    assert_eq!(ring.record().condition("ReplicationChanging"), None);
+}
+
+#[test]
+fn factor_falls_after_a_repair_and_rises_again_only_after_a_cleanup() {
+    let mut ring = ring();
+    all_report(&mut ring, &[step(3, 2)]);
+    assert_eq!(ring.call(), None);
+    repair_ends(&mut ring, RunState::Finished);
+    assert_eq!(ring.call(), Some((name(0), step(3, 2).call())));
+    all_report(&mut ring, &[step(2, 3)]);
+    repair_ends(&mut ring, RunState::Finished);
+    assert_eq!(outstanding(ring.record()).count(), 3);
+    assert_eq!(ring.call(), None);
+}
+
+#[test]
+fn cancelled_repair_holds_the_next_step_until_a_user_repairs() {
+    let mut ring = ring();
+    all_report(&mut ring, &[step(1, 2)]);
+    all_report(&mut ring, &[step(2, 3)]);
+    repair_ends(&mut ring, RunState::Cancelled);
+    assert_eq!(ring.call(), None);
+    assert!(ring.condition("ReplicationChanging").message.contains("pilot job start repair"));
+    request(&mut ring.world, "repair", "1");
+    repair_ends(&mut ring, RunState::Finished);
+    assert_eq!(ring.call(), Some((name(0), step(2, 3).call())));
+}
+
+#[test]
+fn factor_stays_while_a_pilot_disagrees_or_a_member_is_down() {
+    let mut ring = ring();
+    ring.admin(0).factor_steps = vec![step(2, 3)];
+    ring.settle();
+    assert_eq!(ring.call(), None);
+    pilot(&mut ring.world, 2).database.phase = DatabasePhase::Starting;
+    all_report(&mut ring, &[step(2, 3)]);
+    assert_eq!(ReplicationChange::of(&ring.record().jobs), None);
+}

@@ -1,0 +1,88 @@
+//! A change of a declared replication factor, by one replica at a time.
+
+use crate::job::JobsRecord;
+use crate::named_call::NamedCall;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+pub(super) const KEY: &str = "replicationChange";
+
+/// One replica more or less, on the way to a keyspace's declared factor.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct FactorStep {
+    /// The keyspace.
+    pub keyspace: String,
+    /// Its factor before the step.
+    pub from: u32,
+    /// Its factor after the step.
+    pub to: u32,
+}
+
+impl FactorStep {
+    /// Whether it adds a replica.
+    pub fn raises(&self) -> bool {
+        self.to > self.from
+    }
+
+    /// The call that takes it. A pilot compares this with its own due steps, and never parses it.
+    pub fn call(&self) -> NamedCall {
+        NamedCall::Maintain(format!("factor-{}-{}-{}", self.from, self.to, self.keyspace))
+    }
+}
+
+impl fmt::Display for FactorStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let verb = if self.raises() { "raising" } else { "lowering" };
+        write!(f, "{verb} the replication factor of {} from {} to {}", self.keyspace, self.from, self.to)
+    }
+}
+
+/// How far a step is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum ChangeStage {
+    /// A repair copies what only the replica that is about to go has.
+    RepairBefore,
+    /// The factor may change at any moment.
+    Alter,
+    /// A repair brings all rows to all replicas.
+    RepairAfter,
+}
+
+/// The step that is under way: the field `jobs.replicationChange` of the cluster state.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ReplicationChange {
+    /// What changes.
+    pub step: FactorStep,
+    /// How far that is.
+    pub stage: ChangeStage,
+    /// Whether the recorded repair began in this stage. An earlier one proves nothing.
+    pub repair_started: bool,
+}
+
+impl ReplicationChange {
+    /// A step that has just entered this stage.
+    pub fn new(step: FactorStep, stage: ChangeStage) -> Self {
+        Self { step, stage, repair_started: false }
+    }
+
+    /// The recorded change.
+    pub fn of(jobs: &JobsRecord) -> Option<Self> {
+        jobs.entry(KEY)
+    }
+
+    /// Records a change, or that there is none.
+    pub fn store(change: Option<Self>, jobs: &mut JobsRecord) {
+        jobs.set_entry(KEY, &change);
+    }
+
+    /// Whether acknowledged rows may have a single copy, whatever factor the database reports.
+    pub fn may_have_single_copies(&self) -> bool {
+        match self.stage {
+            ChangeStage::RepairBefore => false,
+            ChangeStage::Alter | ChangeStage::RepairAfter => self.step.to <= 2,
+        }
+    }
+}
