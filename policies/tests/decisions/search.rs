@@ -449,7 +449,7 @@ fn condition_of_a_pilot_does_not_hold_up_its_drain() {
     node(&mut world, 3).drained = true;
     let mut sent = protocol::admin::AdminReport::default();
     sent.conditions.insert("UsersNotApplied".to_owned(), "cannot apply a template".to_owned());
-    let mut database = policies::world::DatabaseFacts::new(policies::world::DatabaseTraits::of(world.capabilities));
+    let mut database = policies::world::DatabaseFacts::new(policies::database::DatabaseTraits::of(world.capabilities));
     database.admin.insert(name(3), sent.into());
     let plan = policies::decide::decide_with(&world, &database, LIMITS, world.record.as_ref().unwrap()).unwrap();
     assert!(matches!(intent_of(&plan), Some(IntentKind::Leave { granted: true, .. })));
