@@ -77,12 +77,13 @@ pub fn replace_after(policy: &Policy) -> Option<Duration> {
 
 /// How many pods count as unavailable in a PodDisruptionBudget, although the cluster has no member in them.
 ///
-/// With fewer than three members, no eviction leaves a majority, so none is reported.
+/// With fewer than three members, no eviction leaves a majority. So none is reported, unless the cluster is meant to be that small.
 pub fn vacant_pods(world: &World) -> usize {
-    let Some(record) = world.record.as_ref().map(|facts| &facts.record).filter(|record| record.members.len() >= 3)
-    else {
+    let Some(record) = world.record.as_ref().map(|facts| &facts.record) else { return 0 };
+    let requested = world.requested_size().unwrap_or_else(|| world.wanted());
+    if record.members.len() < requested.min(3) as usize {
         return 0;
-    };
+    }
     let serves = |name| world.live_report(name).is_some_and(|report| report.database.phase == DatabasePhase::Serving);
     vacancies(record).into_keys().filter(|name| world.declares(name) && !serves(name)).count()
 }

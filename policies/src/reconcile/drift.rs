@@ -4,6 +4,7 @@
 //! no member ends by it. That is why it needs no majority, which may be lacking just for want of such an object.
 
 use crate::plan::{Act, Plan, Rule};
+use crate::world::declared_size::MEMBERS;
 use crate::world::{Drift, Outranked, Owned, World};
 
 /// So many fields are named in a reason.
@@ -34,5 +35,12 @@ pub(crate) fn correct(plan: &Plan, world: &World, owned: &Owned, drift: Drift) -
 
 /// The same for the first Service or budget that has drifted.
 pub(crate) fn next(plan: &Plan, world: &World) -> Result<Option<Plan>, Outranked> {
-    world.drift.iter().find_map(|(owned, drift)| correct(plan, world, owned, drift.clone()).transpose()).transpose()
+    let mut due = world.drift.iter().filter(|(_, drift)| !world.is_paused() || sets_only_the_limit(world, drift));
+    due.find_map(|(owned, drift)| correct(plan, world, owned, drift.clone()).transpose()).transpose()
+}
+
+/// Whether this sets the limit that the chart leaves to the pilots. It cannot wait for a pause to end, because no node drains without it.
+fn sets_only_the_limit(world: &World, drift: &Drift) -> bool {
+    world.set.requests.contains_key(MEMBERS)
+        && matches!(drift, Drift::Changed { fields, .. } if *fields == ["spec.maxUnavailable"])
 }

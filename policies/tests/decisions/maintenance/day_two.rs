@@ -36,6 +36,18 @@ fn pause_stops_operations_jobs_and_drift_correction_until_it_ends() {
 }
 
 #[test]
+fn paused_cluster_gets_the_limit_that_the_chart_leaves_out() {
+    let mut world = cluster(3, "");
+    request(&mut world, "pause", "network work");
+    let fields = vec!["spec.maxUnavailable".to_owned()];
+    let drift = Drift::Changed { object: world.set.object.clone(), fields, patch: json!({}) };
+    world.drift.insert(Owned::Budget("c".to_owned()), drift);
+    assert_eq!(plan(&world).act, None);
+    world.set.requests.insert("members".to_owned(), "3".to_owned());
+    assert!(matches!(plan(&world).act, Some(Act::Correct(Owned::Budget(_), ..))));
+}
+
+#[test]
 fn zero_replicas_are_neither_refused_nor_a_scale_in() {
     let mut world = cluster(3, "");
     asks(&mut world, 3);
