@@ -1,19 +1,73 @@
 //! Kubernetes' own reasons why a cluster's pods do not run. They need no pilot.
 
-use super::cluster::{self, Cluster};
+use super::cluster::{self, Cluster, KubeArgs};
 use super::objects::{self, items, name_of};
 use super::text::quiet;
 use serde_json::Value;
+use std::time::Duration;
 use steps::internal::pod_facts;
+
+const EXPLAIN_WITHIN: Duration = Duration::from_secs(3);
 
 /// One sentence for each object that is held up. Without the permission to list Events, only the pods' status is used.
 pub(super) async fn find(cluster: &Cluster, pods: &[Value]) -> Vec<String> {
-    if pods.iter().all(cluster::is_ready) && !cluster.sets.iter().any(lacks_pods) {
+    let jobs = Jobs::read(cluster).await;
+    if jobs.are_running() && pods.iter().all(cluster::is_ready) && !cluster.sets.iter().any(lacks_pods) {
         return Vec::new();
     }
     let path = cluster.path("events?fieldSelector=type%3DWarning");
     let warnings = objects::list(&cluster.client, &path).await.unwrap_or_default();
-    describe(&cluster.sets, pods, &warnings)
+    let mut found = describe(&cluster.sets, pods, &warnings);
+    found.extend(jobs.describe(&warnings));
+    found.dedup();
+    found
+}
+
+/// Connects to a cluster. If it does not exist, the error names a hook that holds up its installation.
+pub(super) async fn connect(kube: &KubeArgs, name: Option<&str>) -> Result<Cluster, String> {
+    let expected = Cluster::expected(kube, name.unwrap_or_default()).await?;
+    match Cluster::find(expected.client.clone(), expected.namespace.clone(), name).await {
+        Ok(found) => Ok(Cluster { forwarding: expected.forwarding, ..found }),
+        Err(error) => match tokio::time::timeout(EXPLAIN_WITHIN, find(&expected, &[])).await.as_deref() {
+            Ok([]) | Err(_) => Err(error),
+            Ok(found) => Err(format!("{error}. Kubernetes reports: {}", found.join("; "))),
+        },
+    }
+}
+
+/// What has not started of the chart's Jobs, which Helm may be waiting for, and of the pooler.
+struct Jobs {
+    without_pod: Vec<Value>,
+    pending_pods: Vec<Value>,
+}
+
+impl Jobs {
+    /// Those of every cluster in the namespace, if this one has no name. What the user may not list is left out.
+    async fn read(cluster: &Cluster) -> Self {
+        const SELECTOR: &str = "labelSelector=app.kubernetes.io/part-of%3Dpilotmesh";
+        let is_own = |pod: &Value| {
+            let set = pod["metadata"]["labels"]["pilotmesh.io/set"].as_str();
+            set.is_some_and(|set| cluster.name.is_empty() || set == cluster.name)
+        };
+        let path = format!("/apis/batch/v1/namespaces/{}/jobs?{SELECTOR}", cluster.namespace);
+        let mut without_pod = objects::list(&cluster.client, &path).await.unwrap_or_default();
+        without_pod.retain(|job| is_own(&job["spec"]["template"]));
+        without_pod.retain(|job| job["status"]["active"].is_null() && job["status"]["conditions"].is_null());
+        let path = cluster.path(&format!("pods?{SELECTOR}&fieldSelector=status.phase%3DPending"));
+        let mut pending_pods = objects::list(&cluster.client, &path).await.unwrap_or_default();
+        pending_pods.retain(|pod| is_own(pod) && cluster::agent(pod).is_none());
+        Self { without_pod, pending_pods }
+    }
+
+    fn are_running(&self) -> bool {
+        self.without_pod.is_empty() && self.pending_pods.is_empty()
+    }
+
+    fn describe(&self, warnings: &[Value]) -> Vec<String> {
+        let warning = |job: &Value| newest(warnings, |object| object["uid"] == job["metadata"]["uid"]);
+        let jobs = self.without_pod.iter().filter_map(warning).map(|sentence| quiet(&sentence));
+        jobs.chain(describe(&[], &self.pending_pods, warnings)).collect()
+    }
 }
 
 fn lacks_pods(set: &Value) -> bool {

@@ -32,7 +32,7 @@ impl Source {
 
     /// The best pilot of the cluster that `name` belongs to.
     pub(super) async fn connect(kube: &KubeArgs, name: Option<&str>, timeout: Duration) -> Result<Self, String> {
-        Self::best(&Cluster::connect(kube, name).await?, timeout).await
+        Self::best(&obstacles::connect(kube, name).await?, timeout).await
     }
 
     /// The coordinator if it answers, otherwise any pilot that does.
@@ -170,7 +170,7 @@ impl Source {
     }
 }
 
-fn http_port(pod: &Value) -> u16 {
+pub(super) fn http_port(pod: &Value) -> u16 {
     let listen = cluster::agent(pod).and_then(|agent| cluster::flag(agent, "--http-listen", "PILOT_HTTP_LISTEN"));
     listen.and_then(|address| address.rsplit(':').next()?.parse().ok()).unwrap_or(HTTP_PORT)
 }

@@ -50,6 +50,15 @@ def test_quota_is_named(cluster: Cluster) -> None:
     cluster.helm()
 
 
+def test_stuck_hook_is_named(cluster: Cluster) -> None:
+    hooks = phases(cluster, pilot={"image": "registry.example/pilot:none"}, imagePullPolicy="Never")["PreSync"]
+    kubectl(cluster, "delete --ignore-not-found", hooks)
+    kubectl(cluster, "create", hooks)
+    eventually("the reason", lambda: "cannot pull image" in cluster.run("pilot why -n shop orders"))
+    assert "Pod orders-check" in cluster.run("pilot doctor -n shop orders || true")
+    kubectl(cluster, "delete", hooks)
+
+
 def test_upgrade_after_a_failed_one_closes_its_service(cluster: Cluster) -> None:
     assert refusal(lambda: cluster.helm(wait="1s", members=2, service={"type": "NodePort"}))
     assert get(cluster, "service orders")["spec"]["type"] == "NodePort"
