@@ -10,6 +10,7 @@
 //! | `access` | Generated Secrets and declared users. |
 //! | [`gossip`], [`stream`] | Traffic between pilots. |
 //! | `pulse` | What the agent and its watchdog tell each other. |
+//! | `signs` | The database's vital signs and bottlenecks. |
 //! | [`http`] | Probes, metrics and the status page. |
 //! | [`machine`] | All that a pilot takes from its host, behind one trait. |
 //! | [`launch`], [`launch_client`] | The launcher, and the agent's connection to it. |
@@ -38,6 +39,7 @@ pub mod machine;
 mod network;
 mod pulse;
 pub mod runtime;
+mod signs;
 pub mod state_file;
 pub mod stream;
 mod watchdog;

@@ -6,17 +6,22 @@ use super::summary::protection::archive_end;
 use super::summary::ring::RingOverview;
 use super::summary::timeline::{self, Event};
 use super::summary::writes::Writes;
+use super::vitals::VitalSigns;
 use crate::driver::Figure;
 use crate::gossip::GossipCounters;
 use crate::kubernetes::call::Call;
 use crate::pilot::decisions::Entry;
 use crate::pilot::state::{DecisionsDocument, MemberState, SelfState, StateDocument};
+use crate::signs::cgroup::Usage;
+use crate::signs::meter::counters;
 use crate::stream::StreamCounters;
+use driver_core::internal::signs::Sources;
 use hyper::body::Bytes;
 use policies::database::{DatabaseTraits, Replacement};
 use policies::policy::Policy;
 use protocol::admin::AdminReports;
 use protocol::datacenter::RingDetails;
+use protocol::internal::bottleneck::Bottleneck;
 use protocol::internal::health::HealthReports;
 use protocol::order::OrderName;
 use protocol::time::Timestamp;
@@ -146,6 +151,7 @@ struct Shared {
     changed: watch::Sender<Option<Arc<Published>>>,
     rest: Mutex<Rest>,
     counters: Mutex<Counters>,
+    vitals: Mutex<VitalSigns>,
 }
 
 /// The board: a cheap handle, filled by the runtime and read by the endpoints.
@@ -178,6 +184,7 @@ impl Board {
                 beat: None,
             }),
             counters: Mutex::new(Counters::default()),
+            vitals: Mutex::new(VitalSigns::new()),
         }))
     }
 
@@ -203,6 +210,7 @@ impl Board {
         let known = self.latest().and_then(|latest| latest.writes.archive_end);
         let backup = state.backups.as_ref().and_then(|backups| backups.newest);
         writes.archive_end = backup.and_then(|backup| archive_end(backup, admin.values().map(Arc::as_ref), known));
+        self.vitals().mark_events(&state, &writes);
         let published = Arc::new(Published { document: state, admin, ring, writes, json: OnceLock::new() });
         let previous = lock(&self.0.latest).replace(published.clone());
         {
@@ -272,7 +280,22 @@ impl Board {
 
     /// Says what the own database counted.
     pub fn set_figures(&self, figures: Vec<Figure>) {
+        let has_counted = !counters(&lock(&self.0.rest).figures).eq(counters(&figures));
         lock(&self.0.rest).figures = figures;
+        if has_counted {
+            self.vitals().counters_changed();
+        }
+    }
+
+    /// Adds a sample to the vital signs, and returns the member's bottlenecks.
+    pub(crate) fn sample_signs(&self, sources: Sources, usage: &Usage) -> Vec<Bottleneck> {
+        let Some(latest) = self.latest() else { return Vec::new() };
+        let figures = self.figures();
+        self.vitals().sample(&latest.document, &figures, sources, usage)
+    }
+
+    pub(super) fn vitals(&self) -> MutexGuard<'_, VitalSigns> {
+        lock(&self.0.vitals)
     }
 
     pub(crate) fn figures(&self) -> Vec<Figure> {

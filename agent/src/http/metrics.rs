@@ -61,6 +61,7 @@ pub(super) fn render(board: &Board) -> String {
         streams(&mut metrics, &counted);
     }
     of_database(&mut metrics, &board.figures());
+    of_database(&mut metrics, &board.vitals().figures);
     own_process(&mut metrics, process::look());
     metrics.end()
 }

@@ -18,6 +18,7 @@ mod routes;
 mod server;
 mod stall;
 pub(crate) mod summary;
+mod vitals;
 mod watch;
 
 pub mod reference;

@@ -14,7 +14,7 @@ use std::sync::LazyLock;
 static PAGE: LazyLock<String> = LazyLock::new(|| {
     include_str!("page/index.html")
         .replace("<style>", concat!("<style>", include_str!("page/style.css")))
-        .replace("<script>", concat!("<script>", include_str!("page/script.js")))
+        .replace("<script>", concat!("<script>", include_str!("page/script.js"), include_str!("page/charts.js")))
 });
 
 /// Only this very script and style may run, and they may only ask this pilot: a name or fact that somebody smuggles into

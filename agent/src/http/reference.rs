@@ -25,6 +25,7 @@ read-only and accept only `GET` and `HEAD`. To change anything, edit Kubernetes 
 | `/state` | one [StateDocument](#statedocument); `?pretty` indents it. 503 while the pilot is starting |
 | `/state/watch` | a StateDocument immediately and on every change, one per line, with an empty line after 10 s without a change. Changes to only `self.now`, `phi`, `timeout`, `flushMillis` or `commitAgeSeconds` are not sent. A slow client skips intermediate documents but always gets the latest; a client that reads nothing for 10 s is disconnected. 503 beyond 48 watchers |
 | `/ring` | one [RingDetails](#ringdetails), as this pilot's member sees the ring; `?pretty` indents it. 503 while its database does not answer, 404 for a database without datacenters |
+| `/vitals` | the last hour of this member's [vital signs](../troubleshooting/slow.md#vital-signs), for the status page. It is internal and may change |
 | `/policy` | the policy in effect, as a [policy file](policy.md) |
 | `/decisions` | one [DecisionsDocument](#decisionsdocument); `?pretty` indents it |
 | `/metrics` | OpenMetrics: [metrics.md](metrics.md) |

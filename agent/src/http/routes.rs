@@ -18,6 +18,7 @@ const ROUTES: &str = "\
 /state/watch  the same on every change, one JSON document per line
 /decisions    recent decisions and their reasons, as JSON (?pretty)
 /ring         the datacenters and the replication of the ring, as JSON (?pretty)
+/vitals       the last hour of this member's vital signs, as JSON (?pretty)
 /policy       the policy in effect, as a policy file
 /metrics      OpenMetrics
 /livez        liveness: the pilot process is responsive (?verbose, ?exclude=<check>)
@@ -66,6 +67,7 @@ impl Routes {
             "/state" => self.state(pretty(query)),
             "/state/watch" => self.watch(request.method() == Method::HEAD),
             "/decisions" => json(&*self.board.decisions(), pretty(query)),
+            "/vitals" => json(&self.board.vitals().history, pretty(query)),
             "/ring" => self.ring(pretty(query)),
             "/policy" => self
                 .board

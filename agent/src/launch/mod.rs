@@ -12,6 +12,7 @@ pub(crate) mod kill_socket;
 mod open_files;
 pub mod runtime;
 mod store;
+pub(crate) mod usage_socket;
 pub mod wire;
 
 pub use args::LaunchArgs;

@@ -7,6 +7,7 @@ use super::kill_socket;
 use super::machine::{Client, Effect, End, Event, Job, Machine, MachineSettings, Purpose, Signal};
 use super::open_files;
 use super::store::{Found, Store};
+use super::usage_socket;
 use super::wire::{Heard, say};
 use crate::state_file::StateFileError;
 use protocol::id::Uid;
@@ -136,6 +137,9 @@ pub async fn run_to_code(settings: LaunchSettings) -> Result<u8, LaunchError> {
     if let Err(error) = kill_socket::listen(&settings.socket, launcher.kill_target.clone()) {
         tracing::warn!(%error, "cannot open the kill socket, so a hung volume may keep the database from being killed");
     }
+    if let Err(error) = usage_socket::listen(&settings.socket) {
+        tracing::warn!(%error, "cannot open the usage socket, so the container's CPU and memory are not reported");
+    }
     launcher.perform(first);
     if let Some(trouble) = survivor {
         launcher.handle(Event::Trouble(trouble));
@@ -162,7 +166,8 @@ pub async fn run_to_code(settings: LaunchSettings) -> Result<u8, LaunchError> {
         }
     }
     let code = launcher.end().await;
-    if let Err(error) = std::fs::remove_file(&settings.socket).and(kill_socket::remove(&settings.socket)) {
+    let others = kill_socket::remove(&settings.socket).and(usage_socket::remove(&settings.socket));
+    if let Err(error) = std::fs::remove_file(&settings.socket).and(others) {
         tracing::warn!(%error, "cannot remove the socket");
     }
     Ok(code)

@@ -1,5 +1,6 @@
 //! Whether a member's volume works, and whether clients can commit. Every database reports both, under one gossip key.
 
+use super::bottleneck::Bottleneck;
 use super::import_claim::ImportReport;
 use super::old_data::OldDataReport;
 use super::protection::ProtectionReport;
@@ -47,6 +48,9 @@ pub struct MemberHealth {
     /// Why a new client cannot use this member, although it serves, with the remedy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub login_error: Option<String>,
+    /// What slows this member's clients down.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub bottlenecks: Vec<Bottleneck>,
     /// True for `health.cooldown` after the pilot has killed a server that answered no new connection.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub killed_for_logins: bool,

@@ -117,3 +117,20 @@ def test_full_volume_recovers_when_it_grows(resized: Cluster) -> None:
     resized.await_healthy()
     resized.check_rows()
     assert resized.pod_ids() == pods
+
+
+def test_why_names_a_cpu_limit_and_a_filling_volume(resized: Cluster) -> None:
+    limits = {"memory": "512Mi", "cpu": "200m"}
+    resized.helm(storage={"class": resized.namespace, "size": "1Gi"}, resources={"limits": limits})
+    node, path = volume_of(resized)
+    nodes.on_node(node, f"fallocate -l 400M {path}/ballast")
+    count = "SET statement_timeout = '20s'; SELECT count(*) FROM (SELECT generate_series(1, 1e12)) numbers"
+    with (
+        repeating(lambda: refusal(resized.connect, f'-c "{count}"'), 0),
+        repeating(lambda: nodes.on_node(node, f"head -c 5M /dev/zero >>{path}/growing"), 4),
+    ):
+        for cause in ["the CPU limit of 200m", "at this rate fills up in"]:
+            eventually(cause, lambda cause=cause: cause in resized.run("pilot why -n shop orders"), seconds=200)
+        eventually("the statement", lambda: "generate_series" in resized.run("pilot top -n shop orders --once -owide"))
+    metrics = resized.run(f"kubectl get --raw /api/v1/namespaces/{resized.namespace}/pods/orders-0:7300/proxy/metrics")
+    assert "database_memory_limit_bytes 536870912" in metrics

@@ -74,7 +74,7 @@ impl Replicas {
 
 /// The connection, and the counters at the last check.
 pub(crate) struct Commits {
-    connection: Connection,
+    pub(crate) connection: Connection,
     last: Counters,
 }
 
@@ -112,6 +112,10 @@ impl Counters {
 }
 
 impl HealthDriver for Cassandra {
+    fn vital_signs(&self) -> driver_core::internal::signs::Sources {
+        crate::figures::SIGNS
+    }
+
     fn old_data_directory(&self) -> Option<PathBuf> {
         Some(driver_core::internal::old_data::directory(&self.settings.volume))
     }

@@ -3,9 +3,19 @@
 use super::connections;
 use super::cql::rows;
 use super::wire::{Connection, CqlError};
+use driver_core::internal::signs::{Sign, Source, Sources, gauge};
 use driver_core::{Figure, FigureKind, traffic};
 use std::net::SocketAddr;
 use std::time::Duration;
+
+pub(super) const SIGNS: Sources = &[
+    (Sign::Requests, Source::Rate(&["cassandra_requests"])),
+    (Sign::LatencyP99, Source::Highest("cassandra_request_slow_seconds")),
+    (Sign::Connections, Source::Sum(&["cassandra_client_connections"])),
+    (Sign::Queued, Source::Parts("cassandra_pool_pending_tasks", &["Native-Transport-Requests", "ReadStage", "MutationStage"])),
+    (Sign::HintFiles, Source::Sum(&["cassandra_pending_hint_files"])),
+    (Sign::Tombstones, Source::Sum(&["cassandra_tombstones_per_read"])),
+];
 
 /// Numbers for people are read this seldom: tables with a thousand lines may lie behind them.
 pub(super) const EVERY: Duration = Duration::from_secs(15);
@@ -24,6 +34,9 @@ pub(super) const SYSTEM: [&str; 5] = ["system", "system_auth", "system_distribut
 const POOLS: &str = "SELECT name, active_tasks, pending_tasks, blocked_tasks_all_time FROM system_views.thread_pools";
 const CACHES: &str = "SELECT name, hit_count, request_count FROM system_views.caches";
 const CLIENTS: &str = "SELECT port FROM system_views.clients";
+const HINTS: &str = "SELECT files FROM system_views.pending_hints";
+const TOMBSTONES: &str = "SELECT keyspace_name, p99th FROM system_views.tombstones_per_read";
+const PARTITIONS: &str = "SELECT keyspace_name, mebibytes FROM system_views.max_partition_size";
 
 /// The pools of threads in which work piles up when a node has too much of it.
 const OF_INTEREST: [&str; 8] = [
@@ -78,7 +91,29 @@ pub(super) async fn look(
         tables.retain(|(keyspace, ..)| !SYSTEM.contains(&keyspace.as_str()));
         counted.requests.push((kind, tables.into_iter().map(|(_, count, slow)| (count, slow)).collect()));
     }
-    Ok((figures(&counted), [counter(&counted, &["read", "range"]), counter(&counted, &["write"])]))
+    let mut all = figures(&counted);
+    match of_storage(connection).await {
+        Ok(figures) => all.extend(figures),
+        Err(error) => tracing::debug!(%error, "cannot read the hints, tombstones and partition sizes"),
+    }
+    Ok((all, [counter(&counted, &["read", "range"]), counter(&counted, &["write"])]))
+}
+
+/// The pending hints, and the worst of the users' tables.
+async fn of_storage(connection: &mut Connection) -> Result<[Figure; 3], CqlError> {
+    let mut tombstones = rows::<(String, Option<f64>)>(connection, TOMBSTONES).await?;
+    tombstones.retain(|(keyspace, _)| !SYSTEM.contains(&keyspace.as_str()));
+    let tombstones = tombstones.iter().filter_map(|(_, count)| *count).fold(0.0, f64::max);
+    let mut partitions = rows::<(String, Option<i64>)>(connection, PARTITIONS).await?;
+    partitions.retain(|(keyspace, _)| !SYSTEM.contains(&keyspace.as_str()));
+    let mebibytes = partitions.iter().filter_map(|(_, size)| *size).max().unwrap_or(0);
+    let hints = rows::<(Option<i32>,)>(connection, HINTS).await?;
+    let files: i32 = hints.iter().filter_map(|(files,)| *files).sum();
+    Ok([
+        gauge("cassandra_pending_hint_files", "Files with writes that other nodes have missed.", files.into()),
+        gauge("cassandra_tombstones_per_read", "The highest 99th percentile among the tables.", tombstones),
+        gauge("cassandra_largest_partition_bytes", "The largest partition in an SSTable.", number(mebibytes << 20)),
+    ])
 }
 
 fn counter(counted: &Counted, kinds: &[&str]) -> traffic::Counter {

@@ -59,6 +59,10 @@ pub(crate) struct Commits {
 }
 
 impl HealthDriver for Etcd {
+    fn vital_signs(&self) -> driver_core::internal::signs::Sources {
+        crate::metrics::SIGNS
+    }
+
     fn old_data_directory(&self) -> Option<PathBuf> {
         Some(driver_core::internal::old_data::directory(&self.files.root))
     }

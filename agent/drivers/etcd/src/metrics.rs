@@ -1,9 +1,17 @@
 //! What a member's metrics port tells. It needs no login, and answers without a leader, when the client port hangs.
 
 use crate::http::{ApiError, Connection};
+use driver_core::internal::signs::{Sign, Source, Sources, counter, gauge};
 use driver_core::{Figure, FigureKind};
 use protocol::id::DatabaseIdentity;
 use std::collections::{BTreeMap, BTreeSet};
+
+pub(crate) const SIGNS: Sources = &[
+    (Sign::Requests, Source::Rate(&["etcd_operations"])),
+    (Sign::LogSync, Source::Ratio("etcd_log_sync_seconds", &["etcd_log_syncs"])),
+    (Sign::Queued, Source::Sum(&["etcd_pending_proposals"])),
+    (Sign::LagEntries, Source::Sum(&["etcd_unapplied_entries"])),
+];
 
 /// The metrics that the pilot exports again: their name, kind, unit and description.
 const EXPORTED: [(&str, FigureKind, &str, &str); 7] = [
@@ -98,11 +106,23 @@ impl Metrics {
             figures.extend(figure(&format!("{source}_sum"), time, FigureKind::Counter, "seconds", time_help));
             figures.extend(figure(&format!("{source}_count"), count, FigureKind::Counter, "", count_help));
         }
+        let help = "Proposals that wait for their commit.";
+        figures.extend(figure("etcd_server_proposals_pending", "etcd_pending_proposals", FigureKind::Gauge, "", help));
+        let kinds = ["etcd_mvcc_range_total", "etcd_mvcc_put_total", "etcd_mvcc_delete_total"];
+        if let Some(count) = kinds.into_iter().map(|kind| self.values.get(kind)).sum::<Option<f64>>() {
+            figures.push(counter("etcd_operations", "Reads, puts and deletes that the member has applied.", count));
+        }
+        if let Some(committed) = self.values.get("etcd_server_proposals_committed_total")
+            && let Some(applied) = self.values.get("etcd_server_proposals_applied_total")
+        {
+            let help = "Committed log entries that the member has yet to apply.";
+            figures.push(gauge("etcd_unapplied_entries", help, (committed - applied).max(0.0)));
+        }
         figures
     }
 }
 
-fn label<'a>(labels: &'a str, key: &str) -> Option<&'a str> {
+pub(crate) fn label<'a>(labels: &'a str, key: &str) -> Option<&'a str> {
     let mut pairs = labels.trim_end_matches('}').split(',').filter_map(|pair| pair.split_once('='));
     pairs.find(|(name, _)| *name == key).map(|(_, value)| value.trim_matches('"'))
 }

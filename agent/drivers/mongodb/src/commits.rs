@@ -23,7 +23,7 @@ const IDLE_NO_OP_EVERY: Duration = Duration::from_secs(8);
 /// What one check leaves for the next.
 #[derive(Default)]
 pub(crate) struct Commits {
-    client: Option<Client>,
+    pub(crate) client: Option<Client>,
     was_primary: bool,
     /// The commit point at the last check.
     committed: Option<Timestamp>,
@@ -36,6 +36,10 @@ pub(crate) struct Commits {
 }
 
 impl HealthDriver for Mongo {
+    fn vital_signs(&self) -> driver_core::internal::signs::Sources {
+        crate::details::SIGNS
+    }
+
     fn old_data_directory(&self) -> Option<PathBuf> {
         Some(driver_core::internal::old_data::directory(&self.files.root))
     }

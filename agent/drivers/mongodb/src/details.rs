@@ -2,15 +2,29 @@
 
 use crate::wire::{Client, WireError, documents, integer, within};
 use bson::{Document, doc};
+use driver_core::internal::signs::{self, Sign, Source, Sources};
 use driver_core::internal::sizes::database_sizes;
 use driver_core::{Figure, FigureKind};
 use std::time::Duration;
 use steps::database::mongodb::member::primary;
 use steps::database::mongodb::observe::Observation;
 
+pub(crate) const SIGNS: Sources = &[
+    (Sign::Requests, Source::Rate(&["mongodb_operations"])),
+    (Sign::Latency, Source::Ratio("mongodb_operation_seconds", &["mongodb_operations"])),
+    (Sign::ConnectionLimit, Source::Sum(&["mongodb_connections", "mongodb_connections_available"])),
+    (Sign::LockWaits, Source::Sum(&["mongodb_blocked_operations"])),
+    (Sign::Connections, Source::Sum(&["mongodb_connections"])),
+    (Sign::LongestLockWait, Source::Sum(&["mongodb_longest_lock_wait_seconds"])),
+    (Sign::OldestTransaction, Source::Sum(&["mongodb_longest_transaction_seconds"])),
+    (Sign::Lag, Source::Sum(&["mongodb_replication_lag_seconds"])),
+];
+
 /// These commands take locks, and must not hold up the probe.
 const READ_WITHIN: Duration = Duration::from_millis(1500);
 const MAX_MILLIS: i32 = 1000;
+/// A write to a document that a transaction holds waits for no lock. It retries, and has so many conflicts within seconds.
+const BLOCKED_CONFLICTS: i32 = 100;
 
 /// A figure's path in `serverStatus`, and its name, kind, unit and help.
 type Exported = (&'static str, &'static str, FigureKind, &'static str, &'static str);
@@ -92,6 +106,11 @@ impl Details {
         let status = doc! { "serverStatus": 1, "metrics": 0, "locks": 0, "tcmalloc": 0, "repl": 0 };
         self.figures = exported(&client.admin(status).await?);
         self.oplog = Some(read_oplog(client).await?);
+        // Before the sizes, which may wait for the very lock that this reports.
+        match current_operations(client).await {
+            Ok(figures) => self.figures.extend(figures),
+            Err(error) => tracing::debug!(%error, "cannot read the current operations"),
+        }
         let databases = client.admin(doc! { "listDatabases": 1, "maxTimeMS": MAX_MILLIS }).await?;
         self.load = integer(&databases, "totalSize").and_then(|size| u64::try_from(size).ok());
         let size = |database: &Document| {
@@ -99,7 +118,6 @@ impl Details {
         };
         let sizes = documents(&databases, "databases").filter_map(size).collect();
         self.figures.push(database_sizes("mongodb_database_size_bytes", sizes));
-        self.figures.push(longest_transaction(client).await?);
         Ok(())
     }
 
@@ -147,6 +165,14 @@ fn exported(status: &Document) -> Vec<Figure> {
             figures.push(Figure { name, unit, kind, help, label: "", parts: vec![("", value as f64)] });
         }
     }
+    let total = |field: &str| {
+        let of = |kind: &str| number_at(status, &format!("opLatencies/{kind}/{field}"));
+        Some((of("reads")? + of("writes")?) as f64)
+    };
+    if let Some((count, micros)) = total("ops").zip(total("latency")) {
+        figures.push(signs::counter("mongodb_operations", "Reads and writes.", count));
+        figures.push(signs::counter("mongodb_operation_seconds", "The time of reads and writes.", micros / 1e6));
+    }
     figures
 }
 
@@ -157,25 +183,36 @@ fn number_at(document: &Document, path: &str) -> Option<i64> {
     }
 }
 
-async fn longest_transaction(client: &mut Client) -> Result<Figure, WireError> {
-    let longest = doc! {
+async fn current_operations(client: &mut Client) -> Result<[Figure; 3], WireError> {
+    let waits = doc! { "$or": ["$waitingForLock", { "$gte": ["$writeConflicts", BLOCKED_CONFLICTS] }] };
+    let is_blocked = doc! { "$and": ["$connectionId", waits] };
+    let totals = doc! {
+        "_id": null,
+        "open": { "$max": "$transaction.timeOpenMicros" },
+        "blocked": { "$sum": { "$cond": [is_blocked.clone(), 1, 0] } },
+        "waited": { "$max": { "$cond": [is_blocked, "$microsecs_running", 0] } },
+    };
+    let command = doc! {
         "aggregate": 1,
-        "pipeline": [
-            { "$currentOp": { "allUsers": true } },
-            { "$group": { "_id": null, "micros": { "$max": "$transaction.timeOpenMicros" } } },
-        ],
+        "pipeline": [{ "$currentOp": { "allUsers": true } }, { "$group": totals }],
         "cursor": {},
         "maxTimeMS": MAX_MILLIS,
     };
-    let found = client.all("admin", longest).await?.pop().unwrap_or_default();
-    Ok(Figure {
-        name: "mongodb_longest_transaction_seconds",
-        unit: "seconds",
-        kind: FigureKind::Gauge,
-        help: "The age of the oldest open transaction.",
-        label: "",
-        parts: vec![("", integer(&found, "micros").unwrap_or_default() as f64 / 1e6)],
-    })
+    let found = client.all("admin", command).await?.pop().unwrap_or_default();
+    let number = |field: &str| integer(&found, field).unwrap_or_default() as f64;
+    Ok([
+        signs::gauge(
+            "mongodb_longest_transaction_seconds",
+            "The age of the oldest open transaction.",
+            number("open") / 1e6,
+        ),
+        signs::gauge("mongodb_blocked_operations", "Operations that wait for a lock or a document.", number("blocked")),
+        signs::gauge(
+            "mongodb_longest_lock_wait_seconds",
+            "The age of the oldest blocked operation.",
+            number("waited") / 1e6,
+        ),
+    ])
 }
 
 async fn read_oplog(client: &mut Client) -> Result<Oplog, WireError> {

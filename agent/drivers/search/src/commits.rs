@@ -70,6 +70,10 @@ impl Counters {
 }
 
 impl HealthDriver for Search {
+    fn vital_signs(&self) -> driver_core::internal::signs::Sources {
+        crate::load::SIGNS
+    }
+
     fn old_data_directory(&self) -> Option<PathBuf> {
         Some(driver_core::internal::old_data::directory(&self.settings.volume))
     }

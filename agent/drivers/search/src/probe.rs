@@ -5,7 +5,8 @@
 use super::client::{ApiError, Client, Endpoint};
 use super::cluster::{Reader, Snapshot};
 use super::history::History;
-use super::{Product, explain, watermark};
+use super::{Product, explain, load, watermark};
+use driver_core::Figure;
 use driver_core::traffic::{Counter, Latency, Meter};
 use protocol::database::{DatabasePhase, DatabaseState, Disk};
 use protocol::search::SearchReport;
@@ -36,6 +37,10 @@ pub(super) struct Prober {
     usage_read: Option<Instant>,
     load: Option<u64>,
     meter: Meter,
+    /// The metrics of the node's load, and when they were read.
+    figures: Option<(Instant, Vec<Figure>)>,
+    /// The health of the open indices, and the UUID of the cluster state that it belongs to.
+    open_shards: (String, Value),
     low_watermark: Option<u8>,
     logged_error: Option<String>,
     logged_license: bool,
@@ -75,6 +80,8 @@ impl Prober {
             usage_read: None,
             load: None,
             meter: Meter::default(),
+            figures: None,
+            open_shards: Default::default(),
             low_watermark: None,
             logged_error: None,
             logged_license: false,
@@ -144,21 +151,32 @@ impl Prober {
         }
         if self.usage_read.is_none_or(|at| at.elapsed() >= USAGE_EVERY) {
             self.usage_read = Some(Instant::now());
-            let settings =
-                self.client.get(&format!("/_cluster/settings?{}{}", reader.source(), watermark::QUERY)).await?;
+            let path = format!("/_cluster/settings?{}{},{}", reader.source(), watermark::QUERY, load::SETTINGS);
+            let settings = self.client.get(&path).await?;
             self.low_watermark = disk.and_then(|disk| watermark::low_percent(&settings, disk.total));
-            let stats: Value = self
-                .client
-                .get("/_nodes/_local/stats/indices/store,search,indexing?filter_path=nodes.*.indices")
-                .await?;
+            let stats: Value = self.client.get(load::STATS).await?;
+            let figures = load::of_node(&stats["nodes"][reader.node.as_str()]);
+            let (_, figures) = self.figures.insert((Instant::now(), figures));
             let stats = &stats["nodes"][reader.node.as_str()]["indices"];
             self.load = stats["store"]["size_in_bytes"].as_u64();
             if let Some((reads, writes)) = counter(&stats["search"], "query").zip(counter(&stats["indexing"], "index"))
             {
                 self.meter.record(Instant::now(), reads, writes);
             }
+            if self.open_shards.0 != snapshot.head.state_uuid {
+                self.open_shards = (snapshot.head.state_uuid.clone(), self.client.get(load::OPEN_SHARDS).await?);
+            }
+            figures.extend(load::of_shards(&self.open_shards.1, &settings).into_iter().flatten());
         }
         Ok(())
+    }
+
+    /// The metrics of the node's load, unless two readings in a row have failed.
+    pub(super) fn figures(&self) -> &[Figure] {
+        match &self.figures {
+            Some((at, figures)) if at.elapsed() < 3 * USAGE_EVERY => figures,
+            Some(_) | None => &[],
+        }
     }
 
     /// Whether this node has the only active copy of a shard.

@@ -5,6 +5,7 @@ mod certificates;
 mod database;
 pub(super) mod datacenters;
 mod deployment;
+mod load;
 mod sizing;
 mod spares;
 #[cfg(test)]
@@ -87,7 +88,7 @@ impl<'a> Template<'a> {
 }
 
 pub(super) async fn run(args: DoctorArgs) -> Done {
-    let cluster = Cluster::connect(&args.kube, args.cluster.as_deref()).await?;
+    let cluster = super::obstacles::connect(&args.kube, args.cluster.as_deref()).await?;
     let checks = examine(&cluster, args.timeout).await?;
     say(&match args.output {
         Output::Text | Output::Wide => render(&checks, Paint::for_stdout()),
@@ -115,6 +116,7 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> Result<Vec<Check>, Str
     let mut reported = state.as_ref().map(database::checks).unwrap_or_default();
     if let (Ok(source), Ok(state)) = (&source, &state) {
         reported.extend(write_checks(&state.writes, is_fenced));
+        reported.extend(load::checks(cluster, state, timeout).await);
         reported.extend(datacenters::checks(source, state).await);
         reported.extend(spares::check(source, state).await);
     }

@@ -60,6 +60,7 @@ function showVerdict() {
   const { summary, coordinator, self, primary, lastCommit } = data;
   document.title = summary.headline;
   fill("source", `pilotmesh ${self.version}, as seen by ${self.name}`);
+  fill("vitals-title", `Vital signs of ${self.name}`);
   fill("headline", html("span", summary.level, summary.headline));
   const facts = [
     ["Members", `${summary.ready} ready, ${summary.desired ?? "unknown"} desired`],
@@ -179,16 +180,21 @@ function showTables() {
   const row = (...cells) => html("tr", "", ...cells.map(cell => html("td", "", cell)));
   // The database's own columns, such as role and lag, follow the fixed ones.
   const { headings = [], rows = [] } = data.columns ?? {};
-  const head = byId("members-head");
-  head.querySelectorAll(".database").forEach(cell => cell.remove());
-  head.append(...headings.map(name => html("th", "database", name.slice(0, 1) + name.slice(1).toLowerCase())));
-  fill("members", ...data.members.map((member, index) => {
+  const titles = ["Pod", "Rack or pool", "Pilot", "Phase", "Disk", "Data", "Version", "Host ID", "Crashes", "Suspects",
+    ...headings.map(name => name.slice(0, 1) + name.slice(1).toLowerCase())];
+  const hasGroups = data.members.some(member => member.group !== data.summary.name);
+  const cells = data.members.map((member, index) => {
     const { load, version, identity, unintendedEnds } = member.database ?? {};
     const lastPhase = member.liveness === "live" ? [member.phase, ...member.problems].join(", ") : `${member.phase} (last report)`;
     const phase = html("span", tone(member), member.removed ? "removed" : lastPhase);
-    return row(member.name, member.group, member.liveness, phase, member.disk == null ? null : `${member.disk}%`,
-      bytes(load), version, identity?.slice(0, 8), unintendedEnds, member.suspects.join(", ") || null, ...rows[index] ?? []);
-  }));
+    // The tools of a database with a primary know a member by its name.
+    const hostId = data.primary ? null : identity?.slice(0, 8);
+    return [member.name, hasGroups ? member.group : null, member.liveness, phase, member.disk == null ? null : `${member.disk}%`,
+      bytes(load), version, hostId, unintendedEnds, member.suspects.join(", ") || null, ...rows[index] ?? []];
+  });
+  const isUsed = (_, column) => cells.some(member => member[column] != null);
+  fill("members-head", ...titles.filter(isUsed).map(title => html("th", "", title)));
+  fill("members", ...cells.map(member => row(...member.filter(isUsed))));
   const { hash, differing } = data.policy;
   fill("policy", `Policy in force: ${hash}`, differing.length ? html("span", "working", `, differs on ${differing.join(", ")}`) : "");
   fill("settings", ...data.settings.map(({ path, value, changed }) =>

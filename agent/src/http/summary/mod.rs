@@ -3,6 +3,7 @@
 //! `pilot status`, `pilot why`, `pilot doctor`, the status page and the metrics all use it, so they agree.
 
 pub(crate) mod admin;
+mod bottlenecks;
 mod clients;
 mod copies;
 mod findings;

@@ -8,11 +8,13 @@ mod device;
 mod flush;
 mod kill;
 mod old_data;
+mod signs;
 
 pub(super) use kill::kill_database;
 
 use super::member::Watched;
 use crate::driver::Driver;
+use crate::http::Board;
 use crate::machine::SharedClock;
 use crate::pilot::Pilot;
 use device::Device;
@@ -83,6 +85,12 @@ impl Vitals {
         if let Err(error) = flush::spawn(state_dir, self.recorder.clone()) {
             tracing::error!(%error, "cannot start the volume probe, so a sick volume will go unnoticed");
         }
+    }
+
+    /// Starts sampling the vital signs. `launcher` is the launcher's socket.
+    pub(super) fn watch_signs(&self, driver: &dyn Driver, board: Board, launcher: &Path) {
+        let sources = driver.health().map(|driver| driver.vital_signs()).unwrap_or_default();
+        tokio::spawn(signs::sample(board, sources, launcher.to_owned(), self.recorder.clone()));
     }
 
     /// Starts measuring the data that this driver moves aside.

@@ -7,6 +7,7 @@ use policies::internal::health::{
 use policies::plan::{Reason, Rule, Verdict};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
+use protocol::internal::bottleneck::Bottleneck;
 use protocol::internal::health::{
     CommitProbe, HealthReports, LoginProbe, MemberHealth, PilotProblems, VolumeCondition, is_news,
 };
@@ -27,6 +28,8 @@ pub enum Measurement {
     Commit(CommitProbe),
     /// A new connection has been tried.
     Login(LoginProbe),
+    /// The vital signs have been sampled.
+    Bottlenecks(Vec<Bottleneck>),
     /// The crashes that the server's supervisor has counted.
     ServerCrashes(Option<u32>),
     /// Whether the member holds the only copy of some data.
@@ -47,6 +50,7 @@ pub(super) struct Health {
     /// When the server was last killed because it answered no new connection.
     pub(super) killed_for_logins: Option<Timestamp>,
     server_crashes: Option<u32>,
+    bottlenecks: Vec<Bottleneck>,
     /// The volume's condition as of the last step.
     pub(super) condition: VolumeCondition,
     /// False until the first measurement. Until then, nothing is reported.
@@ -80,6 +84,7 @@ impl Pilot {
             }
             Measurement::Commit(result) => self.health.commits.record(at, result),
             Measurement::Login(result) => self.health.logins.record(at, result),
+            Measurement::Bottlenecks(found) => self.health.bottlenecks = found,
             Measurement::ServerCrashes(count) => self.health.server_crashes = count,
             Measurement::OldData(report) => self.health.old_data = report,
             Measurement::Import(report) => self.health.import = report,
@@ -159,6 +164,7 @@ impl Pilot {
             commit_age_seconds: commits.age(now).map(|age| age.as_secs()),
             commit_error: commits.stall(now).map(str::to_owned),
             login_error: self.health.logins.error().map(str::to_owned),
+            bottlenecks: self.health.bottlenecks.clone(),
             killed_for_logins: self.health.killed_for_logins.is_some_and(|at| now.since(at) < policy.cooldown),
             server_crashes: self.health.server_crashes,
             role_move: self.leadership.as_ref().and_then(|leading| leading.routing.unready.role_move().cloned()),

@@ -59,6 +59,11 @@ pub trait HealthDriver: Send + Sync {
         Box::pin(async { Ok(()) })
     }
 
+    /// How the driver's figures give the member's vital signs.
+    fn vital_signs(&self) -> super::signs::Sources {
+        &[]
+    }
+
     /// The server's crashes, if a supervisor hides them from the launcher. Must not block.
     fn server_crashes(&self) -> Option<u32> {
         None

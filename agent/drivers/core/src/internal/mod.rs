@@ -11,9 +11,11 @@ pub mod import;
 pub mod old_data;
 mod reading;
 pub mod restore_source;
+pub mod signs;
 pub mod sizes;
 pub(crate) mod sources;
 pub mod standby;
+pub mod top;
 pub mod transition;
 
 pub use certificate::{certificate_problem, certificate_secret};

@@ -116,6 +116,10 @@ impl Mysql {
 }
 
 impl HealthDriver for Mysql {
+    fn vital_signs(&self) -> driver_core::internal::signs::Sources {
+        super::figures::SIGNS
+    }
+
     fn old_data_directory(&self) -> Option<PathBuf> {
         Some(self.files.retired_dir())
     }

@@ -2,6 +2,7 @@
 
 use crate::sql::{Connection, SqlError};
 use crate::volume::{BINARY_LOG, Files};
+use driver_core::internal::signs::{Sign, Source, Sources};
 use driver_core::internal::sizes::database_sizes;
 use driver_core::volume::if_found;
 use driver_core::{Figure, FigureKind};
@@ -9,12 +10,28 @@ use std::collections::BTreeMap;
 use std::io;
 use steps::database::mysql::observe::Observation;
 
+pub(super) const SIGNS: Sources = &[
+    (Sign::Requests, Source::Rate(&["mysql_queries"])),
+    (Sign::Latency, Source::Ratio("mysql_statement_seconds", &["mysql_queries"])),
+    (Sign::ConnectionLimit, Source::Sum(&["mysql_max_connections"])),
+    (Sign::LockWaits, Source::Sum(&["mysql_lock_waits"])),
+    (Sign::Connections, Source::Sum(&["mysql_connections"])),
+    (Sign::LongestLockWait, Source::Sum(&["mysql_longest_lock_wait_seconds"])),
+    (Sign::OldestTransaction, Source::Sum(&["mysql_longest_transaction_seconds"])),
+    (Sign::Lag, Source::Sum(&["mysql_replication_lag_seconds"])),
+];
+
 const STATUS: &str = "SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME IN \
     ('Threads_connected', 'Threads_running', 'Questions', 'Slow_queries', 'Innodb_buffer_pool_bytes_data') \
     UNION ALL SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.global_variables WHERE VARIABLE_NAME IN \
     ('max_connections', 'innodb_buffer_pool_size') \
     UNION ALL SELECT 'longest_transaction', COALESCE(MAX(TIMER_WAIT) DIV 1000000000000, 0) \
     FROM performance_schema.events_transactions_current WHERE STATE = 'ACTIVE' \
+    UNION ALL SELECT 'statement_time', SUM(SUM_TIMER_WAIT) / 1e12 FROM performance_schema.events_statements_summary_global_by_event_name \
+    WHERE EVENT_NAME LIKE 'statement/sql/%' OR EVENT_NAME = 'statement/com/Execute' \
+    UNION ALL SELECT 'longest_lock_wait', COALESCE(MAX(PROCESSLIST_TIME), 0) FROM performance_schema.threads \
+    WHERE PROCESSLIST_STATE LIKE 'Waiting for % lock' \
+    OR PROCESSLIST_ID IN (SELECT trx_mysql_thread_id FROM information_schema.INNODB_TRX WHERE trx_state = 'LOCK WAIT') \
     UNION ALL SELECT 'lock_waits', COUNT(*) + (SELECT COUNT(*) FROM information_schema.INNODB_TRX WHERE trx_state = 'LOCK WAIT') \
     FROM performance_schema.threads WHERE PROCESSLIST_STATE LIKE 'Waiting for % lock'";
 /// A tablespace that belongs to no database has an empty name here.
@@ -24,7 +41,15 @@ const DATA_SIZE: &str =
 /// A variable of the server, and its figure's name, kind, unit and help.
 type Exported = (&'static str, &'static str, FigureKind, &'static str, &'static str);
 
-const EXPORTED: [Exported; 9] = [
+const EXPORTED: [Exported; 11] = [
+    ("statement_time", "mysql_statement_seconds", FigureKind::Counter, "seconds", "The time spent in statements."),
+    (
+        "longest_lock_wait",
+        "mysql_longest_lock_wait_seconds",
+        FigureKind::Gauge,
+        "seconds",
+        "The age of the oldest statement that waits for a lock.",
+    ),
     ("lock_waits", "mysql_lock_waits", FigureKind::Gauge, "", "Sessions that are waiting for a row or metadata lock."),
     (
         "longest_transaction",
@@ -57,7 +82,7 @@ const EXPORTED: [Exported; 9] = [
 /// The figures that a probe does not read.
 pub(super) async fn read(connection: &mut Connection) -> Result<Vec<Figure>, SqlError> {
     let rows = connection.rows(STATUS).await?;
-    let values = rows.iter().filter_map(|row| Some((row.text(0), row.number(1)?))).collect();
+    let values = rows.iter().filter_map(|row| Some((row.text(0), row.text(1).parse().ok()?))).collect();
     Ok(exported(&values))
 }
 
@@ -107,10 +132,10 @@ fn gauge(name: &'static str, unit: &'static str, help: &'static str, value: f64)
     Figure { name, unit, kind: FigureKind::Gauge, help, label: "", parts: vec![("", value)] }
 }
 
-fn exported(values: &BTreeMap<&str, u64>) -> Vec<Figure> {
+fn exported(values: &BTreeMap<&str, f64>) -> Vec<Figure> {
     let figure = |(variable, name, kind, unit, help): Exported| {
         let value = *values.get(variable)?;
-        Some(Figure { kind, ..gauge(name, unit, help, value as f64) })
+        Some(Figure { kind, ..gauge(name, unit, help, value) })
     };
     EXPORTED.into_iter().filter_map(figure).collect()
 }
@@ -138,7 +163,7 @@ mod tests {
 
     #[test]
     fn variable_without_a_value_has_no_figure() {
-        let figures = exported(&BTreeMap::from([("Questions", 7)]));
+        let figures = exported(&BTreeMap::from([("Questions", 7.0)]));
         let [figure] = figures.as_slice() else { panic!("{figures:?}") };
         assert_eq!((figure.name, figure.kind), ("mysql_queries", FigureKind::Counter));
         assert_eq!(figure.parts, [("", 7.0)]);

@@ -3,10 +3,23 @@
 use crate::access::Access;
 use crate::sql::{Connection, SqlError, UNLIMITED};
 use driver_core::FigureKind::{Counter, Gauge};
+use driver_core::internal::signs::{Sign, Source, Sources};
 use driver_core::internal::sizes::database_sizes;
 use driver_core::{Figure, FigureKind};
 use protocol::admin::AdminReport;
 use steps::database::postgresql::voter::Voter;
+
+pub(super) const SIGNS: Sources = &[
+    (Sign::Requests, Source::Rate(&["postgresql_commits", "postgresql_rollbacks"])),
+    (Sign::Latency, Source::Ratio("postgresql_active_seconds", &["postgresql_commits", "postgresql_rollbacks"])),
+    (Sign::ConnectionLimit, Source::Sum(&["postgresql_max_connections"])),
+    (Sign::LockWaits, Source::Sum(&["postgresql_lock_waits"])),
+    (Sign::Connections, Source::Sum(&["postgresql_connections"])),
+    (Sign::LongestLockWait, Source::Sum(&["postgresql_longest_lock_wait_seconds"])),
+    (Sign::OldestTransaction, Source::Sum(&["postgresql_longest_transaction_seconds"])),
+    (Sign::UnreadLog, Source::Sum(&["postgresql_unread_slot_bytes"])),
+    (Sign::Lag, Source::Sum(&["postgresql_replication_lag_seconds"])),
+];
 
 /// A figure that an SQL expression over `pg_stat_database` gives.
 struct Queried {
@@ -17,7 +30,7 @@ struct Queried {
     expression: &'static str,
 }
 
-const QUERIED: [Queried; 13] = [
+const QUERIED: [Queried; 16] = [
     Queried {
         name: "postgresql_connections",
         kind: Gauge,
@@ -90,6 +103,23 @@ const QUERIED: [Queried; 13] = [
         help: "Sessions that are waiting for a lock.",
         expression: "(SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock')",
     },
+    // Reading `pg_locks` briefly stops the lock manager. Applications wait for advisory locks on purpose, as in an election.
+    Queried {
+        name: "postgresql_longest_lock_wait_seconds",
+        kind: Gauge,
+        unit: "seconds",
+        help: "The longest current wait for a lock, other than an advisory one.",
+        expression: "(SELECT greatest(max(extract(epoch FROM now() - waitstart)), 0) FROM pg_locks WHERE locktype <> 'advisory' \
+            AND EXISTS (SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND wait_event <> 'advisory' \
+            AND state_change < now() - interval '1 second'))",
+    },
+    Queried {
+        name: "postgresql_active_seconds",
+        kind: Counter,
+        unit: "seconds",
+        help: "The time that sessions have spent in statements.",
+        expression: "sum(active_time) / 1000",
+    },
     Queried {
         name: "postgresql_transaction_id_age",
         kind: Gauge,
@@ -111,6 +141,14 @@ const QUERIED: [Queried; 13] = [
         help: "The WAL that the oldest replication slot keeps.",
         expression: "(SELECT greatest(max(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() \
             ELSE pg_current_wal_flush_lsn() END - restart_lsn), 0) FROM pg_replication_slots)",
+    },
+    Queried {
+        name: "postgresql_unread_slot_bytes",
+        kind: Gauge,
+        unit: "bytes",
+        help: "The most WAL that a user's slot without a consumer keeps on the primary.",
+        expression: "CASE WHEN NOT pg_is_in_recovery() THEN (SELECT greatest(max(pg_current_wal_flush_lsn() - restart_lsn), 0) \
+            FROM pg_replication_slots WHERE NOT active AND slot_name !~ '^(pilotmesh_archive|v[0-9a-f]{16}_on_[0-9a-f]{16})$') END",
     },
 ];
 

@@ -12,6 +12,10 @@ use steps::database::postgresql::internal::{abandon_term, exits};
 use steps::database::postgresql::voter::{Input, Voter};
 
 impl HealthDriver for Postgresql {
+    fn vital_signs(&self) -> driver_core::internal::signs::Sources {
+        super::figures::SIGNS
+    }
+
     fn old_data_directory(&self) -> Option<PathBuf> {
         Some(driver_core::internal::old_data::directory(&self.files.root))
     }

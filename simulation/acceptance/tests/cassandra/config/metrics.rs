@@ -129,6 +129,11 @@ async fn every_metric_agrees_with_nodetool() {
         agrees("cassandra_cache_requests", cache, columns[4], 0.0);
         agrees("cassandra_cache_hits", cache, hits, 0.0);
     }
+    agrees("cassandra_tombstones_per_read", "", numbers(&table, "Maximum tombstones per slice")[0], 1.0);
+    let largest = numbers(&table, "Compacted partition maximum bytes:")[0];
+    agrees("cassandra_largest_partition_bytes", "", (largest / 1_048_576.0).ceil() * 1_048_576.0, 0.0);
+    // A single node has no peer to keep hints for.
+    agrees("cassandra_pending_hint_files", "", 0.0, 0.0);
     // A scrape has two connections of its own: one for the probe, one for the metrics.
     agrees("cassandra_client_connections", "", numbers(&clients, "Total connected clients:")[0] + 2.0, 0.0);
 

@@ -1,0 +1,93 @@
+//! The vital signs that databases have in common, and how a driver's metrics give them.
+
+use crate::{Figure, FigureKind};
+use serde::Serialize;
+
+/// One measure of a member's load. Times are in seconds, and sizes in bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Sign {
+    /// Requests or transactions a second.
+    Requests,
+    /// Their mean duration.
+    Latency,
+    /// The 99th percentile of their duration.
+    LatencyP99,
+    /// The mean duration of a flush of the server's log.
+    LogSync,
+    /// Open connections.
+    Connections,
+    /// The number at which clients are refused.
+    ConnectionLimit,
+    /// Sessions that wait for a lock.
+    LockWaits,
+    /// The longest of those waits.
+    LongestLockWait,
+    /// The age of the oldest open transaction.
+    OldestTransaction,
+    /// Requests in the server's queues.
+    Queued,
+    /// Rejected requests a second.
+    Rejections,
+    /// How far a replica is behind.
+    Lag,
+    /// The same in log entries.
+    LagEntries,
+    /// The log that a replication slot without a consumer keeps.
+    UnreadLog,
+    /// Files with writes that other members have missed.
+    HintFiles,
+    /// The 99th percentile of the tombstones that a read scans.
+    Tombstones,
+    /// The cluster's open shards.
+    Shards,
+    /// The most that it may have.
+    ShardLimit,
+    /// The used heap.
+    Heap,
+    /// The largest heap.
+    HeapLimit,
+    /// The cores that the container uses.
+    Cpu,
+    /// The cores that it may use.
+    CpuLimit,
+    /// The share of scheduling periods in which it was throttled.
+    Throttled,
+    /// The container's memory that the kernel cannot reclaim.
+    Memory,
+    /// Its limit.
+    MemoryLimit,
+    /// The used part of the volume.
+    Disk,
+    /// The size of the volume.
+    DiskLimit,
+}
+
+/// How a sign follows from the named figures. Their parts are added up, except by `Highest` and `Parts`.
+#[derive(Debug, Clone, Copy)]
+pub enum Source {
+    /// The sum of gauges.
+    Sum(&'static [&'static str]),
+    /// The highest part of a gauge.
+    Highest(&'static str),
+    /// The sum of these parts of a gauge.
+    Parts(&'static str, &'static [&'static str]),
+    /// The growth of counters in a second.
+    Rate(&'static [&'static str]),
+    /// The growth of the first counter, divided by that of the others.
+    Ratio(&'static str, &'static [&'static str]),
+}
+
+/// The signs that a driver can measure.
+pub type Sources = &'static [(Sign, Source)];
+
+/// A gauge with one value. The unit follows from its name.
+pub fn gauge(name: &'static str, help: &'static str, value: f64) -> Figure {
+    let unit = ["seconds", "bytes"].into_iter().find(|unit| name.ends_with(unit)).unwrap_or_default();
+    Figure { name, unit, kind: FigureKind::Gauge, help, label: "", parts: vec![("", value)] }
+}
+
+/// The same as a counter.
+pub fn counter(name: &'static str, help: &'static str, value: f64) -> Figure {
+    Figure { kind: FigureKind::Counter, ..gauge(name, help, value) }
+}

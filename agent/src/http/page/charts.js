@@ -1,0 +1,85 @@
+
+// The vital signs of this pilot's member. A sign that the database does not have gets no chart.
+const CHART_POLL_MS = 5000;
+const CHART_WIDTH = 240;
+const CHART_HEIGHT = 56;
+// Samples that are further apart are not connected.
+const GAP_SECONDS = 20;
+
+const amount = value => value.toLocaleString("en", value < 100 ? { maximumSignificantDigits: 2 } : { maximumFractionDigits: 0 });
+const timeSpan = seconds => seconds > 0 && seconds < 1 ? `${amount(seconds * 1000)} ms` : seconds < 10 ? `${amount(seconds)} s` : duration(seconds);
+const CHARTS = [
+  { sign: "requests", title: "Requests a second", format: amount },
+  { sign: "latency", title: "Mean latency", format: timeSpan },
+  { sign: "latencyP99", title: "Latency, 99th percentile", format: timeSpan },
+  { sign: "logSync", title: "Log sync time", format: timeSpan },
+  { sign: "connections", title: "Connections", format: amount, limit: "connectionLimit" },
+  { sign: "lockWaits", title: "Lock waits", format: amount },
+  { sign: "oldestTransaction", title: "Oldest transaction", format: timeSpan },
+  { sign: "queued", title: "Queued requests", format: amount },
+  { sign: "rejections", title: "Rejections a second", format: amount },
+  { sign: "lag", title: "Replication lag", format: timeSpan },
+  { sign: "lagEntries", title: "Unapplied log entries", format: amount },
+  { sign: "hintFiles", title: "Hint files", format: amount },
+  { sign: "tombstones", title: "Tombstones per read", format: amount },
+  { sign: "shards", title: "Open shards", format: amount, limit: "shardLimit" },
+  { sign: "heap", title: "Heap", format: bytes, limit: "heapLimit" },
+  { sign: "cpu", title: "CPU cores", format: amount, limit: "cpuLimit" },
+  { sign: "throttled", title: "CPU throttling", format: share => `${Math.round(100 * share)}%` },
+  { sign: "memory", title: "Memory", format: bytes, limit: "memoryLimit" },
+  { sign: "disk", title: "Disk", format: bytes, limit: "diskLimit" },
+];
+
+function drawChart({ sign, title, format, limit }, vitals, x) {
+  const values = vitals.signs[sign];
+  const ceiling = vitals.signs[limit]?.at(-1);
+  const peak = Math.max(...values);
+  // A distant limit would flatten the line.
+  const drawsLimit = ceiling != null && ceiling < 10 * peak;
+  const top = Math.max(peak, drawsLimit ? ceiling : 0) || 1;
+  const y = value => (CHART_HEIGHT - 2 - (CHART_HEIGHT - 6) * value / top).toFixed(1);
+  const points = values.map((value, index) => {
+    if (value == null) return "";
+    const continues = values[index - 1] != null && vitals.times[index] - vitals.times[index - 1] < GAP_SECONDS;
+    return `${continues ? "L" : "M"}${x(vitals.times[index])} ${y(value)}h0`;
+  });
+  const current = values.at(-1) == null ? "not measured" : format(values.at(-1));
+  const forecast = sign === "disk" && vitals.diskForecast;
+  const remark = forecast ? `full in ${duration(forecast.fullInSeconds)}` : `peak ${format(peak)}`;
+  const chart = svg("svg", {
+    viewBox: `0 0 ${CHART_WIDTH} ${CHART_HEIGHT}`, preserveAspectRatio: "none", role: "img", "aria-label": `${title}: ${current}, ${remark}`,
+  });
+  if (drawsLimit) chart.append(svg("path", { class: "limit", d: `M0 ${y(ceiling)}H${CHART_WIDTH}` }));
+  for (const { time, kind, text } of vitals.marks) {
+    chart.append(svg("path", { class: kind, d: `M${x(time)} 0V${CHART_HEIGHT}` }, svg("title", {}, text)));
+  }
+  chart.append(svg("path", { class: "series", d: points.join("") }));
+  const figures = html("span", "", html("b", "", current), ceiling == null ? "" : ` of ${format(ceiling)}`);
+  return html("figure", "", html("figcaption", "dim", title), html("p", "", figures, html("span", "dim", remark)), chart);
+}
+
+function showCharts(vitals) {
+  const charts = CHARTS.filter(({ sign }) => vitals.signs[sign]?.some(value => value != null));
+  byId("vitals").hidden = charts.length === 0;
+  if (charts.length === 0) return;
+  const end = vitals.times.at(-1);
+  const span = Math.min(3600, Math.max(120, 60 * Math.ceil((end - vitals.times[0]) / 60)));
+  const x = time => (CHART_WIDTH * (1 - (end - time) / span)).toFixed(1);
+  vitals.marks = vitals.marks.filter(({ time }) => time >= end - span).sort((one, other) => one.time - other.time);
+  fill("vitals-span", `last ${duration(span)}`);
+  fill("charts", ...charts.map(chart => drawChart(chart, vitals, x)));
+  fill("marks", ...vitals.marks.slice(-6).map(({ time, kind, text }) =>
+    html("li", kind, html("span", "dim", `${clock(time * 1000)} ${text}`))));
+}
+
+async function pollCharts() {
+  try {
+    const response = await fetch("vitals", { cache: "no-store", signal: AbortSignal.timeout(STALE_MS) });
+    showCharts(await response.json());
+  } catch (error) {
+    fill("vitals-span", `not updated (${error.message})`);
+  }
+  setTimeout(pollCharts, CHART_POLL_MS);
+}
+
+pollCharts();

@@ -1,0 +1,147 @@
+//! Finds bottlenecks in a member's history. Each needs a lasting wait or a nearly reached limit, so mere load raises none.
+
+use super::history::{History, SAMPLE_EVERY};
+use driver_core::internal::signs::Sign;
+use protocol::internal::bottleneck::{Bottleneck, BottleneckCause as Cause};
+use std::ops::Range;
+
+/// The report is gossiped, and must stay small.
+const MOST_REPORTED: usize = 4;
+/// A forecast is trusted for this multiple of the time that it is based on.
+const FORECAST_REACH: f32 = 12.0;
+
+const CHECKS: [fn(&History) -> Option<Bottleneck>; 13] =
+    [locks, shards, cpu, memory, heap, tombstones, rejections, queue, connections, lag, slot, disk, old_transaction];
+
+/// The urgent ones first.
+pub(crate) fn bottlenecks(history: &History) -> Vec<Bottleneck> {
+    let mut found: Vec<Bottleneck> = CHECKS.iter().filter_map(|check| check(history)).collect();
+    found.sort_by_key(|bottleneck| (!bottleneck.urgent, bottleneck.cause));
+    found.truncate(MOST_REPORTED);
+    found
+}
+
+/// The samples of the last seconds.
+fn last(seconds: u64) -> Range<usize> {
+    0..(seconds / SAMPLE_EVERY.as_secs()) as usize
+}
+
+/// The sign's value, if it has stayed at the threshold or above for so many seconds.
+fn sustained(history: &History, sign: Sign, threshold: f32, seconds: u64) -> Option<f32> {
+    last(seconds).all(|ago| history.value(sign, ago) >= threshold).then(|| history.value(sign, 0))
+}
+
+fn note(cause: Cause, message: String) -> Bottleneck {
+    Bottleneck { cause, message, urgent: false }
+}
+
+fn duration(seconds: f32) -> String {
+    match seconds {
+        ..120.0 => format!("{seconds:.0} s"),
+        ..7200.0 => format!("{:.0} min", seconds / 60.0),
+        _ => format!("{:.0} h", seconds / 3600.0),
+    }
+}
+
+fn locks(history: &History) -> Option<Bottleneck> {
+    let waiting = sustained(history, Sign::LockWaits, 1.0, 5)?;
+    let longest = history.value(Sign::LongestLockWait, 0);
+    let oldest = history.value(Sign::OldestTransaction, 0);
+    // Clients with a timeout never wait long, but they keep returning to the same lock.
+    let slow_samples = last(30).filter(|ago| history.value(Sign::LongestLockWait, *ago) >= 1.0).count();
+    let is_repeated = oldest >= 30.0 && slow_samples >= 3;
+    let is_long = longest >= 10.0;
+    if !is_long && !is_repeated {
+        return None;
+    }
+    let mut message = if waiting > 1.0 {
+        format!("{waiting} sessions wait for locks, the longest for {}", duration(longest))
+    } else {
+        format!("a session has waited for a lock for {}", duration(longest))
+    };
+    if oldest >= longest {
+        message.push_str(&format!(", and a transaction has been open for {}", duration(oldest)));
+    }
+    Some(Bottleneck { cause: Cause::Locks, message, urgent: is_long && waiting > 1.0 })
+}
+
+fn shards(history: &History) -> Option<Bottleneck> {
+    let limit = history.value(Sign::ShardLimit, 0);
+    let open = history.value(Sign::Shards, 0);
+    // By default, an index has one primary and one replica.
+    let urgent = open + 2.0 > limit;
+    let effect = if urgent { ", so writes that need a new index fail" } else { "" };
+    let message = format!("the cluster has {open} of at most {limit} open shards{effect}");
+    (urgent || open >= 0.9 * limit).then_some(Bottleneck { cause: Cause::ShardLimit, message, urgent })
+}
+
+fn cpu(history: &History) -> Option<Bottleneck> {
+    let percent = 100.0 * sustained(history, Sign::Throttled, 0.25, 30)?;
+    let millicores = 1000.0 * history.value(Sign::CpuLimit, 0);
+    let message = format!("the CPU limit of {millicores:.0}m throttles the server in {percent:.0}% of its periods");
+    Some(note(Cause::CpuLimit, message))
+}
+
+fn memory(history: &History) -> Option<Bottleneck> {
+    let limit = history.value(Sign::MemoryLimit, 0);
+    let percent = 100.0 * sustained(history, Sign::Memory, 0.95 * limit, 30)? / limit;
+    Some(note(Cause::Memory, format!("the server uses {percent:.0}% of its memory limit, without the page cache")))
+}
+
+fn heap(history: &History) -> Option<Bottleneck> {
+    let limit = history.value(Sign::HeapLimit, 0);
+    let percent = 100.0 * sustained(history, Sign::Heap, 0.9 * limit, 120)? / limit;
+    Some(note(Cause::Heap, format!("the heap stays {percent:.0}% full")))
+}
+
+fn tombstones(history: &History) -> Option<Bottleneck> {
+    let count = sustained(history, Sign::Tombstones, 1000.0, 30)?;
+    Some(note(Cause::Tombstones, format!("reads of a table scan about {count:.0} tombstones each")))
+}
+
+fn rejections(history: &History) -> Option<Bottleneck> {
+    let rate = sustained(history, Sign::Rejections, 0.1, 45)?;
+    let message = format!("full queues or circuit breakers reject {rate:.1} requests a second");
+    Some(Bottleneck { cause: Cause::Rejections, message, urgent: rate >= 1.0 })
+}
+
+/// A queue that the server works off within a second is ordinary load.
+fn queue(history: &History) -> Option<Bottleneck> {
+    let queued = sustained(history, Sign::Queued, history.value(Sign::Requests, 0).max(10.0), 30)?;
+    Some(note(Cause::Queue, format!("{queued} requests wait in the server's queues")))
+}
+
+fn connections(history: &History) -> Option<Bottleneck> {
+    let limit = history.value(Sign::ConnectionLimit, 0);
+    let open = sustained(history, Sign::Connections, 0.95 * limit, 10)?.min(limit);
+    Some(note(Cause::Connections, format!("{open} of {limit} connections are in use")))
+}
+
+fn lag(history: &History) -> Option<Bottleneck> {
+    if let Some(entries) = sustained(history, Sign::LagEntries, 1000.0, 15) {
+        return Some(note(Cause::Lag, format!("replication is {entries} log entries behind")));
+    }
+    let seconds = sustained(history, Sign::Lag, 15.0, 15)?;
+    let message = format!("replication is {} behind", duration(seconds));
+    Some(Bottleneck { cause: Cause::Lag, message, urgent: seconds >= 60.0 })
+}
+
+fn slot(history: &History) -> Option<Bottleneck> {
+    const MIB: f32 = 1_048_576.0;
+    let mebibytes = sustained(history, Sign::UnreadLog, 256.0 * MIB, 30)? / MIB;
+    Some(note(Cause::UnreadSlot, format!("a replication slot without a consumer keeps {mebibytes:.0} MiB of log")))
+}
+
+fn disk(history: &History) -> Option<Bottleneck> {
+    let forecast = history.disk_forecast?;
+    let percent = 100.0 * history.value(Sign::Disk, 0) / history.value(Sign::DiskLimit, 0);
+    let left = duration(forecast.full_in_seconds);
+    let is_soon = forecast.full_in_seconds < FORECAST_REACH * forecast.observed_seconds;
+    let message = format!("the volume is {percent:.0}% full, and at this rate fills up in {left}");
+    (is_soon && percent >= 50.0).then(|| note(Cause::DiskFilling, message))
+}
+
+fn old_transaction(history: &History) -> Option<Bottleneck> {
+    let age = duration(sustained(history, Sign::OldestTransaction, 3600.0, 5)?);
+    Some(note(Cause::OldTransaction, format!("a transaction has been open for {age}, which keeps old row versions")))
+}

@@ -1,0 +1,101 @@
+//! The last hour of a member's vital signs. It is kept in memory, and served at `/vitals`.
+
+use driver_core::internal::signs::Sign;
+use serde::Serialize;
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+pub(crate) const SAMPLE_EVERY: Duration = Duration::from_secs(5);
+const SAMPLES: usize = 720;
+const MARKS: usize = 100;
+/// The volume's growth is judged over each of these numbers of samples: 90 seconds, 6 minutes and 30 minutes.
+const TRENDS: [usize; 3] = [18, 72, 360];
+
+/// Every list has the oldest entry first.
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct History {
+    /// The time of each sample, in Unix seconds.
+    times: VecDeque<u64>,
+    /// A value for each time. One that was not measured is NaN, which is `null` in JSON.
+    signs: BTreeMap<Sign, VecDeque<f32>>,
+    marks: VecDeque<Mark>,
+    /// Present while the volume fills steadily.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) disk_forecast: Option<Forecast>,
+}
+
+/// An event that may explain a change in the signs.
+#[derive(Debug, Serialize)]
+struct Mark {
+    time: u64,
+    kind: MarkKind,
+    text: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum MarkKind {
+    Failover,
+    Switchover,
+    Backup,
+    Restart,
+}
+
+/// When the volume will be full, if it keeps growing as it has.
+#[derive(Debug, Clone, Copy, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Forecast {
+    pub(crate) full_in_seconds: f32,
+    pub(crate) observed_seconds: f32,
+}
+
+impl History {
+    pub(crate) fn record(&mut self, time: u64, values: &[(Sign, f64)]) {
+        for (sign, _) in values {
+            self.signs.entry(*sign).or_insert_with(|| vec![f32::NAN; self.times.len()].into());
+        }
+        for (sign, series) in &mut self.signs {
+            let measured = values.iter().find(|(measured, _)| measured == sign);
+            push(series, measured.map_or(f32::NAN, |(_, value)| *value as f32), SAMPLES);
+        }
+        push(&mut self.times, time, SAMPLES);
+        self.disk_forecast = self.forecast();
+    }
+
+    pub(crate) fn mark(&mut self, time: u64, kind: MarkKind, text: String) {
+        push(&mut self.marks, Mark { time, kind, text }, MARKS);
+    }
+
+    /// The value so many samples ago. NaN, for one that was not measured, is neither above nor below any threshold.
+    pub(crate) fn value(&self, sign: Sign, ago: usize) -> f32 {
+        self.signs.get(&sign).and_then(|series| series.iter().rev().nth(ago)).copied().unwrap_or(f32::NAN)
+    }
+
+    /// The longest trend, unless a shorter one is much steeper.
+    fn forecast(&self) -> Option<Forecast> {
+        let trends = TRENDS.into_iter().rev().filter_map(|samples| self.trend(samples));
+        trends.reduce(|long, short| if short.full_in_seconds * 4.0 < long.full_in_seconds { short } else { long })
+    }
+
+    /// The slowest third counts, so that one large file is no trend.
+    fn trend(&self, samples: usize) -> Option<Forecast> {
+        let third = samples / 3;
+        let used = |thirds: usize| self.value(Sign::Disk, thirds * third);
+        let growth = [0, 1, 2].map(|thirds| used(thirds) - used(thirds + 1));
+        if !growth.iter().all(|bytes| *bytes > 0.0) {
+            return None;
+        }
+        let observed_seconds = SAMPLE_EVERY.as_secs_f32() * samples as f32;
+        let rate = growth.into_iter().reduce(f32::min)? * 3.0 / observed_seconds;
+        let free = self.value(Sign::DiskLimit, 0) - used(0);
+        Some(Forecast { full_in_seconds: (free / rate).max(0.0).round(), observed_seconds })
+    }
+}
+
+fn push<T>(list: &mut VecDeque<T>, entry: T, limit: usize) {
+    if list.len() == limit {
+        list.pop_front();
+    }
+    list.push_back(entry);
+}

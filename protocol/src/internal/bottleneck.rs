@@ -1,0 +1,72 @@
+//! What slows a member's clients down. It is only reported: no decision depends on it.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// A lasting problem in a member's vital signs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Bottleneck {
+    /// Its kind.
+    pub cause: BottleneckCause,
+    /// The measured figures, as a clause. It has no text from the database.
+    pub message: String,
+    /// True if clients are blocked or refused, or read outdated data.
+    pub urgent: bool,
+}
+
+/// The kinds of bottleneck. An earlier one often causes a later one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum BottleneckCause {
+    /// Sessions wait long for a lock.
+    Locks,
+    /// The cluster has room for few or no more shards.
+    ShardLimit,
+    /// The container's CPU limit throttles the server.
+    CpuLimit,
+    /// The container is close to its memory limit.
+    Memory,
+    /// The JVM's heap stays nearly full.
+    Heap,
+    /// Reads scan many tombstones.
+    Tombstones,
+    /// The server rejects requests.
+    Rejections,
+    /// Requests wait in the server's queues.
+    Queue,
+    /// Few connections are left.
+    Connections,
+    /// The replica is behind.
+    Lag,
+    /// A replication slot without a consumer keeps the log.
+    UnreadSlot,
+    /// The volume will soon be full.
+    DiskFilling,
+    /// A transaction has been open for long.
+    OldTransaction,
+    /// A kind that a newer pilot reports.
+    #[serde(other)]
+    Unknown,
+}
+
+impl BottleneckCause {
+    /// The name in JSON and metrics.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Locks => "locks",
+            Self::ShardLimit => "shard-limit",
+            Self::CpuLimit => "cpu-limit",
+            Self::Memory => "memory",
+            Self::Heap => "heap",
+            Self::Tombstones => "tombstones",
+            Self::Rejections => "rejections",
+            Self::Queue => "queue",
+            Self::Connections => "connections",
+            Self::Lag => "lag",
+            Self::UnreadSlot => "unread-slot",
+            Self::DiskFilling => "disk-filling",
+            Self::OldTransaction => "old-transaction",
+            Self::Unknown => "unknown",
+        }
+    }
+}
