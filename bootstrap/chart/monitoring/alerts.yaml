@@ -199,6 +199,69 @@ groups:
         annotations:
           summary: Cluster {{ $labels.job }} has unavailable shards.
           runbook_url: docs/troubleshooting/alerts/PilotmeshSearchClusterRed.md
+      - alert: PilotmeshSearchHeapHigh
+        expr: search_heap_used_bytes{job="pilotmesh"} / search_heap_size_bytes{job="pilotmesh"} > 0.9
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The heap of {{ $labels.instance }} stays over 90% full.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshSearchHeapHigh.md
+      - alert: PilotmeshSearchRejections
+        expr: sum by (job, instance) (rate(search_rejections_total{job="pilotmesh"}[5m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The node {{ $labels.instance }} rejects requests.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshSearchRejections.md
+      - alert: PilotmeshSearchCircuitBreaker
+        expr: increase(search_breaker_trips_total{job="pilotmesh"}[15m]) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The {{ $labels.breaker }} circuit breaker of {{ $labels.instance }} has stopped requests.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshSearchCircuitBreaker.md
+      - alert: PilotmeshSearchShardLimit
+        expr: max by (job) (search_cluster_open_shards{job="pilotmesh"} / search_cluster_shard_limit{job="pilotmesh"}) >= 0.9
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Cluster {{ $labels.job }} has used 90% of its shard limit.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshSearchShardLimit.md
+      - alert: PilotmeshCassandraHintsPending
+        expr: cassandra_pending_hint_files{job="pilotmesh"} > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: The member {{ $labels.instance }} has undelivered hints.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshCassandraHintsPending.md
+      - alert: PilotmeshCassandraTombstones
+        expr: cassandra_tombstones_per_read{job="pilotmesh"} > 1000
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Reads on {{ $labels.instance }} scan over 1,000 tombstones.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshCassandraTombstones.md
+      - alert: PilotmeshCassandraLargePartition
+        expr: max by (job) (cassandra_largest_partition_bytes{job="pilotmesh"}) > 100 * 1024 * 1024
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: Cluster {{ $labels.job }} has a partition of over 100 MiB.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshCassandraLargePartition.md
+      - alert: PilotmeshDatabaseSlow
+        expr: database_bottleneck{job="pilotmesh", cause=~"locks|cpu-limit|memory|queue|old-transaction"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The database of {{ $labels.instance }} has a bottleneck ({{ $labels.cause }}).
+          runbook_url: docs/troubleshooting/alerts/PilotmeshDatabaseSlow.md
+      - alert: PilotmeshDiskFullSoon
+        expr: database_bottleneck{job="pilotmesh", cause="disk-filling"} == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The volume of {{ $labels.instance }} will soon be full.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshDiskFullSoon.md
       - alert: PilotmeshNoPrimary
         expr: max by (job) (database_member_role{job="pilotmesh", role="primary"}) == 0
         for: 2m

@@ -8,8 +8,12 @@ use std::path::Path;
 use std::process::Command;
 
 /// A healthy pilot's series, without their job and instance.
-const HEALTHY: [(&str, &str); 44] = [
+const HEALTHY: [(&str, &str); 48] = [
     ("up", "1"),
+    ("search_heap_used_bytes", "89"),
+    ("search_heap_size_bytes", "100"),
+    ("search_cluster_open_shards", "89"),
+    ("search_cluster_shard_limit", "100"),
     ("pilot_coordinator_known", "1"),
     ("pilot_coordinator_degraded", "0"),
     ("pilot_roster_voters", "3"),
@@ -56,7 +60,7 @@ const HEALTHY: [(&str, &str); 44] = [
 ];
 
 /// A series, its value for 40 minutes, and the alerts that then fire.
-const CASES: [(&str, &str, &[&str]); 67] = [
+const CASES: [(&str, &str, &[&str]); 78] = [
     ("up", "1", &[]),
     ("up", "_", &["NoMetrics"]),
     ("up", "0", &["PilotDown"]),
@@ -123,6 +127,17 @@ const CASES: [(&str, &str, &[&str]); 67] = [
     ("pilot_condition condition='ServerFailing'", "1", &["PostgresqlMemberFailing"]),
     ("pilot_condition condition='SettingsRejected'", "1", &["PostgresqlMemberFailing"]),
     ("pilot_condition condition='ClientsHeld'", "1", &["PostgresqlClientsHeld"]),
+    ("pilot_crashes_total", "0+0.2", &["PilotCrashing"]),
+    ("pilot_logins_failing", "1", &["LoginsFailing"]),
+    ("search_heap_used_bytes", "91", &["SearchHeapHigh"]),
+    ("search_rejections_total by='write'", "0+1", &["SearchRejections"]),
+    ("search_breaker_trips_total breaker='parent'", "0+1", &["SearchCircuitBreaker"]),
+    ("search_cluster_open_shards", "90", &["SearchShardLimit"]),
+    ("cassandra_pending_hint_files", "1", &["CassandraHintsPending"]),
+    ("cassandra_tombstones_per_read", "1001", &["CassandraTombstones"]),
+    ("cassandra_largest_partition_bytes", "110000000", &["CassandraLargePartition"]),
+    ("database_bottleneck cause='locks'", "1", &["DatabaseSlow"]),
+    ("database_bottleneck cause='disk-filling'", "1", &["DiskFullSoon"]),
     ("pilot_cluster_status status='attention'", "1", &["NeedsAttention"]),
 ];
 

@@ -72,7 +72,10 @@ fn general_panels_have_data() {
     };
     let specific =
         ["cassandra_", "search_", "mongodb_", "mysql_", "postgresql_", "pilot_log_archive_", "pilot_datacenter_"];
-    let is_general = |query: &str| !specific.iter().any(|prefix| query.contains(prefix)) && !is_of_etcd(query);
+    // These need a container, an incident or a backup.
+    let absent = ["database_cpu_", "database_memory_", "database_bottleneck", "pilot_backup_"];
+    let is_general =
+        |query: &str| !specific.iter().chain(&absent).any(|prefix| query.contains(prefix)) && !is_of_etcd(query);
     check(start, "cassandra-0", is_general);
 }
 
