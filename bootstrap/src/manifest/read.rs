@@ -119,7 +119,7 @@ pub(crate) fn contents<'a>(mut objects: impl Iterator<Item = &'a Map>) -> String
 
 /// A report of one error.
 pub(crate) fn failure(source: &str, fault: Fault) -> Faults {
-    Faults { source: quiet(source), faults: vec![fault], omitted: 0 }
+    Faults { source: source.replace(char::is_control, "\u{fffd}"), faults: vec![fault], omitted: 0 }
 }
 
 pub(crate) fn syntax(line: u64, found: String, rule: String, remedy: &str) -> Fault {

@@ -105,7 +105,7 @@ impl Faults {
         faults.sort_by(|a, b| (a.at, &a.path, a.kind).cmp(&(b.at, &b.path, b.kind)));
         let omitted = faults.len().saturating_sub(MAX_FAULTS);
         faults.truncate(MAX_FAULTS);
-        Some(Self { source: quiet(source), faults, omitted })
+        Some(Self { source: quiet_up_to(usize::MAX, source), faults, omitted })
     }
 
     /// How many there are, those left out of the report included.
