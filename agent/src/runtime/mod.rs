@@ -26,6 +26,7 @@ mod seeds;
 pub mod settings;
 mod standby;
 mod startup;
+pub(crate) mod top;
 mod versions;
 mod vitals;
 mod volume;

@@ -28,6 +28,7 @@ mod protobuf;
 mod repair;
 mod settings;
 mod tool;
+mod top;
 mod upgrade;
 mod users;
 mod volume;
@@ -222,6 +223,10 @@ impl Driver for Etcd {
     }
 
     fn passwords(&self) -> Option<&dyn PasswordDriver> {
+        Some(self)
+    }
+
+    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
         Some(self)
     }
 

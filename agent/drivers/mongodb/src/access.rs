@@ -86,6 +86,11 @@ impl Access {
     /// Connects as members do, with the key. That needs no stored user, and allows everything.
     pub(crate) async fn connect_as_member(&self, endpoint: &Endpoint) -> Result<Client, WireError> {
         let mut client = self.open(endpoint).await?;
+        self.log_in_as_member(&mut client).await?;
+        Ok(client)
+    }
+
+    pub(crate) async fn log_in_as_member(&self, client: &mut Client) -> Result<(), WireError> {
         if let Some(path) = &self.key_file {
             let password = read_key(path).map_err(|error| WireError::Denied(error.to_string()))?;
             match client.log_in("local", &Credentials { username: "__system".to_owned(), password }).await {
@@ -94,7 +99,7 @@ impl Access {
                 result => result?,
             }
         }
-        Ok(client)
+        Ok(())
     }
 
     /// Connects as the pilot's user, or with the key if that user is refused or lacks a privilege. Only a primary can repair

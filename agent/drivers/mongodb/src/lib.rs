@@ -24,6 +24,7 @@ mod probe;
 mod role;
 mod settings;
 mod steering;
+mod top;
 mod upgrade;
 mod users;
 mod view;
@@ -236,6 +237,10 @@ impl Driver for Mongo {
     }
 
     fn passwords(&self) -> Option<&dyn PasswordDriver> {
+        Some(self)
+    }
+
+    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
         Some(self)
     }
 

@@ -20,6 +20,7 @@ mod progress;
 mod relay_logs;
 mod settings;
 pub mod sql;
+mod top;
 mod upgrade;
 mod volume;
 
@@ -196,6 +197,10 @@ impl Driver for Mysql {
     }
 
     fn users(&self) -> Option<&dyn UsersDriver> {
+        Some(self)
+    }
+
+    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
         Some(self)
     }
 

@@ -24,6 +24,7 @@ mod reload;
 mod settings;
 mod sql;
 mod supervisor;
+mod top;
 mod upgrade;
 mod volume;
 
@@ -193,6 +194,10 @@ impl Driver for Postgresql {
     }
 
     fn users(&self) -> Option<&dyn UsersDriver> {
+        Some(self)
+    }
+
+    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
         Some(self)
     }
 

@@ -32,7 +32,7 @@ use protocol::id::Uid;
 use protocol::time::Timestamp;
 use statistics::Statistics;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use steps::database::postgresql::Lineage;
 use steps::database::postgresql::observation::Observation;
 use steps::database::postgresql::voter::{Input, Output, Voter};
@@ -72,6 +72,7 @@ struct Shared {
     /// The heartbeat that the last check for commits has found.
     probed_commit: Option<Timestamp>,
     statistics: Statistics,
+    statistics_connection: Weak<Connection>,
     /// The checks that look into the users' databases. Empty unless this member is the primary.
     table_checks: BTreeMap<String, Option<String>>,
     staged: Option<recovery::Staged>,
@@ -80,6 +81,11 @@ struct Shared {
 impl Live {
     fn shared(&self) -> MutexGuard<'_, Shared> {
         self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The lasting session that reads the statistics, for when the server admits no other.
+    pub(crate) fn statistics_connection(&self) -> Option<Arc<Connection>> {
+        self.shared().statistics_connection.upgrade()
     }
 
     fn known_claim(&self) -> Option<Uid> {

@@ -7,6 +7,7 @@ use crate::sql::{Connection, SqlError};
 use driver_core::Figure;
 use protocol::database::Disk;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -34,7 +35,7 @@ pub(super) struct Statistics {
 
 /// A connection to the local server.
 struct Session {
-    connection: Connection,
+    connection: Arc<Connection>,
     checked: Option<Instant>,
     subscriptions: Subscriptions,
 }
@@ -94,7 +95,9 @@ async fn read(driver: &Postgresql, session: Option<Session>) -> Result<Session, 
     let mut session = match session {
         Some(session) if !session.connection.is_closed() => session,
         Some(_) | None => {
-            Session { connection: driver.access.local().await?, checked: None, subscriptions: Subscriptions::default() }
+            let connection = Arc::new(driver.access.local().await?);
+            driver.live.shared().statistics_connection = Arc::downgrade(&connection);
+            Session { connection, checked: None, subscriptions: Subscriptions::default() }
         }
     };
     let figures = figures::read(&session.connection).await?;

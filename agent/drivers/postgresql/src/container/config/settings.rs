@@ -13,6 +13,7 @@ const LEAST_WAL: u64 = 32 * MEBIBYTE;
 pub(super) const UNMATCHED: &str = "pilotmesh_sealed";
 
 const DEFAULTS: &[(&str, &str)] = &[
+    ("log_lock_waits", "on"),
     ("max_wal_senders", "24"),
     ("max_replication_slots", "32"),
     // The supervisor's sessions, and the pilots'.

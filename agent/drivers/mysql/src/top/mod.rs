@@ -1,0 +1,115 @@
+//! Sessions and statement digests, for `pilot top`.
+
+mod waits;
+
+use crate::Mysql;
+use crate::access::{Access, REPLICATION_USER, SOCKET};
+use crate::live::local_account::LOCAL_USER;
+use crate::sql::{Connection, Row, literal};
+use driver_core::BoxFuture;
+use driver_core::internal::top::{LONGEST_STATEMENT, RANKED, Session, Snapshot, Table, TopDriver, TopResult};
+use serde_json::json;
+use std::net::IpAddr;
+use std::os::unix::fs::MetadataExt;
+
+/// With a stricter consistency, a new primary holds these queries until its backlog is applied.
+const SESSION: &str = "SET SESSION max_execution_time = 3000, SESSION group_replication_consistency = 'EVENTUAL'";
+
+impl TopDriver for Mysql {
+    fn snapshot(&self, _address: IpAddr) -> BoxFuture<'_, TopResult<Snapshot>> {
+        Box::pin(async move {
+            let mut connection = self.access.local().await?;
+            let snapshot = read(&mut connection, &self.access).await;
+            connection.close().await;
+            snapshot
+        })
+    }
+
+    fn end<'a>(&'a self, _address: IpAddr, session: &'a Session) -> BoxFuture<'a, TopResult<()>> {
+        Box::pin(async move {
+            let id: u64 = session.id.parse()?;
+            let mut connection = self.access.local().await?;
+            let killed = connection.execute(&format!("KILL CONNECTION {id}")).await;
+            connection.close().await;
+            Ok(killed?)
+        })
+    }
+}
+
+async fn read(connection: &mut Connection, access: &Access) -> TopResult<Snapshot> {
+    connection.execute(SESSION).await?;
+    let mut snapshot = Snapshot { sessions: sessions(connection, access).await?, ..Snapshot::default() };
+    let linked = waits::link_metadata_locks(connection, &mut snapshot.sessions).await;
+    snapshot.optional("metadata locks", linked);
+    let linked = waits::link_row_locks(connection, &mut snapshot).await;
+    snapshot.optional("row locks", linked);
+    let statements = statements(connection).await;
+    let table = snapshot.optional("the most expensive statements", statements);
+    snapshot.tables.extend(table);
+    Ok(snapshot)
+}
+
+fn decimal(row: &Row, column: usize) -> Option<f64> {
+    row.get(column)?.parse().ok()
+}
+
+async fn sessions(connection: &mut Connection, access: &Access) -> TopResult<Vec<Session>> {
+    // IDs begin again at each start, which also creates the socket.
+    let started = std::fs::symlink_metadata(access.config.join(SOCKET))?.mtime();
+    let query = format!(
+        "SELECT PROCESSLIST_ID, t.THREAD_ID, PROCESSLIST_USER, PROCESSLIST_DB, PROCESSLIST_HOST, PROCESSLIST_COMMAND, \
+         PROCESSLIST_TIME, IF(x.STATE = 'ACTIVE', x.TIMER_WAIT / 1e12, NULL), PROCESSLIST_STATE, \
+         LEFT(COALESCE(PROCESSLIST_INFO, (SELECT SQL_TEXT FROM performance_schema.events_statements_current s \
+             WHERE s.THREAD_ID = t.THREAD_ID LIMIT 1)), {LONGEST_STATEMENT}), \
+         PROCESSLIST_USER IN (SUBSTRING_INDEX(CURRENT_USER(), '@', 1), {}, {}), \
+         (CONNECTION_TYPE IN ('TCP/IP', 'SSL/TLS', 'Socket') OR NAME = 'thread/sql/event_worker') \
+             AND PROCESSLIST_USER IS NOT NULL AND PROCESSLIST_COMMAND NOT LIKE 'Binlog%' \
+         FROM performance_schema.threads t LEFT JOIN performance_schema.events_transactions_current x USING (THREAD_ID) \
+         WHERE PROCESSLIST_ID <> CONNECTION_ID()",
+        literal(REPLICATION_USER),
+        literal(LOCAL_USER)
+    );
+    let mut sessions = Vec::new();
+    for row in connection.rows(&query).await? {
+        let is_own = row.flag(10);
+        let protected = is_own || !row.flag(11);
+        let transaction_seconds = decimal(&row, 7);
+        let state = match (row.text(5), transaction_seconds) {
+            ("Sleep", Some(_)) => "idle in transaction",
+            ("Sleep", None) => "idle",
+            ("Query" | "Execute", _) => "active",
+            (command, _) => command,
+        };
+        sessions.push(Session {
+            id: row.text(0).to_owned(),
+            incarnation: format!("{started}/{}", row.text(1)),
+            user: row.text(2).to_owned(),
+            database: row.text(3).to_owned(),
+            client: row.text(4).to_owned(),
+            state: state.to_owned(),
+            idle: state == "idle" || (protected && transaction_seconds.is_none()),
+            seconds: decimal(&row, 6),
+            transaction_seconds,
+            wait: row.text(8).to_owned(),
+            blocked_by: Vec::new(),
+            // The pilots' statements may hold passwords.
+            statement: if is_own { String::new() } else { row.text(9).to_owned() },
+            protected,
+        });
+    }
+    Ok(sessions)
+}
+
+/// Digests name no user, so the pilots' polling is recognized by what it reads.
+async fn statements(connection: &mut Connection) -> TopResult<Table> {
+    let query = format!(
+        "SELECT SUM_TIMER_WAIT / 1e12, COUNT_STAR, AVG_TIMER_WAIT / 1e9, SUM_ROWS_SENT + SUM_ROWS_AFFECTED, SCHEMA_NAME, \
+         LEFT(DIGEST_TEXT, {LONGEST_STATEMENT}) FROM performance_schema.events_statements_summary_by_digest \
+         WHERE SCHEMA_NAME IS NOT NULL OR (DIGEST_TEXT RLIKE '^(SELECT .* FROM|INSERT|UPDATE|DELETE|REPLACE|WITH|CALL|ALTER TABLE)' \
+         AND DIGEST_TEXT NOT RLIKE '`(performance_schema|information_schema|mysql)`') \
+         ORDER BY SUM_TIMER_WAIT DESC LIMIT {RANKED}"
+    );
+    let cells =
+        |row: &Row| json!([decimal(row, 0), row.number(1), decimal(row, 2), row.number(3), row.text(4), row.text(5)]);
+    Ok(Table::of_statements(connection.rows(&query).await?.iter().map(cells)))
+}

@@ -1,0 +1,117 @@
+//! Who waits for whose metadata locks and row locks.
+
+use crate::sql::Connection;
+use driver_core::internal::top::locks::{self, Lock, MOST_BLOCKERS};
+use driver_core::internal::top::{Session, Snapshot, TopResult};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+const METADATA_LOCKS: &str = "SELECT resource, PROCESSLIST_ID, LOCK_TYPE, LOCK_STATUS = 'GRANTED' FROM ( \
+    SELECT CONCAT_WS(0x00, OBJECT_TYPE, OBJECT_SCHEMA, OBJECT_NAME) AS resource, OWNER_THREAD_ID, LOCK_TYPE, LOCK_STATUS, \
+    MAX(LOCK_STATUS = 'PENDING') OVER (PARTITION BY OBJECT_TYPE, OBJECT_SCHEMA, OBJECT_NAME) AS contested \
+    FROM performance_schema.metadata_locks WHERE LOCK_STATUS IN ('GRANTED', 'PENDING')) l \
+    JOIN performance_schema.threads ON THREAD_ID = OWNER_THREAD_ID WHERE contested ORDER BY PROCESSLIST_TIME DESC";
+/// The ID of a row lock ends with the tablespace, the page, the record and the lock's address.
+const TRANSACTIONS: &str = "SELECT trx_id, trx_mysql_thread_id, \
+    SUBSTRING_INDEX(SUBSTRING_INDEX(trx_requested_lock_id, ':', -4), ':', 3) \
+    FROM information_schema.INNODB_TRX ORDER BY trx_wait_started";
+/// Its thread IDs are of no use, because the lock on an inserted row carries that of its first waiter.
+const WAITS: &str =
+    "SELECT REQUESTING_ENGINE_TRANSACTION_ID, BLOCKING_ENGINE_TRANSACTION_ID FROM performance_schema.data_lock_waits";
+/// That table pairs all waiters of a row. Beyond so many pairs, only the first waiter of the longest queues is looked up.
+const MOST_PAIRS: usize = 5000;
+const MOST_QUEUES: usize = 50;
+/// Each type of metadata lock, and an `x` for each type of this list that it conflicts with.
+const MODES: [(&str, &[u8; 11]); 11] = [
+    ("INTENTION_EXCLUSIVE", b".x........x"),
+    ("SHARED", b"x.........x"),
+    ("SHARED_HIGH_PRIO", b"..........x"),
+    ("SHARED_READ", b".........xx"),
+    ("SHARED_WRITE", b".......xxxx"),
+    ("SHARED_WRITE_LOW_PRIO", b".......xxxx"),
+    ("SHARED_UPGRADABLE", b"......x.xxx"),
+    ("SHARED_READ_ONLY", b"....xx...xx"),
+    ("SHARED_NO_WRITE", b"....xxx.xxx"),
+    ("SHARED_NO_READ_WRITE", b"...xxxxxxxx"),
+    ("EXCLUSIVE", b"xxxxxxxxxxx"),
+];
+
+fn conflicts(wanted: &str, other: &str) -> bool {
+    let index = |mode: &str| MODES.iter().position(|(name, _)| *name == mode);
+    index(wanted).zip(index(other)).is_some_and(|(wanted, other)| MODES[wanted].1[other] == b'x')
+}
+
+pub(super) async fn link_metadata_locks(connection: &mut Connection, sessions: &mut [Session]) -> TopResult<()> {
+    if !sessions.iter().any(|session| session.wait.ends_with(" lock")) {
+        return Ok(());
+    }
+    let rows = connection.rows(METADATA_LOCKS).await?;
+    let mut listed = Vec::new();
+    for row in &rows {
+        listed.push(Lock { resource: row.text(0), session: row.text(1), mode: row.text(2), is_granted: row.flag(3) });
+    }
+    locks::link(sessions, &listed, conflicts);
+    Ok(())
+}
+
+pub(super) async fn link_row_locks(connection: &mut Connection, snapshot: &mut Snapshot) -> TopResult<()> {
+    let transactions = connection.rows(TRANSACTIONS).await?;
+    let mut owners: BTreeMap<u64, &str> = BTreeMap::new();
+    let mut queues: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
+    for row in &transactions {
+        let Some(transaction) = row.number(0) else { continue };
+        owners.insert(transaction, row.text(1));
+        if let Some(record) = row.get(2) {
+            queues.entry(record).or_default().push(transaction);
+        }
+    }
+    if queues.is_empty() {
+        return Ok(());
+    }
+    let mut queues: Vec<Vec<u64>> = queues.into_values().collect();
+    queues.sort_by_key(|queue| Reverse(queue.len()));
+    let waits = read_waits(connection, &queues, &mut snapshot.notes).await?;
+
+    let mut blockers: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for queue in &queues {
+        let ahead: BTreeSet<&u64> = queue.iter().filter_map(|waiter| waits.get(waiter)).flatten().collect();
+        let holders = ahead.into_iter().filter(|other| !queue.contains(other)).filter_map(|holder| owners.get(holder));
+        let holders: Vec<String> = holders.take(MOST_BLOCKERS).map(|id| (*id).to_owned()).collect();
+        for waiter in queue.iter().filter_map(|waiter| owners.get(waiter)) {
+            blockers.insert(waiter, holders.clone());
+        }
+    }
+    for session in &mut snapshot.sessions {
+        if let Some(holders) = blockers.remove(session.id.as_str()) {
+            session.wait = "row lock".to_owned();
+            session.blocked_by = holders;
+        }
+    }
+    Ok(())
+}
+
+/// The transactions that are ahead of a waiting one.
+async fn read_waits(
+    connection: &mut Connection,
+    queues: &[Vec<u64>],
+    notes: &mut Vec<String>,
+) -> TopResult<BTreeMap<u64, Vec<u64>>> {
+    let pairs: usize = queues.iter().map(|queue| queue.len() * (queue.len() + 1) / 2).sum();
+    let mut queries = vec![format!("{WAITS} LIMIT {}", 4 * MOST_PAIRS)];
+    if pairs > MOST_PAIRS {
+        let firsts = queues.iter().take(MOST_QUEUES).filter_map(|queue| queue.first());
+        queries = firsts.map(|first| format!("{WAITS} WHERE REQUESTING_ENGINE_TRANSACTION_ID = {first}")).collect();
+        if queues.len() > MOST_QUEUES {
+            notes.push(format!("blockers are shown only for the {MOST_QUEUES} rows with the most waiters"));
+        }
+    }
+    let mut waits: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
+    for query in queries {
+        for row in connection.rows(&query).await? {
+            if let (Some(waiter), Some(blocker)) = (row.number(0), row.number(1)) {
+                waits.entry(waiter).or_default().push(blocker);
+            }
+        }
+    }
+    Ok(waits)
+}

@@ -1,0 +1,200 @@
+//! Sessions, locks and `pg_stat_statements`, for `pilot top`.
+
+use crate::Postgresql;
+use crate::access::{DATABASE, SUPERVISOR};
+use crate::sql::{Connection, Row, SqlError, literal};
+use driver_core::BoxFuture;
+use driver_core::internal::top::locks::{self, Lock};
+use driver_core::internal::top::{LONGEST_STATEMENT, RANKED, Session, Snapshot, Table, TopDriver, TopResult};
+use serde_json::json;
+use std::net::IpAddr;
+
+/// The locks on whatever has a waiter. A parallel worker counts as its leader, and a prepared transaction has no process.
+const LOCKS: &str = "WITH l AS MATERIALIZED (SELECT *, \
+    (locktype, database, relation, page, tuple, virtualxid, transactionid, classid, objid, objsubid)::text AS resource \
+    FROM pg_locks WHERE mode <> 'SIReadLock') \
+    SELECT resource, coalesce(a.leader_pid::text, l.pid::text, (SELECT 'prepared-' || p.transaction FROM l own \
+        JOIN pg_prepared_xacts p ON p.transaction = own.transactionid WHERE own.virtualtransaction = l.virtualtransaction LIMIT 1)), \
+    mode, granted FROM l LEFT JOIN pg_stat_get_activity(NULL) a USING (pid) \
+    WHERE resource IN (SELECT resource FROM l WHERE NOT granted) ORDER BY waitstart";
+const PREPARED: &str = "SELECT 'prepared-' || transaction, owner, database, extract(epoch FROM now() - prepared), \
+    'PREPARE TRANSACTION ' || quote_literal(gid) FROM pg_prepared_xacts";
+const SLOTS: &str = "SELECT (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END \
+    - restart_lsn) / 1048576, active, slot_type, database, slot_name FROM pg_replication_slots \
+    WHERE slot_name !~ '^(pilotmesh_archive|v[0-9a-f]{16}_on_[0-9a-f]{16})$' ORDER BY 1 DESC NULLS LAST";
+/// A superuser calls the extension's function, so no other role may own its schema and thus replace it.
+const EXTENSION: &str = "SELECT current_setting('shared_preload_libraries') ~ 'pg_stat_statements', \
+    (SELECT quote_ident(nspname) FROM pg_extension JOIN pg_namespace n ON n.oid = extnamespace \
+     JOIN pg_database ON datname = current_database() \
+     JOIN pg_roles r ON r.oid = CASE nspowner WHEN 'pg_database_owner'::regrole THEN datdba ELSE nspowner END \
+     WHERE extname = 'pg_stat_statements' AND rolsuper)";
+/// Each lock mode, and an `x` for each mode of this list that it conflicts with.
+const MODES: [(&str, &[u8; 8]); 8] = [
+    ("AccessShareLock", b".......x"),
+    ("RowShareLock", b"......xx"),
+    ("RowExclusiveLock", b"....xxxx"),
+    ("ShareUpdateExclusiveLock", b"...xxxxx"),
+    ("ShareLock", b"..xx.xxx"),
+    ("ShareRowExclusiveLock", b"..xxxxxx"),
+    ("ExclusiveLock", b".xxxxxxx"),
+    ("AccessExclusiveLock", b"xxxxxxxx"),
+];
+
+#[derive(Debug, thiserror::Error)]
+enum Unavailable {
+    #[error("add pg_stat_statements to `settings.shared_preload_libraries`")]
+    Library,
+    #[error("run `CREATE EXTENSION pg_stat_statements` in the database {DATABASE}, in a schema that a superuser owns")]
+    Extension,
+    #[error("the session has already ended")]
+    Session,
+    #[error("superusers hold the reserved connections too: run `pg_ctl kill TERM {0}` in the database's container")]
+    Connection(String),
+}
+
+impl TopDriver for Postgresql {
+    fn snapshot(&self, _address: IpAddr) -> BoxFuture<'_, TopResult<Snapshot>> {
+        Box::pin(async move {
+            let own_roles = format!("({}, {})", literal(SUPERVISOR), literal(&self.access.pilot()?.username));
+            match self.access.supervisor().await {
+                Ok(connection) => {
+                    let snapshot = read(&connection, &own_roles).await;
+                    connection.close().await;
+                    snapshot
+                }
+                // An application that logs in as a superuser takes the reserved connections too.
+                Err(error) => {
+                    let connection = self.live.statistics_connection().ok_or(error)?;
+                    read(&connection, &own_roles).await
+                }
+            }
+        })
+    }
+
+    fn end<'a>(&'a self, _address: IpAddr, session: &'a Session) -> BoxFuture<'a, TopResult<()>> {
+        Box::pin(async move {
+            let connection = match self.access.supervisor().await {
+                Err(error) if error.is_server_full() => return Err(Unavailable::Connection(session.id.clone()).into()),
+                result => result?,
+            };
+            let statement = format!(
+                "SELECT pg_terminate_backend(pid) FROM pg_stat_get_activity({}) WHERE extract(epoch FROM backend_start) = {}",
+                literal(&session.id),
+                literal(&session.incarnation)
+            );
+            let ended = rows(&connection, &statement).await;
+            connection.close().await;
+            if ended?.iter().any(|row| row.flag(0)) { Ok(()) } else { Err(Unavailable::Session.into()) }
+        })
+    }
+}
+
+/// Without a limit, each reading would leave a backend behind that waits for a locked catalog.
+async fn rows(connection: &Connection, query: &str) -> Result<Vec<Row>, SqlError> {
+    connection.rows(&format!("SET LOCAL statement_timeout = '3s'; {query}")).await
+}
+
+async fn read(connection: &Connection, own_roles: &str) -> TopResult<Snapshot> {
+    let mut snapshot = Snapshot { sessions: sessions(connection, own_roles).await?, ..Snapshot::default() };
+    if snapshot.sessions.iter().any(|session| session.wait.starts_with("Lock:")) {
+        let linked = link(connection, &mut snapshot.sessions).await;
+        snapshot.optional("who blocks whom", linked);
+    }
+    let slots = slots(connection).await;
+    let table = snapshot.optional("replication slots", slots);
+    snapshot.tables.extend(table.filter(|table| !table.rows.is_empty()));
+    let statements = statements(connection, own_roles).await;
+    let table = snapshot.optional("the most expensive statements", statements);
+    snapshot.tables.extend(table);
+    Ok(snapshot)
+}
+
+async fn sessions(connection: &Connection, own_roles: &str) -> TopResult<Vec<Session>> {
+    // `left` is avoided if possible, because it may fail on a statement from a database with another encoding.
+    let query = format!(
+        "SELECT pid, extract(epoch FROM backend_start), usename, datname, \
+         concat_ws(' ', host(client_addr), nullif(application_name, '')), \
+         CASE backend_type WHEN 'client backend' THEN state ELSE backend_type END, \
+         xact_start IS NULL AND (state IS DISTINCT FROM 'active' OR backend_type = 'walsender'), \
+         extract(epoch FROM clock_timestamp() - state_change), extract(epoch FROM clock_timestamp() - xact_start), \
+         nullif(wait_event_type || ':' || wait_event, 'Client:ClientRead'), \
+         CASE WHEN usename IN {own_roles} THEN '' \
+              WHEN octet_length(query) > {LONGEST_STATEMENT} THEN left(query, {LONGEST_STATEMENT}) ELSE query END, \
+         backend_type <> 'client backend' OR usesysid IS NULL OR usename IN {own_roles} \
+              OR application_name ~ '^pilotmesh( pooler|_import_)' \
+         FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND backend_type <> 'parallel worker'"
+    );
+    let mut sessions = Vec::new();
+    for row in rows(connection, &query).await? {
+        sessions.push(Session {
+            id: row.text(0).to_owned(),
+            incarnation: row.text(1).to_owned(),
+            user: row.text(2).to_owned(),
+            database: row.text(3).to_owned(),
+            client: row.text(4).to_owned(),
+            state: row.text(5).to_owned(),
+            idle: row.flag(6),
+            seconds: row.number(7),
+            transaction_seconds: row.number(8),
+            wait: row.text(9).to_owned(),
+            blocked_by: Vec::new(),
+            statement: row.text(10).to_owned(),
+            protected: row.flag(11),
+        });
+    }
+    for row in rows(connection, PREPARED).await? {
+        sessions.push(Session {
+            id: row.text(0).to_owned(),
+            user: row.text(1).to_owned(),
+            database: row.text(2).to_owned(),
+            state: "prepared".to_owned(),
+            transaction_seconds: row.number(3),
+            statement: row.text(4).to_owned(),
+            protected: true,
+            ..Session::default()
+        });
+    }
+    Ok(sessions)
+}
+
+async fn link(connection: &Connection, sessions: &mut [Session]) -> TopResult<()> {
+    let rows = rows(connection, LOCKS).await?;
+    let mut listed = Vec::new();
+    for row in &rows {
+        listed.push(Lock { resource: row.text(0), session: row.text(1), mode: row.text(2), is_granted: row.flag(3) });
+    }
+    locks::link(sessions, &listed, conflicts);
+    Ok(())
+}
+
+fn conflicts(wanted: &str, other: &str) -> bool {
+    let index = |mode: &str| MODES.iter().position(|(name, _)| *name == mode);
+    index(wanted).zip(index(other)).is_some_and(|(wanted, other)| MODES[wanted].1[other] == b'x')
+}
+
+async fn slots(connection: &Connection) -> TopResult<Table> {
+    let cells = |row: &Row| json!([row.number::<f64>(0), row.flag(1), row.text(2), row.text(3), row.text(4)]);
+    let columns = ["keptMib", "active", "type", "database", "slot"];
+    let slots = rows(connection, SLOTS).await?;
+    Ok(Table::new("slots", "Replication slots, and the WAL that they keep", &columns, slots.iter().map(cells)))
+}
+
+async fn statements(connection: &Connection, own_roles: &str) -> TopResult<Table> {
+    let extension = rows(connection, EXTENSION).await?.pop().unwrap_or_default();
+    if !extension.flag(0) {
+        return Err(Unavailable::Library.into());
+    }
+    let schema = extension.get(1).ok_or(Unavailable::Extension)?;
+    let query = format!(
+        "SELECT total_exec_time / 1000, calls, mean_exec_time, rows, datname, left(query, {LONGEST_STATEMENT}) \
+         FROM {schema}.pg_stat_statements LEFT JOIN pg_database d ON d.oid = dbid \
+         WHERE pg_get_userbyid(userid) NOT IN {own_roles} AND query !~* '^\\s*(create|alter)\\s+(role|user|subscription)' \
+         ORDER BY total_exec_time DESC LIMIT {RANKED}"
+    );
+    let cells = |row: &Row| {
+        let time = |column| row.number::<f64>(column);
+        let count = |column| row.number::<u64>(column);
+        json!([time(0), count(1), time(2), count(3), row.text(4), row.text(5)])
+    };
+    Ok(Table::of_statements(rows(connection, &query).await?.iter().map(cells)))
+}
