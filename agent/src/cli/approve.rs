@@ -63,7 +63,7 @@ pub struct Awaited {
     pub approved: bool,
 }
 
-pub(super) async fn run(args: ApproveArgs) -> Done {
+pub(super) async fn run(args: ApproveArgs, cluster: Option<String>) -> Done {
     let found = api::client_of_a_person(args.kubeconfig.as_deref(), args.context.as_deref()).await;
     let (client, own) = found.map_err(|error| match error {
         ApiError::Proxy => format!(
@@ -76,16 +76,27 @@ pub(super) async fn run(args: ApproveArgs) -> Done {
     })?;
     let namespace = args.namespace.unwrap_or(own);
     let kube = KubeArgs { namespace: Some(namespace.clone()), kubeconfig: args.kubeconfig, context: args.context };
-    if let Some(name) = args.operation.as_deref().and_then(copies::cluster_of) {
+    let only = match cluster {
+        Some(name) => Some(Cluster::connect(&kube, Some(&name)).await?.name),
+        None => None,
+    };
+    let only = only.as_deref();
+    let is_meant = |name: &str| only.is_none_or(|only| only == name);
+    if let Some(name) = args.operation.as_deref().and_then(copies::cluster_of).filter(|name| is_meant(name)) {
         return tell(approve_copies(&Cluster::connect(&kube, Some(name)).await?, args.output).await);
     }
     if let Some(operation) = &args.operation {
-        return tell(approve_and_report(&client, &namespace, operation, args.output).await);
+        return tell(approve_and_report(&client, &namespace, only, operation, args.output).await);
     }
-    let mut waiting = waiting(&client, &namespace).await?;
+    let mut waiting = waiting_in(&client, &namespace, only).await?;
     // The other approvals need no permission to list StatefulSets.
     for cluster in Cluster::all(&kube, false).await.unwrap_or_default() {
-        waiting.extend(copies::pending(&cluster).await);
+        if is_meant(&cluster.name) {
+            waiting.extend(copies::pending(&cluster).await);
+        }
+    }
+    if let (Some(name), [], Output::Text | Output::Wide) = (only, waiting.as_slice(), args.output) {
+        return say(&format!("no operation of {name} is waiting for approval\n"));
     }
     match args.output {
         Output::Text | Output::Wide => say(&render(&waiting, &namespace)),
@@ -109,10 +120,11 @@ async fn approve_copies(cluster: &Cluster, output: Output) -> Result<Told, Strin
 async fn approve_and_report(
     client: &kube::Client,
     namespace: &str,
+    cluster: Option<&str>,
     operation: &str,
     output: Output,
 ) -> Result<Told, String> {
-    let pending = waiting(client, namespace).await?;
+    let pending = waiting_in(client, namespace, cluster).await?;
     let given = approve_among(client, namespace, operation, &pending).await?;
     let out = match output {
         Output::Text | Output::Wide => format!("approved {} on PVC {}\n", given.operation, quiet(&given.claim)),
@@ -165,6 +177,10 @@ fn render(waiting: &[Awaited], namespace: &str) -> String {
 /// # Errors
 /// When the API refuses, or a record cannot be read.
 pub async fn waiting(client: &kube::Client, namespace: &str) -> Result<Vec<Awaited>, String> {
+    waiting_in(client, namespace, None).await
+}
+
+async fn waiting_in(client: &kube::Client, namespace: &str, cluster: Option<&str>) -> Result<Vec<Awaited>, String> {
     let path =
         format!("/api/v1/namespaces/{namespace}/configmaps?labelSelector=app.kubernetes.io/managed-by%3Dpilotmesh");
     let list = read(client, &path).await?.unwrap_or_default();
@@ -172,6 +188,9 @@ pub async fn waiting(client: &kube::Client, namespace: &str) -> Result<Vec<Await
     for object in list["items"].as_array().into_iter().flatten() {
         let Ok(record) = text(object, "/data/record") else { continue };
         let name = text(object, "/metadata/name")?;
+        if cluster.is_some() && name.strip_suffix("-pilots") != cluster {
+            continue;
+        }
         let record: ClusterRecord = serde_json::from_str(&record)
             .map_err(|error| format!("cannot parse the cluster state in ConfigMap {name}: {error}"))?;
         for (condition, approval) in record.awaited() {
@@ -262,7 +281,7 @@ mod tests {
             }
             if path.contains("/configmaps") { json!({ "items": [state] }) } else { json!({ "metadata": {} }) }
         });
-        let report = approve_and_report(&client, "shop", typed, output).await.expect("approved");
+        let report = approve_and_report(&client, "shop", None, typed, output).await.expect("approved");
         assert_eq!(*written.lock().expect("not poisoned"), [json!(typed)]);
         assert!(report.out.contains(typed) && !report.out.contains("warning"), "{}", report.out);
         report.remarks
@@ -313,7 +332,7 @@ mod tests {
             context: None,
             output: Output::Text,
         };
-        let said = run(args).await.expect_err("no way there");
+        let said = run(args, None).await.expect_err("no way there");
         assert!(said.contains("kubectl annotate --overwrite pvc CLAIM pilotmesh.io/approve=OPERATION"), "{said}");
         assert!(!said.contains("secret"), "{said}");
     }

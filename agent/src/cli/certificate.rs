@@ -11,7 +11,7 @@ use anyhow::Error;
 use bootstrap::internal::{Generated, security};
 use clap::{Args, Subcommand};
 use humantime::format_rfc3339_seconds;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::time::SystemTime;
 
 #[derive(Debug, Subcommand)]
@@ -55,7 +55,10 @@ pub(super) async fn run(command: CertificateCommand) -> anyhow::Result<u8> {
     let mut certificates = Certificates::load(&secrets, now).await?.ok_or(Refusal::OwnCertificate)?;
     let is_rotating = certificates.authority.is_rotating();
     let mut report = match command {
-        CertificateCommand::Show(_) => return say(&describe(&certificates)?).map_err(Error::msg),
+        CertificateCommand::Show(_) => {
+            report_fields(&certificates)?;
+            return say(&describe(&certificates)?).map_err(Error::msg);
+        }
         CertificateCommand::RotateCa(_) if is_rotating => "A rotation is already under way.".to_owned(),
         CertificateCommand::RotateCa(_) => {
             certificates.authority.rotate(now)?;
@@ -95,6 +98,17 @@ fn check_switched(secrets: &Secrets, root: &Parsed, pod: &Value) -> Result<(), R
     if metadata["annotations"][MOUNTED_ISSUER] != root.issuer {
         return Err(Refusal::NotMounted(name_of(pod).to_owned()));
     }
+    Ok(())
+}
+
+fn report_fields(certificates: &Certificates) -> anyhow::Result<()> {
+    let fields = |parsed: Parsed| {
+        let expires = format_rfc3339_seconds(parsed.expires).to_string();
+        json!({ "issuer": parsed.issuer, "expires": expires, "names": parsed.names })
+    };
+    super::report::field("ca", fields(certificates.root()?));
+    super::report::field("oldCa", Parsed::of(&certificates.authority.previous).map(fields));
+    super::report::field("certificate", certificates.leaf().map(fields));
     Ok(())
 }
 

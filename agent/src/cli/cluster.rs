@@ -68,6 +68,8 @@ impl Cluster {
     pub(super) async fn find(client: kube::Client, namespace: String, wanted: Option<&str>) -> Result<Self, String> {
         let mut clusters = by_cluster(objects::list(&client, &sets_in(&namespace)?).await?);
         let name = choose(&clusters, wanted).map_err(|problem| format!("namespace {namespace} {problem}"))?;
+        super::report::field("namespace", &namespace);
+        super::report::field("cluster", &name);
         let sets = clusters.remove(&name).unwrap_or_default();
         Ok(Self { client, namespace, name, sets, forwarding: None })
     }

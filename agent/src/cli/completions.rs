@@ -23,7 +23,7 @@ pub(super) fn run(args: &CompletionsArgs) -> Done {
 fn script(shell: Shell) -> String {
     // The generator panics if it cannot write, as into a closed pipe.
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut super::command(), "pilot", &mut script);
+    clap_complete::generate(shell, &mut super::grammar::help::visible(&super::command()), "pilot", &mut script);
     String::from_utf8_lossy(&script).into_owned()
 }
 
@@ -37,7 +37,9 @@ mod tests {
         std::fs::write(&file, script(Shell::Bash)).expect("written");
         let complete = r#"source "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1))
             _pilot pilot "${COMP_WORDS[-1]}" "${COMP_WORDS[-2]}"; echo "${COMPREPLY[*]}""#;
-        for (typed, expected) in [("pilot repl", "replace\n"), ("pilot status --names", "--namespace\n")] {
+        for (typed, expected) in
+            [("pilot repl", "replace\n"), ("pilot to", "top\n"), ("pilot status --names", "--namespace\n")]
+        {
             let mut bash = std::process::Command::new("bash");
             let output = bash.args(["-c", complete]).arg(file.path()).args(typed.split(' ')).output().expect("bash");
             assert_eq!(String::from_utf8_lossy(&output.stdout), expected, "{output:?}");

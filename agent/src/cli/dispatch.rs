@@ -5,8 +5,9 @@ use super::old_data::{self, OldDataCommand};
 use super::switchover::SwitchoverArgs;
 use super::{
     Cli, Command, Done, FAILED, adopt, agent, approve, backup, blocking, certificate, completions, connect, container,
-    create_secrets, datacenter, deploy, doctor, expand, fail, first_size, follow, image, install, job, launch, list,
-    pause, plan, pod_logs, policy, push, replace, setup, status, switchover, version, why,
+    create_secrets, dashboard, datacenter, deploy, doctor, expand, fail, first_size, follow, grammar, image, install,
+    job, launch, list, pause, plan, pod_logs, policy, push, replace, report, restart, setup, status, switchover, top,
+    version, why,
 };
 use crate::driver::registry;
 use clap::{ArgMatches, FromArgMatches, Subcommand};
@@ -20,7 +21,13 @@ pub(super) enum Added {
     Adopt(Box<adopt::AdoptArgs>),
     /// Open the database's own shell on the primary or a replica, or run one statement.
     Connect(connect::ConnectArgs),
-    /// Show, cancel or retry the import that `follow.server` describes.
+    /// Show what the database is doing: running statements, who blocks whom, and what costs the most.
+    Top(top::TopArgs),
+    /// Open a member's status page, with its charts, through a port-forward.
+    Dashboard(dashboard::DashboardArgs),
+    /// Restart all members one at a time, or one member.
+    Restart(restart::RestartArgs),
+    /// Show and control an import (`follow.server`) or a standby cluster (`follow.archive`).
     #[command(subcommand)]
     Follow(follow::FollowCommand),
     /// Cut over to imported data, or make a standby the primary site.
@@ -40,6 +47,8 @@ pub(super) enum Added {
     CheckNames(super::check_names::CheckNamesArgs),
     #[command(hide = true)]
     CreateSecrets(create_secrets::CreateSecretsArgs),
+    #[command(hide = true)]
+    TopRelay { launcher_socket: std::path::PathBuf },
     #[command(hide = true, subcommand)]
     Client(connect::container::ClientCommand),
 }
@@ -88,6 +97,8 @@ impl Invocation {
 
     /// Runs the command. Flags that its public type has no field for are read from `matches`.
     pub(super) fn run(self, matches: &ArgMatches) -> ExitCode {
+        let own = grammar::leaf(matches);
+        let output = report::begin(own);
         let done = match self {
             Self::Listed(Command::Agent(args)) => return agent::run(*args, matches),
             Self::Listed(Command::Launch(args)) => launch(args),
@@ -105,7 +116,7 @@ impl Invocation {
             Self::Listed(Command::Plan(args)) => blocking(plan::run(args)),
             Self::Listed(Command::Doctor(args)) => blocking(doctor::run(args)),
             Self::Listed(Command::Replace(args)) => blocking(replace::run(args)),
-            Self::Listed(Command::Approve(args)) => blocking(approve::run(args)),
+            Self::Listed(Command::Approve(args)) => blocking(approve::run(args, own.get_one("cluster").cloned())),
             Self::Listed(Command::Backup { command }) => blocking(backup::run(*command)),
             Self::Listed(Command::Job { command }) => blocking(job::run(command)),
             Self::Listed(Command::Pause(args)) => blocking(pause::pause(args)),
@@ -116,6 +127,12 @@ impl Invocation {
             Self::Listed(Command::Version(args)) => version(args.output),
             Self::Added(Added::Adopt(args)) => with_causes(adopt::run(*args)),
             Self::Added(Added::Connect(args)) => with_causes(connect::run(args)),
+            Self::Added(Added::Top(args)) => with_causes(top::run(args)),
+            Self::Added(Added::TopRelay { launcher_socket }) => {
+                with_causes(async { top::channel::relay(&launcher_socket) })
+            }
+            Self::Added(Added::Dashboard(args)) => with_causes(dashboard::run(args)),
+            Self::Added(Added::Restart(args)) => blocking(restart::run(args)),
             Self::Added(Added::Follow(command)) => blocking(follow::run(command)),
             Self::Added(Added::Promote(args)) => blocking(follow::promote(args)),
             Self::Added(Added::Demote(args)) => blocking(super::standby::demote(args)),
@@ -132,7 +149,7 @@ impl Invocation {
             Self::Switchover(args) => blocking(switchover::run(args)),
             Self::Datacenter(command) => blocking(datacenter::run(command)),
         };
-        match done {
+        match report::finish(output, done) {
             Ok(code) => ExitCode::from(code),
             Err(error) => fail(&error, FAILED),
         }

@@ -26,8 +26,8 @@ const ATTEMPTS: u32 = 10;
 No pod restarts. Afterwards, set the same size in your manifests. If the command is interrupted, run it again before
 anything else applies them.")]
 pub struct ExpandArgs {
-    /// The cluster, or the StatefulSet of a pool that has its own storage.
-    #[arg(value_parser = name)]
+    /// The cluster, or the StatefulSet of a pool that has its own storage. Default: the only cluster in the namespace.
+    #[arg(value_name = "CLUSTER", value_parser = name)]
     pub name: String,
     /// The new size of each data volume, such as 200Gi.
     #[arg(value_parser = size)]
@@ -73,6 +73,8 @@ pub(super) async fn run(args: ExpandArgs) -> Done {
     };
     let (name, size) = (&target.name, &args.size);
     target.resize(size).await?;
+    super::report::field("statefulSet", name);
+    super::report::field("size", size.to_string());
     super::stale_jobs::delete(&target.client, &target.namespace).await?;
     if let Err(why) = target.adopt_racks().await {
         eprintln!("the StatefulSets of other racks or pools, if any, are left for the coordinator to adopt: {why}");

@@ -119,7 +119,7 @@ pub(super) async fn run(command: JobCommand) -> Done {
     }
 }
 
-fn kinds() -> Vec<&'static str> {
+pub(super) fn kinds() -> Vec<&'static str> {
     JOBS.into_iter().map(|(name, _)| name).chain([REBUILD]).collect()
 }
 

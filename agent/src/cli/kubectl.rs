@@ -20,7 +20,14 @@ pub(super) struct Pod<'a> {
 /// A local address that leads to a port of the pod's loopback address, until this is dropped.
 pub(super) struct Tunnel {
     pub(super) address: SocketAddr,
-    _kubectl: Child,
+    kubectl: Child,
+}
+
+impl Tunnel {
+    /// Completes when kubectl exits. It prints a line for each connection, and would stop at a full pipe.
+    pub(super) async fn closed(self) -> std::io::Result<()> {
+        self.kubectl.wait_with_output().await.map(drop)
+    }
 }
 
 impl Pod<'_> {
@@ -34,18 +41,24 @@ impl Pod<'_> {
     }
 
     pub(super) async fn forward(&self, port: u16) -> anyhow::Result<Tunnel> {
-        let mut child = self.spawn("port-forward", &["--address=127.0.0.1", &format!(":{port}")])?;
+        self.forward_from(None, port).await
+    }
+
+    /// Without a local port, kubectl chooses a free one.
+    pub(super) async fn forward_from(&self, local: Option<u16>, port: u16) -> anyhow::Result<Tunnel> {
+        let local = local.map(|local| local.to_string()).unwrap_or_default();
+        let mut child = self.spawn("port-forward", &["--address=127.0.0.1", &format!("{local}:{port}")])?;
         let mut line = String::new();
         if let Some(output) = &mut child.stdout {
             BufReader::new(output).read_line(&mut line).await?;
         }
         match line.split(' ').find_map(|word| word.parse().ok()) {
-            Some(address) => Ok(Tunnel { address, _kubectl: child }),
+            Some(address) => Ok(Tunnel { address, kubectl: child }),
             None => bail!("{}", String::from_utf8_lossy(&child.wait_with_output().await?.stderr).trim()),
         }
     }
 
-    fn spawn(&self, verb: &str, arguments: &[&str]) -> anyhow::Result<Child> {
+    pub(super) fn spawn(&self, verb: &str, arguments: &[&str]) -> anyhow::Result<Child> {
         let mut kubectl = Command::new("kubectl");
         kubectl.args([verb, "--namespace", self.namespace, self.name]);
         kubectl.args(self.kube.kubeconfig.as_ref().map(|path| format!("--kubeconfig={}", path.display())));

@@ -39,7 +39,8 @@ fn words(line: &str) -> Vec<String> {
 
 fn parse(line: &str) -> Result<(), clap::Error> {
     let command = super::container::add_commands(super::command(), registry::ALL);
-    let matches = command.try_get_matches_from(words(line))?;
+    let line = super::grammar::Line::read(&command, words(line).into_iter().map(Into::into).collect());
+    let matches = command.try_get_matches_from(line.words)?;
     Invocation::parse(&matches)?;
     Ok(())
 }

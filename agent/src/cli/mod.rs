@@ -17,6 +17,7 @@ mod completions;
 mod connect;
 mod container;
 mod create_secrets;
+mod dashboard;
 mod datacenter;
 pub mod deploy;
 mod dispatch;
@@ -25,6 +26,7 @@ mod expand;
 mod fetch;
 pub mod first_size;
 mod follow;
+mod grammar;
 mod image;
 mod install;
 mod job;
@@ -33,6 +35,7 @@ mod list;
 mod log_filter;
 #[cfg(test)]
 mod manual_tests;
+mod member;
 #[cfg(target_env = "gnu")]
 mod name_service;
 mod objects;
@@ -44,9 +47,12 @@ mod plan;
 mod pod_logs;
 mod policy;
 mod push;
+mod question;
 pub mod reference;
 mod replace;
+mod report;
 mod request;
+mod restart;
 pub mod setup;
 mod source;
 mod stale_jobs;
@@ -65,6 +71,7 @@ mod stuck_pods;
 mod switchover;
 mod table;
 mod text;
+mod top;
 mod wait;
 mod watch;
 mod why;
@@ -97,11 +104,16 @@ const DEGRADED: u8 = 3;
     version,
     arg_required_else_help = true,
     after_help = "\
+A command takes the cluster's name first. Leave it out if the namespace has only one cluster:
+  pilot -n shop switchover orders orders-1
+  pilot -n shop backup create
+
 Exit codes:
   0  success
   1  failure
   2  invalid command line
   3  the pilot answered, but there is no coordinator or it cannot make decisions
+  4  `pilot status --check` finds the cluster unhealthy
 `pilot launch` exits with the database's exit code.
 
 Logs go to standard error. PILOT_LOG sets the filter, such as info,agent::gossip=debug (default: info)."
@@ -218,7 +230,7 @@ pub enum Output {
 #[command(arg = status::check_flag(), after_help = "\
 Examples:
   pilot status -n shop orders   find the coordinator through the kubeconfig
-  pilot status                  query the pilot at --url, as inside a pod")]
+  pilot status                  query the local pilot, as inside a pod, or else use the kubeconfig")]
 pub struct StatusArgs {
     /// The cluster to find through the kubeconfig. Default: the only one in the namespace.
     pub cluster: Option<String>,
@@ -327,10 +339,11 @@ type Done = Result<u8, String>;
 fn command() -> clap::Command {
     let listed = Cli::command()
         .mut_subcommands(|command| if command.get_name() == "image" { push::add_flags(command) } else { command });
-    dispatch::Added::augment_subcommands(listed)
+    let all = dispatch::Added::augment_subcommands(listed)
         .subcommand(switchover::command())
         .subcommand(datacenter::command())
-        .subcommand(old_data::command())
+        .subcommand(old_data::command());
+    grammar::extend(all)
 }
 
 /// Runs the whole program.
@@ -346,7 +359,11 @@ pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> 
     }
     #[cfg(target_env = "gnu")]
     allocator::release_large_buffers();
-    let matches = container::add_commands(command(), registry::ALL).get_matches_from(args);
+    let words = args.into_iter().map(Into::into).collect();
+    let matches = match grammar::parse(container::add_commands(command(), registry::ALL), words) {
+        Ok(matches) => matches,
+        Err(code) => return code,
+    };
     let invocation = Invocation::parse(&matches).unwrap_or_else(|error| error.exit());
     invocation.run(&matches)
 }
@@ -408,6 +425,9 @@ fn logs(json: bool) -> Result<(), String> {
 /// Writes to the standard output. A reader that has seen enough, `head` for instance, is no failure.
 fn say(text: &str) -> Done {
     use std::io::{ErrorKind, Write};
+    if report::divert(text) {
+        return Ok(0);
+    }
     let mut out = std::io::stdout().lock();
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         Ok(()) => Ok(0),

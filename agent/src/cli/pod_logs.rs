@@ -5,6 +5,7 @@ use super::cluster::{self, Cluster, KubeArgs};
 use super::objects::{self, name_of};
 use clap::{Args, ValueEnum};
 use futures_util::future::join_all;
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::time::{Duration, SystemTime};
@@ -19,6 +20,12 @@ const DEFAULT_TAIL: u32 = 100;
 enum Container {
     Database,
     Pilot,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Format {
+    Text,
+    Json,
 }
 
 #[derive(Debug, Args)]
@@ -39,6 +46,9 @@ pub(super) struct LogsArgs {
     /// Start with at most so many lines of each container. Default: 100, or all with --since.
     #[arg(long)]
     tail: Option<u32>,
+    /// Output format. JSON has one object on each line.
+    #[arg(short, long, value_enum, default_value_t = Format::Text)]
+    output: Format,
 }
 
 /// How far one container's log has been printed.
@@ -83,8 +93,8 @@ pub(super) async fn run(args: LogsArgs) -> Done {
         let reads = cursors.iter_mut().map(|((pod, container), cursor)| read(&args, &cluster, pod, container, cursor));
         let mut lines = join_all(reads).await.concat();
         lines.sort_by_key(|(time, _)| *time);
-        for (time, line) in lines {
-            if writeln!(std::io::stdout(), "{} {line}", humantime::format_rfc3339_millis(time)).is_err() {
+        for (_, line) in lines {
+            if writeln!(std::io::stdout(), "{line}").is_err() {
                 return Ok(0);
             }
         }
@@ -134,7 +144,16 @@ async fn read(
         Ok(log) => {
             let lines = cursor.advance(&log);
             cursor.last.get_or_insert(began);
-            lines.into_iter().map(|(time, text)| (time, format!("{pod} {container:<8} {text}"))).collect()
+            let line = |time: SystemTime, text: String| {
+                let time = humantime::format_rfc3339_millis(time).to_string();
+                match args.output {
+                    Format::Text => format!("{time} {pod} {container:<8} {text}"),
+                    Format::Json => {
+                        json!({ "time": time, "pod": pod, "container": container, "text": text }).to_string()
+                    }
+                }
+            };
+            lines.into_iter().map(|(time, text)| (time, line(time, text))).collect()
         }
         Err(error) => {
             if !had_failed {

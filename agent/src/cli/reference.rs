@@ -26,7 +26,11 @@ fn describe(page: &mut String, command: &Command, path: &str) {
     let usage = command.clone().render_usage().to_string();
     page.push_str(&format!("\n```text\n{}\n```\n", usage.trim_start_matches("Usage: ")));
 
-    let subcommands: Vec<&Command> = command.get_subcommands().filter(|sub| !sub.is_hide_set()).collect();
+    let mut subcommands: Vec<&Command> = command.get_subcommands().filter(|sub| !sub.is_hide_set()).collect();
+    if path == "pilot" {
+        let by_task = || super::grammar::help::GROUPS.iter().flat_map(|(_, names)| names.iter());
+        subcommands.sort_by_key(|sub| by_task().position(|name| *name == sub.get_name()));
+    }
     if !subcommands.is_empty() {
         page.push_str("\n| Command | Description |\n| --- | --- |\n");
     }

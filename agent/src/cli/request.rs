@@ -36,6 +36,7 @@ impl RequestArgs {
         let path = format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", cluster.namespace, cluster.name);
         merge(&cluster.client, &path, &json!({ "metadata": { "annotations": { format!("{PREFIX}{name}"): value } } }))
             .await?;
+        super::report::field("confirmed", !self.timeout.is_zero());
         if self.timeout.is_zero() {
             return Ok(None);
         }

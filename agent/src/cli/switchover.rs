@@ -4,7 +4,7 @@ use super::cluster::{Cluster, KubeArgs};
 use super::request::RequestArgs;
 use super::source::Source;
 use super::text::quiet;
-use super::{AskArgs, Done, admission, say};
+use super::{AskArgs, Done, admission, report, say};
 use clap::{Args, Command};
 use policies::internal::Activity;
 use policies::job::outcome;
@@ -25,7 +25,7 @@ pub(super) struct SwitchoverArgs {
     /// The pod that is to become the primary. Default: the coordinator chooses a member that has caught up.
     #[arg(value_parser = PilotName::parse)]
     member: Option<PilotName>,
-    /// The cluster's name. Optional with MEMBER, or if the namespace has only one.
+    /// The same as CLUSTER. Optional with MEMBER, or if the namespace has only one.
     #[arg(long, value_name = "NAME")]
     cluster: Option<String>,
     #[command(flatten)]
@@ -47,7 +47,9 @@ pub(super) async fn run(args: SwitchoverArgs) -> Done {
     let cluster = args.cluster.or_else(|| args.member.as_ref().map(ToString::to_string));
     let target = RequestArgs { cluster, kube: args.kube, timeout: args.timeout };
     let id = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
-    let request = match (args.member, find_primary(&target, args.url).await) {
+    let cluster = Cluster::connect(&target.kube, target.cluster.as_deref()).await?;
+    let member = args.member.filter(|member| member.as_str() != cluster.name);
+    let request = match (member, find_primary(&target, args.url.clone()).await) {
         (Some(member), primary) => {
             let mut request = SwitchoverRequest::to(id, member);
             // With this, the request ends if the database elects a third member. It is optional, because it needs `pods/proxy`.
@@ -56,7 +58,6 @@ pub(super) async fn run(args: SwitchoverArgs) -> Done {
         }
         (None, primary) => SwitchoverRequest::away_from(id, primary?),
     };
-    let cluster = Cluster::connect(&target.kube, target.cluster.as_deref()).await?;
     let admitted = admission::require_beside_import(&cluster, Activity::Switchover).await;
     admitted.map_err(|conflict| format!("the switchover is refused, because {conflict}"))?;
     let value = request.to_string();
@@ -67,11 +68,30 @@ pub(super) async fn run(args: SwitchoverArgs) -> Done {
     if let Some(Err(why)) = outcome(&record.jobs, SWITCHOVER, &value) {
         return Err(quiet(&why));
     }
-    match (request.to, request.from) {
+    let primary = match request.to {
+        Some(to) => Some(to),
+        None => find_successor(&target, args.url, request.from.as_ref()).await,
+    };
+    report::field("primary", &primary);
+    report::field("previous", &request.from);
+    match (primary, request.from) {
         (Some(to), _) => say(&format!("{to} is the primary\n")),
         (None, Some(from)) => say(&format!("{from} is no longer the primary: `pilot status` shows the new one\n")),
         (None, None) => say("switchover complete\n"),
     }
+}
+
+/// The pilots may hear of the new primary a moment after the switchover.
+async fn find_successor(target: &RequestArgs, url: Option<String>, former: Option<&PilotName>) -> Option<PilotName> {
+    let search = async {
+        loop {
+            match find_primary(target, url.clone()).await {
+                Ok(primary) if Some(&primary) != former => return primary,
+                Ok(_) | Err(_) => tokio::time::sleep(Duration::from_millis(250)).await,
+            }
+        }
+    };
+    tokio::time::timeout(STATE_TIMEOUT, search).await.ok()
 }
 
 /// The part of `/state` that has the roles.
@@ -86,6 +106,10 @@ async fn find_primary(target: &RequestArgs, url: Option<String>) -> Result<Pilot
         Some(url) => Source::Url(AskArgs { url, timeout: STATE_TIMEOUT }),
         None => Source::connect(&target.kube, target.cluster.as_deref(), STATE_TIMEOUT).await?,
     };
+    reported_primary(&source).await
+}
+
+pub(super) async fn reported_primary(source: &Source) -> Result<PilotName, String> {
     let roles: Roles = source.get("/state").await?;
     let claims = roles.admin.into_iter().filter(|(_, report)| report.role == Some(MemberRole::Primary));
     match claims.max_by_key(|(_, report)| report.term) {

@@ -19,7 +19,7 @@ pub(super) fn restore_flags() -> [Arg; 3] {
         .value_name("NAME")
         .requires("only")
         .conflicts_with("replace")
-        .help("Restore the one keyspace, table or index in --only under this new name");
+        .help("Restore the one database, keyspace, table, collection or index in --only under this new name");
     let dry_run = Arg::new(DRY_RUN)
         .long(DRY_RUN)
         .action(ArgAction::SetTrue)

@@ -72,7 +72,8 @@ pub enum BackupCommand {
         #[arg(required = false, required_unless_present = extension::TO)]
         #[arg(default_value_if(extension::TO, ArgPredicate::IsPresent, LATEST))]
         backup: String,
-        /// Restore only these keyspaces, tables (`KEYSPACE.TABLE`) or indices. A name may end with `*`.
+        /// Restore only these databases, keyspaces, tables, collections or indices, as far as the database allows it.
+        /// Write a table as `KEYSPACE.TABLE` or `DATABASE.TABLE`. A name may end with `*`.
         #[arg(long, value_name = "NAMES", value_delimiter = ',')]
         only: Vec<String>,
         /// Use a backup of this other cluster in the same destination. If several have had the name, use `NAME/CLUSTER-ID`.
@@ -103,7 +104,7 @@ pub enum BackupCommand {
 /// The cluster of a backup command.
 #[derive(Debug, Args)]
 pub struct Target {
-    /// The cluster's name.
+    /// The cluster's name. Default: the only one in the namespace. A destination is read only with a name.
     cluster: String,
     #[command(flatten)]
     kube: KubeArgs,

@@ -46,6 +46,12 @@ pub(super) struct WaitArgs {
     kube: KubeArgs,
 }
 
+impl WaitArgs {
+    pub(super) fn for_rollout(cluster: String, kube: KubeArgs, timeout: Duration) -> Self {
+        Self { cluster: Some(cluster), goal: Goal::Rollout, timeout, direct: false, kube }
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Goal {
     /// The requested number of members serve in up-to-date pods, and the declared users exist.

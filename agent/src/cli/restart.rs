@@ -1,0 +1,93 @@
+//! `pilot restart`: starts a rolling restart, or evicts one member.
+
+use super::cluster::{self, Cluster, KubeArgs};
+use super::objects::{self, name_of};
+use super::wait::{self, WaitArgs};
+use super::{Done, question, report, request, say};
+use bootstrap::owned::racks::RACK_OF;
+use bootstrap::pod::RESTARTED;
+use clap::Args;
+use serde_json::{Value, json};
+use std::time::{Duration, SystemTime};
+
+const POLL_EVERY: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  pilot restart -n shop orders     all members, one at a time, as `kubectl rollout restart` does
+  pilot restart -n shop orders-1   one member, if the others are ready and the PodDisruptionBudget allows it
+
+The restart continues if you interrupt the command. `pilot plan --restart` shows the steps beforehand.")]
+pub(super) struct RestartArgs {
+    /// The cluster, or one of its racks, pools or pods. Default: the only cluster in the namespace.
+    cluster: Option<String>,
+    #[command(flatten)]
+    kube: KubeArgs,
+    /// How long to wait until the members serve again. `0s` only starts the restart.
+    #[arg(long, default_value = "1h", value_parser = humantime::parse_duration)]
+    timeout: Duration,
+    /// Do not ask for confirmation. Without a terminal, the command never asks.
+    #[arg(short, long)]
+    yes: bool,
+}
+
+pub(super) async fn run(args: RestartArgs) -> Done {
+    let cluster = Cluster::connect(&args.kube, args.cluster.as_deref()).await?;
+    let name = args.cluster.as_deref().unwrap_or(&cluster.name);
+    if !args.yes {
+        question::ask_on_terminal(&format!("Restart {name} in namespace {}?", cluster.namespace))?;
+    }
+    report::field("target", name);
+    // The coordinator passes a restart on to the StatefulSets that it has created, but not to adopted ones.
+    let is_meant =
+        |set: &&Value| name_of(set) == name || (name == cluster.name && set["metadata"]["labels"][RACK_OF].is_null());
+    let sets: Vec<&Value> = cluster.sets.iter().filter(is_meant).collect();
+    if sets.is_empty() {
+        return restart_member(&cluster, name, args.timeout).await;
+    }
+    let now = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
+    let patch = json!({ "spec": { "template": { "metadata": { "annotations": { RESTARTED: now } } } } });
+    for set in sets {
+        let path = format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", cluster.namespace, name_of(set));
+        request::merge(&cluster.client, &path, &patch).await?;
+    }
+    if args.timeout.is_zero() {
+        return say("restart requested: `pilot wait` follows it\n");
+    }
+    wait::run(WaitArgs::for_rollout(cluster.name, args.kube, args.timeout)).await
+}
+
+async fn restart_member(cluster: &Cluster, name: &str, timeout: Duration) -> Done {
+    let pods = cluster.pods().await?;
+    let pod = pods.iter().find(|pod| name_of(pod) == name).ok_or_else(|| format!("pod {name} does not exist"))?;
+    let is_up = |pod: &Value| cluster::is_ready(pod) && pod["metadata"]["deletionTimestamp"].is_null();
+    let why = format!("see `pilot why -n {} {}`", cluster.namespace, cluster.name);
+    if let Some(other) = pods.iter().find(|other| name_of(other) != name && !is_up(other)) {
+        return Err(format!("{name} was not restarted, because {} is not ready: {why}", name_of(other)));
+    }
+    if let Some(intent) = cluster.unchecked_record().await?.and_then(|record| record.intent) {
+        return Err(format!("{name} was not restarted, because operation {} is running: {why}", intent.operation));
+    }
+    let uid = &pod["metadata"]["uid"];
+    let eviction = json!({
+        "apiVersion": "policy/v1",
+        "kind": "Eviction",
+        "metadata": { "name": name, "namespace": cluster.namespace },
+        "deleteOptions": { "preconditions": { "uid": uid } },
+    });
+    let evicted = objects::create(&cluster.client, &cluster.path(&format!("pods/{name}/eviction")), &eviction).await;
+    evicted.map_err(|error| format!("cannot evict {name} ({error}): {why}"))?;
+    if timeout.is_zero() {
+        return say(&format!("{name} is restarting\n"));
+    }
+    eprintln!("waiting for {name}");
+    let returned = async {
+        let is_back = |pod: Value| pod["metadata"]["uid"] != *uid && is_up(&pod);
+        while !cluster.read(&format!("pods/{name}")).await?.is_some_and(is_back) {
+            tokio::time::sleep(POLL_EVERY).await;
+        }
+        say(&format!("{name} has restarted, and is ready\n"))
+    };
+    tokio::time::timeout(timeout, returned).await.map_err(|_| format!("{name} is not ready yet: {why}"))?
+}

@@ -1,0 +1,72 @@
+use super::*;
+use driver_core::internal::top::locks::{self, Lock};
+use driver_core::internal::top::{Session, Table};
+
+fn session(id: &str, blocked_by: &[&str]) -> Session {
+    let blocked_by = blocked_by.iter().map(|id| (*id).to_owned()).collect();
+    Session { id: id.to_owned(), blocked_by, statement: format!("statement of {id}"), ..Session::default() }
+}
+
+fn ordered(sessions: &[Session]) -> Vec<(&str, usize, usize)> {
+    blocking::order(sessions).iter().map(|entry| (entry.session.id.as_str(), entry.depth, entry.blocks)).collect()
+}
+
+fn shown(snapshot: &Snapshot) -> String {
+    let arguments = "orders-0".to_owned();
+    let view =
+        View { pod: "orders-0", title: String::new(), arguments, paint: Paint::Plain, is_wide: false, width: Some(80) };
+    view.render(snapshot, 5)
+}
+
+#[test]
+fn reader_waits_for_the_queued_migration_and_not_the_holder() {
+    let mut sessions = ["other", "reader", "migration", "holder"].map(|id| session(id, &[]));
+    let lock = |session, mode, is_granted| Lock { resource: "table", session, mode, is_granted };
+    let listed = [
+        lock("holder", "S", true),
+        lock("migration", "S", true),
+        lock("migration", "X", false),
+        lock("reader", "S", false),
+    ];
+    locks::link(&mut sessions, &listed, |a, b| a == "X" || b == "X");
+    assert_eq!(ordered(&sessions), [("holder", 0, 2), ("migration", 1, 1), ("reader", 2, 0), ("other", 0, 0)]);
+}
+
+#[test]
+fn deadlock_and_vanished_blocker_show_each_session_once() {
+    let sessions = [session("c", &["gone"]), session("a", &["b"]), session("b", &["a"])];
+    assert_eq!(ordered(&sessions), [("a", 0, 1), ("b", 1, 1), ("c", 0, 0)]);
+}
+
+#[test]
+fn long_queue_hides_no_other_root_on_a_narrow_terminal() {
+    let mut sessions: Vec<Session> = (0..1000).map(|id| session(&id.to_string(), &["first"])).collect();
+    sessions.extend([session("first", &[]), session("second", &[]), session("late", &["second"])]);
+    sessions[0].client = "long ".repeat(40);
+    let text = shown(&Snapshot { sessions, ..Snapshot::default() });
+    for expected in ["(5 of 1003)", "statement of second", "--kill first@"] {
+        assert!(text.contains(expected), "{text}");
+    }
+    assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+}
+
+#[test]
+fn control_characters_stay_text_in_every_format() {
+    let odd = "\u{1b}[2J\u{9b}\r\u{202e}";
+    let session = Session { user: odd.into(), client: odd.into(), state: odd.into(), ..session(odd, &[]) };
+    let tables = vec![Table::new(odd, odd, &[odd], [json!([odd])])];
+    let snapshot = Snapshot { sessions: vec![session.clone()], tables, notes: vec![odd.into()] };
+    let [json, yaml] = [Output::Json, Output::Yaml].map(|output| serialized(&json!(snapshot), output).unwrap());
+    assert_eq!(serde_json::from_str::<Value>(&json).unwrap(), json!(snapshot));
+    for text in [shown(&snapshot), view::describe(&session), json, yaml] {
+        assert!(text.contains("[2J") && !text.contains(['\u{1b}', '\u{9b}', '\r', '\u{202e}']), "{text:?}");
+    }
+}
+
+#[test]
+fn name_fits_neither_a_reused_id_nor_another_member() {
+    let first = session("7", &[]);
+    let later = Session { incarnation: "later".to_owned(), ..first.clone() };
+    assert_ne!(handle("orders-0", &first), handle("orders-0", &later));
+    assert_ne!(handle("orders-0", &first), handle("orders-1", &first));
+}
