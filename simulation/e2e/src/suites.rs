@@ -82,6 +82,18 @@ macro_rules! ipv6 {
     };
 }
 
+macro_rules! top {
+    ($database:literal, members: $members:literal) => {
+        Suite {
+            name: concat!("top-", $database),
+            tier: Tier::E2e,
+            about: "`pilot top` on a real server: what runs, who blocks whom, and ending a session",
+            inputs: REAL,
+            command: concat!(".ci/top ", $database, " --members ", $members),
+        }
+    };
+}
+
 /// A random life on two sites. The seed is the number of members, so that a database's suites differ.
 macro_rules! life {
     ($database:literal, members: $members:literal, steps: $steps:literal) => {
@@ -346,9 +358,15 @@ pub(crate) const SUITES: &[Suite] = &[
     stories!("datacenters-backup", "backups of one datacenter, restored in the ring and into a new cluster"),
     stories!("datacenters-adopt", "adopting one datacenter of a larger ring"),
     stories!("datacenters-mistakes", "keyspaces extended wrongly or late, and a cancelled rebuild and removal"),
+    stories!("cassandra-damage", "real Cassandra: corrupt SSTables, lost chunks, and partial backups and restores"),
+    stories!("cassandra-exclusions", "real Cassandra: excluded keyspaces in restores, and with a member down"),
     stories!("cassandra-drill", "real Cassandra: a drill of every member's part, and a corrupt SSTable"),
     stories!("opensearch-drill", "real OpenSearch: drills with queries, a cancellation and a corrupt snapshot"),
     stories!("elasticsearch-drill", "real Elasticsearch: drills with queries, a cancellation and a corrupt snapshot"),
+    stories!("opensearch-damage", "real OpenSearch: damaged and partial backups, templates in a new cluster"),
+    stories!("elasticsearch-damage", "real Elasticsearch: damaged and partial backups, templates in a new cluster"),
+    stories!("opensearch-allocation", "real OpenSearch: a user's node exclusion, a spare in a red cluster"),
+    stories!("elasticsearch-allocation", "real Elasticsearch: a user's node exclusion, a spare in a red cluster"),
     stories!("opensearch-backup", "real OpenSearch: snapshots, retention, restores in place and into a new cluster"),
     stories!(
         "elasticsearch-backup",
@@ -655,6 +673,13 @@ pub(crate) const SUITES: &[Suite] = &[
     ipv6!("mongodb", members: 3),
     ipv6!("mysql", members: 3),
     ipv6!("postgresql", members: 3),
+    top!("cassandra", members: 1),
+    top!("opensearch", members: 1),
+    top!("elasticsearch", members: 1),
+    top!("etcd", members: 3),
+    top!("mongodb", members: 1),
+    top!("mysql", members: 1),
+    top!("postgresql", members: 1),
     Suite {
         name: "postgresql-drivers",
         tier: Tier::E2e,
@@ -675,6 +700,27 @@ pub(crate) const SUITES: &[Suite] = &[
         about: "real MongoDB: a user's Secret in Python, Node.js, Java and Go drivers",
         inputs: REAL,
         command: ".ci/drivers mongodb",
+    },
+    Suite {
+        name: "cassandra-users",
+        tier: Tier::E2e,
+        about: "real Cassandra: declared users, keyspaces and changed factors, also after the loss of the cluster",
+        inputs: REAL,
+        command: ".ci/users cassandra",
+    },
+    Suite {
+        name: "opensearch-users",
+        tier: Tier::E2e,
+        about: "real OpenSearch: declared users, templates and pipelines, also after the loss of the cluster",
+        inputs: REAL,
+        command: ".ci/users opensearch",
+    },
+    Suite {
+        name: "elasticsearch-users",
+        tier: Tier::E2e,
+        about: "real Elasticsearch: declared users, templates and pipelines, also after the loss of the cluster",
+        inputs: REAL,
+        command: ".ci/users elasticsearch",
     },
     Suite {
         name: "postgresql-import",

@@ -9,6 +9,7 @@ use crate::wire::CqlError;
 use driver_core::AdminError;
 use protocol::internal::replication::FactorStep;
 use protocol::named_call::NamedCall;
+use scylla_cql::frame::response::error::DbError;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -93,9 +94,18 @@ impl Cassandra {
             return Ok(());
         }
         let result = set_factor(session, &step.keyspace, &view.own, Some(step.to)).await;
-        if let Err(CqlError::Refused(why) | CqlError::NotLetIn(why)) = &result {
-            locked(&self.declared.keyspaces).rejections.insert(step.keyspace.clone(), (Instant::now(), why.clone()));
+        if let Some(why) = result.as_ref().err().and_then(rejection) {
+            locked(&self.declared.keyspaces).rejections.insert(step.keyspace.clone(), (Instant::now(), why.to_owned()));
         }
         Ok(result?)
     }
+}
+
+/// Cassandra's reason, if it would reject the same statement again.
+fn rejection(error: &CqlError) -> Option<&str> {
+    let (CqlError::Refused(answer) | CqlError::NotLetIn(answer)) = error else { return None };
+    let lasting = [DbError::Invalid, DbError::ConfigError, DbError::Unauthorized];
+    let reason = lasting.iter().find_map(|kind| answer.strip_suffix(&format!(" ({kind})")))?;
+    // A member has begun to join or restart since the command.
+    if reason.contains("not in normal state") { None } else { Some(reason) }
 }

@@ -35,6 +35,8 @@ enum DeclaredError {
     Keyspace(#[from] factor::Obstacle),
     #[error("Cassandra does not answer on this member: it is tried again")]
     NotServing,
+    #[error("Cassandra mishandles an apostrophe in a role's name: choose another")]
+    Apostrophe,
     #[error("its keyspace does not exist yet")]
     NoKeyspace,
     #[error("the cluster has no passwords: set `authentication`, or remove the entry")]

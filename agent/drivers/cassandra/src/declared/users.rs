@@ -40,6 +40,10 @@ impl Cassandra {
         if name == "cassandra" || name.starts_with("pilotmesh:") || name.starts_with(access_role::PREFIX) {
             return Err(Refusal::Name.into());
         }
+        // However it is quoted, `CREATE ROLE` fails for such a name after it has created the role.
+        if name.contains('\'') {
+            return Err(DeclaredError::Apostrophe);
+        }
         check_name(&grant.database)?;
         let session = &mut self.administer(address).await?;
         let topology = Topology::read(session).await?;

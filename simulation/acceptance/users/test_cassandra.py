@@ -1,0 +1,206 @@
+"""Declared users and keyspaces, through Cassandra's own driver. Each scenario also runs alone."""
+
+import logging
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+import pytest
+from cassandra import ConsistencyLevel, Unauthorized
+from cassandra import cluster as driver
+from cassandra.auth import PlainTextAuthProvider
+from cassandra.query import SimpleStatement
+from support.commands import eventually, note, run
+
+from users.cluster import Cluster
+
+pytestmark = pytest.mark.databases("cassandra")
+logging.getLogger("cassandra").setLevel(logging.CRITICAL)
+
+ROWS = 100
+ODD_NAME = 'Odd"; name'
+
+
+@contextmanager
+def login(cluster: Cluster, username: str, password: str) -> Iterator[Any]:
+    profile = driver.ExecutionProfile(consistency_level=ConsistencyLevel.QUORUM, request_timeout=60)
+    with driver.Cluster(
+        [pilot["address"] for pilot in cluster.pilots()],
+        auth_provider=PlainTextAuthProvider(username, password),
+        execution_profiles={driver.EXEC_PROFILE_DEFAULT: profile},
+        protocol_version=4,
+        connect_timeout=60,
+        control_connection_timeout=60,
+        schema_metadata_enabled=False,
+    ) as client:
+        yield client.connect()
+
+
+def admin(cluster: Cluster) -> Any:
+    return login(cluster, "admin", (cluster.home / "secrets/admin/password").read_text())
+
+
+def user(cluster: Cluster, name: str) -> Any:
+    secret = cluster.secret(name)
+    return login(cluster, secret["username"], secret["password"])
+
+
+def accepts(cluster: Cluster, username: str, password: str) -> bool:
+    try:
+        with login(cluster, username, password):
+            return True
+    except driver.NoHostAvailable as error:
+        assert "Bad credentials" in str(error)
+        return False
+
+
+def may(session: Any, statement: str) -> bool:
+    try:
+        session.execute(statement)
+    except Unauthorized:
+        return False
+    return True
+
+
+def entry(name: str, keyspace: str, access: str) -> dict[str, str]:
+    return {"name": name, "database": keyspace, "access": access}
+
+
+def keyspaces(**factors: int) -> list[dict[str, object]]:
+    return [{"name": name, "replicationFactor": factor} for name, factor in factors.items()]
+
+
+def factor(session: Any, keyspace: str) -> int:
+    row = session.execute("SELECT replication FROM system_schema.keyspaces WHERE keyspace_name = %s", [keyspace]).one()
+    return int(row.replication["datacenter1"]) if row else 0
+
+
+def fill(session: Any, keyspace: str) -> None:
+    # Without read repair, only the pilots' repair can fill a new replica.
+    session.execute(f"CREATE TABLE {keyspace}.items (id int PRIMARY KEY) WITH read_repair = 'NONE'")
+    for number in range(ROWS):
+        session.execute(f"INSERT INTO {keyspace}.items (id) VALUES ({number})")
+
+
+def count(session: Any, keyspace: str, level: int = ConsistencyLevel.QUORUM, host: Any = None) -> int:
+    statement = SimpleStatement(f"SELECT id FROM {keyspace}.items", consistency_level=level)
+    return len(list(session.execute(statement, host=host)))
+
+
+def change(cluster: Cluster) -> Any:
+    return cluster.state()["jobs"].get("replicationChange")
+
+
+def await_factor(cluster: Cluster, session: Any, keyspace: str, wanted: int) -> set[int]:
+    """Reads all rows at a quorum until the change has finished, and returns the factors on the way."""
+    seen = set()
+
+    def has_finished() -> bool:
+        assert count(session, keyspace) == ROWS
+        present = factor(session, keyspace)
+        if present not in seen:
+            note(f"{keyspace} has a factor of {present}")
+        seen.add(present)
+        return present == wanted and not change(cluster)
+
+    eventually(f"a factor of {wanted}", has_finished, 1200, pause=2)
+    return seen
+
+
+def test_users_get_their_access_and_passwords_beside_failing_entries(cluster: Cluster) -> None:
+    with admin(cluster) as session:
+        session.execute("CREATE ROLE taken WITH PASSWORD = 'its own' AND LOGIN = true")
+        session.execute("CREATE ROLE chief WITH SUPERUSER = true")
+        session.execute("CREATE KEYSPACE old WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+    odd = {**entry(ODD_NAME, "Other", "owner"), "secret": "cassandra-user-odd"}
+    writer = entry("writer", "shop", "readWrite")
+    failing = [entry("taken", "shop", "readOnly"), entry("chief", "shop", "readOnly")]
+    failing.insert(0, {**entry("o'x", "shop", "readOnly"), "secret": "apostrophe"})
+    users = [*failing, odd, entry("owner", "shop", "owner"), writer, entry("reader", "shop", "readOnly")]
+    cluster.declare(keyspaces=keyspaces(old=2, shop=cluster.members), users=users)
+    cluster.await_users("owner", "writer", "reader")
+    with user(cluster, "owner") as session:
+        fill(session, "shop")
+    statements = [
+        "SELECT * FROM shop.items",
+        "INSERT INTO shop.items (id) VALUES (0)",
+        "ALTER TABLE shop.items WITH comment = 'changed'",
+        'CREATE TABLE "Other".items (id int PRIMARY KEY)',
+        "SELECT * FROM system_auth.roles",
+    ]
+
+    def allowed(name: str) -> list[str]:
+        with user(cluster, name) as session:
+            return [statement.split()[0] for statement in statements if may(session, statement)]
+
+    assert allowed("owner") == ["SELECT", "INSERT", "ALTER"]
+    assert allowed("writer") == ["SELECT", "INSERT"]
+    assert allowed("reader") == ["SELECT"]
+    assert allowed("odd") == ["CREATE"]
+    reasons = ["NetworkTopologyStrategy", "another password", "superuser", "apostrophe"]
+    eventually("the condition", lambda: all(reason in cluster.problem() for reason in reasons))
+    assert accepts(cluster, "taken", "its own")
+
+    old_password = cluster.secret("writer")["password"]
+    cluster.set_password("writer", "it's new; $$ --")
+    with admin(cluster) as session:
+        session.execute("ALTER ROLE owner WITH PASSWORD = 'by hand'")
+    cluster.declare(keyspaces=[], users=[writer, entry("owner", "shop", "readOnly")])
+    cluster.await_users("owner")
+    for name in ["writer", "owner"]:
+        eventually("the password", lambda name=name: accepts(cluster, name, cluster.secret(name)["password"]), pause=5)
+    eventually("the old password's end", lambda: not accepts(cluster, "writer", old_password))
+    eventually("the end of the creator's permissions", lambda: allowed("owner") == ["SELECT"])
+    eventually("the condition's end", lambda: not cluster.problem())
+    with user(cluster, "reader") as session:
+        assert count(session, "shop") == ROWS
+
+
+def test_factor_changes_in_steps_that_keep_quorum_reads_right(cluster: Cluster) -> None:
+    most = cluster.members
+    cluster.declare(keyspaces=keyspaces(moved=1), users=[])
+    with admin(cluster) as session:
+        eventually("the keyspace", lambda: factor(session, "moved"))
+        fill(session, "moved")
+        cluster.declare(keyspaces=keyspaces(moved=most))
+        eventually("the first step", lambda: factor(session, "moved") == 2, 900)
+        note(run("pilot", "status"))
+        cluster.sandbox("kill", "coordinator")
+        assert await_factor(cluster, session, "moved", most) == set(range(2, most + 1))
+        for host in session.cluster.metadata.all_hosts():
+            assert count(session, "moved", ConsistencyLevel.ONE, host) == ROWS
+
+        earlier = cluster.state()["jobs"]["cleanup"]["job"]
+        cluster.declare(keyspaces=keyspaces(moved=most - 1))
+        await_factor(cluster, session, "moved", most - 1)
+        cleanup = cluster.state()["jobs"]["cleanup"]
+        assert cleanup["job"] != earlier and all(cleanup["members"].values())
+
+
+def test_restore_brings_back_a_dropped_keyspace_and_a_lost_cluster(cluster: Cluster) -> None:
+    users = [entry("keeper", "kept", "owner"), entry("visitor", "kept", "readOnly")]
+    cluster.declare(keyspaces=keyspaces(kept=1), users=users)
+    cluster.await_users("keeper", "visitor")
+    with user(cluster, "keeper") as session:
+        fill(session, "kept")
+        cluster.backup("create")
+        session.execute("DROP KEYSPACE kept")
+        eventually("the empty keyspace", lambda: factor(session, "kept"))
+    cluster.backup("restore", "latest", "--only=kept")
+    with user(cluster, "visitor") as session:
+        eventually("the access", lambda: may(session, "SELECT * FROM kept.items"))
+        assert count(session, "kept") == ROWS
+
+    note("losing the cluster")
+    old_password = cluster.secret("keeper")["password"]
+    cluster.spec.update(keyspaces=keyspaces(kept=2), users=[entry("keeper", "kept", "readWrite")])
+    cluster.install(restore_from="latest")
+    cluster.await_ready()
+    cluster.await_users("keeper")
+    eventually("the new password", lambda: accepts(cluster, "keeper", cluster.secret("keeper")["password"]))
+    with user(cluster, "keeper") as session:
+        await_factor(cluster, session, "kept", 2)
+        assert may(session, "INSERT INTO kept.items (id) VALUES (0)")
+        assert not may(session, "DROP TABLE kept.items")
+    assert not accepts(cluster, "keeper", old_password)
+    assert not cluster.problem()
