@@ -155,7 +155,7 @@ fn download(group: &str, artifact: &str, version: &str, staging: &Path) -> Resul
     Ok(directory.join(file))
 }
 
-fn run(command: &mut Command) -> Result<(), FetchError> {
+pub(super) fn run(command: &mut Command) -> Result<(), FetchError> {
     let program = PathBuf::from(command.get_program());
     let output = command.stdin(Stdio::null()).output().map_err(|e| failed("run", &program, e))?;
     if output.status.success() {

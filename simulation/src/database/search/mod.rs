@@ -5,6 +5,7 @@ mod chaos;
 pub(crate) mod client;
 pub mod distribution;
 pub mod scenario;
+mod secure;
 pub mod servers;
 mod tour;
 
@@ -48,6 +49,9 @@ pub(crate) static ELASTICSEARCH: Entry = Entry {
 };
 
 fn find_server(release: Release, progress: Progress) -> Result<Arc<dyn Server>, FetchError> {
+    if std::env::var_os("PILOT_SANDBOX_SECURE").is_some() {
+        return Ok(Arc::new(secure::servers(release.product, progress)?));
+    }
     Ok(Arc::new(Servers::plain(ensure_search(release, progress)?)))
 }
 

@@ -1,0 +1,1 @@
+"""Declared users and objects of the databases that have no primary."""
