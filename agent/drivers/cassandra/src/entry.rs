@@ -74,10 +74,12 @@ impl OfflineBackups for Entry {
             let catalog = repository.catalog(backup).await?;
             let tables: Vec<&str> = catalog.schema.tables.keys().map(String::as_str).collect();
             let roles = catalog.roles.get("roles").map_or(0, Vec::len);
-            Ok(vec![
+            let mut details = vec![
                 Detail::new("tables", tables.join(", "), json!(tables)),
                 Detail::new("roles", roles.to_string(), json!(roles)),
-            ])
+            ];
+            details.extend(crate::backup::describe_losses(repository, backup, &catalog.schema).await?);
+            Ok(details)
         })
     }
 

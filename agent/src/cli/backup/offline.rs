@@ -91,6 +91,15 @@ pub(super) async fn verify(selection: &Selection) -> Done {
     };
     with_progress(meter, work).await?;
     let name = &backup.marker.name;
+    if let Some(reader) = registry::backup_reader(&backup.marker) {
+        let details = reader.describe(repository, backup).await.map_err(message)?;
+        if let Some(partial) = details.iter().find(|detail| detail.name == "partial") {
+            return Err(quiet(&format!(
+                "backup {name} can be read, but is partial: it may lack data of {}",
+                partial.text
+            )));
+        }
+    }
     view::print(
         selection.target.output,
         &json!({ "action": "verify", "backup": name }),

@@ -1,13 +1,13 @@
 //! Whether a backup that runs without some members holds every write that was acknowledged at QUORUM.
 
-use super::Task;
 use super::session::Session;
+use super::{Task, datacenters};
 use crate::job::topology::Topology;
 use crate::job::{self, TokenRange};
 use driver_core::backup::Result;
 use driver_core::backup::format::Schema;
 use protocol::backup::Failure;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// The nodes of this datacenter that own tokens, and take no part in the task.
@@ -31,24 +31,29 @@ pub(super) async fn absent_nodes(task: &Task<'_>, session: &mut Session, topolog
     Ok(absent.map(|(address, _, _)| *address).collect())
 }
 
-/// Fails if a range of one of these keyspaces has too few replicas among the other nodes.
-pub(super) async fn check(task: &Task<'_>, topology: &Topology, schema: &Schema, absent: &[IpAddr]) -> Result<()> {
+/// The keyspaces with a range that has too few replicas among the other nodes.
+pub(super) async fn uncovered(
+    task: &Task<'_>,
+    topology: &Topology,
+    schema: &Schema,
+    absent: &[IpAddr],
+) -> Result<Vec<String>> {
     let server = job::Server { settings: task.server.settings, context: task.server.context };
-    let mut checked = BTreeSet::new();
+    // Keyspaces with the same replication have the same ranges.
+    let mut groups: BTreeMap<_, Vec<String>> = BTreeMap::new();
     for (keyspace, replication) in &schema.replication {
-        // Keyspaces with the same replication have the same ranges.
-        if !checked.insert(replication) {
-            continue;
-        }
-        let ranges = job::local_ranges(server, topology, keyspace).await.map_err(Failure::transient)?;
-        if !ranges.iter().all(|range| is_covered(range, absent)) {
-            return Err(Failure::permanent(format!(
-                "too many replicas of keyspace {keyspace} are down, so the backup could lack acknowledged writes: \
-                 bring a member back, or replace it"
-            )));
+        groups.entry(replication).or_default().push(keyspace.clone());
+    }
+    let mut uncovered = Vec::new();
+    for (replication, keyspaces) in groups {
+        let ranges = job::local_ranges(server, topology, &keyspaces[0]).await.map_err(Failure::transient)?;
+        // Beside other datacenters, a range with a single replica is listed without it.
+        let is_single = datacenters::factor_in(replication, &topology.datacenter) == Some(1);
+        if is_single || !ranges.iter().all(|range| is_covered(range, absent)) {
+            uncovered.extend(keyspaces);
         }
     }
-    Ok(())
+    Ok(uncovered)
 }
 
 /// Whether every quorum of the range's replicas includes a node that is not absent.

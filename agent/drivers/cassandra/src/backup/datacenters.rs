@@ -14,6 +14,8 @@ pub(super) type Replication = BTreeMap<String, String>;
 const PARTIAL: &str = "pilotmesh_partial";
 /// The value of that option if the backup only lacks members of its own datacenter, which were down.
 const DEGRADED: &str = "degraded";
+/// Its value if so many were down that writes at QUORUM may be missing.
+const UNCOVERED: &str = "uncovered";
 
 /// The most names in one note.
 const MOST_NAMED: usize = 3;
@@ -100,7 +102,23 @@ pub(super) fn mark_degraded(live: &mut Schema) {
 
 /// Whether a keyspace with this saved replication was saved without some members.
 pub(super) fn is_degraded(saved: &Replication) -> bool {
-    saved.get(PARTIAL).is_some_and(|value| value == DEGRADED)
+    saved.get(PARTIAL).is_some_and(|value| value == DEGRADED || value == UNCOVERED)
+}
+
+/// Marks the keyspaces of which too many replicas are down.
+pub(super) fn mark_uncovered(live: &mut Schema, keyspaces: &[String]) {
+    for (_, replication) in live.replication.iter_mut().filter(|(name, _)| keyspaces.contains(name)) {
+        replication.insert(PARTIAL.to_owned(), UNCOVERED.to_owned());
+    }
+}
+
+pub(super) fn is_uncovered(saved: &Replication) -> bool {
+    saved.get(PARTIAL).is_some_and(|value| value == UNCOVERED)
+}
+
+/// The replication factor that applies in a datacenter.
+pub(super) fn factor_in(replication: &Replication, datacenter: &str) -> Option<usize> {
+    replication.get(datacenter).or(replication.get("replication_factor"))?.parse().ok()
 }
 
 /// Whether a keyspace of this backup has replicas in several datacenters, so that a member may not have rebuilt it.

@@ -5,12 +5,17 @@
 mod coverage;
 mod cql;
 mod datacenters;
+mod digests;
+mod excluded;
+mod losses;
 mod restore;
 mod roles;
 mod schema;
 mod session;
 mod snapshot;
 mod tokens;
+
+pub(super) use losses::describe as describe_losses;
 
 use super::settings::Settings;
 use driver_core::backup::download::Reader;
@@ -104,7 +109,7 @@ impl Task<'_> {
         let repository = self.repository()?;
         match task.step {
             Step::Snapshot => return Ok(with_notes(Summary::default(), snapshot::take(self).await?)),
-            Step::Upload => snapshot::upload(self).await?,
+            Step::Upload => return Ok(with_notes(Summary::default(), snapshot::upload(self).await?)),
             Step::Commit => {
                 let marker = repository.commit(&self.home, &self.settings.namespace, name, task.started, task.members);
                 return Ok(marker.await?.summary());
@@ -152,10 +157,16 @@ impl Task<'_> {
         let backup = self.backup(repository).await?;
         let share = self.share(&backup)?;
         self.meter.set(0, share.iter().map(|host| backup.marker.members[*host].bytes).sum());
+        let mut result = Ok(());
         for host in share {
             let reader = Reader { repository, backup: &backup, host, meter: self.meter };
-            reader.verify(&repository.manifest(&backup, host).await?.files).await?;
+            let verified = async { reader.verify(&repository.manifest(&backup, host).await?.files).await };
+            match verified.await {
+                // The other parts are still read, so that their bad chunks are marked too.
+                Err(error) if error.permanent => result = result.and(Err(restore::in_part(reader, error))),
+                other => other?,
+            }
         }
-        Ok(())
+        result
     }
 }

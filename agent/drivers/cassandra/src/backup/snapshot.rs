@@ -1,16 +1,23 @@
 //! Takes, uploads and clears this member's snapshot.
 
-use super::{Task, coverage, datacenters, roles, schema};
+use super::digests::Digests;
+use super::losses::Losses;
+use super::{Task, coverage, datacenters, excluded, roles, schema};
 use crate::job::noted_unbuilt;
 use crate::rows::Keyspace;
 use crate::settings::Settings;
 use driver_core::backup::format::Manifest;
+use driver_core::backup::notes::listed;
 use driver_core::backup::upload::Target;
 use driver_core::backup::{Result, disk_space, io_failure};
+use driver_core::internal::backup::{upload_checked, visit_uploaded};
 use driver_core::volume::Volume;
 use protocol::backup::Failure;
+use protocol::internal::backup_scope::Scope;
+use protocol::internal::findings;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Starts the tag of every snapshot that a backup takes.
@@ -35,6 +42,7 @@ pub(super) async fn take(task: &Task<'_>) -> Result<Vec<String>> {
     let topology = session.topology().await?;
     let absent = coverage::absent_nodes(task, &mut session, &topology).await?;
     let mut warnings = datacenters::for_backup(&mut schema, &topology, &unbuilt);
+    warnings.extend(excluded::for_backup(&mut schema, &Scope::of(&task.run.task.work)));
     // The `nodetool` of an agent that was killed may still be running, so each attempt has a tag of its own.
     let tag = format!("{TAG}{}-{:04x}", task.run.task.work.backup, rand::random::<u16>());
     if !schema.tables.is_empty() {
@@ -49,7 +57,8 @@ pub(super) async fn take(task: &Task<'_>) -> Result<Vec<String>> {
         return Err(Failure::transient("the schema changed during the snapshot"));
     }
     if !absent.is_empty() {
-        coverage::check(task, &topology, &schema, &absent).await?;
+        let uncovered = coverage::uncovered(task, &topology, &schema, &absent).await?;
+        datacenters::mark_uncovered(&mut schema, &uncovered);
         datacenters::mark_degraded(&mut schema);
         let saved = task.run.task.members;
         let all = saved + absent.len();
@@ -73,7 +82,12 @@ pub(super) async fn take(task: &Task<'_>) -> Result<Vec<String>> {
         tracing::warn!(%error, "this member's part of the backup has no roles: the pilot cannot read system_auth");
         roles::Rows::new()
     });
-    task.workspace.save(SAVED, &(Manifest { member, schema, roles, ..Manifest::default() }, files))?;
+    let manifest = Manifest { member, schema, roles, ..Manifest::default() };
+    let mut losses = Losses::default();
+    losses.add(task.run.host.as_str(), &manifest, task.run.task.members);
+    // It comes first, because long notes are cut.
+    warnings.splice(..0, losses.partial_note(&manifest.schema));
+    task.workspace.save(SAVED, &(manifest, files))?;
     Ok(warnings)
 }
 
@@ -104,16 +118,35 @@ pub(super) fn files_in(settings: &Settings, folder: &Path) -> Result<Vec<String>
     Ok(files)
 }
 
-pub(super) async fn upload(task: &Task<'_>) -> Result<()> {
+/// Returns what the SSTables' digests have shown.
+pub(super) async fn upload(task: &Task<'_>) -> Result<Vec<String>> {
     let (manifest, files): (Manifest, BTreeMap<String, PathBuf>) = task.workspace.require(SAVED)?;
     let target = Target { home: &task.home, name: &task.run.task.work.backup, host: task.run.host.as_str() };
     let repository = task.repository()?;
+    let volume = Volume::new(&task.server.settings.volume);
+    let digests = Arc::new(Digests::read(volume, &files)?);
+    let schema = manifest.schema.clone();
     // A snapshot keeps the files that compaction has replaced.
     let dropped = "the data volume is more than 95% full and filling, so the snapshot was dropped: expand the volume";
-    tokio::select! {
-        result = repository.upload_from(Some(Volume::new(&task.server.settings.volume)), target, manifest, &files, task.meter) => result,
-        result = watch_disk(&task.server.settings.volume, dropped) => result,
+    let corrupt = tokio::select! {
+        result = upload_checked(&repository, volume, target, manifest, &files, task.meter, digests) => result?,
+        Err(error) = watch_disk(&task.server.settings.volume, dropped) => return Err(error),
+    };
+    if corrupt.is_empty() {
+        return Ok(Vec::new());
     }
+    for file in &corrupt {
+        tracing::error!(file = file.as_str(), "an SSTable does not match its digest");
+    }
+    // Of the members with corrupt files, the last to finish sees the manifests of all.
+    let mut losses = Losses::default();
+    visit_uploaded(&repository, target, |host, manifest| losses.add(host, manifest, task.run.task.members)).await?;
+    let warning = findings::of_member(format!(
+        "{} has corrupt SSTables ({}): replace that member, or scrub and repair the table",
+        task.settings.pod,
+        listed(&corrupt)
+    ));
+    Ok(losses.partial_note(&schema).into_iter().chain([warning]).collect())
 }
 
 /// Fails with this message when the volume fills up. A volume that is nearly full and stays so can still be backed up.

@@ -6,11 +6,12 @@
 use super::fit::Mode;
 use super::plan::{self, Keyspace, Placement, RestorePlan};
 use super::share::{Division, Sstable};
-use super::{fetch, select, staging};
+use super::{fetch, salvage, select, staging};
+use crate::backup::losses::Losses;
 use crate::backup::session::{Server, Session};
-use crate::backup::{Task, datacenters};
+use crate::backup::{Task, datacenters, excluded};
 use driver_core::backup::download::Reader;
-use driver_core::backup::format::{Manifest, Member};
+use driver_core::backup::format::{Manifest, Member, Schema};
 use driver_core::backup::{Backup, Repository, Result, io_failure};
 use driver_core::internal::drill::{require_space, while_space_lasts};
 use driver_core::volume::Volume;
@@ -49,15 +50,17 @@ pub(in crate::backup) async fn run(task: &Task<'_>, queries: &[String]) -> Resul
     task.workspace.save(plan::SAVED, &plan)?;
     staging::create_objects(task, &plan, session).await?;
     let mut count = 0;
-    for (host, summary) in &backup.marker.members {
+    for host in backup.marker.members.keys() {
         let reader = Reader { repository: &repository, backup: &backup, host, meter: task.meter };
         let verified = while_space_lasts(volume, verify_part(task, &plan, reader)).await;
-        let pod = &summary.member.pod;
-        count += verified.map_err(|error| Failure { message: format!("the part of {pod}: {error}"), ..error })?;
+        count += verified.map_err(|error| salvage::in_part(reader, error))?;
+    }
+    if let Some(partial) = plan.losses.partial_note(&plan.schema) {
+        return Err(Failure::permanent(format!("the intact SSTables passed, but the backup is {partial}")));
     }
     let members = backup.marker.members.len();
     let note = format!("Cassandra accepted the schema, and verified {count} SSTables of {members} members");
-    Ok(with_notes(backup.marker.summary(), [note]))
+    Ok(with_notes(backup.marker.summary(), [note].into_iter().chain(plan.losses.notes(&plan.schema))))
 }
 
 /// Starts the names of all drills' keyspaces.
@@ -94,6 +97,10 @@ async fn make_plan(
         plan::check_version(&summary.member, own).map_err(Failure::permanent)?;
     }
     let Manifest { member, mut schema, .. } = repository.catalog(backup).await?;
+    let losses = Losses::read(repository, backup).await?;
+    excluded::set_aside(&mut schema, &losses.excluded);
+    // A new cluster would get these tables too.
+    let empty = excluded::add_missing(&mut schema, &Schema::default())?;
     datacenters::remove_unsaved(&mut schema, &member.datacenter);
     let mut schema = select::select(schema, &Selection::default()).map_err(Failure::permanent)?;
     if plan::release_line(&member) > plan::release_line(own) {
@@ -130,6 +137,8 @@ async fn make_plan(
         renames_indexes: false,
         bytes: BTreeMap::new(),
         others: BTreeSet::new(),
+        losses,
+        empty,
     })
 }
 
@@ -155,7 +164,8 @@ async fn verify_part(task: &Task<'_>, plan: &RestorePlan, reader: Reader<'_>) ->
     let mut left = sstables.as_slice();
     while !left.is_empty() {
         let (portion, rest) = left.split_at(fetch::fitting(left.iter().map(Sstable::bytes), PORTION_BYTES));
-        fetch::load_batch(task, plan, reader, portion).await?;
+        salvage::download(task, reader, portion, &fetch::downloads(task).join(reader.host)).await?;
+        fetch::load_batch(task, plan, reader.host, portion).await?;
         task.workspace.remove_below(&fetch::downloads(task))?;
         let mut filled = BTreeSet::new();
         for sstable in portion {

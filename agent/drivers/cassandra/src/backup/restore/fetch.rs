@@ -6,12 +6,13 @@ use super::folders::{Attempt, remove_attempts};
 use super::jmx::{self, Call};
 use super::plan::{BATCH_BYTES, Placement, RestorePlan};
 use super::share::{Division, Sstable};
-use super::staging;
+use super::{salvage, staging};
 use crate::backup::{Task, schema, snapshot};
 use driver_core::backup::download::Reader;
 use driver_core::backup::{Result, io_failure};
 use driver_core::volume::Volume;
 use protocol::backup::Failure;
+use protocol::internal::cause::bad_data;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -72,7 +73,9 @@ async fn fetch_share(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
         while !left.is_empty() {
             let (batch, rest) = left.split_at(fitting(left.iter().map(Sstable::bytes), BATCH_BYTES));
             await_compactions(task, plan).await?;
-            load_batch(task, plan, Reader { repository, backup, host, meter: task.meter }, batch).await?;
+            let reader = Reader { repository, backup, host, meter: task.meter };
+            let intact = salvage::download_intact(task, plan, reader, batch).await?;
+            load_batch(task, plan, host, &intact).await.map_err(|error| salvage::in_part(reader, error))?;
             fetched.sstables += batch.len();
             fetched.bytes += batch.iter().map(Sstable::bytes).sum::<u64>();
             task.workspace.save(FETCHED, &fetched)?;
@@ -97,21 +100,10 @@ pub(super) fn downloads(task: &Task<'_>) -> PathBuf {
     task.workspace.0.join("downloads")
 }
 
-pub(super) async fn load_batch(
-    task: &Task<'_>,
-    plan: &RestorePlan,
-    reader: Reader<'_>,
-    batch: &[Sstable<'_>],
-) -> Result<()> {
+/// Hands the downloaded SSTables of a saved member to Cassandra.
+pub(super) async fn load_batch(task: &Task<'_>, plan: &RestorePlan, host: &str, batch: &[Sstable<'_>]) -> Result<()> {
     // Members use the same file names.
-    let downloads = downloads(task).join(reader.host);
-    reader
-        .download_to(
-            task.workspace.volume(),
-            batch.iter().flat_map(|sstable| sstable.files.iter().copied()),
-            &downloads,
-        )
-        .await?;
+    let downloads = downloads(task).join(host);
     let mut attempt = Attempt::new(task.workspace);
     let mut calls = Vec::new();
     for sstables in batch.chunk_by(|one, other| one.table == other.table) {
@@ -128,8 +120,12 @@ pub(super) async fn load_batch(
             Call::Import { keyspace: &keyspace.staging, table, folder, verify: true }
         });
     }
-    jmx::run(task, &calls).await?;
-    attempt.finish()
+    match jmx::run(task, &calls).await {
+        Ok(()) => attempt.finish(),
+        // Only a rejected import is permanent.
+        Err(error) if error.permanent => Err(bad_data(error)),
+        Err(error) => Err(error),
+    }
 }
 
 /// Waits until this member has merged the copies that were streamed to it, so that they do not pile up.

@@ -16,6 +16,7 @@ mod jmx;
 mod notes;
 mod placement;
 mod plan;
+mod salvage;
 mod select;
 mod share;
 mod shared_ring;
@@ -25,10 +26,12 @@ mod unstaged;
 
 pub(super) use drill::run as drill;
 pub(super) use gate::is_closed;
+pub(super) use salvage::in_part;
 pub(super) use staging::is_staging;
 
+use super::losses::Losses;
 use super::session::Server;
-use super::{Task, datacenters};
+use super::{Task, datacenters, excluded};
 use driver_core::backup::{Result, Workspace};
 use protocol::backup::{Failure, Summary};
 use protocol::restore::{RestoreStep, Selection, pinned, with_notes};
@@ -38,7 +41,10 @@ pub(super) async fn step(task: &Task<'_>, step: RestoreStep) -> Result<Summary> 
     match step {
         RestoreStep::Pin => return pin(task).await,
         RestoreStep::Plan => return Ok(with_notes(Summary::default(), plan::make(task).await?)),
-        RestoreStep::Fetch => fetch::fetch(task, &plan()?).await?,
+        RestoreStep::Fetch => {
+            fetch::fetch(task, &plan()?).await?;
+            return Ok(with_notes(Summary::default(), salvage::notes(task)?));
+        }
         RestoreStep::Reconcile => fetch::reconcile(task, &plan()?).await?,
         RestoreStep::Seal => fetch::seal(task, &plan()?).await?,
         RestoreStep::Unstage => staging::remove(task, &plan()?).await?,
@@ -57,10 +63,21 @@ async fn pin(task: &Task<'_>) -> Result<Summary> {
     let backup = task.backup(&repository).await?;
     let catalog = repository.catalog(&backup).await?;
     let mut saved = catalog.schema;
+    let losses = Losses::read(&repository, &backup).await?;
+    excluded::set_aside(&mut saved, &losses.excluded);
+    let selection = Selection::of(&task.run.task.work);
+    if let Some(name) =
+        selection.only.iter().find(|name| losses.excluded.contains(name.split('.').next().unwrap_or(name)))
+    {
+        return Err(Failure::permanent(format!(
+            "`backup.exclude` has left {name} out of this backup: name an earlier one"
+        )));
+    }
     let unsaved = datacenters::remove_unsaved(&mut saved, &catalog.member.datacenter);
-    let selected = select::select(saved, &Selection::of(&task.run.task.work)).map_err(Failure::permanent)?;
+    let selected = select::select(saved, &selection).map_err(Failure::permanent)?;
     let unsaved: Vec<&String> = unsaved.iter().collect();
-    let mut notes = vec![select::describe(&selected)];
+    let mut notes = losses.notes(&selected);
+    notes.push(select::describe(&selected));
     notes.extend(datacenters::listing("warning: left out, as the backup's datacenter had no replicas", &unsaved));
     Ok(with_notes(pinned(backup.marker.summary(), backup.cluster_id()), notes))
 }

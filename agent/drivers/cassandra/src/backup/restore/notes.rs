@@ -56,6 +56,8 @@ pub(super) fn of(
         add("roles that are not restored, as other datacenters share them", absent.iter().collect());
     }
     add("warning: dropped and not in the backup", lost.iter().collect());
+    add("warning: left out by `backup.exclude`, so created without rows", plan.empty.iter().collect());
+    add("left out by `backup.exclude`, so not changed", plan.losses.excluded.difference(&plan.empty).collect());
     add("warning: replication goes back to the backup's in", plan.keyspaces.keys().filter(is_other).collect());
     add("warning: grants revoked since come back on", returning);
     add("warning: masks added since are missing in", saved.tables.keys().filter(is_unmasked).collect());

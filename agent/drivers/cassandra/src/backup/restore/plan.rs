@@ -5,8 +5,9 @@ use super::placement::{Layout, counterpart};
 use super::share::Division;
 use super::{notes, select, shared_ring, staging, unstaged};
 use crate::backup::datacenters::{self, Replication};
+use crate::backup::losses::Losses;
 use crate::backup::session::Session;
-use crate::backup::{Task, cql, roles, schema};
+use crate::backup::{Task, cql, excluded, roles, schema};
 use driver_core::backup::format::{Manifest, Member, Schema};
 use driver_core::backup::{Backup, Repository, Result};
 use policies::version::Version;
@@ -46,6 +47,12 @@ pub(super) struct RestorePlan {
     /// The other datacenters of the ring.
     #[serde(default)]
     pub(super) others: BTreeSet<String>,
+    /// What the backup is known to lack.
+    #[serde(default)]
+    pub(super) losses: Losses,
+    /// The excluded keyspaces whose tables are created without rows.
+    #[serde(default)]
+    pub(super) empty: BTreeSet<String>,
 }
 
 /// How a keyspace is staged.
@@ -83,8 +90,31 @@ impl RestorePlan {
         !self.renames_indexes && self.keyspace_of(table).is_ok_and(|keyspace| keyspace.placement != Placement::Streamed)
     }
 
+    /// Refuses to drop a live table whose rows the backup lacks.
+    fn check_nothing_is_lost(&self, live: &Schema) -> Result<()> {
+        if !matches!(self.mode, Mode::Replace(_)) {
+            return Ok(());
+        }
+        let is_live = |table: &&String| excluded::is_in_use(live, table);
+        if let Some(table) = self.losses.partial_tables(&self.schema).into_iter().find(is_live) {
+            return Err(Failure::permanent(format!(
+                "the backup may lack rows of {table}, so it does not replace the live table: use another backup, leave \
+                 the table out with --only, restore it with --as, or drop it first"
+            )));
+        }
+        let mut empty = self.schema.tables.keys().filter(|name| self.empty.contains(schema::split(name).0));
+        if let Some(table) = empty.find(is_live) {
+            return Err(Failure::permanent(format!(
+                "table {table} has been created meanwhile, and the backup leaves out its rows: run the restore again, \
+                 which then keeps it"
+            )));
+        }
+        Ok(())
+    }
+
     /// What survives of the live schema, if the backup fits that.
     pub(super) fn fit(&self, live: &Schema) -> Result<Schema> {
+        self.check_nothing_is_lost(live)?;
         let surviving = fit::surviving(&self.schema, live, &self.mode);
         fit::check(&self.schema, &surviving, &self.mode).map_err(Failure::permanent)?;
         for (name, keyspace) in &self.keyspaces {
@@ -129,6 +159,10 @@ pub(super) async fn make(task: &Task<'_>) -> Result<Vec<String>> {
     let work = &task.run.task.work;
     let selection = Selection::of(work);
     let Manifest { member, mut schema, roles, .. } = repository.catalog(&backup).await?;
+    let live = schema::read(&mut session).await?;
+    let losses = Losses::read(&repository, &backup).await?;
+    excluded::set_aside(&mut schema, &losses.excluded);
+    let empty = if selection.only.is_empty() { excluded::add_missing(&mut schema, &live)? } else { BTreeSet::new() };
     datacenters::remove_unsaved(&mut schema, &member.datacenter);
     if datacenters::spans_datacenters(&schema) {
         for host in backup.marker.members.keys() {
@@ -159,7 +193,7 @@ pub(super) async fn make(task: &Task<'_>) -> Result<Vec<String>> {
     let whole = schema.replication.keys().filter(|keyspace| select::selects_keyspace(&selection.only, keyspace));
     let mode = match (&selection.rename, work.action) {
         (Some(_), _) => Mode::Rename,
-        (None, Action::Replace) => Mode::Replace(whole.cloned().collect()),
+        (None, Action::Replace) => Mode::Replace(whole.filter(|name| !empty.contains(*name)).cloned().collect()),
         (None, _) => Mode::Merge,
     };
     let table_name = |name: &String| schema::split(name).1.to_owned();
@@ -177,8 +211,9 @@ pub(super) async fn make(task: &Task<'_>) -> Result<Vec<String>> {
         schema,
         mode,
         others,
+        losses,
+        empty,
     };
-    let live = schema::read(&mut session).await?;
     plan.keyspaces = place(task, &plan, &backup, &live, &saved_replication, &own.datacenter)?;
     // The saved members may not be the whole ring, so their tokens do not tell which rows they owned.
     for (_, keyspace) in plan.keyspaces.iter_mut().filter(|(name, _)| incomplete.contains(*name)) {
@@ -217,7 +252,10 @@ fn place(
     let live = plan.ring.iter().map(|(_, rack, tokens)| (rack.as_deref().unwrap_or_default(), tokens.as_slice()));
     let scope = if plan.others.is_empty() { "" } else { datacenter };
     let mut keyspaces = BTreeMap::new();
-    for (number, (name, restored)) in plan.schema.replication.iter().enumerate() {
+    // An older pilot does not know the empty keyspaces, and must give the others the same numbers.
+    let mut numbered: Vec<_> = plan.schema.replication.iter().collect();
+    numbered.sort_by_key(|(name, _)| plan.empty.contains(*name));
+    for (number, (name, restored)) in numbered.into_iter().enumerate() {
         let replication = surviving.replication.get(name).unwrap_or(restored);
         let local = datacenters::only_in(replication, datacenter, datacenter);
         let before = Layout { members: saved.clone().collect(), replication: &saved_replication[name] };

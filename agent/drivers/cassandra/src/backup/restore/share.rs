@@ -3,9 +3,11 @@
 use super::plan::{Placement, RestorePlan};
 use crate::backup::schema;
 use driver_core::backup::format::{File, Manifest};
+use driver_core::internal::backup::Integrity;
 use std::collections::BTreeMap;
 
 /// One saved SSTable.
+#[derive(Clone)]
 pub(super) struct Sstable<'a> {
     /// The `KEYSPACE.TABLE` that it is restored into.
     pub(super) table: &'a str,
@@ -32,7 +34,7 @@ impl Division {
         Self { rank, loads: vec![0; members] }
     }
 
-    /// The SSTables that a saved member holds of the restored tables. Views are built again instead.
+    /// The usable SSTables that a saved member holds of the restored tables. Views are built again instead.
     pub(super) fn sstables<'a>(
         &mut self,
         plan: &'a RestorePlan,
@@ -58,7 +60,11 @@ impl Division {
                 Some(Placement::Counterpart(counterpart)) => counterpart == host,
                 Some(Placement::Streamed) | None => self.assign(sstable.bytes()) == self.rank,
             };
-            sstables.push(sstable);
+            // Unusable ones are assigned too, so that the division is the same as an older pilot's.
+            let is_corrupt = sstable.files.iter().any(|file| Integrity::of(file) == Integrity::Corrupt);
+            if !is_corrupt && !plan.losses.is_replaced(&plan.schema.tables[table].folder, host) {
+                sstables.push(sstable);
+            }
         }
         sstables
     }

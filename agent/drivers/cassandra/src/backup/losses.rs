@@ -1,0 +1,140 @@
+//! What the members' parts of a backup lack, and whether the other replicas make up for it.
+
+use super::{datacenters, excluded};
+use driver_core::backup::format::{Manifest, Schema};
+use driver_core::backup::offline::Detail;
+use driver_core::backup::{Backup, Repository, Result};
+use driver_core::internal::backup::Integrity;
+use protocol::internal::findings;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The findings of all members. Tables are known by their folders, which a restore under another name keeps.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Losses {
+    /// The host IDs and pod names of the members that have a corrupt SSTable of a table.
+    corrupt: BTreeMap<String, BTreeMap<String, String>>,
+    /// How many members' copies of a keyspace may be unusable, while the rest still has every write at QUORUM.
+    tolerated: BTreeMap<String, usize>,
+    /// The keyspaces of which too many replicas were down.
+    uncovered: BTreeSet<String>,
+    /// The keyspaces that any member has left out. A changed policy does not reach all members at once.
+    pub(super) excluded: BTreeSet<String>,
+}
+
+impl Losses {
+    pub(super) async fn read(repository: &Repository, backup: &Backup) -> Result<Self> {
+        let mut losses = Self::default();
+        for host in backup.marker.members.keys() {
+            losses.add(host, &repository.manifest(backup, host).await?, backup.marker.members.len());
+        }
+        Ok(losses)
+    }
+
+    /// Adds the part of one of this many members.
+    pub(super) fn add(&mut self, host: &str, manifest: &Manifest, members: usize) {
+        for file in manifest.files.iter().filter(|file| Integrity::of(file) == Integrity::Corrupt) {
+            let Some((folder, _)) = file.path.rsplit_once('/') else { continue };
+            self.corrupt.entry(folder.to_owned()).or_default().insert(host.to_owned(), manifest.member.pod.clone());
+        }
+        for (keyspace, replication) in &manifest.schema.replication {
+            let lacks_replicas = datacenters::is_degraded(replication) || datacenters::is_partial(replication);
+            let replicas = datacenters::factor_in(replication, &manifest.member.datacenter).unwrap_or(1).min(members);
+            let own = if lacks_replicas { 0 } else { replicas / 2 };
+            let tolerated = self.tolerated.entry(keyspace.clone()).or_insert(own);
+            *tolerated = own.min(*tolerated);
+            if datacenters::is_uncovered(replication) {
+                self.uncovered.insert(keyspace.clone());
+            }
+        }
+        self.excluded.extend(excluded::names(&manifest.schema).cloned());
+    }
+
+    /// The members whose copies of this table are corrupt, by host ID.
+    pub(super) fn hosts(&self, folder: &str) -> BTreeSet<&str> {
+        self.corrupt.get(folder).into_iter().flat_map(BTreeMap::keys).map(String::as_str).collect()
+    }
+
+    /// Whether a table is whole without the copies of this many members, whichever ranges they share.
+    pub(super) fn tolerates(&self, folder: &str, members: usize) -> bool {
+        let keyspace = folder.split('/').next().unwrap_or_default();
+        !self.uncovered.contains(keyspace) && members <= self.tolerated.get(keyspace).copied().unwrap_or_default()
+    }
+
+    fn is_whole(&self, folder: &str) -> bool {
+        self.tolerates(folder, self.hosts(folder).len())
+    }
+
+    /// Whether a restore uses none of a member's files of this table. Its intact SSTables could bring back the rows that
+    /// tombstones in the corrupt one have deleted.
+    pub(super) fn is_replaced(&self, folder: &str, host: &str) -> bool {
+        self.hosts(folder).contains(host) && self.is_whole(folder)
+    }
+
+    /// The tables of this schema that may lack rows. Views are built again, so their files do not matter.
+    pub(super) fn partial_tables<'a>(&self, schema: &'a Schema) -> Vec<&'a String> {
+        let tables = schema.tables.iter().filter(|(_, table)| table.base.is_none() && !self.is_whole(&table.folder));
+        tables.map(|(name, _)| name).collect()
+    }
+
+    /// The note that makes a backup or a restore of this schema partial.
+    pub(super) fn partial_note(&self, schema: &Schema) -> Option<String> {
+        let text = "too many replicas were down or corrupt, so rows may be missing in";
+        datacenters::listing(text, &self.partial_tables(schema)).map(findings::partial)
+    }
+
+    /// What to know about a restore of this schema.
+    pub(super) fn notes(&self, schema: &Schema) -> Vec<String> {
+        let mut replaced = Vec::new();
+        for (name, table) in schema.tables.iter().filter(|(_, table)| self.is_whole(&table.folder)) {
+            let pods = self.corrupt.get(&table.folder).into_iter().flat_map(BTreeMap::values);
+            replaced.extend(pods.map(|pod| format!("{name} of {pod}")));
+        }
+        let text = "warning: corrupt, so taken from the other replicas, which may lack rows written below QUORUM";
+        let replaced = datacenters::listing(text, &replaced.iter().collect::<Vec<_>>());
+        self.partial_note(schema).into_iter().chain(replaced).collect()
+    }
+}
+
+/// The tables that a backup has only in part and the keyspaces that it leaves out, if there are any.
+pub(crate) async fn describe(repository: &Repository, backup: &Backup, saved: &Schema) -> Result<Vec<Detail>> {
+    let losses = Losses::read(repository, backup).await?;
+    let mut details = Vec::new();
+    for (label, names) in [("partial", losses.partial_tables(saved)), ("excluded", losses.excluded.iter().collect())] {
+        let names: Vec<&str> = names.into_iter().map(String::as_str).collect();
+        if !names.is_empty() {
+            details.push(Detail::new(label, names.join(", "), json!(names)));
+        }
+    }
+    Ok(details)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use driver_core::backup::format::File;
+
+    /// Whether a table is whole if the first members of a ring have a corrupt SSTable of it.
+    fn is_whole(factor: u8, members: usize, corrupt: usize, is_degraded: bool) -> bool {
+        let mut manifest = Manifest::default();
+        manifest.schema.replication.insert("k".into(), [("replication_factor".into(), factor.to_string())].into());
+        manifest.files.push(File { path: "k/t-1/nb-1-big-Data.db".into(), stamp: "corrupt".into(), ..File::default() });
+        if is_degraded {
+            datacenters::mark_degraded(&mut manifest.schema);
+        }
+        let mut losses = Losses::default();
+        for host in 0..corrupt {
+            losses.add(&host.to_string(), &manifest, members);
+        }
+        losses.is_whole("k/t-1")
+    }
+
+    #[test]
+    fn table_is_whole_while_every_quorum_has_an_intact_replica() {
+        assert!(is_whole(2, 2, 1, false) && is_whole(3, 9, 1, false) && is_whole(5, 5, 2, false));
+        assert!(!is_whole(1, 3, 1, false) && !is_whole(3, 9, 2, false));
+        assert!(!is_whole(3, 1, 1, false), "a single member has the only copy");
+        assert!(!is_whole(3, 2, 1, true), "another replica was down");
+    }
+}
