@@ -193,9 +193,11 @@ async fn wrong_key_full_disk_and_corrupt_chunk_destroy_nothing(stage: &mut Stage
         Command::new("curl").args(signed).args(["-fsS", "-X", "PUT", "-d", "corrupt", &url]).status()?.success(),
         "curl failed",
     )?;
-    fails_with(stage, REPLACE, "missing or corrupt").await?;
+    let staged = backup(stage, REPLACE).await?.to_string();
+    ensure(staged.contains("other replicas stand in") && staged.contains("missing or corrupt"), staged)?;
+    backup(stage, "cancel").await?;
     fails_with(stage, &verify, "missing or corrupt").await?;
-    check_data(stage, "after three refused restores").await?;
+    check_data(stage, "after refused and cancelled restores").await?;
     backup(stage, "create").await?;
     Ok(backup(stage, "verify").await.map(drop)?)
 }

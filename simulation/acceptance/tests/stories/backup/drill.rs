@@ -78,14 +78,16 @@ async fn every_part_is_verified_and_discarded(stage: &mut Stage) -> Outcome {
     cql::await_no_leftovers(stage, &cql::admin(stage).await?).await
 }
 
+/// No digest covers this component, so only Cassandra can tell.
 async fn corrupt_sstable_fails(stage: &mut Stage) -> Outcome {
     let before = stage.seen();
-    for path in on_volumes(stage, "*/data-cassandra-0/*/shop/cold-*-Data.db") {
+    for path in on_volumes(stage, "*/data-cassandra-0/*/shop/cold-*-Statistics.db") {
         File::options().write(true).open(path)?.write_all_at(b"rot", 8)?;
     }
     back_up(stage).await?;
     backup(stage, "verify").await?;
-    fails_with(stage, "drill", "the part of cassandra-0: Cassandra rejected the files of table cold").await?;
+    fails_with(stage, "drill", "the part of cassandra-0: [BadData] Cassandra rejected the files of table cold").await?;
+    fails_with(stage, "verify", "an earlier finding stands").await?;
     // With two replicas, a quorum is both.
     cql::expect(&cql::admin(stage).await?, "count(*) FROM shop.items", 1).await?;
     Ok(stage.seen().must_run(&before.pids_but(""), "by the drill")?)
@@ -102,15 +104,19 @@ async fn indices_are_backed_up(stage: &mut Stage) -> Outcome {
     back_up(stage).await
 }
 
-async fn has_copy(stage: &Stage, pattern: &str) -> Outcome<bool> {
-    Ok(get(stage, &format!("/_resolve/index/.pilot-drill-{pattern}?expand_wildcards=all")).await?["indices"]
-        != json!([]))
+async fn has_copy(stage: &Stage) -> Outcome<bool> {
+    Ok(get(stage, "/_resolve/index/pilotmesh-drill-*?expand_wildcards=all").await?["indices"] != json!([]))
+}
+
+async fn downloads_items(stage: &Stage) -> bool {
+    let mappings = get(stage, "/pilotmesh-drill-*/_mapping?expand_wildcards=all").await;
+    mappings.is_ok_and(|mappings| mappings.to_string().contains("status"))
 }
 
 async fn await_green_without_copy(stage: &Stage) -> Outcome {
     let is_clean = || async {
         let is_green = get(stage, "/_cluster/health").await.is_ok_and(|health| health["status"] == "green");
-        is_green && has_copy(stage, "*").await.is_ok_and(|has_copy| !has_copy)
+        is_green && has_copy(stage).await.is_ok_and(|has_copy| !has_copy)
     };
     Ok(stage.until_true("a green cluster without the drill's indices", PATIENCE, is_clean).await?)
 }
@@ -135,7 +141,7 @@ async fn limit_restores(stage: &Stage, rate: &str) -> Outcome<Value> {
 async fn running_drill_disturbs_nothing_and_is_cancelled(stage: &mut Stage) -> Outcome {
     limit_restores(stage, "8kb").await?;
     backup(stage, "drill --no-wait").await?;
-    stage.until_true("a copy", PATIENCE, || async { has_copy(stage, "*items").await.unwrap_or(false) }).await?;
+    stage.until_true("a copy", PATIENCE, || downloads_items(stage)).await?;
     // Long enough for each pilot to probe its server again.
     for _ in 0..12 {
         let health = get(stage, "/_cluster/health").await?;
@@ -145,9 +151,11 @@ async fn running_drill_disturbs_nothing_and_is_cancelled(stage: &mut Stage) -> O
         ensure(is_green, "the pilots count the drill's index")?;
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
+    let matched = get(stage, "/_resolve/index/*items*,.*?expand_wildcards=all").await?.to_string();
+    ensure(!matched.contains("drill"), matched)?;
     let holders = get(stage, "/_alias/shop?expand_wildcards=all").await?;
     ensure(holders == json!({ "items": { "aliases": { "shop": {} } } }), holders.to_string())?;
-    ensure(has_copy(stage, "*items").await?, "the drill has ended too early")?;
+    ensure(downloads_items(stage).await, "the drill has ended too early")?;
     backup(stage, "cancel").await?;
     await_green_without_copy(stage).await?;
     Ok(stage.until_true("no limit", PATIENCE, || async { limit_restores(stage, "40mb").await.is_ok() }).await?)

@@ -4,8 +4,10 @@ mod accidents;
 mod cassandra;
 mod cql;
 mod drill;
+mod losses;
 mod random;
 mod search;
+mod search_faults;
 mod spares;
 
 use super::{Line, POLICY, SMOKE_LINE};
@@ -52,9 +54,19 @@ pub(super) const LINES: &[Line] = &[
         octet: 109,
         ..SMOKE_LINE
     },
+    Line { name: "cassandra-damage", stories: losses::DAMAGE, octet: 122, ..SMOKE_LINE },
+    Line { name: "cassandra-exclusions", stories: losses::EXCLUSIONS, octet: 124, ..SMOKE_LINE },
     Line { name: "cassandra-drill", stories: drill::CASSANDRA, octet: 100, ..SMOKE_LINE },
     super::search::line("opensearch-drill", drill::SEARCH, 102, || search::secure(Release::OPENSEARCH_SECURE)),
     super::search::line("elasticsearch-drill", drill::SEARCH, 103, || search::secure(Release::ELASTICSEARCH)),
+    super::search::line("opensearch-damage", search_faults::DAMAGE, 236, || search::secure(Release::OPENSEARCH_SECURE)),
+    super::search::line("elasticsearch-damage", search_faults::DAMAGE, 238, || search::secure(Release::ELASTICSEARCH)),
+    super::search::line("opensearch-allocation", search_faults::ALLOCATION, 240, || {
+        search::secure(Release::OPENSEARCH_SECURE)
+    }),
+    super::search::line("elasticsearch-allocation", search_faults::ALLOCATION, 241, || {
+        search::secure(Release::ELASTICSEARCH)
+    }),
     super::search::line("opensearch-backup", search::STORIES, 112, || search::secure(Release::OPENSEARCH_SECURE)),
     super::search::line("elasticsearch-backup", search::STORIES, 114, || search::secure(Release::ELASTICSEARCH)),
 ];

@@ -7,6 +7,7 @@ use super::{
 use crate::scenario::ScenarioError;
 use crate::scenario::runner::Needs::{Check, Members, Previous, Setup};
 use crate::scenario::runner::Scenario;
+use crate::scenario::sandbox::voters::damage::corrupt_backup_stops_counting;
 use crate::scenario::sandbox::voters::drill::back_up;
 use crate::scenario::sandbox::{
     Stage, coordinators, deaths, founding, outages, returns, rows, spares, steps, tune, voters,
@@ -181,6 +182,7 @@ const DRILL: &[Story] = &[
     FORM,
     (Setup, "backup_is_taken", |s| Box::pin(back_up::<Etcd>(s))),
     (Members(3), "queries_read_the_copy", |s| Box::pin(drill::queries_read_the_copy(s))),
+    (Members(3), "corrupt_backup_stops_counting", |s| Box::pin(corrupt_backup_stops_counting::<Etcd>(s))),
     (Members(3), "corrupt_page_fails", |s| Box::pin(drill::corrupt_page_fails(s))),
 ];
 

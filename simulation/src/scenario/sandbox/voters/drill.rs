@@ -168,13 +168,17 @@ impl Spots {
         Ok(())
     }
 
-    /// A backup that is taken while the bytes are wrong passes its verification, but fails its drill.
+    /// A backup that is taken while the bytes are wrong passes its verification, but fails its drill, and then stays damaged.
     pub(crate) async fn fail_a_drill(&self, stage: &mut Stage) -> Result<(), StoryError> {
         self.invert()?;
         let created = eventually(async || backup(stage, "create").await).await;
         self.invert()?;
         created?;
         backup(stage, "verify").await?;
-        fails(stage, &[], "corrupt").await
+        fails(stage, &[], "corrupt").await?;
+        let unverified = super::backup::refusal(stage, "verify").await?;
+        must(unverified.contains("an earlier finding stands"), unverified)?;
+        eventually(async || backup(stage, "create").await).await?;
+        passes(stage, &[]).await
     }
 }

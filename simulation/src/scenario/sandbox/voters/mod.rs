@@ -3,6 +3,7 @@
 pub(crate) mod archive;
 pub(crate) mod backup;
 pub(crate) mod certificates;
+pub(crate) mod damage;
 pub(crate) mod django;
 pub(crate) mod drill;
 pub(crate) mod faults;
