@@ -34,7 +34,7 @@ const GUARDS: &[fn(&Context<'_>, &Candidate<'_>) -> Check] = &[
     smaller_racks_have_grown,
     |cx, _| guard::old_commands_expired(cx),
     |cx, _| guard::settled(cx, cx.limits.settle),
-    |cx, _| guard::enough_serving(cx.world, cx.record, None),
+    |cx, _| enough_serving(cx),
     |cx, _| defer_if(Rule::JoinByGrant, regroup::why_no_join(cx.world, cx.record)),
     |cx, _| guard::schema_agreed(cx.world, cx.record, None),
     |cx, _| ring_is_recorded(cx),
@@ -206,6 +206,18 @@ fn retire_first<'a>(cx: &Context<'a>, down: &'a PilotName) -> Admission<'a> {
     };
     let why = format!("the database accepts no new member while {down} is down: {when}");
     Admission::Skipped(Blocked::defer(Rule::AllServing, why))
+}
+
+/// A spare does not wait for its member, even if only that member has some of the shards.
+pub(super) fn enough_serving(cx: &Context<'_>) -> Check {
+    let Context { world, record, .. } = *cx;
+    if !spares::some_shards_are_unavailable(world, record) {
+        return guard::enough_serving(world, record, None);
+    }
+    let covered = Spares::of(record);
+    let mut rest = record.clone();
+    rest.members.retain(|name, _| !covered.0.contains_key(name) || down::downtime(world, name).is_none());
+    guard::all_serving(world, &rest, None)
 }
 
 /// A member that was retired while it was down may have the only copy of data that the others have lost since.

@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 const GUARDS: &[Guard] = &[
     |cx, _| match down_voter_in_the_way(cx) {
         Some(_) => guard::all_serving(cx.world, cx.record, None),
-        None => guard::enough_serving(cx.world, cx.record, None),
+        None => super::begin::enough_serving(cx),
     },
     |cx, _| guard::datacenters_are_listed(cx),
     |cx, _| guard::other_datacenters_are_steady(cx),

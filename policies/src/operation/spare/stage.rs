@@ -82,6 +82,11 @@ fn stage(cx: &Context<'_>, spares: &Spares, name: &PilotName) -> Stage {
              the spare announces its tokens again, and then `pilot job start repair`"
         )),
         Some(spare) if !is_member => Stage::Covered(spare),
+        Some(_) if assess::some_shards_are_unavailable(world, record) => Stage::Held(
+            "its spare has joined, but it is not retired while it may have the only copy of some data: bring it back, or \
+             delete the data that is unavailable"
+                .to_owned(),
+        ),
         Some(_) => match objection(world, record, name) {
             Some(why) => Stage::Held(format!("its spare has joined, but it is not retired while {why}")),
             None => why_not_retired(cx, name).map_or(Stage::Replaced, Stage::AwaitsRetirement),
