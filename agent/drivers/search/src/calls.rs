@@ -1,9 +1,9 @@
 //! Admin calls as HTTP requests.
 
-use super::Product;
 use super::client::{ApiError, Client};
 use super::cluster::Snapshot;
 use super::cluster_settings::{APPLIED, ENABLE, EXCLUDE, HOLD, INCLUDE, MEMBERS, entry};
+use super::{Product, cluster_filters};
 use hyper::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value, json};
@@ -24,12 +24,14 @@ pub(super) async fn make(
     }
     let (method, path, body) = request(product, call, seen);
     tracing::info!("admin call: {call}");
-    if method == Method::PUT {
-        for (_, name) in seen.settings.archived() {
-            tracing::warn!("removing the cluster setting {name}, which the server has archived as unknown or invalid");
-        }
+    let Some(update) = body else { return client.send(method, &path, None).await.map(drop) };
+    for (_, name) in seen.settings.archived() {
+        tracing::warn!("removing the cluster setting {name}, which the server has archived as unknown or invalid");
     }
-    client.send(method, &path, body.as_ref()).await.map(drop)
+    for update in cluster_filters::updates(product, &seen.settings, update) {
+        client.send(method.clone(), &path, Some(&update)).await?;
+    }
+    Ok(())
 }
 
 fn request(product: Product, call: &AdminCall, seen: &Snapshot) -> (Method, String, Option<Value>) {

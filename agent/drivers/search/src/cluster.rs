@@ -3,7 +3,7 @@
 use super::client::{ApiError, Client};
 use super::cluster_settings::{APPLIED, ClusterSettings, EXCLUDE, HOLD};
 use super::routing::{self, RoutingTable};
-use super::{Product, placement};
+use super::{Product, cluster_filters, placement};
 use hyper::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use policies::version::Version;
@@ -162,10 +162,10 @@ impl Reader {
         let fields = routing::FIELDS.map(|field| format!("routing_table.indices.*.shards.*.{field}")).join(",");
         let path = format!("/_cluster/state/nodes,routing_table?{source}filter_path=nodes.*.name,{fields}");
         let State { nodes: present, mut routing_table } = client.get(&path).await?;
-        let has_drill = routing_table.remove_drills();
+        let has_scratch = routing_table.remove_scratch_indices();
         let (coordination, copies) = self.metadata(client, &routing_table).await?;
         let mut health = self.health(client, &routing_table).await?;
-        if has_drill {
+        if has_scratch {
             let of_users = routing_table.health();
             health = Health { status: health.status.min(of_users.status), ..of_users };
         }
@@ -178,7 +178,7 @@ impl Reader {
             shards: routing_table.into_shards(),
             allocation_restricted: settings.restricts_allocation(),
             allocation_held: settings.text(HOLD).is_some(),
-            filters_changed: settings.filters_changed(),
+            filters_changed: settings.filters_changed() || cluster_filters::may_be_cancelled(self.product, &settings),
             retry_due: false,
             settings: DynamicSettings {
                 current: settings.persistent.clone(),

@@ -31,10 +31,7 @@ impl ClusterSettings {
 
     /// The items of a persistent setting that is a list, or text with commas.
     pub(super) fn list(&self, name: &str) -> BTreeSet<&str> {
-        let elements =
-            self.persistent.get(name).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
-        let items = elements.chain(self.text(name)).flat_map(|text| text.split(','));
-        items.map(str::trim).filter(|item| !item.is_empty()).collect()
+        self.persistent.get(name).into_iter().flat_map(items).collect()
     }
 
     /// The members' node IDs.
@@ -71,6 +68,13 @@ impl ClusterSettings {
         self.list(INCLUDE) != self.member_ids()
             || [INCLUDE, EXCLUDE].iter().any(|name| self.transient.contains_key(*name))
     }
+}
+
+/// The items of a value that is a list, or text with commas.
+pub(super) fn items(value: &Value) -> impl Iterator<Item = &str> {
+    let elements = value.as_array().into_iter().flatten().filter_map(Value::as_str);
+    let items = elements.chain(value.as_str()).flat_map(|text| text.split(','));
+    items.map(str::trim).filter(|item| !item.is_empty())
 }
 
 /// A member's entry, such as `orders-0:md`: its name, `m` if it is manager-eligible, and `d` if it holds data. The server forgets

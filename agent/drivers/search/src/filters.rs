@@ -33,7 +33,7 @@ impl IndexFilters<'_> {
 }
 
 /// `*` stands for any text.
-fn is_match(pattern: &str, value: &str) -> bool {
+pub(super) fn is_match(pattern: &str, value: &str) -> bool {
     let Some((prefix, rest)) = pattern.split_once('*') else { return pattern == value };
     let Some(value) = value.strip_prefix(prefix) else { return false };
     (0..=value.len()).filter_map(|start| value.get(start..)).any(|suffix| is_match(rest, suffix))

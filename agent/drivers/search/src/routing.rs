@@ -1,7 +1,7 @@
 //! The routing table, reduced to the fields that the procedures need.
 
 use super::Product;
-use super::backup::DRILL_PREFIX;
+use super::backup::is_scratch_index;
 use protocol::id::DatabaseIdentity;
 use protocol::search::{Health, HealthStatus};
 use serde::Deserialize;
@@ -100,10 +100,10 @@ impl RoutingTable {
         Health { status, unassigned, initializing, relocating, red_indices: Vec::new() }
     }
 
-    /// Leaves out the copies that a drill has restored, which no operation needs to protect. Returns whether there were any.
-    pub(super) fn remove_drills(&mut self) -> bool {
+    /// Leaves out the indices of a running drill or backup, which no operation needs to protect. Returns whether there were any.
+    pub(super) fn remove_scratch_indices(&mut self) -> bool {
         let all = self.indices.len();
-        self.indices.retain(|name, _| !name.starts_with(DRILL_PREFIX));
+        self.indices.retain(|name, _| !is_scratch_index(name));
         self.indices.len() < all
     }
 

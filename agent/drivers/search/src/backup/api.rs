@@ -1,11 +1,14 @@
 //! Requests for backups, with errors that say whether to try again.
 
+use super::catalog;
 use crate::client::{ApiError, Client, Endpoint};
 use driver_core::backup::Result;
 use hyper::{Method, StatusCode};
 use protocol::backup::Failure;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 pub(super) const POLL_EVERY: Duration = Duration::from_secs(2);
@@ -30,6 +33,23 @@ pub(super) struct Snapshot {
 impl Snapshot {
     pub(super) fn succeeded(&self) -> bool {
         self.state == "SUCCESS"
+    }
+
+    /// Whether it is complete, or a partial backup of the pilots.
+    pub(super) fn is_usable(&self) -> bool {
+        let is_partial_backup = self.state == "PARTIAL" && catalog::cluster_id(self).is_some();
+        self.succeeded() || (is_partial_backup && self.fatal_failure().is_none())
+    }
+
+    /// A shard that failed although it was available and whole, so that another attempt may save it.
+    fn fatal_failure(&self) -> Option<&Value> {
+        let lasts = |reason: String| reason.contains("primary shard") || reason.starts_with("CorruptIndexException");
+        self.failures.iter().find(|failure| !lasts(text(&failure["reason"])))
+    }
+
+    /// The indices of which it lacks a shard.
+    pub(super) fn incomplete_indices(&self) -> BTreeSet<&str> {
+        self.failures.iter().filter_map(|failure| failure["index"].as_str()).collect()
     }
 }
 
@@ -70,7 +90,12 @@ impl Api {
         Self(Client::new(endpoint))
     }
 
-    async fn ask(&mut self, method: Method, path: &str, body: Option<Value>) -> std::result::Result<Value, ApiError> {
+    async fn ask<T: DeserializeOwned>(
+        &mut self,
+        method: Method,
+        path: &str,
+        body: Option<Value>,
+    ) -> std::result::Result<T, ApiError> {
         tokio::time::timeout(TIMEOUT, self.0.ask(method, path, body.as_ref())).await.unwrap_or(Err(ApiError::TimedOut))
     }
 
@@ -78,20 +103,34 @@ impl Api {
         self.ask(method, path, body).await.map_err(failure)
     }
 
-    /// Null if the object does not exist.
-    async fn send_if_found(&mut self, method: Method, path: &str) -> Result<Value> {
+    /// Returns the server's reason if it refuses the request for good.
+    pub(super) async fn try_put(&mut self, path: &str, body: Value) -> Result<Option<String>> {
+        match self.ask::<Value>(Method::PUT, path, Some(body)).await {
+            Ok(_) => Ok(None),
+            Err(ApiError::Status { status, reason }) if ![429, 503].contains(&status.as_u16()) => Ok(Some(reason)),
+            Err(ApiError::Denied(reason)) => Ok(Some(reason)),
+            Err(error) => Err(failure(error)),
+        }
+    }
+
+    /// The default value if the object does not exist.
+    async fn send_if_found<T: DeserializeOwned + Default>(&mut self, method: Method, path: &str) -> Result<T> {
         match self.ask(method, path, None).await {
-            Err(ApiError::Status { status: StatusCode::NOT_FOUND, .. }) => Ok(Value::Null),
+            Err(ApiError::Status { status: StatusCode::NOT_FOUND, .. }) => Ok(T::default()),
             result => result.map_err(failure),
         }
     }
 
     pub(super) async fn get(&mut self, path: &str) -> Result<Value> {
+        self.read(path).await
+    }
+
+    pub(super) async fn read<T: DeserializeOwned + Default>(&mut self, path: &str) -> Result<T> {
         self.send_if_found(Method::GET, path).await
     }
 
     pub(super) async fn delete(&mut self, path: &str) -> Result<()> {
-        self.send_if_found(Method::DELETE, path).await.map(drop)
+        self.send_if_found::<Value>(Method::DELETE, path).await.map(drop)
     }
 
     pub(super) async fn snapshots(&mut self, path: &str) -> Result<Vec<Snapshot>> {
@@ -104,8 +143,8 @@ impl Api {
         Ok(self.snapshots(path).await?.pop())
     }
 
-    /// A snapshot that holds every shard. `PARTIAL` counts as failed.
-    pub(super) async fn complete_snapshot(&mut self, path: &str) -> Result<Snapshot> {
+    /// A snapshot that can be restored.
+    pub(super) async fn usable_snapshot(&mut self, path: &str) -> Result<Snapshot> {
         let name = path.rsplit('/').next().unwrap_or_default();
         let missing = || {
             Failure::permanent(format!(
@@ -113,11 +152,11 @@ impl Api {
             ))
         };
         let snapshot = self.snapshot(path).await?.ok_or_else(missing)?;
-        if snapshot.succeeded() {
+        if snapshot.is_usable() {
             return Ok(snapshot);
         }
-        let shard =
-            snapshot.failures.first().map(|failure| format!("index {}: {}", failure["index"], failure["reason"]));
+        let shard = snapshot.fatal_failure().or(snapshot.failures.first());
+        let shard = shard.map(|failure| format!("index {}: {}", failure["index"], failure["reason"]));
         let why = shard.or(snapshot.reason).unwrap_or_default();
         Err(Failure::permanent(format!("snapshot {name} is {}, so it cannot be used: {why}", snapshot.state)))
     }

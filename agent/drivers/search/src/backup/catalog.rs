@@ -1,15 +1,34 @@
-//! Which snapshots of a repository the pilots took, and for which cluster.
+//! Which snapshots of a destination the pilots took, and for which cluster.
 
 use super::api::{Api, Snapshot};
+use super::repository::Repository;
+use super::{damage, rotation};
 use driver_core::backup::Result;
 use protocol::backup::Failure;
 use protocol::internal::protection::is_first_backup;
 use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The key of a snapshot's metadata that holds the cluster ID.
 const CLUSTER_ID: &str = "pilotmesh_cluster_id";
 /// The key that holds the cluster's namespace.
 const NAMESPACE: &str = "pilotmesh_namespace";
+/// The key that names what `backup.exclude` has left out.
+pub(super) const EXCLUDED: &str = "pilotmesh_excluded";
+/// The key that says why the definitions could not be stored.
+pub(super) const NO_DEFINITIONS: &str = "pilotmesh_no_definitions";
+
+/// Notes on what a backup was taken without.
+pub(super) fn omissions(snapshot: &Snapshot) -> Vec<String> {
+    let mut notes = Vec::new();
+    if let Some(names) = snapshot.metadata[EXCLUDED].as_str() {
+        notes.push(format!("`backup.exclude` left out {names}, which a restore neither creates nor changes"));
+    }
+    if let Some(reason) = snapshot.metadata[NO_DEFINITIONS].as_str() {
+        notes.push(format!("the backup has no templates and pipelines: {reason}"));
+    }
+    notes
+}
 
 /// The metadata of a new snapshot.
 pub(super) fn metadata(cluster_id: &str, namespace: &str) -> Value {
@@ -22,8 +41,8 @@ pub(super) fn cluster_id(snapshot: &Snapshot) -> Option<&str> {
 }
 
 /// The last part of a name like `20260101-030000-7`. It rises from one backup of a cluster to the next.
-fn sequence(snapshot: &Snapshot) -> Option<u64> {
-    let parts: Vec<&str> = snapshot.snapshot.split('-').collect();
+fn sequence(name: &str) -> Option<u64> {
+    let parts: Vec<&str> = name.split('-').collect();
     let is_number = |text: &str, digits| text.len() == digits && text.bytes().all(|byte| byte.is_ascii_digit());
     match parts[..] {
         [date, time, sequence] | [date, time, sequence, "first" | "auto"]
@@ -37,35 +56,107 @@ fn sequence(snapshot: &Snapshot) -> Option<u64> {
 
 pub(super) fn is_by_pilots(snapshot: &Snapshot) -> bool {
     let has_metadata = snapshot.metadata.as_object().is_some_and(|metadata| !metadata.is_empty());
-    cluster_id(snapshot).is_some() || (!has_metadata && sequence(snapshot).is_some())
+    cluster_id(snapshot).is_some() || (!has_metadata && sequence(&snapshot.snapshot).is_some())
 }
 
-/// The complete backups of a repository, oldest first.
-pub(super) struct Catalog(Vec<Snapshot>);
+/// The snapshots of one repository.
+pub(super) struct Listing {
+    snapshots: Vec<Snapshot>,
+    /// The backups that the repository lists, but whose description is lost or corrupt.
+    pub(super) unreadable: Vec<String>,
+}
+
+pub(super) async fn list(api: &mut Api, repository: Repository) -> Result<Listing> {
+    let path = repository.path();
+    let mut unreadable = rotation::names(api, &path).await?;
+    let fields = ["snapshot", "state", "metadata", "start_time_in_millis", "failures.reason"];
+    let fields = fields.map(|field| format!("snapshots.{field}")).join(",");
+    let snapshots = api.snapshots(&format!("{path}/_all?ignore_unavailable=true&filter_path={fields}")).await?;
+    unreadable.retain(|name| sequence(name).is_some() && snapshots.iter().all(|found| found.snapshot != *name));
+    Ok(Listing { snapshots, unreadable })
+}
+
+/// The contents of a cluster's repositories.
+#[derive(Default)]
+pub(super) struct Catalog {
+    /// The complete and partial backups, oldest first.
+    backups: Vec<Snapshot>,
+    /// The repository of every snapshot that can be read, by the snapshot's name.
+    places: BTreeMap<String, Repository>,
+    unreadable: BTreeSet<String>,
+    /// Whether a damaged repository could not be listed.
+    lacks_repository: bool,
+}
 
 impl Catalog {
-    pub(super) async fn read(api: &mut Api, repository: &str) -> Result<Self> {
-        let fields = "snapshots.snapshot,snapshots.state,snapshots.metadata";
-        // The server lists them in the order in which they were started.
-        Ok(Self::new(api.snapshots(&format!("{repository}/_all?filter_path={fields}")).await?))
+    pub(super) async fn read(api: &mut Api, repositories: &[Repository]) -> Result<Self> {
+        let mut catalog = Self::default();
+        for &repository in repositories {
+            match list(api, repository).await {
+                Ok(listing) => catalog.add(repository, listing),
+                Err(error) if error.permanent && damage::marked(api, repository).await?.is_some() => {
+                    tracing::warn!(%error, "cannot list the damaged snapshot repository {}", repository.name());
+                    catalog.lacks_repository = true;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(catalog)
     }
 
-    fn new(mut snapshots: Vec<Snapshot>) -> Self {
-        snapshots.retain(|snapshot| snapshot.succeeded() && is_by_pilots(snapshot));
-        Self(snapshots)
+    fn add(&mut self, repository: Repository, listing: Listing) {
+        self.unreadable.extend(listing.unreadable);
+        for snapshot in listing.snapshots {
+            self.places.insert(snapshot.snapshot.clone(), repository);
+            if snapshot.is_usable() && is_by_pilots(&snapshot) {
+                self.backups.push(snapshot);
+            }
+        }
+        self.backups.sort_by_key(|snapshot| snapshot.start_time_in_millis);
     }
 
-    /// The newest backup that is not known to be another cluster's.
+    /// Whether every repository and every backup's description could be read.
+    pub(super) fn is_whole(&self) -> bool {
+        self.unreadable.is_empty() && !self.lacks_repository
+    }
+
+    /// Whether a snapshot of this name has been started.
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.places.contains_key(name)
+    }
+
+    /// Whether no other backup can be read, as after the destination was emptied.
+    pub(super) fn has_none_but(&self, name: &str) -> bool {
+        self.backups.iter().all(|backup| backup.snapshot == name)
+    }
+
+    /// Whether this is the name of a backup, and no repository has it.
+    pub(super) fn has_lost(&self, name: &str) -> bool {
+        sequence(name).is_some() && !self.has(name)
+    }
+
+    /// The backups that are not known to be another cluster's, newest first.
+    fn of(&self, cluster: &str) -> Vec<&Snapshot> {
+        self.backups.iter().rev().filter(|snapshot| cluster_id(snapshot).is_none_or(|id| id == cluster)).collect()
+    }
+
+    /// The newest complete backup of this cluster, or else its newest partial one.
     pub(super) fn newest_of(&self, cluster: &str) -> Option<&str> {
-        let newest = self.0.iter().rfind(|snapshot| cluster_id(snapshot).is_none_or(|id| id == cluster))?;
+        let newest = self.of(cluster).into_iter().min_by_key(|snapshot| !snapshot.succeeded())?;
         Some(&newest.snapshot)
+    }
+
+    /// A recreated cluster goes on where the lost one stopped, because the earlier repositories are damaged.
+    pub(super) fn repository_of_newest(&self, cluster: &str) -> Option<Repository> {
+        let newest = self.of(cluster).first().copied().or(self.backups.last())?;
+        self.places.get(&newest.snapshot).copied()
     }
 
     /// Fails if the newest backup is that of a cluster which may still run, because two writers can corrupt a repository.
     ///
     /// One that had this name in this namespace is taken to be gone.
     pub(super) fn require_sole_writer(&self, cluster: &str, namespace: &str) -> Result<()> {
-        let Some(newest) = self.0.last() else { return Ok(()) };
+        let Some(newest) = self.backups.last() else { return Ok(()) };
         if cluster_id(newest) == Some(cluster) || newest.metadata[NAMESPACE] == namespace {
             return Ok(());
         }
@@ -87,7 +178,13 @@ impl Catalog {
             candidates.retain(|snapshot| !is_first_backup(&snapshot.snapshot));
         }
         match candidates[..] {
-            [only] => Ok(&only.snapshot),
+            [only] => match self.unreadable.last().filter(|name| **name > only.snapshot) {
+                Some(name) => Err(Failure::permanent(format!(
+                    "the newest backup, {name}, cannot be read: to restore the one before it, name {}",
+                    only.snapshot
+                ))),
+                None => Ok(&only.snapshot),
+            },
             [] => Err(Failure::permanent(
                 "the destination has no complete backup that the pilots of that cluster took: check the cluster's \
                  name, or name a snapshot",
@@ -110,14 +207,14 @@ impl Catalog {
     /// Newest first. A backup without an ID counts as an earlier one of a cluster only if its number is lower.
     fn newest_of_each_cluster(&self) -> Vec<&Snapshot> {
         let mut clusters: Vec<(&Snapshot, Option<u64>)> = Vec::new();
-        for snapshot in self.0.iter().rev() {
+        for snapshot in self.backups.iter().rev() {
             let known = clusters.iter_mut().find(|(newest, lowest)| match cluster_id(snapshot) {
                 Some(id) => cluster_id(newest) == Some(id),
-                None => sequence(snapshot) < *lowest,
+                None => sequence(&snapshot.snapshot) < *lowest,
             });
             match known {
-                Some((_, lowest)) => *lowest = sequence(snapshot),
-                None => clusters.push((snapshot, sequence(snapshot))),
+                Some((_, lowest)) => *lowest = sequence(&snapshot.snapshot),
+                None => clusters.push((snapshot, sequence(&snapshot.snapshot))),
             }
         }
         clusters.into_iter().map(|(newest, _)| newest).collect()
@@ -147,7 +244,10 @@ mod tests {
         let parse = |(name, metadata): &(&str, Value)| {
             serde_json::from_value(json!({ "snapshot": name, "state": "SUCCESS", "metadata": metadata })).unwrap()
         };
-        Catalog::new(snapshots.iter().map(parse).collect())
+        let mut catalog = Catalog::default();
+        catalog
+            .add(Repository::OWN, Listing { snapshots: snapshots.iter().map(parse).collect(), unreadable: Vec::new() });
+        catalog
     }
 
     #[test]

@@ -2,39 +2,41 @@
 
 mod api;
 mod catalog;
+mod damage;
+mod definitions;
 mod repository;
 mod restore;
+mod rotation;
+mod take;
 
 use super::Product;
 use super::client::Endpoint;
 use super::settings::Settings;
-use api::{Api, POLL_EVERY, Snapshot};
+use api::Api;
 use bootstrap::database::search::HTTP_PORT;
 use catalog::Catalog;
 use driver_core::backup::{BackupSettings, Meter, Result, Workspace};
 use driver_core::{BackupDriver, JobContext};
 use futures_util::future::LocalBoxFuture;
 use hyper::Method;
-use policies::internal::is_automatic_backup;
-use protocol::backup::{Failure, LATEST, Step, Summary, Work};
+use protocol::backup::{Failure, LATEST, Step, Summary};
+use protocol::internal::cause::bad_object;
 use protocol::restore::{RestoreStep, Source, pinned, with_notes};
-use serde_json::{Value, json};
+use repository::Repository;
+use restore::Stored;
+use serde_json::Value;
 use std::net::SocketAddr;
 use steps::backup::StepRun;
 
-/// Starts the name of every index that a drill creates.
-pub(crate) const DRILL_PREFIX: &str = ".pilot-drill-";
-/// The repository that this cluster writes to.
-const OWN: &str = "/_snapshot/pilotmesh";
-/// The read-only repository of another cluster.
-const SOURCE: &str = "/_snapshot/pilotmesh-source";
-/// The workspace entry with the name of the snapshot that was started.
-const STARTED: &str = "snapshot";
-/// The workspace entry that is true while the cleanup must delete even a finished snapshot, and false after its commit.
-///
-/// The server may finish a snapshot whose backup was cancelled or postponed, or report success for one that it cannot read.
-/// Either would become `latest`, and retention would not know it.
-const PROVISIONAL: &str = "provisional";
+/// Starts the name of every index that a drill creates. After a dot, the pattern `.*` would match it although it is hidden.
+const DRILL_PREFIX: &str = "pilotmesh-drill-";
+/// That, and the prefix that older pilots use.
+const DRILL_PREFIXES: [&str; 2] = [DRILL_PREFIX, ".pilot-drill-"];
+
+/// Whether this index exists only while a drill or a backup runs.
+pub(crate) fn is_scratch_index(name: &str) -> bool {
+    name.starts_with(definitions::PREFIX) || DRILL_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+}
 
 /// The backup driver of one member.
 pub(super) struct Backups {
@@ -55,56 +57,13 @@ impl Backups {
 
     async fn step(&self, run: &StepRun, api: &mut Api, meter: &Meter) -> Result<Summary> {
         let (work, workspace) = (&run.task.work, Workspace(&self.settings.workspace));
-        let cluster = run.task.cluster.as_str();
-        if matches!(run.task.step, Step::Snapshot | Step::Check | Step::Delete) {
-            self.register(api, OWN, run).await?;
-        }
-        let path = &format!("{OWN}/{}", work.backup);
         match run.task.step {
-            Step::Snapshot => {
-                let namespace = &self.settings.namespace;
-                if is_automatic_backup(&work.backup) {
-                    Catalog::read(api, OWN).await?.require_sole_writer(cluster, namespace)?;
-                }
-                workspace.save(STARTED, &work.backup)?;
-                if api.snapshot(path).await?.is_none() {
-                    workspace.save(PROVISIONAL, &true)?;
-                    // A member that was lost during a drill has not cleaned up.
-                    restore::drill::discard(api).await?;
-                    let body = json!({ "partial": false, "metadata": catalog::metadata(cluster, namespace) });
-                    api.send(Method::PUT, path, Some(body)).await.map_err(explain_red_indices)?;
-                }
-            }
-            Step::Upload => {
-                while api.snapshot(path).await?.is_some_and(|snapshot| snapshot.state == "IN_PROGRESS") {
-                    let stats = status(api, path).await?;
-                    meter.set(bytes(&stats, "processed"), bytes(&stats, "incremental"));
-                    tokio::time::sleep(POLL_EVERY).await;
-                }
-            }
-            Step::Commit => {
-                // If an earlier attempt passed, the cluster state may already list the backup.
-                if workspace.load::<bool>(PROVISIONAL)?.is_none() {
-                    workspace.save(PROVISIONAL, &true)?;
-                }
-                let name = api.complete_snapshot(path).await?.snapshot;
-                let stats = status(api, path).await?;
-                workspace.save(PROVISIONAL, &false)?;
-                let (bytes, added_bytes) = (bytes(&stats, "total"), bytes(&stats, "incremental"));
-                return Ok(Summary { name, created: run.task.started, bytes, added_bytes, ..Summary::default() });
-            }
-            Step::Check => return Ok(Summary { name: own_snapshot(api, run).await?.snapshot, ..Summary::default() }),
-            Step::Verify => {
-                api.send(Method::POST, &format!("{OWN}/_verify"), None).await?;
-                status(api, path).await?;
-            }
-            Step::Delete if Catalog::read(api, OWN).await?.newest_of(cluster) == Some(&work.backup) => {
-                let name = &work.backup;
-                return Err(Failure::permanent(format!(
-                    "{name} is the newest backup, which is always kept: take another first"
-                )));
-            }
-            Step::Delete => api.delete(path).await?,
+            Step::Snapshot => self.start_snapshot(run, api).await,
+            Step::Upload => take::await_upload(&work.backup, api, meter).await,
+            Step::Commit => take::commit(run, api, workspace).await,
+            Step::Check => Ok(Summary { name: self.own_backup(run, api).await?, ..Summary::default() }),
+            Step::Verify => self.verify(run, api, meter).await.map(|()| Summary::default()),
+            Step::Delete => self.delete(run, api).await.map(|()| Summary::default()),
             Step::Queued
             | Step::Download
             | Step::Approval
@@ -112,34 +71,72 @@ impl Backups {
             | Step::Load
             | Step::Repair
             | Step::Confirm
-            | Step::Unknown => {
-                return Err(Failure::permanent(format!("a {} has no step of {}", work.action, run.task.step)));
-            }
+            | Step::Unknown => Err(Failure::permanent(format!("a {} has no step of {}", work.action, run.task.step))),
         }
-        Ok(Summary::default())
+    }
+
+    /// The name of the backup of this cluster that the task asks for.
+    async fn own_backup(&self, run: &StepRun, api: &mut Api) -> Result<String> {
+        let catalog = self.own_catalog(api, run).await?;
+        let name = match run.task.work.backup.as_str() {
+            LATEST => catalog.newest_of(run.task.cluster.as_str()).unwrap_or(LATEST),
+            name => name,
+        };
+        let path = rotation::locate(api, Repository::OWN, name).await?.snapshot(name);
+        match api.usable_snapshot(&path).await {
+            // If the cluster state lists it, it must stop counting as protection.
+            Err(error) if error.permanent && catalog.has_lost(name) => Err(bad_object(error)),
+            result => Ok(result?.snapshot),
+        }
+    }
+
+    /// The repository with the task's backup, and the backup's place in it.
+    async fn find(&self, first: Repository, run: &StepRun, api: &mut Api) -> Result<(Repository, Stored)> {
+        let name = &run.task.work.backup;
+        let repository = rotation::locate(api, first, name).await?;
+        Ok((repository, Stored { path: repository.snapshot(name), own_repository: self.as_own(repository, run) }))
+    }
+
+    async fn verify(&self, run: &StepRun, api: &mut Api, meter: &Meter) -> Result<()> {
+        let (repository, stored) = self.find(Repository::OWN, run, api).await?;
+        api.send(Method::POST, &format!("{}/_verify", repository.path()), None).await?;
+        let stats = status(api, &stored.path).await;
+        damage::check(api, repository, stats).await?;
+        // Only a download shows whether this backup shares the files that another one has lost.
+        let Some(suspects) = damage::marked(api, repository).await? else { return Ok(()) };
+        restore::drill::verify(api, &stored, &run.task, &suspects, Workspace(&self.settings.workspace), meter).await
+    }
+
+    async fn delete(&self, run: &StepRun, api: &mut Api) -> Result<()> {
+        let name = &run.task.work.backup;
+        if self.own_catalog(api, run).await?.newest_of(run.task.cluster.as_str()) == Some(name) {
+            let why = format!("{name} is the newest backup, which is always kept: take another first");
+            return Err(Failure::permanent(why));
+        }
+        let (_, stored) = self.find(Repository::OWN, run, api).await?;
+        api.delete(&stored.path).await
     }
 
     async fn rehearse(&self, run: &StepRun, queries: &[String], api: &mut Api, meter: &Meter) -> Result<Summary> {
-        self.register(api, OWN, run).await?;
-        let snapshot = own_snapshot(api, run).await?;
-        let path = format!("{OWN}/{}", snapshot.snapshot);
-        let bytes = bytes(&status(api, &path).await?, "total");
+        let (repository, stored) = self.find(Repository::OWN, run, api).await?;
+        let snapshot = api.usable_snapshot(&stored.path).await?;
         let workspace = Workspace(&self.settings.workspace);
-        let note = restore::drill::run(api, &path, &run.task, queries, workspace, meter).await?;
+        let mut notes = restore::drill::run(api, &stored, &run.task, queries, workspace, meter).await?;
+        notes.extend(catalog::omissions(&snapshot));
+        let stats = status(api, &stored.path).await;
+        let bytes = bytes(&damage::check(api, repository, stats).await?, "total");
         let created = snapshot.start_time_in_millis / 1000;
-        Ok(with_notes(Summary { name: snapshot.snapshot, created, bytes, ..Summary::default() }, [note]))
+        Ok(with_notes(Summary { name: snapshot.snapshot, created, bytes, ..Summary::default() }, notes))
     }
 
     async fn restore_step(&self, step: RestoreStep, run: &StepRun, api: &mut Api, meter: &Meter) -> Result<Summary> {
         let (work, workspace) = (&run.task.work, Workspace(&self.settings.workspace));
-        let repository = if Source::of(work).cluster.is_some() { SOURCE } else { OWN };
+        let first = if Source::of(work).cluster.is_some() { Repository::SOURCE } else { Repository::OWN };
         let notes = match step {
-            RestoreStep::Pin => {
-                self.register(api, repository, run).await?;
-                return pin(api, repository, work).await;
-            }
+            RestoreStep::Pin => return self.pin(first, run, api).await,
             RestoreStep::Plan => {
-                restore::plan(api, &format!("{repository}/{}", work.backup), &run.task, workspace).await?
+                let (_, stored) = self.find(first, run, api).await?;
+                restore::plan(api, &stored, &run.task, workspace).await?
             }
             RestoreStep::Fetch
             | RestoreStep::Reconcile
@@ -150,51 +147,37 @@ impl Backups {
             | RestoreStep::Prepare
             | RestoreStep::Load
             | RestoreStep::Finish
-            | RestoreStep::Confirm => restore::run(step, api, workspace, meter).await?,
+            | RestoreStep::Confirm => restore::run(step, self.product, api, workspace, meter).await?,
         };
         Ok(with_notes(Summary::default(), notes))
     }
-}
 
-/// Finds the backup of this cluster that the task names.
-async fn own_snapshot(api: &mut Api, run: &StepRun) -> Result<Snapshot> {
-    let name = &run.task.work.backup;
-    let catalog = Catalog::read(api, OWN).await?;
-    let newest = if name == LATEST { catalog.newest_of(run.task.cluster.as_str()) } else { None };
-    api.complete_snapshot(&format!("{OWN}/{}", newest.unwrap_or(name))).await
-}
-
-/// A backup without some shards would count as complete, and could expire the last one that has them.
-fn explain_red_indices(mut failure: Failure) -> Failure {
-    if failure.message.contains("have primary shards") {
-        failure
-            .message
-            .push_str(". No index is backed up until you bring their nodes back, or restore or delete these indices");
-    }
-    failure
-}
-
-/// Finds the backup to restore.
-async fn pin(api: &mut Api, repository: &str, work: &Work) -> Result<Summary> {
-    let wanted = Source::of(work).id;
-    let name = match work.backup.as_str() {
-        LATEST => Catalog::read(api, repository).await?.latest(wanted)?.to_owned(),
-        name => name.to_owned(),
-    };
-    let path = format!("{repository}/{name}");
-    let (snapshot, stats) = (api.complete_snapshot(&path).await?, status(api, &path).await?);
-    let created = snapshot.start_time_in_millis / 1000;
-    let summary = Summary { name, created, bytes: bytes(&stats, "total"), ..Summary::default() };
-    match (catalog::cluster_id(&snapshot), wanted) {
-        (Some(id), Some(wanted)) if id != wanted => Err(Failure::permanent(format!(
-            "backup {} is of the cluster with ID {id}, not {wanted}: check both",
-            summary.name
-        ))),
-        (Some(id), _) => Ok(pinned(summary, id)),
-        (None, _) if catalog::is_by_pilots(&snapshot) => Ok(summary),
-        (None, _) => {
-            Ok(with_notes(summary, ["the pilots did not take this snapshot, so it may lack indices".to_owned()]))
+    /// Finds the backup to restore.
+    async fn pin(&self, first: Repository, run: &StepRun, api: &mut Api) -> Result<Summary> {
+        let work = &run.task.work;
+        let wanted = Source::of(work).id;
+        let repositories = self.open(api, first, run).await?;
+        let name = match work.backup.as_str() {
+            LATEST => Catalog::read(api, &repositories).await?.latest(wanted)?.to_owned(),
+            name => name.to_owned(),
+        };
+        let path = rotation::locate(api, first, &name).await?.snapshot(&name);
+        let snapshot = api.usable_snapshot(&path).await?;
+        let stats = damage::or_null(status(api, &path).await)?;
+        let created = snapshot.start_time_in_millis / 1000;
+        let mut summary = Summary { name, created, bytes: bytes(&stats, "total"), ..Summary::default() };
+        let mut notes = Vec::from_iter(restore::missing_shards(&snapshot, work)?);
+        match (catalog::cluster_id(&snapshot), wanted) {
+            (Some(id), Some(wanted)) if id != wanted => {
+                let why = format!("backup {} is of the cluster with ID {id}, not {wanted}: check both", summary.name);
+                return Err(Failure::permanent(why));
+            }
+            (Some(id), _) => summary = pinned(summary, id),
+            (None, _) if catalog::is_by_pilots(&snapshot) => {}
+            (None, _) => notes.push("the pilots did not take this snapshot, so it may lack indices".to_owned()),
         }
+        notes.extend(catalog::omissions(&snapshot));
+        Ok(with_notes(summary, notes))
     }
 }
 
@@ -246,13 +229,7 @@ impl BackupDriver for Backups {
         Box::pin(async move {
             let (api, workspace) = (&mut self.api(context), Workspace(&self.settings.workspace));
             let undo = async {
-                let is_provisional = workspace.load(PROVISIONAL)? == Some(true);
-                // Deleting a snapshot also stops it.
-                if let Some(path) = workspace.load::<String>(STARTED)?.map(|name| format!("{OWN}/{name}"))
-                    && api.snapshot(&path).await?.is_some_and(|snapshot| is_provisional || !snapshot.succeeded())
-                {
-                    api.delete(&path).await?;
-                }
+                take::clean_up(api, workspace).await?;
                 restore::clean_up(api, workspace).await
             };
             match undo.await {

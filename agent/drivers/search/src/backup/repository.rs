@@ -1,17 +1,63 @@
 //! The snapshot repository for a backup destination, and the server settings that it needs.
 
+use super::Backups;
 use super::api::Api;
-use super::{Backups, SOURCE};
 use crate::Product;
 use driver_core::backup::{Destination, Provider, Result};
 use driver_core::internal::restore_source::storage_for;
 use hyper::Method;
 use protocol::backup::Failure;
 use protocol::restore::Source;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use steps::backup::StepRun;
 
 const BANDWIDTH: &str = "max_snapshot_bytes_per_sec";
+/// The most repositories of one cluster. The servers cannot list folders, so a new cluster looks for each.
+const MOST: u8 = 8;
+
+/// One of a cluster's repositories. It has more than one only after damage.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Repository {
+    /// Whether it is the read-only repository of a restore that names its cluster.
+    pub(super) is_source: bool,
+    pub(super) number: u8,
+}
+
+impl Repository {
+    pub(super) const OWN: Self = Self { is_source: false, number: 1 };
+    pub(super) const SOURCE: Self = Self { is_source: true, number: 1 };
+
+    /// All that its cluster can have.
+    pub(super) fn series(self) -> impl Iterator<Item = Self> {
+        (1..=MOST).map(move |number| Self { number, ..self })
+    }
+
+    pub(super) fn name(self) -> String {
+        let name = if self.is_source { "pilotmesh-source" } else { "pilotmesh" };
+        if self.number == 1 { name.to_owned() } else { format!("{name}-{}", self.number) }
+    }
+
+    /// Its path in the API.
+    pub(super) fn path(self) -> String {
+        format!("/_snapshot/{}", self.name())
+    }
+
+    /// The path of one of its snapshots.
+    pub(super) fn snapshot(self, name: &str) -> String {
+        format!("{}/{name}", self.path())
+    }
+
+    /// Credentials may be limited to the cluster's folder, so the further repositories are inside it.
+    fn folder(self, cluster: &str) -> String {
+        if self.number == 1 { cluster.to_owned() } else { format!("{cluster}/repository-{}", self.number) }
+    }
+
+    /// Its type and settings. Null if it is not registered.
+    async fn read(self, api: &mut Api) -> Result<Value> {
+        Ok(api.get(&self.path()).await?[self.name()].take())
+    }
+}
 
 impl Backups {
     /// The server settings that the destination needs.
@@ -48,7 +94,41 @@ impl Backups {
         Some(suffix.to_owned())
     }
 
-    pub(super) async fn register(&self, api: &mut Api, repository: &str, run: &StepRun) -> Result<()> {
+    pub(super) async fn register(&self, api: &mut Api, repository: Repository, run: &StepRun) -> Result<()> {
+        let known = repository.read(api).await?;
+        let wanted = self.definition(api, repository, run).await?;
+        // The server refuses to register a repository that is in use, even with the same settings.
+        if known["type"] == wanted["type"] && known["settings"] == wanted["settings"] {
+            return Ok(());
+        }
+        api.send(Method::PUT, &repository.path(), Some(wanted)).await.map(drop)
+    }
+
+    /// Whether the servers know it at the current destination.
+    pub(super) async fn is_registered(&self, api: &mut Api, repository: Repository, run: &StepRun) -> Result<bool> {
+        let known = repository.read(api).await?;
+        let (kind, place) = self.place(repository, run)?;
+        let mut settings = place.as_object().into_iter().flatten();
+        Ok(known["type"] == kind && settings.all(|(name, value)| known["settings"][name] == *value))
+    }
+
+    /// The request that registers it. What a user has added to the first repository applies to all.
+    pub(super) async fn definition(&self, api: &mut Api, repository: Repository, run: &StepRun) -> Result<Value> {
+        let (kind, mut own) = self.place(repository, run)?;
+        own["readonly"] = json!(repository.is_source.to_string());
+        own[BANDWIDTH] = json!(run.bandwidth.map(|bandwidth| format!("{bandwidth}b")));
+        let first = Repository { number: 1, ..repository }.read(api).await?;
+        let known = if first["type"] == kind { &first["settings"] } else { &Value::Null };
+        Ok(json!({ "type": kind, "settings": merged(self.product, kind, known, &own) }))
+    }
+
+    /// The repository that this cluster writes to in the same place, if any.
+    pub(super) fn as_own(&self, repository: Repository, run: &StepRun) -> Option<Repository> {
+        let own = location(self.settings.storage.destination.as_ref()?, &repository.folder(&self.settings.cluster));
+        (self.place(repository, run).ok()? == own).then_some(Repository { is_source: false, ..repository })
+    }
+
+    fn place(&self, repository: Repository, run: &StepRun) -> Result<(&'static str, Value)> {
         let storage = storage_for(&self.settings, &run.task.work);
         let destination = storage.destination.as_ref().ok_or_else(|| Failure::permanent("no destination is set"))?;
         if destination.provider == Provider::Azure && storage.endpoint.is_some() && self.azure_suffix().is_none() {
@@ -56,25 +136,13 @@ impl Backups {
             return Err(Failure::permanent(why));
         }
         let cluster = Source::of(&run.task.work).cluster.unwrap_or(&self.settings.cluster);
-        let (kind, mut own) = location(destination, cluster);
-        own["readonly"] = json!((repository == SOURCE).to_string());
-        own[BANDWIDTH] = json!(run.bandwidth.map(|bandwidth| format!("{bandwidth}b")));
-        let registered = api.get(repository).await?;
-        let known =
-            registered.as_object().into_iter().flatten().map(|(_, known)| known).find(|known| known["type"] == kind);
-        let known = known.map_or(&Value::Null, |known| &known["settings"]);
-        let settings = merged(self.product, kind, known, &own);
-        // The server refuses to register a repository that is in use, even with the same settings.
-        if *known == settings {
-            return Ok(());
-        }
-        api.send(Method::PUT, repository, Some(json!({ "type": kind, "settings": settings }))).await.map(drop)
+        Ok(location(destination, &repository.folder(cluster)))
     }
 }
 
 /// The repository's type, and the settings that say where it is.
-fn location(destination: &Destination, cluster: &str) -> (&'static str, Value) {
-    let path = format!("{}/{cluster}", destination.path);
+fn location(destination: &Destination, folder: &str) -> (&'static str, Value) {
+    let path = format!("{}/{folder}", destination.path);
     let (bucket, path) = (&destination.bucket, path.trim_start_matches('/'));
     match destination.provider {
         Provider::Folder => ("fs", json!({ "location": format!("/{path}") })),

@@ -3,11 +3,12 @@
 use super::live::Live;
 use super::plan::{Index, Plan, backs};
 use super::stage::POLICIES;
-use super::{Restore, Restored, indices};
+use super::{Restore, Restored, allocation, indices};
 use crate::backup::api::rows;
 use driver_core::backup::{Meter, Result};
 use protocol::backup::Failure;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
+use std::collections::BTreeSet;
 
 /// The workspace entry with the indices that existed before the request.
 const BEFORE: &str = "before-request";
@@ -41,7 +42,7 @@ impl Restore<'_> {
     pub(super) async fn check_direct(&mut self, live: &Live) -> Result<()> {
         self.require_free_names(live)?;
         if !self.direct_names()?.is_empty() {
-            self.api.complete_snapshot(&self.plan.path).await?;
+            self.api.usable_snapshot(&self.plan.path).await?;
         }
         Ok(())
     }
@@ -56,11 +57,40 @@ impl Restore<'_> {
         self.workspace.once(REQUESTED, self.request_directly(&names, &wanted)).await?;
         let live = Live::read(self.api).await?;
         wanted.retain(|index| live.has(&index.target));
-        let targets: Vec<String> = wanted.iter().map(|index| index.target.clone()).collect();
-        let counts = self.await_download(&targets, wanted.iter().map(|index| index.bytes).sum(), meter).await?;
-        for (index, documents) in wanted.into_iter().zip(counts) {
+        self.put_back_allocation(&wanted).await?;
+        let counts = self.await_download(&wanted, |index| index.target.clone(), meter).await?;
+        for index in wanted {
+            let Some(&documents) = counts.get(&index.name) else { continue };
             let restored = Restored { uuid: live.indices[&index.target].uuid.clone(), documents };
             self.workspace.once(&index.entry("restored"), async { Ok(restored) }).await?;
+        }
+        Ok(())
+    }
+
+    /// The allocation settings that any of these indices must do without. One request cannot tell them apart.
+    fn dropped_allocation(&self, wanted: &[&Index]) -> Result<BTreeSet<String>> {
+        let mut unmet = self.unmet_allocation()?;
+        Ok(wanted.iter().filter_map(|index| unmet.remove(&index.name)).flatten().collect())
+    }
+
+    /// Gives each index the settings back that were dropped only for the sake of another.
+    async fn put_back_allocation(&mut self, wanted: &[&Index]) -> Result<()> {
+        let dropped = self.dropped_allocation(wanted)?;
+        let unmet = self.unmet_allocation()?;
+        let all = self.all_settings()?;
+        for index in wanted {
+            let Some(settings) = all.get(&index.name) else { continue };
+            let mut kept: Map<String, Value> = settings.0.as_object().cloned().unwrap_or_default();
+            kept.retain(|name, _| {
+                dropped.contains(name) && unmet.get(&index.name).is_none_or(|own| !own.contains(name))
+            });
+            if kept.is_empty() {
+                continue;
+            }
+            let path = format!("{}/_settings", indices::path(&index.target));
+            if let Some(reason) = self.api.try_put(&path, kept.into()).await? {
+                tracing::warn!(reason, "cannot restore the allocation settings of index {}", index.target);
+            }
         }
         Ok(())
     }
@@ -69,6 +99,8 @@ impl Restore<'_> {
         let plan = self.plan;
         let proofs: Vec<String> = wanted.iter().map(|index| plan.staged_name(index)).collect();
         indices::delete_temporary(self.api, &proofs).await?;
+        let mut ignored = self.dropped_allocation(wanted)?;
+        ignored.extend(POLICIES.into_iter().chain([allocation::ENABLE]).map(str::to_owned));
         // OpenSearch's security plugin knows only a snapshot's indices. It rejects a stream's name as missing, and takes a request
         // without any index for one of all. The last step checks that nothing was left out.
         let backing = wanted.iter().filter(|index| index.stream.is_some()).map(|index| &index.name);
@@ -77,7 +109,7 @@ impl Restore<'_> {
             "ignore_unavailable": true,
             "include_global_state": false,
             "include_aliases": plan.rename.is_none(),
-            "ignore_index_settings": POLICIES,
+            "ignore_index_settings": ignored,
             "index_settings": self.unmanaged().await?,
         });
         if let Some((name, new)) = &plan.rename {

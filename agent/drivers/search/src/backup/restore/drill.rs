@@ -2,18 +2,22 @@
 //!
 //! It skips the restore's probes for settings and aliases, which make the cluster red for a moment.
 
+use super::application::Needs;
 use super::live::Live;
+use super::losses::Losses;
 use super::plan::{Index, Plan};
-use super::{Restore, indices};
-use crate::backup::DRILL_PREFIX;
+use super::stage::Settings;
+use super::{Restore, Stored, allocation, indices, some_of};
 use crate::backup::api::{Api, number, rows, text};
+use crate::backup::{DRILL_PREFIX, DRILL_PREFIXES, damage};
 use crate::watermark;
 use driver_core::backup::{Meter, Result, Workspace, name_matches};
 use driver_core::internal::drill::{Query, Verdict};
 use hyper::Method;
-use protocol::backup::{Assignment, Failure};
+use protocol::backup::{Assignment, Failure, Work};
+use protocol::restore::Selection;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The workspace entry with the prefix of this drill's indices.
@@ -69,53 +73,114 @@ fn selects(pattern: &str, index: &Index) -> bool {
     name_matches(pattern, index.stream.as_ref().unwrap_or(&index.name))
 }
 
-/// Runs a drill of the snapshot at this path. Returns a note for the user.
+async fn plan(api: &mut Api, stored: &Stored, task: &Assignment, only: Vec<String>) -> Result<Plan> {
+    discard(api).await?;
+    let selection = Selection::of(&Work { only, ..Work::default() });
+    let mut plan = Plan::read(api, stored, task, &selection, &Live::default()).await?;
+    plan.prefix = format!("{DRILL_PREFIX}{}-", task.started);
+    Ok(plan)
+}
+
+/// Runs a drill of this snapshot. Returns notes for the user.
 pub(in crate::backup) async fn run(
     api: &mut Api,
-    path: &str,
+    stored: &Stored,
     task: &Assignment,
     queries: &[String],
     workspace: Workspace<'_>,
     meter: &Meter,
-) -> Result<String> {
-    discard(api).await?;
-    let prefix = format!("{DRILL_PREFIX}{}-", task.started);
-    let plan = &Plan { prefix, ..Plan::read(api, path, task, &Live::default()).await? };
+) -> Result<Vec<String>> {
+    let plan = &plan(api, stored, task, Vec::new()).await?;
     let mut searches = queries.iter().map(|text| Search::parse(text, plan)).collect::<Result<Vec<_>>>()?;
-    let settings = api.get(&format!("/_cluster/settings?{}", watermark::QUERY)).await?;
-    if let Some(largest) = plan.indices.iter().max_by_key(|index| index.bytes) {
-        require_room(largest, &room(api, &settings).await?)?;
-    }
-    workspace.save(STARTED, &plan.prefix)?;
-    meter.set(0, plan.indices.iter().map(|index| index.bytes).sum());
-
-    let mut restore = Restore { api, workspace, plan };
-    let mut documents = 0;
-    for index in &plan.indices {
-        let checked = restore.rehearse(index, &settings, &mut searches, meter).await;
-        // A shard that has failed keeps the cluster red, so this does not wait for the cleanup.
-        restore.api.delete(&indices::path(&plan.staged_name(index))).await?;
-        documents += checked?;
-    }
+    let notes = Restore { api, workspace, plan }.rehearse_all(&mut searches, meter).await?;
     for search in searches {
         search.query.require(Verdict::of_match(search.has_match)).map_err(Failure::permanent)?;
     }
-    Ok(format!("the servers verified {} indices with {documents} documents", plan.indices.len()))
+    Ok(notes)
+}
+
+/// Downloads those of these indices and data streams that the snapshot has, and its definitions.
+pub(in crate::backup) async fn verify(
+    api: &mut Api,
+    stored: &Stored,
+    task: &Assignment,
+    suspects: &BTreeSet<String>,
+    workspace: Workspace<'_>,
+    meter: &Meter,
+) -> Result<()> {
+    let snapshot = api.usable_snapshot(&stored.path).await?;
+    let names = snapshot.indices.into_iter().chain(snapshot.data_streams);
+    let only: Vec<String> = names.filter(|name| suspects.contains(name)).collect();
+    let covers_all = suspects.contains("*");
+    let mut plan = plan(api, stored, task, if covers_all { Vec::new() } else { only }).await?;
+    if plan.is_whole && !covers_all {
+        plan.indices.clear();
+    }
+    Restore { api, workspace, plan: &plan }.rehearse_all(&mut [], meter).await.map(drop)
 }
 
 impl Restore<'_> {
-    /// Stages and searches one index, and returns its number of documents.
+    async fn rehearse_all(&mut self, searches: &mut [Search], meter: &Meter) -> Result<Vec<String>> {
+        let plan = self.plan;
+        let settings = self.api.get(&format!("/_cluster/settings?{}", watermark::QUERY)).await?;
+        if let Some(largest) = plan.indices.iter().max_by_key(|index| index.bytes) {
+            require_room(largest, &room(self.api, &settings).await?)?;
+        }
+        self.workspace.save(STARTED, &plan.prefix)?;
+        meter.set(0, plan.indices.iter().map(|index| index.bytes).sum());
+
+        let mut needs = Needs::of_streams(plan);
+        let mut documents = 0;
+        for index in &plan.indices {
+            let copy = indices::path(&plan.numbered_name(index));
+            let mut checked = self.rehearse(index, &[], &settings, searches, meter).await;
+            // A restore would drop the allocation settings that no member satisfies.
+            if checked
+                .as_ref()
+                .is_err_and(|error| error.message.contains(indices::CANNOT_START) && !damage::is_damage(error))
+            {
+                self.api.delete(&copy).await?;
+                checked = self.rehearse(index, &[allocation::ALL.to_owned()], &settings, searches, meter).await;
+            }
+            let mut found = self.api.get(&format!("{copy}/_settings?flat_settings=true")).await?;
+            needs.add(&Settings(found[plan.numbered_name(index)]["settings"].take()));
+            // A shard that has failed keeps the cluster red, so this does not wait for the cleanup.
+            self.api.delete(&copy).await?;
+            match checked {
+                Ok(count) => documents += count,
+                Err(failure) if damage::is_damage(&failure) => self.lose(&index.name, failure).await?,
+                Err(failure) => {
+                    return Err(Failure { message: format!("{failure} (index {})", index.name), ..failure });
+                }
+            }
+        }
+        let definitions = self.fetch_definitions().await?;
+        if let Some(failure) = Losses::load(self.workspace)?.failure() {
+            return Err(failure);
+        }
+        let mut notes = Vec::from_iter(plan.missing_shards());
+        notes.push(format!("the servers verified {} indices with {documents} documents", plan.indices.len()));
+        // The live cluster's own definitions would hide these.
+        let unmet = needs.unmet(&definitions.objects);
+        if !unmet.is_empty() {
+            notes.push(format!("a new cluster would also need {}, which the backup lacks", some_of(unmet)));
+        }
+        Ok(notes)
+    }
+
+    /// Stages and searches one index without the `dropped` settings, and returns its number of documents.
     async fn rehearse(
         &mut self,
         index: &Index,
+        dropped: &[String],
         settings: &Value,
         searches: &mut [Search],
         meter: &Meter,
     ) -> Result<u64> {
-        let staged = self.plan.staged_name(index);
+        let staged = self.plan.numbered_name(index);
         let (done, total) = meter.progress();
         let before = room(self.api, settings).await?;
-        self.start_staging(&[index]).await?;
+        self.start_copy(index, dropped).await?;
         let documents = loop {
             tokio::time::sleep(POLL_EVERY).await;
             if let Some(documents) = indices::documents(self.api, &staged).await? {
@@ -167,21 +232,18 @@ fn require_room(index: &Index, room: &BTreeMap<String, u64>) -> Result<()> {
 
 /// Deletes the indices of all drills. Only the member that runs the current task may call this.
 pub(in crate::backup) async fn discard(api: &mut Api) -> Result<()> {
-    delete_all(api, DRILL_PREFIX).await
+    for prefix in DRILL_PREFIXES {
+        indices::delete_prefixed(api, prefix).await?;
+    }
+    Ok(())
 }
 
 /// Deletes the indices of this member's last drill.
 pub(super) async fn clean_up(api: &mut Api, workspace: Workspace<'_>) -> Result<()> {
     match workspace.load::<String>(STARTED)? {
-        Some(prefix) if prefix.starts_with(DRILL_PREFIX) => delete_all(api, &prefix).await,
+        Some(prefix) if DRILL_PREFIXES.iter().any(|own| prefix.starts_with(own)) => {
+            indices::delete_prefixed(api, &prefix).await
+        }
         Some(_) | None => Ok(()),
     }
-}
-
-async fn delete_all(api: &mut Api, prefix: &str) -> Result<()> {
-    let found = api.get(&format!("/_resolve/index{}*?expand_wildcards=all", indices::path(prefix))).await?;
-    for index in rows(&found["indices"]) {
-        api.delete(&indices::path(&text(&index["name"]))).await?;
-    }
-    Ok(())
 }

@@ -12,9 +12,11 @@ use std::time::Duration;
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 /// The servers accept a request line of 4 KiB, and an encoded name has up to 765 bytes.
 const LONGEST_PATH: usize = 3000;
+/// Part of the error for a shard that has failed, or that no node may hold.
+pub(super) const CANNOT_START: &str = "cannot start";
 
 /// The path of an index.
-pub(super) fn path(index: &str) -> String {
+pub(in crate::backup) fn path(index: &str) -> String {
     format!("/{}", utf8_percent_encode(index, RESERVED))
 }
 
@@ -49,7 +51,9 @@ async fn require_allocation(api: &mut Api, index: &str, shard: u64) -> Result<()
     let body = json!({ "index": index, "shard": shard, "primary": true });
     let answer = api.send(Method::POST, "/_cluster/allocation/explain", Some(body)).await?;
     match answer["can_allocate"].as_str() {
-        Some("no") => Err(Failure::permanent(format!("shard {shard} of {index} cannot start: {}", obstacle(&answer)))),
+        Some("no") => {
+            Err(Failure::permanent(format!("shard {shard} of {index} {CANNOT_START}: {}", obstacle(&answer))))
+        }
         Some("no_valid_shard_copy") => {
             Err(Failure::transient(format!("shard {shard} of {index} is on a member that is down: bring it back")))
         }
@@ -73,7 +77,7 @@ fn obstacle(explanation: &Value) -> String {
     cause.chars().take(250).collect()
 }
 
-pub(super) async fn set(api: &mut Api, index: &str, settings: Value) -> Result<()> {
+pub(in crate::backup) async fn set(api: &mut Api, index: &str, settings: Value) -> Result<()> {
     api.send(Method::PUT, &format!("{}/_settings", path(index)), Some(settings)).await.map(drop)
 }
 
@@ -93,6 +97,15 @@ pub(super) async fn delete_temporary(api: &mut Api, indices: &[String]) -> Resul
         if batch.len() > LONGEST_PATH || at + 1 == indices.len() {
             api.delete(&format!("{}?ignore_unavailable=true", std::mem::take(&mut batch))).await?;
         }
+    }
+    Ok(())
+}
+
+/// Deletes the indices whose names start with this.
+pub(in crate::backup) async fn delete_prefixed(api: &mut Api, prefix: &str) -> Result<()> {
+    let found = api.get(&format!("/_resolve/index{}*?expand_wildcards=all", path(prefix))).await?;
+    for index in rows(&found["indices"]) {
+        api.delete(&path(&text(&index["name"]))).await?;
     }
     Ok(())
 }

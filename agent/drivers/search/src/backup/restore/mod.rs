@@ -6,27 +6,42 @@
 //! The cluster's global state and system indices are never restored: they hold its users and the pilots' list of members.
 
 mod aliases;
+mod allocation;
+mod application;
 mod auto_create;
 mod direct;
 pub(super) mod drill;
-mod indices;
-mod live;
+pub(super) mod indices;
+pub(super) mod live;
+mod losses;
 mod plan;
 mod stage;
 mod switch;
 
-use super::api::Api;
+use super::api::{Api, Snapshot};
+use super::repository::Repository;
+use crate::Product;
 use driver_core::backup::{Meter, Result, Workspace};
 use hyper::Method;
 use live::Live;
+use losses::Losses;
 use plan::Plan;
-use protocol::backup::{Assignment, Failure};
-use protocol::restore::RestoreStep;
+use protocol::backup::{Assignment, Failure, Work};
+use protocol::restore::{RestoreStep, Selection};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 const PLAN: &str = "restore";
 /// The workspace entry in which pilots before version 0.2 listed the indices that they closed.
 const CLOSED: &str = "closed";
+
+/// Where a snapshot is.
+pub(super) struct Stored {
+    /// Its path in the API.
+    pub(super) path: String,
+    /// Its repository, if this cluster writes to it.
+    pub(super) own_repository: Option<Repository>,
+}
 
 /// A planned restore, and the means to carry it out.
 struct Restore<'a> {
@@ -42,15 +57,27 @@ struct Restored {
     documents: u64,
 }
 
-/// Selects what to restore from the snapshot at this path, and checks it against the cluster. Returns notes for the user.
+/// The note that makes a restore partial, if the snapshot lacks shards of its selection.
+pub(super) fn missing_shards(snapshot: &Snapshot, work: &Work) -> Result<Option<String>> {
+    Ok(Plan::select(snapshot, &Selection::of(work), &Value::Null)?.missing_shards())
+}
+
+/// The saved plan, without what has turned out to be damaged.
+fn remaining_plan(workspace: Workspace<'_>) -> Result<Plan> {
+    let mut plan = workspace.require(PLAN)?;
+    Losses::load(workspace)?.remove_from(&mut plan);
+    Ok(plan)
+}
+
+/// Selects what to restore from this snapshot, and checks it against the cluster. Returns notes for the user.
 pub(super) async fn plan(
     api: &mut Api,
-    path: &str,
+    stored: &Stored,
     task: &Assignment,
     workspace: Workspace<'_>,
 ) -> Result<Vec<String>> {
     let live = Live::read(api).await?;
-    let plan = Plan::read(api, path, task, &live).await?;
+    let plan = Plan::read(api, stored, task, &Selection::of(&task.work), &live).await?;
     plan.check(&live)?;
     plan.check_space(api).await?;
     workspace.save(PLAN, &plan)?;
@@ -60,14 +87,19 @@ pub(super) async fn plan(
 /// Runs a step that follows [`plan`]. Returns notes for the user.
 pub(super) async fn run(
     step: RestoreStep,
+    product: Product,
     api: &mut Api,
     workspace: Workspace<'_>,
     meter: &Meter,
 ) -> Result<Vec<String>> {
-    let plan = &workspace.require(PLAN)?;
+    let plan = &remaining_plan(workspace)?;
     let mut restore = Restore { api, workspace, plan };
     match step {
-        RestoreStep::Fetch => restore.stage(meter).await?,
+        RestoreStep::Fetch => {
+            restore.read_settings().await?;
+            let plan = &remaining_plan(workspace)?;
+            return Restore { api, workspace, plan }.stage(meter).await;
+        }
         RestoreStep::Recheck => restore.recheck().await?,
         RestoreStep::Prepare => {
             restore.read_aliases_late().await?;
@@ -76,13 +108,25 @@ pub(super) async fn run(
         RestoreStep::Load => {
             // This part needs the destination, so it comes before anything is replaced.
             restore.load_directly(meter).await?;
+            // With its template in place any sooner, a client's write could create a data stream before the restore does.
+            let notes = workspace.once("definitions-created", restore.create_definitions(product)).await?;
             restore.switch_all(meter).await?;
+            return Ok(notes);
         }
         RestoreStep::Finish => {
             restore.allow_auto_creation().await?;
-            return restore.alias_notes().await;
+            let mut notes = Vec::from_iter(restore.delete_lost().await?);
+            notes.extend(restore.alias_notes().await?);
+            return Ok(notes);
         }
-        RestoreStep::Confirm => restore.confirm().await?,
+        RestoreStep::Confirm => {
+            // A closed index cannot be counted again.
+            workspace.once("confirmed", restore.confirm()).await?;
+            let mut notes = Losses::load(workspace)?.notes();
+            notes.extend(restore.unmet_needs(product).await?);
+            notes.extend(restore.close_again().await?);
+            return Ok(notes);
+        }
         // Replicas are copied from the restored primaries.
         RestoreStep::Reconcile | RestoreStep::Seal | RestoreStep::Unstage => {}
         RestoreStep::Pin | RestoreStep::Plan | RestoreStep::Approval => {
@@ -143,7 +187,7 @@ fn wrong_count(index: &str, found: u64, expected: u64) -> Failure {
 }
 
 /// A few of these names, for a message.
-fn some_of<T: AsRef<str>>(names: impl IntoIterator<Item = T>) -> String {
+pub(super) fn some_of<T: AsRef<str>>(names: impl IntoIterator<Item = T>) -> String {
     let names: Vec<T> = names.into_iter().collect();
     let mut shown: Vec<&str> = Vec::new();
     for name in &names {

@@ -1,11 +1,14 @@
 //! What a restore covers, and whether it fits the cluster.
 
 use super::live::Live;
-use super::some_of;
+use super::{Stored, some_of};
 use crate::backup::api::{Api, Snapshot, number, rows};
+use crate::backup::repository::Repository;
+use crate::backup::{damage, definitions, is_scratch_index};
 use driver_core::backup::{Result, name_matches};
 use hyper::Method;
 use protocol::backup::{Action, Assignment, Failure};
+use protocol::internal::findings;
 use protocol::restore::Selection;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -16,6 +19,7 @@ const TEMPORARY: &str = ".pilot-restore-";
 const GENERATED: [&str; 4] = [".", "security-auditlog-", "top_queries-", "ilm-history-"];
 
 #[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
 pub(super) struct Plan {
     /// The snapshot's path in the API.
     pub(super) path: String,
@@ -30,11 +34,21 @@ pub(super) struct Plan {
     pub(super) streams: Vec<String>,
     /// The selected indices, backing indices included.
     pub(super) indices: Vec<Index>,
+    /// Whether the user has selected nothing, and so everything.
+    pub(super) is_whole: bool,
+    /// The index with the backup's templates and pipelines.
+    pub(super) definitions: Option<Index>,
+    /// The selected indices that are left out, because the backup lacks some of their shards.
+    skipped: Vec<String>,
+    /// Those that are restored with these shards empty. They replace nothing.
+    pub(super) incomplete: Vec<String>,
+    /// The snapshot's repository, if this cluster writes to it.
+    pub(super) own_repository: Option<Repository>,
 }
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Index {
-    number: usize,
+    pub(super) number: usize,
     /// Its name in the backup.
     pub(super) name: String,
     /// Its name after the restore.
@@ -52,7 +66,7 @@ impl Index {
 }
 
 fn is_generated(name: &str) -> bool {
-    GENERATED.iter().any(|prefix| name.starts_with(prefix))
+    GENERATED.iter().any(|prefix| name.starts_with(prefix)) || is_scratch_index(name)
 }
 
 /// Whether an index is named like one of this stream: `.ds-STREAM-[DATE-]NUMBER`, after any prefix that ILM has added.
@@ -78,20 +92,28 @@ fn check_new_name(name: &str) -> Result<()> {
 }
 
 impl Plan {
-    pub(super) async fn read(api: &mut Api, path: &str, task: &Assignment, live: &Live) -> Result<Self> {
-        let snapshot = api.complete_snapshot(path).await?;
+    pub(super) async fn read(
+        api: &mut Api,
+        stored: &Stored,
+        task: &Assignment,
+        selection: &Selection,
+        live: &Live,
+    ) -> Result<Self> {
+        let path = &stored.path;
+        let snapshot = api.usable_snapshot(path).await?;
         let sizes = format!("{path}/_status?filter_path=snapshots.indices.*.stats.total");
-        let sizes = api.send(Method::GET, &sizes, None).await?;
+        let sizes = damage::or_null(api.send(Method::GET, &sizes, None).await)?;
         Ok(Self {
-            path: path.to_owned(),
+            path: path.clone(),
+            own_repository: stored.own_repository,
             prefix: format!("{TEMPORARY}{}-", task.started),
             replaces: task.work.action == Action::Replace,
             has_live_data: live.indices.keys().chain(&live.streams).any(|name| !is_generated(name)),
-            ..Self::select(&snapshot, &Selection::of(&task.work), &sizes["snapshots"][0]["indices"])?
+            ..Self::select(&snapshot, selection, &sizes["snapshots"][0]["indices"])?
         })
     }
 
-    fn select(snapshot: &Snapshot, selection: &Selection, sizes: &Value) -> Result<Self> {
+    pub(super) fn select(snapshot: &Snapshot, selection: &Selection, sizes: &Value) -> Result<Self> {
         let stream_of = |index: &str| snapshot.data_streams.iter().filter(|stream| backs(index, stream)).max();
         let selects = |pattern: &str, name: &str| {
             // A pattern means whole streams. A backing index is selected only by its own name.
@@ -100,6 +122,7 @@ impl Plan {
         };
         let is_default = |name: &str| !is_generated(name) && stream_of(name).is_none();
         let mut names: Vec<&str> = snapshot.indices.iter().chain(&snapshot.data_streams).map(String::as_str).collect();
+        names.retain(|name| !is_scratch_index(name));
         names.sort_unstable();
         if let Some(unknown) = selection.only.iter().find(|pattern| !names.iter().any(|name| selects(pattern, name))) {
             let known = some_of(names.iter().filter(|name| is_default(name)));
@@ -109,7 +132,7 @@ impl Plan {
             [] => is_default(name),
             patterns => patterns.iter().any(|pattern| selects(pattern, name)),
         });
-        let mut plan = Self::default();
+        let mut plan = Self { is_whole: selection.only.is_empty(), ..Self::default() };
         if let Some(rename) = &selection.rename {
             check_new_name(rename)?;
             let [name] = names[..] else {
@@ -121,17 +144,42 @@ impl Plan {
             snapshot.data_streams.iter().filter(|stream| names.contains(&stream.as_str())).cloned().collect();
         let mut all: Vec<&String> = snapshot.indices.iter().collect();
         all.sort_unstable();
+        let incomplete = snapshot.incomplete_indices();
         for (number, name) in all.into_iter().enumerate() {
+            let is_incomplete = incomplete.contains(name.as_str());
+            if name.starts_with(definitions::PREFIX) && !is_incomplete {
+                plan.definitions =
+                    Some(Index { number, name: name.clone(), target: String::new(), stream: None, bytes: 0 });
+            }
             let stream = stream_of(name).filter(|stream| plan.streams.contains(stream)).cloned();
             let target = match &stream {
                 Some(stream) => name.replacen(&format!("s-{stream}-"), &format!("s-{}-", plan.target(stream)), 1),
                 None if names.contains(&name.as_str()) => plan.target(name).to_owned(),
                 None => continue,
             };
+            if is_incomplete {
+                if stream.is_none() && plan.rename.is_none() {
+                    plan.skipped.push(name.clone());
+                    continue;
+                }
+                plan.incomplete.push(name.clone());
+            }
             let bytes = sizes[name]["stats"]["total"]["size_in_bytes"].as_u64().unwrap_or_default();
             plan.indices.push(Index { number, name: name.clone(), target, stream, bytes });
         }
         Ok(plan)
+    }
+
+    /// The note that makes the restore partial, if the backup lacks shards of the selection.
+    pub(super) fn missing_shards(&self) -> Option<String> {
+        let mut parts = Vec::new();
+        if !self.skipped.is_empty() {
+            parts.push(format!("of {} (not restored: --as gets the other shards)", some_of(&self.skipped)));
+        }
+        if !self.incomplete.is_empty() {
+            parts.push(format!("of {} (restored with these shards empty)", some_of(&self.incomplete)));
+        }
+        (!parts.is_empty()).then(|| findings::partial(format!("it lacks shards {}", parts.join(", and "))))
     }
 
     /// The name of a selected index or data stream after the restore.
@@ -198,7 +246,7 @@ impl Plan {
     /// The contents, and what the user should know before approving.
     pub(super) fn notes(&self, live: &Live) -> Vec<String> {
         if self.indices.is_empty() {
-            return vec!["the backup has no indices of users, so nothing is restored".to_owned()];
+            return vec!["the backup has no whole indices of users, so no index is restored".to_owned()];
         }
         let targets = self.plain().map(|index| index.target.as_str());
         let (replaced, created): (Vec<&str>, Vec<&str>) = targets.partition(|target| live.has(target));
@@ -213,9 +261,7 @@ impl Plan {
         }
         notes.push("restored indices have no ILM or ISM policy, which could delete them: attach it again".to_owned());
         if !self.streams.is_empty() {
-            notes.push(
-                "a data stream needs its index template to roll over, and keeps its own `data_retention`".to_owned(),
-            );
+            notes.push("a data stream keeps its own `data_retention`".to_owned());
         }
         if !live.named(TEMPORARY).is_empty() {
             notes.push(format!("an earlier restore has left hidden indices `{TEMPORARY}*`"));

@@ -1,9 +1,13 @@
 //! Restores the selected indices under hidden names, and proves that they can be switched to.
 
+use super::allocation::{self, DataNodes};
+use super::application::PIPELINES;
 use super::live::Live;
+use super::losses::Losses;
 use super::plan::{Index, Plan};
-use super::{Restore, indices, wrong_count};
+use super::{Restore, indices, some_of, wrong_count};
 use crate::backup::api::{POLL_EVERY, number, rows};
+use crate::backup::damage;
 use driver_core::backup::{Meter, Result};
 use hyper::Method;
 use protocol::backup::Failure;
@@ -12,6 +16,9 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 const SETTINGS: &str = "settings";
+/// The workspace entry with the settings of the backing indices.
+const BACKING: &str = "backing-settings";
+const UNMET: &str = "unmet-allocation";
 const STAGED: &str = "staged";
 /// With these, a lifecycle policy would go on from the index's original age, and might delete it at once.
 pub(super) const POLICIES: [&str; 3] = [
@@ -22,7 +29,7 @@ pub(super) const POLICIES: [&str; 3] = [
 
 /// The settings of an index in the backup. Staging overrides some of them.
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct Settings(Value);
+pub(super) struct Settings(pub(super) Value);
 
 impl Settings {
     /// Whether it is a searchable snapshot, which has no local files to clone.
@@ -49,6 +56,11 @@ impl Plan {
         format!("{}s-{}", self.prefix, index.name)
     }
 
+    /// The name of a copy that no pattern for the index itself matches. Each takes a request of its own.
+    pub(super) fn numbered_name(&self, index: &Index) -> String {
+        format!("{}{}", self.prefix, index.number)
+    }
+
     /// The start of the names of indices without data, which only show a definition in the backup.
     pub(super) fn probe_prefix(&self) -> String {
         format!("{}p-", self.prefix)
@@ -56,21 +68,21 @@ impl Plan {
 
     /// A request for such indices. The servers have no other way to read a snapshot's settings and aliases.
     pub(super) fn probe(&self, indices: &[&Index]) -> Value {
-        let mut request = prefixed(indices, &self.probe_prefix(), "index.blocks.metadata");
-        request["index_settings"] = json!({ "index.routing.allocation.enable": "none" });
+        let mut request = prefixed(indices, &self.probe_prefix(), &["index.blocks.metadata"]);
+        request["index_settings"] = json!({ allocation::ENABLE: "none" });
         request
     }
 }
 
-/// A request to restore indices under a prefix, without their aliases, their policies and one more setting.
-fn prefixed(indices: &[&Index], prefix: &str, ignored: &str) -> Value {
+/// A request to restore indices under a prefix, without their aliases, their policies and these settings.
+fn prefixed(indices: &[&Index], prefix: &str, ignored: &[&str]) -> Value {
     json!({
         "indices": indices.iter().map(|index| &index.name).collect::<Vec<_>>(),
         "include_global_state": false,
         "include_aliases": false,
         "rename_pattern": "^(.+)$",
         "rename_replacement": format!("{prefix}$1"),
-        "ignore_index_settings": POLICIES.into_iter().chain([ignored]).collect::<Vec<_>>(),
+        "ignore_index_settings": POLICIES.iter().chain(ignored).collect::<Vec<_>>(),
     })
 }
 
@@ -85,9 +97,37 @@ impl Restore<'_> {
         self.workspace.require(STAGED)
     }
 
-    pub(super) async fn stage(&mut self, meter: &Meter) -> Result<()> {
+    /// The settings of all indices of the plan.
+    pub(super) fn all_settings(&self) -> Result<BTreeMap<String, Settings>> {
+        let mut all: BTreeMap<String, Settings> = self.workspace.load(BACKING)?.unwrap_or_default();
+        all.extend(self.settings()?);
+        Ok(self.plan.indices.iter().filter_map(|index| all.remove_entry(&index.name)).collect())
+    }
+
+    /// The allocation settings that the restore drops, by the name of their index in the backup.
+    pub(super) fn unmet_allocation(&self) -> Result<BTreeMap<String, Vec<String>>> {
+        Ok(self.workspace.load(UNMET)?.unwrap_or_default())
+    }
+
+    async fn check_allocation(&mut self) -> Result<BTreeMap<String, Vec<String>>> {
+        let nodes = DataNodes::read(self.api).await?;
+        let mut by_index = BTreeMap::new();
+        for (name, settings) in self.all_settings()? {
+            let unmet = nodes.unmet(&settings.0);
+            if !unmet.is_empty() && !settings.is_mounted() {
+                tracing::warn!("restoring index {name} without {}, which no member satisfies", unmet.join(", "));
+                by_index.insert(name, unmet);
+            }
+        }
+        Ok(by_index)
+    }
+
+    /// Returns notes for the user.
+    pub(super) async fn stage(&mut self, meter: &Meter) -> Result<Vec<String>> {
         let (plan, workspace) = (self.plan, self.workspace);
-        let settings = workspace.once(SETTINGS, self.read_settings()).await?;
+        let settings = self.settings()?;
+        let unmet = workspace.once(UNMET, self.check_allocation()).await?;
+        self.stage_definitions().await?;
         self.read_aliases_early().await?;
         // A data stream is downloaded again in the switch. An empty cluster has nothing that this proof would protect.
         let is_staged =
@@ -95,46 +135,94 @@ impl Restore<'_> {
         let wanted: Vec<&Index> = plan.indices.iter().filter(is_staged).collect();
         let live = Live::read(self.api).await?;
         // The server creates all indices of a request at once, so a lost answer leaves none missing.
-        let missing: Vec<&Index> = wanted.iter().copied().filter(|index| !live.has(&plan.staged_name(index))).collect();
-        if !missing.is_empty() {
-            self.start_staging(&missing).await?;
+        let mut requests: BTreeMap<&[String], Vec<&Index>> = BTreeMap::new();
+        for index in wanted.iter().filter(|index| !live.has(&plan.staged_name(index))) {
+            let dropped = unmet.get(&index.name).map(Vec::as_slice).unwrap_or_default();
+            requests.entry(dropped).or_default().push(index);
         }
-        let names: Vec<String> = wanted.iter().map(|index| plan.staged_name(index)).collect();
-        let counts = self.await_download(&names, wanted.iter().map(|index| index.bytes).sum(), meter).await?;
-        let staged: BTreeMap<&String, u64> = wanted.iter().map(|index| &index.name).zip(counts).collect();
-        workspace.save(STAGED, &staged)
+        for (dropped, indices) in requests {
+            let request = self.staging_request(&indices, dropped).await?;
+            self.request(request).await?;
+        }
+        let staged = self.await_download(&wanted, |index| plan.staged_name(index), meter).await?;
+        // A failed copy would keep the cluster red while the restore waits for its approval.
+        for index in wanted.iter().filter(|index| !staged.contains_key(&index.name)) {
+            self.api.delete(&indices::path(&plan.staged_name(index))).await?;
+        }
+        workspace.save(STAGED, &staged)?;
+        let losses = Losses::load(workspace)?;
+        if let Some(failure) = losses.failure()
+            && plan.indices.iter().all(|index| losses.has(&index.name))
+        {
+            return Err(failure);
+        }
+        let mut notes = losses.notes();
+        if !unmet.is_empty() {
+            let short = |names: &[String]| names.join(", ").replace("index.routing.allocation.", "");
+            let dropped = unmet.iter().map(|(index, names)| format!("{index} ({})", short(names)));
+            notes.push(format!("drops allocation settings that no member satisfies: {}", some_of(dropped)));
+        }
+        Ok(notes)
     }
 
-    /// Starts the restore of these indices under their staged names: hidden, read-only and without replicas.
-    pub(super) async fn start_staging(&mut self, indices: &[&Index]) -> Result<()> {
-        let mut request = prefixed(indices, &format!("{}s-", self.plan.prefix), "index.blocks.*");
+    /// Starts to stage one index under its [`Plan::numbered_name`].
+    pub(super) async fn start_copy(&mut self, index: &Index, dropped: &[String]) -> Result<()> {
+        let mut request = self.staging_request(&[index], dropped).await?;
+        request["rename_replacement"] = json!(self.plan.numbered_name(index));
+        self.request(request).await
+    }
+
+    /// A request for these indices under their staged names: hidden, read-only and without replicas.
+    async fn staging_request(&mut self, indices: &[&Index], dropped: &[String]) -> Result<Value> {
+        let mut ignored = vec!["index.blocks.*", allocation::ENABLE];
+        ignored.extend(dropped.iter().map(String::as_str));
+        let mut request = prefixed(indices, &format!("{}s-", self.plan.prefix), &ignored);
         request["index_settings"] = self.unmanaged().await?;
         request["index_settings"]["index.hidden"] = json!(true);
         request["index_settings"]["index.blocks.write"] = json!(true);
         request["index_settings"]["index.number_of_replicas"] = json!(0);
         request["index_settings"]["index.auto_expand_replicas"] = json!("false");
-        self.request(request).await
+        Ok(request)
     }
 
-    async fn read_settings(&mut self) -> Result<BTreeMap<String, Settings>> {
-        let plain: Vec<&Index> = self.plan.plain().collect();
+    /// Saves the settings of the plan's indices, and records those whose metadata is damaged.
+    pub(super) async fn read_settings(&mut self) -> Result<()> {
+        if self.workspace.load::<Value>(SETTINGS)?.is_some() {
+            return Ok(());
+        }
+        let names = "index.hidden,index.number_of_*,index.auto_expand_replicas,index.blocks.*,index.store.type";
+        let pipelines = PIPELINES.map(|(name, _)| name).join(",");
+        let query =
+            format!("_settings/{names},{pipelines},{}?flat_settings=true&expand_wildcards=all", allocation::ALL);
+        let all: Vec<&Index> = self.plan.indices.iter().collect();
+        let mut plain = BTreeMap::new();
+        let mut backing = BTreeMap::new();
+        let mut batches = vec![&all[..]];
         // To the server, an empty list means everything.
-        if plain.is_empty() {
-            return Ok(BTreeMap::new());
-        }
-        let names = "index.hidden,index.number_of_replicas,index.auto_expand_replicas,index.blocks.*,index.store.type";
-        let query = format!("_settings/{names}?flat_settings=true&expand_wildcards=all");
-        let (found, prefix) = (self.read_probes(self.plan.probe(&plain), &query).await?, self.plan.probe_prefix());
-        let mut settings = BTreeMap::new();
-        for Index { name, .. } in plain {
-            let Some(found) = found.get(format!("{prefix}{name}")) else {
-                return Err(Failure::permanent(format!(
-                    "the server does not restore {name}: leave it out with --only"
-                )));
+        while let Some(batch) = batches.pop().filter(|batch| !batch.is_empty()) {
+            let found = match (self.read_probes(self.plan.probe(batch), &query).await, batch) {
+                (Ok(found), _) => found,
+                (Err(failure), [index]) => {
+                    self.lose(index.stream.as_ref().unwrap_or(&index.name), failure).await?;
+                    continue;
+                }
+                (Err(failure), _) if damage::is_damage(&failure) => {
+                    batches.extend(batch.chunks(batch.len().div_ceil(2)));
+                    continue;
+                }
+                (Err(failure), _) => return Err(failure),
             };
-            settings.insert(name.clone(), Settings(found["settings"].clone()));
+            for Index { name, stream, .. } in batch {
+                let Some(found) = found.get(format!("{}{name}", self.plan.probe_prefix())) else {
+                    let why = format!("the server does not restore {name}: leave it out with --only");
+                    return Err(Failure::permanent(why));
+                };
+                let group = if stream.is_some() { &mut backing } else { &mut plain };
+                group.insert(name, Settings(found["settings"].clone()));
+            }
         }
-        Ok(settings)
+        self.workspace.save(BACKING, &backing)?;
+        self.workspace.save(SETTINGS, &plain)
     }
 
     /// Creates the indices of a [`Plan::probe`], asks about them, and deletes them.
@@ -151,7 +239,8 @@ impl Restore<'_> {
         indices::delete_temporary(self.api, &probes).await
     }
 
-    pub(super) async fn request(&mut self, body: Value) -> Result<()> {
+    pub(super) async fn request(&mut self, mut body: Value) -> Result<()> {
+        body["partial"] = json!(!self.plan.incomplete.is_empty());
         self.api.send(Method::POST, &format!("{}/_restore", self.plan.path), Some(body)).await.map(drop)
     }
 
@@ -175,17 +264,31 @@ impl Restore<'_> {
         Ok(downloads)
     }
 
-    /// Waits until these indices have all their primaries, and returns their numbers of documents.
-    pub(super) async fn await_download(&mut self, names: &[String], bytes: u64, meter: &Meter) -> Result<Vec<u64>> {
-        let mut counts = Vec::new();
-        while let Some(name) = names.get(counts.len()) {
-            if let Some(documents) = indices::documents(self.api, name).await? {
-                counts.push(documents);
-                continue;
+    /// Waits until the copies of these indices have all their primaries. Returns the numbers of documents by the names in
+    /// the backup, without the indices that are damaged.
+    pub(super) async fn await_download(
+        &mut self,
+        wanted: &[&Index],
+        copy_of: impl Fn(&Index) -> String,
+        meter: &Meter,
+    ) -> Result<BTreeMap<String, u64>> {
+        let bytes = wanted.iter().map(|index| index.bytes).sum();
+        let mut counts = BTreeMap::new();
+        for index in wanted {
+            let documents = loop {
+                if let Some(result) = indices::documents(self.api, &copy_of(index)).await.transpose() {
+                    break result;
+                }
+                let downloads = self.downloads().await?;
+                meter.set(wanted.iter().filter_map(|index| downloads.get(&copy_of(index))).sum(), bytes);
+                tokio::time::sleep(POLL_EVERY).await;
+            };
+            match documents {
+                Ok(documents) => {
+                    counts.insert(index.name.clone(), documents);
+                }
+                Err(failure) => self.lose(&index.name, failure).await?,
             }
-            let downloads = self.downloads().await?;
-            meter.set(names.iter().filter_map(|name| downloads.get(name)).sum(), bytes);
-            tokio::time::sleep(POLL_EVERY).await;
         }
         Ok(counts)
     }

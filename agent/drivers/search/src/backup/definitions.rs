@@ -1,0 +1,174 @@
+//! The templates, pipelines and stored scripts of a backup, and which of its indices were closed.
+//!
+//! The servers restore a snapshot's global state only as a whole, over the cluster's own, and the pilots cannot reach a
+//! bucket themselves. So these travel as one document, in a hidden index that exists while the snapshot is taken.
+
+use super::api::Api;
+use super::restore::indices;
+use crate::Product;
+use driver_core::backup::Result;
+use hyper::Method;
+use protocol::backup::Failure;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+/// Starts the name of that index. Backups store it.
+pub(super) const PREFIX: &str = ".pilot-definitions-";
+/// The most bytes of definitions. With their quotes escaped, they must fit one response.
+const LARGEST: usize = 16 << 20;
+/// The server adds these to a definition, and rejects them in a request.
+const GENERATED: [&str; 4] = ["created_date", "created_date_millis", "modified_date", "modified_date_millis"];
+
+/// In the order of creation: a definition may need those of earlier kinds.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Kind {
+    Script,
+    Pipeline,
+    SearchPipeline,
+    ComponentTemplate,
+    IndexTemplate,
+    LegacyTemplate,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Definition {
+    pub(super) kind: Kind,
+    pub(super) name: String,
+    /// JSON. Parsed, the templates of a large cluster would not fit the pilot's memory.
+    pub(super) body: String,
+}
+
+/// The stored document.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Definitions {
+    pub(super) objects: Vec<Definition>,
+    pub(super) closed: BTreeSet<String>,
+}
+
+type ByName = BTreeMap<String, Box<RawValue>>;
+
+#[derive(Deserialize)]
+struct Template {
+    name: String,
+    #[serde(alias = "index_template", alias = "component_template")]
+    body: Box<RawValue>,
+}
+
+impl Kind {
+    fn path(self) -> &'static str {
+        match self {
+            Self::Script => "/_scripts",
+            Self::Pipeline => "/_ingest/pipeline",
+            Self::SearchPipeline => "/_search/pipeline",
+            Self::ComponentTemplate => "/_component_template",
+            Self::IndexTemplate => "/_index_template",
+            Self::LegacyTemplate => "/_template",
+        }
+    }
+
+    async fn read(self, api: &mut Api) -> Result<ByName> {
+        match self {
+            Self::Script => {
+                let path = "/_cluster/state/metadata?filter_path=metadata.stored_scripts";
+                let state: BTreeMap<String, BTreeMap<String, ByName>> = api.read(path).await?;
+                Ok(state.into_values().flat_map(BTreeMap::into_values).flatten().collect())
+            }
+            Self::Pipeline | Self::LegacyTemplate => api.read(self.path()).await,
+            Self::SearchPipeline => match api.read(self.path()).await {
+                // OpenSearch has them from 2.9 on.
+                Err(error) if error.message.contains("no handler found") => Ok(ByName::new()),
+                result => result,
+            },
+            Self::ComponentTemplate | Self::IndexTemplate => {
+                let lists: BTreeMap<String, Vec<Template>> = api.read(self.path()).await?;
+                Ok(lists.into_values().flatten().map(|template| (template.name, template.body)).collect())
+            }
+        }
+    }
+}
+
+impl fmt::Display for Definition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let noun = match self.kind {
+            Kind::Script => "script",
+            Kind::Pipeline | Kind::SearchPipeline => "pipeline",
+            Kind::ComponentTemplate | Kind::IndexTemplate | Kind::LegacyTemplate => "template",
+        };
+        write!(f, "{noun} {}", self.name)
+    }
+}
+
+impl Definition {
+    pub(super) fn parsed(&self) -> Value {
+        serde_json::from_str(&self.body).unwrap_or_default()
+    }
+
+    /// Creates it, unless its name is taken. Returns the server's reason if that refuses it.
+    pub(super) async fn create(&self, api: &mut Api) -> Result<Option<String>> {
+        let path = format!("{}{}", self.kind.path(), indices::path(&self.name));
+        let mut body = self.parsed();
+        if let Some(fields) = body.as_object_mut() {
+            fields.retain(|name, _| !GENERATED.contains(&name.as_str()));
+        }
+        match self.kind {
+            Kind::ComponentTemplate | Kind::IndexTemplate | Kind::LegacyTemplate => {
+                let refusal = api.try_put(&format!("{path}?create=true"), body).await?;
+                Ok(refusal.filter(|reason| !reason.contains("already exists")))
+            }
+            // These have no `create` parameter.
+            Kind::Script | Kind::Pipeline | Kind::SearchPipeline if !api.get(&path).await?.is_null() => Ok(None),
+            Kind::Script => api.try_put(&path, json!({ "script": body })).await,
+            Kind::Pipeline | Kind::SearchPipeline => api.try_put(&path, body).await,
+        }
+    }
+}
+
+/// The definitions that the cluster has now, in the order of creation.
+pub(super) async fn read_live(api: &mut Api, product: Product) -> Result<Vec<Definition>> {
+    use Kind::{ComponentTemplate, IndexTemplate, LegacyTemplate, Pipeline, Script, SearchPipeline};
+    let mut objects = Vec::new();
+    for kind in [Script, Pipeline, SearchPipeline, ComponentTemplate, IndexTemplate, LegacyTemplate] {
+        if kind == SearchPipeline && product != Product::OpenSearch {
+            continue;
+        }
+        for (name, body) in kind.read(api).await? {
+            objects.push(Definition { kind, name, body: body.get().to_owned() });
+        }
+    }
+    Ok(objects)
+}
+
+impl Definitions {
+    /// Creates this index with the document, unless there is nothing to store.
+    pub(super) async fn store(self, api: &mut Api, index: &str) -> Result<()> {
+        if self.objects.is_empty() && self.closed.is_empty() {
+            return Ok(());
+        }
+        if self.objects.iter().map(|object| object.body.len()).sum::<usize>() > LARGEST {
+            return Err(Failure::permanent(format!("they are larger than {} MiB", LARGEST >> 20)));
+        }
+        let path = indices::path(index);
+        let settings = json!({
+            "index.hidden": true,
+            "index.number_of_shards": 1,
+            "index.number_of_replicas": 0,
+            "index.default_pipeline": "_none",
+            "index.final_pipeline": "_none",
+        });
+        api.send(Method::PUT, &path, Some(json!({ "settings": settings, "mappings": { "enabled": false } }))).await?;
+        let document = serde_json::to_value(self).map_err(Failure::permanent)?;
+        api.send(Method::PUT, &format!("{path}/_doc/1?timeout=30s"), Some(document)).await?;
+        indices::set(api, index, json!({ "index.blocks.write": true })).await
+    }
+
+    /// Reads the document from a restored copy of its index.
+    pub(super) async fn load(api: &mut Api, index: &str) -> Result<Self> {
+        let found: Option<Self> = api.read(&format!("{}/_source/1", indices::path(index))).await?;
+        found.ok_or_else(|| Failure::permanent(format!("index {index} has no document")))
+    }
+}
