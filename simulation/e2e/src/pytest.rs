@@ -13,7 +13,7 @@ fn pytest(arguments: &[&str]) -> Output {
 
 #[test]
 fn every_suite_fails_only_for_an_empty_selection() {
-    for suite in ["adopt", "drivers", "imports", "secure", "standby"] {
+    for suite in ["adopt", "drivers", "imports", "secure", "standby", "top"] {
         for (database, code) in [("postgresql", 0), ("mistyped", NO_TESTS)] {
             let output = pytest(&[suite, database, "--collect-only"]);
             assert_eq!(output.status.code(), Some(code), "{output:?}");

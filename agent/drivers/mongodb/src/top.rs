@@ -191,7 +191,7 @@ async fn link(client: &mut Client, sessions: &mut [Session], owners: &BTreeMap<S
     let reply = client.admin(doc! { "lockInfo": 1, "maxTimeMS": MAX_MILLIS }).await?;
     let owner = |request: &Document| {
         let running = request.get_document("clientInfo").ok().and_then(|client| integer(client, "opid"));
-        let idle = || text(request, "debugInfo").split('"').find_map(|part| owners.get(part)).cloned();
+        let idle = || text(request, "debugInfo").split(['"', ' ', ',']).find_map(|part| owners.get(part)).cloned();
         running.map(|id| id.to_string()).or_else(idle)
     };
     let mut requests = Vec::new();
@@ -215,7 +215,8 @@ async fn collections(client: &mut Client) -> TopResult<Table> {
     let reply = client.admin(doc! { "top": 1, "maxTimeMS": MAX_MILLIS }).await?;
     let mut rows = Vec::new();
     for (name, usage) in reply.get_document("totals")? {
-        let is_internal = ["admin.", "config.", "local."].iter().any(|database| name.starts_with(database));
+        let is_internal =
+            name.split_once('.').is_none_or(|(database, _)| ["admin", "config", "local"].contains(&database));
         let Some(usage) = usage.as_document().filter(|_| !is_internal) else { continue };
         let number = |kind: &str, field: &str| integer(usage.get_document(kind).ok()?, field);
         let seconds = number("total", "time").map(|micros| micros as f64 / 1e6);

@@ -185,10 +185,12 @@ async fn statements(connection: &Connection, own_roles: &str) -> TopResult<Table
         return Err(Unavailable::Library.into());
     }
     let schema = extension.get(1).ok_or(Unavailable::Extension)?;
+    // The supervisor polls the catalogs as the first superuser. Statements about accounts may hold passwords.
     let query = format!(
         "SELECT total_exec_time / 1000, calls, mean_exec_time, rows, datname, left(query, {LONGEST_STATEMENT}) \
          FROM {schema}.pg_stat_statements LEFT JOIN pg_database d ON d.oid = dbid \
          WHERE pg_get_userbyid(userid) NOT IN {own_roles} AND query !~* '^\\s*(create|alter)\\s+(role|user|subscription)' \
+         AND NOT (userid = 10 AND datname = current_database() AND query ~ '\\mpg_') \
          ORDER BY total_exec_time DESC LIMIT {RANKED}"
     );
     let cells = |row: &Row| {

@@ -68,12 +68,12 @@ fn sessions(tasks: &Value) -> Vec<Session> {
             if task["parent_task_id"].is_string() || action.contains(":monitor/") {
                 continue;
             }
+            let state = if task["cancelled"] == true { "cancelled" } else { "active" };
             sessions.push(Session {
                 id: id.clone(),
                 incarnation: task["start_time_in_millis"].to_string(),
-                database: text(&node["name"]).to_owned(),
                 client: text(&task["headers"]["X-Opaque-Id"]).to_owned(),
-                state: if task["cancelled"] == true { "cancelled" } else { "active" }.to_owned(),
+                state: format!("{state} on {}", text(&node["name"])),
                 seconds: task["running_time_in_nanos"].as_f64().map(|nanos| nanos / 1e9),
                 statement: shortened(&format!("{action} {}", text(&task["description"]))),
                 protected: task["cancellable"] != true || !action.starts_with("indices:data/"),

@@ -1,0 +1,1 @@
+"""`pilot top` and the command grammar on real servers."""

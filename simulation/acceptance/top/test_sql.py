@@ -1,0 +1,147 @@
+"""Locks and full servers in PostgreSQL and MySQL."""
+
+import os
+import subprocess
+import time
+from contextlib import ExitStack, closing
+
+import pytest
+from standby.clients import Mysql, Postgresql, SqlSession, programs
+from support.commands import eventually, note, refusal, run
+from support.servers import Login
+
+from top.cluster import PRIVATE, Cluster
+
+pytestmark = pytest.mark.databases("postgresql", "mysql")
+
+MYSQL_CROWD = """
+import os, sys, threading, pymysql
+host, count, statement = sys.argv[1:]
+for _ in range(int(count)):
+    session = pymysql.connect(host=host, user="app", password=os.environ["PASSWORD"], database="shop")
+    threading.Thread(target=session.query, args=[statement]).start()
+"""
+
+
+def connect(cluster: Cluster, stack: ExitStack, login: Login | None = None) -> SqlSession:
+    client = Postgresql if cluster.name == "postgresql" else Mysql
+    session = stack.enter_context(closing(client(login or cluster.login("app"))))
+    session.ping()
+    return session
+
+
+def send(session: SqlSession, statement: str) -> None:
+    assert session.process.stdin
+    os.write(session.process.stdin.fileno(), f"{statement};\n".encode())
+
+
+def fill(cluster: Cluster, stack: ExitStack, user: str) -> None:
+    login = cluster.login(user)
+    error = eventually("a full server", lambda: refusal(connect, cluster, stack, login), pause=0)
+    assert "too many" in error.lower() or "reserved" in error
+
+
+def hold_row(cluster: Cluster, stack: ExitStack, table: str) -> None:
+    holder = connect(cluster, stack)
+    holder.sql(f"CREATE TABLE {table} (id int PRIMARY KEY)")
+    holder.sql(f"BEGIN; INSERT INTO {table} VALUES (1)")
+
+
+def test_idle_transaction_is_found_and_ended_on_a_full_server(cluster: Cluster, stack: ExitStack) -> None:
+    hold_row(cluster, stack, "items")
+    migration = connect(cluster, stack)
+    send(migration, "ALTER TABLE items ADD note text")
+    cluster.await_root(1)
+    for _ in range(3):
+        send(connect(cluster, stack), f"SELECT '{PRIVATE}\x1b[2J' FROM items")
+    fill(cluster, stack, "app")
+    root, alter, reader, *_ = cluster.await_root(4)
+    assert root["state"] == "idle in transaction"
+    assert alter["statement"].startswith("ALTER") and alter["blockedBy"] == [root["id"]]
+    assert reader["blockedBy"] == [alter["id"]]
+    assert PRIVATE + r"\u{1b}[2J" in run("pilot", "top", "-owide")
+    cluster.assert_private()
+
+    assert "not confirmed" in refusal(run, "pilot", "top", "--kill", root["session"])
+    assert "whole name" in refusal(cluster.kill, root["id"])
+    assert "has ended" in refusal(cluster.kill, root["id"] + "@00000000")
+    assert cluster.top()["sessions"][0]["blocks"] == 4
+    run("pilot", "top", "--kill", root["session"], stdin="y\n")
+    assert migration.sql("SELECT count(note) FROM items") == [b"0"]
+
+
+def test_holder_of_an_inserted_row_is_the_root(cluster: Cluster, stack: ExitStack) -> None:
+    hold_row(cluster, stack, "stock")
+    for _ in range(3):
+        send(connect(cluster, stack), "INSERT INTO stock VALUES (1)")
+    assert cluster.await_root(3)[0]["state"] == "idle in transaction"
+
+
+def test_only_clients_can_be_ended(cluster: Cluster) -> None:
+    own = [session for session in cluster.top()["sessions"] if session["user"] != "app"]
+    assert own and all(session["protected"] for session in own)
+    assert any("cannot be ended" in refusal(cluster.kill, session["id"]) for session in own)
+
+
+def test_expensive_statement_is_listed(cluster: Cluster, stack: ExitStack) -> None:
+    if cluster.name == "postgresql":
+        assert "CREATE EXTENSION" in cluster.top()["notes"][0]
+        administrator = connect(cluster, stack, cluster.login("postgres"))
+        assert administrator.sql("SHOW log_lock_waits") == [b"on"]
+        administrator.sql("\\c postgres\nCREATE EXTENSION pg_stat_statements")
+    connect(cluster, stack).sql("SELECT pg_sleep(1)" if cluster.name == "postgresql" else "SELECT sleep(1)")
+    cluster.show()
+    assert any("sleep" in row["statement"].lower() and row["calls"] == 1 for row in cluster.table("statements"))
+
+
+@pytest.mark.databases("postgresql")
+def test_prepared_transaction_and_unused_slot_are_listed(cluster: Cluster, stack: ExitStack) -> None:
+    session = connect(cluster, stack, cluster.login("postgres"))
+    session.sql("SELECT pg_create_physical_replication_slot('unused', true); CREATE TABLE held ()")
+    session.sql("BEGIN; LOCK held; PREPARE TRANSACTION 'forgotten'")
+    send(connect(cluster, stack), "SELECT FROM held")
+    assert "forgotten" in cluster.await_root(1)[0]["statement"]
+    assert [(row["slot"], row["active"]) for row in cluster.top()["tables"][0]["rows"]] == [("unused", False)]
+    session.sql("ROLLBACK PREPARED 'forgotten'; SELECT pg_drop_replication_slot('unused')")
+
+
+def test_superusers_hold_the_reserved_connections_too(cluster: Cluster, stack: ExitStack) -> None:
+    user = "postgres" if cluster.name == "postgresql" else "root"
+    fill(cluster, stack, user)
+    assert sum(session["user"] == user for session in cluster.top()["sessions"]) > 30
+
+
+@pytest.mark.mode("benchmark")
+def test_benchmark_of_one_refresh(cluster: Cluster, stack: ExitStack) -> None:
+    if cluster.name == "postgresql":
+        connect(cluster, stack, cluster.login("postgres")).sql("\\c postgres\nCREATE EXTENSION pg_stat_statements")
+    for _ in range(16):
+        connect(cluster, stack)
+    assert cluster.table("statements")
+    socket = max(cluster.directory.glob("pods/*/shared/launcher.top"), key=os.path.getmtime)
+    began = time.monotonic()
+    assert run("pilot", "top-relay", socket, stdin='"snapshot"\n' * 100).count('{"Ok"') == 100
+    note(f"one refresh with 16 sessions: {(time.monotonic() - began) * 10:.0f} ms")
+
+
+@pytest.mark.mode("benchmark")
+def test_benchmark_of_one_long_queue(cluster: Cluster, stack: ExitStack, pytestconfig: pytest.Config) -> None:
+    count = pytestconfig.getoption("benchmark")
+    holder = connect(cluster, stack)
+    holder.sql("CREATE TABLE hot (id int PRIMARY KEY, n int); INSERT INTO hot VALUES (1, 0)")
+    update = "UPDATE hot SET n = n + 1 WHERE id = 1"
+    holder.sql(f"BEGIN; {update}")
+    login = cluster.login("app")
+    if cluster.name == "postgresql":
+        script = cluster.directory.with_suffix(".sql")
+        script.write_text(update)
+        pgbench = f"{programs('.ci/postgresql', '18')}/pgbench"
+        command = [pgbench, "-n", f"-h{login.host}", "-Uapp", f"-c{count}", f"-f{script}", "shop"]
+    else:
+        command = [f"{programs('.ci/mysql', 'client')}/python3", "-c", MYSQL_CROWD, login.host, str(count), update]
+    stack.callback(subprocess.Popen(command, env={"PGPASSWORD": login.password, "PASSWORD": login.password}).kill)
+    cluster.await_root(count)
+    for _ in range(5):
+        began = time.monotonic()
+        run("pilot", "top", "--once")
+        note(f"top --once with {count} waiters: {time.monotonic() - began:.2f} s")
