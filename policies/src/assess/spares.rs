@@ -18,9 +18,9 @@ pub(crate) fn take_over(world: &Observed<'_>) -> bool {
     spare_takes_over(world.traits(), world.capabilities)
 }
 
-/// Whether a majority serves, but some shards have no copy on it. A spare then restores the replicas of the others, and
+/// Whether a majority serves, but some data has no copy on it. A spare then restores the replicas of the rest, and
 /// the member is not retired.
-pub(crate) fn some_shards_are_unavailable(world: &Observed<'_>, record: &ClusterRecord) -> bool {
+pub(crate) fn some_data_is_unavailable(world: &Observed<'_>, record: &ClusterRecord) -> bool {
     world.available() == Some(false)
         && world.database_rules().lacks_replicas(world)
         && down::majority_serves(world, record, None)
@@ -36,7 +36,7 @@ pub(crate) fn objection(world: &Observed<'_>, record: &ClusterRecord, name: &Pil
         Some(conflict.explanation.reason)
     } else if !take_over(world)
         && !down::majority_has_all_data(world, record)
-        && !some_shards_are_unavailable(world, record)
+        && !some_data_is_unavailable(world, record)
     {
         Some("no majority serves all data")
     } else if is_member && down::template_is_suspect(world, record, name) {

@@ -208,10 +208,10 @@ fn retire_first<'a>(cx: &Context<'a>, down: &'a PilotName) -> Admission<'a> {
     Admission::Skipped(Blocked::defer(Rule::AllServing, why))
 }
 
-/// A spare does not wait for its member, even if only that member has some of the shards.
+/// A spare does not wait for its member, even if only that member has some of the data.
 pub(super) fn enough_serving(cx: &Context<'_>) -> Check {
     let Context { world, record, .. } = *cx;
-    if !spares::some_shards_are_unavailable(world, record) {
+    if !spares::some_data_is_unavailable(world, record) {
         return guard::enough_serving(world, record, None);
     }
     let covered = Spares::of(record);

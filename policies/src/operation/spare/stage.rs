@@ -82,7 +82,7 @@ fn stage(cx: &Context<'_>, spares: &Spares, name: &PilotName) -> Stage {
              the spare announces its tokens again, and then `pilot job start repair`"
         )),
         Some(spare) if !is_member => Stage::Covered(spare),
-        Some(_) if assess::some_shards_are_unavailable(world, record) => Stage::Held(
+        Some(_) if assess::some_data_is_unavailable(world, record) => Stage::Held(
             "its spare has joined, but it is not retired while it may have the only copy of some data: bring it back, or \
              delete the data that is unavailable"
                 .to_owned(),

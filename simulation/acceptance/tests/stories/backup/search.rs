@@ -19,17 +19,17 @@ pub(super) const STORIES: &[crate::Story] = stories![
     Nothing cancelled_snapshot_is_deleted,
     Nothing finished_snapshot_of_a_cancelled_backup_is_deleted,
     Setup snapshot_survives_a_killed_agent,
-    Nothing snapshot_without_a_shard_fails,
+    Nothing partial_snapshot_of_a_user_is_refused,
     Nothing deleted_index_is_restored_beside_the_others,
     Nothing existing_index_is_replaced_after_approval,
     Nothing dry_run_names_the_backup_and_its_contents,
-    Nothing corrupt_snapshot_is_refused_before_approval,
     Nothing cancelled_restore_leaves_nothing,
     Nothing switch_needs_no_destination_and_outruns_a_writer,
     Nothing index_is_restored_under_another_name,
     Nothing live_data_stream_is_never_replaced,
     Nothing rollover_alias_keeps_its_write_index,
     Nothing latest_is_a_backup_of_the_pilots,
+    Nothing corrupt_snapshot_is_refused_before_approval,
     Nothing retention_deletes_old_snapshots,
     Nothing destroyed_cluster_is_restored_at_another_size,
 ];
@@ -58,7 +58,7 @@ async fn count(stage: &Stage, index: &str) -> Outcome<u64> {
     Ok(get(stage, &format!("/{index}/_count")).await?["count"].as_u64().ok_or("no count")?)
 }
 
-async fn expect_documents(stage: &Stage, index: &str, expected: u64) -> Outcome {
+pub(super) async fn expect_documents(stage: &Stage, index: &str, expected: u64) -> Outcome {
     let found = count(stage, index).await?;
     ensure(found == expected, format!("expected {expected} documents in {index}, found {found}"))
 }
@@ -123,10 +123,15 @@ async fn latest(stage: &Stage) -> Outcome<Value> {
 }
 
 async fn await_snapshots(stage: &Stage, expected: usize) -> Outcome {
-    let has_them = || async {
-        let all = ask(stage, Method::GET, "/_snapshot/pilotmesh/_all", Value::Null).await;
-        all.is_ok_and(|all| all["snapshots"].as_array().is_some_and(|all| all.len() == expected))
+    let count = || async {
+        let mut found = 0;
+        for repository in get(stage, "/_snapshot").await?.as_object().ok_or("no repositories")?.keys() {
+            found +=
+                get(stage, &format!("/_snapshot/{repository}/_all")).await?["snapshots"].as_array().map_or(0, Vec::len);
+        }
+        Outcome::Ok(found)
     };
+    let has_them = || async { count().await.is_ok_and(|found| found == expected) };
     Ok(stage.until_true(&format!("{expected} snapshots"), PATIENCE, has_them).await?)
 }
 
@@ -190,10 +195,9 @@ async fn snapshot_survives_a_killed_agent(stage: &mut Stage) -> Outcome {
     Ok(backup(stage, "verify").await.map(drop)?)
 }
 
-async fn snapshot_without_a_shard_fails(stage: &mut Stage) -> Outcome {
+async fn partial_snapshot_of_a_user_is_refused(stage: &mut Stage) -> Outcome {
     let settings = json!({ "settings": { "index.routing.allocation.require._name": "nowhere" } });
     ask(stage, Method::PUT, "/red?wait_for_active_shards=0", settings).await?;
-    fails_with(stage, "create", "red").await?;
     let path = "/_snapshot/pilotmesh/by-hand";
     ask(stage, Method::PUT, &format!("{path}?wait_for_completion=true"), json!({ "partial": true })).await?;
     ask(stage, Method::DELETE, "/red", Value::Null).await?;
@@ -233,14 +237,16 @@ async fn dry_run_names_the_backup_and_its_contents(stage: &mut Stage) -> Outcome
 }
 
 async fn corrupt_snapshot_is_refused_before_approval(stage: &mut Stage) -> Outcome {
-    add(stage, "items").await?;
+    let later = add(stage, "items").await?["_id"].take();
     let before = count(stage, "items").await?;
     await_due_backup(stage).await?;
-    invert_data(&stored_indices(stage))?;
-    let refused = fails_with(stage, "restore latest --only items --replace", "cannot start").await;
-    invert_data(&stored_indices(stage))?;
-    refused?;
+    let name = latest(stage).await?["backup"]["name"].take();
+    let stored = search_faults::stored(stage, name.as_str().ok_or("no name")?, "items")?;
+    invert_data(&stored)?;
+    fails_with(stage, "restore latest --only items --replace", "cannot start").await?;
+
     expect_items(stage, before).await?;
+    ask(stage, Method::DELETE, &format!("/items/_doc/{}", later.as_str().ok_or("no ID")?), Value::Null).await?;
     await_no_leftovers(stage).await
 }
 

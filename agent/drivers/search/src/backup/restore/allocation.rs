@@ -6,6 +6,7 @@ use crate::filters::is_match;
 use driver_core::backup::Result;
 use hyper::Method;
 use serde_json::{Map, Value};
+use std::convert::identity;
 
 /// All allocation settings of an index.
 pub(super) const ALL: &str = "index.routing.allocation.*";
@@ -22,9 +23,17 @@ struct Node(String, Value);
 /// The nodes that may get shards.
 pub(super) struct DataNodes(Vec<Node>);
 
-/// Settings of which a node must match one, or none if they are exclusions.
+/// How many of a rule's values a node must match.
+#[derive(Clone, Copy)]
+enum Must {
+    All,
+    One,
+    None,
+}
+
+/// Settings that are kept or dropped together.
 struct Rule<'a> {
-    excludes: bool,
+    must: Must,
     /// Each setting's name, node attribute and value.
     filters: Vec<(&'a String, &'a str, &'a Value)>,
 }
@@ -37,7 +46,7 @@ impl Node {
     fn matches(&self, attribute: &str, pattern: &str) -> bool {
         let Self(id, info) = self;
         let value = match attribute {
-            "_id" => return is_match(pattern, id),
+            "_id" => return pattern == id,
             "_tier" | "_tier_preference" => return self.has_role(|role| role == "data" || role == pattern),
             "_name" | "name" => &info["name"],
             "_ip" | "_host_ip" | "_publish_ip" => &info["ip"],
@@ -51,8 +60,15 @@ impl Node {
 
 impl Rule<'_> {
     fn allows(&self, node: &Node) -> bool {
-        let mut filters = self.filters.iter();
-        filters.any(|(_, attribute, value)| items(value).any(|item| node.matches(attribute, item))) != self.excludes
+        let mut matches = self
+            .filters
+            .iter()
+            .flat_map(|(_, attribute, value)| items(value).map(|item| node.matches(attribute, item)));
+        match self.must {
+            Must::All => matches.all(identity),
+            Must::One => matches.any(identity),
+            Must::None => !matches.any(identity),
+        }
     }
 }
 
@@ -64,14 +80,14 @@ fn rules<'a>(settings: &'a Map<String, Value>, prefix: &str) -> Vec<Rule<'a>> {
         let filter = (name, attribute, value);
         match kind {
             "include" if name != TIERS => included.push(filter),
-            "include" | "require" | "exclude" => {
-                rules.push(Rule { excludes: kind == "exclude", filters: vec![filter] })
-            }
+            "include" => rules.push(Rule { must: Must::One, filters: vec![filter] }),
+            "require" => rules.push(Rule { must: Must::All, filters: vec![filter] }),
+            "exclude" => rules.push(Rule { must: Must::None, filters: vec![filter] }),
             _ => {}
         }
     }
     if !included.is_empty() {
-        rules.push(Rule { excludes: false, filters: included });
+        rules.push(Rule { must: Must::One, filters: included });
     }
     rules
 }
@@ -124,6 +140,7 @@ mod tests {
         let nodes = DataNodes(vec![Node("id".to_owned(), info)]);
         for (filters, expected) in [
             (json!({ "require._id": "gone", "require.zone": "a" }), vec!["require._id"]),
+            (json!({ "require._id": "*", "require.zone": "a,b" }), vec!["require._id", "require.zone"]),
             (json!({ "require._ip": "10.0.0.*", "require._name": "", "require._id": null }), vec![]),
             (json!({ "include.zone": "b", "include._name": "a-*" }), vec![]),
             (json!({ "include.zone": "a", "include._tier_preference": "data_cold" }), vec!["include._tier_preference"]),
