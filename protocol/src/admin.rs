@@ -115,9 +115,8 @@ pub struct AdminReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub removal: Option<RemovalReport>,
     /// The next step for each keyspace that does not have its declared replication factor.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub factor_steps: Vec<crate::internal::replication::FactorStep>,
+    pub(crate) factor_steps: Vec<crate::internal::replication::FactorStep>,
     /// The conditions that the member raises, by type, with their messages.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub conditions: BTreeMap<String, String>,

@@ -41,9 +41,8 @@ pub struct JoinTrouble {
     /// Whether it may finish without some writes.
     pub interrupted: bool,
     /// The new member's PVC, and how often a database had started on it before this operation.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub earlier_starts: Option<(crate::id::Voter, u64)>,
+    pub(crate) earlier_starts: Option<(crate::id::Voter, u64)>,
 }
 
 impl JobsRecord {

@@ -239,7 +239,7 @@ fn meaning(rule: Rule) -> &'static str {
         Rule::PodReplaced => "the database in a pod is stopped if a newer pod has taken the pod's name",
         Rule::PilotsInPlace => "a new pilot image is rolled out in place, one pod at a time",
         Rule::CleanupFirst => "members are cleaned up after a join, and before a decommission or replacement",
-        Rule::RepairInTime => "every table is repaired on a schedule, within its `gc_grace_seconds`",
+        Rule::RepairInTime => "every table is repaired within its `gc_grace_seconds`, and when its replicas change",
         Rule::JobRequested => "a job is started or cancelled once for each request",
         Rule::MaintenanceWindow => "jobs and restarts of serving members start only in a maintenance window",
         Rule::UpgradeInSteps => {

@@ -5,6 +5,7 @@ use policies::plan::{Reason, Rule, Verdict};
 use protocol::datacenter::ClaimId;
 use protocol::id::{OperationId, PilotName};
 use protocol::internal::command::Call;
+use protocol::internal::replication::FactorStep;
 use protocol::named_call::{MaintenanceScope, NamedCall};
 use std::sync::Arc;
 
@@ -83,10 +84,10 @@ impl Run {
     fn maintain(&mut self, name: &PilotName, maintenance: &str) {
         let reports = &mut self.cluster.database.admin;
         let call = NamedCall::Maintain(maintenance.to_owned());
-        let step = reports.get(name).and_then(|report| report.factor_steps.iter().find(|step| step.call() == call));
+        let step = reports.get(name).and_then(|report| FactorStep::due(report).iter().find(|step| step.call() == call));
         if let Some(step) = step.cloned() {
             for report in reports.values_mut() {
-                Arc::make_mut(report).factor_steps.retain(|other| *other != step);
+                FactorStep::due_mut(Arc::make_mut(report)).retain(|other| *other != step);
             }
             self.step(Action::Maintain, name, step.to_string());
             return;

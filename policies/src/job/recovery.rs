@@ -13,6 +13,7 @@ use crate::world::{Context, Outranked, World};
 use protocol::coverage::is_scheduled;
 use protocol::database::{RingStatus, VolumeState};
 use protocol::id::{OperationId, PilotName};
+use protocol::internal::earlier_starts;
 use protocol::job::JobKind;
 use protocol::maintenance::Trigger;
 use protocol::record::{ClusterRecord, IntentKind};
@@ -96,7 +97,7 @@ pub(crate) fn after_join(world: &World, record: &mut ClusterRecord, operation: &
 /// The launcher counts starts for as long as its PVC lives. A count that has not risen has begun again.
 fn starts_in_join(report: &Report, trouble: &JoinTrouble) -> u64 {
     let starts = report.database.starts;
-    match &trouble.earlier_starts {
+    match earlier_starts::of(trouble) {
         Some((joiner, earlier)) if report.about.claim.as_ref() == Some(&joiner.claim) && starts > *earlier => {
             starts - earlier
         }

@@ -49,7 +49,7 @@ pub(crate) fn next<'a>(cx: &Context<'a>) -> Option<(FactorStep, Next<'a>)> {
 }
 
 fn due_on<'a>(cx: &Context<'a>, member: &PilotName) -> &'a [FactorStep] {
-    cx.world.admin(member).map_or(&[], |report| report.factor_steps.as_slice())
+    cx.world.admin(member).map_or(&[], FactorStep::due)
 }
 
 /// Whether the step has been taken or withdrawn, and all members know the result.
@@ -108,7 +108,7 @@ fn alter<'a>(cx: &Context<'a>, step: &FactorStep, caller: &'a PilotName) -> Next
 fn repair<'a>(cx: &Context<'a>, change: &ReplicationChange, caller: &PilotName) -> Next<'a> {
     let Some(last) = &cx.record.jobs.repair else { return start_repair(cx, change) };
     // A schedule leaves tables out.
-    let covers = !is_scheduled(&last.job) && last.scope.as_ref().is_none_or(|scope| *scope == change.step.keyspace);
+    let covers = !is_scheduled(&last.job) && last.scope.as_ref().is_none_or(|scope| *scope == change.step.unit);
     let counts = change.repair_started && covers;
     match last.state {
         RunState::Active => Next::Wait(format!("{} is unfinished", last.job)),
@@ -122,7 +122,7 @@ fn start_repair<'a>(cx: &Context<'a>, change: &ReplicationChange) -> Next<'a> {
     // Replicas that lack rows must not wait for the next maintenance window.
     let trigger = if change.stage == ChangeStage::RepairAfter { Trigger::UrgentRequest } else { Trigger::Request };
     let mut jobs = jobs_with(cx, Some(ReplicationChange { repair_started: true, ..change.clone() }));
-    jobs.repair = Some(run::new(cx, JobKind::FullRepair, trigger, Some(change.step.keyspace.clone())));
+    jobs.repair = Some(run::new(cx, JobKind::FullRepair, trigger, Some(change.step.unit.clone())));
     Next::Record(jobs, "starting its repair")
 }
 
@@ -131,7 +131,7 @@ fn after_repair<'a>(cx: &Context<'a>, change: &ReplicationChange, caller: &Pilot
         return Next::Record(entering(cx, &change.step, ChangeStage::Alter), "the remaining replicas have all rows");
     }
     // This repair also serves as the one before the keyspace's next step.
-    let continues = |step: &&FactorStep| step.keyspace == change.step.keyspace && step.from == change.step.to;
+    let continues = |step: &&FactorStep| step.unit == change.step.unit && step.from == change.step.to;
     match due_on(cx, caller).iter().find(continues) {
         Some(step) => Next::Record(entering(cx, step, ChangeStage::Alter), "repaired, and another step follows"),
         None => Next::Record(jobs_with(cx, None), "its repair has finished"),

@@ -2,8 +2,8 @@
 
 use super::named_calls;
 use crate::job::replication::{self, Next, RULE};
-use crate::plan::Plan;
 use crate::plan::condition::REPLICATION_CHANGING;
+use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
 use protocol::internal::replication::FactorStep;
 
@@ -11,7 +11,9 @@ use protocol::internal::replication::FactorStep;
 pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {
     let next = replication::next(cx);
     let message = next.as_ref().map(|(step, next)| message(step, next));
-    if let Some(updated) = cx.update_condition(plan, REPLICATION_CHANGING, message, None)? {
+    // The reason tells `pilot status` whether the next move is the user's.
+    let reason = if matches!(next, Some((_, Next::RepairByUser))) { Rule::JobRequested } else { RULE };
+    if let Some(updated) = cx.update_condition(plan, REPLICATION_CHANGING.because(reason), message, None)? {
         return Ok(Some(updated));
     }
     let Some((step, next)) = next else { return Ok(None) };

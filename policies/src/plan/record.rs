@@ -4,7 +4,7 @@ use super::{Act, Decision, Plan, Rule};
 use crate::world::{Context, World};
 use protocol::database::VolumeState;
 use protocol::id::{DatabaseIdentity, PilotName, Voter};
-use protocol::internal::entry;
+use protocol::internal::{earlier_starts, entry};
 use protocol::job::JobKind;
 use protocol::record::{ClusterRecord, Condition, Intent, IntentKind, MemberRecord};
 use protocol::recovery::JoinTrouble;
@@ -70,10 +70,10 @@ pub(crate) fn open(record: &mut ClusterRecord, world: &World, kind: IntentKind) 
     if world.document.is_none() || !matches!(kind, IntentKind::Restart { .. }) {
         record.say_no_more(SIZE_REFUSED);
     }
-    if let Some(earlier) = earlier_starts(record, world, &kind) {
+    if let Some(earlier) = starts_before_join(record, world, &kind) {
         let mut join = JoinTrouble::default();
         join.operation = Some(operation.clone());
-        join.earlier_starts = Some(earlier);
+        earlier_starts::set(&mut join, earlier);
         record.jobs.change_recovery(|recovery| recovery.join = Some(join));
     }
     record.intent = Some(Intent { operation, begun: world.epoch, kind });
@@ -81,7 +81,7 @@ pub(crate) fn open(record: &mut ClusterRecord, world: &World, kind: IntentKind) 
 }
 
 /// The starts that a joiner's PVC has counted for data that the join does not use. They are no sign of an interruption.
-fn earlier_starts(record: &ClusterRecord, world: &World, kind: &IntentKind) -> Option<(Voter, u64)> {
+fn starts_before_join(record: &ClusterRecord, world: &World, kind: &IntentKind) -> Option<(Voter, u64)> {
     let (IntentKind::Join { joiner, .. } | IntentKind::Replace { joiner, .. }) = kind else { return None };
     let report = world.live_report(&joiner.name).filter(|report| report.jobs.supports(JobKind::FullRepair))?;
     let starts_empty = match report.database.volume.as_ref()? {

@@ -7,6 +7,7 @@ pub mod command;
 pub mod copies;
 pub mod departures;
 pub mod drill;
+pub mod earlier_starts;
 pub mod entry;
 pub mod findings;
 pub mod hand_over;

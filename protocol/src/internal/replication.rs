@@ -1,5 +1,6 @@
 //! A change of a declared replication factor, by one replica at a time.
 
+use crate::admin::AdminReport;
 use crate::job::JobsRecord;
 use crate::named_call::NamedCall;
 use schemars::JsonSchema;
@@ -11,8 +12,8 @@ pub(super) const KEY: &str = "replicationChange";
 /// One replica more or less, on the way to a keyspace's declared factor.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FactorStep {
-    /// The keyspace.
-    pub keyspace: String,
+    /// The name of what is replicated, such as a keyspace.
+    pub unit: String,
     /// Its factor before the step.
     pub from: u32,
     /// Its factor after the step.
@@ -20,6 +21,16 @@ pub struct FactorStep {
 }
 
 impl FactorStep {
+    /// The steps that a member reports as due.
+    pub fn due(report: &AdminReport) -> &[Self] {
+        &report.factor_steps
+    }
+
+    /// The same, to change them.
+    pub fn due_mut(report: &mut AdminReport) -> &mut Vec<Self> {
+        &mut report.factor_steps
+    }
+
     /// Whether it adds a replica.
     pub fn raises(&self) -> bool {
         self.to > self.from
@@ -27,14 +38,14 @@ impl FactorStep {
 
     /// The call that takes it. A pilot compares this with its own due steps, and never parses it.
     pub fn call(&self) -> NamedCall {
-        NamedCall::Maintain(format!("factor-{}-{}-{}", self.from, self.to, self.keyspace))
+        NamedCall::Maintain(format!("factor-{}-{}-{}", self.from, self.to, self.unit))
     }
 }
 
 impl fmt::Display for FactorStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let verb = if self.raises() { "raising" } else { "lowering" };
-        write!(f, "{verb} the replication factor of {} from {} to {}", self.keyspace, self.from, self.to)
+        write!(f, "{verb} the replication factor of {} from {} to {}", self.unit, self.from, self.to)
     }
 }
 

@@ -194,11 +194,10 @@ fn of_notice(state: &StateDocument, notice: &Notice, terms: &Terms, namespace: &
         Some("UpgradeUnfinished") if notice.approval.is_none() => Level::Working,
         Some("RebuildNeeded") if is_rebuilding(state) => Level::Working,
         // Their repair starts by itself. If it is cancelled, the next step is the user's.
-        Some("RepairAfterRebuild" | "DatacenterRemoval" | "ReplicationChanging")
-            if notice.approval.is_none() && is_busy(state) =>
-        {
+        Some("RepairAfterRebuild" | "DatacenterRemoval") if notice.approval.is_none() && is_busy(state) => {
             Level::Working
         }
+        Some("ReplicationChanging") if notice.rule == Rule::RepairInTime.word() => Level::Working,
         Some("MemberDown" | "MemberRetired") if heals_itself(notice) => Level::Working,
         Some("Paused" | "VolumesExpanding" | "TopologyChangeBlocked" | "Importing") | None => Level::Working,
         Some(_) => Level::Attention,

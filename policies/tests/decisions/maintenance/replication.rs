@@ -16,12 +16,12 @@ fn ring() -> Cluster {
 }
 
 fn step(from: u32, to: u32) -> FactorStep {
-    FactorStep { keyspace: "shop".to_owned(), from, to }
+    FactorStep { unit: "shop".to_owned(), from, to }
 }
 
 fn all_report(ring: &mut Cluster, steps: &[FactorStep]) {
     for member in 0..3 {
-        ring.admin(member).factor_steps = steps.to_vec();
+        *FactorStep::due_mut(ring.admin(member)) = steps.to_vec();
     }
     ring.settle();
 }
@@ -74,6 +74,7 @@ fn cancelled_repair_holds_the_next_step_until_a_user_repairs() {
     all_report(&mut ring, &[step(2, 3)]);
     repair_ends(&mut ring, RunState::Cancelled);
     assert_eq!(ring.call(), None);
+    assert_eq!(ring.condition("ReplicationChanging").reason, "JobRequested");
     assert!(ring.condition("ReplicationChanging").message.contains("pilot job start repair"));
     request(&mut ring.world, "repair", "1");
     repair_ends(&mut ring, RunState::Finished);
@@ -83,7 +84,7 @@ fn cancelled_repair_holds_the_next_step_until_a_user_repairs() {
 #[test]
 fn factor_stays_while_a_pilot_disagrees_or_a_member_is_down() {
     let mut ring = ring();
-    ring.admin(0).factor_steps = vec![step(2, 3)];
+    *FactorStep::due_mut(ring.admin(0)) = vec![step(2, 3)];
     ring.settle();
     assert_eq!(ring.call(), None);
     pilot(&mut ring.world, 2).database.phase = DatabasePhase::Starting;

@@ -7,6 +7,7 @@ use policies::internal::USERS_NOT_APPLIED;
 use policies::internal::down::DATA_DAMAGED;
 use protocol::admin::{AdminReport, Goal};
 use protocol::internal::command::Call;
+use protocol::internal::replication::FactorStep;
 use protocol::named_call::NamedCall;
 use std::net::IpAddr;
 
@@ -15,12 +16,12 @@ impl AdminDriver for Cassandra {
         let mut report = AdminReport::default();
         report.datacenters = self.datacenter_report();
         report.removal = self.removal_report();
-        report.factor_steps = self.factor_steps();
+        *FactorStep::due_mut(&mut report) = self.factor_steps();
         report.conditions.extend(self.rejected_step().map(|why| (USERS_NOT_APPLIED.to_owned(), why)));
         if let Some(finding) = self.damage().finding.clone() {
             report.conditions.insert(DATA_DAMAGED.to_owned(), finding);
         }
-        if !report.conditions.is_empty() || !report.factor_steps.is_empty() {
+        if !report.conditions.is_empty() || !FactorStep::due(&report).is_empty() {
             return Some(report);
         }
         if report.datacenters.is_none() && !report.removal.as_ref().is_some_and(|removal| removal.left) {
@@ -40,10 +41,9 @@ impl AdminDriver for Cassandra {
                 Call::ReleaseTopology(id) => self.release_topology(id, context.address).await,
                 Call::Removal(step) => self.call_removal(step, context.address).await,
                 Call::Maintain(_) => self.call_factor_step(call, context.address).await,
-                Call::RemoveMember(_)
-                | Call::StageRecovery(_)
-                | Call::PrepareRegroup(_)
-                | Call::StartGroup { .. } => Err(AdminError::NoSuchCall(call.to_string())),
+                Call::RemoveMember(_) | Call::StageRecovery(_) | Call::PrepareRegroup(_) | Call::StartGroup { .. } => {
+                    Err(AdminError::NoSuchCall(call.to_string()))
+                }
             }
         })
     }

@@ -96,7 +96,7 @@ impl<'a> Place<'a> {
             return Err(Obstacle::SharedRing);
         }
         let to = if wanted > from { from + 1 } else { from - 1 };
-        Ok(Some(FactorStep { keyspace: keyspace.name.clone(), from, to }))
+        Ok(Some(FactorStep { unit: keyspace.name.clone(), from, to }))
     }
 }
 

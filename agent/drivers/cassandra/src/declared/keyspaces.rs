@@ -89,13 +89,13 @@ impl Cassandra {
         let session = &mut self.administer(address).await?;
         // The factor may have changed since the probe, and must not move by more than one.
         let keyspaces = cql::keyspaces(session).await?;
-        let Some(keyspace) = keyspaces.iter().find(|keyspace| keyspace.name == step.keyspace) else { return Ok(()) };
+        let Some(keyspace) = keyspaces.iter().find(|keyspace| keyspace.name == step.unit) else { return Ok(()) };
         if Place::of(&view).step(keyspace, step.to)?.as_ref() != Some(step) {
             return Ok(());
         }
-        let result = set_factor(session, &step.keyspace, &view.own, Some(step.to)).await;
+        let result = set_factor(session, &step.unit, &view.own, Some(step.to)).await;
         if let Some(why) = result.as_ref().err().and_then(rejection) {
-            locked(&self.declared.keyspaces).rejections.insert(step.keyspace.clone(), (Instant::now(), why.to_owned()));
+            locked(&self.declared.keyspaces).rejections.insert(step.unit.clone(), (Instant::now(), why.to_owned()));
         }
         Ok(result?)
     }
