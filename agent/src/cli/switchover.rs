@@ -83,7 +83,7 @@ pub(super) async fn run(args: SwitchoverArgs) -> Done {
 
 /// The pilots may hear of the new primary a moment after the switchover.
 async fn find_successor(target: &RequestArgs, url: Option<String>, former: Option<&PilotName>) -> Option<PilotName> {
-    let search = async {
+    let polling = async {
         loop {
             match find_primary(target, url.clone()).await {
                 Ok(primary) if Some(&primary) != former => return primary,
@@ -91,7 +91,7 @@ async fn find_successor(target: &RequestArgs, url: Option<String>, former: Optio
             }
         }
     };
-    tokio::time::timeout(STATE_TIMEOUT, search).await.ok()
+    tokio::time::timeout(STATE_TIMEOUT, polling).await.ok()
 }
 
 /// The part of `/state` that has the roles.
