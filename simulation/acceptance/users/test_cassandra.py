@@ -194,7 +194,7 @@ def test_restore_brings_back_a_dropped_keyspace_and_a_lost_cluster(cluster: Clus
     note("losing the cluster")
     old_password = cluster.secret("keeper")["password"]
     cluster.spec.update(keyspaces=keyspaces(kept=2), users=[entry("keeper", "kept", "readWrite")])
-    cluster.install(restore_from="latest")
+    cluster.install(restore_from=cluster.name)
     cluster.await_ready()
     cluster.await_users("keeper")
     eventually("the new password", lambda: accepts(cluster, "keeper", cluster.secret("keeper")["password"]))
