@@ -97,6 +97,7 @@ def test_each_level_allows_no_more(cluster: Cluster) -> None:
     assert status(owner.cluster.put_settings, body={"persistent": {"action.auto_create_index": True}}) == 403
 
 
+@pytest.mark.databases("elasticsearch")
 def test_alias_cannot_take_a_name_of_another_database(cluster: Cluster) -> None:
     owner = as_user(cluster, "owner")
     alias: dict[str, Any] = {"aliases": {"billing": {}}}
