@@ -28,8 +28,17 @@ pub(super) async fn make(
     for (_, name) in seen.settings.archived() {
         tracing::warn!("removing the cluster setting {name}, which the server has archived as unknown or invalid");
     }
+    let mut previous = None;
     for update in cluster_filters::updates(product, &seen.settings, update) {
+        if let Some(previous) = &previous {
+            let settings = client.get("/_cluster/settings?flat_settings=true").await?;
+            // The other writer finishes the change, or else the next tidying does.
+            if !cluster_filters::are_as_written(&settings, previous) {
+                break;
+            }
+        }
         client.send(method.clone(), &path, Some(&update)).await?;
+        previous = Some(update);
     }
     Ok(())
 }

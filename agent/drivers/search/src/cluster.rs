@@ -178,7 +178,7 @@ impl Reader {
             shards: routing_table.into_shards(),
             allocation_restricted: settings.restricts_allocation(),
             allocation_held: settings.text(HOLD).is_some(),
-            filters_changed: settings.filters_changed() || cluster_filters::may_be_cancelled(self.product, &settings),
+            filters_changed: settings.filters_changed(),
             retry_due: false,
             settings: DynamicSettings {
                 current: settings.persistent.clone(),
@@ -189,6 +189,10 @@ impl Reader {
         let retry_at = placement::limit_copies(client, &source, &mut view).await;
         // Rewriting the filters also removes archived settings, as every update by the pilots does.
         view.filters_changed |= settings.archived().next().is_some();
+        // If every pilot reported this, all would rewrite the filters at once.
+        if head.master_node.as_ref() == Some(&self.node) {
+            view.filters_changed |= cluster_filters::may_be_cancelled(self.product, &settings);
+        }
         Ok(Snapshot { head, view, health, copies, settings, has_failed_allocations, knows_roles, retry_at })
     }
 

@@ -6,6 +6,7 @@
 use super::Product;
 use super::cluster_settings::{ClusterSettings, EXCLUDE, INCLUDE, items};
 use base64::prelude::{BASE64_STANDARD, Engine};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
@@ -22,7 +23,11 @@ impl<'a> Filters<'a> {
         let mut filters = BTreeMap::new();
         for (scope, values) in [("persistent", &settings.persistent), ("transient", &settings.transient)] {
             for (name, value) in values {
-                if GROUPS.iter().any(|group| name.starts_with(group)) && !value.is_null() {
+                // An empty transient value turns a persistent one off.
+                if !value.is_null() {
+                    filters.remove(name.as_str());
+                }
+                if GROUPS.iter().any(|group| name.starts_with(group)) && items(value).next().is_some() {
                     filters.insert(name.as_str(), (scope, value));
                 }
             }
@@ -43,13 +48,32 @@ pub(super) fn may_be_cancelled(product: Product, settings: &ClusterSettings) -> 
     product == Product::Elasticsearch && Filters::of(settings).digest().as_deref() != settings.text(IN_FORCE)
 }
 
+/// Whether the filters are still as this update has left them. Otherwise the next would undo another writer's change.
+pub(super) fn are_as_written(settings: &ClusterSettings, update: &Value) -> bool {
+    let written = ClusterSettings::deserialize(update).unwrap_or_default();
+    Filters::of(&written).0 == Filters::of(settings).0
+}
+
+/// The value without the repetitions of an unfinished update.
+fn plain(value: &Value) -> Value {
+    let mut all: Vec<&str> = items(value).collect();
+    let count = all.len();
+    while all.len() > 1 && all.last() == all.first() {
+        all.pop();
+    }
+    if all.len() == count { value.clone() } else { json!(all.join(",")) }
+}
+
 /// The updates of the cluster settings that have the effect of this one, and leave every filter in force.
 pub(super) fn updates(product: Product, settings: &ClusterSettings, mut update: Value) -> Vec<Value> {
     let mut updated = settings.clone();
-    updated.persistent.extend(update["persistent"].as_object().cloned().unwrap_or_default());
-    updated.transient.extend(update["transient"].as_object().cloned().unwrap_or_default());
+    updated.persistent.extend(update.get("persistent").and_then(Value::as_object).cloned().unwrap_or_default());
+    updated.transient.extend(update.get("transient").and_then(Value::as_object).cloned().unwrap_or_default());
     if !may_be_cancelled(product, settings) && !may_be_cancelled(product, &updated) {
         return vec![update];
+    }
+    for value in updated.persistent.values_mut().chain(updated.transient.values_mut()) {
+        *value = plain(value);
     }
     let before = Filters::of(settings);
     let after = Filters::of(&updated);
@@ -91,6 +115,16 @@ mod tests {
         assert!(!may_be_cancelled(Product::Elasticsearch, &after));
         after.transient.clear();
         assert!(may_be_cancelled(Product::Elasticsearch, &after));
+    }
+
+    #[test]
+    fn overlapping_update_stops_the_first_and_leaves_no_repetition() {
+        let first = updates(Product::Elasticsearch, &settings(json!({ "persistent": { NAME: "a" } })), json!({}));
+        let halfway = settings(first[0].clone());
+        assert!(are_as_written(&halfway, &first[0]));
+        let other = updates(Product::Elasticsearch, &halfway, json!({ "persistent": { EXCLUDE: "x" } }));
+        assert!(!are_as_written(&settings(other[0].clone()), &first[0]));
+        assert_eq!(other[1]["persistent"][NAME], "a");
     }
 
     #[test]

@@ -38,15 +38,18 @@ impl Losses {
         Some(bad_object(format!("the backup has lost or corrupt files of {}: {reason}", some_of(self.0.keys()))))
     }
 
-    pub(super) fn notes(&self) -> Vec<String> {
-        if self.0.is_empty() {
-            return Vec::new();
-        }
+    /// What the user should know before approving. The switch can still add backing indices.
+    pub(super) fn warning(&self) -> Option<String> {
         let names = some_of(self.0.keys());
-        vec![
-            findings::partial(format!("it leaves out {names}: restore that from another backup")),
-            bad_object("the backup has lost or corrupt files, which the pilot's log lists").message,
-        ]
+        let warning = format!("the backup has lost or corrupt files, so the restore leaves out {names}");
+        (!self.0.is_empty()).then(|| bad_object(warning).message)
+    }
+
+    /// The notes that end the restore as partial.
+    pub(super) fn notes(&self) -> Vec<String> {
+        let Some(warning) = self.warning() else { return Vec::new() };
+        let names = some_of(self.0.keys());
+        vec![findings::partial(format!("it leaves out {names}: restore that from another backup")), warning]
     }
 }
 

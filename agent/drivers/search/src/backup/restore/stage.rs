@@ -156,7 +156,7 @@ impl Restore<'_> {
         {
             return Err(failure);
         }
-        let mut notes = losses.notes();
+        let mut notes = Vec::from_iter(losses.warning());
         if !unmet.is_empty() {
             let short = |names: &[String]| names.join(", ").replace("index.routing.allocation.", "");
             let dropped = unmet.iter().map(|(index, names)| format!("{index} ({})", short(names)));
