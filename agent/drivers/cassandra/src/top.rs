@@ -94,7 +94,9 @@ async fn busiest_tables(connection: &mut Connection) -> TopResult<Table> {
     for kind in ["read", "scan", "write"] {
         for row in view(connection, &format!("coordinator_{kind}_latency")).await? {
             if !SYSTEM.contains(&text(&row, "keyspace_name")) {
-                rows.push(json!([table_name(&row), kind, row["per_second"], row["p99th_ms"], row["count"]]));
+                // Despite its name, the column has seconds.
+                let p99 = row["p99th_ms"].as_f64().map(|seconds| seconds * 1000.0);
+                rows.push(json!([table_name(&row), kind, row["per_second"], p99, row["count"]]));
             }
         }
     }
