@@ -83,7 +83,7 @@ async fn serve(mut stream: UnixStream, driver: &dyn Driver, address: IpAddr) -> 
 
 async fn answer(line: &str, driver: &dyn Driver, address: IpAddr) -> TopResult<Snapshot> {
     let request: Request = serde_json::from_str(line)?;
-    let top = driver.top().ok_or("this database reports no activity")?;
+    let top = driver.health().and_then(|health| health.top()).ok_or("this database reports no activity")?;
     let snapshot = top.snapshot(address).await?;
     let Request::End { id, incarnation } = request else { return Ok(snapshot) };
     let session = endable(&snapshot.sessions, &id, &incarnation)?;

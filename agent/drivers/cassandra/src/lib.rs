@@ -350,10 +350,6 @@ impl Driver for Cassandra {
         Some(self)
     }
 
-    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
-        Some(self)
-    }
-
     fn health(&self) -> Option<&dyn HealthDriver> {
         Some(self)
     }

@@ -209,12 +209,6 @@ pub trait Driver: Send + Sync {
         None
     }
 
-    /// The server's sessions and statements. Unstable, like all of [`crate::internal`].
-    #[doc(hidden)]
-    fn top(&self) -> Option<&dyn crate::internal::top::TopDriver> {
-        None
-    }
-
     /// Calls [`AdminDriver::call`].
     ///
     /// # Errors

@@ -226,10 +226,6 @@ impl Driver for Etcd {
         Some(self)
     }
 
-    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
-        Some(self)
-    }
-
     fn health(&self) -> Option<&dyn HealthDriver> {
         Some(self)
     }

@@ -36,6 +36,10 @@ pub(crate) struct Commits {
 }
 
 impl HealthDriver for Mongo {
+    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
+        Some(self)
+    }
+
     fn vital_signs(&self) -> driver_core::internal::signs::Sources {
         crate::details::SIGNS
     }

@@ -240,10 +240,6 @@ impl Driver for Mongo {
         Some(self)
     }
 
-    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
-        Some(self)
-    }
-
     fn health(&self) -> Option<&dyn HealthDriver> {
         Some(self)
     }

@@ -197,10 +197,6 @@ impl Driver for Postgresql {
         Some(self)
     }
 
-    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
-        Some(self)
-    }
-
     fn health(&self) -> Option<&dyn HealthDriver> {
         Some(self)
     }

@@ -70,6 +70,10 @@ impl Counters {
 }
 
 impl HealthDriver for Search {
+    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
+        Some(self)
+    }
+
     fn vital_signs(&self) -> driver_core::internal::signs::Sources {
         crate::load::SIGNS
     }

@@ -348,10 +348,6 @@ impl Driver for Search {
         Some(self)
     }
 
-    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
-        Some(self)
-    }
-
     fn health(&self) -> Option<&dyn HealthDriver> {
         Some(self)
     }

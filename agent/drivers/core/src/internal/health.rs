@@ -59,6 +59,11 @@ pub trait HealthDriver: Send + Sync {
         Box::pin(async { Ok(()) })
     }
 
+    /// The server's sessions and statements.
+    fn top(&self) -> Option<&dyn super::top::TopDriver> {
+        None
+    }
+
     /// How the driver's figures give the member's vital signs.
     fn vital_signs(&self) -> super::signs::Sources {
         &[]

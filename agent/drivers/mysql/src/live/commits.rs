@@ -116,6 +116,10 @@ impl Mysql {
 }
 
 impl HealthDriver for Mysql {
+    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
+        Some(self)
+    }
+
     fn vital_signs(&self) -> driver_core::internal::signs::Sources {
         super::figures::SIGNS
     }

@@ -12,6 +12,10 @@ use steps::database::postgresql::internal::{abandon_term, exits};
 use steps::database::postgresql::voter::{Input, Voter};
 
 impl HealthDriver for Postgresql {
+    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
+        Some(self)
+    }
+
     fn vital_signs(&self) -> driver_core::internal::signs::Sources {
         super::figures::SIGNS
     }
