@@ -13,7 +13,9 @@ impl Writes {
             self.members.iter().filter_map(|(name, health)| Some((name, health.login_error.as_ref()?))).collect();
         failing.sort_by_key(|(name, _)| Some(*name) != self.primary_name());
         let finding = |(name, error)| {
-            let action = format!("follow the message. `pilot top {name}` lists its sessions, and its log may say more. Open connections may still work");
+            let action = format!(
+                "follow the message. `pilot top {name}` lists its sessions, and its log may say more. Open connections may still work"
+            );
             Finding::new(Level::Attention, format!("new clients cannot use {name}: {error}"), action)
         };
         failing.into_iter().map(finding).collect()
