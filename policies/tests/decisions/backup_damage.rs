@@ -10,6 +10,7 @@ use protocol::backup::{Action, Failure, Summary};
 use protocol::internal::backup_scope::Scope;
 use protocol::internal::cause::{bad_data, bad_object};
 use protocol::internal::findings;
+use protocol::internal::replication::{ChangeStage, FactorStep, ReplicationChange};
 use protocol::restore::with_notes;
 
 fn running(cluster: &mut Cluster) -> Option<(Action, String)> {
@@ -41,6 +42,25 @@ fn back_up(cluster: &mut Cluster, note: Option<String>) -> (String, bool) {
     step_ends(cluster, Ok(with_notes(Summary::default(), note)));
     step_ends(cluster, Ok(named(&name)));
     (name, Scope::of(&assigned.work).fresh)
+}
+
+#[test]
+fn backup_is_told_of_rows_that_a_factor_change_leaves_without_a_majority() {
+    let cluster = &mut cluster(&[0, 1, 2], "");
+    request(cluster, r#""action": "create""#);
+    task(cluster).expect("a backup");
+    for (from, to, stage, expected) in [
+        (1, 2, ChangeStage::RepairAfter, Some("shop")),
+        (3, 2, ChangeStage::Alter, Some("shop")),
+        (3, 2, ChangeStage::RepairBefore, None),
+        (2, 3, ChangeStage::RepairAfter, None),
+    ] {
+        let mut record = cluster.record().clone();
+        let step = FactorStep { unit: "shop".to_owned(), from, to };
+        ReplicationChange::store(Some(ReplicationChange::new(step, stage)), &mut record.jobs);
+        let assigned = overview(&cluster.world, &record).and_then(|overview| overview.task).expect("an assignment");
+        assert_eq!(Scope::of(&assigned.work).unrepaired.as_deref(), expected, "{from} to {to}");
+    }
 }
 
 #[test]

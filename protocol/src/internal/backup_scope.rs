@@ -6,6 +6,8 @@ use crate::backup::{Action, Work};
 const FRESH: &str = "(fresh)";
 /// Starts the entry of an excluded name.
 const EXCLUDED: char = '-';
+/// Starts the entry of [`Scope::unrepaired`].
+const UNREPAIRED: char = '?';
 
 /// How the members take a backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -14,6 +16,8 @@ pub struct Scope {
     pub fresh: bool,
     /// `backup.exclude`, which each member adds from its policy. A name may end with `*`.
     pub exclude: Vec<String>,
+    /// What may have acknowledged rows on only half its replicas, because their number changes. The coordinator sets this.
+    pub unrepaired: Option<String>,
 }
 
 impl Scope {
@@ -25,6 +29,7 @@ impl Scope {
         Self {
             fresh: work.only.iter().any(|entry| entry == FRESH),
             exclude: work.only.iter().filter_map(|entry| entry.strip_prefix(EXCLUDED)).map(str::to_owned).collect(),
+            unrepaired: work.only.iter().find_map(|entry| entry.strip_prefix(UNREPAIRED)).map(str::to_owned),
         }
     }
 
@@ -34,6 +39,7 @@ impl Scope {
             return;
         }
         work.only = self.exclude.iter().map(|name| format!("{EXCLUDED}{name}")).collect();
+        work.only.extend(self.unrepaired.iter().map(|name| format!("{UNREPAIRED}{name}")));
         if self.fresh {
             work.only.push(FRESH.to_owned());
         }

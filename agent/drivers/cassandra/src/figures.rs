@@ -2,8 +2,10 @@
 
 use super::connections;
 use super::cql::rows;
+use super::settings::Settings;
 use super::wire::{Connection, CqlError};
 use driver_core::internal::signs::{Sign, Source, Sources, gauge};
+use driver_core::volume::Volume;
 use driver_core::{Figure, FigureKind, traffic};
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -12,7 +14,10 @@ pub(super) const SIGNS: Sources = &[
     (Sign::Requests, Source::Rate(&["cassandra_requests"])),
     (Sign::LatencyP99, Source::Highest("cassandra_request_slow_seconds")),
     (Sign::Connections, Source::Sum(&["cassandra_client_connections"])),
-    (Sign::Queued, Source::Parts("cassandra_pool_pending_tasks", &["Native-Transport-Requests", "ReadStage", "MutationStage"])),
+    (
+        Sign::Queued,
+        Source::Parts("cassandra_pool_pending_tasks", &["Native-Transport-Requests", "ReadStage", "MutationStage"]),
+    ),
     (Sign::HintFiles, Source::Sum(&["cassandra_pending_hint_files"])),
     (Sign::Tombstones, Source::Sum(&["cassandra_tombstones_per_read"])),
 ];
@@ -74,6 +79,7 @@ type Pool = (String, Option<i32>, Option<i32>, Option<i64>);
 pub(super) async fn look(
     connection: &mut Connection,
     listener: SocketAddr,
+    settings: &Settings,
 ) -> Result<(Vec<Figure>, [traffic::Counter; 2]), CqlError> {
     let clients = match tokio::task::spawn_blocking(move || connections::accepted(listener)).await {
         // This connection is one of them, so zero means that the socket table is not the server's.
@@ -92,7 +98,7 @@ pub(super) async fn look(
         counted.requests.push((kind, tables.into_iter().map(|(_, count, slow)| (count, slow)).collect()));
     }
     let mut all = figures(&counted);
-    match of_storage(connection).await {
+    match of_storage(connection, settings).await {
         Ok(figures) => all.extend(figures),
         Err(error) => tracing::debug!(%error, "cannot read the hints, tombstones and partition sizes"),
     }
@@ -100,7 +106,7 @@ pub(super) async fn look(
 }
 
 /// The pending hints, and the worst of the users' tables.
-async fn of_storage(connection: &mut Connection) -> Result<[Figure; 3], CqlError> {
+async fn of_storage(connection: &mut Connection, settings: &Settings) -> Result<[Figure; 3], CqlError> {
     let mut tombstones = rows::<(String, Option<f64>)>(connection, TOMBSTONES).await?;
     tombstones.retain(|(keyspace, _)| !SYSTEM.contains(&keyspace.as_str()));
     let tombstones = tombstones.iter().filter_map(|(_, count)| *count).fold(0.0, f64::max);
@@ -108,12 +114,24 @@ async fn of_storage(connection: &mut Connection) -> Result<[Figure; 3], CqlError
     partitions.retain(|(keyspace, _)| !SYSTEM.contains(&keyspace.as_str()));
     let mebibytes = partitions.iter().filter_map(|(_, size)| *size).max().unwrap_or(0);
     let hints = rows::<(Option<i32>,)>(connection, HINTS).await?;
-    let files: i32 = hints.iter().filter_map(|(files,)| *files).sum();
+    let listed: i32 = hints.iter().filter_map(|(files,)| *files).sum();
+    let files = listed.max(hint_files(settings).await);
     Ok([
         gauge("cassandra_pending_hint_files", "Files with writes that other nodes have missed.", files.into()),
         gauge("cassandra_tombstones_per_read", "The highest 99th percentile among the tables.", tombstones),
         gauge("cassandra_largest_partition_bytes", "The largest partition in an SSTable.", number(mebibytes << 20)),
     ])
+}
+
+/// The hint files on the data volume. The server does not list the one that it is filling for a node that is down.
+async fn hint_files(settings: &Settings) -> i32 {
+    let volume = settings.volume.clone();
+    let folder = settings.folder("hints");
+    let count = move || {
+        let files = Volume::new(&volume).entries(&folder).unwrap_or_default();
+        files.iter().filter(|file| file.name().ends_with(".hints")).count()
+    };
+    tokio::task::spawn_blocking(count).await.unwrap_or_default().try_into().unwrap_or(i32::MAX)
 }
 
 fn counter(counted: &Counted, kinds: &[&str]) -> traffic::Counter {

@@ -161,8 +161,9 @@ impl Cassandra {
         let settings = self.settings.clone();
         tokio::spawn(async move {
             let listener = SocketAddr::new(yaml::client_listener(&settings, at.ip()), at.port());
-            let read =
-                async { figures::look(&mut Connection::open(at, access(&settings, true)).await?, listener).await };
+            let read = async {
+                figures::look(&mut Connection::open(at, access(&settings, true)).await?, listener, &settings).await
+            };
             match timeout(figures::WITHIN, read).await {
                 Ok(Ok((figures, [reads, writes]))) => {
                     put(figures);

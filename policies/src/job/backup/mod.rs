@@ -34,6 +34,7 @@ use protocol::internal::backup_scope::Scope;
 use protocol::internal::drill;
 use protocol::internal::entry::{self, Entry};
 use protocol::internal::protection::{BackupCause, DueBackup, Protection};
+use protocol::internal::replication::ReplicationChange;
 use protocol::internal::restore_target::{is_to_latest, left_out_note};
 use protocol::internal::standby::Site;
 use protocol::internal::task::TaskKind;
@@ -98,7 +99,8 @@ pub fn overview(world: &World, record: &ClusterRecord) -> Option<Overview> {
 fn assignment(world: &World, record: &ClusterRecord, current: Current<'_>, fresh: bool) -> Assignment {
     let task = current.task;
     let mut work = task.work.clone();
-    Scope { fresh, exclude: Vec::new() }.store(&mut work);
+    let change = ReplicationChange::of(&record.jobs).filter(ReplicationChange::may_lack_majority);
+    Scope { fresh, exclude: Vec::new(), unrepaired: change.map(|change| change.step.unit) }.store(&mut work);
     if let Some(id) = current.restore.and_then(|restore| restore.cluster_id.as_ref()) {
         work.from = Some(Source::of(&task.work).pinned_to(id));
     }

@@ -49,7 +49,8 @@ pub(super) async fn uncovered(
         let ranges = job::local_ranges(server, topology, &keyspaces[0]).await.map_err(Failure::transient)?;
         // Beside other datacenters, a range with a single replica is listed without it.
         let is_single = datacenters::factor_in(replication, &topology.datacenter) == Some(1);
-        if is_single || !ranges.iter().all(|range| is_covered(range, absent)) {
+        if is_single || datacenters::is_unrepaired(replication) || !ranges.iter().all(|range| is_covered(range, absent))
+        {
             uncovered.extend(keyspaces);
         }
     }

@@ -16,6 +16,8 @@ const PARTIAL: &str = "pilotmesh_partial";
 const DEGRADED: &str = "degraded";
 /// Its value if so many were down that writes at QUORUM may be missing.
 const UNCOVERED: &str = "uncovered";
+/// An option that marks a saved keyspace whose new factor was not repaired yet, so that no replica can stand in for another.
+const UNREPAIRED: &str = "pilotmesh_unrepaired";
 
 /// The most names in one note.
 const MOST_NAMED: usize = 3;
@@ -114,6 +116,20 @@ pub(super) fn mark_uncovered(live: &mut Schema, keyspaces: &[String]) {
 
 pub(super) fn is_uncovered(saved: &Replication) -> bool {
     saved.get(PARTIAL).is_some_and(|value| value == UNCOVERED)
+}
+
+/// Marks a keyspace that is on its way to an even factor, if it has that already.
+pub(super) fn mark_unrepaired(live: &mut Schema, keyspace: &str, datacenter: &str) {
+    if let Some(replication) = live.replication.get_mut(keyspace)
+        && is_per_datacenter(replication)
+        && factor_in(replication, datacenter).is_some_and(|factor| factor.is_multiple_of(2))
+    {
+        replication.insert(UNREPAIRED.to_owned(), "true".to_owned());
+    }
+}
+
+pub(super) fn is_unrepaired(saved: &Replication) -> bool {
+    saved.contains_key(UNREPAIRED)
 }
 
 /// The replication factor that applies in a datacenter.

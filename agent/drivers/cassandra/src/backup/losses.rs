@@ -5,6 +5,8 @@ use driver_core::backup::format::{Manifest, Schema};
 use driver_core::backup::offline::Detail;
 use driver_core::backup::{Backup, Repository, Result};
 use driver_core::internal::backup::Integrity;
+use protocol::backup::Failure;
+use protocol::internal::cause::{Damage, bad_object};
 use protocol::internal::findings;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -15,6 +17,9 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) struct Losses {
     /// The host IDs and pod names of the members that have a corrupt SSTable of a table.
     corrupt: BTreeMap<String, BTreeMap<String, String>>,
+    /// The host IDs and pod names of the members whose manifest is lost, and with it their whole part.
+    #[serde(default)]
+    unreadable: BTreeMap<String, String>,
     /// How many members' copies of a keyspace may be unusable, while the rest still has every write at QUORUM.
     tolerated: BTreeMap<String, usize>,
     /// The keyspaces of which too many replicas were down.
@@ -26,10 +31,36 @@ pub(super) struct Losses {
 impl Losses {
     pub(super) async fn read(repository: &Repository, backup: &Backup) -> Result<Self> {
         let mut losses = Self::default();
-        for host in backup.marker.members.keys() {
-            losses.add(host, &repository.manifest(backup, host).await?, backup.marker.members.len());
+        let members = backup.marker.members.len();
+        for (host, summary) in &backup.marker.members {
+            match repository.manifest(backup, host).await {
+                Ok(manifest) => losses.add(host, &manifest, members),
+                Err(error) if is_damage(&error) && losses.unreadable.len() + 1 < members => {
+                    losses.unreadable.insert(host.clone(), summary.member.pod.clone());
+                }
+                Err(error) => return Err(error),
+            }
         }
         Ok(losses)
+    }
+
+    /// The schema and the roles, from a part that can be read.
+    pub(super) async fn catalog(&self, repository: &Repository, backup: &Backup) -> Result<Manifest> {
+        let mut readable = backup.clone();
+        readable.marker.members.retain(|host, _| !self.unreadable.contains_key(host));
+        repository.catalog(&readable).await
+    }
+
+    /// A member's manifest. A lost one lists no files.
+    pub(super) async fn manifest(&self, repository: &Repository, backup: &Backup, host: &str) -> Result<Manifest> {
+        match (repository.manifest(backup, host).await, self.unreadable.get(host)) {
+            (Err(error), Some(_)) if is_damage(&error) => Ok(Manifest::default()),
+            // Another member may have planned with it, and would divide the files differently.
+            (Ok(_), Some(pod)) => {
+                Err(Failure::permanent(format!("the manifest of {pod} has reappeared: run the restore again")))
+            }
+            (result, _) => result,
+        }
     }
 
     /// Adds the part of one of this many members.
@@ -41,7 +72,7 @@ impl Losses {
         for (keyspace, replication) in &manifest.schema.replication {
             let lacks_replicas = datacenters::is_degraded(replication) || datacenters::is_partial(replication);
             let replicas = datacenters::factor_in(replication, &manifest.member.datacenter).unwrap_or(1).min(members);
-            let own = if lacks_replicas { 0 } else { replicas / 2 };
+            let own = if lacks_replicas || datacenters::is_unrepaired(replication) { 0 } else { replicas / 2 };
             let tolerated = self.tolerated.entry(keyspace.clone()).or_insert(own);
             *tolerated = own.min(*tolerated);
             if datacenters::is_uncovered(replication) {
@@ -51,9 +82,10 @@ impl Losses {
         self.excluded.extend(excluded::names(&manifest.schema).cloned());
     }
 
-    /// The members whose copies of this table are corrupt, by host ID.
+    /// The members whose copies of this table are corrupt or lost, by host ID.
     pub(super) fn hosts(&self, folder: &str) -> BTreeSet<&str> {
-        self.corrupt.get(folder).into_iter().flat_map(BTreeMap::keys).map(String::as_str).collect()
+        let corrupt = self.corrupt.get(folder).into_iter().flat_map(BTreeMap::keys);
+        corrupt.chain(self.unreadable.keys()).map(String::as_str).collect()
     }
 
     /// Whether a table is whole without the copies of this many members, whichever ranges they share.
@@ -63,7 +95,8 @@ impl Losses {
     }
 
     fn is_whole(&self, folder: &str) -> bool {
-        self.tolerates(folder, self.hosts(folder).len())
+        // An excluded table has no folder.
+        folder.is_empty() || self.tolerates(folder, self.hosts(folder).len())
     }
 
     /// Whether a restore uses none of a member's files of this table. Its intact SSTables could bring back the rows that
@@ -93,8 +126,16 @@ impl Losses {
         }
         let text = "warning: corrupt, so taken from the other replicas, which may lack rows written below QUORUM";
         let replaced = datacenters::listing(text, &replaced.iter().collect::<Vec<_>>());
-        self.partial_note(schema).into_iter().chain(replaced).collect()
+        let text = "rows written below QUORUM may be missing, because the backup has lost the manifest of";
+        let lost = datacenters::listing(text, &self.unreadable.values().collect::<Vec<_>>());
+        let lost = lost.map(|note| format!("warning: {}", bad_object(note)));
+        self.partial_note(schema).into_iter().chain(lost).chain(replaced).collect()
     }
+}
+
+/// Whether a failure is the backup's, and not that of the network or this member.
+pub(super) fn is_damage(error: &Failure) -> bool {
+    Damage::decode(&error.message).is_some()
 }
 
 /// The tables that a backup has only in part and the keyspaces that it leaves out, if there are any.
@@ -128,6 +169,20 @@ mod tests {
             losses.add(&host.to_string(), &manifest, members);
         }
         losses.is_whole("k/t-1")
+    }
+
+    #[test]
+    fn unrepaired_replica_stands_in_for_no_other() {
+        for (factor, is_tolerated) in [("2", false), ("3", true)] {
+            let mut manifest = Manifest::default();
+            manifest.member.datacenter = "dc".into();
+            let replication = [("class".into(), "NetworkTopologyStrategy".into()), ("dc".into(), factor.into())];
+            manifest.schema.replication.insert("k".into(), replication.into());
+            datacenters::mark_unrepaired(&mut manifest.schema, "k", "dc");
+            let mut losses = Losses::default();
+            losses.add("a", &manifest, 3);
+            assert_eq!(losses.tolerates("k/t-1", 1), is_tolerated);
+        }
     }
 
     #[test]

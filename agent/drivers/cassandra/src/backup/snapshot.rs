@@ -42,7 +42,11 @@ pub(super) async fn take(task: &Task<'_>) -> Result<Vec<String>> {
     let topology = session.topology().await?;
     let absent = coverage::absent_nodes(task, &mut session, &topology).await?;
     let mut warnings = datacenters::for_backup(&mut schema, &topology, &unbuilt);
-    warnings.extend(excluded::for_backup(&mut schema, &Scope::of(&task.run.task.work)));
+    let scope = Scope::of(&task.run.task.work);
+    warnings.extend(excluded::for_backup(&mut schema, &scope));
+    if let Some(keyspace) = &scope.unrepaired {
+        datacenters::mark_unrepaired(&mut schema, keyspace, &member.datacenter);
+    }
     // The `nodetool` of an agent that was killed may still be running, so each attempt has a tag of its own.
     let tag = format!("{TAG}{}-{:04x}", task.run.task.work.backup, rand::random::<u16>());
     if !schema.tables.is_empty() {

@@ -90,7 +90,9 @@ impl Cassandra {
         // The factor may have changed since the probe, and must not move by more than one.
         let keyspaces = cql::keyspaces(session).await?;
         let Some(keyspace) = keyspaces.iter().find(|keyspace| keyspace.name == step.unit) else { return Ok(()) };
-        if Place::of(&view).step(keyspace, step.to)?.as_ref() != Some(step) {
+        // Only the declared factor must fit the ring. A restore can bring one that is several above its size.
+        let Some(wanted) = locked(&self.declared.keyspaces).factors.get(&step.unit).copied() else { return Ok(()) };
+        if Place::of(&view).step(keyspace, wanted)?.as_ref() != Some(step) {
             return Ok(());
         }
         let result = set_factor(session, &step.unit, &view.own, Some(step.to)).await;

@@ -10,6 +10,7 @@ pub(super) const DAMAGE: &[crate::Story] = stories![
     Setup two_members_have_rows,
     Nothing corrupt_sstable_is_named_and_the_other_replica_restores,
     Nothing lost_chunk_is_restored_from_the_other_replica,
+    Nothing rejected_file_and_lost_manifest_are_restored_from_the_other_replica,
     Nothing table_without_an_intact_replica_is_partial,
 ];
 
@@ -46,9 +47,13 @@ fn data_files(stage: &Stage, pod: &str, table: &str) -> Vec<String> {
 /// Flips one bit, and returns the file's name.
 fn corrupt(stage: &Stage, pod: &str, table: &str) -> Outcome<String> {
     let path = data_files(stage, pod, table).pop().ok_or("no SSTable")?;
-    let mut content = fs::read(&path)?;
+    flip_bit(&path)
+}
+
+fn flip_bit(path: &str) -> Outcome<String> {
+    let mut content = fs::read(path)?;
     content[100] ^= 1;
-    std::io::Write::write_all(&mut fs::File::options().write(true).open(&path)?, &content)?;
+    std::io::Write::write_all(&mut fs::File::options().write(true).open(path)?, &content)?;
     Ok(path.rsplit('/').next().unwrap_or_default().to_owned())
 }
 
@@ -111,6 +116,26 @@ async fn lost_chunk_is_restored_from_the_other_replica(stage: &mut Stage) -> Out
     let listed = state(&seen).and_then(|state| state.complete.iter().find(|backup| name == backup.name));
     ensure(listed.is_some_and(|backup| backup.damaged), format!("the backup still counts: {listed:?}"))?;
     Ok(backup(stage, "verify").await.map(drop)?)
+}
+
+async fn rejected_file_and_lost_manifest_are_restored_from_the_other_replica(stage: &mut Stage) -> Outcome {
+    create_table(stage, "shop.notes", "").await?;
+    nodetool_on_all(stage, &["flush", "shop"]).await?;
+    let data = data_files(stage, "cassandra-1", "notes").pop().ok_or("no SSTable")?;
+    flip_bit(&data.replace("-Data.db", "-Statistics.db"))?;
+    backup(stage, "create").await?;
+    run(&admin(stage).await?, "DROP TABLE shop.notes").await?;
+    prints(stage, "restore latest --only shop.notes", &["other replicas stand in", "[BadData]"]).await?;
+    expect_on_both_members(stage, "notes").await?;
+    await_due_backup(stage).await?;
+
+    let name = backup(stage, "create").await?["backup"].take();
+    let manifests = format!("*/manifests/{}/*", name.as_str().ok_or("no name")?);
+    fs::remove_file(find(&store(stage), &["-path", &manifests]).into_iter().min().ok_or("no manifest")?)?;
+    run(&admin(stage).await?, "DROP TABLE shop.notes").await?;
+    prints(stage, "restore latest --only shop.notes", &["has lost the manifest"]).await?;
+    expect_on_both_members(stage, "notes").await?;
+    await_due_backup(stage).await
 }
 
 async fn table_without_an_intact_replica_is_partial(stage: &mut Stage) -> Outcome {

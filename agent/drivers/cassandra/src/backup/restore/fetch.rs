@@ -65,7 +65,7 @@ async fn fetch_share(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
     let mut division = Division::new(task.rank()?, plan.ring.len());
     let mut passed = 0;
     for host in backup.marker.members.keys() {
-        let manifest = repository.manifest(backup, host).await?;
+        let manifest = plan.losses.manifest(repository, backup, host).await?;
         let mut own = division.sstables(plan, host, &manifest);
         own.retain(|sstable| sstable.is_own);
         let mut left = own.get(fetched.sstables.saturating_sub(passed)..).unwrap_or_default();
@@ -75,7 +75,7 @@ async fn fetch_share(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
             await_compactions(task, plan).await?;
             let reader = Reader { repository, backup, host, meter: task.meter };
             let intact = salvage::download_intact(task, plan, reader, batch).await?;
-            load_batch(task, plan, host, &intact).await.map_err(|error| salvage::in_part(reader, error))?;
+            salvage::load_accepted(task, plan, reader, &intact).await?;
             fetched.sstables += batch.len();
             fetched.bytes += batch.iter().map(Sstable::bytes).sum::<u64>();
             task.workspace.save(FETCHED, &fetched)?;
@@ -122,7 +122,7 @@ pub(super) async fn load_batch(task: &Task<'_>, plan: &RestorePlan, host: &str, 
     }
     match jmx::run(task, &calls).await {
         Ok(()) => attempt.finish(),
-        // Only a rejected import is permanent.
+        // Only a rejection is permanent.
         Err(error) if error.permanent => Err(bad_data(error)),
         Err(error) => Err(error),
     }
@@ -180,6 +180,7 @@ pub(super) async fn seal(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
             fetched.bytes
         )));
     }
+    salvage::check(task, plan).await?;
     task.workspace.once(SEALED, keep_snapshot(task, plan)).await?;
     remove_attempts(task.workspace)
 }

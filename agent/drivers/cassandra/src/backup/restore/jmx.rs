@@ -11,6 +11,8 @@ use std::path::PathBuf;
 const HEAP_MEBIBYTES: u32 = 32;
 /// The class's exit code if Cassandra rejects files.
 const REJECTED: i32 = 3;
+/// What the class prints if Cassandra cannot open a file that it is to stream.
+const CORRUPT: &str = "CorruptSSTableException";
 /// The most calls in one command line.
 const MOST_CALLS: usize = 200;
 
@@ -54,8 +56,9 @@ pub(super) async fn run(task: &Task<'_>, calls: &[Call<'_>]) -> Result<()> {
         let arguments = chunk.iter().flat_map(Call::arguments).collect();
         let program = calls::program(settings, &folder, HEAP_MEBIBYTES, arguments);
         let outcome = task.server.context.tools.run(&program, TOOL_TIMEOUT).await.map_err(Failure::transient)?;
+        let is_rejected = outcome.code == Some(REJECTED) || outcome.stderr.contains(CORRUPT);
         // A Cassandra that is shutting down rejects every import.
-        let permanent = outcome.code == Some(REJECTED) && task.server.session().await.is_ok();
+        let permanent = is_rejected && task.server.session().await.is_ok();
         job::output(outcome).map_err(|why| Failure { message: format!("{why}: see the database's log"), permanent })?;
     }
     Ok(())

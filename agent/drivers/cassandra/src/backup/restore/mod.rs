@@ -61,9 +61,9 @@ pub(super) async fn step(task: &Task<'_>, step: RestoreStep) -> Result<Summary> 
 async fn pin(task: &Task<'_>) -> Result<Summary> {
     let repository = task.repository()?;
     let backup = task.backup(&repository).await?;
-    let catalog = repository.catalog(&backup).await?;
-    let mut saved = catalog.schema;
     let losses = Losses::read(&repository, &backup).await?;
+    let catalog = losses.catalog(&repository, &backup).await?;
+    let mut saved = catalog.schema;
     excluded::set_aside(&mut saved, &losses.excluded);
     let selection = Selection::of(&task.run.task.work);
     if let Some(name) =

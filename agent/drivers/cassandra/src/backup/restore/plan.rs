@@ -158,15 +158,15 @@ pub(super) async fn make(task: &Task<'_>) -> Result<Vec<String>> {
 
     let work = &task.run.task.work;
     let selection = Selection::of(work);
-    let Manifest { member, mut schema, roles, .. } = repository.catalog(&backup).await?;
-    let live = schema::read(&mut session).await?;
     let losses = Losses::read(&repository, &backup).await?;
+    let Manifest { member, mut schema, roles, .. } = losses.catalog(&repository, &backup).await?;
+    let live = schema::read(&mut session).await?;
     excluded::set_aside(&mut schema, &losses.excluded);
     let empty = if selection.only.is_empty() { excluded::add_missing(&mut schema, &live)? } else { BTreeSet::new() };
     datacenters::remove_unsaved(&mut schema, &member.datacenter);
     if datacenters::spans_datacenters(&schema) {
         for host in backup.marker.members.keys() {
-            datacenters::add_marks(&mut schema, &repository.manifest(&backup, host).await?.schema);
+            datacenters::add_marks(&mut schema, &losses.manifest(&repository, &backup, host).await?.schema);
         }
     }
     let schema = select::select(schema, &selection).map_err(Failure::permanent)?;
@@ -292,7 +292,7 @@ async fn measure(
     let mut streamed = 0;
     let mut in_flight = 0;
     for host in backup.marker.members.keys() {
-        let manifest = repository.manifest(backup, host).await?;
+        let manifest = plan.losses.manifest(repository, backup, host).await?;
         for sstable in division.sstables(plan, host, &manifest) {
             let bytes = sstable.bytes();
             let keyspace = plan.keyspace_of(sstable.table)?;

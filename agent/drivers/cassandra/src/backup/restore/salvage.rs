@@ -1,17 +1,18 @@
-//! Downloads SSTables, and goes on without a damaged one if the other replicas have its rows.
+//! Stages SSTables, and goes on without a damaged one if the other replicas have its rows.
 //!
 //! Members stage their shares independently, and two of them could each skip one copy of the same rows. So a member that
-//! finds damage first reads all other copies of that table itself.
+//! skips a copy marks it with a type in the staging keyspace, and counts all members' marks before it seals its files.
 
-use super::fetch::downloads;
+use super::fetch::{downloads, load_batch};
 use super::plan::RestorePlan;
-use super::share::{Division, Sstable};
-use crate::backup::{Task, datacenters, digests};
+use super::share::Sstable;
+use crate::backup::losses::is_damage;
+use crate::backup::{Task, datacenters, digests, schema};
+use driver_core::backup::Result;
 use driver_core::backup::download::Reader;
-use driver_core::backup::{Meter, Result};
 use driver_core::internal::backup::Integrity;
 use protocol::backup::Failure;
-use protocol::internal::cause::{Damage, bad_data};
+use protocol::internal::cause::bad_data;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::slice;
@@ -19,7 +20,7 @@ use std::slice;
 /// The workspace entry with [`Salvaged`].
 const SALVAGED: &str = "salvaged";
 
-/// The tables whose other copies have proved sufficient, each with the first damage that was found.
+/// The tables of which this member has skipped files, each with the first damage that was found.
 type Salvaged = BTreeMap<String, String>;
 
 /// Names the saved member whose files a failure is about.
@@ -49,7 +50,7 @@ pub(super) async fn download(task: &Task<'_>, reader: Reader<'_>, batch: &[Sstab
 fn damage_in(result: Result<()>) -> Result<Option<Failure>> {
     match result {
         Ok(()) => Ok(None),
-        Err(error) if Damage::decode(&error.message).is_some() => Ok(Some(error)),
+        Err(error) if is_damage(&error) => Ok(Some(error)),
         Err(error) => Err(error),
     }
 }
@@ -67,65 +68,73 @@ pub(super) async fn download_intact<'a>(
         return Ok(batch.to_vec());
     }
     task.meter.set(done, total);
-    let mut salvaged: Salvaged = task.workspace.load(SALVAGED)?.unwrap_or_default();
     let mut intact = Vec::new();
     for sstable in batch {
-        let table = sstable.table;
-        let Some(damage) = damage_in(download(task, reader, slice::from_ref(sstable), &folder).await)? else {
-            intact.push(sstable.clone());
-            continue;
-        };
-        let damage = in_part(reader, damage);
-        tracing::warn!(table, %damage, "an SSTable of the backup is damaged");
-        if salvaged.contains_key(table) {
-            continue;
+        match damage_in(download(task, reader, slice::from_ref(sstable), &folder).await)? {
+            Some(damage) => skip(task, plan, reader, sstable.table, damage).await?,
+            None => intact.push(sstable.clone()),
         }
-        if !others_suffice(task, plan, reader, sstable).await? {
-            return Err(Failure::permanent(format!(
-                "too few replicas of {table} are intact, so leave it out with --only: {damage}"
-            )));
-        }
-        salvaged.insert(table.to_owned(), damage.message);
-        task.workspace.save(SALVAGED, &salvaged)?;
     }
     Ok(intact)
 }
 
-/// Whether enough other members' copies of a damaged SSTable's table are intact.
-async fn others_suffice(
+/// Loads a downloaded batch, without the tables whose files Cassandra rejects. Loading a file twice changes no row.
+pub(super) async fn load_accepted(
     task: &Task<'_>,
     plan: &RestorePlan,
     reader: Reader<'_>,
-    damaged: &Sstable<'_>,
-) -> Result<bool> {
-    let Some(table) = plan.schema.tables.get(damaged.table) else { return Ok(false) };
-    let mut lost = plan.losses.hosts(&table.folder);
-    lost.insert(reader.host);
-    let meter = Meter::new(task.run.bandwidth);
-    for host in reader.backup.marker.members.keys() {
-        if !plan.losses.tolerates(&table.folder, lost.len()) {
-            break;
-        }
-        let other = Reader { host, meter: &meter, ..reader };
-        if !lost.contains(host.as_str()) && !is_copy_intact(task, plan, other, damaged.table).await? {
-            lost.insert(host);
+    batch: &[Sstable<'_>],
+) -> Result<()> {
+    if damage_in(load_batch(task, plan, reader.host, batch).await)?.is_none() {
+        return Ok(());
+    }
+    for sstables in batch.chunk_by(|one, other| one.table == other.table) {
+        if let Some(damage) = damage_in(load_batch(task, plan, reader.host, sstables).await)? {
+            skip(task, plan, reader, sstables[0].table, damage).await?;
         }
     }
-    Ok(plan.losses.tolerates(&table.folder, lost.len()))
+    Ok(())
 }
 
-async fn is_copy_intact(task: &Task<'_>, plan: &RestorePlan, reader: Reader<'_>, table: &str) -> Result<bool> {
-    let manifest = reader.repository.manifest(reader.backup, reader.host).await?;
-    let folder = downloads(task).join("other-copies").join(reader.host);
-    let sstables = Division::new(0, 1).sstables(plan, reader.host, &manifest);
-    for sstable in sstables.iter().filter(|sstable| sstable.table == table) {
-        let downloaded = download(task, reader, slice::from_ref(sstable), &folder).await;
-        task.workspace.remove_below(&folder)?;
-        if damage_in(downloaded)?.is_some() {
-            return Ok(false);
+/// The name of the type that marks a saved member's copy of a table as damaged.
+fn mark(table: &str, host: &str) -> String {
+    let digest = ring::digest::digest(&ring::digest::SHA256, format!("{table}/{host}").as_bytes());
+    format!("pilotmesh_skipped_{}", hex::encode(&digest.as_ref()[..12]))
+}
+
+/// Tells the other members that this copy of a table is damaged.
+async fn skip(task: &Task<'_>, plan: &RestorePlan, reader: Reader<'_>, table: &str, damage: Failure) -> Result<()> {
+    let damage = in_part(reader, damage);
+    tracing::warn!(table, %damage, "an SSTable of the backup is damaged");
+    let mut salvaged: Salvaged = task.workspace.load(SALVAGED)?.unwrap_or_default();
+    salvaged.entry(table.to_owned()).or_insert(damage.message);
+    task.workspace.save(SALVAGED, &salvaged)?;
+    let name = format!("{}.{}", plan.keyspace_of(table)?.staging, mark(table, reader.host));
+    task.server.admin_session().await?.run(&format!("CREATE TYPE IF NOT EXISTS {name} (unused int)")).await?;
+    check(task, plan).await
+}
+
+/// Fails if too many copies are damaged of a table that this member has skipped. It is final once all have staged their shares.
+pub(super) async fn check(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
+    let Some(salvaged) = task.workspace.load::<Salvaged>(SALVAGED)? else { return Ok(()) };
+    let backup = task.backup(&task.repository()?).await?;
+    let session = &mut task.server.admin_session().await?;
+    schema::await_agreement(task, session).await?;
+    for (name, table) in &plan.schema.tables {
+        let Some(damage) = salvaged.get(name) else { continue };
+        let staging = &plan.keyspace_of(name)?.staging;
+        let statement = format!("SELECT type_name FROM system_schema.types WHERE keyspace_name = '{staging}'");
+        let marks: Vec<(String,)> = session.rows(&statement).await?;
+        let hosts = backup.marker.members.keys().map(String::as_str);
+        let mut lost = plan.losses.hosts(&table.folder);
+        lost.extend(hosts.filter(|host| marks.contains(&(mark(name, host),))));
+        if !plan.losses.tolerates(&table.folder, lost.len()) {
+            return Err(Failure::permanent(format!(
+                "too few replicas of {name} are intact, so leave it out with --only: {damage}"
+            )));
         }
     }
-    Ok(true)
+    Ok(())
 }
 
 /// What this member has skipped. The damage in these notes makes the coordinator mark the backup.
