@@ -29,11 +29,13 @@ const STATUS: &str = "SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_sche
     FROM performance_schema.events_transactions_current WHERE STATE = 'ACTIVE' \
     UNION ALL SELECT 'statement_time', SUM(SUM_TIMER_WAIT) / 1e12 FROM performance_schema.events_statements_summary_global_by_event_name \
     WHERE EVENT_NAME LIKE 'statement/sql/%' OR EVENT_NAME = 'statement/com/Execute' \
-    UNION ALL SELECT 'longest_lock_wait', COALESCE(MAX(PROCESSLIST_TIME), 0) FROM performance_schema.threads \
-    WHERE PROCESSLIST_STATE LIKE 'Waiting for % lock' \
-    OR PROCESSLIST_ID IN (SELECT trx_mysql_thread_id FROM information_schema.INNODB_TRX WHERE trx_state = 'LOCK WAIT') \
+    UNION ALL SELECT 'longest_lock_wait', COALESCE(MAX(LEAST(PROCESSLIST_TIME, COALESCE(waited, PROCESSLIST_TIME))), 0) \
+    FROM performance_schema.threads LEFT JOIN (SELECT trx_mysql_thread_id, \
+        ABS(TIMESTAMPDIFF(SECOND, trx_wait_started, CONVERT_TZ(NOW(), @@time_zone, 'SYSTEM'))) AS waited \
+        FROM information_schema.INNODB_TRX WHERE trx_state = 'LOCK WAIT') w ON trx_mysql_thread_id = PROCESSLIST_ID \
+    WHERE waited IS NOT NULL OR PROCESSLIST_STATE RLIKE '^Waiting for (.* lock|table flush)$' \
     UNION ALL SELECT 'lock_waits', COUNT(*) + (SELECT COUNT(*) FROM information_schema.INNODB_TRX WHERE trx_state = 'LOCK WAIT') \
-    FROM performance_schema.threads WHERE PROCESSLIST_STATE LIKE 'Waiting for % lock'";
+    FROM performance_schema.threads WHERE PROCESSLIST_STATE RLIKE '^Waiting for (.* lock|table flush)$'";
 /// A tablespace that belongs to no database has an empty name here.
 const DATA_SIZE: &str =
     "SELECT LEFT(NAME, LOCATE('/', NAME) - 1), SUM(FILE_SIZE) FROM information_schema.INNODB_TABLESPACES GROUP BY 1";
@@ -48,9 +50,9 @@ const EXPORTED: [Exported; 11] = [
         "mysql_longest_lock_wait_seconds",
         FigureKind::Gauge,
         "seconds",
-        "The age of the oldest statement that waits for a lock.",
+        "The longest current wait for a lock or a table flush.",
     ),
-    ("lock_waits", "mysql_lock_waits", FigureKind::Gauge, "", "Sessions that are waiting for a row or metadata lock."),
+    ("lock_waits", "mysql_lock_waits", FigureKind::Gauge, "", "Sessions that are waiting for a lock or a table flush."),
     (
         "longest_transaction",
         "mysql_longest_transaction_seconds",

@@ -7,6 +7,7 @@ use driver_core::internal::signs::{Sign, Source, Sources};
 use driver_core::internal::sizes::database_sizes;
 use driver_core::{Figure, FigureKind};
 use protocol::admin::AdminReport;
+use std::time::Duration;
 use steps::database::postgresql::voter::Voter;
 
 pub(super) const SIGNS: Sources = &[
@@ -93,7 +94,7 @@ const QUERIED: [Queried; 16] = [
         kind: Gauge,
         unit: "seconds",
         help: "The age of the oldest open transaction of a client.",
-        expression: "(SELECT coalesce(max(extract(epoch FROM now() - xact_start)), 0) FROM pg_stat_activity \
+        expression: "(SELECT greatest(max(extract(epoch FROM now() - xact_start)), 0) FROM pg_stat_activity \
             WHERE backend_type = 'client backend' AND application_name <> 'pilotmesh')",
     },
     Queried {
@@ -176,7 +177,7 @@ pub(super) async fn sizes(access: &Access) -> Result<Figure, SqlError> {
 }
 
 /// The figures of the election and of replication.
-pub(super) fn of_voter(voter: &Voter, report: &AdminReport) -> Vec<Figure> {
+pub(super) fn of_voter(voter: &Voter, report: &AdminReport, backlog_age: Duration) -> Vec<Figure> {
     let memory = voter.memory();
     let term = f64::from(memory.promised.0);
     let voters = memory.voters.members.len() as f64;
@@ -193,10 +194,9 @@ pub(super) fn of_voter(voter: &Voter, report: &AdminReport) -> Vec<Figure> {
     if let Some(lag) = report.lag {
         let help = "The primary's WAL that this standby has not replayed.";
         figures.push(gauge("postgresql_replication_lag_bytes", "bytes", help, lag.behind as f64));
-        if let Some(millis) = lag.millis {
-            let help = "The time from a write on the primary to its replay on this standby.";
-            figures.push(gauge("postgresql_replication_lag_seconds", "seconds", help, millis as f64 / 1000.0));
-        }
+        let help = "The time from a write on the primary to its replay on this standby.";
+        let millis = lag.millis.unwrap_or_default().max(backlog_age.as_secs() * 1000);
+        figures.push(gauge("postgresql_replication_lag_seconds", "seconds", help, millis as f64 / 1000.0));
     }
     figures
 }

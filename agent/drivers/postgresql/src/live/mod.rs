@@ -4,6 +4,7 @@
 //! waits for the server.
 
 mod admin;
+mod backlog;
 mod checks;
 mod claim;
 mod departure;
@@ -67,6 +68,7 @@ struct Shared {
     approved_word: Option<String>,
     /// The report of the last probe.
     report: AdminReport,
+    backlog: backlog::Backlog,
     /// Whether this member's volume is sick.
     is_sick: bool,
     /// The heartbeat that the last check for commits has found.

@@ -5,7 +5,7 @@ use crate::Postgresql;
 use driver_core::{Figure, Look};
 use protocol::admin::{AdminReport, ClusterHealth, HealthLevel};
 use protocol::database::{DatabasePhase, DatabaseState};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use steps::database::postgresql::voter::Voter;
 use steps::pilot::is_admin_news;
 
@@ -43,6 +43,8 @@ impl Postgresql {
         if let Some(problem) = settings_problem {
             report.checks.insert("settings".to_owned(), Some(problem));
         }
+        let replayed = shared.voter.as_ref().and_then(|voter| voter.observation()?.replayed);
+        shared.backlog.observe(Instant::now(), replayed.zip(report.lag.map(|lag| lag.behind)));
         shared.report = report;
         state
     }
@@ -61,7 +63,7 @@ impl Postgresql {
         let mut all = shared.statistics.figures.clone();
         all.extend(shared.statistics.sizes.clone());
         if let Some(voter) = &shared.voter {
-            all.extend(figures::of_voter(voter, &shared.report));
+            all.extend(figures::of_voter(voter, &shared.report, shared.backlog.age()));
         }
         all
     }
