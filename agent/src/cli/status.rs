@@ -69,8 +69,8 @@ pub(super) fn render(state: &ClusterState, namespace: Option<&str>, paint: Paint
     let admin = &state.admin_view();
     let state = &state.document;
     let summary = Summary::of(state, admin, namespace);
-    [headline(&summary, paint), header(state, admin, &summary, paint, wide), members(state, admin, paint, wide)]
-        .join("\n")
+    let header = header(state, admin, &summary, namespace, paint, wide);
+    [headline(&summary, paint), header, members(state, admin, paint, wide)].join("\n")
 }
 
 pub(super) fn headline(summary: &Summary, paint: Paint) -> String {
@@ -92,7 +92,14 @@ fn progress_bar(estimate: &Estimate) -> String {
     format!("[{filled:-<20}] {}%{left}", estimate.percent)
 }
 
-fn header(state: &StateDocument, admin: &AdminView, summary: &Summary, paint: Paint, wide: bool) -> String {
+fn header(
+    state: &StateDocument,
+    admin: &AdminView,
+    summary: &Summary,
+    namespace: Option<&str>,
+    paint: Paint,
+    wide: bool,
+) -> String {
     let mut out = String::new();
     let mut line = |name: &str, tone: Tone, text: String| {
         // Writing into a text cannot fail.
@@ -106,7 +113,7 @@ fn header(state: &StateDocument, admin: &AdminView, summary: &Summary, paint: Pa
     }
     let desired = summary.desired.map(|desired| format!(", {desired} desired")).unwrap_or_default();
     line("members", Tone::Plain, format!("{} ready{desired}", summary.ready));
-    for (label, tone, text) in write_lines(state, admin) {
+    for (label, tone, text) in write_lines(state, admin, namespace) {
         line(label, tone, text);
     }
     for fact in admin.ring.iter().flat_map(RingOverview::lines) {
@@ -198,8 +205,8 @@ fn header(state: &StateDocument, admin: &AdminView, summary: &Summary, paint: Pa
     out
 }
 
-/// The lines about the primary, commits and sick volumes.
-fn write_lines(state: &StateDocument, admin: &AdminView) -> Vec<(&'static str, Tone, String)> {
+/// The lines about the primary, commits, sick volumes and bottlenecks.
+fn write_lines(state: &StateDocument, admin: &AdminView, namespace: Option<&str>) -> Vec<(&'static str, Tone, String)> {
     let writes = &admin.writes;
     let mut lines = Vec::new();
     if let Some(name) = writes.primary_name() {
@@ -217,9 +224,14 @@ fn write_lines(state: &StateDocument, admin: &AdminView) -> Vec<(&'static str, T
         let bound = if commit.exact { "" } else { "under " };
         lines.push(("last commit", Tone::Plain, format!("{bound}{} ago", duration(commit.seconds))));
     }
+    let namespace = namespace.map(|name| format!(" -n {name}")).unwrap_or_default();
     let problems = writes.sick_volumes().into_iter().chain(writes.stalled_commits());
-    for finding in problems.chain(writes.failed_logins()).chain(writes.crashing_pilots()) {
+    for finding in problems.chain(writes.failed_logins(&namespace)).chain(writes.crashing_pilots()) {
         lines.push(("problem", Tone::Bad, finding.message));
+        lines.push(("  to do", Tone::Plain, finding.action));
+    }
+    for finding in writes.bottlenecks(state, &namespace) {
+        lines.push(("bottleneck", tone(finding.level.max(Level::Working)), finding.message));
         lines.push(("  to do", Tone::Plain, finding.action));
     }
     lines

@@ -12,6 +12,7 @@ use http_body_util::BodyExt;
 use protocol::admin::AdminReport;
 use protocol::archive::{ArchiveStatus, TimeRange};
 use protocol::database::DatabasePhase;
+use protocol::internal::bottleneck::{Bottleneck, BottleneckCause};
 use protocol::internal::drill::PassedDrill;
 use protocol::internal::health::{CommitState, HealthReports, MemberHealth, VolumeCondition};
 use protocol::internal::protection::ProtectionReport;
@@ -90,6 +91,18 @@ async fn head_names_the_primary_and_the_newest_commit() {
     cluster.member(1).commit_age_seconds = Some(2);
     assert_has(&cluster.status().await, "last commit  2 s ago\n");
     assert_eq!(cluster.headline().await, "orders is healthy: 3 of 3 members ready");
+}
+
+#[tokio::test]
+async fn status_shows_a_bottleneck_and_suggests_commands_with_the_namespace() {
+    let mut cluster = Cluster::new();
+    let throttled = Bottleneck { cause: BottleneckCause::CpuLimit, message: "it is throttled".into(), urgent: false };
+    cluster.member(0).bottlenecks.push(throttled);
+    cluster.member(1).login_error = Some("all connections are in use".into());
+    let status = status::render(&cluster.served().await, Some("shop"), Paint::Plain, false);
+    assert_has(&status, "bottleneck   on orders-0, it is throttled\n");
+    assert_has(&status, "`pilot top -n shop orders-0`");
+    assert_has(&status, "`pilot top -n shop orders-1`");
 }
 
 #[tokio::test]

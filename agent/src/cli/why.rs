@@ -11,7 +11,7 @@ use crate::http::summary::timeline::{self, Event, mentions};
 use crate::http::summary::{Finding, Level, Summary};
 use crate::pilot::state::{DecisionsDocument, StateDocument};
 use policies::plan::Rule;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// Moves each `-n` to the flag that it stands for.
 pub(super) fn resolve(mut args: WhyArgs) -> WhyArgs {
@@ -35,7 +35,13 @@ pub(super) async fn run(args: WhyArgs) -> Done {
     args.subject.take_if(|subject| source.cluster().is_some_and(|cluster| cluster.name == *subject));
     match args.output {
         Output::Json | Output::Yaml => {
-            let decisions: Value = source.get("/decisions").await?;
+            let mut decisions: Value = source.get("/decisions").await?;
+            // The decisions are passed on even if this release cannot read the state.
+            if let (Some(fields), Ok(state)) = (decisions.as_object_mut(), source.get::<ClusterState>("/state").await) {
+                let summary = Summary::of(&state.document, &state.admin_view(), args.kube.namespace.as_deref());
+                let brief = |it: &Finding| json!({ "level": it.level, "message": it.message, "action": it.action });
+                fields.insert("findings".to_owned(), summary.findings.iter().map(brief).collect());
+            }
             say(&document(&decisions, args.output)?)
         }
         Output::Text | Output::Wide => {

@@ -44,13 +44,15 @@ fn duration(seconds: f32) -> String {
 }
 
 fn locks(history: &History) -> Option<Bottleneck> {
-    let waiting = sustained(history, Sign::LockWaits, 1.0, 5)?;
-    let longest = history.value(Sign::LongestLockWait, 0);
     let oldest = history.value(Sign::OldestTransaction, 0);
     // Clients with a timeout never wait long, but they keep returning to the same lock.
-    let slow_samples = last(30).filter(|ago| history.value(Sign::LongestLockWait, *ago) >= 1.0).count();
-    let is_repeated = oldest >= 30.0 && slow_samples >= 3;
-    let is_long = longest >= 10.0;
+    let slow_samples: Vec<usize> = last(30).filter(|ago| history.value(Sign::LongestLockWait, *ago) >= 1.0).collect();
+    let is_repeated = oldest >= 30.0 && slow_samples.len() >= 3;
+    // A pause between their attempts must not restart the alert's timer.
+    let latest = *slow_samples.first()?;
+    let waiting = history.value(Sign::LockWaits, latest);
+    let longest = history.value(Sign::LongestLockWait, latest);
+    let is_long = latest == 0 && longest >= 10.0;
     if !is_long && !is_repeated {
         return None;
     }

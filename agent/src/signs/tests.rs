@@ -57,6 +57,17 @@ fn each_lasting_problem_has_its_cause() {
 }
 
 #[test]
+fn recurring_lock_wait_is_reported_between_attempts_until_the_blocker_ends() {
+    let mut history = History::default();
+    for waiting in [1.0, 1.0, 0.0, 1.0, 1.0, 0.0] {
+        history.record(0, &[(LockWaits, waiting), (LongestLockWait, 4.0 * waiting), (OldestTransaction, 60.0)]);
+    }
+    assert_eq!(bottlenecks(&history).len(), 1);
+    history.record(0, &[(LockWaits, 0.0), (LongestLockWait, 0.0), (OldestTransaction, 0.0)]);
+    assert_eq!(bottlenecks(&history), []);
+}
+
+#[test]
 fn bursts_raise_nothing() {
     assert_eq!(causes(12, |sample| (Throttled, (sample % 2) as f64)), "");
     assert_eq!(causes(30, |sample| (Disk, if sample < 25 { 100.0 } else { 800.0 })), "");

@@ -39,6 +39,7 @@ def why() -> str:
 def names(cause: str) -> str:
     eventually(cause, lambda: cause in why(), 120, 2)
     assert cause in (refusal(run, "pilot", "doctor") or run("pilot", "doctor"))
+    assert cause in run("pilot", "why", "-n", "default", "-o", "json")
     answer = why()
     note(answer)
     return answer

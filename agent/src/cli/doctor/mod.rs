@@ -115,7 +115,7 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> Result<Vec<Check>, Str
     let is_fenced = state.as_ref().is_ok_and(|state| site::is_fenced(&state.document, &state.admin_view()));
     let mut reported = state.as_ref().map(database::checks).unwrap_or_default();
     if let (Ok(source), Ok(state)) = (&source, &state) {
-        reported.extend(write_checks(&state.writes, is_fenced));
+        reported.extend(write_checks(&state.writes, &cluster.namespace, is_fenced));
         reported.extend(load::checks(cluster, state, timeout).await);
         reported.extend(datacenters::checks(source, state).await);
         reported.extend(spares::check(source, state).await);
@@ -151,7 +151,7 @@ fn health(state: &ClusterState, namespace: &str) -> Outcome {
 }
 
 /// The checks of the members' volumes and commits, as far as the pilots report them.
-fn write_checks(writes: &Writes, is_fenced: bool) -> Vec<Check> {
+fn write_checks(writes: &Writes, namespace: &str, is_fenced: bool) -> Vec<Check> {
     let describe = |finding: &Finding| format!("{}. To do: {}", finding.message, finding.action);
     let mut checks = Vec::new();
     let sick: Vec<String> = writes.sick_volumes().iter().map(describe).collect();
@@ -160,7 +160,7 @@ fn write_checks(writes: &Writes, is_fenced: bool) -> Vec<Check> {
     } else if !writes.members.is_empty() {
         checks.push(Check::new("volumes", Outcome::Ok("no member reports a problem".to_owned())));
     }
-    let logins: Vec<String> = writes.failed_logins().iter().map(describe).collect();
+    let logins: Vec<String> = writes.failed_logins(&format!(" -n {namespace}")).iter().map(describe).collect();
     if !logins.is_empty() {
         checks.push(Check::new("new clients", Outcome::Failed(logins.join("; "))));
     }

@@ -48,7 +48,7 @@ fn remedy(cause: Cause, top: &str) -> String {
             format!("{top} shows what runs: send fewer or smaller requests, or add resources")
         }
         Cause::Connections => format!("{top} shows which clients hold them"),
-        Cause::Lag => format!("{top} shows what runs on the replica; also check its CPU and volume"),
+        Cause::Lag => format!("{top} shows what runs on the replica; also check its CPU, volume and network"),
         Cause::UnreadSlot => {
             format!("{top} lists the slots: start its consumer, or drop the slot if that is gone for good")
         }

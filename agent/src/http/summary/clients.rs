@@ -7,14 +7,14 @@ use super::{Finding, Level};
 const CRASH_LOOP: u32 = 3;
 
 impl Writes {
-    /// One finding for each member that fails new clients, the primary first.
-    pub(crate) fn failed_logins(&self) -> Vec<Finding> {
+    /// One finding for each member that fails new clients, the primary first. `namespace` is as in [`Self::bottlenecks`].
+    pub(crate) fn failed_logins(&self, namespace: &str) -> Vec<Finding> {
         let mut failing: Vec<_> =
             self.members.iter().filter_map(|(name, health)| Some((name, health.login_error.as_ref()?))).collect();
         failing.sort_by_key(|(name, _)| Some(*name) != self.primary_name());
         let finding = |(name, error)| {
             let action = format!(
-                "follow the message. `pilot top {name}` lists its sessions, and its log may say more. Open connections may still work"
+                "follow the message. `pilot top{namespace} {name}` lists its sessions, and its log may say more. Open connections may still work"
             );
             Finding::new(Level::Attention, format!("new clients cannot use {name}: {error}"), action)
         };

@@ -85,7 +85,7 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
     // Sessions that wait for a lock soon take every connection.
     findings.extend(admin.writes.bottlenecks(state, &namespace));
     // A full server also raises conditions, which do not name the cause.
-    findings.extend(admin.writes.failed_logins());
+    findings.extend(admin.writes.failed_logins(&namespace));
     findings.extend(failed_hand_over);
     findings.extend(notices.map(|notice| of_notice(state, notice, &admin.traits.terms, &namespace)));
     if is_blocked {
