@@ -2,6 +2,7 @@
 
 use super::member::ThroughLauncher;
 use super::restore_pin;
+use crate::access::import::ImportStore;
 use crate::backup::{Meter, Repository, Result};
 use crate::caught::caught;
 use crate::driver::{Driver, JobContext};
@@ -40,6 +41,8 @@ pub(super) struct Worker {
     pub(super) events: mpsc::Sender<Event>,
     /// False while a pilot of the mesh can read only backup format 1.
     pub(super) may_write_format_2: bool,
+    /// Reads the cluster state.
+    pub(super) state: Arc<ImportStore>,
 }
 
 impl Worker {
@@ -111,7 +114,9 @@ impl Worker {
             TaskKind::Backup | TaskKind::Verification | TaskKind::Deletion => driver.run(run, context, &meter),
             TaskKind::Drill { queries } => Box::pin(drill_step(driver, run, queries, context, &meter)),
             TaskKind::Restore | TaskKind::Replace | TaskKind::Promotion { .. } => match RestoreStep::of(&run.task) {
-                Some(RestoreStep::Pin) => Box::pin(restore_pin::pin(driver, backs_up_itself, run, context, &meter)),
+                Some(RestoreStep::Pin) => {
+                    Box::pin(restore_pin::pin(driver, backs_up_itself, run, context, &meter, &self.state))
+                }
                 Some(step) => driver.restore(step, run, context, &meter),
                 None => return Err(unknown("the restore's step")),
             },

@@ -4,6 +4,7 @@ use super::api::Api;
 use super::driver_mesh::DriverMesh;
 use super::member::{self, Place};
 use super::{backups, jobs, log_text};
+use crate::access::import::ImportStore;
 use crate::caught::caught;
 use crate::effect::{Effect, LocalAct, StartAs};
 use crate::event::{CallId, Event};
@@ -54,6 +55,8 @@ pub(super) struct Executor<M> {
     pub(super) backup_call: Option<oneshot::Sender<()>>,
     /// Whether every reachable pilot reads backup format 2, as of the newest gossip view.
     pub(super) may_write_format_2: bool,
+    /// Reads the cluster state for a restore.
+    pub(super) stored_state: Arc<ImportStore>,
     pub(super) start_gate: member::StartGate,
 }
 
@@ -265,7 +268,8 @@ impl<M: Machine> Executor<M> {
         let (driver, events) = (self.driver.clone(), self.events.clone());
         let tools = member::ThroughLauncher(self.launcher.clone());
         let may_write_format_2 = self.may_write_format_2;
-        let worker = backups::Worker { driver, address: self.place.address, tools, events, may_write_format_2 };
+        let state = Arc::clone(&self.stored_state);
+        let worker = backups::Worker { driver, address: self.place.address, tools, events, may_write_format_2, state };
         self.backup_call = Some(worker.start(run));
     }
 

@@ -1,9 +1,12 @@
 //! The first step of a restore: what `latest` stands for as its backup and as its time, and which archived commits it leaves out.
 
+mod damaged;
 mod outdated;
 
+use crate::access::import::ImportStore;
 use crate::backup::{Backup, Meter, Repository, Result};
 use crate::driver::JobContext;
+use damaged::skip_damaged_base;
 use driver_core::BackupDriver;
 use driver_core::internal::backup::{ArchiveEnd, archive_end};
 use driver_core::internal::restore_source::storage_for;
@@ -25,6 +28,7 @@ pub(super) async fn pin(
     run: &StepRun,
     context: JobContext<'_>,
     meter: &Meter,
+    state: &ImportStore,
 ) -> Result<Summary> {
     let task = &run.task;
     let requested = &task.work;
@@ -45,6 +49,9 @@ pub(super) async fn pin(
     let mut notes = Vec::new();
     if !backs_up_itself {
         notes.extend(skip_new_clusters(&open()?, &mut run, replays).await?);
+    }
+    if replays && requested.backup == LATEST {
+        notes.extend(skip_damaged_base(&open()?, &driver.settings().cluster, &mut run.task, state).await?);
     }
     let mut result = driver.restore(RestoreStep::Pin, &run, context, meter).await?;
     let (name, id) = restore::pin(&result);

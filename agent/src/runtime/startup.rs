@@ -20,6 +20,7 @@ use super::settings::AgentSettings;
 use super::vitals::Vitals;
 use super::watches::Watches;
 use super::whereabouts::Whereabouts;
+use crate::access::import::ImportStore;
 use crate::event::Event;
 use crate::gossip::fallback::{Routes, WithFallback};
 use crate::gossip::{ChitchatMembership, GossipStart};
@@ -38,6 +39,7 @@ use protocol::internal::health::PilotProblems;
 use rand::RngExt;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, Interval, MissedTickBehavior};
@@ -123,6 +125,7 @@ pub(super) async fn start<M: Machine>(
         peers: Peers::default(),
         backup_call: None,
         may_write_format_2: true,
+        stored_state: Arc::new(ImportStore::new(&account.client, &settings.namespace, &settings.set)),
         start_gate: super::member::StartGate::default(),
     };
     let transfers_data =

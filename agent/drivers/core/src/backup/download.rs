@@ -14,7 +14,7 @@ use std::cell::Cell;
 use std::num::NonZeroU64;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::{fs, io};
 
 /// Reads one member's part of a backup.
@@ -66,9 +66,20 @@ impl<'a> Reader<'a> {
         files: impl IntoIterator<Item = &File>,
         folder: &Path,
     ) -> Result<()> {
+        self.download_around(volume, files, folder, &|_: &File, _: Damaged| false).await
+    }
+
+    /// [`Self::download_to`] without the damaged files that `tolerate` accepts.
+    pub(super) async fn download_around(
+        self,
+        volume: Volume<'_>,
+        files: impl IntoIterator<Item = &File>,
+        folder: &Path,
+        tolerate: &impl Fn(&File, Damaged) -> bool,
+    ) -> Result<()> {
         let transfer = &self.transfer()?;
         let files = stream::iter(files).map(Ok);
-        files.try_for_each_concurrent(REQUESTS, |file| transfer.download_file(volume, file, folder)).await
+        files.try_for_each_concurrent(REQUESTS, |file| transfer.download_file(volume, file, folder, tolerate)).await
     }
 
     fn transfer(self) -> Result<Transfer<'a>> {
@@ -101,7 +112,13 @@ impl Transfer<'_> {
         Ok(())
     }
 
-    async fn download_file(&self, volume: Volume<'_>, file: &File, folder: &Path) -> Result<()> {
+    async fn download_file(
+        &self,
+        volume: Volume<'_>,
+        file: &File,
+        folder: &Path,
+        tolerate: &impl Fn(&File, Damaged) -> bool,
+    ) -> Result<()> {
         let path = folder.join(&file.path);
         let partial = folder.join(format!("{}.partial", file.path));
         if volume.metadata(&path).is_ok() {
@@ -109,17 +126,33 @@ impl Transfer<'_> {
             return Ok(());
         }
         let failed = &io_failure("write", &path);
-        let corrupt = |damaged: Damaged| self.source.corrupt(file, damaged);
+        let damage = &OnceLock::new();
         volume.create_directories(path.parent().unwrap_or(folder)).map_err(failed)?;
         let output = Arc::new(volume.create(&partial, ORDINARY).map_err(failed)?);
         let download = |part: Part| {
             let output = Arc::clone(&output);
             let write = move |content: &[u8]| write_out(&output, content, part.offset);
-            async move { self.fetch(part, write).await?.map_err(corrupt)?.map_err(failed) }
+            async move {
+                match self.fetch(part, write).await? {
+                    Ok(written) => written.map_err(failed)?,
+                    Err(damaged) => _ = damage.get_or_init(|| damaged),
+                }
+                Result::Ok(())
+            }
         };
         for page in 0..file.page_count() {
-            let page = self.source.page(&self.workers, file, page).await?.map_err(corrupt)?;
-            stream::iter(page.parts).map(Ok).try_for_each_concurrent(REQUESTS, download).await?;
+            match self.source.page(&self.workers, file, page).await? {
+                Ok(page) => {
+                    let parts = page.parts.into_iter().take_while(|_| damage.get().is_none());
+                    stream::iter(parts).map(Ok).try_for_each_concurrent(REQUESTS, download).await?;
+                }
+                Err(damaged) => _ = damage.get_or_init(|| damaged),
+            }
+            let Some(&damaged) = damage.get() else { continue };
+            if !tolerate(file, damaged) {
+                return Err(self.source.corrupt(file, damaged));
+            }
+            return volume.remove_file(&partial).map_err(failed);
         }
         tokio::task::spawn_blocking(move || output.sync_data()).await.map_err(Failure::transient)?.map_err(failed)?;
         volume.rename(&partial, &path).map_err(failed)

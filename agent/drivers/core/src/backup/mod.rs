@@ -26,6 +26,7 @@ mod prune;
 mod remedy;
 mod repository;
 mod reuse;
+pub(crate) mod salvage;
 mod settings;
 pub mod single;
 pub(crate) mod site;

@@ -4,6 +4,8 @@ pub use crate::backup::checked::{FileCheck, Integrity, upload_checked, visit_upl
 pub use crate::backup::chunk_table::use_scratch_directory;
 pub use crate::backup::clusters::{StoredCluster, earlier_clusters, last_write};
 pub use crate::backup::log::end::{ArchiveEnd, archive_end};
+pub use crate::backup::log::fallback::substitute_base;
+pub use crate::backup::salvage::{DatabaseFiles, Salvage, with_finding};
 pub use crate::backup::timeline::restore::{Doubt, Wanted, check_sites, unrecorded_until};
 pub use crate::backup::uploader::Inspector;
 

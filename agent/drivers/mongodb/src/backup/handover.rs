@@ -18,6 +18,8 @@ pub(crate) const MOMENT: &str = "moment";
 pub(crate) const ORDER: &str = "order";
 /// The oplog entries to replay, one BSON document after another.
 pub(crate) const ENTRIES: &str = "entries.bson";
+/// Exists if the staged data lacks the files of a damaged collection.
+pub(crate) const INCOMPLETE: &str = "incomplete";
 
 /// What to make of the downloaded files.
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -4,6 +4,7 @@
 //! result. A restore of a part copies collections from that server into the live replica set instead.
 
 pub(crate) mod catalog;
+mod damage;
 mod drills;
 pub(crate) mod files;
 mod followers;

@@ -1,8 +1,9 @@
 //! The member's steps of a restore. The switch to a whole backup is the coordinator's reseed.
 
 use super::catalog::{self, Item, Namespace};
+use super::damage::Collections;
 use super::files::RESERVE;
-use super::handover::{ENTRIES, ORDER, Order, PROOF, Proof};
+use super::handover::{ENTRIES, INCOMPLETE, ORDER, Order, PROOF, Proof};
 use super::selection::Part;
 use super::staging::Staging;
 use super::{Backups, Contents, Task, ask, in_container, local, primary, server};
@@ -10,6 +11,7 @@ use driver_core::JobContext;
 use driver_core::backup::download::Reader;
 use driver_core::backup::log::{Point, Replay};
 use driver_core::backup::{Backup, Meter, Repository, Result, io_failure};
+use driver_core::internal::backup::{Salvage, with_finding};
 use driver_core::internal::standby::has_fence;
 use driver_core::volume::ORDINARY;
 use policies::job::backup::time;
@@ -46,7 +48,7 @@ pub(super) async fn step(task: &Task<'_>, step: RestoreStep) -> Result<Summary> 
     match step {
         RestoreStep::Pin => return task.pin().await,
         RestoreStep::Plan => notes = plan(task).await?,
-        RestoreStep::Fetch => notes = describe(task, &task.workspace().once(STAGED, stage(task)).await?).await?,
+        RestoreStep::Fetch => notes = with_finding(task.workspace(), fetch(task).await)?,
         RestoreStep::Recheck if is_whole => recheck(task).await?,
         RestoreStep::Recheck => in_container(task, &["check-part"]).await?,
         RestoreStep::Load if !is_whole => in_container(task, &["switch-part"]).await?,
@@ -194,6 +196,10 @@ fn check_replaceable(task: &Task<'_>, live: &[Item]) -> Result<()> {
     )))
 }
 
+async fn fetch(task: &Task<'_>) -> Result<Vec<String>> {
+    describe(task, &task.workspace().once(STAGED, stage(task)).await?).await
+}
+
 async fn stage(task: &Task<'_>) -> Result<Staged> {
     let staging = task.driver.mongo.files.staging(Reseed::Restore.word());
     let directory = staging.directory();
@@ -205,8 +211,27 @@ async fn stage(task: &Task<'_>) -> Result<Staged> {
         in_container(task, &["stage-restore"]).await?;
     }
     let order: Order = staging.load(ORDER).map_err(failed)?;
-    let proof = staging.load(PROOF).map_err(failed)?;
+    let proof: Proof = staging.load(PROOF).map_err(failed)?;
+    if let Some(part) = &order.part
+        && staging.has(INCOMPLETE).map_err(failed)?
+    {
+        require_all_loaded(task, part, &proof).await?;
+    }
     Ok(Staged { proof, target: order.target, version: running_version(task).await? })
+}
+
+/// A server that drops damaged collections also drops every view whose source does not exist.
+async fn require_all_loaded(task: &Task<'_>, part: &Part, proof: &Proof) -> Result<()> {
+    let repository = task.repository()?;
+    let backup = task.backup(&repository).await?;
+    let saved = saved_items(&repository, &backup, Contents::of(&backup.marker)?.host).await?;
+    let moves = part.moves(&saved).map_err(Failure::permanent)?;
+    let lost = moves.iter().filter(|one| proof.loaded.iter().all(|loaded| loaded.to != one.to));
+    let lost: Vec<&Namespace> = lost.map(|one| &one.from.at).collect();
+    if lost.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::permanent(format!("the staged data lacks {}: name the other collections", listed(&lost))))
 }
 
 pub(super) async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<Order> {
@@ -232,7 +257,11 @@ pub(super) async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<O
     output.flush().map_err(failed)?;
     let manifest = repository.manifest(&backup, host).await?;
     let reader = Reader { repository: &repository, backup: &backup, host, meter: task.meter };
-    reader.download_to(volume, &manifest.files, &staging.data()).await?;
+    let collections = Collections(&manifest.schema.objects);
+    match Salvage::of(task) {
+        Some(salvage) => salvage.download(reader, &manifest.files, staging, &collections).await?,
+        None => reader.download_to(volume, &manifest.files, &staging.data()).await?,
+    }
     let seniority = ask(server::seniority(&mut primary(task).await?)).await?;
     Ok(Order { task: task_name(&task.run.task.id).to_owned(), moment, target, seniority, part: Part::of(work) })
 }

@@ -8,7 +8,7 @@ use super::handover::MOMENT;
 use super::lock::{ASK_EVERY, Lock};
 use super::need::Need;
 use super::staging::BACKUP;
-use super::{Task, ask, catalog, followers, in_container, local, primary, server};
+use super::{Task, ask, catalog, damage, followers, in_container, local, primary, server};
 use crate::wire::Client;
 use bson::doc;
 use driver_core::backup::format::{Manifest, Member, Schema, SchemaObject};
@@ -139,7 +139,8 @@ async fn copy(task: &Task<'_>, bytes: u64) -> Result<Snapshot> {
     }
     let moment: Moment = staging.load(MOMENT).map_err(io_failure("read", &staging.directory()))?;
     await_commit(&mut client, &moment).await?;
-    let manifest = describe(task, &mut client, &moment).await?;
+    let mut manifest = describe(task, &mut client, &moment).await?;
+    damage::record_files(client, &mut manifest.schema.objects).await;
     let snapshot = Snapshot { backup: task.run.task.work.backup.clone(), moment, manifest };
     *task.driver.copied.slot() = Some(snapshot.clone());
     Ok(snapshot)

@@ -5,6 +5,7 @@
 
 use super::error::{TaskError, failed};
 use super::program::program;
+use crate::backup::handover::INCOMPLETE;
 use crate::backup::staging::Staging;
 use crate::launch::Launch;
 use crate::settings::{Overrides, oplog_megabytes};
@@ -85,6 +86,10 @@ impl PrivateServer {
     /// Starts a server on the staged data, and waits until it answers.
     pub(super) async fn start(launch: &Launch, staging: &Staging<'_>, mode: Mode) -> Result<Self, TaskError> {
         let mut flags = Vec::new();
+        if mode == Mode::Standalone && staging.has(INCOMPLETE).map_err(failed("inspect", &staging.directory()))? {
+            // The server then drops the collections that have no file.
+            flags.push("--restore".to_owned());
+        }
         if mode == Mode::Replay {
             flags.extend(REPLAY.map(|parameter| format!("--setParameter={parameter}")));
         }

@@ -4,6 +4,7 @@
 //! cluster from the result. A restore of a part copies tables from that server into the live group instead.
 
 pub(crate) mod catalog;
+mod damage;
 mod description;
 mod drills;
 pub(crate) mod files;

@@ -13,6 +13,7 @@ use driver_core::backup::download::Reader;
 use driver_core::backup::single::{self, only_member};
 use driver_core::backup::staging::{PROOF, Staging};
 use driver_core::backup::{Backup, Meter, Repository, Result, io_failure};
+use driver_core::internal::backup::{Salvage, with_finding};
 use driver_core::internal::standby::has_fence;
 use policies::version::Version;
 use protocol::archive::target_time;
@@ -182,7 +183,7 @@ async fn stage(task: &Task<'_>) -> Result<Vec<String>> {
     let mut proving = std::pin::pin!(in_container(task.driver, task.context, "stage-restore"));
     let notes = loop {
         if let Ok(result) = timeout(PROGRESS_EVERY, &mut proving).await {
-            break result?;
+            break with_finding(task.workspace(), result)?;
         }
         if let Ok((done, total)) = staging.load::<(u64, u64)>(PROGRESS) {
             task.meter.set(downloaded.saturating_add(done), downloaded.saturating_add(total));
@@ -204,7 +205,7 @@ pub(super) async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<O
     if let Some(target) = target_time(work)? {
         relay = Some(archive::download(&repository, &backup, target, volume, &staging.path(RELAY), task.meter).await?);
     }
-    let order = download_files(task.driver, &repository, &backup, staging, task.meter).await?;
+    let order = download_files(task.driver, &repository, &backup, staging, task.meter, Salvage::of(task)).await?;
     Ok(Order { relay, part: Part::of(work), ..order })
 }
 
@@ -214,13 +215,17 @@ pub(super) async fn download_files(
     backup: &Backup,
     staging: &Staging<'_>,
     meter: &Meter,
+    salvage: Option<Salvage<'_>>,
 ) -> Result<Order> {
     let volume = mysql.files.volume();
     let (host, _) = only_member(&backup.marker)?;
     let (manifest, saved) = description::read(repository, backup).await?;
     let data = staging.data();
     let reader = Reader { repository, backup, host, meter };
-    reader.download_to(volume, &manifest.files, &data).await?;
+    match salvage {
+        Some(salvage) => salvage.download(reader, &manifest.files, staging, &saved.catalog).await?,
+        None => reader.download_to(volume, &manifest.files, &data).await?,
+    }
     for directory in &saved.directories {
         volume.create_directories(&data.join(directory)).map_err(io_failure("write to", &data))?;
     }

@@ -39,7 +39,7 @@ impl StandbyDriver for Mysql {
         staging: &Staging<'_>,
         meter: &Meter,
     ) -> Result<Value> {
-        Ok(json!(restore::download_files(self, repository, backup, staging, meter).await?))
+        Ok(json!(restore::download_files(self, repository, backup, staging, meter, None).await?))
     }
 
     async fn append(&self, order: &Value, replay: &mut Replay<'_>, staging: &Staging<'_>) -> Result<(Value, Point)> {

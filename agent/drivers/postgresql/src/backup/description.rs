@@ -7,6 +7,7 @@ use driver_core::backup::{Backup, Repository, Result};
 use election::Lsn;
 use protocol::backup::Failure;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::path::{Component, Path};
 
 /// The member's `schemaVersion`, which marks a backup as PostgreSQL's. It is also the kind of the schema's one object, whose
@@ -26,6 +27,9 @@ pub(super) struct Description {
     pub(super) end: Point,
     /// The names of the databases, without `template0` and `template1`.
     pub(super) databases: Vec<String>,
+    /// The database that each directory in `base` belongs to.
+    #[serde(default)]
+    pub(super) names_by_oid: BTreeMap<String, String>,
     /// The format stores only files, but the server needs its empty directories too.
     pub(super) directories: Vec<String>,
     /// The server's `max_prepared_transactions`. A recovery may need as many.

@@ -3,6 +3,7 @@
 //! A restore downloads them, and lets a private server recover them. The coordinator then reseeds the cluster from the result.
 //! A restore of a part copies databases from that server into the live cluster instead.
 
+mod damage;
 mod description;
 mod drills;
 pub(crate) mod files;

@@ -12,6 +12,7 @@ use driver_core::backup::download::Reader;
 use driver_core::backup::single::{self, only_member};
 use driver_core::backup::staging::Staging;
 use driver_core::backup::{Backup, BackupSettings, Meter, Repository, Result, Workspace, io_failure};
+use driver_core::internal::backup::{Salvage, with_finding};
 use driver_core::internal::standby::has_fence;
 use election::{Lsn, VoterId};
 use policies::job::backup::time;
@@ -175,7 +176,7 @@ async fn stage(task: &Task<'_>, part: Option<&Part>) -> Result<Vec<String>> {
         let backup = staging.load(DOWNLOADED).map_err(io_failure("read", &path))?;
         task.workspace().save(DOWNLOADED, &Downloaded { wal: order.wal, ..backup })?;
     }
-    let notes = in_container(task.driver, task.context, &["stage-restore"]).await?;
+    let notes = with_finding(task.workspace(), in_container(task.driver, task.context, &["stage-restore"]).await)?;
     if part.is_none() {
         let staged = files.staged(staging.kind()).map_err(io_failure("read", &path))?;
         task.workspace().save(STAGED, &staged.id)?;
@@ -186,7 +187,8 @@ async fn stage(task: &Task<'_>, part: Option<&Part>) -> Result<Vec<String>> {
 pub(super) async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<Downloaded> {
     let repository = task.repository()?;
     let backup = task.backup(&repository).await?;
-    download_until(task.driver, &repository, &backup, target_time(&task.run.task.work)?, staging, task.meter).await
+    let target = target_time(&task.run.task.work)?;
+    download_until(task.driver, &repository, &backup, target, staging, task.meter, Salvage::of(task)).await
 }
 
 pub(super) async fn download_until(
@@ -196,6 +198,7 @@ pub(super) async fn download_until(
     target: Option<u64>,
     staging: &Staging<'_>,
     meter: &Meter,
+    salvage: Option<Salvage<'_>>,
 ) -> Result<Downloaded> {
     let started = Instant::now();
     let (saved, listed) = Description::read(repository, backup).await?;
@@ -204,7 +207,11 @@ pub(super) async fn download_until(
     let data = staging.data();
     files::create_directories(volume, &data, &saved.directories).map_err(io_failure("write to", &data))?;
     meter.set(0, summary.bytes);
-    Reader { repository, backup, host, meter }.download_to(volume, &listed, &data).await?;
+    let reader = Reader { repository, backup, host, meter };
+    match salvage {
+        Some(salvage) => salvage.download(reader, &listed, staging, &saved).await?,
+        None => reader.download_to(volume, &listed, &data).await?,
+    }
 
     let directory = data.join(WAL);
     let wal = match target {

@@ -30,6 +30,7 @@ const POLL_EVERY: Duration = Duration::from_millis(20);
 const REACHED: &str =
     "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END";
 const MAX_PREPARED: &str = "SHOW max_prepared_transactions";
+const OIDS: &str = "SELECT oid, datname FROM pg_database";
 const DATABASES: &str = "SELECT datname FROM pg_database WHERE datname NOT IN ('template0', 'template1') ORDER BY 1";
 
 impl From<ListError> for Failure {
@@ -82,6 +83,8 @@ pub(super) async fn upload(task: &Task<'_>, repository: &Repository) -> Result<(
         None => task.workspace().remove()?,
     }
     let max_prepared = session.local.row(MAX_PREPARED).await.map_err(lost_session)?.number(0).unwrap_or_default();
+    let oids = session.local.rows(OIDS).await.map_err(lost_session)?;
+    let names_by_oid = oids.iter().map(|row| (row.text(0).to_owned(), row.text(1).to_owned())).collect();
     let (version, databases) = session.describe().await.map_err(lost_session)?;
     let major = version.split(|c: char| !c.is_ascii_digit()).next().and_then(|digits| digits.parse().ok());
     let major = major.ok_or_else(|| Failure::permanent("the server reports no version: use the official image"))?;
@@ -93,8 +96,17 @@ pub(super) async fn upload(task: &Task<'_>, repository: &Repository) -> Result<(
     let member =
         Member { pod: driver.name.clone(), cluster_name: task.settings.cluster.clone(), version, ..Member::default() };
     let directories = contents.directories;
-    let description =
-        Description { major, system_identifier, start, end, databases, directories, max_prepared, corruption };
+    let description = Description {
+        major,
+        system_identifier,
+        start,
+        end,
+        databases,
+        names_by_oid,
+        directories,
+        max_prepared,
+        corruption,
+    };
     upload.finish(description.to_manifest(member)?).await?;
     tracing::info!(?start, ?end, bytes = task.meter.progress().1, took = ?started.elapsed(), "stored a base backup");
     Ok(())

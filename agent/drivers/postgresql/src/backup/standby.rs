@@ -63,7 +63,7 @@ impl StandbyDriver for Postgresql {
         if let Some(corruption) = Description::read(repository, backup).await?.0.corruption {
             return Err(Failure::permanent(format!("backup {} of the source: {corruption}", backup.marker.name)));
         }
-        let downloaded = restore::download_until(self, repository, backup, None, staging, meter).await?;
+        let downloaded = restore::download_until(self, repository, backup, None, staging, meter, None).await?;
         staging.save(DOWNLOADED, &downloaded).map_err(io_failure("write to", &staging.directory()))?;
         Ok(json!(Order { wal: downloaded.wal, part: None }))
     }

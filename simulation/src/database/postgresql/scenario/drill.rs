@@ -72,7 +72,7 @@ pub(super) async fn corrupt_page_fails(stage: &mut Stage) -> Result<(), StoryErr
     }
     let condition = await_condition(stage, BACKUP_FAILED).await?;
     must(condition.contains(&path), format!("the condition names no file: {condition}"))?;
-    let refused = refusal(stage, "restore --to latest --replace --dry-run").await?;
+    let refused = refusal(stage, "restore latest --replace --dry-run").await?;
     must(refused.contains("has corrupt pages"), refused)?;
 
     stage.evidence.fact("backup of a corrupt page", condition, true);

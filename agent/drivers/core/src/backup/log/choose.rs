@@ -44,7 +44,14 @@ impl Repository {
     }
 
     /// Listings do not tell whether a failover has undone the entry at which a backup ends.
-    async fn check_base(&self, home: &str, name: &str, base: &Base, route: Route, target: u64) -> Result<Backup> {
+    pub(super) async fn check_base(
+        &self,
+        home: &str,
+        name: &str,
+        base: &Base,
+        route: Route,
+        target: u64,
+    ) -> Result<Backup> {
         let backup = self.find(&[home.to_owned()], name).await?;
         self.check_key(&backup)?;
         self.replay_along(route, home, base.clone(), target).await?.next_entries(&Meter::new(None)).await?;

@@ -19,6 +19,7 @@ mod base;
 mod choose;
 pub(crate) mod cursor;
 pub(crate) mod end;
+pub(crate) mod fallback;
 mod inventory;
 mod pieces;
 mod prune;
