@@ -94,6 +94,18 @@ macro_rules! top {
     };
 }
 
+macro_rules! damaged_file {
+    ($database:literal) => {
+        Suite {
+            name: concat!("damaged-file-", $database),
+            tier: Tier::E2e,
+            about: "restores of the other databases, and from an earlier backup, if one file of a backup is bad",
+            inputs: REAL,
+            command: concat!(".ci/damage ", $database),
+        }
+    };
+}
+
 /// A random life on two sites. The seed is the number of members, so that a database's suites differ.
 macro_rules! life {
     ($database:literal, members: $members:literal, steps: $steps:literal) => {
@@ -680,6 +692,9 @@ pub(crate) const SUITES: &[Suite] = &[
     top!("mongodb", members: 1),
     top!("mysql", members: 1),
     top!("postgresql", members: 1),
+    damaged_file!("mongodb"),
+    damaged_file!("mysql"),
+    damaged_file!("postgresql"),
     Suite {
         name: "postgresql-drivers",
         tier: Tier::E2e,

@@ -1,0 +1,1 @@
+"""Restores of damaged backups on real servers."""
