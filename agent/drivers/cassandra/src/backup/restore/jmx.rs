@@ -11,8 +11,9 @@ use std::path::PathBuf;
 const HEAP_MEBIBYTES: u32 = 32;
 /// The class's exit code if Cassandra rejects files.
 const REJECTED: i32 = 3;
-/// What the class prints if Cassandra cannot open a file that it is to stream.
-const CORRUPT: &str = "CorruptSSTableException";
+/// What the class prints if Cassandra cannot open a file that it is to stream. JMX cannot send the exception
+/// itself, because that holds the file.
+const CORRUPT: &str = "NotSerializableException: org.apache.cassandra.io.util.File";
 /// The most calls in one command line.
 const MOST_CALLS: usize = 200;
 
@@ -56,7 +57,8 @@ pub(super) async fn run(task: &Task<'_>, calls: &[Call<'_>]) -> Result<()> {
         let arguments = chunk.iter().flat_map(Call::arguments).collect();
         let program = calls::program(settings, &folder, HEAP_MEBIBYTES, arguments);
         let outcome = task.server.context.tools.run(&program, TOOL_TIMEOUT).await.map_err(Failure::transient)?;
-        let is_rejected = outcome.code == Some(REJECTED) || outcome.stderr.contains(CORRUPT);
+        let streams = chunk.iter().any(|call| matches!(call, Call::Stream { .. }));
+        let is_rejected = outcome.code == Some(REJECTED) || (streams && outcome.stderr.contains(CORRUPT));
         // A Cassandra that is shutting down rejects every import.
         let permanent = is_rejected && task.server.session().await.is_ok();
         job::output(outcome).map_err(|why| Failure { message: format!("{why}: see the database's log"), permanent })?;

@@ -13,6 +13,7 @@ mod folders;
 mod gate;
 mod grants;
 mod jmx;
+mod key_order;
 mod notes;
 mod placement;
 mod plan;

@@ -4,6 +4,7 @@
 //! skips a copy marks it with a type in the staging keyspace, and counts all members' marks before it seals its files.
 
 use super::fetch::{downloads, load_batch};
+use super::key_order;
 use super::plan::RestorePlan;
 use super::share::Sstable;
 use crate::backup::losses::is_damage;
@@ -34,6 +35,11 @@ pub(super) async fn download(task: &Task<'_>, reader: Reader<'_>, batch: &[Sstab
     let volume = task.workspace.volume();
     reader.download_to(volume, batch.iter().flat_map(|sstable| sstable.files.iter().copied()), folder).await?;
     for sstable in batch {
+        for file in &sstable.files {
+            if key_order::is_broken(volume, &folder.join(&file.path)).await? {
+                return Err(bad_data(format!("the entries of {} are out of order", file.path)));
+            }
+        }
         for data in sstable.files.iter().filter(|file| Integrity::of(file) == Integrity::Unchecked) {
             if let Some(digest) = digests::digest_path(&data.path)
                 && sstable.files.iter().any(|file| file.path == digest)
