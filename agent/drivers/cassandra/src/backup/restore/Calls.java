@@ -90,13 +90,19 @@ public final class Calls {
     }
 
     private static void stream(String folder, long leastBytes) throws Exception {
-        long before = (Long) server.getAttribute(new ObjectName(SENT), "Count");
+        long before = sentBytes();
         server.invoke(new ObjectName(STORAGE), "bulkLoad", new Object[] {folder}, new String[] {"java.lang.String"});
-        long sent = (Long) server.getAttribute(new ObjectName(SENT), "Count") - before;
+        long sent = sentBytes() - before;
         // Cassandra skips the files that it cannot open, and still reports success.
         if (sent < leastBytes) {
             fail(1, "Cassandra streamed only " + sent + " of " + leastBytes + " bytes from " + folder);
         }
+    }
+
+    /** Cassandra registers this counter with the first stream after its start. */
+    private static long sentBytes() throws Exception {
+        ObjectName counter = new ObjectName(SENT);
+        return server.isRegistered(counter) ? (Long) server.getAttribute(counter, "Count") : 0;
     }
 
     private static void snapshot(String tag, String keyspace) throws Exception {
