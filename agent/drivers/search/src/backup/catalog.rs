@@ -1,10 +1,12 @@
 //! Which snapshots of a destination the pilots took, and for which cluster.
 
 use super::api::{Api, Snapshot};
+use super::definitions::TOO_LARGE;
 use super::repository::Repository;
 use super::{damage, rotation};
 use driver_core::backup::Result;
 use protocol::backup::Failure;
+use protocol::internal::findings;
 use protocol::internal::protection::is_first_backup;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,14 +20,20 @@ pub(super) const EXCLUDED: &str = "pilotmesh_excluded";
 /// The key that says why the definitions could not be stored.
 pub(super) const NO_DEFINITIONS: &str = "pilotmesh_no_definitions";
 
-/// Notes on what a backup was taken without.
+/// The note that makes a backup partial, if it lacks definitions that another attempt could save.
+pub(super) fn missing_definitions(snapshot: &Snapshot) -> Option<String> {
+    let reason = snapshot.metadata[NO_DEFINITIONS].as_str().filter(|reason| *reason != TOO_LARGE)?;
+    Some(findings::partial(format!("it has no templates and pipelines, which need a new index: {reason}")))
+}
+
+/// Notes on what even a complete backup was taken without.
 pub(super) fn omissions(snapshot: &Snapshot) -> Vec<String> {
     let mut notes = Vec::new();
     if let Some(names) = snapshot.metadata[EXCLUDED].as_str() {
         notes.push(format!("`backup.exclude` left out {names}, which a restore neither creates nor changes"));
     }
-    if let Some(reason) = snapshot.metadata[NO_DEFINITIONS].as_str() {
-        notes.push(format!("the backup has no templates and pipelines: {reason}"));
+    if snapshot.metadata[NO_DEFINITIONS] == TOO_LARGE {
+        notes.push(format!("the backup has no templates and pipelines: {TOO_LARGE}"));
     }
     notes
 }
@@ -74,6 +82,30 @@ pub(super) async fn list(api: &mut Api, repository: Repository) -> Result<Listin
     let snapshots = api.snapshots(&format!("{path}/_all?ignore_unavailable=true&filter_path={fields}")).await?;
     unreadable.retain(|name| sequence(name).is_some() && snapshots.iter().all(|found| found.snapshot != *name));
     Ok(Listing { snapshots, unreadable })
+}
+
+/// What `latest` stands for in a restore. A repository that cannot be listed may have it, so then the user must choose.
+pub(super) async fn find_latest(api: &mut Api, repositories: &[Repository], cluster: Option<&str>) -> Result<String> {
+    let failure = match Catalog::read(api, repositories).await {
+        Ok(catalog) => return catalog.latest(cluster).map(str::to_owned),
+        Err(failure) if failure.permanent => failure,
+        Err(failure) => return Err(failure),
+    };
+    let mut readable = Catalog::default();
+    for &repository in repositories {
+        match list(api, repository).await {
+            Ok(listing) => readable.add(repository, listing),
+            Err(error) if error.permanent => {}
+            Err(error) => return Err(error),
+        }
+    }
+    if readable.backups.is_empty() {
+        return Err(failure);
+    }
+    Err(Failure::permanent(format!(
+        "one snapshot repository cannot be read: to restore the newest backup in the others, name {} ({failure})",
+        readable.latest(cluster)?
+    )))
 }
 
 /// The contents of a cluster's repositories.
@@ -142,7 +174,8 @@ impl Catalog {
 
     /// The newest complete backup of this cluster, or else its newest partial one.
     pub(super) fn newest_of(&self, cluster: &str) -> Option<&str> {
-        let newest = self.of(cluster).into_iter().min_by_key(|snapshot| !snapshot.succeeded())?;
+        let is_partial = |snapshot: &&Snapshot| !snapshot.succeeded() || missing_definitions(snapshot).is_some();
+        let newest = self.of(cluster).into_iter().min_by_key(is_partial)?;
         Some(&newest.snapshot)
     }
 

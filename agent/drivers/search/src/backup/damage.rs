@@ -14,12 +14,15 @@ const SETTING: &str = "cluster.metadata.pilotmesh.damaged";
 /// Above this many indices, the list is `*`.
 const MOST_LISTED: usize = 50;
 /// The servers' words for a file that is gone or fails its checksum. An outage of the storage has none of them.
-const SIGNS: [&str; 8] = [
+const SIGNS: [&str; 11] = [
     "NoSuchFileException",
     "CorruptIndexException",
     "CorruptStateException",
     "] is missing",
     "checksum failed",
+    "checksums do not match",
+    "should have consumed all but",
+    "unexpected footer",
     "codec footer",
     "codec header",
     "verification failed (hardware problem?)",

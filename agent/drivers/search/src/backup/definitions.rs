@@ -14,11 +14,15 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::time::Duration;
 
-/// Starts the name of that index. Backups store it.
-pub(super) const PREFIX: &str = ".pilot-definitions-";
+/// Starts the name of that index. Backups store it. With a separator, users' templates such as `*-*` would apply to it.
+pub(super) const PREFIX: &str = ".pilotdefinitions";
 /// The most bytes of definitions. With their quotes escaped, they must fit one response.
 const LARGEST: usize = 16 << 20;
+/// The reason for leaving out more than that. Backups store it.
+pub(super) const TOO_LARGE: &str = "they are larger than 16 MiB";
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// The server adds these to a definition, and rejects them in a request.
 const GENERATED: [&str; 4] = ["created_date", "created_date_millis", "modified_date", "modified_date_millis"];
 
@@ -150,7 +154,7 @@ impl Definitions {
             return Ok(());
         }
         if self.objects.iter().map(|object| object.body.len()).sum::<usize>() > LARGEST {
-            return Err(Failure::permanent(format!("they are larger than {} MiB", LARGEST >> 20)));
+            return Err(Failure::permanent(TOO_LARGE));
         }
         let path = indices::path(index);
         let settings = json!({
@@ -160,13 +164,25 @@ impl Definitions {
             "index.default_pipeline": "_none",
             "index.final_pipeline": "_none",
         });
-        api.send(Method::PUT, &path, Some(json!({ "settings": settings, "mappings": { "enabled": false } }))).await?;
+        let body = json!({ "settings": settings, "mappings": { "enabled": false, "_source": { "enabled": true } } });
+        // The cluster is red until the shard starts, and the server would wait even if no node may hold it.
+        api.send(Method::PUT, &format!("{path}?wait_for_active_shards=0"), Some(body)).await?;
+        let started = tokio::time::timeout(START_TIMEOUT, indices::await_documents(api, index)).await;
+        started.map_err(|_| Failure::transient(format!("the shard of {index} has not started")))??;
+        let counts = self.counts();
         let document = serde_json::to_value(self).map_err(Failure::permanent)?;
         api.send(Method::PUT, &format!("{path}/_doc/1?timeout=30s"), Some(document)).await?;
+        if Self::load(api, index).await?.counts() != counts {
+            return Err(Failure::permanent(format!("a template filters the source of {index}: narrow its patterns")));
+        }
         indices::set(api, index, json!({ "index.blocks.write": true })).await
     }
 
-    /// Reads the document from a restored copy of its index.
+    fn counts(&self) -> [usize; 2] {
+        [self.objects.len(), self.closed.len()]
+    }
+
+    /// Reads the document from its index, or a restored copy.
     pub(super) async fn load(api: &mut Api, index: &str) -> Result<Self> {
         let found: Option<Self> = api.read(&format!("{}/_source/1", indices::path(index))).await?;
         found.ok_or_else(|| Failure::permanent(format!("index {index} has no document")))

@@ -14,14 +14,13 @@ use super::client::Endpoint;
 use super::settings::Settings;
 use api::Api;
 use bootstrap::database::search::HTTP_PORT;
-use catalog::Catalog;
 use driver_core::backup::{BackupSettings, Meter, Result, Workspace};
 use driver_core::{BackupDriver, JobContext};
 use futures_util::future::LocalBoxFuture;
 use hyper::Method;
 use protocol::backup::{Failure, LATEST, Step, Summary};
 use protocol::internal::cause::bad_object;
-use protocol::restore::{RestoreStep, Source, pinned, with_notes};
+use protocol::restore::{RestoreStep, Selection, Source, pinned, with_notes};
 use repository::Repository;
 use restore::Stored;
 use serde_json::Value;
@@ -29,7 +28,7 @@ use std::net::SocketAddr;
 use steps::backup::StepRun;
 
 /// Starts the name of every index that a drill creates. After a dot, the pattern `.*` would match it although it is hidden.
-const DRILL_PREFIX: &str = "pilotmesh-drill-";
+pub(crate) const DRILL_PREFIX: &str = "pilotmesh-drill-";
 /// That, and the prefix that older pilots use.
 const DRILL_PREFIXES: [&str; 2] = [DRILL_PREFIX, ".pilot-drill-"];
 
@@ -100,6 +99,7 @@ impl Backups {
     async fn verify(&self, run: &StepRun, api: &mut Api, meter: &Meter) -> Result<()> {
         let (repository, stored) = self.find(Repository::OWN, run, api).await?;
         api.send(Method::POST, &format!("{}/_verify", repository.path()), None).await?;
+        self.require_listed(api, repository, run).await?;
         let stats = status(api, &stored.path).await;
         damage::check(api, repository, stats).await?;
         // Only a download shows whether this backup shares the files that another one has lost.
@@ -120,8 +120,10 @@ impl Backups {
     async fn rehearse(&self, run: &StepRun, queries: &[String], api: &mut Api, meter: &Meter) -> Result<Summary> {
         let (repository, stored) = self.find(Repository::OWN, run, api).await?;
         let snapshot = api.usable_snapshot(&stored.path).await?;
+        self.require_listed(api, repository, run).await?;
         let workspace = Workspace(&self.settings.workspace);
         let mut notes = restore::drill::run(api, &stored, &run.task, queries, workspace, meter).await?;
+        notes.extend(catalog::missing_definitions(&snapshot));
         notes.extend(catalog::omissions(&snapshot));
         let stats = status(api, &stored.path).await;
         let bytes = bytes(&damage::check(api, repository, stats).await?, "total");
@@ -158,7 +160,7 @@ impl Backups {
         let wanted = Source::of(work).id;
         let repositories = self.open(api, first, run).await?;
         let name = match work.backup.as_str() {
-            LATEST => Catalog::read(api, &repositories).await?.latest(wanted)?.to_owned(),
+            LATEST => catalog::find_latest(api, &repositories, wanted).await?,
             name => name.to_owned(),
         };
         let path = rotation::locate(api, first, &name).await?.snapshot(&name);
@@ -167,6 +169,9 @@ impl Backups {
         let created = snapshot.start_time_in_millis / 1000;
         let mut summary = Summary { name, created, bytes: bytes(&stats, "total"), ..Summary::default() };
         let mut notes = Vec::from_iter(restore::missing_shards(&snapshot, work)?);
+        if Selection::of(work).only.is_empty() {
+            notes.extend(catalog::missing_definitions(&snapshot));
+        }
         match (catalog::cluster_id(&snapshot), wanted) {
             (Some(id), Some(wanted)) if id != wanted => {
                 let why = format!("backup {} is of the cluster with ID {id}, not {wanted}: check both", summary.name);

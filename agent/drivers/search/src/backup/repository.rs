@@ -101,7 +101,11 @@ impl Backups {
         if known["type"] == wanted["type"] && known["settings"] == wanted["settings"] {
             return Ok(());
         }
-        api.send(Method::PUT, &repository.path(), Some(wanted)).await.map(drop)
+        match api.send(Method::PUT, &repository.path(), Some(wanted)).await {
+            // Elasticsearch registers it before it reads its list of snapshots. A corrupt one must not hide the others.
+            Err(error) if error.permanent && error.message.contains("repository data") => Ok(()),
+            result => result.map(drop),
+        }
     }
 
     /// Whether the servers know it at the current destination.

@@ -11,9 +11,11 @@ use driver_core::backup::Result;
 use hyper::Method;
 use protocol::backup::Failure;
 use protocol::internal::backup_scope::Scope;
+use protocol::internal::cause::bad_object;
+use serde_json::Value;
 use steps::backup::StepRun;
 
-/// A read-only repository that shows whether a folder has snapshots.
+/// A read-only repository that shows which snapshots a folder has.
 const PROBE: &str = "/_snapshot/pilotmesh-probe";
 
 impl Backups {
@@ -36,14 +38,32 @@ impl Backups {
         Ok(repositories)
     }
 
+    /// Fails unless a new cluster would find the task's backup. This one reads the list of snapshots from its cache.
+    pub(super) async fn require_listed(&self, api: &mut Api, repository: Repository, run: &StepRun) -> Result<()> {
+        let definition = self.definition(api, repository, run).await?;
+        // Another tool's snapshot can replace the list while it is read.
+        for _ in 0..2 {
+            match stored_names(api, definition.clone()).await? {
+                Ok(names) if names.contains(&run.task.work.backup) => return Ok(()),
+                Err(error) if !error.permanent => return Err(error),
+                Ok(_) => {}
+                Err(error) => tracing::warn!(%error, "cannot read the list of snapshots in {}", repository.name()),
+            }
+            // An outage of the storage ends here.
+            api.send(Method::POST, &format!("{}/_verify", repository.path()), None).await?;
+        }
+        damage::mark(api, repository, &[]).await?;
+        Err(bad_object(format!(
+            "the list of snapshots in repository {} is lost or corrupt, so a new cluster would not find this backup: take \
+             another",
+            repository.name()
+        )))
+    }
+
     async fn has_snapshots(&self, api: &mut Api, repository: Repository, run: &StepRun) -> Result<bool> {
-        let mut definition = self.definition(api, repository, run).await?;
-        definition["settings"]["readonly"] = "true".into();
+        let definition = self.definition(api, repository, run).await?;
         let is_folder = definition["type"] == "fs";
-        api.send(Method::PUT, &format!("{PROBE}?verify=false"), Some(definition)).await?;
-        let listed = names(api, PROBE).await;
-        api.delete(PROBE).await?;
-        match listed {
+        match stored_names(api, definition).await? {
             Ok(names) => Ok(!names.is_empty()),
             Err(error) if error.message.contains("Could not determine repository generation") => {
                 // OpenSearch cannot list a folder that does not exist.
@@ -114,6 +134,15 @@ impl Backups {
             current.name()
         )))
     }
+}
+
+/// Reads the names of a repository's snapshots from the storage. The inner result is that of the reading itself.
+async fn stored_names(api: &mut Api, mut definition: Value) -> Result<Result<Vec<String>>> {
+    definition["settings"]["readonly"] = "true".into();
+    api.send(Method::PUT, &format!("{PROBE}?verify=false"), Some(definition)).await?;
+    let listed = names(api, PROBE).await;
+    api.delete(PROBE).await?;
+    Ok(listed)
 }
 
 pub(super) async fn names(api: &mut Api, path: &str) -> Result<Vec<String>> {

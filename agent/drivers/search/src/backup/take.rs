@@ -74,8 +74,7 @@ impl Backups {
         // A cluster at its shard limit or with full disks takes no new index, and needs its backup all the more.
         if let Err(error) = self.store_definitions(api, &live, &index).await {
             api.delete(&indices::path(&index)).await?;
-            let reason = &error.message[..error.message.floor_char_boundary(LONGEST_REASON)];
-            request["metadata"][catalog::NO_DEFINITIONS] = json!(reason);
+            request["metadata"][catalog::NO_DEFINITIONS] = json!(short_reason(&error.message));
         }
         Ok(request)
     }
@@ -87,8 +86,15 @@ impl Backups {
     }
 }
 
+fn short_reason(message: &str) -> &str {
+    // The client takes a block's status 403 for a failed login.
+    let reason = message.find("blocked by").map_or(message, |start| &message[start..]);
+    let reason = reason.split_once(';').map_or(reason, |(first, _)| first);
+    &reason[..reason.floor_char_boundary(LONGEST_REASON)]
+}
+
 fn definitions_index(backup: &str) -> String {
-    format!("{}{backup}", definitions::PREFIX)
+    format!("{}{}", definitions::PREFIX, backup.replace('-', ""))
 }
 
 /// The indices and data streams that these patterns name. As in a restore, a leading dot must be written out.
@@ -137,6 +143,7 @@ fn notes(snapshot: &Snapshot) -> Vec<String> {
             some_of(incomplete)
         )));
     }
+    notes.extend(catalog::missing_definitions(snapshot));
     notes.extend(catalog::omissions(snapshot));
     notes
 }

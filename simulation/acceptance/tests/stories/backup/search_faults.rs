@@ -14,11 +14,13 @@ pub(super) const DAMAGE: &[crate::Story] = stories![
     Nothing selected_index_brings_only_its_pipeline,
     Nothing red_index_makes_a_partial_backup_unless_excluded,
     Nothing backup_at_the_shard_limit_saves_the_data,
+    Nothing broad_template_does_not_spoil_the_backup,
     Nothing emptied_destination_takes_backups_again,
     Nothing corrupt_index_is_not_replaced,
     Nothing backup_after_a_lost_file_is_a_full_copy,
     Setup new_cluster_gets_a_working_application,
     Nothing new_cluster_gets_all_but_the_damaged_indices,
+    Nothing drill_finds_truncated_metadata,
 ];
 
 pub(super) const ALLOCATION: &[crate::Story] = stories![
@@ -156,10 +158,48 @@ async fn red_index_makes_a_partial_backup_unless_excluded(stage: &mut Stage) -> 
 async fn backup_at_the_shard_limit_saves_the_data(stage: &mut Stage) -> Outcome {
     await_due_backup(stage).await?;
     set(stage, "cluster.max_shards_per_node", json!(1)).await?;
-    let created = backup(stage, "create").await;
+    let created = fails_with(stage, "create", "is partial: it has no templates and pipelines").await;
     set(stage, "cluster.max_shards_per_node", Value::Null).await?;
-    expect_text(&created?, "has no templates and pipelines")?;
-    expect_text(&backup(stage, "drill").await?, "a new cluster would also need pipeline a b?, pipeline tidy")
+    created?;
+    let newest = get(stage, "/_cat/snapshots/pilotmesh?format=json&s=id:desc").await?;
+    let drill = format!("drill {}", newest[0]["id"].as_str().ok_or("no snapshot")?);
+    expect_text(&backup(stage, &drill).await?, "a new cluster would also need pipeline a b?, pipeline tidy")
+}
+
+async fn broad_template_does_not_spoil_the_backup(stage: &mut Stage) -> Outcome {
+    let path = "/_index_template/broad";
+    let without_source = json!({ "mappings": { "_source": { "enabled": false } } });
+    put(stage, path, json!({ "index_patterns": ["*20*"], "priority": 7, "template": without_source })).await?;
+    back_up(stage).await?;
+    backup(stage, "drill").await?;
+    put(stage, path, json!({ "index_patterns": ["*-*-*"], "priority": 7, "data_stream": {} })).await?;
+    back_up(stage).await?;
+    delete(stage, path).await
+}
+
+async fn drill_finds_truncated_metadata(stage: &mut Stage) -> Outcome {
+    for (folder, prefix, finding) in [
+        (".", "meta-", "corrupt files of orders"),
+        ("../..", "meta-", "corrupt files of events"),
+        ("../..", "index-", "a new cluster would not find this backup"),
+    ] {
+        let name = back_up(stage).await?;
+        let first = first_repository(stage).await?;
+        for entry in fs::read_dir(stored_below(first, &name, "orders")?.join(folder))? {
+            let entry = entry?;
+            if entry.file_name().to_string_lossy().starts_with(prefix) {
+                fs::write(entry.path(), &fs::read(entry.path())?[..100])?;
+            }
+        }
+        fails_with(stage, "drill", finding).await?;
+    }
+    back_up(stage).await?;
+    Ok(backup(stage, "drill").await.map(drop)?)
+}
+
+async fn first_repository(stage: &Stage) -> Outcome<PathBuf> {
+    let repository = get(stage, "/_snapshot/pilotmesh").await?;
+    Ok(PathBuf::from(repository["pilotmesh"]["settings"]["location"].as_str().ok_or("no location")?))
 }
 
 async fn emptied_destination_takes_backups_again(stage: &mut Stage) -> Outcome {
@@ -244,8 +284,7 @@ async fn new_cluster_gets_a_working_application(stage: &mut Stage) -> Outcome {
 async fn new_cluster_gets_all_but_the_damaged_indices(stage: &mut Stage) -> Outcome {
     let write_index = add(stage, "events").await?["_index"].take();
     let name = back_up(stage).await?;
-    let repository = get(stage, "/_snapshot/pilotmesh").await?;
-    let first = PathBuf::from(repository["pilotmesh"]["settings"]["location"].as_str().ok_or("no location")?);
+    let first = first_repository(stage).await?;
     lose_cluster(stage, first.parent().ok_or("no destination")?).await?;
     let stored = |index| stored_below(first.clone(), &name, index);
     remove_files(stored(write_index.as_str().ok_or("no write index")?)?.join("0"), "__")?;
@@ -319,11 +358,11 @@ async fn member_with_the_only_copy_gets_a_spare(stage: &mut Stage) -> Outcome {
     pin(stage, "scratch", &dead).await?;
     add(stage, "scratch").await?;
     put(stage, "/orders", json!({ "settings": { "number_of_replicas": 2 } })).await?;
-    let processes: Vec<_> = stage.pod(&dead)?.processes.into_values().collect();
+    let containers: Vec<_> = stage.pod(&dead)?.processes.into_keys().collect();
     let server = stage.seen().database_pid(&dead).ok_or("no server")?;
     // With its launcher and pilot suspended, the member stays down.
-    for pid in &processes {
-        signal(*pid, Signal::Stop);
+    for container in &containers {
+        stage.sandbox.signal(&dead, container, Signal::Stop);
     }
     signal(server, Signal::Kill);
     let is_kept = |seen: &Snapshot| {
@@ -335,8 +374,8 @@ async fn member_with_the_only_copy_gets_a_spare(stage: &mut Stage) -> Outcome {
         || async { get(stage, "/_cluster/health/orders").await.is_ok_and(|health| health["status"] == "green") };
     stage.until_true("replicas on the spare", PATIENCE, is_green).await?;
     fails_with(stage, "create", "lacks shards of scratch").await?;
-    for pid in processes {
-        signal(pid, Signal::Continue);
+    for container in &containers {
+        stage.sandbox.signal(&dead, container, Signal::Continue);
     }
     stage.until("the spare to leave", PATIENCE, |seen| seen.is_settled(3)).await?;
     expect_documents(stage, "scratch", 1).await

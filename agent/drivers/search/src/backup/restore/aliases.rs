@@ -173,7 +173,8 @@ impl Restore<'_> {
     pub(super) async fn alias_notes(&mut self) -> Result<Vec<String>> {
         let (saved, live) = (self.saved_aliases()?, Live::read(self.api).await?);
         let mut left = BTreeSet::new();
-        for (index, aliases) in &saved.by_index {
+        for Index { name: index, .. } in self.plan.plain() {
+            let Some(aliases) = saved.by_index.get(index) else { continue };
             let has = |alias: &String| live.indices.get(index).is_some_and(|found| found.aliases.contains_key(alias));
             left.extend(aliases.keys().filter(|alias| !has(alias)).map(|alias| format!("{alias} of {index}")));
         }

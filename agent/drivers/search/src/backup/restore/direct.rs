@@ -5,6 +5,7 @@ use super::plan::{Index, Plan, backs};
 use super::stage::POLICIES;
 use super::{Restore, Restored, allocation, indices};
 use crate::backup::api::rows;
+use crate::backup::damage;
 use driver_core::backup::{Meter, Result};
 use protocol::backup::Failure;
 use serde_json::{Map, Value, json};
@@ -43,6 +44,32 @@ impl Restore<'_> {
         self.require_free_names(live)?;
         if !self.direct_names()?.is_empty() {
             self.api.usable_snapshot(&self.plan.path).await?;
+        }
+        Ok(())
+    }
+
+    /// Records the data streams whose definitions are damaged. They are in a file that staging an index does not read.
+    pub(super) async fn check_stream_definitions(&mut self) -> Result<()> {
+        let plan = self.plan;
+        for stream in &plan.streams {
+            let backing = plan.indices.iter().filter(|index| index.stream.as_ref() == Some(stream));
+            let mut names = vec![stream];
+            names.extend(backing.map(|index| &index.name));
+            // The server reads the file, and then refuses the new names, so this creates nothing.
+            let request = json!({
+                "indices": names,
+                "ignore_unavailable": true,
+                "include_global_state": false,
+                "include_aliases": false,
+                "rename_pattern": "^(.+)$",
+                "rename_replacement": "#$1",
+            });
+            match self.request(request).await {
+                Err(failure) if damage::is_damage(&failure) => self.lose(stream, failure).await?,
+                Err(failure) if !failure.permanent => return Err(failure),
+                // All streams share that file.
+                Ok(()) | Err(_) => break,
+            }
         }
         Ok(())
     }

@@ -154,6 +154,7 @@ impl Restore<'_> {
                 }
             }
         }
+        self.check_stream_definitions().await?;
         let definitions = self.fetch_definitions().await?;
         if let Some(failure) = Losses::load(self.workspace)?.failure() {
             return Err(failure);

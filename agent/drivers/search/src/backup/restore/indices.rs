@@ -35,7 +35,7 @@ pub(super) async fn documents(api: &mut Api, index: &str) -> Result<Option<u64>>
 }
 
 /// Waits until all primaries have started, and returns the number of documents.
-pub(super) async fn await_documents(api: &mut Api, index: &str) -> Result<u64> {
+pub(in crate::backup) async fn await_documents(api: &mut Api, index: &str) -> Result<u64> {
     let mut pause = Duration::from_millis(50);
     loop {
         if let Some(documents) = documents(api, index).await? {

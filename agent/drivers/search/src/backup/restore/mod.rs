@@ -96,6 +96,7 @@ pub(super) async fn run(
     let mut restore = Restore { api, workspace, plan };
     match step {
         RestoreStep::Fetch => {
+            restore.check_stream_definitions().await?;
             restore.read_settings().await?;
             let plan = &remaining_plan(workspace)?;
             return Restore { api, workspace, plan }.stage(meter).await;
