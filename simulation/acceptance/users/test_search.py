@@ -78,8 +78,6 @@ def test_each_level_allows_its_work(cluster: Cluster) -> None:
     assert reader.mget(index="shop-live", body={"ids": ["1"]})["docs"][0]["_source"]["price"] == 5
     assert reader.msearch(body=[{"index": "shop-events"}, {}])["responses"][0]["hits"]["total"]["value"] == 1
     assert reader.count(index="shop,shop-*", ignore_unavailable=True)["count"] == 31
-    # OpenSearch demands this permission on all indices.
-    assert status(owner.indices.rollover, alias="shop-events") == (403 if cluster.name == "opensearch" else 200)
     owner.indices.delete(index="shop-v1")
 
 
@@ -98,12 +96,15 @@ def test_each_level_allows_no_more(cluster: Cluster) -> None:
 
 
 @pytest.mark.databases("elasticsearch")
-def test_alias_cannot_take_a_name_of_another_database(cluster: Cluster) -> None:
+def test_owner_cannot_take_a_name_of_another_database(cluster: Cluster) -> None:
     owner = as_user(cluster, "owner")
     alias: dict[str, Any] = {"aliases": {"billing": {}}}
     assert status(as_user(cluster, "writer").indices.create, index="shop-w", body=alias) == 403
     assert status(owner.indices.put_alias, index="shop", name="billing") == 403
     assert status(owner.indices.create, index="shop-o", body=alias) == 403
+    owner.indices.create(index="shop-frozen", body={"settings": {"blocks.write": True}, "aliases": {"shop-f": {}}})
+    assert status(owner.indices.clone, index="shop-frozen", target="billing-1") == 403
+    assert status(owner.indices.rollover, alias="shop-f", new_index="billing-2") == 403
 
 
 @pytest.mark.databases("opensearch")

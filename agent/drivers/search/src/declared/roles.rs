@@ -1,15 +1,38 @@
 //! The role that gives a declared user its access.
 
 use crate::Product;
+use crate::backup::DRILL_PREFIX;
 use bootstrap::internal::AccessLevel;
 use driver_core::internal::accounts::Grant;
 use serde_json::{Value, json};
 
-/// The servers' own indices that have no leading dot. They record the requests of all users.
-const SERVER_PREFIXES: [&str; 3] = ["security-auditlog-", "top_queries-", "ilm-history-"];
+/// The indices without a leading dot that hold the requests or documents of all users.
+const SERVER_PREFIXES: [&str; 4] = ["security-auditlog-", "top_queries-", "ilm-history-", DRILL_PREFIX];
 /// Clients and frameworks request these when they connect, and in their health checks.
 const CONNECT: [&str; 2] = ["cluster:monitor/main", "cluster:monitor/health"];
 const REFRESH: &str = "indices:admin/refresh*";
+/// `all` would include clones and rollovers, whose new index Elasticsearch lets have any name.
+const ELASTICSEARCH_OWNER: &[&str] = &[
+    "read",
+    "write",
+    "view_index_metadata",
+    "auto_configure",
+    "create_index",
+    "delete_index",
+    "maintenance",
+    "monitor",
+    "manage_ilm",
+    "indices:admin/aliases*",
+    "indices:admin/analyze*",
+    "indices:admin/block/*",
+    "indices:admin/cache/*",
+    "indices:admin/close*",
+    "indices:admin/data_stream/lifecycle/*",
+    "indices:admin/mapping/*",
+    "indices:admin/open*",
+    "indices:admin/reload_analyzers*",
+    "indices:admin/settings/*",
+];
 
 /// Whether the name means only itself in a role, and covers none of the server's indices.
 pub(super) fn is_own_prefix(name: &str) -> bool {
@@ -33,7 +56,7 @@ pub(super) fn body(product: Product, grant: &Grant) -> Value {
 
 fn elasticsearch(indices: &[String], access: AccessLevel) -> Value {
     let privileges: &[&str] = match access {
-        AccessLevel::Owner => &["all"],
+        AccessLevel::Owner => ELASTICSEARCH_OWNER,
         AccessLevel::ReadWrite => &["read", "view_index_metadata", "write", "auto_configure", REFRESH],
         AccessLevel::ReadOnly => &["read", "view_index_metadata"],
     };
@@ -82,6 +105,7 @@ mod tests {
         for name in ["", "*", "a?", "/.+/", "${user.name}", ".security", "security", "security-auditlog-2030.01.01"] {
             assert!(!is_own_prefix(name), "{name}");
         }
+        assert!(!is_own_prefix("pilotmesh"), "it covers the copies of a drill");
         assert!(is_own_prefix("security-events"));
     }
 }
