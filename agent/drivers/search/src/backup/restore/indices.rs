@@ -64,7 +64,9 @@ async fn require_allocation(api: &mut Api, index: &str, shard: u64) -> Result<()
 /// The cause of the shard's last failure, or else the rule that forbids it.
 fn obstacle(explanation: &Value) -> String {
     let details = text(&explanation["unassigned_info"]["details"]);
-    let cause = if explanation["unassigned_info"]["reason"] == "ALLOCATION_FAILED" {
+    let reason = &explanation["unassigned_info"]["reason"];
+    // A retry of failed allocations, which the pilots request too, changes the reason and keeps the details.
+    let cause = if reason == "ALLOCATION_FAILED" || (reason == "MANUAL_ALLOCATION" && !details.is_empty()) {
         // OpenSearch nests the causes, and Elasticsearch prints a stack trace.
         let last = details.rsplit("nested: ").next().and_then(|rest| rest.rsplit("Caused by: ").next());
         last.and_then(|cause| cause.lines().next()).unwrap_or_default().to_owned()
