@@ -17,6 +17,7 @@ use protocol::archive::target_time;
 use protocol::backup::{Action, Failure, Step, Summary, Work};
 use protocol::id::{OperationId, PilotName};
 use protocol::internal::backup_scope::Scope;
+use protocol::internal::cause::Damage;
 use protocol::internal::drill;
 use protocol::internal::findings::NO_EARLIER_BACKUP;
 use protocol::internal::restore_target::is_to_latest;
@@ -111,6 +112,7 @@ impl Worker {
             TaskKind::Backup if run.task.step == Step::Upload && !backs_up_itself => {
                 Box::pin(upload_step(driver, run, context, &meter))
             }
+            TaskKind::Deletion if !backs_up_itself => Box::pin(delete_step(driver, run, context, &meter)),
             TaskKind::Backup | TaskKind::Verification | TaskKind::Deletion => driver.run(run, context, &meter),
             TaskKind::Drill { queries } => Box::pin(drill_step(driver, run, queries, context, &meter)),
             TaskKind::Restore | TaskKind::Replace | TaskKind::Promotion { .. } => match RestoreStep::of(&run.task) {
@@ -142,6 +144,22 @@ async fn upload_step(
     let is_first = Repository::open(storage_for(settings, &run.task.work))?.list(&home).await?.is_empty();
     let result = driver.run(run, context, meter).await?;
     Ok(with_notes(result, is_first.then(|| NO_EARLIER_BACKUP.to_owned())))
+}
+
+/// A damaged backup stops the pruning only after this one is gone. Retention must go on, or it never reaches the damaged one.
+async fn delete_step(
+    driver: &dyn BackupDriver,
+    run: &StepRun,
+    context: JobContext<'_>,
+    meter: &Meter,
+) -> Result<Summary> {
+    match driver.run(run, context, meter).await {
+        Err(error) if Damage::decode(&error.message) == Some(Damage::Object) => {
+            tracing::warn!(%error, "the backup is deleted, but its chunks stay until a later deletion");
+            Ok(Summary::default())
+        }
+        result => result,
+    }
 }
 
 /// The driver sees a task about the whole backup, and gets the queries beside it.
