@@ -111,9 +111,16 @@ def test_why_names_a_lagging_replica(cluster: Cluster, stack: ExitStack, members
     addresses = run("kubectl", "get", "pods", "-ojsonpath={.items[*].status.podIP}").split()
     host = next(address for address in addresses if address != login.host)
     replica = connect(cluster, stack, dataclasses.replace(login, host=host))
-    replica.sql("SELECT pg_wal_replay_pause()")
-    names("replication is")
-    replica.sql("SELECT pg_wal_replay_resume()")
+    # The primary then reports no lag for it.
+    receiver = replica.sql("SELECT pid FROM pg_stat_wal_receiver")[0].decode()
+    run("kill", "-STOP", receiver)
+    try:
+        connect(cluster, stack).sql("CREATE TABLE numbers AS SELECT generate_series(1, 10000)")
+        names("replication is")
+        pods = run("kubectl", "get", "pods", "-lpilotmesh.io/role=replica", "-ojsonpath={.items[*].status.podIP}")
+        assert pods and host not in pods.split()
+    finally:
+        run("kill", "-CONT", receiver)
     clears("replication is")
 
 
@@ -125,7 +132,7 @@ def test_why_names_nothing_on_a_busy_server(cluster: Cluster) -> None:
     answers = []
     with repeating(lambda: answers.append(why()), 3):
         run(*pgbench, "-c20", "-T40", "shop", PGPASSWORD=login.password)
-    assert answers and all("is healthy" in answer and "pilot top" not in answer for answer in answers), answers
+    assert answers and all("is healthy" in answer and "to do" not in answer for answer in answers), answers
 
 
 @pytest.mark.databases("mongodb")

@@ -87,7 +87,7 @@ macro_rules! top {
         Suite {
             name: concat!("top-", $database),
             tier: Tier::E2e,
-            about: "`pilot top` on a real server: what runs, who blocks whom, and ending a session",
+            about: "`pilot top`, and the incidents that `pilot why` must name, on a real server",
             inputs: REAL,
             command: concat!(".ci/top ", $database, " --members ", $members),
         }
@@ -691,7 +691,7 @@ pub(crate) const SUITES: &[Suite] = &[
     top!("etcd", members: 3),
     top!("mongodb", members: 1),
     top!("mysql", members: 1),
-    top!("postgresql", members: 1),
+    top!("postgresql", members: 3),
     damaged_file!("mongodb"),
     damaged_file!("mysql"),
     damaged_file!("postgresql"),

@@ -6,6 +6,7 @@ use driver_core::{Figure, Look};
 use protocol::admin::{AdminReport, ClusterHealth, HealthLevel};
 use protocol::database::{DatabasePhase, DatabaseState};
 use std::time::{Duration, Instant};
+use steps::database::postgresql::internal::with_backlog;
 use steps::database::postgresql::voter::Voter;
 use steps::pilot::is_admin_news;
 
@@ -45,6 +46,7 @@ impl Postgresql {
         }
         let replayed = shared.voter.as_ref().and_then(|voter| voter.observation()?.replayed);
         shared.backlog.observe(Instant::now(), replayed.zip(report.lag.map(|lag| lag.behind)));
+        report.lag = report.lag.map(|lag| with_backlog(lag, shared.backlog.age()));
         shared.report = report;
         state
     }

@@ -2,8 +2,10 @@
 
 use crate::database::postgresql::members::Address;
 use crate::database::postgresql::observation::Observation;
-use crate::database::postgresql::voter::Voter;
+use crate::database::postgresql::voter::{MOST_MILLIS_BEHIND, Voter};
 use election::VoterId;
+use protocol::admin::Lag;
+use std::time::Duration;
 
 /// The address, with the name of its pod.
 pub fn with_pod(address: Address, pod: &str) -> Address {
@@ -33,4 +35,14 @@ pub fn exits(seen: &Observation) -> u32 {
 /// Counts one such exit.
 pub fn count_exit(seen: &mut Observation) {
     seen.exits = seen.exits.saturating_add(1);
+}
+
+/// The lag of a standby that has lacked some WAL for this long. The primary reports no time for one that receives nothing.
+pub fn with_backlog(mut lag: Lag, age: Duration) -> Lag {
+    let millis = age.as_secs() * 1000;
+    if millis > MOST_MILLIS_BEHIND {
+        lag.millis = lag.millis.max(Some(millis));
+        lag.caught_up = false;
+    }
+    lag
 }

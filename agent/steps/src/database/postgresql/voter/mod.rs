@@ -19,6 +19,7 @@ mod watch;
 
 pub use goal::{Refusal, Request};
 pub use output::Output;
+pub(crate) use report::MOST_MILLIS_BEHIND;
 
 use super::Lineage;
 use super::members::Address;

@@ -22,7 +22,7 @@ const LASTING: Duration = Duration::from_secs(30);
 const IDLE: Duration = Duration::from_secs(10);
 /// A standby that is further behind gets no reads, no vote and no switchover.
 const MOST_BYTES_BEHIND: u64 = 64 << 20;
-const MOST_MILLIS_BEHIND: u64 = 10_000;
+pub(crate) const MOST_MILLIS_BEHIND: u64 = 10_000;
 /// Lag is rounded down to these, so that heartbeats do not change the reports of an idle cluster.
 const BYTES_STEP: u64 = 8 << 10;
 const MILLIS_STEP: u64 = 100;
