@@ -53,6 +53,11 @@ pub(super) async fn run(args: WhyArgs) -> Done {
                 for obstacle in super::obstacles::find(cluster, &pods).await {
                     say(&format!("\nKubernetes reports: {obstacle}\n"))?;
                 }
+                // A slow statement, or clients that give up on a lock at once, raise no bottleneck.
+                if Summary::of(&state.document, &state.admin_view(), None).level == Level::Healthy {
+                    let top = format!("pilot top -n {} {}", cluster.namespace, quiet(&cluster.name));
+                    say(&format!("\nIf clients wait or time out, `{top}` shows what runs and what blocks it.\n"))?;
+                }
             }
             Ok(status::code(&state.document))
         }

@@ -138,7 +138,7 @@ async fn sessions(connection: &Connection, own_roles: &str) -> TopResult<Vec<Ses
             transaction_seconds: row.number(8),
             wait: row.text(9).to_owned(),
             blocked_by: Vec::new(),
-            statement: row.text(10).to_owned(),
+            statement: row.get(10).unwrap_or("(not UTF-8: read pg_stat_activity in that database)").to_owned(),
             protected: row.flag(11),
         });
     }
