@@ -403,7 +403,7 @@ fn budget_allows_for_a_retired_member_in_a_cluster_of_one() {
     world.act(&Action::Budget(1));
     world.act(&Action::LoseNode(0, FOR_GOOD));
     until(&mut world, 400_000, "the replacement", |world| is_replaced(world, 0));
-    world.act(&Action::Scale(1));
+    world.request("members", Some("1"));
     until(&mut world, 600_000, "the scale-in", |world| members(world) == [1]);
     pass(&mut world, 70_000);
     assert_eq!(max_unavailable(&world), Some(2));
