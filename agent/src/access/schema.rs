@@ -25,7 +25,7 @@ pub(crate) async fn apply_all(
     }
     let mut failures = Vec::new();
     for object in objects {
-        if let Err(error) = within(driver.apply_object(address, record, object)).await {
+        if let Err(error) = within(driver.apply_object(address, object)).await {
             failures.push(format!("{object}: {error}"));
         }
     }

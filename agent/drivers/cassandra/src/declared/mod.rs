@@ -12,7 +12,6 @@ use crate::{Cassandra, access};
 use bootstrap::internal::{DeclaredSchema, SchemaObject};
 use driver_core::credentials::Credentials;
 use driver_core::internal::accounts::{AccountCall, Grant, Refusal, UsersDriver, refuse_own_account};
-use protocol::record::ClusterRecord;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Mutex;
@@ -64,7 +63,7 @@ impl UsersDriver for Cassandra {
         locked(&self.declared.keyspaces).declare(factors.collect());
     }
 
-    fn apply_object<'a>(&'a self, address: IpAddr, _: &'a ClusterRecord, object: SchemaObject<'a>) -> AccountCall<'a> {
+    fn apply_object<'a>(&'a self, address: IpAddr, object: SchemaObject<'a>) -> AccountCall<'a> {
         Box::pin(async move {
             let (name, factor) = match object {
                 SchemaObject::Keyspace(keyspace) => (keyspace.name.as_str(), keyspace.replication_factor),

@@ -3,7 +3,6 @@
 use crate::BoxFuture;
 use crate::credentials::Credentials;
 use bootstrap::internal::{AccessLevel, DeclaredSchema, SchemaObject};
-use protocol::record::ClusterRecord;
 use serde::{Deserialize, Serialize};
 use std::error::Error;
 use std::net::IpAddr;
@@ -66,12 +65,7 @@ pub trait UsersDriver: Send + Sync {
     fn declare(&self, _schema: &DeclaredSchema) {}
 
     /// Creates or updates an object of such a database. It is not called during a restore.
-    fn apply_object<'a>(
-        &'a self,
-        _address: IpAddr,
-        _record: &'a ClusterRecord,
-        _object: SchemaObject<'a>,
-    ) -> AccountCall<'a> {
+    fn apply_object<'a>(&'a self, _address: IpAddr, _object: SchemaObject<'a>) -> AccountCall<'a> {
         Box::pin(async { Err(Refusal::Unsupported.into()) })
     }
 

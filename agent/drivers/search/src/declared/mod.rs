@@ -12,7 +12,6 @@ use bootstrap::internal::{JsonKind, SchemaObject};
 use driver_core::credentials::Credentials;
 use driver_core::internal::accounts::{AccountCall, Grant, Refusal, UsersDriver, refuse_own_account};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use protocol::record::ClusterRecord;
 use std::net::IpAddr;
 use tokio::sync::{MappedMutexGuard, MutexGuard};
 
@@ -31,7 +30,7 @@ impl UsersDriver for Search {
         })
     }
 
-    fn apply_object<'a>(&'a self, address: IpAddr, _: &'a ClusterRecord, object: SchemaObject<'a>) -> AccountCall<'a> {
+    fn apply_object<'a>(&'a self, address: IpAddr, object: SchemaObject<'a>) -> AccountCall<'a> {
         Box::pin(async move {
             let (api, entry) = match object {
                 SchemaObject::Json(JsonKind::IngestPipeline, entry) => ("_ingest/pipeline", entry),
