@@ -177,6 +177,8 @@ fn watch(args: &CheckedArgs, entry: &dyn DriverEntry) -> ExitCode {
 
 /// Runs the agent to its end.
 pub(super) fn run(args: AgentArgs, matches: &ArgMatches) -> ExitCode {
+    #[cfg(target_env = "gnu")]
+    super::allocator::trim_regularly();
     // A program that embeds the pilot may have made up the arguments, and would then run as something else.
     let may_run_again = std::env::args_os().any(|argument| argument == "agent");
     let storage = match storage(&args, matches) {
