@@ -4,6 +4,7 @@ import os
 import statistics
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -27,10 +28,16 @@ def measure(database: str, is_secure: bool) -> float:
                 use_handmade_secrets(cluster)
                 cluster.values["users"] = []
             began = time.monotonic()
-            cluster.helm()
-            cluster.run("kubectl wait statefulset/orders --for=jsonpath={.status.readyReplicas}=3 --timeout=10m")
-            cluster.connect(cluster.database.create, "")
-            return time.monotonic() - began
+            # With `wait`, Helm returns only after its hook has seen the members, and has been removed.
+            with ThreadPoolExecutor() as pool:
+                helm = pool.submit(cluster.helm)
+                cluster.run("kubectl wait statefulset/orders --for=create --timeout=5m")
+                cluster.run("kubectl wait statefulset/orders --for=jsonpath={.status.readyReplicas}=3 --timeout=10m")
+                cluster.connect(cluster.database.create, "")
+                committed = time.monotonic() - began
+                helm.result()
+            print(f"Helm had returned after {time.monotonic() - began:.1f} s")
+            return committed
         finally:
             cluster.delete_namespace()
 

@@ -1,9 +1,11 @@
 """Locks and full servers in PostgreSQL and MySQL."""
 
 import os
+import pty
 import subprocess
 import time
 from contextlib import ExitStack, closing
+from signal import SIGCONT, SIGSTOP
 
 import pytest
 from standby.clients import Mysql, Postgresql, SqlSession, programs
@@ -111,6 +113,28 @@ def test_superusers_hold_the_reserved_connections_too(cluster: Cluster, stack: E
     assert sum(session["user"] == user for session in cluster.top()["sessions"]) > 30
 
 
+@pytest.mark.databases("postgresql")
+@pytest.mark.mode("benchmark")
+def test_benchmark_of_pgbench_beside_the_live_view(cluster: Cluster) -> None:
+    login = cluster.login("app")
+    pgbench = [f"{programs('.ci/postgresql', '18')}/pgbench", f"-h{login.host}", "-Uapp"]
+    run(*pgbench, "-i", "-s5", "shop", PGPASSWORD=login.password)
+    ours, theirs = pty.openpty()
+    view = subprocess.Popen(["pilot", "top"], stdin=theirs, stdout=theirs)
+    reader = subprocess.Popen(["cat"], stdin=ours, stdout=subprocess.DEVNULL)
+    rates: dict[int, list[float]] = {SIGSTOP: [], SIGCONT: []}
+    try:
+        for state in [SIGCONT, SIGSTOP, SIGSTOP, SIGCONT] * 5:
+            view.send_signal(state)
+            report = run(*pgbench, "-n", "-S", "-c8", "-j2", "-T4", "shop", PGPASSWORD=login.password)
+            rates[state].append(float(report.split("tps = ")[1].split()[0]))
+        assert view.poll() is None
+    finally:
+        view.kill()
+        reader.kill()
+    note(f"with top: {sum(rates[SIGCONT]) / sum(rates[SIGSTOP]):.3f} of the throughput. {rates}")
+
+
 @pytest.mark.mode("benchmark")
 def test_benchmark_of_one_refresh(cluster: Cluster, stack: ExitStack) -> None:
     if cluster.name == "postgresql":
@@ -141,7 +165,10 @@ def test_benchmark_of_one_long_queue(cluster: Cluster, stack: ExitStack, pytestc
         command = [f"{programs('.ci/mysql', 'client')}/python3", "-c", MYSQL_CROWD, login.host, str(count), update]
     stack.callback(subprocess.Popen(command, env={"PGPASSWORD": login.password, "PASSWORD": login.password}).kill)
     cluster.await_root(count)
-    for _ in range(5):
+    for _ in range(6):
+        # The readings must span `deadlock_timeout`, at which each of PostgreSQL's waiters locks all lock tables.
+        time.sleep(1)
         began = time.monotonic()
-        run("pilot", "top", "--once")
-        note(f"top --once with {count} waiters: {time.monotonic() - began:.2f} s")
+        error = refusal(run, "pilot", "top", "--once")
+        note(f"top --once with {count} waiters: {time.monotonic() - began:.2f} s {error}")
+    assert not error
