@@ -128,7 +128,7 @@ const CASES: [(&str, &str, &[&str]); 78] = [
     ("pilot_condition condition='SettingsRejected'", "1", &["PostgresqlMemberFailing"]),
     ("pilot_condition condition='ClientsHeld'", "1", &["PostgresqlClientsHeld"]),
     ("pilot_crashes_total", "0+0.2", &["PilotCrashing"]),
-    ("pilot_logins_failing", "1", &["LoginsFailing"]),
+    ("pilot_logins_failing", "0 1", &["LoginsFailing"]),
     ("search_heap_used_bytes", "91", &["SearchHeapHigh"]),
     ("search_rejections_total by='write'", "0+1", &["SearchRejections"]),
     ("search_breaker_trips_total breaker='parent'", "0+1", &["SearchCircuitBreaker"]),
