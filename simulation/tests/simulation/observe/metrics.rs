@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 
 /// A healthy cluster without backups has no value for these, so they are only declared.
-const WITHOUT_VALUE: [&str; 11] = [
+const WITHOUT_VALUE: [&str; 12] = [
     "pilot_backup_age_seconds",
     "pilot_backup_drill_age_seconds",
     "pilot_backup_drill_duration_seconds",
@@ -18,6 +18,7 @@ const WITHOUT_VALUE: [&str; 11] = [
     "pilot_database_to_stream_bytes",
     "pilot_log_archive_lag_seconds",
     "pilot_old_data_bytes",
+    "pilot_server_crashes_total",
     "pilot_task_restarts_total",
 ];
 
