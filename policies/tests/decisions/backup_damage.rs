@@ -32,7 +32,7 @@ fn check(cluster: &mut Cluster, action: &str, name: &str, failure: Option<Failur
     finish(cluster, name, failure);
 }
 
-/// Takes a backup. Returns its name, and whether the member was told to reuse nothing.
+/// Takes a backup. Returns its name, and whether the member had to reuse nothing.
 fn back_up(cluster: &mut Cluster, note: Option<String>) -> (String, bool) {
     request(cluster, r#""action": "create""#);
     let name = task(cluster).expect("a backup").work.backup;

@@ -35,7 +35,7 @@ pub trait DatabaseFiles {
     fn omit(&self, volume: Volume<'_>, staging: &Staging<'_>, file: &File) -> io::Result<()>;
 }
 
-/// What a user is told about damaged files.
+/// The message about damaged files.
 #[derive(Serialize, Deserialize)]
 struct Finding {
     problem: String,
