@@ -188,10 +188,11 @@ fn skipped_while_fenced() -> Outcome {
 }
 
 fn backup(state: Option<&StateDocument>, template: Template<'_>) -> Outcome {
-    if template.flag("--backup-destination", "PILOT_BACKUP_DESTINATION").is_none() {
-        return Outcome::Warning("pilotmesh takes no backups of this cluster: set `backup.destination`".to_owned());
-    }
+    // The pilots' report comes first: a destination from `envFrom` or `valueFrom` is not in the template.
     let Some(backups) = state.and_then(|state| state.backups.as_ref()) else {
+        if template.flag("--backup-destination", "PILOT_BACKUP_DESTINATION").is_none() {
+            return Outcome::Warning("pilotmesh takes no backups of this cluster: set `backup.destination`".to_owned());
+        }
         return Outcome::Skipped("no coordinator reports on the backups".to_owned());
     };
     let week_ago = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().saturating_sub(7 * 86_400);

@@ -79,7 +79,8 @@ async fn each_mistake_is_reported_by_its_check_alone() {
         ("/orders-tls/data/tls.crt", certificate(now - DAY), "certificates failed"),
         ("/orders-tls/data/tls.crt", json!("bm8="), "certificates failed"),
         ("/state/backups/newest", json!(1), "backup warning"),
-        ("/statefulsets/items/0/spec/template/spec/containers/0/env", json!([]), "backup warning"),
+        ("/statefulsets/items/0/spec/template/spec/containers/0/env", json!([]), ""),
+        ("/state/backups", json!(null), "backup skipped"),
     ] {
         let mut responses = responses();
         *responses.pointer_mut(pointer).expect(pointer) = value;
@@ -91,6 +92,16 @@ async fn each_mistake_is_reported_by_its_check_alone() {
             .collect();
         assert_eq!(reported.join(", "), expected, "{pointer}: {checks:#?}");
     }
+}
+
+#[tokio::test]
+async fn cluster_without_a_destination_is_told_to_set_one() {
+    let mut responses = responses();
+    responses["state"]["backups"] = json!(null);
+    responses["statefulsets"]["items"][0]["spec"]["template"]["spec"]["containers"][0]["env"] = json!([]);
+    let checks = examine(&cluster(responses).await, TIMEOUT).await.expect("checks");
+    let backup = checks.iter().find(|check| check.check == "backup").expect("the check");
+    assert!(matches!(&backup.outcome, Outcome::Warning(why) if why.contains("`backup.destination`")), "{checks:#?}");
 }
 
 #[tokio::test]
