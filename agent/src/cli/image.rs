@@ -9,7 +9,7 @@ use std::path::PathBuf;
 /// `pilot image`.
 #[derive(Debug, Args)]
 pub struct ImageArgs {
-    /// The image name with registry and tag, such as `registry.example/pilot:0.2.0`.
+    /// The image name with registry and tag, such as `registry.example/pilot:0.3.0`.
     pub name: String,
     /// The archive to write.
     #[arg(short, long, value_name = "FILE")]
