@@ -165,8 +165,11 @@ impl Reader {
         let has_scratch = routing_table.remove_scratch_indices();
         let (coordination, copies) = self.metadata(client, &routing_table).await?;
         let mut health = self.health(client, &routing_table).await?;
-        if has_scratch {
-            let of_users = routing_table.health();
+        let of_users = routing_table.health();
+        // A drill may have created its index since the table was read. The next probe reads that later state.
+        let is_of_later_state =
+            health.status > of_users.status && self.head(client).await?.state_uuid != head.state_uuid;
+        if has_scratch || is_of_later_state {
             health = Health { status: health.status.min(of_users.status), ..of_users };
         }
         let mut nodes = nodes(&settings, present, coordination);
