@@ -5,7 +5,7 @@ use super::figures::{Figure, load};
 use super::mesh::{BenchError, Mesh};
 use super::notice::{self, Fault};
 use super::takeover::{self, Way};
-use super::{grey, idle, scaling, serf, sick_disks, suspicions, table::table};
+use super::{grey, idle, memory_limit, scaling, serf, sick_disks, suspicions, table::table};
 use crate::database;
 use crate::sandbox::stop::Stop;
 use crate::sandbox::{disk, multicall};
@@ -62,6 +62,9 @@ struct Cli {
     /// The `pilot` binary to measure. Default: the pilot built into this program, which overstates memory use.
     #[arg(long, display_order = 24, value_name = "PATH")]
     pilot: Option<PathBuf>,
+    /// Enforce this memory limit on each pilot, such as the chart's 128. It needs the right to create cgroups.
+    #[arg(long, display_order = 24, value_name = "MEBIBYTES", value_parser = clap::value_parser!(u32).range(32..))]
+    pilot_memory: Option<u32>,
     /// Output format.
     #[arg(short, long, display_order = 25, value_enum, default_value_t = Output::Table)]
     output: Output,
@@ -173,7 +176,14 @@ async fn pilots(cli: &Cli, selection: &Selection, size: usize, stop: &Stop, resu
         Err(error) => return results.faults.push(format!("{size} pilots: {error}")),
     };
     let limit = Duration::from_secs(u64::from(cli.limit) * 60);
+    let limit_memory = async {
+        match cli.pilot_memory {
+            Some(mebibytes) => memory_limit::enforce(&mesh, mebibytes).await,
+            None => std::future::pending().await,
+        }
+    };
     let measured = tokio::select! {
+        error = limit_memory => Err(error),
         measured = tokio::time::timeout(limit, measure(cli, selection, &mesh, &mut results.figures)) => {
             measured.unwrap_or_else(|_| Err(BenchError::Ended(format!("timed out after {} min: raise --limit", cli.limit))))
         }

@@ -7,6 +7,7 @@ pub(crate) mod family;
 pub(crate) mod figures;
 mod grey;
 mod idle;
+mod memory_limit;
 pub(crate) mod mesh;
 mod metrics;
 mod notice;

@@ -5,6 +5,9 @@ use std::fs;
 
 /// Ticks of `/proc/<pid>/stat` in a second: `USER_HZ`, 100 on every Linux that Rust's targets name.
 const TICKS: f64 = 100.0;
+/// Where a user time and a system time are in that file, counted from the field after the name.
+const OWN: usize = 11;
+const EXITED_CHILDREN: usize = 13;
 
 /// What a process has used and holds.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -41,6 +44,13 @@ pub(crate) fn look_at_pilot(container: u32) -> Option<Used> {
     Some(used)
 }
 
+/// The seconds of processor time of a process and all its descendants, with those that have exited.
+pub(crate) fn cpu_of_tree(pid: u32) -> f64 {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+    let running: f64 = crate::sandbox::process::children(pid).into_iter().map(cpu_of_tree).sum();
+    running + cpu(&stat).unwrap_or_default() + seconds(&stat, EXITED_CHILDREN).unwrap_or_default()
+}
+
 /// The name and the parent of every process, by PID.
 pub(crate) struct Tree(BTreeMap<u32, (String, u32)>);
 
@@ -67,9 +77,13 @@ impl Tree {
 }
 
 fn cpu(stat: &str) -> Option<f64> {
+    seconds(stat, OWN)
+}
+
+fn seconds(stat: &str, field: usize) -> Option<f64> {
     // The name in parentheses may hold anything, parentheses included.
     let (_, rest) = stat.rsplit_once(')')?;
-    let mut fields = rest.split_whitespace().skip(11);
+    let mut fields = rest.split_whitespace().skip(field);
     let (user, system): (f64, f64) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
     Some((user + system) / TICKS)
 }
@@ -86,8 +100,9 @@ mod tests {
 
     #[test]
     fn processor_time_is_read_past_a_name_with_parentheses() {
-        let stat = "7 (a) b) S 1 7 7 0 -1 4194304 100 0 0 0 250 50 0 0 20 0 3 0 100 0 0";
+        let stat = "7 (a) b) S 1 7 7 0 -1 4194304 100 0 0 0 250 50 30 20 20 0 3 0 100 0 0";
         assert_eq!(cpu(stat), Some(3.0));
+        assert_eq!(seconds(stat, EXITED_CHILDREN), Some(0.5));
     }
 
     #[test]

@@ -1,6 +1,5 @@
 //! The command line of `sandbox chaos`, and the sandbox and the files around a run.
 
-use super::cgroup::{Cgroup, Limit};
 use super::check::Verdict;
 use super::cluster::{Cluster, MEMBERS, MOST_MEMBERS};
 use super::console::Console;
@@ -12,6 +11,7 @@ use super::run::{self, Plan};
 use super::schedule::FaultKind;
 use super::workload::{Obstruction, Replacement, Workload};
 use crate::database::{self, Entry, Server};
+use crate::sandbox::cgroup::{Cgroup, Limit};
 use crate::sandbox::disk::{self, Machines};
 use crate::sandbox::distribution::Progress;
 use crate::sandbox::engine::{DATABASE_SETTINGS, Database, Options, Pace, Sandbox};

@@ -2,7 +2,6 @@
 //!
 //! Nothing here names a database. A database takes part by implementing [`Workload`] and [`Client`].
 
-mod cgroup;
 mod check;
 mod clients;
 mod cluster;

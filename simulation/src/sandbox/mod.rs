@@ -3,6 +3,7 @@
 pub(crate) mod addresses;
 pub mod backups;
 pub mod certificates;
+pub(crate) mod cgroup;
 pub(crate) mod chapters;
 pub mod cli;
 pub mod client;

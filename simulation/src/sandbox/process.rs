@@ -175,7 +175,7 @@ pub(crate) fn servers(launcher: u32, is_server: impl Fn(&str) -> bool) -> Vec<u3
 }
 
 /// The processes that a process has started.
-pub(super) fn children(pid: u32) -> Vec<u32> {
+pub(crate) fn children(pid: u32) -> Vec<u32> {
     std::fs::read_to_string(format!("/proc/{pid}/task/{pid}/children"))
         .unwrap_or_default()
         .split_whitespace()

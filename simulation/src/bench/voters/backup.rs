@@ -1,7 +1,7 @@
 //! Times the pilots' backups and restores.
 
 use super::memory::with_peak;
-use super::{MEMBERS, archive, figure};
+use super::{archive, figure};
 use crate::bench::figures::{Figure, Load};
 use crate::bench::mesh::{BenchError, Mesh};
 use crate::sandbox::backups::{folder, open};
@@ -40,7 +40,7 @@ pub(crate) async fn create(mesh: &Mesh) -> Result<f64, StoryError> {
 pub(crate) async fn restore_latest(mesh: &Mesh) -> Result<f64, StoryError> {
     let begun = Instant::now();
     run_pilot(mesh.sandbox.options(), &["backup", "restore", mesh.sandbox.set_name(), "latest"]).await?;
-    while !mesh.has_members(MEMBERS) {
+    while !mesh.has_members(mesh.size) {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     Ok(begun.elapsed().as_secs_f64())

@@ -1,12 +1,12 @@
 //! Grey failures: every server works, so a write gap beyond the fault's own is the pilots' doing.
 
 use super::{FaultError, Injector};
-use crate::chaos::cgroup::{Cgroup, Limit};
 use crate::chaos::check::reaction::Cost;
 use crate::chaos::flow::longest_pause;
 use crate::chaos::partition::Firewall;
 use crate::chaos::schedule::Fault;
 use crate::chaos::workload::Obstruction;
+use crate::sandbox::cgroup::{Cgroup, Limit};
 use crate::sandbox::engine::PodView;
 use crate::sandbox::process::{Signal, agent_in};
 use crate::sandbox::process_tree::Frozen;

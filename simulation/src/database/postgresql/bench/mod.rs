@@ -7,6 +7,7 @@ mod gap;
 mod patroni;
 mod peer;
 mod pgbackrest;
+mod saturation;
 mod shape;
 mod spare;
 mod throughput;
@@ -24,6 +25,7 @@ use crate::scenario::sandbox::voters::eventually;
 use async_trait::async_trait;
 use bulk::BulkLoad;
 use clap::{ArgMatches, Args, FromArgMatches, ValueEnum};
+use saturation::Saturation;
 use shape::{Extra, Shape};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -47,15 +49,23 @@ struct Flags {
     /// Instead of the parts, back up and restore the data and this many empty tables, such as 0 or 30000, against pgBackRest.
     /// The servers have the settings of a 4Gi pod, and the destination is MinIO with 30 ms of latency.
     #[arg(long, display_order = 16, value_name = "N", requires = "postgresql", conflicts_with = "postgresql_parts")]
+    #[arg(group = "postgresql_shape")]
     postgresql_tables: Option<u32>,
     /// In the same setup, back up the data and this many generated files, such as 1000000.
     #[arg(long, display_order = 16, value_name = "N", requires = "postgresql")]
-    #[arg(conflicts_with_all = ["postgresql_parts", "postgresql_tables"])]
+    #[arg(group = "postgresql_shape", conflicts_with = "postgresql_parts")]
     postgresql_files: Option<u32>,
     /// Instead of the parts, load the megabytes at 23 MB/s, and switch over while the load goes on, against Patroni.
     #[arg(long, display_order = 16, requires = "postgresql")]
     #[arg(conflicts_with_all = ["postgresql_parts", "postgresql_tables", "postgresql_files"])]
     postgresql_bulk_load: bool,
+    /// Instead of the parts, saturate the megabytes with `pgbench` for this long, against plain servers that archive with pgBackRest.
+    #[arg(long, display_order = 16, value_name = "SECONDS", requires = "postgresql")]
+    #[arg(conflicts_with_all = ["postgresql_parts", "postgresql_tables", "postgresql_files", "postgresql_bulk_load"])]
+    postgresql_saturate: Option<u32>,
+    /// Use one member for --postgresql-tables or --postgresql-files, which takes half the disk space.
+    #[arg(long, display_order = 16, requires = "postgresql_shape")]
+    postgresql_one_member: bool,
 }
 
 /// They are measured in this order.
@@ -89,7 +99,14 @@ fn select(matches: &ArgMatches) -> Result<Option<Selection>, clap::Error> {
     let flags = Flags::from_arg_matches(matches)?;
     let Some(megabytes) = flags.postgresql else { return Ok(None) };
     if let Some(extra) = flags.postgresql_tables.map(Extra::Tables).or(flags.postgresql_files.map(Extra::Files)) {
-        return Ok(Some(Selection { database: &ENTRY, benchmark: Some(Box::new(Shape { megabytes, extra })) }));
+        let members = if flags.postgresql_one_member { 1 } else { MEMBERS };
+        return Ok(Some(Selection {
+            database: &ENTRY,
+            benchmark: Some(Box::new(Shape { megabytes, extra, members })),
+        }));
+    }
+    if let Some(seconds) = flags.postgresql_saturate {
+        return Ok(Some(Selection { database: &ENTRY, benchmark: Some(Box::new(Saturation { megabytes, seconds })) }));
     }
     if flags.postgresql_bulk_load {
         return Ok(Some(Selection { database: &ENTRY, benchmark: Some(Box::new(BulkLoad { megabytes })) }));
@@ -175,6 +192,9 @@ async fn await_standbys(primary: &Connection) -> Result<(), StoryError> {
 /// Waits until the servers and the pilots have recovered from the last step.
 async fn rest(mesh: &Mesh) -> Result<(), BenchError> {
     mesh.rest().await?;
+    if mesh.size == 1 {
+        return Ok(());
+    }
     Ok(await_standbys(&to_primary(mesh)?.client()).await?)
 }
 

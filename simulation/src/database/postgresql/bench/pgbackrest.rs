@@ -68,6 +68,23 @@ impl PgBackRest {
         );
     }
 
+    /// The server that it backs up, without data.
+    pub(super) fn server(&self, sandbox: &Sandbox) -> Result<PlainServer, StoryError> {
+        own_directory(&self.directory)?;
+        let mut server = PlainServer::numbered(sandbox, self.directory.join("data"), SERVER)?;
+        server.sizes = self.server_sizes;
+        Ok(server)
+    }
+
+    /// Starts that server, and archives its WAL.
+    pub(super) async fn start_archiving(&self, server: &mut PlainServer) -> Result<(), StoryError> {
+        fs::write(self.settings_file(), self.settings()).map_err(failed)?;
+        let push = format!("\"{}\" {} archive-push %p", self.program.display(), self.options().join(" "));
+        server.append("postgresql.conf", &format!("archive_mode = on\narchive_command = '{push}'"))?;
+        server.start().await?;
+        self.run(server.contact().ip(), "stanza-create").await
+    }
+
     /// Copies the source's data, backs the copy up, deletes it and restores it. It leaves no files.
     ///
     /// Also returns the bytes that the backup and its WAL took in a local repository.
@@ -77,17 +94,10 @@ impl PgBackRest {
         source: &Target,
         data: &Data,
     ) -> Result<(Seconds, u64), StoryError> {
-        own_directory(&self.directory)?;
-        let files = self.directory.join("data");
-        let mut server = PlainServer::numbered(sandbox, files.clone(), SERVER)?;
-        server.sizes = self.server_sizes;
+        let mut server = self.server(sandbox)?;
         let address = server.contact().ip();
         server.copy(source, &[]).await?;
-        fs::write(self.settings_file(), self.settings()).map_err(failed)?;
-        let push = format!("\"{}\" {} archive-push %p", self.program.display(), self.options().join(" "));
-        server.append("postgresql.conf", &format!("archive_mode = on\narchive_command = '{push}'"))?;
-        server.start().await?;
-        self.run(address, "stanza-create").await?;
+        self.start_archiving(&mut server).await?;
 
         let begun = Instant::now();
         self.run(address, "backup").await?;
@@ -95,7 +105,7 @@ impl PgBackRest {
         let stored = bytes_below(&self.directory.join("repository"));
 
         server.stop().await?;
-        fs::remove_dir_all(&files).map_err(failed)?;
+        fs::remove_dir_all(self.directory.join("data")).map_err(failed)?;
         let begun = Instant::now();
         self.run(address, "restore").await?;
         server.spawn()?;

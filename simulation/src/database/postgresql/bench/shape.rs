@@ -9,8 +9,8 @@ use crate::bench::figures::{Figure, Load};
 use crate::bench::mesh::{BenchError, Mesh};
 use crate::bench::voters::backup::{MEMORY_AIM, delete_all, restore_latest};
 use crate::bench::voters::memory::with_peak;
-use crate::bench::voters::shape::{OBJECTS_AIM, back_up_twice, schemas};
-use crate::bench::voters::{MEMBERS, admin, figure};
+use crate::bench::voters::shape::{OBJECTS_AIM, back_up_twice, compare_idle, idle_cpu, schemas};
+use crate::bench::voters::{admin, figure};
 use crate::database::postgresql::sql::Target;
 use crate::scenario::sandbox::{PATIENCE, StoryError, failed};
 use async_trait::async_trait;
@@ -28,6 +28,7 @@ pub(super) const POD_OF_4_GI: &[&str] = &[
 ];
 /// The database with the many tables.
 const TENANTS: &str = "tenants";
+const CATALOGS: &str = "SELECT tablename FROM pg_tables WHERE schemaname = 'pg_catalog'";
 /// The most that a step should take, as a multiple of pgBackRest's.
 const BACKUP_AIM: f64 = 0.8;
 const RESTORE_AIM: f64 = 1.0;
@@ -44,12 +45,13 @@ pub(super) enum Extra {
 pub(super) struct Shape {
     pub(super) megabytes: u32,
     pub(super) extra: Extra,
+    pub(super) members: usize,
 }
 
 #[async_trait(?Send)]
 impl Benchmark for Shape {
     fn members(&self) -> usize {
-        MEMBERS
+        self.members
     }
 
     fn database_settings(&self) -> Option<String> {
@@ -60,14 +62,29 @@ impl Benchmark for Shape {
         true
     }
 
-    async fn measure(&self, mesh: &Mesh, _: usize, _: Duration, figures: &mut Vec<Figure>) -> Result<(), BenchError> {
+    async fn measure(
+        &self,
+        mesh: &Mesh,
+        _: usize,
+        idle: Duration,
+        figures: &mut Vec<Figure>,
+    ) -> Result<(), BenchError> {
         rest(mesh).await?;
         let megabytes = self.megabytes;
         eprintln!("loading {megabytes} MB");
         let data = Data::load(&to_primary(mesh)?.client(), megabytes).await?;
         match self.extra {
             Extra::Tables(tables) => {
-                compare(mesh, &format!("{megabytes} MB, {tables} tables"), &data, tables, figures).await
+                let shape = format!("{megabytes} MB, {tables} tables");
+                to_primary(mesh)?.client().execute(&format!("CREATE DATABASE {TENANTS}")).await?;
+                settle(mesh).await?;
+                if tables > 0 {
+                    let without = idle_cpu(mesh, idle).await;
+                    create_tables(mesh, tables).await?;
+                    settle(mesh).await?;
+                    figures.extend(compare_idle(mesh, &shape, idle, without).await);
+                }
+                compare(mesh, &shape, &data, tables, figures).await
             }
             Extra::Files(files) => {
                 generate_files(mesh, files).await?;
@@ -87,8 +104,6 @@ async fn compare(
 ) -> Result<(), BenchError> {
     let mut tool = PgBackRest::find(&mesh.sandbox).await?;
     tool.use_bucket(mesh.bucket()?, POD_OF_4_GI);
-    create_tables(mesh, tables).await?;
-    settle(mesh).await?;
     eprintln!("pgBackRest on a copy of {shape}");
     let load = Load::begin();
     let (theirs, _) = tool.measure(&mesh.sandbox, &clone_source(mesh).await?, data).await?;
@@ -119,7 +134,6 @@ async fn compare(
 
 async fn create_tables(mesh: &Mesh, tables: u32) -> Result<(), StoryError> {
     eprintln!("creating {tables} tables");
-    to_primary(mesh)?.client().execute(&format!("CREATE DATABASE {TENANTS}")).await?;
     let database = to_primary(mesh)?.in_database(TENANTS).client();
     for (schema, tables) in schemas(tables) {
         let mut statements = vec![format!("CREATE SCHEMA {schema}")];
@@ -128,9 +142,8 @@ async fn create_tables(mesh: &Mesh, tables: u32) -> Result<(), StoryError> {
         database.run(&statements.join("; "), PATIENCE).await?;
     }
     // Otherwise autovacuum works on the catalogs during a measurement.
-    database
-        .run("VACUUM ANALYZE pg_class, pg_attribute, pg_type, pg_depend, pg_index, pg_constraint", PATIENCE)
-        .await?;
+    let catalogs = database.column(CATALOGS).await?.join(", ");
+    database.run(&format!("VACUUM ANALYZE {catalogs}"), PATIENCE).await?;
     Ok(())
 }
 

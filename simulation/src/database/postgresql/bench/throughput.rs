@@ -7,7 +7,7 @@ use crate::bench::voters::{admin, figure, ratios};
 use crate::database::postgresql::plain::{PlainServer, run_client};
 use crate::database::postgresql::sql::Target;
 use crate::sandbox::process_tree::Frozen;
-use crate::scenario::sandbox::{StoryError, failed};
+use crate::scenario::sandbox::{PATIENCE, StoryError, failed};
 
 /// The least throughput with pilots, as a share of that without.
 const AIM: f64 = 0.95;
@@ -22,8 +22,11 @@ const SETTINGS: &str = "SELECT format('%s = %L', name, current_setting(name)) FR
 pub(super) async fn compare(mesh: &Mesh, repeat: usize) -> Result<[Figure; 3], BenchError> {
     rest(mesh).await?;
     eprintln!("starting three servers without pilots");
-    let servers = start_plain(mesh).await?;
-    let without_pilots = Target::member(servers[0].contact(), &admin(mesh)?);
+    let mut primary = plain_server(mesh, 0)?;
+    initialize_primary(mesh, &primary).await?;
+    primary.start().await?;
+    let _standbys = start_standbys(mesh, &primary).await?;
+    let without_pilots = Target::member(primary.contact(), &admin(mesh)?);
     for target in [&to_primary(mesh)?, &without_pilots] {
         run_client(&mesh.sandbox, "pgbench", &INITIALIZE, target).await?;
     }
@@ -33,10 +36,9 @@ pub(super) async fn compare(mesh: &Mesh, repeat: usize) -> Result<[Figure; 3], B
     for round in 1..=repeat {
         eprintln!("pgbench, {round} of {repeat}");
         rest(mesh).await?;
-        piloted.push(run(mesh, &to_primary(mesh)?).await?);
-        // What the pilots use when idle would otherwise slow both sides, and so cancel out.
-        let pods = Frozen::new(mesh.sandbox.pods().into_iter().flat_map(|pod| pod.processes.into_values()));
-        plain.push(run(mesh, &without_pilots).await?);
+        piloted.push(run(mesh, &to_primary(mesh)?, &RUN).await?);
+        let pods = freeze_pods(mesh);
+        plain.push(run(mesh, &without_pilots, &RUN).await?);
         drop(pods);
     }
     let load = load.end();
@@ -48,37 +50,46 @@ pub(super) async fn compare(mesh: &Mesh, repeat: usize) -> Result<[Figure; 3], B
     ])
 }
 
-/// Starts a primary, which is the first, and two standbys. A commit waits for one of them.
-async fn start_plain(mesh: &Mesh) -> Result<Vec<PlainServer>, StoryError> {
-    let server = |number: u8| {
-        let data = mesh.sandbox.options().layout.volume(&format!("plain-{number}"));
-        PlainServer::numbered(&mesh.sandbox, data, number)
-    };
-    let mut primary = server(0)?;
+/// What the pilots use when idle would otherwise slow both sides, and so cancel out.
+pub(super) fn freeze_pods(mesh: &Mesh) -> Frozen {
+    Frozen::new(mesh.sandbox.pods().into_iter().flat_map(|pod| pod.processes.into_values()))
+}
+
+fn plain_server(mesh: &Mesh, number: u8) -> Result<PlainServer, StoryError> {
+    let data = mesh.sandbox.options().layout.volume(&format!("plain-{number}"));
+    PlainServer::numbered(&mesh.sandbox, data, number)
+}
+
+/// Creates the data of a primary whose commits wait for one standby.
+pub(super) async fn initialize_primary(mesh: &Mesh, primary: &PlainServer) -> Result<(), StoryError> {
     primary.initialize_with(&["--data-checksums"]).await?;
     for line in to_primary(mesh)?.client().column(SETTINGS).await? {
         primary.append("postgresql.conf", &line)?;
     }
-    primary.append("postgresql.conf", "synchronous_standby_names = 'ANY 1 (*)'")?;
-    primary.start().await?;
+    primary.append("postgresql.conf", "synchronous_standby_names = 'ANY 1 (*)'")
+}
+
+/// Starts two standbys of that primary.
+pub(super) async fn start_standbys(mesh: &Mesh, primary: &PlainServer) -> Result<Vec<PlainServer>, StoryError> {
     let source = Target::member(primary.contact(), &admin(mesh)?);
-    let mut servers = vec![primary];
+    let mut standbys = Vec::new();
     for number in 1..=2 {
-        let mut standby = server(number)?;
+        let mut standby = plain_server(mesh, number)?;
+        standby.sizes = primary.sizes;
         standby.copy(&source, &["--write-recovery-conf", "--create-slot", &format!("--slot=plain_{number}")]).await?;
         standby.spawn()?;
-        servers.push(standby);
+        standbys.push(standby);
     }
     await_standbys(&source.client()).await?;
-    Ok(servers)
+    Ok(standbys)
 }
 
 /// The seconds that a thousand transactions take, beginning at a checkpoint.
-async fn run(mesh: &Mesh, target: &Target) -> Result<f64, StoryError> {
+pub(super) async fn run(mesh: &Mesh, target: &Target, options: &[&str]) -> Result<f64, StoryError> {
     let primary = target.clone().client();
-    primary.execute("CHECKPOINT").await?;
+    primary.run("CHECKPOINT", PATIENCE).await?;
     await_standbys(&primary).await?;
-    let report = run_client(&mesh.sandbox, "pgbench", &RUN, target).await?;
+    let report = run_client(&mesh.sandbox, "pgbench", options, target).await?;
     let rate = rate_in(&report).ok_or_else(|| failed(format!("pgbench reports no rate: {report}")))?;
     await_standbys(&primary).await?;
     Ok(1000.0 / rate)

@@ -3,23 +3,27 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU32, Ordering};
 
 const ROOT: &str = "/sys/fs/cgroup";
 
+/// The number of groups that this process has created.
+static CREATED: AtomicU32 = AtomicU32::new(0);
+
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Limit {
+pub(crate) enum Limit {
     Millicores(u32),
     Mebibytes(u32),
 }
 
 /// A new cgroup. When it is dropped, its processes return to that of this process.
-pub(super) struct Cgroup {
+pub(crate) struct Cgroup {
     path: PathBuf,
     home: PathBuf,
 }
 
 impl Cgroup {
-    pub(super) fn create(limit: Limit) -> io::Result<Self> {
+    pub(crate) fn create(limit: Limit) -> io::Result<Self> {
         let (controller, files, value) = match limit {
             // The default period is 100 ms.
             Limit::Millicores(share) => ("cpu", ["cpu.cfs_quota_us", "cpu.max"], u64::from(share) * 100),
@@ -27,7 +31,7 @@ impl Cgroup {
         };
         let [of_version_1, of_version_2] = files;
         let memberships = fs::read_to_string("/proc/self/cgroup")?;
-        let name = format!("pilotmesh-chaos-{}", std::process::id());
+        let name = format!("pilotmesh-{}-{}", std::process::id(), CREATED.fetch_add(1, Ordering::Relaxed));
         let (home, path, file) = if let Some(own) = membership(&memberships, controller) {
             let home = Path::new(ROOT).join(controller).join(own);
             (home.clone(), home.join(name), of_version_1)
@@ -44,8 +48,16 @@ impl Cgroup {
     }
 
     /// Its later children join too. The memory that it has already stays with its former group.
-    pub(super) fn add(&self, pid: u32) -> io::Result<()> {
+    pub(crate) fn add(&self, pid: u32) -> io::Result<()> {
         enter(&self.path, &pid.to_string())
+    }
+
+    /// How many of its processes the kernel has killed at the memory limit.
+    pub(crate) fn kills(&self) -> io::Result<u32> {
+        let read = |file: &str| fs::read_to_string(self.path.join(file));
+        let events = read("memory.oom_control").or_else(|_| read("memory.events"))?;
+        let count = events.lines().find_map(|line| line.strip_prefix("oom_kill ")?.parse().ok());
+        count.ok_or_else(|| io::Error::other("the kernel does not count the kills"))
     }
 
     fn remove(&self) -> io::Result<()> {
