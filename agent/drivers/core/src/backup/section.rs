@@ -3,11 +3,14 @@
 use super::chunk::{Chunk, Slice};
 use super::format::{CHUNK_SIZE, File, is_relative};
 use super::pages::Part;
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroU32;
 
 /// The limit for a section's JSON, in bytes.
 pub(super) const LARGEST_SECTION: usize = 16 << 20;
+/// The limit for its files, and for its packs. Many short entries would take far more memory than their JSON.
+const MOST_ENTRIES: usize = 16_384;
 
 /// A manifest's reference to the chunk that has a [`Section`] as JSON.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -84,6 +87,9 @@ impl Pack {
 impl Section {
     /// `None` unless every file is whole, and stays inside the directory that it is written to.
     pub(super) fn parse(json: &[u8]) -> Option<Self> {
+        if !has_few_entries(json).ok()? {
+            return None;
+        }
         let section: Self = serde_json::from_slice(json).ok()?;
         let is_valid = section.files.iter().all(File::is_valid)
             && section.packs.iter().all(Pack::is_valid)
@@ -107,5 +113,47 @@ impl Section {
         }
         files.extend(self.empty.into_iter().map(|path| File { path, ..File::default() }));
         files
+    }
+}
+
+/// The lists of a [`Section`]. A list of [`IgnoredAny`] takes no memory.
+#[derive(Deserialize)]
+struct Outline<P> {
+    files: Vec<IgnoredAny>,
+    packs: Vec<P>,
+    empty: Vec<IgnoredAny>,
+}
+
+#[derive(Deserialize)]
+struct PackOutline {
+    files: Vec<IgnoredAny>,
+}
+
+fn has_few_entries(json: &[u8]) -> serde_json::Result<bool> {
+    if serde_json::from_slice::<Outline<IgnoredAny>>(json)?.packs.len() > MOST_ENTRIES {
+        return Ok(false);
+    }
+    let Outline::<PackOutline> { files, packs, empty } = serde_json::from_slice(json)?;
+    let packed: usize = packs.iter().map(|pack| pack.files.len()).sum();
+    Ok(files.len() + packed + empty.len() <= MOST_ENTRIES)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn section_with_too_many_entries_is_refused() {
+        let parses = |packs: usize, in_each: usize, empty: usize| {
+            let file = json!({ "path": "a", "offset": 0, "size": 1, "hash": "" });
+            let chunk = format!("shared/{}-1-1", "0".repeat(64));
+            let pack = json!({ "chunk": chunk, "length": 1, "files": vec![file; in_each] });
+            let section = json!({ "files": [], "packs": vec![pack; packs], "empty": vec!["a"; empty] });
+            Section::parse(section.to_string().as_bytes()).is_some()
+        };
+        assert!(parses(2, 2, MOST_ENTRIES - 4));
+        assert!(!parses(2, 2, MOST_ENTRIES - 3));
+        assert!(!parses(MOST_ENTRIES + 1, 0, 0));
     }
 }
