@@ -154,7 +154,10 @@ async fn failed_hand_over_leads_while_a_restart_waits_for_it() {
     let pause = Notice { subject: Some("orders-0".into()), rule: "Settle".into(), ..Notice::default() };
     overview(&mut cluster.state).notices.push(pause);
     let why = cluster.why().await;
-    assert!(why.starts_with("orders needs you: the hand-over from orders-0 to orders-2 failed: error 3910\n"), "{why}");
+    assert!(
+        why.starts_with("orders needs you: the switchover from orders-0 to orders-2 failed: error 3910\n"),
+        "{why}"
+    );
     assert!(!why.contains("ends by itself"), "{why}");
 }
 

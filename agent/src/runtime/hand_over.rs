@@ -12,16 +12,16 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Makes the call through the member at `address`. The error is the text that the pilot reports.
 pub(super) async fn run(driver: &dyn Driver, address: IpAddr, successor: &Successor) -> Result<(), String> {
     let Some(admin) = driver.admin() else {
-        return Err(format!("the {} driver cannot hand over the primary role", driver.name()));
+        return Err(format!("the {} driver cannot switch over", driver.name()));
     };
-    tracing::info!(successor = %successor.name, "handing over the primary role");
+    tracing::info!(successor = %successor.name, "switching over");
     let result = match tokio::time::timeout(TIMEOUT, caught(admin.hand_over(successor, address))).await {
         Ok(Ok(result)) => result.map_err(|error| error.to_string()),
         Ok(Err(panicked)) => Err(panicked.to_string()),
         Err(_) => Err(format!("the database did not answer within {}", humantime::format_duration(TIMEOUT))),
     };
     if let Err(error) = &result {
-        tracing::warn!(successor = %successor.name, %error, "the hand-over failed");
+        tracing::warn!(successor = %successor.name, %error, "the switchover failed");
     }
     result
 }

@@ -74,7 +74,7 @@ pub(crate) fn why_ineligible(cx: &Context<'_>, name: &PilotName) -> Option<&'sta
         current(cx).is_some_and(|primary| cx.world.volume_condition(primary).is_sick() || is_terminating(cx, primary));
     let volume = cx.world.volume_condition(name);
     if volume.is_unwritable() || (volume.is_sick() && !must_move) {
-        return Some("has a sick volume");
+        return Some("has an unhealthy volume");
     }
     if !is_caught_up(cx, name) {
         return Some("has not caught up with the primary");
@@ -88,7 +88,7 @@ pub(crate) fn loss(cx: &Context<'_>, name: &PilotName) -> Option<String> {
     if current(cx).is_some_and(|primary| is_terminating(cx, primary)) {
         return None;
     }
-    Some(format!("a hand-over to {name} {why}"))
+    Some(format!("a switchover to {name} {why}"))
 }
 
 /// The [`loss`] that rules out a member that could otherwise take over.

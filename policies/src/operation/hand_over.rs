@@ -59,7 +59,7 @@ pub(super) fn before_stop(cx: &Context<'_>, name: &PilotName, cause: &str) -> Op
         return Some(Progress::Stalled(format!("it is the primary, and {loss}")));
     }
     Some(Progress::Stalled(match failure.and_then(|status| status.error.as_ref()) {
-        Some(error) => format!("it is the primary, and the hand-over failed and will be retried: {error}"),
+        Some(error) => format!("it is the primary, and the switchover failed and will be retried: {error}"),
         None => "it is the primary, and waits for another member to catch up and take over".to_owned(),
     }))
 }

@@ -65,7 +65,7 @@ fn stage<'a>(cx: &Context<'a>, value: &str) -> Stage<'a> {
     let cause = format!("switchover-{}", request::digest(value));
     if let Some((member, status)) = attempt(cx, &cause) {
         return match &status.error {
-            Some(error) => Stage::Refused(format!("the hand-over from {member} failed: {error}")),
+            Some(error) => Stage::Refused(format!("the switchover from {member} failed: {error}")),
             None => match primary {
                 Some(other) if other != member => Stage::Refused(format!("the database elected {other} instead")),
                 Some(_) | None => Stage::Running(member),

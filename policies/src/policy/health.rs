@@ -16,10 +16,10 @@ const BACKUP_PAUSE: Bounds<Duration> =
     Bounds { min: Duration::ZERO, default: Duration::from_secs(30), max: Duration::from_hours(1) };
 
 section! {
-    /// When a member's volume counts as sick, and whether its pilot acts on that.
+    /// When a member's volume counts as unhealthy, and whether its pilot acts on that.
     HealthPolicy at "spec.health" in (p => p.health), with {}
     text {
-        /// With `automatic`, a pilot moves the primary role off its sick volume, and stops its server if it must. With `manual`,
+        /// With `automatic`, a pilot moves the primary role off its unhealthy volume, and stops its server if it must. With `manual`,
         /// it only reports. A primary that crashes or stops answering is replaced in either case.
         "failover" failover: FailoverMode,
     }
@@ -42,15 +42,15 @@ section! {
     ///
     /// Raising it rides out longer bursts, and keeps the primary on a slow volume for longer.
     ///
-    /// Source: it leaves time for a failed hand-over and an election within a minute.
+    /// Source: it leaves time for a failed switchover and an election within a minute.
     "slowFor" slow_for: Duration = SLOW_FOR,
 
-    /// After the primary role has left a sick volume, it does not leave a slow one for this long. It still leaves one that is
+    /// After the primary role has left an unhealthy volume, it does not leave a slow one for this long. It still leaves one that is
     /// hung, full, read-only or failing.
     ///
     /// Raising it may keep the primary on a slow volume. Lowering it moves the role more often if the load is what slows it.
     ///
-    /// Source: at most six such hand-overs an hour.
+    /// Source: at most six such switchovers an hour.
     "cooldown" cooldown: Duration = COOLDOWN,
 
     /// How long a backup may pause writes while a member is down. It applies only to a database whose member acknowledges no

@@ -369,7 +369,7 @@ fn failed_switchover_ends_with_the_error_of_the_database() {
     cluster.requests("a from=c-2");
     let hand_over = cluster.hand_over(2);
     cluster.attempts(2, &hand_over.operation, Some("no lease"));
-    assert_eq!(cluster.records(), Err("the hand-over from c-2 failed: no lease".to_owned()));
+    assert_eq!(cluster.records(), Err("the switchover from c-2 failed: no lease".to_owned()));
 }
 
 /// The successor that is called for after the primary's pod has been unready for so many seconds.

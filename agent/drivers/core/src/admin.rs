@@ -77,7 +77,7 @@ pub enum AdminError {
         goal: Goal,
     },
     /// The driver does not implement [`AdminDriver::hand_over`].
-    #[error("the driver cannot hand over the primary role")]
+    #[error("the driver cannot switch over")]
     NoHandOver,
     /// The driver does not know this call.
     #[error("the driver does not support `{0}`")]

@@ -55,8 +55,7 @@ pub(super) fn primary(metrics: &mut Metrics, status: &PrimaryStatus) {
     for (cause, name) in ChangeCause::FAILOVERS {
         family.sample("_total", &[("cause", name)], count(cause));
     }
-    let mut family =
-        metrics.family("pilot_hand_overs", Kind::Counter, "", "Planned hand-overs that this pilot has seen.");
+    let mut family = metrics.family("pilot_hand_overs", Kind::Counter, "", "Switchovers that this pilot has seen.");
     family.sample("_total", &[], count(ChangeCause::HandOver));
     let help = "The estimated duration of the last failover that this pilot has seen.";
     let mut family = metrics.family("pilot_failover_duration_seconds", Kind::Gauge, "seconds", help);

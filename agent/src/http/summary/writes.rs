@@ -184,7 +184,7 @@ pub(super) fn failed_hand_over(state: &StateDocument, admin: &AdminView) -> Opti
     let primary = admin.writes.primary_name()?;
     let failure = admin.writes.primary.as_ref()?.failed_hand_over.as_ref()?;
     let is_recent = admin.report(primary).is_some_and(|report| report.hand_over.is_some());
-    let message = format!("the hand-over from {primary} to {} failed: {}", failure.to, failure.error);
+    let message = format!("the switchover from {primary} to {} failed: {}", failure.to, failure.error);
     if !failure.retried {
         let action = "remove the cause, then run `pilot switchover` again";
         return is_recent.then(|| Finding::new(Level::Healthy, message, action));
@@ -193,6 +193,6 @@ pub(super) fn failed_hand_over(state: &StateDocument, admin: &AdminView) -> Opti
     let mut notices = overview(state).into_iter().flat_map(|overview| &overview.notices);
     let is_awaited = notices.any(|notice| notice.subject.as_deref() == Some(primary.as_str()));
     let action =
-        format!("remove the cause: the hand-over is retried, and the work on {primary} waits until it succeeds");
+        format!("remove the cause: the switchover is retried, and the work on {primary} waits until it succeeds");
     (is_recent || is_subject || is_awaited).then(|| Finding::new(Level::Attention, message, action))
 }

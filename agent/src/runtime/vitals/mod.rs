@@ -83,7 +83,7 @@ impl Vitals {
     pub(super) fn watch_volume(&mut self, state_dir: &Path) {
         self.device = Device::of(state_dir);
         if let Err(error) = flush::spawn(state_dir, self.recorder.clone()) {
-            tracing::error!(%error, "cannot start the volume probe, so a sick volume will go unnoticed");
+            tracing::error!(%error, "cannot start the volume probe, so an unhealthy volume will go unnoticed");
         }
     }
 

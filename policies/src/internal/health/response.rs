@@ -98,7 +98,7 @@ impl fmt::Display for Obstacle {
             Self::NotInTheWay => "it does not hold up the other members",
             Self::Manual => "the policy's `health.failover` is manual",
             Self::Busy => "the disk is under heavy load, which would only move to another member",
-            Self::Cooldown => "the pilots have already acted on a sick volume within `health.cooldown`",
+            Self::Cooldown => "the pilots have already acted on an unhealthy volume within `health.cooldown`",
             Self::NoHealthyMajority => "the members that serve on better volumes are no majority",
             Self::NoSuccessor => "no member on a better volume has caught up",
             Self::Indispensable => "the other members may not have all of its data",

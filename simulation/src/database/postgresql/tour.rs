@@ -19,7 +19,7 @@ pub(super) const CHAPTERS: &[Chapter] = &[
         run: |running| Box::pin(failover::kill_primary_without_api(&mut running.stage)),
     },
     Chapter {
-        title: "change the pod template: the standbys restart, then the primary hands over",
+        title: "change the pod template: the standbys restart, then the primary switches over",
         run: |running| Box::pin(roll::roll(&mut running.stage)),
     },
     Chapter {

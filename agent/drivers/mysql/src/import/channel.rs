@@ -84,7 +84,7 @@ pub(super) async fn is_running(target: &mut Connection) -> Outcome<bool> {
 /// Creates the channel. The password is given only to the start, so that it is never stored.
 pub(super) async fn start(launch: &Launch, call: &Call, target: &mut Connection, ledger: &Ledger) -> Outcome {
     if is_handing_over(&launch.access.config) {
-        return Err(Failure::Transient("the primary is handing over".to_owned()));
+        return Err(Failure::Transient("the primary is switching over".to_owned()));
     }
     let source = &call.source;
     let ca = if source.ssl_mode.verifies() { call.private_file("ca.crt", &source.ca)? } else { String::new() };

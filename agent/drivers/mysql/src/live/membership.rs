@@ -129,7 +129,7 @@ impl Membership {
         replication::trust_function_creators(connection).await?;
         let end = replication::apply_backlog(connection).await?;
         if end == RelayLog::Torn && self.mysql.live.shared().volume.is_sick() {
-            let why = "its relay log cannot be read while its volume is sick: repair the volume";
+            let why = "its relay log cannot be read while its volume is unhealthy: repair the volume";
             return Err(LiveError::Refused(why.to_owned()));
         }
         let executed = read::executed(connection).await?;

@@ -190,7 +190,7 @@ impl PrivateServer {
     pub(crate) async fn kill(mut self) {
         self.process.signal(Signal::QUIT);
         if let Err(error) = self.process.wait().await {
-            tracing::warn!(%error, "the private server may still be running");
+            tracing::warn!(%error, "the temporary instance may still be running");
         }
     }
 }
@@ -233,7 +233,7 @@ impl Process {
     fn signal(&self, signal: Signal) {
         let Some(pid) = self.child.id().and_then(|id| Pid::from_raw(id.cast_signed())) else { return };
         if let Err(error) = kill_process(pid, signal) {
-            tracing::warn!(%error, "cannot signal the private server");
+            tracing::warn!(%error, "cannot signal the temporary instance");
         }
     }
 

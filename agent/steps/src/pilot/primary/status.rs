@@ -104,7 +104,7 @@ impl PrimaryChange {
 impl fmt::Display for PrimaryChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { from, to, .. } = self;
-        let kind = if self.is_failover() { "failover" } else { "planned hand-over" };
+        let kind = if self.is_failover() { "failover" } else { "switchover" };
         write!(f, "{kind} from {from} to {to}")?;
         if let Some(seconds) = self.seconds {
             write!(f, " in about {seconds} s")?;
@@ -114,7 +114,7 @@ impl fmt::Display for PrimaryChange {
             ChangeCause::Crash => write!(f, ": the database of {from} crashed"),
             ChangeCause::Unreachable => write!(f, ": {from} was unreachable"),
             ChangeCause::HandOver => Ok(()),
-            ChangeCause::Stopped => write!(f, ": the pod of {from} stopped without a hand-over"),
+            ChangeCause::Stopped => write!(f, ": the pod of {from} stopped without a switchover"),
             ChangeCause::Unresponsive => write!(f, ": the database of {from} stopped answering or committing"),
             ChangeCause::NotServing => write!(f, ": the database of {from} crashed or lost its majority"),
             ChangeCause::Unknown => write!(f, ": {from} has reported no fault, so check the database's log"),

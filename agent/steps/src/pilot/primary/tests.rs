@@ -70,7 +70,7 @@ fn hand_over_stays_planned_despite_earlier_and_later_faults() {
     observer.watch(2, Some(0), || showing(ChangeCause::HandOver, 0));
     observer.watch(1, Some(1), || crashed(0));
     observer.watch(30, Some(1), || showing(ChangeCause::Unreachable, 3));
-    assert_eq!(observer.events, ["planned hand-over from orders-0 to orders-1 in about 2 s"]);
+    assert_eq!(observer.events, ["switchover from orders-0 to orders-1 in about 2 s"]);
 }
 
 #[test]

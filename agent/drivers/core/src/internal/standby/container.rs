@@ -66,7 +66,7 @@ fn shorten_log(staging: &Staging<'_>) {
         && log.metadata().is_ok_and(|file| file.len() > LONGEST_LOG)
         && let Err(error) = log.set_len(0)
     {
-        tracing::warn!(%error, "cannot empty the private server's log");
+        tracing::warn!(%error, "cannot empty the temporary instance's log");
     }
 }
 
