@@ -1,10 +1,10 @@
-//! Generates the manual's matrix of databases and capabilities from the profiles and the drivers.
+//! Generates the manual's tables of features, and our side of its comparison, from the profiles and the drivers.
 
 use super::driver_args;
 use crate::backup::{BackupSettings, StorageArgs};
 use crate::cli::{Cli, Command};
 use crate::driver::{Driver, JobDriver};
-use bootstrap::database::{ALL, Profile, postgresql};
+use bootstrap::database::{ALL, Profile, mongodb, postgresql};
 use clap::Parser;
 use policies::database::Quorum;
 use protocol::job::JobKind;
@@ -12,6 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/features.md");
+const COMPARISON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/start/comparison.md");
 const BEGIN: &str =
     "<!-- Generated from the profiles and drivers: REGENERATE=1 cargo test -p agent support_matrix -->\n";
 const END: &str = "<!-- End of the generated matrix -->\n";
@@ -25,7 +26,21 @@ struct Database {
 /// What a database does in one row.
 type Cell = fn(&Database) -> String;
 
-const ROWS: [(&str, Cell); 10] = [
+const FEATURES: [(&str, Cell); 11] = [
+    ("[Spare for a dead node](../concepts/dead-nodes.md)", |_| yes_or_no(true)),
+    ("[Restore drills](../tasks/backup.md#rehearse-a-restore)", drills),
+    ("[Point-in-time recovery (PITR)](../tasks/restore.md#go-back-to-a-point-in-time)", point_in_time),
+    ("Volume snapshots as backups", |_| yes_or_no(false)),
+    ("[Standby cluster](../tasks/standby.md) in another region", standby),
+    ("[Adoption](../tasks/adopt.md) in place", |_| yes_or_no(true)),
+    ("[Import](../tasks/import.md) from another server", import),
+    ("Online major upgrade", online_upgrade),
+    ("[Generated passwords and certificates](../tasks/secure.md)", |_| yes_or_no(true)),
+    ("[Declared users](../tasks/users.md)", users),
+    ("Connection pooler", pooler),
+];
+
+const OPERATIONS: [(&str, Cell); 10] = [
     ("Versions", |database| database.profile.versions.description.to_owned()),
     ("[Resource](../tasks/install.md) (optional)", resource),
     ("[Scale out](../tasks/scale.md)", scale_out),
@@ -80,6 +95,56 @@ impl Database {
     }
 }
 
+fn yes_or_no(is_offered: bool) -> String {
+    let word = if is_offered { "Yes" } else { "No" };
+    word.to_owned()
+}
+
+fn drills(database: &Database) -> String {
+    yes_or_no(database.driver.backups().is_some())
+}
+
+fn point_in_time(database: &Database) -> String {
+    yes_or_no(database.profile.archives_log())
+}
+
+fn standby(database: &Database) -> String {
+    if database.driver.backups().is_some_and(|backups| backups.standby().is_some()) {
+        return "Yes, without reads".to_owned();
+    }
+    match database.datacenters_guide() {
+        Some(guide) => format!("[Datacenters]({guide}) instead"),
+        None => yes_or_no(false),
+    }
+}
+
+fn import(database: &Database) -> String {
+    if database.driver.imports().is_none() {
+        yes_or_no(false)
+    } else if database.profile.name == mongodb::PROFILE.name {
+        "Offline".to_owned()
+    } else {
+        "Online or offline".to_owned()
+    }
+}
+
+fn online_upgrade(database: &Database) -> String {
+    let how = if database.converts_data() { "By an import" } else { "Rolling" };
+    how.to_owned()
+}
+
+fn users(database: &Database) -> String {
+    yes_or_no(database.driver.users().is_some())
+}
+
+fn pooler(database: &Database) -> String {
+    if database.profile.name == postgresql::PROFILE.name {
+        "[PgBouncer](../databases/postgresql/configure.md#connection-pooler), for the primary".to_owned()
+    } else {
+        yes_or_no(false)
+    }
+}
+
 fn resource(database: &Database) -> String {
     let kind = database.profile.kind;
     format!("[`{kind}`](../reference/{}.md)", kind.to_lowercase())
@@ -99,7 +164,7 @@ fn scale_out(database: &Database) -> String {
 
 fn scale_in(database: &Database) -> String {
     if database.has_equal_voters() {
-        format!("Hands over the {} role, then removes the member", database.driver.traits().terms.leader)
+        format!("Moves the {} role away, then removes the member", database.driver.traits().terms.leader)
     } else if database.driver.capabilities().administered {
         "Moves shards and votes away first".to_owned()
     } else {
@@ -109,7 +174,7 @@ fn scale_in(database: &Database) -> String {
 
 fn restart(database: &Database) -> String {
     if database.has_equal_voters() {
-        format!("Keeps the quorum; the {} last, after a hand-over", database.driver.traits().terms.leader)
+        format!("Keeps the quorum; the {} last, after a switchover", database.driver.traits().terms.leader)
     } else if database.driver.capabilities().administered {
         "Holds replica allocation; managers last".to_owned()
     } else {
@@ -149,9 +214,6 @@ fn backup(database: &Database) -> String {
     let how = match (database.driver.backups(), database.profile.backs_up_itself) {
         (None, _) => return "No".to_owned(),
         (Some(_), true) => "Scheduled snapshots, written by the server",
-        (Some(_), false) if database.profile.archives_log() => {
-            "Scheduled, incremental, optionally encrypted; restores to a point in time"
-        }
         (Some(_), false) => "Scheduled, incremental, optionally encrypted",
     };
     format!("[{how}](../databases/{}/backup-restore.md)", database.profile.family)
@@ -181,28 +243,63 @@ fn topology(database: &Database) -> String {
     }
 }
 
-fn matrix() -> String {
-    let databases: Vec<Database> = ALL.iter().copied().map(Database::new).collect();
+fn table(heading: &str, rows: &[(&str, Cell)], databases: &[Database]) -> String {
     let line = |label: &str, cell: Cell| {
         let cells: Vec<String> = databases.iter().map(cell).collect();
         format!("| {label} | {} |\n", cells.join(" | "))
     };
     let title: Cell =
         |database| format!("[{}](../databases/{}/index.md)", database.profile.title, database.profile.family);
-    let mut table = line("Capability", title) + &line("---", |_| "---".to_owned());
-    table.extend(ROWS.map(|(label, cell)| line(label, cell)));
+    let mut table = line(heading, title) + &line("---", |_| "---".to_owned());
+    for (label, cell) in rows {
+        table.push_str(&line(label, *cell));
+    }
     table
+}
+
+/// Rewrites the second column of a table whose rows have the labels of ours. The other project's column stays.
+fn with_our_column(committed: &str, database: &Database) -> String {
+    let mut table = String::new();
+    let mut lines = committed.trim().lines();
+    for header in lines.by_ref().take(2) {
+        table.push_str(header);
+        table.push('\n');
+    }
+    for line in lines {
+        let cells: Vec<&str> = line.trim_start_matches("| ").splitn(3, " | ").collect();
+        let [label, _, theirs] = cells[..] else { panic!("`{line}` needs three cells") };
+        let row = FEATURES.into_iter().chain(OPERATIONS).find(|(known, _)| *known == label);
+        let Some((_, cell)) = row else { panic!("the features page has no row `{label}`") };
+        let ours = cell(database);
+        let line = format!("| {label} | {ours} | {theirs}\n");
+        table.push_str(&line);
+    }
+    table
+}
+
+/// Compares the marked part of a page with what `generate` makes of it.
+fn check(path: &str, generate: impl FnOnce(&str) -> String) {
+    let page = std::fs::read_to_string(path).expect("the page");
+    let (before, rest) = page.split_once(BEGIN).expect("the comment before the matrix");
+    let (committed, after) = rest.split_once(END).expect("the comment after the matrix");
+    let generated = format!("\n{}\n", generate(committed));
+    if std::env::var_os("REGENERATE").is_some() {
+        std::fs::write(path, format!("{before}{BEGIN}{generated}{END}{after}")).expect("written");
+    } else {
+        assert_eq!(committed, generated, "the matrix in {path} is outdated: rerun this test with REGENERATE=1");
+    }
 }
 
 #[test]
 fn matrix_matches_the_profiles_and_drivers() {
-    let page = std::fs::read_to_string(PAGE).expect("the features page");
-    let (before, rest) = page.split_once(BEGIN).expect("the comment before the matrix");
-    let (committed, after) = rest.split_once(END).expect("the comment after the matrix");
-    let generated = format!("\n{}\n", matrix());
-    if std::env::var_os("REGENERATE").is_some() {
-        std::fs::write(PAGE, format!("{before}{BEGIN}{generated}{END}{after}")).expect("written");
-    } else {
-        assert_eq!(committed, generated, "the matrix in features.md is outdated: rerun this test with REGENERATE=1");
-    }
+    let databases: Vec<Database> = ALL.iter().copied().map(Database::new).collect();
+    let features = table("Feature", &FEATURES, &databases);
+    let operations = table("Subject", &OPERATIONS, &databases);
+    check(PAGE, |_| format!("{features}\n### Versions and operations\n\n{operations}"));
+}
+
+#[test]
+fn our_side_of_the_comparison_matches_the_matrix() {
+    let database = Database::new(&postgresql::PROFILE);
+    check(COMPARISON, |committed| with_our_column(committed, &database));
 }
