@@ -7,8 +7,9 @@ use std::path::Path;
 use std::process::Command;
 
 /// In this order, because later pages use files that earlier ones write.
-const PAGES: [&str; 3] = [
+const PAGES: [&str; 4] = [
     include_str!("../../../docs/tasks/install.md"),
+    include_str!("../../../docs/tasks/inject.md"),
     include_str!("../../../docs/databases/cassandra/adopt.md"),
     include_str!("../../../docs/tasks/uninstall.md"),
 ];

@@ -6,10 +6,11 @@ use std::process::{Command, Stdio};
 use std::{env, fs, io};
 use tempfile::TempDir;
 
-const PAGES: [&str; 10] = [
+const PAGES: [&str; 11] = [
     include_str!("../../../../docs/databases/search/quick-start.md"),
     include_str!("../../../../docs/databases/search/adopt.md"),
     include_str!("../../../../docs/tasks/install.md"),
+    include_str!("../../../../docs/tasks/inject.md"),
     include_str!("../../../../docs/databases/search/configure.md"),
     include_str!("../../../../docs/databases/etcd/quick-start.md"),
     include_str!("../../../../docs/databases/etcd/adopt.md"),

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 /// The pilot's image, as the pages name it.
 pub(crate) const IMAGE: &str = "registry.example/pilot:0.3.0";
 
-const PAGES: [&str; 19] = [
+const PAGES: [&str; 20] = [
     include_str!("../../../../../README.md"),
     include_str!("../../../../../SECURITY.md"),
     include_str!("../../../../../docs/databases/cassandra/quick-start.md"),
@@ -26,6 +26,7 @@ const PAGES: [&str; 19] = [
     include_str!("../../../../../docs/databases/cassandra/upgrade.md"),
     include_str!("../../../../../docs/tasks/expand-volumes.md"),
     include_str!("../../../../../docs/tasks/install.md"),
+    include_str!("../../../../../docs/tasks/inject.md"),
     include_str!("../../../../../docs/tasks/monitor.md"),
     include_str!("../../../../../docs/tasks/restart.md"),
     include_str!("../../../../../docs/tasks/scale.md"),
