@@ -2,6 +2,7 @@
 
 pub(crate) mod archive;
 pub(crate) mod backup;
+pub(crate) mod bulk;
 pub(crate) mod gap;
 pub(crate) mod large_manifest;
 pub(crate) mod long_archive;

@@ -1,6 +1,7 @@
 //! Benchmarks the pilots on a real replica set, against MongoDB and its tools without pilots on the same machine.
 
 mod backup;
+mod bulk;
 mod collections;
 mod dump;
 mod gap;
@@ -12,6 +13,7 @@ use super::pymongo::Connection;
 use crate::bench::family::{Benchmark, Benchmarks, Selection};
 use crate::bench::figures::Figure;
 use crate::bench::mesh::{BenchError, Mesh};
+use crate::bench::voters::bulk::BulkLoad;
 use crate::bench::voters::shape::ManyTables;
 use crate::bench::voters::{MEMBERS, archive, memory, selected, share};
 use crate::sandbox::client::WriterSettings;
@@ -39,6 +41,11 @@ struct Flags {
     /// settings of a 4Gi pod, and the destination is MinIO with 30 ms of latency.
     #[arg(long, display_order = 12, value_name = "N", requires = "mongodb", conflicts_with = "mongodb_parts")]
     mongodb_collections: Option<u32>,
+    /// Instead of the parts, load the megabytes at up to 23 MB/s, and switch over while the load goes on. The servers have the
+    /// settings of a 4Gi pod.
+    #[arg(long, display_order = 12, requires = "mongodb")]
+    #[arg(conflicts_with_all = ["mongodb_parts", "mongodb_collections"])]
+    mongodb_bulk_load: bool,
 }
 
 /// They are measured in this order.
@@ -67,6 +74,10 @@ fn select(matches: &ArgMatches) -> Result<Option<Selection>, clap::Error> {
         return Ok(Some(Selection { database: &ENTRY, benchmark: Some(Box::new(shape)) }));
     }
     let Some(megabytes) = flags.mongodb else { return Ok(None) };
+    if flags.mongodb_bulk_load {
+        let shape = BulkLoad::<bulk::Documents>::new(megabytes);
+        return Ok(Some(Selection { database: &ENTRY, benchmark: Some(Box::new(shape)) }));
+    }
     let parts = selected(&flags.mongodb_parts);
     Ok(Some(Selection { database: &ENTRY, benchmark: Some(Box::new(Comparison { megabytes, parts })) }))
 }

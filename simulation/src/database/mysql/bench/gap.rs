@@ -58,7 +58,7 @@ pub(super) async fn of_switchover(mesh: &Mesh, repeat: usize) -> Result<Figure, 
 }
 
 /// The gap for the application's account, which cannot log in to a member in offline mode.
-async fn through_the_service(
+pub(super) async fn through_the_service(
     mesh: &Mesh,
     disruption: impl Future<Output = Result<(), StoryError>>,
 ) -> Result<f64, StoryError> {
@@ -88,7 +88,7 @@ async fn kill_primary(mesh: &Mesh) -> Result<(), StoryError> {
     Ok(())
 }
 
-async fn switch_over(mesh: &Mesh) -> Result<(), StoryError> {
+pub(super) async fn switch_over(mesh: &Mesh) -> Result<(), StoryError> {
     let secondary = mesh.sandbox.pods().into_iter().find(|pod| !has_primary_label(mesh, pod));
     let secondary = secondary.ok_or_else(|| failed("there is no secondary"))?;
     switch_over_to(mesh, &secondary.name).await

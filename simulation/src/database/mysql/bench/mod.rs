@@ -1,5 +1,6 @@
 //! Benchmarks the pilots on a real group, against Group Replication with its default timeouts and against `mysqldump`.
 
+mod bulk;
 mod dump;
 mod gap;
 mod group;
@@ -12,6 +13,7 @@ use super::pymysql::Connection;
 use crate::bench::family::{Benchmark, Benchmarks, Selection};
 use crate::bench::figures::Figure;
 use crate::bench::mesh::{BenchError, Mesh};
+use crate::bench::voters::bulk::BulkLoad;
 use crate::bench::voters::shape::ManyTables;
 use crate::bench::voters::{MEMBERS, admin, archive, backup, memory, selected, share};
 use crate::sandbox::client::WriterSettings;
@@ -42,6 +44,10 @@ struct Flags {
     /// settings of a 4Gi pod, and the destination is MinIO with 30 ms of latency.
     #[arg(long, display_order = 14, value_name = "N", requires = "mysql", conflicts_with = "mysql_parts")]
     mysql_tables: Option<u32>,
+    /// Instead of the parts, load the megabytes at up to 23 MB/s, and switch over while the load goes on. The servers have the
+    /// settings of a 4Gi pod.
+    #[arg(long, display_order = 14, requires = "mysql", conflicts_with_all = ["mysql_parts", "mysql_tables"])]
+    mysql_bulk_load: bool,
 }
 
 /// They are measured in this order.
@@ -62,9 +68,13 @@ enum Part {
 }
 
 fn select(matches: &ArgMatches) -> Result<Option<Selection>, clap::Error> {
-    let Flags { mysql, mysql_parts, mysql_tables } = Flags::from_arg_matches(matches)?;
+    let Flags { mysql, mysql_parts, mysql_tables, mysql_bulk_load } = Flags::from_arg_matches(matches)?;
     if let Some(count) = mysql_tables {
         let shape = ManyTables::<tables::Tables>::new(count);
+        return Ok(Some(Selection { database: &ENTRY, benchmark: Some(Box::new(shape)) }));
+    }
+    if mysql_bulk_load && let Some(megabytes) = mysql {
+        let shape = BulkLoad::<bulk::Rows>::new(megabytes);
         return Ok(Some(Selection { database: &ENTRY, benchmark: Some(Box::new(shape)) }));
     }
     Ok(mysql.map(|megabytes| {
