@@ -1,12 +1,10 @@
-//! What is read less often than the state: the oplog's extent, the size of the data, and the metrics.
+//! What is read less often than the state: the oplog's extent and the metrics.
 
-use crate::wire::{Client, WireError, documents, integer, within};
+use crate::wire::{Client, WireError, integer, within};
 use bson::{Document, doc};
-use driver_core::internal::ScanPace;
 use driver_core::internal::signs::{self, Sign, Source, Sources};
-use driver_core::internal::sizes::database_sizes;
 use driver_core::{Figure, FigureKind};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use steps::database::mongodb::member::primary;
 use steps::database::mongodb::observe::Observation;
 
@@ -73,8 +71,6 @@ const EXPORTED: [Exported; 7] = [
 /// Each part is missing if the server did not tell it.
 #[derive(Default)]
 pub(crate) struct Details {
-    /// The size of all databases on disk.
-    pub(crate) load: Option<u64>,
     pub(crate) oplog: Option<Oplog>,
     figures: Vec<Figure>,
 }
@@ -94,55 +90,21 @@ impl Oplog {
     }
 }
 
-/// The last sizes of the databases. The server inspects the file of every collection and index for them.
-#[derive(Default)]
-pub(crate) struct Sizes {
-    total: Option<u64>,
-    by_database: Option<Figure>,
-    pace: ScanPace,
-    due: Option<Instant>,
-}
-
-impl Sizes {
-    async fn measure_if_due(&mut self, client: &mut Client) -> Result<(), WireError> {
-        let began = Instant::now();
-        if self.due.is_some_and(|due| began < due) {
-            return Ok(());
-        }
-        let databases = client.admin(doc! { "listDatabases": 1, "maxTimeMS": MAX_MILLIS }).await;
-        self.due = Some(began + self.pace.pause(began.elapsed(), Duration::ZERO));
-        let databases = databases?;
-        self.total = integer(&databases, "totalSize").and_then(|size| u64::try_from(size).ok());
-        let size = |database: &Document| {
-            Some((database.get_str("name").ok()?.to_owned(), u64::try_from(integer(database, "sizeOnDisk")?).ok()?))
-        };
-        let sizes = documents(&databases, "databases").filter_map(size).collect();
-        self.by_database = Some(database_sizes("mongodb_database_size_bytes", sizes));
-        Ok(())
-    }
-}
-
 impl Details {
-    pub(crate) async fn read(client: &mut Client, sizes: &mut Sizes) -> Self {
+    pub(crate) async fn read(client: &mut Client) -> Self {
         let mut details = Self::default();
-        if let Err(error) = within(READ_WITHIN, details.fill(client, sizes)).await {
+        if let Err(error) = within(READ_WITHIN, details.fill(client)).await {
             tracing::debug!(%error, "cannot read all of the server's figures");
         }
-        details.load = sizes.total;
-        details.figures.extend(sizes.by_database.clone());
         details
     }
 
-    async fn fill(&mut self, client: &mut Client, sizes: &mut Sizes) -> Result<(), WireError> {
+    async fn fill(&mut self, client: &mut Client) -> Result<(), WireError> {
         let status = doc! { "serverStatus": 1, "metrics": 0, "locks": 0, "tcmalloc": 0, "repl": 0 };
         self.figures = exported(&client.admin(status).await?);
         self.oplog = Some(read_oplog(client).await?);
-        // Before the sizes, which may wait for the very lock that this reports.
-        match current_operations(client).await {
-            Ok(figures) => self.figures.extend(figures),
-            Err(error) => tracing::debug!(%error, "cannot read the current operations"),
-        }
-        sizes.measure_if_due(client).await
+        self.figures.extend(current_operations(client).await?);
+        Ok(())
     }
 
     pub(crate) fn add_to(&self, seen: &mut Observation) {

@@ -23,6 +23,7 @@ mod primary;
 mod probe;
 mod role;
 mod settings;
+mod sizes;
 mod steering;
 mod top;
 mod upgrade;

@@ -1,6 +1,6 @@
 //! Observes the local member.
 
-use crate::details::{Details, Sizes, oplog_end};
+use crate::details::{Details, oplog_end};
 use crate::view::{View, is_set};
 use crate::volume::{Files, MEMBER, SYNCING, identity};
 use crate::wire::{Client, Endpoint, WireError, code, integer, within};
@@ -65,7 +65,6 @@ pub(crate) struct Prober {
     version: Option<String>,
     last_quorum: Option<Instant>,
     last_reminder: Option<Instant>,
-    sizes: Sizes,
 }
 
 impl Prober {
@@ -77,7 +76,6 @@ impl Prober {
             version: None,
             last_quorum: None,
             last_reminder: None,
-            sizes: Sizes::default(),
         }
     }
 
@@ -147,7 +145,7 @@ impl Prober {
     /// Reads the details on the last probe's connection.
     pub(crate) async fn details(&mut self) -> Option<Details> {
         let mut session = self.session.take()?;
-        let details = Details::read(&mut session.client, &mut self.sizes).await;
+        let details = Details::read(&mut session.client).await;
         self.session = session.client.is_usable().then_some(session);
         Some(details)
     }

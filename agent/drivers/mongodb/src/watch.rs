@@ -4,6 +4,7 @@ use crate::backup::lock;
 use crate::certificate::Bundle;
 use crate::details::Details;
 use crate::probe::{ProbeError, Prober};
+use crate::sizes::Scanner;
 use crate::volume::{COMPATIBILITY, KNOWN_AS};
 use crate::wire::WireError;
 use crate::{Mongo, election};
@@ -42,6 +43,7 @@ pub(crate) struct Watched {
     has_served: bool,
     details: Details,
     details_due: Instant,
+    sizes: Option<Scanner>,
     /// The feature compatibility version that was last written to the volume.
     noted: Option<Line>,
     notes_due: Instant,
@@ -61,6 +63,7 @@ impl Watched {
             has_served: false,
             details: Details::default(),
             details_due: Instant::now(),
+            sizes: None,
             noted: None,
             notes_due: Instant::now(),
             reload: None,
@@ -93,7 +96,7 @@ impl Mongo {
         }
         let probed = timeout(look.deadline, self.observe(watched, look)).await;
         let mut state = match probed.unwrap_or(Err(ProbeError::Wire(WireError::TimedOut))) {
-            Ok(seen) => self.publish(seen, &watched.details),
+            Ok(seen) => self.publish(seen, watched),
             Err(error) => {
                 tracing::debug!(%error, "cannot probe MongoDB");
                 self.forget_probe();
@@ -142,10 +145,10 @@ impl Mongo {
         let mut seen = watched.prober.probe(self).await?;
         if seen.own_state.is_readable() && Instant::now() >= watched.details_due {
             watched.details_due = Instant::now() + DETAILS_EVERY;
+            watched.sizes.get_or_insert_with(|| Scanner::start(self.clone(), look.address));
             if let Some(mut details) = watched.prober.details().await {
                 // A slow answer must not lift the hold on a restart.
                 details.oplog = details.oplog.or(watched.details.oplog);
-                details.load = details.load.or(watched.details.load);
                 watched.details = details;
             }
         }
@@ -155,9 +158,10 @@ impl Mongo {
         Ok(seen)
     }
 
-    fn publish(&self, seen: Observation, details: &Details) -> DatabaseState {
+    fn publish(&self, seen: Observation, watched: &Watched) -> DatabaseState {
         let mut state = seen.state();
-        state.load = details.load;
+        let sizes = watched.sizes.as_ref().and_then(Scanner::latest);
+        state.load = sizes.as_ref().and_then(|sizes| sizes.total);
         let mut report = seen.report();
         let own = seen.members.iter().find(|member| member.id == seen.id);
         let applied = own.and_then(|own| own.applied).map(|applied| applied.position());
@@ -166,7 +170,8 @@ impl Mongo {
         shared.staged.take_if(|(_, position)| applied.is_some_and(|applied| applied != *position));
         report.staged = shared.staged.as_ref().map(|(recovery, _)| recovery.clone());
         shared.report = report;
-        shared.figures = details.figures(&seen);
+        shared.figures = watched.details.figures(&seen);
+        shared.figures.extend(sizes.map(|sizes| sizes.by_database));
         shared.joins_as = None;
         shared.last_seen = Some(seen);
         state
