@@ -5,6 +5,7 @@ use driver_core::backup::name_matches;
 use protocol::backup::{Action, Work};
 use protocol::restore::Selection;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// The longest `DATABASE.COLLECTION`, in bytes.
 const LONGEST_NAMESPACE: usize = 255;
@@ -97,7 +98,8 @@ impl Part {
 
     /// Fails if a target is taken, and may not be replaced.
     pub(crate) fn check_room(&self, targets: &[&Namespace], live: &[Item]) -> Result<(), SelectionError> {
-        match live.iter().find(|item| !self.replaces && targets.contains(&&item.at)) {
+        let targets: BTreeSet<&Namespace> = targets.iter().copied().collect();
+        match live.iter().find(|item| !self.replaces && targets.contains(&item.at)) {
             Some(item) => Err(SelectionError::Exists(item.at.clone())),
             None => Ok(()),
         }
@@ -105,9 +107,11 @@ impl Part {
 
     /// What a replacing restore drops: the named live items that the backup lacks, in the databases that it restores.
     pub(crate) fn surplus(&self, targets: &[&Namespace], live: &[Item]) -> Vec<Namespace> {
+        let databases: BTreeSet<&str> = targets.iter().map(|target| target.database.as_str()).collect();
+        let targets: BTreeSet<&Namespace> = targets.iter().copied().collect();
         let is_surplus = |at: &Namespace| {
-            let is_restored = targets.iter().any(|target| target.database == at.database);
-            self.replaces && is_restored && self.covers(at) && !targets.contains(&at) && !at.name.starts_with("system.")
+            let is_restored = databases.contains(at.database.as_str());
+            self.replaces && is_restored && self.covers(at) && !targets.contains(at) && !at.name.starts_with("system.")
         };
         live.iter().filter(|item| is_surplus(&item.at)).map(|item| item.at.clone()).collect()
     }

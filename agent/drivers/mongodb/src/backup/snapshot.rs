@@ -27,6 +27,8 @@ const LARGEST_EARLY_COPY: u64 = 16 << 30;
 const REPLICATED_WITHIN: Duration = Duration::from_secs(120);
 const POLL_EVERY: Duration = Duration::from_millis(20);
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
+/// The progress takes a look at every file, so the pause after that is at least so many times as long.
+const PROGRESS_SHARE: u32 = 20;
 
 /// A finished copy.
 #[derive(Clone)]
@@ -120,8 +122,9 @@ async fn copy(task: &Task<'_>, bytes: u64) -> Result<Snapshot> {
     let flag = pause.map(|pause| format!("--pause-seconds={}", pause.as_secs()));
     let arguments: Vec<&str> = ["copy-data"].into_iter().chain(flag.as_deref()).collect();
     let mut copying = std::pin::pin!(in_container(task, &arguments));
+    let mut progress_in = PROGRESS_EVERY;
     loop {
-        match timeout(PROGRESS_EVERY, &mut copying).await {
+        match timeout(progress_in, &mut copying).await {
             Ok(Err(failure)) if flag.is_some() && failure.to_string().contains("--pause-seconds") => {
                 let why = "this pod started with an earlier pilot, so its backup cannot pause writes: bring the missing member back";
                 return Err(Failure::transient(why));
@@ -133,7 +136,9 @@ async fn copy(task: &Task<'_>, bytes: u64) -> Result<Snapshot> {
             }
             Ok(result) => break result?,
             Err(_) => {
-                task.meter.set(files::size(&task.driver.mongo.files, &staging.data()).unwrap_or(0).min(bytes), bytes)
+                let began = Instant::now();
+                task.meter.set(files::size(&task.driver.mongo.files, &staging.data()).unwrap_or(0).min(bytes), bytes);
+                progress_in = PROGRESS_EVERY.max(began.elapsed() * PROGRESS_SHARE);
             }
         }
     }

@@ -212,7 +212,7 @@ impl Part {
             }
         }
         let mut gone = tables;
-        gone.extend(surplus.iter().filter(|item| item.kind == Kind::Table).map(|item| &item.at));
+        gone.extend(table_names(&surplus));
         check_constraints(selected, live, &gone)?;
         check_parents(selected, &staying)?;
         check_sources(selected, &staying)?;
@@ -230,11 +230,11 @@ impl Selected {
     /// The foreign keys to restored tables, of the live tables that are neither replaced nor `surplus`.
     pub(crate) fn inward(&self, live: &Catalog, surplus: &[Item]) -> Vec<Constraint> {
         let tables: BTreeSet<&Name> = self.moves.iter().map(|one| &one.to).collect();
-        let is_dropped = |table: &Name| surplus.iter().any(|item| item.kind == Kind::Table && item.at == *table);
+        let dropped = table_names(surplus);
         let mut keys = Vec::new();
         for key in &live.constraints {
             let is_awaited = key.parent.as_ref().is_some_and(|parent| tables.contains(parent));
-            if is_awaited && !tables.contains(&key.table) && !is_dropped(&key.table) {
+            if is_awaited && !tables.contains(&key.table) && !dropped.contains(&key.table) {
                 keys.push(key.clone());
             }
         }
@@ -245,6 +245,10 @@ impl Selected {
 fn covers(pattern: &str, item: &Item) -> bool {
     let Name { database, name } = item.owner();
     name_matches(pattern, database) || name_matches(pattern, &format!("{database}.{name}"))
+}
+
+fn table_names<'a>(items: impl IntoIterator<Item = &'a Item>) -> BTreeSet<&'a Name> {
+    items.into_iter().filter(|item| item.kind == Kind::Table).map(|item| &item.at).collect()
 }
 
 fn require_loadable(table: &Item) -> Result<(), SelectionError> {
@@ -298,9 +302,10 @@ fn check_constraints(selected: &Selected, live: &Catalog, gone: &BTreeSet<&Name>
 }
 
 fn check_parents(selected: &Selected, staying: &[&Item]) -> Result<(), SelectionError> {
+    let tables = table_names(staying.iter().copied());
     for key in &selected.outward {
         if let Some(parent) = &key.parent
-            && !staying.iter().any(|item| item.kind == Kind::Table && item.at == *parent)
+            && !tables.contains(parent)
         {
             return Err(SelectionError::ForeignKey { child: key.table.clone(), parent: parent.clone() });
         }

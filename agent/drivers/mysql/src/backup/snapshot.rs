@@ -13,7 +13,7 @@ use protocol::restore::with_notes;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// The kind of staged data that is a backup's copy.
 const BACKUP: &str = "backup";
@@ -26,6 +26,8 @@ const LARGEST_EARLY_COPY: u64 = 8 << 30;
 /// A clone is abandoned if the volume has less room, because a full volume stops the server.
 const LEAST_ROOM: u64 = 64 << 20;
 const PROGRESS_EVERY: Duration = Duration::from_secs(1);
+/// The progress takes a look at every file, so the pause after that is at least so many times as long.
+const PROGRESS_SHARE: u32 = 20;
 const POLL_EVERY: Duration = Duration::from_millis(100);
 const KEYRING_NOTE: &str =
     "InnoDB has encrypted some of the data, and the backup has no keys: keep a copy of the keyring";
@@ -199,6 +201,7 @@ async fn clone_watched(task: &Task<'_>, bytes: u64) -> Result<()> {
     let data = staging.data();
     task.meter.set(0, bytes);
     let mut cloning = std::pin::pin!(clone_into(task, &data));
+    let mut progress_due = Instant::now();
     loop {
         if let Ok(result) = timeout(PROGRESS_EVERY, &mut cloning).await {
             return result;
@@ -206,7 +209,11 @@ async fn clone_watched(task: &Task<'_>, bytes: u64) -> Result<()> {
         if disk_space(&volume.root)?.0 < LEAST_ROOM {
             return Err(Failure::permanent("the volume filled up while the data was copied: expand it"));
         }
-        task.meter.set(files::tablespace_bytes(volume, &data).unwrap_or(0).min(bytes), bytes);
+        let began = Instant::now();
+        if began >= progress_due {
+            task.meter.set(files::tablespace_bytes(volume, &data).unwrap_or(0).min(bytes), bytes);
+            progress_due = began + began.elapsed() * PROGRESS_SHARE;
+        }
     }
 }
 
