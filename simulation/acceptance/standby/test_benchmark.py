@@ -1,13 +1,16 @@
 """The lag and the requests under a steady load, the outage of a move, and a plain restore of the same data."""
 
+import os
+import signal
 import statistics
-import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from support.servers import peak_memory
 
+from standby.clients import Mysql
+from standby.mysql import await_variable, copy_servers
 from standby.pair import Pair
 
 pytestmark = [pytest.mark.databases("postgresql", "mysql", "mongodb"), pytest.mark.mode("benchmark")]
@@ -15,6 +18,7 @@ pytestmark = [pytest.mark.databases("postgresql", "mysql", "mongodb"), pytest.ma
 MINUTES = 3
 WRITERS = 16
 PIPELINED = 100
+POD_OF_4_GI = "innodb_buffer_pool_size=2304M\ninnodb_redo_log_capacity=100M\ninnodb_log_buffer_size=64M"
 
 
 def measure_minute(pair: Pair) -> str:
@@ -31,33 +35,56 @@ def measure_minute(pair: Pair) -> str:
     return f"{rate:.0f} commits/s, {lag}, {requests / pair.standby.members:.0f} requests per member"
 
 
-@pytest.mark.databases("mysql")
-def test_saturating_writers(pair: Pair) -> None:
-    stop = threading.Event()
+def saturate(pair: Pair, seconds: int) -> tuple[int, float, list[int]]:
+    """Returns the commits, their rate, and the standby's lag every 10 seconds."""
+    deadline = time.time() + seconds
 
     def write() -> int:
         commits = 0
         with pair.source.session() as session:
-            while not stop.is_set():
+            assert isinstance(session, Mysql)
+            while time.time() < deadline:
                 session.sql(";".join(["INSERT INTO filler (body) VALUES (hex(random_bytes(100)))"] * PIPELINED))
                 commits += PIPELINED
         return commits
 
-    pair.catch_up()
-    began = time.time()
     lags = []
     with ThreadPoolExecutor(WRITERS) as pool:
         writers = [pool.submit(write) for _ in range(WRITERS)]
-        try:
-            for _ in range(9):
-                time.sleep(10)
-                lags.append(round(time.time() - min(copy["applied"] for copy in pair.standby.copies()) / 1000))
-        finally:
-            stop.set()
+        for _ in range(seconds // 10):
+            time.sleep(10)
+            applied = [copy["applied"] for copy in pair.standby.copies() if "applied" in copy]
+            if applied:
+                lags.append(round(time.time() - min(applied) / 1000))
+    commits = sum(writer.result() for writer in writers)
+    return commits, commits / (seconds + time.time() - deadline), lags
+
+
+@pytest.mark.databases("mysql")
+def test_saturating_writers(pair: Pair) -> None:
+    for site in (pair.source, pair.standby):
+        site.set_settings(POD_OF_4_GI)
+    for site in (pair.source, pair.standby):
+        await_variable(site, "innodb_redo_log_capacity", str(100 << 20).encode())
+    pair.settle()
+
+    _, rate, lags = saturate(pair, 90)
     ended = time.time()
-    print(f"{sum(writer.result() for writer in writers) / (ended - began):.0f} commits/s, lag every 10 s: {lags}")
-    pair.catch_up()
-    print(f"the standby had all of it {time.time() - ended:.1f} s later")
+    pair.await_copies(ended)
+    print(f"{rate:.0f} commits/s, lag every 10 s: {lags}, caught up {time.time() - ended:.1f} s later")
+
+    # Each side in turn has the machine to itself, as it would on its own nodes.
+    servers = copy_servers(pair.standby)
+    for pid in servers:
+        os.kill(pid, signal.SIGSTOP)
+    try:
+        commits, rate, _ = saturate(pair, 30)
+        ended = time.time()
+    finally:
+        for pid in servers:
+            os.kill(pid, signal.SIGCONT)
+    pair.await_copies(ended)
+    print(f"in turns: the source makes {rate:.0f} commits/s, the standby applies {commits / (time.time() - ended):.0f}")
 
 
 def test_benchmark(pair: Pair, pytestconfig: pytest.Config) -> None:

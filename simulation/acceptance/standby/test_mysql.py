@@ -1,12 +1,15 @@
 """The scenarios that only MySQL has. Each starts with a standby that has caught up."""
 
+import os
+import random
+import signal
 import time
-from contextlib import closing
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from support.commands import eventually
+from support.commands import eventually, refusal
 
-from standby.clients import Mysql
+from standby.mysql import await_variable, copy_servers, query
 from standby.pair import Pair
 from standby.sites import Site
 from standby.steps import check_write_before_a_crash
@@ -14,15 +17,9 @@ from standby.steps import check_write_before_a_crash
 pytestmark = pytest.mark.databases("mysql")
 
 
-def query(site: Site, text: str, user: str = "app") -> list[bytes]:
-    with closing(Mysql(site.login(user))) as session:
-        return session.sql(text)
-
-
 def configure(site: Site, setting: str, variable: str, value: bytes) -> None:
     site.set_settings(setting)
-    eventually(setting, lambda: query(site, f"SELECT @@global.{variable}", "root") == [value], 900)
-    site.await_ready()
+    await_variable(site, variable, value)
 
 
 def stage_a_new_backup(pair: Pair) -> None:
@@ -109,9 +106,51 @@ def test_copy_computes_indexes_in_the_servers_time_zone(pair: Pair) -> None:
     stage_a_new_backup(pair)
     # The log has the zone only if the transaction's first statement has used it.
     first = "INSERT INTO filler (body) VALUES ('first')"
-    query(pair.source, f"BEGIN; {first}; INSERT INTO visits (id, seen) VALUES (1, '2030-01-02 03:00:00'); COMMIT")
+    keys = range(60)
+    # Some of them follow a heartbeat, whose zone the applier keeps.
+    for key in keys:
+        visit = f"INSERT INTO visits (id, seen) VALUES ({key}, '2030-01-02 03:00:00')"
+        query(pair.source, f"BEGIN; {first}; {visit}; COMMIT")
+        time.sleep(0.25)
     pair.move()
-    assert query(pair.source, "SELECT id FROM visits FORCE INDEX (day) WHERE day = '2030-01-02'") == [b"1"]
+    found = query(pair.source, "SELECT id FROM visits FORCE INDEX (day) WHERE day = '2030-01-02'")
+    assert sorted(map(int, found)) == list(keys)
+
+
+def test_killed_replay_keeps_the_order_of_conflicting_writes(pair: Pair) -> None:
+    source = pair.source
+    query(source, "CREATE TABLE sums (id int PRIMARY KEY, total bigint)")
+    query(source, "CREATE TABLE seats (id serial PRIMARY KEY, seat int UNIQUE)")
+    query(source, "INSERT INTO sums VALUES " + ",".join(f"({key}, 1)" for key in range(50)))
+    deadline = time.time() + 30
+
+    def statements(writer: int) -> str:
+        """The sum depends on the order of all writers. A seat is free only after its writer's update."""
+        seat = writer * 3 + random.randrange(3)
+        return (
+            f"UPDATE sums SET total = (total * 31 + {writer}) % 1000003 WHERE id = {random.randrange(50)};"
+            f"UPDATE seats SET seat = NULL WHERE seat = {seat}; INSERT INTO seats (seat) VALUES ({seat})"
+        )
+
+    def write(writer: int) -> None:
+        while time.time() < deadline:
+            error = refusal(query, source, ";".join(statements(writer) for _ in range(100)))
+            assert not error or "Deadlock" in error, error
+
+    with ThreadPoolExecutor(8) as pool:
+        writers = [pool.submit(write, writer) for writer in range(8)]
+        for second in range(1, 25):
+            time.sleep(1)
+            query(source, "FLUSH BINARY LOGS", "root")
+            if second % 12 == 0:
+                for pid in copy_servers(pair.standby):
+                    os.kill(pid, signal.SIGKILL)
+    for writer in writers:
+        writer.result()
+    checksums = query(source, "CHECKSUM TABLE sums, seats")
+    pair.catch_up()
+    pair.move()
+    assert query(pair.source, "CHECKSUM TABLE sums, seats") == checksums
 
 
 def test_one_time_event_runs_once(pair: Pair) -> None:

@@ -1,5 +1,6 @@
 //! The few kinds of binary log events that the pilots interpret. All others are copied as they are.
 
+use super::schedule::Logged;
 use std::ops::Range;
 use steps::database::mysql::gtid::{GtidSet, Source};
 use steps::database::mysql::uuid::Uuid;
@@ -20,6 +21,8 @@ pub(super) const TAGGED_GTID: u8 = 42;
 const SECONDS: Range<usize> = 0..4;
 const KIND: usize = 4;
 const LENGTH: Range<usize> = 9..13;
+/// The offset at which the event ends in the file of the server that wrote it.
+const END: Range<usize> = 13..17;
 const FLAGS: usize = 17;
 /// The flag of a file that the server has open. The checksum does not cover it.
 const IN_USE: u8 = 0x01;
@@ -198,12 +201,22 @@ impl Start {
         if self.original == 0 { self.committed } else { self.original }
     }
 
-    /// The same event, as that of a transaction that runs after the one with `sequence - 1`. `sequence` starts at 1.
+    /// `None` if the event cannot take a new clock, or if its offset has overflowed.
+    pub(super) fn logged(&self) -> Option<Logged> {
+        if self.event[KIND] == TAGGED_GTID {
+            return None;
+        }
+        let start = little_endian(&self.event[END]).checked_sub(self.event.len() as u64)?;
+        let [parent, sequence] = self.clock.clone().map(|place| little_endian(&self.event[place]));
+        Some(Logged { committed: self.committed, bytes: start..start.saturating_add(self.length), sequence, parent })
+    }
+
+    /// The same event with the number `sequence`, from 1, as that of a transaction that starts when all up to `parent` have ended.
     ///
     /// The applier stops if these numbers fall, as they do in transactions that were reordered or come from several members.
-    pub(super) fn in_sequence(self, sequence: u64, format: &Format) -> Vec<u8> {
+    pub(super) fn in_sequence(self, parent: u64, sequence: u64, format: &Format) -> Vec<u8> {
         let mut event = self.event;
-        for (place, value) in self.clock.into_iter().zip([sequence - 1, sequence]) {
+        for (place, value) in self.clock.into_iter().zip([parent, sequence]) {
             if event[KIND] == TAGGED_GTID {
                 // The value may not fit. Zero does, in any width, and makes the transaction run alone.
                 let width = place.len();
@@ -346,12 +359,19 @@ mod tests {
 
     #[test]
     fn new_sequence_changes_only_the_clock_and_the_checksum() {
-        for (event, expected) in [(FOREIGN, [299, 300]), (TAGGED, [0, 0])] {
+        for (event, expected) in [(FOREIGN, [290, 300]), (TAGGED, [0, 0])] {
             let old = start(event);
-            let new = start(&hex::encode(start(event).in_sequence(300, &format())));
+            let new = start(&hex::encode(start(event).in_sequence(290, 300, &format())));
             assert_eq!(new.clock.clone().map(|place| little_endian(&new.event[place])), expected);
             assert_eq!((new.source, new.number, new.length), (old.source, old.number, old.length));
         }
+    }
+
+    #[test]
+    fn gtid_event_gives_its_place_and_clock_unless_it_is_tagged() {
+        let logged = start(FOREIGN).logged().unwrap();
+        assert_eq!((logged.bytes, logged.parent, logged.sequence), (520..808, 1, 2));
+        assert_eq!(start(TAGGED).logged(), None);
     }
 
     #[test]

@@ -11,6 +11,7 @@ mod heartbeat;
 mod position;
 mod purge;
 mod relay;
+mod schedule;
 mod server;
 mod source;
 #[cfg(test)]

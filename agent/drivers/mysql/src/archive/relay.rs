@@ -1,21 +1,25 @@
 //! Writes the archived transactions between a backup and a time as relay logs, which a server applies like those of a replica.
 
-use super::binlog::{LogError, Reader};
+use super::binlog::{LogError, Reader, Transaction};
 use super::entry::Stored;
 use super::event::Format;
+use super::schedule;
 use driver_core::backup::log::{Entry, Replay};
 use driver_core::backup::{Backup, Meter, Repository, Result, io_failure};
 use driver_core::volume::{ORDINARY, Volume};
 use protocol::backup::Failure;
 use serde::{Deserialize, Serialize};
 use std::fs::File;
-use std::io::{BufWriter, Write};
+use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 use steps::database::mysql::gtid::GtidSet;
 
 /// The next entry starts a new file after this many bytes. The server deletes each file that it has applied.
 const FILE_BYTES: u64 = 128 << 20;
+/// So many transactions are numbered together. The next ones wait for all of them.
+const BLOCK: usize = 4096;
 
 /// What the relay logs of a restore hold.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -198,9 +202,12 @@ impl<'a> RelayWriter<'a> {
     fn put_in_sequence(&mut self, path: &Path) -> std::result::Result<(), LogError> {
         let file = self.volume.open_writable(path)?;
         let mut reader = Reader::new(file.try_clone()?)?;
+        let first_format = Rc::clone(&reader.format);
+        let mut block = Vec::new();
         while let Some(transaction) = reader.next_transaction()? {
             if transaction.bytes.start >= self.uncertain_from {
                 if self.uncertain == 0 || transaction.start.committed > self.target {
+                    self.number(&file, &first_format, block)?;
                     file.set_len(transaction.bytes.start)?;
                     return Ok(file.sync_all()?);
                 }
@@ -210,11 +217,30 @@ impl<'a> RelayWriter<'a> {
             self.relay.gtids.insert(&transaction.start.source, transaction.start.number);
             self.relay.files = self.files;
             self.relay.end = transaction.bytes.end;
-            self.sequence += 1;
-            file.write_all_at(&transaction.start.in_sequence(self.sequence, &reader.format), transaction.bytes.start)?;
+            block.push((transaction, Rc::clone(&reader.format)));
+            if block.len() == BLOCK {
+                self.number(&file, &first_format, std::mem::take(&mut block))?;
+            }
         }
         reader.require_end()?;
+        self.number(&file, &first_format, block)?;
         Ok(file.sync_all()?)
+    }
+
+    /// Gives each transaction its number, and that of the last one that it waits for.
+    fn number(&mut self, file: &File, first_format: &Format, block: Vec<(Transaction, Rc<Format>)>) -> io::Result<()> {
+        let mut logged = Vec::new();
+        for (transaction, format) in &block {
+            // A worker that loses a deadlock reads its transaction again, in the format with which the file begins.
+            let can_be_retried = format.has_checksums() == first_format.has_checksums();
+            logged.push(transaction.start.logged().filter(|_| can_be_retried));
+        }
+        for ((Transaction { start, bytes }, format), overlap) in block.into_iter().zip(schedule::overlaps(&logged)) {
+            let parent = self.sequence - overlap;
+            self.sequence += 1;
+            file.write_all_at(&start.in_sequence(parent, self.sequence, &format), bytes.start)?;
+        }
+        Ok(())
     }
 
     pub(super) fn finish(mut self) -> Result<Relay> {

@@ -15,9 +15,12 @@ const CHANNEL: &str = "pilot_restore";
 const UNKNOWN_TIME_ZONE: u16 = 1298;
 const POLL_EVERY: Duration = Duration::from_millis(100);
 const REPORT_EVERY: Duration = Duration::from_secs(10);
-/// One worker keeps the archive's order. A replay that is interrupted starts over, so no commit has to be durable.
-const SETTINGS: &str = "SET GLOBAL replica_parallel_workers = 1, replica_preserve_commit_order = ON, \
-    relay_log_purge = ON, innodb_flush_log_at_trx_commit = 2";
+/// The error of a worker that only gives up because an earlier transaction has failed.
+const EARLIER_FAILURE: u16 = 3030;
+/// The workers commit in the archive's order, and one that holds a lock out of turn tries again. A replay that is interrupted
+/// starts over, so no commit has to be durable.
+const SETTINGS: &str = "SET GLOBAL replica_parallel_workers = 4, replica_preserve_commit_order = ON, \
+    replica_transaction_retries = 100, relay_log_purge = ON, innodb_flush_log_at_trx_commit = 0";
 /// A new channel inherits the server's filters, and a filtered transaction counts as applied.
 const NO_FILTERS: &str = "CHANGE REPLICATION FILTER REPLICATE_DO_DB = (), REPLICATE_IGNORE_DB = (), \
     REPLICATE_DO_TABLE = (), REPLICATE_IGNORE_TABLE = (), REPLICATE_WILD_DO_TABLE = (), \
@@ -116,12 +119,14 @@ async fn await_end(connection: &mut Connection, relay: &Relay, data: &Path) -> R
 /// The server's message quotes rows and password hashes, so it stays in the server's log, beside the staging directory.
 async fn explain(connection: &mut Connection, code: &str, data: &Path) -> TaskError {
     let query = format!(
-        "SELECT APPLYING_TRANSACTION, FLOOR(UNIX_TIMESTAMP(APPLYING_TRANSACTION_ORIGINAL_COMMIT_TIMESTAMP) * 1000) \
-         FROM performance_schema.replication_applier_status_by_worker \
-         WHERE CHANNEL_NAME = '{CHANNEL}' AND LAST_ERROR_NUMBER <> 0 AND APPLYING_TRANSACTION <> ''"
+        "SELECT APPLYING_TRANSACTION, FLOOR(UNIX_TIMESTAMP(APPLYING_TRANSACTION_ORIGINAL_COMMIT_TIMESTAMP) * 1000), \
+         LAST_ERROR_NUMBER FROM performance_schema.replication_applier_status_by_worker \
+         WHERE CHANNEL_NAME = '{CHANNEL}' AND LAST_ERROR_NUMBER NOT IN (0, {EARLIER_FAILURE}) \
+         AND APPLYING_TRANSACTION <> '' ORDER BY APPLYING_TRANSACTION_ORIGINAL_COMMIT_TIMESTAMP"
     );
     let worker = connection.row(&query).await.unwrap_or_default();
     let transaction = worker.as_ref().and_then(|row| Some((row.text(0), row.number(1)?)));
+    let code = worker.as_ref().map_or(code, |row| row.text(2));
     TaskError::Refused(cannot_apply(code, transaction, data))
 }
 
