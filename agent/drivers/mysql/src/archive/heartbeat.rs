@@ -21,6 +21,9 @@ pub(super) async fn write(connection: &mut Connection, lineage: Lineage, positio
     let update = format!("INSERT INTO mysql.pilot_heartbeat SET id = 1, {values} ON DUPLICATE KEY UPDATE {values}");
     // Otherwise a client's `FLUSH TABLES WITH READ LOCK` would collect one waiting session for each attempt.
     connection.execute("SET SESSION lock_wait_timeout = 2, innodb_lock_wait_timeout = 2, sql_log_bin = 1").await?;
+    // The log has this session's zone, and an applier keeps it for later transactions that name none. It would compute their
+    // indexes on expressions in the wrong zone.
+    connection.execute("SET SESSION time_zone = DEFAULT").await?;
     match connection.execute(&update).await {
         Err(error) if error.code() == Some(NO_SUCH_TABLE) => {
             connection.execute(CREATE).await?;
