@@ -153,6 +153,19 @@ def test_killed_replay_keeps_the_order_of_conflicting_writes(pair: Pair) -> None
     assert query(pair.source, "CHECKSUM TABLE sums, seats") == checksums
 
 
+def test_replay_outlasts_deadlocks_on_a_unique_index(pair: Pair) -> None:
+    """Several workers would apply about one of these transactions a second, which no wait here allows for."""
+    users = range(5000)
+    query(pair.source, "CREATE TABLE sessions (id serial PRIMARY KEY, user int NOT NULL UNIQUE, visits int)")
+    query(pair.source, "INSERT INTO sessions (user, visits) VALUES " + ",".join(f"({user}, 0)" for user in users))
+    query(pair.source, ";".join(f"REPLACE INTO sessions (user, visits) VALUES ({user}, 1)" for user in users))
+    checksum = query(pair.source, "CHECKSUM TABLE sessions")
+    pair.catch_up()
+    pair.move()
+    assert query(pair.source, "CHECKSUM TABLE sessions") == checksum
+    assert query(pair.source, "SELECT sum(visits) FROM sessions") == [b"5000"]
+
+
 def test_one_time_event_runs_once(pair: Pair) -> None:
     source = pair.source
     query(source, "CREATE TABLE bonuses (id serial PRIMARY KEY)")

@@ -15,6 +15,8 @@ const CHANNEL: &str = "pilot_restore";
 const UNKNOWN_TIME_ZONE: u16 = 1298;
 const POLL_EVERY: Duration = Duration::from_millis(100);
 const REPORT_EVERY: Duration = Duration::from_secs(10);
+/// A replay keeps its workers while they retry at most one transaction in so many seconds.
+const SECONDS_PER_RETRY: u64 = 10;
 /// The error of a worker that only gives up because an earlier transaction has failed.
 const EARLIER_FAILURE: u16 = 3030;
 /// The workers commit in the archive's order, and one that holds a lock out of turn tries again. A replay that is interrupted
@@ -42,7 +44,7 @@ pub(crate) async fn apply(
         let prefix = file_prefix(connection).await?;
         install(volume, directory, data, &prefix, relay.closing_file())?;
         start(connection, &prefix, relay).await?;
-        await_end(connection, relay, data).await?;
+        await_end(connection, &prefix, relay, data).await?;
         on_channel(connection, "STOP REPLICA").await?;
         on_channel(connection, "RESET REPLICA ALL").await?;
         connection.execute("SET GLOBAL innodb_flush_log_at_trx_commit = 1").await?;
@@ -82,22 +84,42 @@ fn install(volume: Volume<'_>, directory: &Path, data: &Path, prefix: &str, file
 }
 
 async fn start(connection: &mut Connection, prefix: &str, relay: &Relay) -> Result<(), SqlError> {
-    let file = |number| literal(&format!("{prefix}.{}", Relay::file_name(number)));
     connection.execute(SETTINGS).await?;
     // A channel needs a host, but only the applier is started.
     let source = format!(
         "CHANGE REPLICATION SOURCE TO SOURCE_HOST = 'restore.invalid', SOURCE_AUTO_POSITION = 0, RELAY_LOG_FILE = {}, \
          RELAY_LOG_POS = 4",
-        file(1)
+        file(prefix, 1)
     );
     on_channel(connection, &source).await?;
     on_channel(connection, NO_FILTERS).await?;
-    let until = format!("RELAY_LOG_FILE = {}, RELAY_LOG_POS = {}", file(relay.files), relay.end);
+    start_applier(connection, prefix, relay).await
+}
+
+async fn start_applier(connection: &mut Connection, prefix: &str, relay: &Relay) -> Result<(), SqlError> {
+    let until = format!("RELAY_LOG_FILE = {}, RELAY_LOG_POS = {}", file(prefix, relay.files), relay.end);
     on_channel(connection, &format!("START REPLICA SQL_THREAD UNTIL {until}")).await.map(drop)
 }
 
-async fn await_end(connection: &mut Connection, relay: &Relay, data: &Path) -> Result<(), TaskError> {
-    let mut reported = Instant::now();
+fn file(prefix: &str, number: u32) -> String {
+    literal(&format!("{prefix}.{}", Relay::file_name(number)))
+}
+
+/// Whether the workers' locks get in each other's way, as those on the gaps of a unique index do. Each retry holds up all of
+/// them for a second or more, so one worker is then far faster.
+async fn is_contended(connection: &mut Connection, running_for: Duration) -> Result<bool, SqlError> {
+    let query = format!(
+        "SELECT COUNT_TRANSACTIONS_RETRIES FROM performance_schema.replication_applier_status \
+         WHERE CHANNEL_NAME = '{CHANNEL}'"
+    );
+    let retries = connection.value(&query).await?.and_then(|count| count.parse::<u64>().ok());
+    Ok(retries.unwrap_or_default() > running_for.as_secs() / SECONDS_PER_RETRY)
+}
+
+async fn await_end(connection: &mut Connection, prefix: &str, relay: &Relay, data: &Path) -> Result<(), TaskError> {
+    let began = Instant::now();
+    let mut reported = began;
+    let mut is_parallel = true;
     loop {
         let rows = on_channel(connection, "SHOW REPLICA STATUS").await?;
         let column = |name: &str| rows.first().and_then(|status| status.named(name)).unwrap_or_default();
@@ -106,6 +128,13 @@ async fn await_end(connection: &mut Connection, relay: &Relay, data: &Path) -> R
                 "" | "0" => Ok(()),
                 code => Err(explain(connection, code, data).await),
             };
+        }
+        if is_parallel && is_contended(connection, began.elapsed()).await? {
+            tracing::info!("going on with one worker, because several wait for each other's locks");
+            is_parallel = false;
+            on_channel(connection, "STOP REPLICA").await?;
+            connection.execute("SET GLOBAL replica_parallel_workers = 1").await?;
+            start_applier(connection, prefix, relay).await?;
         }
         if reported.elapsed() >= REPORT_EVERY {
             reported = Instant::now();
