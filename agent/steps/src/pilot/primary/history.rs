@@ -12,6 +12,9 @@ const CAUSE_OPEN_FOR: Duration = Duration::from_secs(10);
 const RECENT_COMMIT: Duration = Duration::from_secs(10);
 /// A failed hand-over is remembered across the pauses between attempts.
 const FAILURE_KEPT_FOR: Duration = Duration::from_mins(10);
+/// A hand-over that fails after this long was not refused. The database may still complete it, within the second time.
+const OVERDUE_AFTER: Duration = Duration::from_secs(15);
+const OVERDUE_FOR: Duration = Duration::from_mins(2);
 /// A running pilot observes at least this often.
 const LONGEST_TICK: Duration = Duration::from_secs(3);
 const CHANGES_KEPT: usize = 20;
@@ -49,6 +52,9 @@ struct Tenure {
     /// Clients could commit at least until then.
     worked_until: Timestamp,
     observer_was_cut_off: bool,
+    handing_over_since: Option<Timestamp>,
+    /// The target of a hand-over that has timed out, and when that happened.
+    overdue: Option<(PilotName, Timestamp)>,
 }
 
 impl Tenure {
@@ -61,6 +67,8 @@ impl Tenure {
             trouble_since: None,
             worked_until: now,
             observer_was_cut_off: false,
+            handing_over_since: None,
+            overdue: None,
         }
     }
 
@@ -86,6 +94,24 @@ impl Tenure {
             } else if crashes > before {
                 self.add_sign(ChangeCause::Crash, now);
             }
+        }
+    }
+
+    fn follow_hand_over(&mut self, now: Timestamp, member: &Member) {
+        if member.signs.iter().any(|(cause, _)| *cause == ChangeCause::HandOver) {
+            self.handing_over_since.get_or_insert(now);
+        } else if let Some(since) = self.handing_over_since.take()
+            && let Some(failure) = &member.failed_hand_over
+            && now.since(since) >= OVERDUE_AFTER
+        {
+            self.overdue = Some((failure.to.clone(), now));
+        }
+    }
+
+    /// A hand-over that has timed out is still the cause if its target takes over.
+    fn end(&mut self, now: Timestamp, successor: &PilotName) {
+        if self.overdue.as_ref().is_some_and(|(target, at)| target == successor && now.since(*at) <= OVERDUE_FOR) {
+            self.add_sign(ChangeCause::HandOver, now);
         }
     }
 
@@ -151,6 +177,7 @@ impl History {
             tenure.add_sign(ChangeCause::Unknown, now);
         }
         tenure.add_evidence(now, &member);
+        tenure.follow_hand_over(now, &member);
         tenure.observer_was_cut_off |= cluster.is_cut_off;
         // A pilot can be down for hours while its primary serves. But commits that resume after an outage are the successor's.
         let recently = now.minus(RECENT_COMMIT);
@@ -169,7 +196,8 @@ impl History {
     fn begin_tenure(&mut self, now: Timestamp, primary: &PilotName) {
         self.status.failed_hand_over = None;
         self.former = self.current.replace(Tenure::new(now, primary.clone()));
-        let Some(former) = &self.former else { return };
+        let Some(former) = &mut self.former else { return };
+        former.end(now, primary);
         if self.status.changes.len() == CHANGES_KEPT {
             self.status.changes.remove(0);
         }

@@ -118,3 +118,18 @@ fn failed_hand_over_is_kept_until_the_role_moves() {
     observer.watch(1, Some(1), || crashed(0));
     assert_eq!(observer.history.status.failed_hand_over, None);
 }
+
+#[test]
+fn hand_over_that_completes_after_its_timeout_is_no_failover() {
+    let cause = |tried_for, waited, successor| {
+        let mut observer = Observer::new();
+        let failure = FailedHandOver { to: name(1), error: "failed".to_owned(), retried: false };
+        observer.watch(tried_for, Some(0), || showing(ChangeCause::HandOver, 0));
+        observer.watch(waited, Some(0), || Member { failed_hand_over: Some(failure.clone()), ..crashed(0) });
+        observer.watch(2, None, || showing(ChangeCause::NotServing, 0));
+        observer.watch(30, Some(successor), || crashed(0));
+        observer.history.status.changes[0].cause
+    };
+    assert_eq!(cause(25, 5, 1), ChangeCause::HandOver);
+    assert_eq!([cause(1, 5, 1), cause(25, 200, 1), cause(25, 5, 2)], [ChangeCause::NotServing; 3]);
+}
