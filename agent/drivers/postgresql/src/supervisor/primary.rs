@@ -203,7 +203,7 @@ async fn checkpoint_until_quick(session: &mut Session<'_>) -> Result<(), SqlErro
         let began = Instant::now();
         session.rows("CHECKPOINT").await?;
         let took = began.elapsed();
-        if took < QUICK_CHECKPOINT || took >= previous || first.elapsed() > REPEAT_CHECKPOINTS_FOR {
+        if took < QUICK_CHECKPOINT || took >= previous || first.elapsed() + took > REPEAT_CHECKPOINTS_FOR {
             return Ok(());
         }
         previous = took;
