@@ -64,14 +64,14 @@ pub struct AdminReport {
     /// Further columns for `pilot status` and the status page.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub columns: Vec<Column>,
-    /// True on a primary that the database lets hand over to no member now, as during some upgrades. It is then restarted or
-    /// removed without a hand-over.
+    /// True on a primary that the database lets switch over to no member now, as during some upgrades. It is then restarted or
+    /// removed without a switchover.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub cannot_hand_over: bool,
-    /// What would be lost if this member became the primary, and the remedy. A planned hand-over to it is refused.
+    /// What would be lost if this member became the primary, and the remedy. A switchover to it is refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unfit_successor: Option<String>,
-    /// The hand-over that this member was last commanded to make. Its pilot fills this in, not its driver.
+    /// The switchover that this member was last commanded to make. Its pilot fills this in, not its driver.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hand_over: Option<HandOverStatus>,
     /// The maintenance that this pilot would do if the coordinator commanded it.
@@ -89,7 +89,7 @@ pub struct AdminReport {
     /// The transactions that the member has and its group lacks, in a few words. It stays outside the group while it has any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub diverged: Option<String>,
-    /// The member's place in the replication group, for a database that regroups. Absent while the server does not answer.
+    /// The member's place in the replication group, if the pilots bootstrap that group. Absent while the server does not answer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub group: Option<GroupReport>,
     /// True if the member is configured to leave out a part of the data, such as indexes. It takes no backups.

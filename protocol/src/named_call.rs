@@ -122,7 +122,7 @@ pub enum MaintenanceScope {
     Cluster,
     /// The cluster. One member makes the call when all report it.
     Unanimous,
-    /// This member, which does not serve meanwhile. One goes at a time, and the primary last, after a hand-over.
+    /// This member, which does not serve meanwhile. One goes at a time, and the primary last, after a switchover.
     Blocking,
     /// The cluster, whose upgrade it ends. The primary makes the call when all report it, after a backup and an approval.
     Irreversible,

@@ -106,7 +106,7 @@ impl Successor {
     }
 }
 
-/// A recent hand-over of the primary role.
+/// A recent switchover.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
@@ -116,7 +116,7 @@ pub struct HandOverStatus {
     /// Why it failed. Absent while it runs, and after it has succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// The members to which a hand-over for the same cause has failed. None is tried again while this status is reported.
+    /// The members to which a switchover for the same cause has failed. None is tried again while this status is reported.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failed: Vec<PilotName>,
 }

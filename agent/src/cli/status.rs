@@ -262,9 +262,9 @@ fn members(state: &StateDocument, admin: &AdminView, paint: Paint, wide: bool) -
     let columns = admin.headings();
     let column_headings: Vec<String> = columns.iter().map(|heading| quiet(heading)).collect();
     let group_heading = admin.traits.terms.pool.to_uppercase();
-    let mut heading = vec!["NAME", "PILOT", "PHASE", "HOST-ID", "VERSION", "LOAD", "STARTS", "CRASHES", "VOTE"];
+    let mut heading = vec!["NAME", "PILOT", "PHASE", "HOST-ID", "VERSION", "DATA", "STARTS", "CRASHES", "VOTE"];
     heading.extend(column_headings.iter().map(String::as_str));
-    heading.extend(["USED", group_heading.as_str()]);
+    heading.extend(["DISK", group_heading.as_str()]);
     if wide {
         heading.extend(["GENERATION", "PHI", "TIMEOUT", "DISK", "STREAMED", "CLIENTS", "API", "POLICY"]);
     }

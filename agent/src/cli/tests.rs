@@ -401,7 +401,7 @@ fn status_shows_role_lag_drain_and_health_of_any_database() {
         line.split_whitespace().collect::<Vec<_>>().join(" ")
     };
     assert!(screen.starts_with("orders needs you: the cluster does not serve all of its data\n"), "{screen}");
-    assert!(row("NAME").contains("VOTE ROLE LAG WAL USED POOL"), "{screen}");
+    assert!(row("NAME").contains("VOTE ROLE LAG WAL DISK POOL"), "{screen}");
     assert!(row("orders-0").contains("primary - 0/5A"), "{screen}");
     assert!(row("orders-1").contains("secondary 250 ms unknown"), "{screen}");
     assert!(row("orders-1").contains("being drained, 7 remaining"), "{screen}");

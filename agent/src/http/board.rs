@@ -84,7 +84,7 @@ pub(super) struct StateBody<'a> {
     /// The state of each reachable member's volume and commits, by pod name. Older pilots report none.
     #[serde(skip_serializing_if = "Option::is_none")]
     health: Option<&'a HealthReports>,
-    /// The primary, and its recent failovers and hand-overs. Absent for a database without a primary.
+    /// The primary, and its recent failovers and switchovers. Absent for a database without a primary.
     #[serde(skip_serializing_if = "Option::is_none")]
     primary: Option<&'a PrimaryStatus>,
     /// The last restorable time that a primary has reported, in Unix seconds. It stays while there is no primary.

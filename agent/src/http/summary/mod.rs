@@ -183,7 +183,7 @@ fn tasks(state: &StateDocument) -> Vec<Task> {
             "leave" => "decommissioning",
             "restart" => "restarting",
             "replace" => "replacing a lost member on",
-            "regroup" => "regrouping",
+            "regroup" => "group bootstrap of",
             other => other,
         };
         Task {

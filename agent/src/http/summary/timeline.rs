@@ -81,7 +81,7 @@ pub(crate) fn decisions(decisions: &DecisionsDocument) -> Vec<Event> {
     events.into_iter().map(|(_, event)| event).collect()
 }
 
-/// Adds the failovers and hand-overs to a list that has the newest event first.
+/// Adds the failovers and switchovers to a list that has the newest event first.
 pub(crate) fn add_primary_changes(events: &mut Vec<Event>, changes: &[PrimaryChange]) {
     for change in changes {
         let event = Event {

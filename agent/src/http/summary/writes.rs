@@ -51,7 +51,7 @@ impl Writes {
         self.primary.as_ref()?.name.as_ref()
     }
 
-    /// The recent failovers and hand-overs, oldest first.
+    /// The recent failovers and switchovers, oldest first.
     pub(crate) fn changes(&self) -> &[PrimaryChange] {
         self.primary.as_ref().map_or(&[], |primary| &primary.changes)
     }

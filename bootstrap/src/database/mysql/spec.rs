@@ -45,7 +45,7 @@ pub(super) struct Spec {
     /// Your certificate, which members verify. Clients must then use TLS. Without it, members
     /// encrypt their traffic with self-signed certificates, and clients may connect without TLS.
     tls: Option<Tls>,
-    /// The pods' termination grace period, in which a primary hands over, and a member leaves the group and shuts down.
+    /// The pods' termination grace period, in which a primary switches over, and a member leaves the group and shuts down.
     /// 60 s to 24 h, in whole seconds. Default: `120s`.
     grace: Option<Seconds>,
     /// Declared users and databases, and the read Service.

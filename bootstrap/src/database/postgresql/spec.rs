@@ -60,7 +60,7 @@ pub(super) struct Spec {
     /// Your certificate. Clients and members must then use TLS, and members verify it. A renewed
     /// certificate is reloaded. Default: no TLS.
     tls: Option<Tls>,
-    /// The pods' termination grace period, in which a primary hands over and the server writes its last checkpoint.
+    /// The pods' termination grace period, in which a primary switches over and the server writes its last checkpoint.
     /// 60 s to 24 h, in whole seconds. Default: `120s`.
     grace: Option<Seconds>,
     /// PgBouncer for the declared `users`, behind the Service `NAME-pooler` (docs/databases/postgresql/configure.md). Default: none.
