@@ -426,9 +426,7 @@ pub(super) fn notes(state: &StateDocument, admin: &AdminView, member: &MemberSta
         }
         match &database.leave {
             Some((operation, false)) => notes.push(format!("decommissioning (operation {operation})")),
-            Some((operation, true)) => {
-                notes.push(format!("reports its decommission as complete (operation {operation})"))
-            }
+            Some((operation, true)) => notes.push(format!("has ended its membership (operation {operation})")),
             None => {}
         }
         if let Some(progress) = &database.streaming {

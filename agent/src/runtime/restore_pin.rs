@@ -87,7 +87,7 @@ pub(super) async fn pin(
     } else {
         // A backup can be restored without its archive, even if that is damaged.
         let note = match end {
-            Ok(end) => left_out_note(end, target_time(requested)?),
+            Ok(end) => left_out_note(&backup.marker.name, end, target_time(requested)?),
             Err(error) => Some(format!("cannot tell whether the log archive has later commits: {error}")),
         };
         notes.splice(..0, note);
@@ -165,15 +165,29 @@ fn pin_to_end(backup: &Backup, end: Option<ArchiveEnd>) -> Result<Summary> {
     )))
 }
 
-fn left_out_note(end: Option<ArchiveEnd>, target: Option<u64>) -> Option<String> {
+/// The remedy names the backup, because after a whole restore `latest` is a backup of the new history.
+fn left_out_note(backup: &str, end: Option<ArchiveEnd>, target: Option<u64>) -> Option<String> {
     let end = end?;
     let last = end.beyond_gap.unwrap_or(end.time);
     let remedy = match end.beyond_gap {
         Some(_) => format!("this backup reaches only a gap at {}", time::format(end.time)),
-        None => "`--to latest` or `restoreFrom.time: latest` replays them".to_owned(),
+        None => format!("backup {backup} with `--to latest` or `restoreFrom.time: latest` replays them"),
     };
     let since = if target.is_some() { "its target" } else { "the backup" };
     (target < Some(last)).then(|| {
         format!("{LEFT_OUT} {}, and this restore leaves out the commits after {since}: {remedy}", time::format(last))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn remedy_for_left_out_commits_names_the_backup() {
+        let end = Some(ArchiveEnd { time: 9000, beyond_gap: None });
+        let note = left_out_note("20300101-020000-35", end, Some(5000)).expect("a note");
+        assert!(note.contains("backup 20300101-020000-35 with `--to latest`"), "{note}");
+        assert_eq!(left_out_note("20300101-020000-35", end, Some(9000)), None);
+    }
 }

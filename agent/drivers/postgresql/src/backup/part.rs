@@ -42,7 +42,8 @@ pub(crate) struct LiveDatabase {
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum PartError {
     #[error(
-        "the backup has no database `{0}`: `pilot backup show` lists them. Roles return only with the whole backup"
+        "the backup has no database `{0}`: `pilot backup show` with `--backup-destination` lists them. Roles return only \
+         with the whole backup"
     )]
     Missing(String),
     #[error(
