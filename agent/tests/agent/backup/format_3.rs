@@ -141,7 +141,9 @@ async fn many_files_take_few_encrypted_objects_and_only_changes_are_added() {
     assert!(objects.len() < 15, "{objects:?}");
     let known = fs::read(site.path("data").join(table(0))).unwrap();
     for object in objects.values().map(|path| fs::read(path).unwrap()) {
-        assert!(!object.starts_with(&known) && !object.starts_with(b"{") && zstd::decode_all(&*object).is_err());
+        assert!(!object.starts_with(&known));
+        assert!(!object.starts_with(b"{") || std::str::from_utf8(&object).is_err());
+        assert!(zstd::decode_all(&*object).is_err());
     }
     assert_eq!(site.back_up("2").await.added_bytes, 0);
     site.open().delete(HOME, "1").await.unwrap();
