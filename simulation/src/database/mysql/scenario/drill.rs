@@ -1,9 +1,9 @@
 //! Restore drills.
 
 use super::{MySql, member, primary};
-use crate::scenario::sandbox::voters::Inspector;
 use crate::scenario::sandbox::voters::drill::{self, LATER, NEEDLE, Spots};
-use crate::scenario::sandbox::{Stage, StoryError};
+use crate::scenario::sandbox::voters::{Inspector, eventually};
+use crate::scenario::sandbox::{Stage, StoryError, must};
 
 pub(super) async fn queries_read_the_replayed_copy(stage: &mut Stage) -> Result<(), StoryError> {
     let query = format!("markers: SELECT COUNT(*) FROM markers WHERE name = '{LATER}';");
@@ -32,6 +32,18 @@ pub(super) async fn corrupt_page_fails(stage: &mut Stage) -> Result<(), StoryErr
     primary(stage)?.execute(&fill).await?;
     for pod in MySql::await_clean(stage).await?.pods {
         member(stage, &pod.name)?.execute("FLUSH LOCAL TABLES markers.cold FOR EXPORT; UNLOCK TABLES").await?;
+        await_checkpoint(stage, &pod.name).await?;
     }
     Spots::find(stage, "cold.ibd", 1).await?.fail_a_drill(stage).await
+}
+
+/// Until a checkpoint has passed a new page, a restore rebuilds the page from the redo log, and so repairs it.
+async fn await_checkpoint(stage: &Stage, pod: &str) -> Result<(), StoryError> {
+    let status = |column: &str, name: &str| {
+        format!("SELECT {column} FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Innodb_redo_log_{name}'")
+    };
+    let server = member(stage, pod)?;
+    let written = server.text(&status("VARIABLE_VALUE", "current_lsn")).await?;
+    let has_passed = status(&format!("IF(VARIABLE_VALUE >= {written}, 'yes', 'no')"), "checkpoint_lsn");
+    eventually(async || must(server.text(&has_passed).await? == "yes", format!("{pod} has had no checkpoint"))).await
 }
