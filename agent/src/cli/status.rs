@@ -266,7 +266,7 @@ fn members(state: &StateDocument, admin: &AdminView, paint: Paint, wide: bool) -
     heading.extend(column_headings.iter().map(String::as_str));
     heading.extend(["DISK", group_heading.as_str()]);
     if wide {
-        heading.extend(["GENERATION", "PHI", "TIMEOUT", "DISK", "STREAMED", "CLIENTS", "API", "POLICY"]);
+        heading.extend(["GENERATION", "PHI", "TIMEOUT", "SPACE", "STREAMED", "CLIENTS", "API", "POLICY"]);
     }
     heading.push("NOTES");
     let mut members: Vec<&MemberState> = state.members.iter().collect();
