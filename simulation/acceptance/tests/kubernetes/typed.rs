@@ -6,18 +6,19 @@ use std::process::{Command, Stdio};
 use std::{env, fs, io};
 use tempfile::TempDir;
 
-const PAGES: [&str; 11] = [
-    include_str!("../../../../docs/databases/search/quick-start.md"),
+const PAGES: [&str; 12] = [
+    include_str!("../../../../docs/databases/search/install.md"),
     include_str!("../../../../docs/databases/search/adopt.md"),
     include_str!("../../../../docs/tasks/install.md"),
     include_str!("../../../../docs/tasks/inject.md"),
     include_str!("../../../../docs/databases/search/configure.md"),
-    include_str!("../../../../docs/databases/etcd/quick-start.md"),
+    include_str!("../../../../docs/databases/etcd/install.md"),
     include_str!("../../../../docs/databases/etcd/adopt.md"),
     include_str!("../../../../docs/databases/etcd/operations.md"),
-    include_str!("../../../../docs/databases/etcd/troubleshooting.md"),
-    include_str!("../../../../docs/databases/etcd/backup-restore.md"),
+    include_str!("../../../../docs/troubleshooting/lost-volumes.md"),
     include_str!("../../../../docs/tasks/backup.md"),
+    include_str!("../../../../docs/tasks/restore.md"),
+    include_str!("../../../../docs/tasks/adopt.md"),
 ];
 
 /// The first command in the manual that begins with this text.

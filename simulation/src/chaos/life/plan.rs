@@ -183,7 +183,7 @@ mod tests {
     fn every_action_is_played_and_documented() {
         for name in Action::value_variants().iter().map(|action| action.name()) {
             assert!(include_str!("../../../assets/life/main.py").contains(&format!("\"{name}\": ")), "{name}");
-            assert!(include_str!("../../../../docs/start/chaos.md").contains(&format!("`{name}`")), "{name}");
+            assert!(include_str!("../../../../docs/development/chaos.md").contains(&format!("`{name}`")), "{name}");
         }
     }
 }

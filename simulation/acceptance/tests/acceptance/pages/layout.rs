@@ -1,13 +1,12 @@
-//! Checks the manual's layout: the same pages for each database family, shared pages that hold for all, and a runbook per alert.
+//! Checks the manual's layout: shared pages that hold for all databases, short task pages, and a runbook per alert.
 
 use super::links::{links, resolves};
 use super::{files, read};
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// Every family has these pages, and may have more.
-const FAMILY_PAGES: [&str; 8] =
-    ["index", "quick-start", "configure", "security", "operations", "backup-restore", "adopt", "troubleshooting"];
+/// The most words that a task page may have, so that one can follow it in an incident.
+const TASK_PAGE_WORDS: usize = 3_500;
 
 const SHARED_DIRECTORIES: [&str; 4] = ["docs/start", "docs/concepts", "docs/tasks", "docs/troubleshooting"];
 
@@ -78,15 +77,6 @@ const RELEASED_LINKS: &[&str] = &[
 
 const RUNBOOKS: &str = "docs/troubleshooting/alerts";
 
-/// The directories under `docs/databases`.
-fn families() -> BTreeSet<String> {
-    let pages = files("docs/databases", &["md"]);
-    let families: BTreeSet<String> =
-        pages.iter().filter_map(|page| page.split('/').nth(2)).map(str::to_owned).collect();
-    assert!(families.contains("cassandra") && families.contains("search"), "{families:?}");
-    families
-}
-
 /// The values of one key in the alert rules, in order.
 fn alert_values(key: &str) -> Vec<String> {
     let rules = read("bootstrap/chart/monitoring/alerts.yaml");
@@ -103,16 +93,6 @@ fn links_that_releases_print_still_resolve() {
 }
 
 #[test]
-fn every_family_has_the_same_pages() {
-    let mut missing = Vec::new();
-    for family in families() {
-        let pages = FAMILY_PAGES.map(|page| format!("docs/databases/{family}/{page}.md"));
-        missing.extend(pages.into_iter().filter(|page| !resolves(Path::new(""), page)));
-    }
-    assert!(missing.is_empty(), "write these pages: {missing:?}");
-}
-
-#[test]
 fn shared_pages_name_no_database_command() {
     let mut found = Vec::new();
     for page in SHARED_DIRECTORIES.iter().flat_map(|directory| files(directory, &["md"])) {
@@ -124,18 +104,15 @@ fn shared_pages_name_no_database_command() {
 }
 
 #[test]
-fn task_pages_end_with_a_link_per_family() {
-    let mut missing = Vec::new();
+fn task_pages_stay_within_their_word_limit() {
+    let mut too_long = Vec::new();
     for page in files("docs/tasks", &["md"]) {
-        let text = read(&page);
-        let (_, last_section) = text.rsplit_once("\n## ").unwrap_or_default();
-        for family in families() {
-            if !last_section.contains(&format!("](../databases/{family}/")) {
-                missing.push(format!("{page}: {family}"));
-            }
+        let words = read(&page).split_whitespace().count();
+        if words > TASK_PAGE_WORDS {
+            too_long.push(format!("{page}: {words} words"));
         }
     }
-    assert!(missing.is_empty(), "the last section has no link to the family:\n{}", missing.join("\n"));
+    assert!(too_long.is_empty(), "move edge cases from these pages to docs/reference:\n{}", too_long.join("\n"));
 }
 
 #[test]

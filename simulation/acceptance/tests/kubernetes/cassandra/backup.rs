@@ -8,8 +8,12 @@ use std::process::Command;
 pub(super) const NAME: &str = "cassandra-backup";
 pub(super) const VARIABLES: [&str; 4] =
     ["KUBECONFIG", "PILOT_E2E_PILOT_BINARY", "PILOT_E2E_PILOT_IMAGE", "PILOT_E2E_CASSANDRA_IMAGE"];
-const PAGES: [&str; 2] =
-    [include_str!("../../../../../docs/tasks/backup.md"), include_str!("../../../../../docs/tasks/restore.md")];
+/// Cassandra's page comes first, because the shared pages restore a PostgreSQL database with the same flags.
+const PAGES: [&str; 3] = [
+    include_str!("../../../../../docs/databases/cassandra/backup-restore.md"),
+    include_str!("../../../../../docs/tasks/backup.md"),
+    include_str!("../../../../../docs/tasks/restore.md"),
+];
 const FUNCTIONS: &str = r#"
 pilot() { timeout 900 "$PILOT_E2E_PILOT_BINARY" "$@"; }
 retry() { until "$@" 2>/dev/null; do [ $SECONDS -lt 600 ] || { "$@"; return; }; sleep 5; done; }

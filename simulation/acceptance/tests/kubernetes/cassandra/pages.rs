@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 /// The pages whose read-only commands work on any healthy cluster.
 const PAGES: [&str; 3] = [
     include_str!("../../../../../README.md"),
-    include_str!("../../../../../docs/databases/cassandra/quick-start.md"),
+    include_str!("../../../../../docs/databases/cassandra/install.md"),
     include_str!("../../../../../docs/tasks/monitor.md"),
 ];
 

@@ -14,7 +14,7 @@ pub(crate) const IMAGE: &str = "registry.example/pilot:0.3.0";
 const PAGES: [&str; 20] = [
     include_str!("../../../../../README.md"),
     include_str!("../../../../../SECURITY.md"),
-    include_str!("../../../../../docs/databases/cassandra/quick-start.md"),
+    include_str!("../../../../../docs/databases/cassandra/install.md"),
     include_str!("../../../../../docs/troubleshooting/index.md"),
     include_str!("../../../../../docs/databases/cassandra/troubleshooting.md"),
     include_str!("../../../../../docs/databases/cassandra/adopt.md"),
