@@ -196,7 +196,18 @@ fn monitoring_schema() -> Value {
 pub fn profile_file(profile: &Profile) -> Result<String, PrintError> {
     let fields = serde_saphyr::to_string(profile).map_err(|error| PrintError::new(&error))?;
     let is_default = profile == database::DEFAULT;
-    Ok(format!("# Generated from bootstrap/src/database. Regenerate: {REGENERATE}\n{fields}isDefault: {is_default}\n"))
+    let facts = profile.traits().map(facts_for_rules).unwrap_or_default();
+    Ok(format!(
+        "# Generated from bootstrap/src/database. Regenerate: {REGENERATE}\n{fields}{facts}isDefault: {is_default}\n"
+    ))
+}
+
+/// The facts for which the chart warns of a rule.
+fn facts_for_rules(traits: &policies::database::DatabaseTraits) -> String {
+    use policies::internal::{Measure, has_measure, unshared_load};
+    let list = |measures: Vec<Measure>| measures.into_iter().map(Measure::name).collect::<Vec<_>>().join(", ");
+    let lacking = Measure::ALL.iter().copied().filter(|measure| !has_measure(traits, *measure)).collect();
+    format!("lackingFacts: [{}]\nunsharedLoad: [{}]\n", list(lacking), list(unshared_load(traits)))
 }
 
 /// A part of the schema is not where it is expected: a fault of this program.

@@ -35,6 +35,7 @@ pub mod report;
 pub mod request;
 pub mod reseed;
 pub mod restore;
+mod scaling;
 pub mod search;
 pub mod shared;
 pub mod stale;

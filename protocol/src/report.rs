@@ -4,6 +4,7 @@ mod admin;
 mod among;
 mod budget;
 mod datacenters;
+pub(crate) mod scaling;
 
 pub use among::{Identities, RingSet};
 

@@ -122,7 +122,7 @@ impl Invocation {
             Self::Listed(Command::Pause(args)) => blocking(pause::pause(args)),
             Self::Listed(Command::Resume(args)) => blocking(pause::resume(args)),
             Self::Listed(Command::Expand(args)) => blocking(expand::run(args)),
-            Self::Listed(Command::Policy { command }) => policy::run(command),
+            Self::Listed(Command::Policy { command }) => policy::run(command, own),
             Self::Listed(Command::Completions(args)) => completions::run(&args),
             Self::Listed(Command::Version(args)) => version(args.output),
             Self::Added(Added::Adopt(args)) => with_causes(adopt::run(*args)),

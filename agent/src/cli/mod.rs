@@ -302,11 +302,14 @@ pub enum PolicyCommand {
         #[arg(short, long, value_enum, default_value_t = Output::Text)]
         output: Output,
     },
-    /// Show which rules of a policy would have fired on a saved state or a recording, and when.
+    /// Show which rules of a policy would have fired in a running cluster's last hour, or in a recording, and when.
+    #[command(args(policy::test::cluster_flags()))]
     Test {
         /// A policy file or `-`.
         file: String,
-        /// A saved `/state`, or a recording of `/state/watch` or `pilot status --watch -o json`. `-` reads standard input.
+        /// A cluster, or a file with a saved `/state` or a recording of `/state/watch` or `pilot status --watch -o json`. `-` reads
+        /// standard input. Default: the only cluster in the namespace.
+        #[arg(value_name = "CLUSTER|RECORDING", default_value = "", hide_default_value = true)]
         states: String,
         /// Output format.
         #[arg(short, long, value_enum, default_value_t = Output::Text)]

@@ -1,21 +1,24 @@
 //! `pilot policy`: what a policy file says, before a pilot runs it.
 
+mod last_hour;
+mod recording;
 mod replay;
+pub(super) mod test;
 
 use super::paint::{Paint, Tone};
 use super::table::{self, Cell};
 use super::{Done, FAILED, Output, PolicyCommand, document, say};
 use policies::fault::Faults;
-use policies::internal::{changed_json_settings, json_settings};
+use policies::internal::{ScaleRule, changed_json_settings, json_settings, scale_rules, written_rules};
 use policies::policy::{Explained, Policy, Preset, automation};
 use policies::setting::Applies;
 use serde_json::json;
 
-pub(super) fn run(command: PolicyCommand) -> Done {
+pub(super) fn run(command: PolicyCommand, matches: &clap::ArgMatches) -> Done {
     match command {
         PolicyCommand::Check { files, output } => check(&files, output),
         PolicyCommand::Explain { file, setting, output } => explain(&file, setting.as_deref(), output),
-        PolicyCommand::Test { file, states, output } => replay::run(&valid(&file)?, &states, output),
+        PolicyCommand::Test { file, states, output } => test::run(&valid(&file)?, &states, output, matches),
         PolicyCommand::Diff { from, to, output } => diff(&from, &to, output),
     }
 }
@@ -104,7 +107,7 @@ fn exclusion_lines(policy: &Policy) -> String {
 }
 
 fn rule_lines(policy: &Policy, prefix: &str) -> String {
-    policy.rules.iter().map(|rule| format!("{prefix}rule {}: {rule}\n", rule.name)).collect()
+    scale_rules(policy).iter().map(|rule| format!("{prefix}rule {}: {rule}\n", rule.name)).collect()
 }
 
 /// All settings as a table, or one with what it means.
@@ -142,17 +145,21 @@ fn diff(from: &str, to: &str, output: Output) -> Done {
     let exclusions = exclusions.filter(|(from, to)| from != to);
     match output {
         Output::Json | Output::Yaml => {
-            let text = |policy: &Policy| json!(policy.rules).to_string();
+            let text = |policy: &Policy| {
+                json!(written_rules(policy).iter().map(ScaleRule::to_json).collect::<Vec<_>>()).to_string()
+            };
             let rules =
                 json!({ "path": automation::PATH, "from": text(&old), "to": text(&new), "applies": Applies::AtOnce });
-            let all = changes.iter().map(|change| json!(change)).chain((old.rules != new.rules).then_some(rules));
+            let all = changes.iter().map(|change| json!(change)).chain((text(&old) != text(&new)).then_some(rules));
             let all = all.chain(exclusions.map(|((path, from), (_, to))| {
                 json!({ "path": path, "from": from.to_string(), "to": to.to_string(), "applies": Applies::AtOnce })
             }));
             say(&document(&all.collect::<Vec<_>>(), output)?)
         }
         Output::Text | Output::Wide
-            if changes.is_empty() && old.rules == new.rules && json_settings(&old) == json_settings(&new) =>
+            if changes.is_empty()
+                && scale_rules(&old) == scale_rules(&new)
+                && json_settings(&old) == json_settings(&new) =>
         {
             say(&format!("no differences: both are policy {}\n", old.hash()))
         }
@@ -161,7 +168,7 @@ fn diff(from: &str, to: &str, output: Output) -> Done {
             for ((path, from), (_, to)) in exclusions {
                 lines += &format!("{path} from {from} to {to}, {}\n", Applies::AtOnce);
             }
-            if old.rules != new.rules {
+            if scale_rules(&old) != scale_rules(&new) {
                 lines += &(rule_lines(&old, "- ") + &rule_lines(&new, "+ "));
             }
             say(&format!("{lines}policy {} becomes {}\n", old.hash(), new.hash()))

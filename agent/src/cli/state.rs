@@ -55,6 +55,7 @@ impl TryFrom<Value> for ClusterState {
         }
         state.writes.primary = PrimaryStatus::deserialize(&json["primary"]).ok();
         state.writes.archive_end = json["archiveEnd"].as_u64();
+        state.writes.rules = Vec::deserialize(&json["rules"]).unwrap_or_default();
         Ok(state)
     }
 }

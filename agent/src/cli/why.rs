@@ -7,6 +7,7 @@ use super::table::{self, Cell};
 use super::text::{ago, duration, quiet};
 use super::{Done, Output, WhyArgs, document, say, status};
 use crate::http::summary::admin::AdminView;
+use crate::http::summary::rules::{self, RuleLine};
 use crate::http::summary::timeline::{self, Event, mentions};
 use crate::http::summary::{Finding, Level, Summary};
 use crate::pilot::state::{DecisionsDocument, StateDocument};
@@ -41,6 +42,9 @@ pub(super) async fn run(args: WhyArgs) -> Done {
                 let summary = Summary::of(&state.document, &state.admin_view(), args.kube.namespace.as_deref());
                 let brief = |it: &Finding| json!({ "level": it.level, "message": it.message, "action": it.action });
                 fields.insert("findings".to_owned(), summary.findings.iter().map(brief).collect());
+                if !state.writes.rules.is_empty() {
+                    fields.insert("rules".to_owned(), json!(state.writes.rules));
+                }
             }
             say(&document(&decisions, args.output)?)
         }
@@ -88,6 +92,9 @@ pub(super) fn render(state: &ClusterState, decisions: &DecisionsDocument, args: 
         parts.push(format!("{}{change} ({age})\n", paint.tone(Tone::Busy, "primary   ")));
     }
 
+    let lines = rules::lines(&admin.writes.rules, rules::unix_now());
+    parts.extend(lines.iter().filter(|line| concerns(&line.name)).map(|line| of_rule(line, paint)));
+
     let mut events = timeline::decisions(decisions);
     timeline::add_primary_changes(&mut events, admin.writes.changes());
     events.retain(|event| (concerns(&event.subject) || concerns(&event.message)) && (args.all || !event.is_internal()));
@@ -130,6 +137,17 @@ fn answer(finding: &Finding, meaning: fn(Rule) -> &'static str, paint: Paint) ->
         out += &line(Tone::Dim, "  rule", &format!("{}{meaning}", notice.rule));
     }
     out + &line(Tone::Dim, "  to do", &finding.action)
+}
+
+fn of_rule(rule: &RuleLine, paint: Paint) -> String {
+    let line = |label: &str, text: &str| format!("{}{}\n", paint.tone(Tone::Dim, &format!("{label:<10}")), quiet(text));
+    let mut out = line("policy", &format!("rule {} is {}", rule.name, rule.state.as_str()));
+    for (label, text) in [("  does", &rule.rule), ("  facts", &rule.values), ("  timer", &rule.progress)] {
+        if !text.is_empty() {
+            out += &line(label, text);
+        }
+    }
+    out
 }
 
 fn row(state: &StateDocument, event: &Event) -> Vec<Cell> {
@@ -258,7 +276,7 @@ fn meaning(rule: Rule) -> &'static str {
         }
         Rule::Paused => "while the cluster is paused, the coordinator starts and continues nothing",
         Rule::Stopped => "scaling to zero drains all members and decommissions none",
-        Rule::PolicyRule => "the policy's rules act within its bounds, cooldown and windows",
+        Rule::PolicyRule => "the policy's rules act within its bounds and cooldowns",
         Rule::VolumesGrow => "data volumes are expanded to the requested size, and never shrunk",
         Rule::PeerDiscovery => {
             "pilots find each other through a headless Service that lists pods before they are ready"

@@ -13,13 +13,15 @@ pub(crate) use error::Error;
 pub(crate) use snapshot::Snapshot;
 
 use crate::kubernetes::translate::{self, EPOCH, WANTED_SIZE};
+use policies::automation::Tracker;
 use policies::database::{DatabaseTraits, Predicted};
 use policies::decide::{Limits, decide_with};
+use policies::internal::{Step as RuleStep, scale_rules};
 use policies::job;
 use policies::plan::condition::UPGRADE_PAUSED;
 use policies::plan::{Act, Reason, Rule, Verdict};
 use policies::policy::Policy;
-use policies::policy::automation::{self, Outcome, Timers};
+use policies::policy::automation::Outcome;
 use policies::world::{ClaimSize, Owned, RuleFacts, World};
 use protocol::admin::Goal;
 use protocol::database::DatabasePhase;
@@ -199,17 +201,15 @@ impl Run {
 
     fn assume_rules_hold(&mut self) {
         let world = &mut self.cluster.world;
-        let admin = &self.cluster.database.admin;
-        let mut outcomes =
-            Timers::default().update_with(Timestamp::default(), &world.policy.rules, &world.member_reports(), admin);
-        for rule in &world.policy.rules {
+        let mut outcomes = Tracker::default().update_with(Timestamp::default(), world, &self.cluster.database).outcomes;
+        for rule in &scale_rules(&world.policy) {
+            if outcomes.get(&rule.name) == Some(&Outcome::Unknown) {
+                let note = "is unknown now: `pilot policy test` evaluates it on the last hour";
+                self.cluster.notes.push(format!("rule {} {note}", rule.name));
+            }
             if let Some(outcome @ (Outcome::Pending | Outcome::Due)) = outcomes.get_mut(&rule.name) {
                 *outcome = Outcome::Due;
-                let cooldown = if matches!(rule.action, automation::Action::Condition(_)) {
-                    ""
-                } else {
-                    ", after `scale.cooldown`"
-                };
+                let cooldown = if matches!(rule.step, RuleStep::Condition(_)) { "" } else { ", after its cooldown" };
                 self.cluster.notes.push(format!("rule {} is true now: {rule}{cooldown}", rule.name));
             }
         }

@@ -4,8 +4,10 @@ use super::counters::{Counters, Task};
 use super::summary::admin::AdminView;
 use super::summary::protection::archive_end;
 use super::summary::ring::RingOverview;
+use super::summary::rules::unix_now;
 use super::summary::timeline::{self, Event};
 use super::summary::writes::Writes;
+use super::summary::{Level, Summary};
 use super::vitals::VitalSigns;
 use crate::driver::Figure;
 use crate::gossip::GossipCounters;
@@ -18,11 +20,13 @@ use crate::stream::StreamCounters;
 use driver_core::internal::signs::Sources;
 use hyper::body::Bytes;
 use policies::database::{DatabaseTraits, Replacement};
+use policies::internal::{Measure, ScaleRule, scale_rules};
 use policies::policy::Policy;
 use protocol::admin::AdminReports;
 use protocol::datacenter::RingDetails;
 use protocol::internal::bottleneck::Bottleneck;
 use protocol::internal::health::HealthReports;
+use protocol::internal::{Readings, RuleStatus};
 use protocol::order::OrderName;
 use protocol::time::Timestamp;
 use schemars::JsonSchema;
@@ -67,7 +71,18 @@ pub(super) struct Published {
     pub(super) admin: AdminReports,
     ring: Option<RingOverview>,
     pub(super) writes: Writes,
+    /// When it was published, in Unix seconds.
+    pub(super) time: u64,
     json: OnceLock<Result<Bytes, String>>,
+}
+
+/// How the cluster is doing, as `pilot status` says it in its first line.
+#[derive(Serialize, JsonSchema)]
+struct ClusterVerdict {
+    /// For scripts and alerts.
+    level: Level,
+    /// For people. Its wording may change.
+    headline: String,
 }
 
 /// The body of `/state`. [`StateDocument`] is a released type, so later fields are added here.
@@ -90,6 +105,15 @@ pub(super) struct StateBody<'a> {
     /// The last restorable time that a primary has reported, in Unix seconds. It stays while there is no primary.
     #[serde(rename = "archiveEnd", skip_serializing_if = "Option::is_none")]
     archive_end: Option<u64>,
+    /// How the cluster is doing. Older pilots do not serve it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    verdict: Option<ClusterVerdict>,
+    /// The state of each of the policy's rules, in order of priority. Absent without rules, or without a coordinator.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rules: Option<&'a [RuleStatus]>,
+    /// The wall-clock time at `self.now`, in Unix seconds. Older pilots do not serve it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    time: Option<u64>,
 }
 
 impl Published {
@@ -98,7 +122,11 @@ impl Published {
         let admin = if self.admin.is_empty() { None } else { Some(&self.admin) };
         let health = if self.writes.members.is_empty() { None } else { Some(&self.writes.members) };
         let primary = self.writes.primary.as_ref();
+        let Summary { level, headline, .. } = Summary::of(&self.document, &self.admin_view(), None);
         StateBody {
+            verdict: Some(ClusterVerdict { level, headline }),
+            rules: if self.writes.rules.is_empty() { None } else { Some(&self.writes.rules) },
+            time: Some(self.time),
             document: &self.document,
             admin,
             ring: self.ring.as_ref(),
@@ -132,6 +160,7 @@ struct Rest {
     decisions: Arc<DecisionsDocument>,
     health: Health,
     policy: Option<Arc<Policy>>,
+    rules: Vec<ScaleRule>,
     /// Newest first.
     transitions: VecDeque<Event>,
     gossip: Option<GossipCounters>,
@@ -173,6 +202,7 @@ impl Board {
             rest: Mutex::new(Rest {
                 decisions: Arc::new(DecisionsDocument { own: vec![], heard: vec![], heard_at: vec![] }),
                 policy: None,
+                rules: Vec::new(),
                 transitions: VecDeque::new(),
                 health: Health::unsaid(),
                 gossip: None,
@@ -207,11 +237,13 @@ impl Board {
             ring = Some(RingOverview::default());
         }
         let mut writes = lock(&self.0.rest).writes.clone();
+        writes.rules = self.take_rules(&state, &mut writes.members);
         let known = self.latest().and_then(|latest| latest.writes.archive_end);
         let backup = state.backups.as_ref().and_then(|backups| backups.newest);
         writes.archive_end = backup.and_then(|backup| archive_end(backup, admin.values().map(Arc::as_ref), known));
         self.vitals().mark_events(&state, &writes);
-        let published = Arc::new(Published { document: state, admin, ring, writes, json: OnceLock::new() });
+        let published =
+            Arc::new(Published { document: state, admin, ring, writes, time: unix_now(), json: OnceLock::new() });
         let previous = lock(&self.0.latest).replace(published.clone());
         {
             let mut rest = lock(&self.0.rest);
@@ -240,6 +272,27 @@ impl Board {
         });
     }
 
+    /// The coordinator's report on the rules, with their texts if this pilot has the same policy.
+    fn take_rules(&self, state: &StateDocument, reports: &mut HealthReports) -> Vec<RuleStatus> {
+        let Some(coordinator) = state.coordinator.as_ref().map(|coordinator| &coordinator.pilot) else {
+            return Vec::new();
+        };
+        let mut rules =
+            reports.get_mut(coordinator).map(|health| std::mem::take(&mut health.rules)).unwrap_or_default();
+        if !state.policy.differing.contains(coordinator) {
+            let known = &lock(&self.0.rest).rules;
+            for status in &mut rules {
+                status.rule = known.iter().find(|rule| rule.name == status.name).map(ScaleRule::to_string);
+            }
+        }
+        rules
+    }
+
+    /// Whether a rule reads the CPU as a share of its request.
+    pub(crate) fn rules_read_cpu(&self) -> bool {
+        lock(&self.0.rest).rules.iter().any(|rule| rule.measures().contains(&Measure::CpuPercent))
+    }
+
     /// Sets what the probes answer, without a state.
     pub(crate) fn set_health(&self, health: Health) {
         lock(&self.0.rest).health = health;
@@ -257,7 +310,9 @@ impl Board {
 
     /// Sets the policy that the status page shows.
     pub fn set_policy(&self, policy: &Policy) {
-        lock(&self.0.rest).policy = Some(Arc::new(policy.clone()));
+        let mut rest = lock(&self.0.rest);
+        rest.policy = Some(Arc::new(policy.clone()));
+        rest.rules = scale_rules(policy);
     }
 
     pub(super) fn policy(&self) -> Option<Arc<Policy>> {
@@ -287,11 +342,19 @@ impl Board {
         }
     }
 
-    /// Adds a sample to the vital signs, and returns the member's bottlenecks.
-    pub(crate) fn sample_signs(&self, sources: Sources, usage: &Usage) -> Vec<Bottleneck> {
-        let Some(latest) = self.latest() else { return Vec::new() };
+    /// Adds a sample to the vital signs, and returns the member's bottlenecks and facts.
+    pub(crate) fn sample_signs(
+        &self,
+        sources: Sources,
+        traits: &DatabaseTraits,
+        usage: &Usage,
+    ) -> (Vec<Bottleneck>, Readings) {
+        let Some(latest) = self.latest() else { return Default::default() };
+        let state = &latest.document;
         let figures = self.figures();
-        self.vitals().sample(&latest.document, &figures, sources, usage)
+        let mut vitals = self.vitals();
+        let bottlenecks = vitals.sample(state, &figures, sources, usage);
+        (bottlenecks, vitals.record_facts(state, latest.admin.get(&state.me.name).map(Arc::as_ref), traits))
     }
 
     pub(super) fn vitals(&self) -> MutexGuard<'_, VitalSigns> {

@@ -1,12 +1,13 @@
 //! `/metrics`: OpenMetrics text, from the state document and the counts.
 //!
 //! Names are `pilot_<noun>_<unit>`, or begin with the database's name where it is the one that counts; counters end in `_total`, units
-//! are base units. Labels come from enums of ours, or name a datacenter: the number of series does not grow with members, names or time.
+//! are base units. Labels come from enums of ours, or name a datacenter or a rule: the number of series does not grow with members, names or time.
 
 mod datacenters;
 mod encode;
 mod health;
 mod protection;
+mod rules;
 mod standby;
 mod writes;
 
@@ -33,6 +34,7 @@ pub(super) fn render(board: &Board) -> String {
     if let Some(published) = &latest {
         mesh(&mut metrics, &published.document);
         protection::render(&mut metrics, &published.document, &published.writes);
+        rules::render(&mut metrics, &published.writes.rules);
         let admin = published.admin_view();
         let own = published.admin.get(&published.document.me.name);
         if !site::is_fenced(&published.document, &admin) {

@@ -9,6 +9,7 @@
 
 mod board;
 mod counters;
+mod decisions;
 mod metrics;
 mod page;
 mod probe;

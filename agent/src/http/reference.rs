@@ -23,9 +23,11 @@ read-only and accept only `GET` and `HEAD`. To change anything, edit Kubernetes 
 | --- | --- |
 | `/` | a live status page. It reads `/page.json`, which is internal and may change |
 | `/state` | one [StateDocument](#statedocument); `?pretty` indents it. 503 while the pilot is starting |
-| `/state/watch` | a StateDocument immediately and on every change, one per line, with an empty line after 10 s without a change. Changes to only `self.now`, `phi`, `timeout`, `flushMillis` or `commitAgeSeconds` are not sent. A slow client skips intermediate documents but always gets the latest; a client that reads nothing for 10 s is disconnected. 503 beyond 48 watchers |
+| `/state/watch` | a StateDocument immediately and on every change, one per line, with an empty line after 10 s without a change. Changes to only `self.now`, `time`, `phi`, `timeout`, `flushMillis` or `commitAgeSeconds` are not sent. A slow client skips intermediate documents but always gets the latest; a client that reads nothing for 10 s is disconnected. 503 beyond 48 watchers |
 | `/ring` | one [RingDetails](#ringdetails), as this pilot's member sees the ring; `?pretty` indents it. 503 while its database does not answer, 404 for a database without datacenters |
 | `/vitals` | the last hour of this member's [vital signs](../troubleshooting/slow.md#vital-signs), for the status page. It is internal and may change |
+| `/facts` | the same as [facts](policy.md#facts), for `pilot policy test`. It is internal and may change |
+| `/schema` | the content of `state.schema.json` for this pilot's release |
 | `/policy` | the policy in effect, as a [policy file](policy.md) |
 | `/decisions` | one [DecisionsDocument](#decisionsdocument); `?pretty` indents it |
 | `/metrics` | OpenMetrics: [metrics.md](metrics.md) |
@@ -37,7 +39,7 @@ Within `version` 1, fields may be added but are never renamed or removed, so ign
 or *none*, as documented for the field. It never means zero.
 
 Scripts most often use `.self.name`, `.coordinator.pilot`, `.coordinator.epoch`, `.members[].name`, `.members[].liveness`,
-`.members[].database.phase`, `.members[].database.identity`, `.operation` and `.policy.hash`.
+`.members[].database.phase`, `.members[].database.identity`, `.operation`, `.verdict.level`, `.rules[].state` and `.policy.hash`.
 ";
 
 /// The schema of `/state`, with that of `/decisions` as `$defs/DecisionsDocument` and that of `/ring` as `$defs/RingDetails`.
@@ -53,6 +55,7 @@ pub fn schema() -> Value {
         }
         root.insert("$id".to_owned(), json!("https://pilotmesh.io/schemas/v1alpha1/state.schema.json"));
     }
+    super::decisions::extend_schema(&mut schema["$defs"]);
     schema
 }
 

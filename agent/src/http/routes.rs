@@ -3,7 +3,7 @@
 use super::board::Board;
 use super::reply::{self, Body};
 use super::watch::{HEARTBEAT, Lines, MOST_WATCHERS};
-use super::{metrics, page, probe};
+use super::{decisions, metrics, page, probe, reference};
 use http_body_util::BodyExt;
 use hyper::{Method, Request, Response, StatusCode};
 use probe::Probe;
@@ -19,6 +19,8 @@ const ROUTES: &str = "\
 /decisions    recent decisions and their reasons, as JSON (?pretty)
 /ring         the datacenters and the replication of the ring, as JSON (?pretty)
 /vitals       the last hour of this member's vital signs, as JSON (?pretty)
+/facts        the same as the facts that rules read, as JSON (?pretty)
+/schema       the JSON Schema of /state, /decisions and /ring (?pretty)
 /policy       the policy in effect, as a policy file
 /metrics      OpenMetrics
 /livez        liveness: the pilot process is responsive (?verbose, ?exclude=<check>)
@@ -66,7 +68,9 @@ impl Routes {
             }),
             "/state" => self.state(pretty(query)),
             "/state/watch" => self.watch(request.method() == Method::HEAD),
-            "/decisions" => json(&*self.board.decisions(), pretty(query)),
+            "/decisions" => self.decisions(pretty(query)),
+            "/schema" => json(&reference::schema(), pretty(query)),
+            "/facts" => json(&self.board.vitals().facts, pretty(query)),
             "/vitals" => json(&self.board.vitals().history, pretty(query)),
             "/ring" => self.ring(pretty(query)),
             "/policy" => self
@@ -86,6 +90,14 @@ impl Routes {
                 Ok(line) => reply::full(StatusCode::OK, reply::JSON, line),
                 Err(error) => unwritable(&error),
             },
+        }
+    }
+
+    fn decisions(&self, pretty: bool) -> Response<Body> {
+        let document = self.board.decisions();
+        match self.board.latest() {
+            Some(latest) => json(&decisions::body(&document, latest.document.me.now, latest.time), pretty),
+            None => json(&*document, pretty),
         }
     }
 

@@ -4,11 +4,16 @@ use super::summary::writes::Writes;
 use crate::pilot::state::StateDocument;
 use crate::signs::cgroup::{self, Usage};
 use crate::signs::diagnosis;
+use crate::signs::facts::{self, FactHistory};
 use crate::signs::history::{History, MarkKind};
 use crate::signs::meter::Meter;
 use driver_core::Figure;
 use driver_core::internal::signs::{Sign, Sources, gauge};
+use policies::database::DatabaseTraits;
+use policies::internal::MemberSample;
+use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
+use protocol::internal::Readings;
 use protocol::internal::bottleneck::Bottleneck;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant, UNIX_EPOCH};
@@ -18,6 +23,7 @@ const READ_WITHIN: Duration = Duration::from_secs(20);
 
 pub(super) struct VitalSigns {
     pub(super) history: History,
+    pub(super) facts: FactHistory,
     /// The metrics that the last sample has added to the driver's.
     pub(super) figures: Vec<Figure>,
     began: Instant,
@@ -32,6 +38,7 @@ impl VitalSigns {
     pub(super) fn new() -> Self {
         Self {
             history: History::default(),
+            facts: FactHistory::default(),
             figures: Vec::new(),
             began: Instant::now(),
             counted_at: Duration::ZERO,
@@ -80,6 +87,22 @@ impl VitalSigns {
             ..gauge("database_bottleneck", "1 for each bottleneck that this member has.", 0.0)
         });
         bottlenecks
+    }
+
+    /// Adds the last sample to the history of facts, and returns those that the member's reports do not have.
+    pub(super) fn record_facts(
+        &mut self,
+        state: &StateDocument,
+        admin: Option<&AdminReport>,
+        traits: &DatabaseTraits,
+    ) -> Readings {
+        let is_primary = admin.is_some_and(|admin| admin.role == Some(MemberRole::Primary));
+        let readings = facts::readings(&self.history, traits, is_primary);
+        let own = state.members.iter().find(|member| member.name == state.me.name);
+        if let Some(database) = own.and_then(|member| member.database.as_ref()) {
+            self.facts.record(unix_seconds(), &MemberSample::of(state.me.name.clone(), database, admin, &readings));
+        }
+        readings
     }
 
     /// Marks what has happened in the cluster since the last call.

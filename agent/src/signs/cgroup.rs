@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 const CPU: &str = "database_cpu_seconds";
 const CPU_LIMIT: &str = "database_cpu_limit_cores";
+const CPU_REQUEST: &str = "database_cpu_request_cores";
 const PERIODS: &str = "database_cpu_periods";
 const THROTTLED: &str = "database_cpu_throttled_periods";
 const MEMORY: &str = "database_memory_bytes";
@@ -15,6 +16,7 @@ const MEMORY_LIMIT: &str = "database_memory_limit_bytes";
 
 pub(crate) const SIGNS: Sources = &[
     (Sign::Cpu, Source::Rate(&[CPU])),
+    (Sign::CpuRequest, Source::Sum(&[CPU_REQUEST])),
     (Sign::CpuLimit, Source::Sum(&[CPU_LIMIT])),
     (Sign::Throttled, Source::Ratio(THROTTLED, &[PERIODS])),
     (Sign::Memory, Source::Sum(&[MEMORY])),
@@ -33,6 +35,9 @@ const UNRECLAIMABLE_V2: [&str; 5] = ["anon", "shmem", "kernel_stack", "pagetable
 pub(crate) struct Usage {
     cpu_seconds: Option<f64>,
     cpu_limit: Option<f64>,
+    /// The agent takes this from the pod, because a cgroup's weight does not tell it.
+    #[serde(skip)]
+    pub(crate) cpu_request: Option<f64>,
     periods: Option<f64>,
     throttled_periods: Option<f64>,
     memory: Option<f64>,
@@ -66,6 +71,7 @@ impl Usage {
                 None => number("cpuacct.usage", 0).map(|nanos| nanos / 1e9),
             },
             cpu_limit: quota.zip(period).map(|(quota, period)| quota / period),
+            cpu_request: None,
             periods: sum(&cpu, &["nr_periods"]),
             throttled_periods: sum(&cpu, &["nr_throttled"]),
             memory: sum(&memory, &UNRECLAIMABLE_V1).or_else(|| sum(&memory, &UNRECLAIMABLE_V2)),
@@ -73,10 +79,15 @@ impl Usage {
         }
     }
 
+    pub(crate) fn has_cpu(&self) -> bool {
+        self.cpu_seconds.is_some()
+    }
+
     pub(crate) fn figures(&self) -> Vec<Figure> {
         let figures = [
             self.cpu_seconds.map(|value| counter(CPU, "The CPU time of the database's container.", value)),
             self.cpu_limit.map(|value| gauge(CPU_LIMIT, "The CPU limit of the database's container.", value)),
+            self.cpu_request.map(|value| gauge(CPU_REQUEST, "The CPU request of the database's container.", value)),
             self.periods.map(|value| counter(PERIODS, "Scheduling periods under the CPU limit.", value)),
             self.throttled_periods.map(|value| counter(THROTTLED, "Periods that reached the CPU limit.", value)),
             self.memory.map(|value| gauge(MEMORY, "The container's memory, without the page cache.", value)),

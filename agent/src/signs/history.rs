@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 pub(crate) const SAMPLE_EVERY: Duration = Duration::from_secs(5);
-const SAMPLES: usize = 720;
+pub(super) const SAMPLES: usize = 720;
 const MARKS: usize = 100;
 /// The volume's growth is judged over each of these numbers of samples: 90 seconds, 6 minutes and 30 minutes.
 const TRENDS: [usize; 3] = [18, 72, 360];
@@ -93,7 +93,7 @@ impl History {
     }
 }
 
-fn push<T>(list: &mut VecDeque<T>, entry: T, limit: usize) {
+pub(super) fn push<T>(list: &mut VecDeque<T>, entry: T, limit: usize) {
     if list.len() == limit {
         list.pop_front();
     }

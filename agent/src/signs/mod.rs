@@ -2,6 +2,7 @@
 
 pub(crate) mod cgroup;
 pub(crate) mod diagnosis;
+pub(crate) mod facts;
 pub(crate) mod history;
 pub(crate) mod meter;
 #[cfg(test)]

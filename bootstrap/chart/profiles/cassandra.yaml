@@ -126,4 +126,6 @@ rules:
   writtenPaths: null
   jvmVariable: JVM_OPTS
   backupPlugins: []
+lackingFacts: [heap.usedPercent, connections.usedPercent, requests.rejectedPerSecond, locks.waiting, locks.longestWaitSeconds, transactions.oldestSeconds, lag.behind, lag.millis, log.syncMillis, log.unreadGiB, data.shards]
+unsharedLoad: []
 isDefault: true

@@ -179,4 +179,6 @@ rules:
     /usr/share/(open|elastic)search/config(/(opensearch-security(/(internal_users|roles|roles_mapping)\.yml)?|users|users_roles|roles\.yml|unicast_hosts\.txt))?/?
   jvmVariable: ES_JAVA_OPTS
   backupPlugins: []
+lackingFacts: [connections.usedPercent, reads.tombstones, locks.waiting, locks.longestWaitSeconds, transactions.oldestSeconds, lag.behind, lag.millis, log.syncMillis, log.unreadGiB, hints.files]
+unsharedLoad: []
 isDefault: false

@@ -226,4 +226,6 @@ rules:
   writtenPaths: null
   jvmVariable: ""
   backupPlugins: []
+lackingFacts: [heap.usedPercent, requests.queued, requests.rejectedPerSecond, reads.latencyMillis, writes.latencyMillis, reads.tombstones, log.syncMillis, log.unreadGiB, hints.files, data.shards]
+unsharedLoad: []
 isDefault: false

@@ -181,4 +181,6 @@ rules:
     - repository-gcs
   - - az://
     - repository-azure
+lackingFacts: [connections.usedPercent, reads.tombstones, locks.waiting, locks.longestWaitSeconds, transactions.oldestSeconds, lag.behind, lag.millis, log.syncMillis, log.unreadGiB, hints.files]
+unsharedLoad: []
 isDefault: false

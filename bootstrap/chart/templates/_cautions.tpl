@@ -102,6 +102,7 @@ Setting {{ .setting.name }} is {{ .setting.value }}, more than {{ .row.percent }
 policy.backup.{{ $key }} has no effect, because backups have no destination: set backup.destination.
   {{- end }}
 {{- end }}
+{{- with (.Values.policy).scale }}{{ include "pilotmesh.ruleWarnings" $ }}{{ end }}
 {{- if .Values.users }}{{ include "pilotmesh.userWarnings" . }}{{ end }}
 {{- if and .Values.pooler $db.rules.cautions.connections }}{{ include "pilotmesh.poolSizeWarning" . }}{{ end }}
 {{- if and $db.rules.cautions.needsImageUser (.Values.pod).platformIds (contains $db.image (.Values.image | default $db.image)) }}
@@ -139,5 +140,34 @@ Database {{ quote $database }} has the owners {{ join ", " $names }}, but only o
 {{- $available := sub $most $limit.reserved | max 0 }}
 {{- if gt $wanted $available }}
 The pooler can open {{ $wanted }} connections (replicas x poolSize x databases), but the server has {{ $available }} for applications: lower pooler.poolSize, or raise settings.{{ $limit.setting }}.
+{{- end }}
+{{- end -}}
+
+{{/* The policy's rules that cannot work on this database. A target counts as the rule that it expands to. */}}
+{{- define "pilotmesh.ruleWarnings" -}}
+{{- $db := include "pilotmesh.profile" . | fromYaml }}
+{{- $scale := .Values.policy.scale }}
+{{- $rules := $scale.rules | default list }}
+{{- $targets := "" }}
+{{- range $key, $fact := dict "cpuPercent" "cpu.usedPercent" "connections" "connections.open" "requestsPerSecond" "requests.perSecond" }}
+  {{- if get ($scale.target | default dict) $key }}{{ $targets = printf "%s %s.mean" $targets $fact }}{{ end }}
+{{- end }}
+{{- $rules = append $rules (dict "name" "target-out" "when" $targets "add" 1) }}
+{{- $readsCpu := false }}
+{{- range $rule := $rules }}
+  {{- $when := toString $rule.when }}
+  {{- $readsCpu = or $readsCpu (contains "cpu.usedPercent." $when) }}
+  {{- $lacking := list }}
+  {{- range $db.lackingFacts }}{{ if contains (printf "%s." .) $when }}{{ $lacking = append $lacking . }}{{ end }}{{ end }}
+  {{- $isFutile := false }}
+  {{- range $db.unsharedLoad }}{{ if and $rule.add (contains (printf "%s." .) $when) }}{{ $isFutile = true }}{{ end }}{{ end }}
+  {{- if $isFutile }}
+rule {{ $rule.name }} adds no members, because more members do not make this database faster: raise `resources` instead.
+  {{- else if $lacking }}
+rule {{ $rule.name }} reads `{{ first $lacking }}`, which this database does not report: choose a fact from docs/reference/autoscaling.md.
+  {{- end }}
+{{- end }}
+{{- if and $readsCpu (not (or ((.Values.resources).requests).cpu ((.Values.resources).limits).cpu .Values.pools)) }}
+the policy scales by a percentage of the CPU request, but there is none: set resources.requests.cpu.
 {{- end }}
 {{- end -}}

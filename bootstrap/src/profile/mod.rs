@@ -198,6 +198,11 @@ pub struct Versions {
 }
 
 impl Profile {
+    /// What decisions know about its family.
+    pub(crate) fn traits(&self) -> Option<&'static policies::database::DatabaseTraits> {
+        policies::internal::FAMILIES.into_iter().find(|traits| traits.name == self.family)
+    }
+
     /// The labels of the cluster with this name.
     pub fn labels(&self, cluster: &str) -> Labels {
         Labels { database: self.name.to_owned(), instance: cluster.to_owned() }

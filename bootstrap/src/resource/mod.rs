@@ -3,6 +3,7 @@
 pub(crate) mod access;
 pub(crate) mod accounts;
 pub(crate) mod check;
+pub(crate) mod cpu_request;
 mod customize;
 mod desired;
 pub(crate) mod features;

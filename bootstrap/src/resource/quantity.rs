@@ -61,6 +61,10 @@ impl Quantity {
         self.thousandths / 1000
     }
 
+    pub(crate) fn thousandths(&self) -> u128 {
+        self.thousandths
+    }
+
     /// Whether it is more than another.
     pub fn exceeds(&self, other: &Self) -> bool {
         self.thousandths > other.thousandths

@@ -2,52 +2,26 @@
 //!
 //! A rule only changes what is requested, in one write to a StatefulSet. The usual operations carry that out, with all their guards.
 
+mod conditions;
 mod scale;
+pub(crate) mod sizes;
+pub(crate) mod status;
+mod tracker;
 mod volumes;
 
+pub(crate) use conditions::report;
+pub use tracker::Tracker;
+
 use crate::assess::window;
-use crate::database;
 use crate::guard::{Blocked, Check, defer_if};
 use crate::plan::{Act, Plan, Rule};
-use crate::policy::automation::{Action, Outcome, PolicyRule, Timers};
-use crate::world::{Context, DatabaseFacts, Outranked, Owned, RuleFacts, SetFacts, World};
+use crate::policy::automation::{Outcome, Sample, ScaleRule, Step, scale_rules};
+use crate::policy::scaling::{cooldown, local_time};
+use crate::world::{Context, Observed, Outranked, Owned, SetFacts, World};
 use humantime::format_duration;
-use protocol::record::Condition;
-use protocol::time::Timestamp;
+use protocol::internal::Reading;
 use serde_json::Value;
 use std::time::Duration;
-
-/// What a coordinator remembers about rules between reconcile passes. A new coordinator starts all times over.
-#[derive(Debug, Clone, Default)]
-pub struct Tracker {
-    timers: Timers,
-    members_settled: Option<Timestamp>,
-    volumes_settled: Option<Timestamp>,
-}
-
-impl Tracker {
-    /// Evaluates the rules on this pass's reports.
-    pub fn update(&mut self, now: Timestamp, world: &World) -> RuleFacts {
-        self.update_with(now, world, &database::implied_by(world))
-    }
-
-    /// [`Self::update`] for any family of databases.
-    pub fn update_with(&mut self, now: Timestamp, world: &World, database: &DatabaseFacts) -> RuleFacts {
-        let Some(facts) = world.record.as_ref().filter(|_| !world.policy.rules.is_empty()) else {
-            *self = Self::default();
-            return RuleFacts::default();
-        };
-        let age = |since: &mut Option<Timestamp>, is_settled: bool| {
-            *since = is_settled.then(|| since.unwrap_or(now));
-            now.since(since.unwrap_or(now))
-        };
-        RuleFacts {
-            outcomes: self.timers.update_with(now, &world.policy.rules, &world.member_reports(), &database.admin),
-            members_settled_for: age(&mut self.members_settled, scale::unsettled(world, &facts.record).is_none()),
-            volumes_settled_for: age(&mut self.volumes_settled, volumes::unsettled(world, &facts.record).is_none()),
-        }
-    }
-}
 
 /// A merge patch of a StatefulSet.
 struct Change<'a> {
@@ -65,12 +39,12 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
     if let Some(change) = scale::forget_superseded(world).filter(|change| accepts_writes(world, change.set).is_ok()) {
         return write(world, plan, &world.set.object.name, change).map(Some);
     }
-    for rule in &world.policy.rules {
+    for rule in &scale_rules(&world.policy) {
         let subject = format!("rule {}", rule.name);
         match change(cx, rule) {
             Ok(None) => {}
             Ok(Some(mut change)) => {
-                change.description += &format!(", because {} for {}", rule.when, format_duration(rule.hold));
+                change.description += &because(world, rule);
                 return write(world, plan, &subject, change).map(Some);
             }
             Err(blocked) => *plan = blocked.explain(std::mem::take(plan), &subject),
@@ -79,51 +53,46 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
     Ok(None)
 }
 
-fn change<'a>(cx: &Context<'a>, rule: &PolicyRule) -> Result<Option<Change<'a>>, Blocked> {
+/// What this rule changes now. `None` if it is not due, or nothing is left to do.
+fn change<'a>(cx: &Context<'a>, rule: &ScaleRule) -> Result<Option<Change<'a>>, Blocked> {
     let world = cx.world;
     if !world.sets().any(|set| rule.covers(&set.object.name)) {
         return Err(refuse(format!("its `statefulSet` is not one of {}", set_names(world))));
     }
-    let outcomes = &world.rules.outcomes;
-    if outcomes.get(&rule.name) != Some(&Outcome::Due) || rule.is_overruled(&world.policy.rules, outcomes) {
+    if world.rules.outcomes.get(&rule.name) != Some(&Outcome::Due) {
         return Ok(None);
     }
-    let change = match rule.action {
-        Action::Add(members) => Some(scale::add(cx, rule, members)?),
-        Action::Remove(members) => scale::remove(cx, rule, members)?,
-        Action::GrowVolumes { percent, max } => Some(volumes::grow(cx, rule, percent, max)?),
-        Action::Condition(_) => None,
+    let change = match rule.step {
+        Step::Add(members) => Some(scale::add(cx, rule, members)?),
+        Step::AtLeast(members) => scale::raise(cx, rule, members)?,
+        Step::Remove(members) => scale::remove(cx, rule, members)?,
+        Step::Grow(growth) => volumes::grow(cx, rule, growth)?,
+        Step::Condition(_) => None,
     };
     let Some(change) = change else { return Ok(None) };
-    defer_if(Rule::MaintenanceWindow, window::may_start(world).err())?;
+    defer_if(Rule::MaintenanceWindow, window::not_paused(world).err())?;
     accepts_writes(world, change.set)?;
     Ok(Some(change))
 }
 
-/// Sets the condition of a rule that is due, and clears that of a rule that is false or gone. Otherwise a condition stays as it is,
-/// so it survives a failover and missing reports.
-pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
-    let reason = Rule::PolicyRule.word();
-    let mut kept = Vec::new();
-    for rule in &cx.world.policy.rules {
-        let Action::Condition(message) = &rule.action else { continue };
-        let (kind, outcome) = (rule.condition_type(), cx.world.rules.outcomes.get(&rule.name));
-        if outcome == Some(&Outcome::Due) && cx.record.condition(&kind).is_none_or(|set| set.message != *message) {
-            let condition =
-                Condition { kind, status: true, reason: reason.to_owned(), message: message.clone(), approval: None };
-            let plan = cx.write(plan.clone(), |record| record.say(condition), Rule::PolicyRule, message)?;
-            return Ok(Some(plan.into_warning()));
-        }
-        if outcome != Some(&Outcome::False) {
-            kept.push(kind);
-        }
+/// The end of a decision's message: the rule's expression, and the values that made it true.
+fn because(world: &Observed<'_>, rule: &ScaleRule) -> String {
+    let mut text = format!(", because {} for {}", rule.when, format_duration(rule.hold));
+    let known = |(name, value): (&str, Option<f64>)| Some(format!("{name} is {}", Reading::rounded(value?)?));
+    let values: Vec<String> = rule.facts(&sample(world)).into_iter().filter_map(known).collect();
+    if !values.is_empty() {
+        text.push_str(&format!(" ({})", values.join(", ")));
     }
-    let stale = cx.record.conditions.iter().find(|set| set.reason == reason && !kept.contains(&set.kind));
-    let clear = |Condition { kind, .. }: &Condition| {
-        let fact = format!("the condition {kind} no longer applies");
-        cx.write(plan.clone(), |record| record.say_no_more(kind), Rule::PolicyRule, fact)
-    };
-    stale.map(clear).transpose()
+    text
+}
+
+/// The cluster as rules see it.
+fn sample(world: &Observed<'_>) -> Sample {
+    let mut sample = Sample::of(&world.member_reports(), &world.database.admin, &world.database.health);
+    sample.has_primary = world.traits().has_primary;
+    sample.step = sizes::step_down(world);
+    sample.time = world.clock.and_then(|unix| local_time(&world.policy, unix));
+    sample
 }
 
 fn write(world: &World, plan: &Plan, subject: &str, change: Change<'_>) -> Result<Plan, Outranked> {
@@ -142,9 +111,18 @@ fn accepts_writes(world: &World, set: &SetFacts) -> Check {
     )
 }
 
-fn cooled_down(world: &World, settled_for: Duration) -> Check {
-    let cooldown = world.policy.scale.cooldown;
-    wait((settled_for < cooldown).then(|| format!("waiting for `scale.cooldown` ({})", format_duration(cooldown))))
+/// How much of this rule's cooldown is left.
+fn cooldown_left(world: &World, rule: &ScaleRule) -> Duration {
+    let (cooldown, _) = cooldown(&world.policy, &rule.step);
+    cooldown.saturating_sub(world.rules.settled_for(&rule.step))
+}
+
+fn cooled_down(world: &World, rule: &ScaleRule) -> Check {
+    if cooldown_left(world, rule).is_zero() {
+        return Ok(());
+    }
+    let (cooldown, setting) = cooldown(&world.policy, &rule.step);
+    wait(Some(format!("waiting for `{setting}` ({})", format_duration(cooldown))))
 }
 
 fn wait(why: Option<String>) -> Check {

@@ -1,12 +1,14 @@
 //! Rules that add or remove members.
 
-use super::{Change, cooled_down, refuse, set_names, wait};
+use super::{Change, cooled_down, refuse, set_names, sizes, wait};
+use crate::assess::activity::{Activity, Running};
 use crate::assess::availability::not_all_serving;
 use crate::assess::jobs::count;
-use crate::assess::{cleanup, rollout, size};
-use crate::guard::{Blocked, Check};
-use crate::policy::automation::PolicyRule;
-use crate::world::{Context, SCALED_BY_RULE, Scaled, SetFacts, Size, WANTED_SIZE, World};
+use crate::assess::{cleanup, rollout, size, window};
+use crate::guard::{Blocked, Check, defer_if};
+use crate::plan::Rule;
+use crate::policy::automation::{Outcome, ScaleRule, Step, scale_rules};
+use crate::world::{Context, Observed, SCALED_BY_RULE, Scaled, SetFacts, Size, WANTED_SIZE, World};
 use protocol::record::ClusterRecord;
 use serde_json::json;
 
@@ -22,25 +24,77 @@ pub(super) fn unsettled(world: &World, record: &ClusterRecord) -> Option<String>
     cleans.then(|| "waiting for the cleanup after the last join".to_owned())
 }
 
-/// Adds members, up to `scale.bounds.max`.
-pub(super) fn add<'a>(cx: &Context<'a>, rule: &PolicyRule, members: u32) -> Result<Change<'a>, Blocked> {
+/// Adds members, up to `scale.bounds.max` and the database's limit.
+pub(super) fn add<'a>(cx: &Context<'a>, rule: &ScaleRule, members: u32) -> Result<Change<'a>, Blocked> {
     let (set, size) = target(cx.world, rule)?;
-    may_scale(cx, set)?;
-    match members.min(cx.limits.max.saturating_sub(total(cx.world))) {
-        0 => Err(refuse(format!("cannot add a member: `scale.bounds.max` is {}", cx.limits.max))),
-        members => Ok(resize(set, size, size + members)),
+    if !cx.world.database_rules().members_share_load() {
+        wait(cx.world.traits().objection_to(rule))?;
     }
+    scale_out(cx, rule, set, size, sizes::larger(cx.world, size, members))
+}
+
+/// Adds members until there are so many.
+pub(super) fn raise<'a>(cx: &Context<'a>, rule: &ScaleRule, least: u32) -> Result<Option<Change<'a>>, Blocked> {
+    let (set, size) = target(cx.world, rule)?;
+    if size >= least {
+        return Ok(None);
+    }
+    scale_out(cx, rule, set, size, least).map(Some)
+}
+
+fn scale_out<'a>(
+    cx: &Context<'a>,
+    rule: &ScaleRule,
+    set: &'a SetFacts,
+    size: u32,
+    wanted: u32,
+) -> Result<Change<'a>, Blocked> {
+    let of_database = count(cx.world.database_rules().most_members());
+    let room = cx.limits.max.min(of_database).saturating_sub(total(cx.world));
+    if room > 0 {
+        may_scale(cx, rule, set)?;
+        return Ok(resize(set, size, wanted.min(size + room)));
+    }
+    // The size that was requested last may be enough.
+    wait(unsettled(cx.world, cx.record))?;
+    let why = if of_database < cx.limits.max {
+        format!("cannot add a member: this database has at most {of_database}")
+    } else {
+        format!("cannot add a member: `scale.bounds.max` is {}", cx.limits.max)
+    };
+    // A target is meant to use its whole range.
+    Err(if rule.is_short_form { Blocked::defer(Rule::PolicyRule, why) } else { refuse(why) })
 }
 
 /// Removes as many of these members as the cluster can spare. It is normal for an idle cluster to have none to spare.
-pub(super) fn remove<'a>(cx: &Context<'a>, rule: &PolicyRule, members: u32) -> Result<Option<Change<'a>>, Blocked> {
-    let (set, size) = target(cx.world, rule)?;
-    let Some(members) = (1..=members).rev().find(|members| *members < size && can_spare(cx, set, *members)) else {
-        return Ok(None);
-    };
-    may_scale(cx, set)?;
-    has_room(cx.world, rule, size, size - members)?;
-    Ok(Some(resize(set, size, size - members)))
+pub(super) fn remove<'a>(cx: &Context<'a>, rule: &ScaleRule, members: u32) -> Result<Option<Change<'a>>, Blocked> {
+    let world = cx.world;
+    let (set, size) = target(world, rule)?;
+    let smallest = sizes::smaller(world, size, members).max(sizes::floor(world, rule, set, size));
+    let Some(to) = (smallest..size).find(|to| can_spare(cx, set, size - to)) else { return Ok(None) };
+    wait(opposing_rule(world, rule))?;
+    may_scale(cx, rule, set)?;
+    if sizes::moves_data(world) {
+        has_room(world, rule, size, to)?;
+    }
+    Ok(Some(resize(set, size, to)))
+}
+
+/// The rule that may want to add members, which wins. One that can never act on this database has no say.
+fn opposing_rule(world: &Observed<'_>, rule: &ScaleRule) -> Option<String> {
+    let mut others = scale_rules(&world.policy);
+    others.retain(|other| matches!(other.step, Step::Add(_)) && rule.overlaps(other));
+    others.iter().find_map(|other| {
+        let is_supported = world.traits().objection_to(other).is_none();
+        let value = match world.rules.outcomes.get(&other.name) {
+            Some(Outcome::Pending | Outcome::Due) if is_supported || world.database_rules().members_share_load() => {
+                "true"
+            }
+            Some(Outcome::Unknown) | None if is_supported => "unknown",
+            Some(Outcome::Pending | Outcome::Due | Outcome::Unknown | Outcome::False) | None => return None,
+        };
+        Some(format!("rule {}, which adds members, is {value}", other.name))
+    })
 }
 
 /// Removes the annotation once the user has chosen another size, so that it cannot apply again later. If it still applies, it gets
@@ -71,25 +125,49 @@ fn total(world: &World) -> u32 {
 }
 
 /// The StatefulSet that records the rule's change, and the size of the pool or cluster that it changes.
-fn target<'a>(world: &'a World, rule: &PolicyRule) -> Result<(&'a SetFacts, u32), Blocked> {
+fn target<'a>(world: &'a Observed<'_>, rule: &ScaleRule) -> Result<(&'a SetFacts, u32), Blocked> {
     if world.racks.fixed_total().is_none() {
         return Ok((&world.set, total(world)));
     }
-    let mut pools = world.sets().filter(|set| set.automation.declared.is_some() && rule.covers(&set.object.name));
-    match (pools.next(), pools.next()) {
-        (Some(set), None) => Ok((set, world.racks.desired_size(&set.object.name, 0))),
+    let mut pools: Vec<&SetFacts> = world.sets().collect();
+    pools.retain(|set| set.automation.declared.is_some() && rule.covers(&set.object.name));
+    if pools.len() > 1 {
+        pools.retain(|set| world.database_rules().holds_data(world, &set.object.name));
+    }
+    match pools[..] {
+        [set] => Ok((set, world.racks.desired_size(&set.object.name, 0))),
+        _ if rule.is_short_form => Err(refuse(format!(
+            "a target or schedule cannot choose among the pools {}: write rules with `statefulSet` instead",
+            set_names(world)
+        ))),
         _ => Err(refuse(format!("name the pool to scale: set `statefulSet` to one of {}", set_names(world)))),
     }
 }
 
-fn may_scale(cx: &Context<'_>, set: &SetFacts) -> Check {
+fn may_scale(cx: &Context<'_>, rule: &ScaleRule, set: &SetFacts) -> Check {
     let Context { world, record, .. } = *cx;
     owns_size(world, set)?;
     wait(unsettled(world, record))?;
     wait(rollout::is_due(world, record).then(|| "waiting for the rolling restart".to_owned()))?;
     wait(not_all_serving(world, record, None))?;
     wait(world.database_rules().autoscaling_objection(world))?;
-    cooled_down(world, world.rules.members_settled_for)
+    wait(bulk_work(cx))?;
+    cooled_down(world, rule)?;
+    // Streaming data loads every member. Elsewhere, a change of size has to follow the load to be of use.
+    if sizes::moves_data(world) {
+        defer_if(Rule::MaintenanceWindow, window::may_start(world).err())?;
+    }
+    Ok(())
+}
+
+/// The work that makes the members' load say nothing about their clients.
+fn bulk_work(cx: &Context<'_>) -> Option<String> {
+    let running = Running::observed(cx.world, cx.record);
+    let has = |activity: Activity| running.activities().contains(&activity);
+    if running.has_restore() || has(Activity::SideRestore) || has(Activity::Promotion) {
+        return Some("waiting for the restore".to_owned());
+    }
+    (has(Activity::Import) || has(Activity::CutOver)).then(|| "waiting for the import".to_owned())
 }
 
 /// Nothing else would set the size back.
@@ -98,7 +176,7 @@ fn owns_size(world: &World, set: &SetFacts) -> Check {
     let autoscaler = world.document.as_ref().and_then(|document| document.autoscaler.as_ref());
     if let Some(owner) = autoscaler.or(automation.size_owner.as_ref()) {
         return Err(refuse(format!(
-            "it does not scale, because {owner} sets the size of {name}. Give the size one owner (docs/tasks/tune.md)"
+            "it does not scale, because {owner} sets the size of {name}. Give the size one owner (docs/reference/autoscaling.md)"
         )));
     }
     if world.has_resource() || world.annotated_size().is_some() {
@@ -128,10 +206,10 @@ fn can_spare(cx: &Context<'_>, set: &SetFacts, members: u32) -> bool {
 }
 
 /// The remaining members can take over the data, if it spreads evenly. A limit of 100 turns this check off.
-fn has_room(world: &World, rule: &PolicyRule, from: u32, to: u32) -> Check {
+fn has_room(world: &World, rule: &ScaleRule, from: u32, to: u32) -> Check {
     let limit = world.policy.jobs.max_disk_percent;
-    let members = rule.scope(&world.member_reports());
-    let full = members.iter().find(|(_, report)| {
+    let members = world.member_reports();
+    let full = members.iter().filter(|(name, _)| rule.covers(name.set())).find(|(_, report)| {
         report.and_then(|report| report.disk).is_none_or(|disk| {
             u128::from(disk.used) * u128::from(from) * 100 > u128::from(disk.total) * u128::from(to) * u128::from(limit)
         })

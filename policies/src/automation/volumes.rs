@@ -1,20 +1,30 @@
-//! Rules that grow the data volumes.
+//! Rules that grow the data volumes. Growth restarts nothing and protects the database, so it waits for no maintenance window
+//! and for no member that is down.
 
-use super::{Change, cooled_down, refuse, set_names, wait};
+use super::{Change, cooled_down, refuse, sample, wait};
 use crate::guard::Blocked;
 use crate::plan::Rule;
-use crate::policy::automation::{PolicyRule, format_size};
+use crate::policy::automation::{Growth, Measure, NOT_FILLING_HOURS, Sample, ScaleRule, Truth, format_size};
+use crate::policy::schedule::{parse_rfc3339, rfc3339};
 use crate::reconcile::expansion;
-use crate::world::{Context, GROWN_BY_RULE, World};
+use crate::world::automation::GROWN_AT;
+use crate::world::{Context, GROWN_BY_RULE, SetFacts, World};
+use protocol::id::PilotName;
 use protocol::record::ClusterRecord;
 use serde_json::json;
+use std::time::Duration;
 
 /// Most storage drivers allocate whole gibibytes.
 const GIB: u64 = 1 << 30;
 
+/// The PVC of a member that is down may stay as it is until its node returns.
+fn reachable<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<Item = &'a PilotName> {
+    record.members.keys().filter(|name| world.live_report(name).is_some())
+}
+
 /// Which expansion is unfinished.
 pub(super) fn unsettled(world: &World, record: &ClusterRecord) -> Option<String> {
-    record.members.keys().find_map(|name| {
+    reachable(world, record).find_map(|name| {
         let claim = world.claims.get(name)?;
         let size = claim.size?;
         let wanted = expansion::wanted(world, world.set_of(name)?).unwrap_or(0).max(size.requested);
@@ -22,32 +32,85 @@ pub(super) fn unsettled(world: &World, record: &ClusterRecord) -> Option<String>
     })
 }
 
+/// The time since a rule last grew any volumes. A time in the future comes from a wrong clock, and holds nothing up.
+pub(super) fn since_growth(world: &World) -> Duration {
+    let age = |set: &SetFacts| world.clock?.checked_sub(parse_rfc3339(set.requests.get(GROWN_AT)?)?);
+    world.sets().filter_map(age).min().map_or(Duration::MAX, Duration::from_secs)
+}
+
 /// Requests more than the smallest volume has. Racks grow together, and pools separately.
-pub(super) fn grow<'a>(cx: &Context<'a>, rule: &PolicyRule, percent: u32, max: u64) -> Result<Change<'a>, Blocked> {
-    let Context { world, record, .. } = *cx;
-    let mut sets = world.sets().filter(|set| rule.covers(&set.object.name));
-    let set = match (world.racks.fixed_total(), sets.next(), sets.next()) {
-        (None, ..) => &world.set,
-        (Some(_), Some(set), None) => set,
-        _ => return Err(refuse(format!("name the pool to grow: set `statefulSet` to one of {}", set_names(world)))),
-    };
-    wait(unsettled(world, record))?;
-    cooled_down(world, world.rules.volumes_settled_for)?;
-    let members = record.members.keys().filter(|name| rule.covers(name.set()));
-    let smallest = members.map(|name| Some(world.claims.get(name)?.size?.capacity)).min().flatten();
-    let from = smallest.ok_or_else(|| Blocked::defer(Rule::PolicyRule, "the capacity of a PVC is unknown"))?;
-    let to = from.saturating_mul(u64::from(100 + percent)).div_ceil(100 * GIB).saturating_mul(GIB).min(max);
-    if to <= from {
-        return Err(refuse(format!("cannot grow the volumes: `growVolumes.max` is {}", format_size(max))));
+pub(super) fn grow<'a>(cx: &Context<'a>, rule: &ScaleRule, growth: Growth) -> Result<Option<Change<'a>>, Blocked> {
+    let world = cx.world;
+    let sample = sample(world);
+    if world.racks.fixed_total().is_none() {
+        return grow_set(cx, rule, growth, &world.set, &sample.limited_to(rule.stateful_set.as_deref()));
     }
-    Ok(Change {
+    // A pool at its limit must not keep the others from growing.
+    let mut result = Ok(None);
+    for set in world.sets().filter(|set| rule.covers(&set.object.name)) {
+        let pool = sample.limited_to(Some(&set.object.name));
+        if rule.evaluate(&pool) != Truth::True {
+            continue;
+        }
+        match grow_set(cx, rule, growth, set, &pool) {
+            Ok(Some(change)) => return Ok(Some(change)),
+            Ok(None) => {}
+            Err(blocked) => result = Err(blocked),
+        }
+    }
+    result
+}
+
+fn grow_set<'a>(
+    cx: &Context<'a>,
+    rule: &ScaleRule,
+    growth: Growth,
+    set: &'a SetFacts,
+    sample: &Sample,
+) -> Result<Option<Change<'a>>, Blocked> {
+    let Context { world, record, .. } = *cx;
+    wait(unsettled(world, record))?;
+    cooled_down(world, rule)?;
+    let members = reachable(world, record).filter(|name| sample.members.iter().any(|member| member.name == **name));
+    let smallest = members.filter_map(|name| Some(world.claims.get(name)?.size?.capacity)).min();
+    let from = smallest.ok_or_else(|| Blocked::defer(Rule::PolicyRule, "the capacity of the PVCs is unknown"))?;
+    let step = step(growth, from, sample);
+    if step == 0 {
+        return Ok(None);
+    }
+    let to = from.saturating_add(step).div_ceil(GIB).saturating_mul(GIB).min(growth.max);
+    if to <= from {
+        let setting = if rule.is_short_form { "scale.volumes.max" } else { "growVolumes.max" };
+        return Err(refuse(format!("cannot grow the volumes: `{setting}` is {}", format_size(growth.max))));
+    }
+    let annotations = json!({ GROWN_BY_RULE: format_size(to), GROWN_AT: world.clock.map(rfc3339) });
+    let name = &set.object.name;
+    Ok(Some(Change {
         set,
-        patch: json!({ "metadata": { "annotations": { GROWN_BY_RULE: format_size(to) } } }),
-        description: format!(
-            "growing the volumes of {} from {} to {}",
-            set.object.name,
-            format_size(from),
-            format_size(to)
-        ),
-    })
+        patch: json!({ "metadata": { "annotations": annotations } }),
+        description: format!("growing the volumes of {name} from {} to {}", format_size(from), format_size(to)),
+    }))
+}
+
+/// The bytes to add to volumes of this size.
+fn step(growth: Growth, size: u64, sample: &Sample) -> u64 {
+    let by_percent = growth.percent.map_or(0, |percent| size.saturating_mul(percent.into()).div_ceil(100));
+    // A burst of writes says little about the next hours, and volumes cannot shrink.
+    let by_forecast = growth.to_last.map_or(0, |duration| shortfall(sample, duration).min(size));
+    by_percent.max(by_forecast).max(growth.amount.unwrap_or(0))
+}
+
+/// The most bytes that a volume lacks to keep filling at its present rate for so long.
+fn shortfall(sample: &Sample, duration: Duration) -> u64 {
+    let wanted_hours = duration.as_secs_f64() / 3600.0;
+    let mut most: f64 = 0.0;
+    for member in sample.members.iter().filter(|member| member.holds_data && !member.disk_is_cache) {
+        let Some(free_gib) = member.values.get(&Measure::DiskFree) else { continue };
+        let hours = member.values.get(&Measure::HoursUntilFull).copied().unwrap_or(NOT_FILLING_HOURS);
+        if hours <= 0.0 {
+            return u64::MAX;
+        }
+        most = most.max(free_gib * (wanted_hours / hours - 1.0));
+    }
+    (most * GIB as f64) as u64
 }

@@ -15,3 +15,12 @@ mod size_limit;
 
 pub use crate::world::traits::{BackupBy, DatabaseTraits, Predicted, Quorum, Replacement, Terms};
 pub(crate) use implied::implied_by;
+
+/// Every family.
+pub(crate) mod families {
+    use super::{DatabaseTraits, cassandra, etcd, mongodb, mysql, postgresql, search};
+
+    /// The traits of every family.
+    pub static FAMILIES: [&DatabaseTraits; 6] =
+        [&postgresql::TRAITS, &mysql::TRAITS, &mongodb::TRAITS, &cassandra::TRAITS, &search::TRAITS, &etcd::TRAITS];
+}

@@ -74,6 +74,9 @@ pub(crate) const MEMBER_RETIRED: ConditionType =
 /// A keyspace is on its way to its declared replication factor.
 pub(crate) const REPLICATION_CHANGING: ConditionType =
     ConditionType { name: "ReplicationChanging", rule: Rule::RepairInTime, warns: false };
+/// A rule of the policy cannot work on this database.
+pub(crate) const RULE_UNSUPPORTED: ConditionType =
+    ConditionType { name: "PolicyRuleUnsupported", rule: Rule::PolicyRule, warns: true };
 /// The coordinator cannot read a part of the cluster state.
 pub(crate) const STATE_UNREADABLE: ConditionType =
     ConditionType { name: "StateUnreadable", rule: Rule::UnknownHolds, warns: true };

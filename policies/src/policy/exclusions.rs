@@ -1,5 +1,7 @@
 //! The settings that leave tables out of scheduled repairs.
 
+use super::json_settings::JsonSetting;
+use super::read::Reader;
 use protocol::coverage::TableFacts;
 use protocol::maintenance::{Tables, covers};
 use serde_json::{Value, json};
@@ -16,6 +18,28 @@ const EXCLUDE_DOC: &str = "Keyspaces and tables that scheduled repairs leave out
     Names are case-sensitive. `RepairOverdue` ignores these tables, and deleted rows can reappear in them.";
 const TIME_WINDOW_DOC: &str = "Whether scheduled repairs include tables with `TimeWindowCompactionStrategy`. Repair adds \
     SSTables to their old time windows, which are then compacted again. Set it if you delete or overwrite rows in such a table.";
+
+pub(super) const NAMES: JsonSetting = JsonSetting {
+    path: EXCLUDE,
+    doc: EXCLUDE_DOC,
+    kind: || format!("list of at most {MAX_NAMES} names"),
+    schema: || {
+        let name =
+            json!({ "type": "string", "maxLength": MAX_NAME_BYTES, "pattern": "^[A-Za-z0-9_]+([.][A-Za-z0-9_]+)?$" });
+        json!({ "type": "array", "maxItems": MAX_NAMES, "items": name })
+    },
+    get: |policy| json!(policy.repair_exclusions.names),
+    read: Reader::excluded_names,
+};
+
+pub(super) const TIME_WINDOW_TABLES: JsonSetting = JsonSetting {
+    path: TIME_WINDOW,
+    doc: TIME_WINDOW_DOC,
+    kind: || "true or false".to_owned(),
+    schema: || json!({ "type": "boolean", "default": false }),
+    get: |policy| json!(policy.repair_exclusions.include_time_window_tables),
+    read: Reader::time_window_tables,
+};
 
 /// What scheduled repairs leave out. All other repairs ignore it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -53,22 +77,4 @@ impl RepairExclusions {
         let defaults = Self::default().settings();
         self.settings().into_iter().filter(|setting| !defaults.contains(setting)).collect()
     }
-}
-
-/// The path and JSON schema of each setting.
-pub(super) fn schemas() -> [(&'static str, Value); 2] {
-    let name =
-        json!({ "type": "string", "maxLength": MAX_NAME_BYTES, "pattern": "^[A-Za-z0-9_]+([.][A-Za-z0-9_]+)?$" });
-    [
-        (EXCLUDE, json!({ "type": "array", "maxItems": MAX_NAMES, "items": name, "description": EXCLUDE_DOC })),
-        (TIME_WINDOW, json!({ "type": "boolean", "default": false, "description": TIME_WINDOW_DOC })),
-    ]
-}
-
-/// Their part of the policy reference.
-pub(super) fn reference() -> String {
-    format!(
-        "\n### repair.exclude\n\nlist of at most {MAX_NAMES} names, default **[]**.\n\n{EXCLUDE_DOC}\n\
-         \n### repair.includeTimeWindowTables\n\ntrue or false, default **false**.\n\n{TIME_WINDOW_DOC}\n"
-    )
 }

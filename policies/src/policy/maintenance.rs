@@ -9,7 +9,7 @@ pub const WINDOWS_DURATION: Bounds<Duration> =
     Bounds { min: Duration::from_mins(1), default: Duration::from_hours(4), max: Duration::from_hours(7 * 24) };
 
 section! {
-    /// Maintenance windows, which limit when jobs and rolling restarts may start. Scaling and recovery from failures never wait for one.
+    /// Maintenance windows, which limit when jobs and rolling restarts may start. Requested scaling, the growth of volumes and recovery from failures never wait for one. A rule waits only to change the size of a database that then moves data.
     Windows at "spec.windows" in (p => p.windows), with {}
     text {
         /// When a window opens. If empty, maintenance may start at any time.

@@ -18,6 +18,7 @@ mod read;
 pub mod reference;
 pub(crate) mod replace;
 mod rules;
+pub(crate) mod scaling;
 pub mod schedule;
 mod sections;
 pub mod setting;
@@ -53,6 +54,8 @@ pub const UNSUPPORTED: &[(&str, &str)] = &[
     ("spec.volumes", "volume settings"),
 ];
 
+const MINIMUM: &str = "spec.scale.bounds.min";
+
 /// How pilots may act.
 #[derive(Debug, Clone)]
 pub struct Policy {
@@ -84,7 +87,9 @@ pub struct Policy {
     pub(crate) health: health::HealthPolicy,
     /// When a member that stays down gets a spare.
     pub(crate) replace: replace::ReplacePolicy,
-    /// The rules in `scale.rules`, in order of priority.
+    /// The targets, the schedule and the growth of volumes.
+    pub(crate) scaling: scaling::Scaling,
+    /// The rules in `scale.rules`, in order of priority, without those that use `atLeast`, `amount` or `toLast`.
     pub rules: Vec<automation::PolicyRule>,
     /// Which settings the file gave, as opposed to those that have their default.
     written: BTreeSet<&'static str>,
@@ -108,6 +113,7 @@ impl Default for Policy {
             protection: protection::ProtectionPolicy::default(),
             health: health::HealthPolicy::default(),
             replace: replace::ReplacePolicy::default(),
+            scaling: scaling::Scaling::default(),
             rules: Vec::new(),
             written: BTreeSet::new(),
         }
@@ -132,6 +138,7 @@ impl PartialEq for Policy {
             protection,
             health,
             replace,
+            scaling,
             rules,
             written: _,
         } = self;
@@ -149,7 +156,9 @@ impl PartialEq for Policy {
             && *protection == other.protection
             && *health == other.health
             && *replace == other.replace
+            && *scaling == other.scaling
             && *rules == other.rules
+            && (!automation::has_rules(self) || self.has_written_minimum() == other.has_written_minimum())
     }
 }
 
@@ -196,7 +205,7 @@ impl Policy {
             sha.update(value);
             sha.update("\n");
         }
-        for rule in &self.rules {
+        for rule in automation::written_rules(self) {
             sha.update(rule.to_json().to_string());
         }
         for (path, value) in json_settings::changed_json_settings(self) {
@@ -236,32 +245,41 @@ impl Policy {
             .collect()
     }
 
-    /// The policy as a file that sets everything: it parses to an equal policy.
+    /// Whether the user has chosen `scale.bounds.min`. Rules then go down to it, even if that gives up the failover.
+    pub(crate) fn has_written_minimum(&self) -> bool {
+        self.written.contains(MINIMUM) || self.scale.bounds.min != SCALE_MIN.default
+    }
+
+    /// The policy as a file that parses to an equal policy. It omits the defaults of settings that an older pilot would reject.
     pub fn to_yaml(&self) -> String {
         let mut yaml =
             format!("apiVersion: {API_VERSION}\nkind: {KIND}\nmetadata:\n  name: \"{}\"\nspec:\n", self.name);
+        // Written out, the default would let rules go further.
+        let omits_minimum = automation::has_rules(self) && !self.has_written_minimum();
         for section in SECTIONS {
-            let mut lists = json_settings::changed_json_settings(self);
-            lists.retain(|(path, _)| path.starts_with(section.path));
-            if lists.is_empty() && !section.settings.iter().any(|s| s.is_used_in(self)) {
+            let mut lines = Vec::new();
+            for setting in section.settings {
+                if setting.is_used_in(self) && !(omits_minimum && setting.path == MINIMUM) {
+                    lines.push((setting.name(), format!(" {}", setting.value(self))));
+                }
+            }
+            for setting in json_settings::in_section(section.path) {
+                let value = (setting.get)(self);
+                if value != setting.default() {
+                    lines.push((setting.name(), format!(" {value}")));
+                }
+            }
+            let rules = if section.path == Scale::SECTION.path { automation::written_rules(self) } else { Vec::new() };
+            if !rules.is_empty() {
+                lines.push(("rules", rules.iter().map(|rule| format!("\n      - {}", rule.to_json())).collect()));
+            }
+            if lines.is_empty() {
                 continue;
             }
             let depth = section.path.matches('.').count();
-            let name = section.path.rsplit('.').next().unwrap_or(section.path);
-            push_line(&mut yaml, depth, name, "");
-            // Older pilots know these sections, but not the settings that were added to them.
-            let has_grown = [Scale::SECTION.path, health::HealthPolicy::SECTION.path].contains(&section.path);
-            for setting in
-                section.settings.iter().filter(|s| !(has_grown || protection::declares(s)) || s.is_used_in(self))
-            {
-                push_line(&mut yaml, depth + 1, setting.name(), &format!(" {}", setting.value(self)));
-            }
-            for (path, value) in lists {
-                push_line(&mut yaml, depth + 1, path.rsplit('.').next().unwrap_or(path), &format!(" {value}"));
-            }
-            if section.path == Scale::SECTION.path && !self.rules.is_empty() {
-                let rules: String = self.rules.iter().map(|rule| format!("\n      - {}", rule.to_json())).collect();
-                push_line(&mut yaml, depth + 1, "rules", &rules);
+            push_line(&mut yaml, depth, section.path.rsplit('.').next().unwrap_or(section.path), "");
+            for (name, value) in lines {
+                push_line(&mut yaml, depth + 1, name, &value);
             }
         }
         yaml

@@ -1,10 +1,12 @@
 //! The settings of the `backup` section for drills and old data.
 
 use super::Policy;
+use super::json_settings::JsonSetting;
+use super::read::Reader;
 use super::schedule::{Cron, Schedule};
 use super::setting::{Kind, Setting};
 use super::text::{Syntax, TextField};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::time::Duration;
 
 pub(super) const QUERIES: &str = "spec.backup.drillQueries";
@@ -13,6 +15,18 @@ pub(super) const MAX_QUERY_BYTES: usize = 1000;
 
 const QUERIES_DOC: &str = "Read-only queries that a drill runs on the restored copy, unless its request has its own. A query \
     fails the drill if it returns an error, no row or false.";
+
+pub(super) const DRILL_QUERIES: JsonSetting = JsonSetting {
+    path: QUERIES,
+    doc: QUERIES_DOC,
+    kind: || format!("list of at most {MAX_QUERIES} queries of up to {MAX_QUERY_BYTES} bytes"),
+    schema: || {
+        let query = json!({ "type": "string", "minLength": 1, "maxLength": MAX_QUERY_BYTES });
+        json!({ "type": "array", "maxItems": MAX_QUERIES, "items": query })
+    },
+    get: |policy| json!(policy.protection.drill_queries),
+    read: Reader::drill_queries,
+};
 
 pub(super) const DRILL_SCHEDULE: Setting = Setting {
     path: "spec.backup.drillSchedule",
@@ -55,21 +69,4 @@ pub fn drill_schedule(policy: &Policy) -> Option<Schedule> {
 /// `backup.drillQueries`.
 pub fn drill_queries(policy: &Policy) -> &[String] {
     &policy.protection.drill_queries
-}
-
-/// Whether this is one of the settings here, which older pilots reject.
-pub(super) fn declares(setting: &Setting) -> bool {
-    [DRILL_SCHEDULE.path, KEEP_OLD_DATA_FOR.path].contains(&setting.path)
-}
-
-pub(super) fn queries_schema() -> Value {
-    let query = json!({ "type": "string", "minLength": 1, "maxLength": MAX_QUERY_BYTES });
-    json!({ "type": "array", "maxItems": MAX_QUERIES, "items": query, "description": QUERIES_DOC })
-}
-
-pub(super) fn queries_reference() -> String {
-    format!(
-        "\n### backup.drillQueries\n\nlist of at most {MAX_QUERIES} queries of up to {MAX_QUERY_BYTES} bytes, default \
-         **[]**.\n\n{QUERIES_DOC}\n"
-    )
 }

@@ -4,10 +4,11 @@ mod automation;
 mod backup_exclusions;
 mod drills;
 mod exclusions;
+mod schedule;
 
 use super::rules::RULES;
 use super::text::{MAX_TEXT_BYTES, TextField};
-use super::{API_VERSION, KIND, Policy, UNSUPPORTED};
+use super::{API_VERSION, KIND, Policy, UNSUPPORTED, json_settings};
 use crate::policy::fault::{Fault, FaultKind, Faults, Position, quoted};
 use crate::policy::file::{self, Entry, Node, Written, path_of};
 use crate::policy::setting::{Bounds, Decimal, Field, Kind, SECTIONS, Setting, Value, all, find};
@@ -24,13 +25,9 @@ pub(super) fn parse(text: &str, source: &str) -> Result<Policy, Faults> {
         Ok(root) => reader.document(&root),
         Err(fault) => reader.faults.push(fault),
     }
-    let Reader { mut policy, faults, set, bad: _ } = reader;
-    match Faults::collect(source, faults) {
+    match Faults::collect(source, reader.faults) {
         Some(faults) => Err(faults),
-        None => {
-            policy.written = set.into_keys().collect();
-            Ok(policy)
-        }
+        None => Ok(reader.policy),
     }
 }
 
@@ -42,12 +39,10 @@ pub(super) fn spec(node: &Node) -> (Policy, Vec<Fault>) {
         Reader { policy: Policy::default(), faults: Vec::new(), set: BTreeMap::new(), bad: BTreeSet::new() };
     reader.section(node, "spec");
     reader.rules();
-    let Reader { mut policy, faults, set, bad: _ } = reader;
-    policy.written = set.into_keys().collect();
-    (policy, faults)
+    (reader.policy, reader.faults)
 }
 
-struct Reader {
+pub(crate) struct Reader {
     policy: Policy,
     faults: Vec<Fault>,
     /// Where each setting of the file stands.
@@ -145,15 +140,11 @@ impl Reader {
             if let Some(setting) = find(&here) {
                 self.setting(setting, &entry.value);
             } else if here == super::automation::PATH {
+                self.set.insert(super::automation::PATH, entry.value.at);
                 self.policy_rules(&entry.value);
-            } else if here == super::exclusions::EXCLUDE {
-                self.excluded_names(&entry.value);
-            } else if here == super::exclusions::TIME_WINDOW {
-                self.time_window_tables(&entry.value);
-            } else if here == super::protection::QUERIES {
-                self.drill_queries(&entry.value);
-            } else if here == super::backup_exclusions::PATH {
-                self.backup_exclusions(&entry.value);
+            } else if let Some(setting) = json_settings::ALL.iter().find(|setting| setting.path == here) {
+                self.set.insert(setting.path, entry.value.at);
+                (setting.read)(self, &entry.value);
             } else if is_section(&here) {
                 self.section(&entry.value, &here);
             } else if let Some((_, purpose)) = UNSUPPORTED.iter().find(|(path, _)| *path == here) {
@@ -197,6 +188,8 @@ impl Reader {
             let found = if self.set.contains_key(first) { value } else { format!("{value} by default") };
             self.push(at, first, FaultKind::Conflict, found, must, rule.remedy.into());
         }
+        self.policy.written = self.set.keys().copied().collect();
+        self.check_short_forms();
     }
 
     fn mapping<'n>(&mut self, node: &'n Node, path: &str) -> Option<&'n [Entry]> {
@@ -403,13 +396,9 @@ fn is_section(path: &str) -> bool {
 
 /// Where a file may have a section or a setting.
 fn places() -> impl Iterator<Item = &'static str> {
-    SECTIONS.iter().map(|section| section.path).chain(all().map(|setting| setting.path)).chain([
-        super::automation::PATH,
-        super::exclusions::EXCLUDE,
-        super::exclusions::TIME_WINDOW,
-        super::protection::QUERIES,
-        super::backup_exclusions::PATH,
-    ])
+    let sections = SECTIONS.iter().map(|section| section.path);
+    let lists = json_settings::ALL.iter().map(|setting| setting.path);
+    sections.chain(all().map(|setting| setting.path)).chain([super::automation::PATH]).chain(lists)
 }
 
 /// The names that mean something in any section.

@@ -2,9 +2,7 @@
 
 use crate::policy::setting::{Kind, SECTIONS, Setting};
 use crate::policy::text::MAX_TEXT_BYTES;
-use crate::policy::{
-    API_VERSION, Backup, KIND, MAX_NAME_CHARS, RULES, Repair, UNSUPPORTED, automation, exclusions, protection,
-};
+use crate::policy::{API_VERSION, KIND, MAX_NAME_CHARS, RULES, UNSUPPORTED, automation, json_settings};
 use serde_json::{Map, Value as Json, json};
 
 /// How both files are made anew; said in them and by the test that finds them stale.
@@ -58,12 +56,14 @@ pub fn markdown() -> String {
                 prose(setting.doc),
             ));
         }
-        if section.path == Repair::SECTION.path {
-            page.push_str(&exclusions::reference());
-        }
-        if section.path == Backup::SECTION.path {
-            page.push_str(&protection::queries_reference());
-            page.push_str(&super::backup_exclusions::reference());
+        for setting in json_settings::in_section(section.path) {
+            let heading = short(setting.path);
+            let kind = (setting.kind)();
+            page.push_str(&format!(
+                "\n### {heading}\n\n{kind}, default **{}**.\n\n{}\n",
+                setting.default(),
+                setting.doc
+            ));
         }
     }
     page.push_str(&automation::facts_reference());
@@ -128,12 +128,10 @@ fn section_schema(path: &str) -> Json {
     if parent(automation::PATH) == path {
         properties.insert(name(automation::PATH), automation::schema(DURATION_PATTERN));
     }
-    if path == Repair::SECTION.path {
-        properties.extend(exclusions::schemas().map(|(path, schema)| (name(path), schema)));
-    }
-    if path == Backup::SECTION.path {
-        properties.insert(name(protection::QUERIES), protection::queries_schema());
-        properties.insert(name(super::backup_exclusions::PATH), super::backup_exclusions::schema());
+    for setting in json_settings::in_section(path) {
+        let mut schema = (setting.schema)();
+        schema["description"] = json!(setting.doc);
+        properties.insert(setting.name().to_owned(), schema);
     }
     let mut schema = json!({ "type": "object", "additionalProperties": false, "properties": properties });
     if let (Some(about), Json::Object(schema)) = (about, &mut schema) {

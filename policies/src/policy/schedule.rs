@@ -1,5 +1,6 @@
 //! Cron schedules with a time zone. The zone database is compiled in, so nothing here reads a file or a clock.
 
+use super::automation::sample::LocalTime;
 use croner::parser::{CronParser, Seconds, Year};
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 use jiff::{Timestamp, ZonedDateTime};
@@ -68,6 +69,17 @@ impl Zone {
     }
 }
 
+impl Zone {
+    /// The day and time that these Unix seconds have in this zone.
+    pub(crate) fn local_time(&self, unix: u64) -> Option<LocalTime> {
+        let time = self.0.to_datetime(timestamp(unix)?);
+        Some(LocalTime {
+            weekday: time.weekday().to_monday_one_offset().try_into().ok()?,
+            minutes: u16::try_from(time.hour()).ok()? * 60 + u16::try_from(time.minute()).ok()?,
+        })
+    }
+}
+
 impl Default for Zone {
     fn default() -> Self {
         Self(TimeZone::UTC)
@@ -109,6 +121,11 @@ impl Schedule {
 /// Formats Unix seconds for a message, for example `2026-03-01T03:00:00Z`.
 pub fn rfc3339(unix: u64) -> String {
     timestamp(unix).map_or_else(|| unix.to_string(), |time| time.to_string())
+}
+
+/// Parses what [`rfc3339`] writes.
+pub(crate) fn parse_rfc3339(text: &str) -> Option<u64> {
+    u64::try_from(text.parse::<Timestamp>().ok()?.as_second()).ok()
 }
 
 fn timestamp(unix: u64) -> Option<Timestamp> {

@@ -1,5 +1,6 @@
 //! The sections of a policy: what each setting means, what it may be, and why it is what it is.
 
+use crate::policy::scaling::TIME_ZONE;
 use crate::policy::setting::{Bounds, Decimal, Field, Kind, Section, Setting, section};
 use protocol::launcher::Care;
 use std::time::Duration;
@@ -227,6 +228,7 @@ pub const SCALE_SETTLE: Bounds<Duration> = Bounds { min: s(0), default: s(5), ma
 section! {
     /// How far and how quickly the number of members may change.
     Scale at "spec.scale" in (p => p.scale), with { bounds: ScaleBounds }
+    and [TIME_ZONE]
 
     /// How long the coordinator waits after an operation, or after it takes over, before the next join or decommission.
     ///
@@ -235,7 +237,7 @@ section! {
     /// Source: all members must see each other up before an operation ends and again before the next starts, and Cassandra waits 30s (`ring_delay_ms`) within each. Five seconds add five rounds of Cassandra gossip.
     "settle" settle: Duration = SCALE_SETTLE,
 
-    /// How long rules wait after the last operation and its cleanup before they scale, and after the last expansion before they grow volumes. A new coordinator starts the wait over.
+    /// How long rules wait after the last operation and its cleanup before they scale, and after the last expansion before they grow volumes. A new coordinator starts the first of these waits over. `scale.cooldowns` sets them separately.
     ///
     /// Raising it makes rules follow a growing load more slowly. Lowering it lets them act before the last change shows in the facts.
     ///
@@ -254,7 +256,7 @@ section! {
 
     /// The minimum number of members.
     ///
-    /// Raising it limits scaling in. Whatever the value, the cluster is never scaled in below its highest replication factor.
+    /// Raising it limits scaling in. Whatever the value, the cluster is never scaled in below its highest replication factor. If you leave it out, rules keep three voters, and [the requested size](autoscaling.md#sizes).
     ///
     /// Source: one allows a single-member test cluster. Use three if the cluster must keep its quorum when a member fails.
     "min" min: Count = SCALE_MIN,

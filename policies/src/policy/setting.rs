@@ -18,6 +18,9 @@ pub const SECTIONS: &[&Section] = &[
     &policy::CrashLoop::SECTION,
     &policy::Scale::SECTION,
     &policy::ScaleBounds::SECTION,
+    &policy::scaling::Target::SECTION,
+    &policy::scaling::Volumes::SECTION,
+    &policy::scaling::Cooldowns::SECTION,
     &policy::Rollout::SECTION,
     &policy::Windows::SECTION,
     &policy::Repair::SECTION,
@@ -27,8 +30,17 @@ pub const SECTIONS: &[&Section] = &[
     &policy::replace::ReplacePolicy::SECTION,
 ];
 
-/// How many of [`SECTIONS`] the first release had.
-const ORIGINAL_SECTIONS: usize = 8;
+/// The settings of the first release, by section. Every other setting is an extension.
+const ORIGINAL_SETTINGS: [(&str, &[&str]); 8] = [
+    ("spec.gossip", &["deadGrace", "interval", "maxInterval", "phi", "priorInterval", "window"]),
+    ("spec.election", &["lease", "margin", "renewEvery", "step"]),
+    ("spec.restart", &["stopTimeout", "timeToDrain"]),
+    ("spec.restart.backoff", &["from", "to"]),
+    ("spec.restart.crashLoop", &["exits", "within"]),
+    ("spec.scale", &["settle"]),
+    ("spec.scale.bounds", &["max", "min"]),
+    ("spec.rollout", &["maxUnavailable", "settle", "stopAfter"]),
+];
 
 /// Every setting, in the order of the reference.
 pub fn all() -> impl Iterator<Item = &'static Setting> {
@@ -71,8 +83,8 @@ impl Setting {
     /// Whether it was added after the first release. Such a setting is hashed and written only if it differs from its default,
     /// so that a policy that does not use it keeps its hash and stays readable for older pilots.
     pub fn is_extension(&self) -> bool {
-        self.path == "spec.scale.cooldown"
-            || SECTIONS.iter().skip(ORIGINAL_SECTIONS).flat_map(|section| section.settings).any(|s| s.path == self.path)
+        let Some((section, name)) = self.path.rsplit_once('.') else { return true };
+        !ORIGINAL_SETTINGS.iter().any(|(path, names)| *path == section && names.contains(&name))
     }
 
     pub(crate) fn is_used_in(&self, policy: &Policy) -> bool {

@@ -1,7 +1,7 @@
 //! What decisions know about the policy's rules, and what rules have left on the StatefulSets.
 
 use super::{PoolSize, SetFacts, World};
-use crate::policy::automation::{Members, Outcome};
+use crate::policy::automation::{Members, Outcome, Step};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
@@ -10,6 +10,9 @@ use std::time::Duration;
 pub const SCALED_BY_RULE: &str = "pilotmesh.io/scaled-by-rule";
 /// The annotation of a StatefulSet with the size that a rule has grown its PVCs to.
 pub const GROWN_BY_RULE: &str = "pilotmesh.io/grown-by-rule";
+/// The annotation with the time of that growth, so that the cooldown outlasts a coordinator. [`SetAutomation`] is a released
+/// type, so it travels in [`SetFacts::requests`], under its whole name.
+pub const GROWN_AT: &str = "pilotmesh.io/grown-at";
 
 /// The state of the policy's rules.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -18,8 +21,18 @@ pub struct RuleFacts {
     pub outcomes: BTreeMap<String, Outcome>,
     /// How long the coordinator has seen no operation, cleanup or pending change of size.
     pub members_settled_for: Duration,
-    /// How long it has seen no PVC being expanded.
+    /// How long no PVC has been expanded.
     pub volumes_settled_for: Duration,
+}
+
+impl RuleFacts {
+    /// The time that counts towards the cooldown of this step.
+    pub(crate) fn settled_for(&self, step: &Step) -> Duration {
+        match step {
+            Step::Grow(_) => self.volumes_settled_for,
+            Step::Add(_) | Step::AtLeast(_) | Step::Remove(_) | Step::Condition(_) => self.members_settled_for,
+        }
+    }
 }
 
 /// What a StatefulSet says about automatic changes.

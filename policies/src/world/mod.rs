@@ -4,7 +4,7 @@
 //! stamp is not above the writer's epoch. So a coordinator cannot build a write to something it has not read.
 
 mod adopted;
-mod automation;
+pub(crate) mod automation;
 mod capabilities;
 mod context;
 mod database;
@@ -13,6 +13,7 @@ pub mod digests;
 mod document;
 mod drift;
 mod fence;
+pub(crate) mod measures;
 mod pilots;
 mod pool;
 pub(crate) mod rules;

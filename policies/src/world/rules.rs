@@ -3,6 +3,7 @@
 use super::traits::Predicted;
 use super::wording::Wording;
 use super::{DocumentStatus, Observed, Truth, World};
+use crate::policy::automation::Measure;
 use crate::rule::Rule;
 use protocol::admin::{AdminReport, Drain, Goal, Lag, MemberRole};
 use protocol::id::PilotName;
@@ -94,6 +95,26 @@ pub(crate) trait DatabaseRules: Sync {
     /// Whether a running decommission can end if its member is elected meanwhile. Otherwise that hands over again.
     fn can_remove_primary(&self) -> bool {
         true
+    }
+
+    /// What its members measure for the policy's rules, besides [`Measure::COMMON`].
+    fn measures(&self) -> &'static [Measure] {
+        Measure::ALL
+    }
+
+    /// Whether a new member takes requests off the others.
+    fn members_share_load(&self) -> bool {
+        true
+    }
+
+    /// The largest size that the database allows.
+    fn most_members(&self) -> usize {
+        usize::MAX
+    }
+
+    /// The size above which new members get no vote.
+    fn most_voters(&self) -> usize {
+        usize::MAX
     }
 
     /// Why the policy's rules do not change the size now.

@@ -71,7 +71,7 @@ fn assert_held_back(world: &World, why: &str) {
 }
 
 #[test]
-fn expressions_compute_over_all_members_and_unknown_facts_are_contagious() {
+fn expressions_compute_over_all_members_and_unknown_is_a_third_value() {
     let world = cluster("");
     for (text, expected) in [
         ("disk.usedPercent.min == 10 && disk.usedPercent.mean == 25 && disk.usedPercent.max == 40.0", Some(true)),
@@ -79,8 +79,33 @@ fn expressions_compute_over_all_members_and_unknown_facts_are_contagious() {
         ("!(cluster.serving >= 4) || -disk.freeGiB.min > -6", Some(false)),
         ("(cluster.members > 3 ? 1 / 2 : 0) == 0.5", Some(true)),
         ("1 + 1 + 1 + 1 + 1 + 1 + 1 + 1 + 1 + 1 + 1 + 1 == 12", Some(true)),
-        ("true || writes.perSecond.max > 1", None),
+        ("true || writes.perSecond.max > 1", Some(true)),
+        ("false && writes.perSecond.max > 1", Some(false)),
+        ("true && writes.perSecond.max > 1", None),
         ("!(data.shards.max > 1)", None),
+    ] {
+        assert_eq!(Expression::compile(text).unwrap().evaluate(&world.member_reports()), expected, "{text}");
+    }
+}
+
+#[test]
+fn expression_is_known_if_no_missing_member_could_change_it() {
+    let mut world = cluster("");
+    world.pilots.remove(&name(0));
+    for (text, expected) in [
+        ("disk.usedPercent.max > 35", Some(true)),
+        ("disk.usedPercent.max > 45", None),
+        ("disk.usedPercent.max <= 35", Some(false)),
+        ("disk.usedPercent.min < 25", Some(true)),
+        ("disk.usedPercent.min > 15", None),
+        ("disk.usedPercent.mean > 22", Some(true)),
+        ("disk.usedPercent.mean > 23", None),
+        ("2 * disk.usedPercent.sum - 80 >= 100", Some(true)),
+        ("-disk.usedPercent.max / 2 < -19", Some(true)),
+        ("1 / disk.usedPercent.min > 0.01", None),
+        ("disk.usedPercent.max == 30 || disk.usedPercent.max == 40", None),
+        ("disk.usedPercent.max != 30", Some(true)),
+        ("(disk.usedPercent.max > 45 ? 2 : 3) > 1", Some(true)),
     ] {
         assert_eq!(Expression::compile(text).unwrap().evaluate(&world.member_reports()), expected, "{text}");
     }
@@ -138,7 +163,8 @@ fn rules_are_part_of_the_hash_and_of_the_printed_policy() {
 fn missing_report_starts_the_duration_over() {
     let (world, mut tracker) = (cluster(ADD), Tracker::default());
     let mut partial = world.clone();
-    partial.pilots.remove(&name(0));
+    partial.pilots.remove(&name(2));
+    partial.pilots.remove(&name(3));
     let passes = [(0, &world), (14, &partial), (15, &world), (29, &world), (30, &world)];
     assert_eq!(
         passes.map(|(at, world)| tracker.update(minute(at), world).outcomes["full"]),
@@ -275,7 +301,7 @@ fn rule_must_name_one_of_several_pools() {
 #[test]
 fn volumes_grow_one_expansion_at_a_time_up_to_their_limit() {
     let mut world = cluster(GROW);
-    assert!(waits_for(&after(29, &world), Rule::PolicyRule));
+    assert_eq!(after(4, &world).act, None);
     assert_eq!(patch(&world)["metadata"]["annotations"][GROWN_BY_RULE], "13Gi");
     world.set.automation.grown = Some(13 << 30);
     assert_eq!(patch(&world)["spec"]["resources"]["requests"]["storage"], "13Gi");

@@ -3,6 +3,7 @@
 mod absences;
 mod activities;
 mod automation;
+mod autoscaling;
 mod backup_damage;
 mod backup_take_over;
 mod candidates;

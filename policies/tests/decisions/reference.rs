@@ -40,3 +40,22 @@ fn the_reference_names_every_setting_and_the_schema_knows_its_place() {
         assert!(schema.pointer(&pointer).is_some(), "{pointer}");
     }
 }
+
+#[test]
+#[allow(clippy::disallowed_methods, reason = "a test may read files; the crate may not")]
+fn table_of_facts_by_database_is_not_stale() {
+    use policies::internal::{FAMILIES, Measure, has_measure};
+    let mut table = "| Fact | PostgreSQL | MySQL | MongoDB | Cassandra | Search | etcd |\n".to_owned();
+    table.push_str("| --- | --- | --- | --- | --- | --- | --- |\n");
+    assert_eq!(FAMILIES.map(|traits| traits.name), ["postgresql", "mysql", "mongodb", "cassandra", "search", "etcd"]);
+    for measure in Measure::ALL {
+        let cells = FAMILIES.map(|traits| if has_measure(traits, *measure) { "Yes" } else { "–" });
+        if cells.contains(&"–") {
+            table.push_str(&format!("| `{}` | {} |\n", measure.name(), cells.join(" | ")));
+        }
+    }
+    let page = std::fs::read_to_string(docs("autoscaling.md")).unwrap();
+    let start = page.find("| Fact | PostgreSQL").expect("the page has the table");
+    let length = page[start..].find("\n\n").expect("text follows the table") + 1;
+    check("autoscaling.md", &format!("{}{table}{}", &page[..start], &page[start + length..]));
+}

@@ -7,7 +7,8 @@ use super::protection::ProtectionReport;
 use crate::admin::AdminReport;
 use crate::id::PilotName;
 use crate::primary::{HandOver, Successor};
-use crate::report::{Identities, Report, ReportError};
+use crate::report::{Identities, Report, ReportError, scaling};
+use crate::scaling::{Readings, RuleStatus};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -90,6 +91,12 @@ pub struct MemberHealth {
     /// The state of automatic backups, drills and the removal of old data, if this pilot is the coordinator.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protection: Option<ProtectionReport>,
+    /// The member's vital signs that the policy's rules read, by their names in rules.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub facts: Readings,
+    /// The state of the policy's rules, if this pilot is the coordinator. `/state` has it at the top level.
+    #[serde(skip)]
+    pub rules: Vec<RuleStatus>,
     /// What the pilot itself works around, if anything.
     #[serde(skip_serializing_if = "PilotProblems::is_empty")]
     pub pilot: PilotProblems,
@@ -196,7 +203,10 @@ impl MemberHealth {
 
     /// The report among a pilot's gossip values, if it has a readable one.
     pub fn from_values(values: &BTreeMap<String, String>) -> Option<Self> {
-        serde_json::from_str(values.get(KEY)?).ok()
+        let mut health: Self = serde_json::from_str(values.get(KEY)?).ok()?;
+        health.facts = scaling::read_facts(values);
+        health.rules = scaling::read_rules(values);
+        Some(health)
     }
 }
 

@@ -24,3 +24,5 @@ pub mod spares;
 pub mod standby;
 pub mod start_gate;
 pub mod task;
+
+pub use crate::scaling::{Reading, Readings, RuleState, RuleStatus};

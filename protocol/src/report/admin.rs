@@ -1,7 +1,7 @@
 //! The admin report in gossip.
 
 use super::budget::{halve, put_shortened};
-use super::{Identities, Report, ReportError, datacenters, parse};
+use super::{Identities, Report, ReportError, datacenters, parse, scaling};
 use crate::admin::{AdminReport, Drain};
 use crate::internal::health::{self, MemberHealth};
 use crate::internal::standby::StandbyReport;
@@ -29,7 +29,9 @@ impl Report {
     ) -> Result<BTreeMap<String, String>, ReportError> {
         let mut values = BTreeMap::new();
         if let Some(health) = health {
-            put_shortened(&mut values, health::KEY, health.clone(), shorten_health)?;
+            let rest = MemberHealth { facts: BTreeMap::new(), ..health.clone() };
+            put_shortened(&mut values, health::KEY, rest, shorten_health)?;
+            scaling::put_facts(&mut values, &health.facts)?;
         }
         if let Some(admin) = admin {
             let mut admin = admin.clone();
@@ -41,7 +43,11 @@ impl Report {
             }
             put_shortened(&mut values, keys::ADMIN, admin, shorten)?;
         }
-        self.add_ring_set(self.add_to_values(values)?, known)
+        let mut values = self.add_ring_set(self.add_to_values(values)?, known)?;
+        if let Some(health) = health {
+            scaling::put_rules(&mut values, &health.rules)?;
+        }
+        Ok(values)
     }
 }
 

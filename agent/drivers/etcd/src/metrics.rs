@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) const SIGNS: Sources = &[
     (Sign::Requests, Source::Rate(&["etcd_operations"])),
+    (Sign::Writes, Source::Rate(&["etcd_writes"])),
     (Sign::LogSync, Source::Ratio("etcd_log_sync_seconds", &["etcd_log_syncs"])),
     (Sign::Queued, Source::Sum(&["etcd_pending_proposals"])),
     (Sign::LagEntries, Source::Sum(&["etcd_unapplied_entries"])),
@@ -111,6 +112,10 @@ impl Metrics {
         let kinds = ["etcd_mvcc_range_total", "etcd_mvcc_put_total", "etcd_mvcc_delete_total"];
         if let Some(count) = kinds.into_iter().map(|kind| self.values.get(kind)).sum::<Option<f64>>() {
             figures.push(counter("etcd_operations", "Reads, puts and deletes that the member has applied.", count));
+        }
+        let writes = ["etcd_mvcc_put_total", "etcd_mvcc_delete_total"];
+        if let Some(count) = writes.into_iter().map(|kind| self.values.get(kind)).sum::<Option<f64>>() {
+            figures.push(counter("etcd_writes", "Puts and deletes that the member has applied.", count));
         }
         if let Some(committed) = self.values.get("etcd_server_proposals_committed_total")
             && let Some(applied) = self.values.get("etcd_server_proposals_applied_total")

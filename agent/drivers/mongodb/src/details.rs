@@ -11,6 +11,10 @@ use steps::database::mongodb::observe::Observation;
 pub(crate) const SIGNS: Sources = &[
     (Sign::Requests, Source::Rate(&["mongodb_operations"])),
     (Sign::Latency, Source::Ratio("mongodb_operation_seconds", &["mongodb_operations"])),
+    (Sign::Reads, Source::Rate(&["mongodb_reads"])),
+    (Sign::Writes, Source::Rate(&["mongodb_writes"])),
+    (Sign::ReadLatency, Source::Ratio("mongodb_read_seconds", &["mongodb_reads"])),
+    (Sign::WriteLatency, Source::Ratio("mongodb_write_seconds", &["mongodb_writes"])),
     (Sign::ConnectionLimit, Source::Sum(&["mongodb_connections", "mongodb_connections_available"])),
     (Sign::LockWaits, Source::Sum(&["mongodb_blocked_operations"])),
     (Sign::Connections, Source::Sum(&["mongodb_connections"])),
@@ -158,6 +162,14 @@ fn exported(status: &Document) -> Vec<Figure> {
     if let Some((count, micros)) = total("ops").zip(total("latency")) {
         figures.push(signs::counter("mongodb_operations", "Reads and writes.", count));
         figures.push(signs::counter("mongodb_operation_seconds", "The time of reads and writes.", micros / 1e6));
+    }
+    for (path, name, help, divisor) in [
+        ("opLatencies/reads/ops", "mongodb_reads", "Reads.", 1.0),
+        ("opLatencies/reads/latency", "mongodb_read_seconds", "The time of reads.", 1e6),
+        ("opLatencies/writes/ops", "mongodb_writes", "Writes.", 1.0),
+        ("opLatencies/writes/latency", "mongodb_write_seconds", "The time of writes.", 1e6),
+    ] {
+        figures.extend(number_at(status, path).map(|value| signs::counter(name, help, value as f64 / divisor)));
     }
     figures
 }

@@ -1,23 +1,21 @@
-//! `pilot policy test`: evaluates a policy's rules on a saved `/state` or a recording of `/state/watch`.
+//! Evaluates a policy's rules on a sequence of moments, and reports when each would have fired.
 
+use crate::cli::state::ClusterState;
 use crate::cli::text::quiet;
-use crate::cli::{Done, Output, document, say};
-use crate::pilot::state::StateDocument;
 use humantime::format_duration;
+use policies::internal::{
+    MemberSample, RuleTimers, Sample, ScaleRule, Step, Truth, cooldown, least_voters, local_time, scale_rules,
+};
 use policies::policy::Policy;
-use policies::policy::automation::{Action, Members, Outcome, PolicyRule, Timers};
-use protocol::admin::AdminReports;
 use protocol::time::Timestamp;
-use protocol::view::Liveness;
-use serde::{Deserialize, Serialize};
+use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
-use std::io::{BufReader, IsTerminal, Read};
 use std::time::Duration;
 
 /// The output of `pilot policy test`.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Results {
+pub(super) struct Results {
     states: usize,
     seconds: u64,
     rules: Vec<RuleResult>,
@@ -26,152 +24,158 @@ struct Results {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct RuleResult {
-    rule: PolicyRule,
-    /// Seconds after the first state. A recording does not show an action's effect, so a rule fires once while it stays true.
+    #[serde(serialize_with = "as_in_a_file")]
+    rule: ScaleRule,
+    /// Seconds after the first state. The past does not show an action's effect, so a rule fires once while it stays true.
     fired_at: Vec<u64>,
     /// The expression's value in the last state.
     value: Option<bool>,
     facts: BTreeMap<String, Option<f64>>,
     /// What kept it from firing in the last state, although it had been true for long enough.
     held_back_by: Option<&'static str>,
+    /// Which fact is missing in the last state, if its value is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unknown_because: Option<String>,
     #[serde(skip)]
     has_fired: bool,
 }
 
-/// One body of `/state`.
-#[derive(Deserialize)]
-struct RecordedState {
-    #[serde(flatten)]
-    document: StateDocument,
-    #[serde(default)]
-    admin: AdminReports,
+fn as_in_a_file<S: Serializer>(rule: &ScaleRule, serializer: S) -> Result<S::Ok, S::Error> {
+    rule.to_json().serialize(serializer)
 }
 
-struct Replay<'a> {
+/// The cluster at one time.
+pub(super) struct Moment {
+    pub(super) members: Vec<MemberSample>,
+    pub(super) has_primary: bool,
+    /// The highest replication factor that a member reports.
+    pub(super) replication: Option<u32>,
+    /// In Unix seconds.
+    pub(super) time: Option<u64>,
+    pub(super) is_in_operation: bool,
+}
+
+impl Moment {
+    /// These members, in a cluster of the same kind as in this state.
+    pub(super) fn of(state: &ClusterState, members: Vec<MemberSample>, time: Option<u64>) -> Self {
+        let replication =
+            state.document.members.iter().filter_map(|member| member.database.as_ref()?.replication).max();
+        Self { members, has_primary: state.writes.primary.is_some(), replication, time, is_in_operation: false }
+    }
+}
+
+pub(super) struct Replay<'a> {
     policy: &'a Policy,
-    timers: Timers,
-    /// When the cooldowns of the members and of the volumes end.
-    cooldowns: [Timestamp; 2],
-    results: Results,
-}
-
-pub(super) fn run(policy: &Policy, file: &str, output: Output) -> Done {
-    if policy.rules.is_empty() {
-        return Err(format!("policy {} has no rules to test: add them under spec.scale.rules", policy.name));
-    }
-    let results = match file {
-        "-" => replay(policy, std::io::stdin()),
-        _ => replay(policy, std::fs::File::open(file).map_err(|error| format!("cannot read {file}: {error}"))?),
-    };
-    let results = results.map_err(|why| format!("{file}: {why}"))?;
-    match output {
-        Output::Text | Output::Wide => say(&render(&results)),
-        Output::Json | Output::Yaml => say(&document(&results, output)?),
-    }
-}
-
-fn replay(policy: &Policy, input: impl Read) -> Result<Results, String> {
-    const REMEDY: &str = "pass a pilot's /state or /state/watch, or the output of `pilot status -o json`";
-    let mut replay = Replay::new(policy);
-    let (mut now, mut last) = (Timestamp::default(), None::<RecordedState>);
-    for state in serde_json::Deserializer::from_reader(BufReader::new(input)).into_iter::<RecordedState>() {
-        let state = match state {
-            Ok(state) => state,
-            // A recording is usually ended by interrupting it.
-            Err(error) if error.is_eof() && last.is_some() => break,
-            Err(error) => return Err(format!("line {} is not a pilot's state: {REMEDY}", error.line())),
-        };
-        if let Some(last) = &last {
-            let (old, new) = (&last.document.me, &state.document.me);
-            let is_same_clock = (&old.name, old.generation) == (&new.name, new.generation);
-            let until = if is_same_clock { now.plus(new.now.since(old.now)) } else { now };
-            replay.hold(last, now, until);
-            now = until;
-            if !is_same_clock {
-                replay.timers = Timers::default();
-            }
-        }
-        last = Some(state);
-        replay.results.states += 1;
-        if replay.results.states.is_multiple_of(10_000) && std::io::stderr().is_terminal() {
-            eprintln!("read {} states", replay.results.states);
-        }
-    }
-    replay.hold(&last.ok_or(format!("it is empty: {REMEDY}"))?, now, now);
-    Ok(Results { seconds: now.as_millis() / 1000, ..replay.results })
+    rules: Vec<ScaleRule>,
+    timers: RuleTimers,
+    members_changed: Option<Timestamp>,
+    volumes_changed: Option<Timestamp>,
+    pub(super) results: Results,
 }
 
 impl<'a> Replay<'a> {
-    fn new(policy: &'a Policy) -> Self {
+    pub(super) fn new(policy: &'a Policy) -> Self {
+        let rules = scale_rules(policy);
         let result = |rule| RuleResult {
             rule,
             fired_at: Vec::new(),
             value: None,
             facts: BTreeMap::new(),
             held_back_by: None,
+            unknown_because: None,
             has_fired: false,
         };
-        let results = Results { rules: policy.rules.iter().cloned().map(result).collect(), ..Results::default() };
-        Self { policy, timers: Timers::default(), cooldowns: Default::default(), results }
+        let results = Results { rules: rules.iter().cloned().map(result).collect(), ..Results::default() };
+        Self { policy, rules, timers: RuleTimers::default(), members_changed: None, volumes_changed: None, results }
     }
 
-    /// Evaluates a state that lasted from `from` to `until`. A recording has only changes, so a rule may fire in between.
-    fn hold(&mut self, recorded: &RecordedState, from: Timestamp, until: Timestamp) {
-        let RecordedState { document: state, admin } = recorded;
-        let (policy, members) = (self.policy, members(state));
-        let outcomes = self.timers.update_with(from, &policy.rules, &members, admin);
-        if state.operation.is_some() {
-            self.cooldowns[0] = until.plus(policy.scale.cooldown);
+    pub(super) fn restart_timers(&mut self) {
+        self.timers = RuleTimers::default();
+    }
+
+    /// Evaluates a moment that lasted from `from` to `until`. A recording has only changes, so a rule may fire in between.
+    pub(super) fn hold(&mut self, moment: Moment, from: Timestamp, until: Timestamp) {
+        self.results.states += 1;
+        self.results.seconds = until.as_millis() / 1000;
+        if moment.is_in_operation {
+            self.members_changed = Some(until);
         }
-        let due = |rule: &PolicyRule| self.timers.true_since(rule).map(|since| since.plus(rule.hold).max(from));
+        let sample = Sample {
+            step: if moment.has_primary && !moment.members.len().is_multiple_of(2) { 2 } else { 1 },
+            members: moment.members,
+            has_primary: moment.has_primary,
+            time: moment.time.and_then(|unix| local_time(self.policy, unix)),
+        };
+        self.timers.update(from, &self.rules, &sample);
+        let due = |rule: &ScaleRule| self.timers.true_since(rule).map(|since| since.plus(rule.hold).max(from));
         let mut results: Vec<&mut RuleResult> = self.results.rules.iter_mut().collect();
         results.sort_by_key(|result| due(&result.rule));
         for result in results {
+            result.evaluate(&sample);
             let rule = &result.rule;
-            result.facts = rule
-                .when
-                .facts_with(&rule.scope(&members), admin)
-                .map(|(name, value)| (name.to_owned(), value))
-                .collect();
-            result.value = (outcomes.get(&rule.name) != Some(&Outcome::Unknown)).then(|| due(rule).is_some());
-            result.has_fired &= result.value == Some(true);
-            result.held_back_by = None;
             let Some(due) = due(rule).filter(|due| *due <= until && !result.has_fired) else { continue };
-            let cooldown = match rule.action {
-                Action::Add(_) | Action::Remove(_) => &mut self.cooldowns[0],
-                Action::GrowVolumes { .. } => &mut self.cooldowns[1],
-                Action::Condition(_) => &mut Timestamp::default(),
+            let changed = match rule.step {
+                Step::Add(_) | Step::AtLeast(_) | Step::Remove(_) => &mut self.members_changed,
+                Step::Grow(_) => &mut self.volumes_changed,
+                Step::Condition(_) => &mut None,
             };
-            let at = due.max(*cooldown);
-            result.held_back_by = out_of_bounds(policy, rule, &members)
-                .or(rule.is_overruled(&policy.rules, &outcomes).then_some("a rule that adds members"))
-                .or((at > until).then_some("scale.cooldown"));
+            let (cooldown, setting) = cooldown(self.policy, &rule.step);
+            let at = changed.map_or(due, |changed| due.max(changed.plus(cooldown)));
+            let obstacle = obstacle(self.policy, &self.rules, rule, &sample, moment.replication);
+            result.held_back_by = obstacle.or((at > until).then_some(setting));
             if result.held_back_by.is_none() {
-                (*cooldown, result.has_fired) = (at.plus(policy.scale.cooldown), true);
+                *changed = Some(at);
+                result.has_fired = true;
                 result.fired_at.push(at.as_millis() / 1000);
             }
         }
     }
 }
 
-fn members(state: &StateDocument) -> Box<Members<'_>> {
-    let live = state.members.iter().filter(|member| member.liveness == Liveness::Live);
-    let reports: BTreeMap<_, _> = live.filter_map(|member| Some((&member.name, member.database.as_ref()?))).collect();
-    state.roster.iter().map(|voter| (&voter.name, reports.get(&voter.name).copied())).collect()
-}
-
-fn out_of_bounds(policy: &Policy, rule: &PolicyRule, members: &Members<'_>) -> Option<&'static str> {
-    let size = u32::try_from(members.len()).unwrap_or(u32::MAX);
-    let replication = members.iter().filter_map(|(_, report)| report.as_ref()?.replication).max();
-    match rule.action {
-        Action::Add(_) if size >= policy.scale.bounds.max => Some("scale.bounds.max"),
-        Action::Remove(_) if size <= policy.scale.bounds.min => Some("scale.bounds.min"),
-        Action::Remove(_) if replication.is_none_or(|factor| size <= factor) => Some("the replication factor"),
-        Action::Add(_) | Action::Remove(_) | Action::GrowVolumes { .. } | Action::Condition(_) => None,
+impl RuleResult {
+    fn evaluate(&mut self, sample: &Sample) {
+        let truth = self.rule.evaluate(sample);
+        self.facts = self.rule.facts(sample).into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+        self.value = (truth != Truth::Unknown).then_some(truth != Truth::False);
+        self.unknown_because = if truth == Truth::Unknown { self.rule.why_unknown(sample) } else { None };
+        self.held_back_by = (truth == Truth::PrimaryOnly).then_some("a load that only the primary has");
+        self.has_fired &= truth == Truth::True;
     }
 }
 
-fn render(results: &Results) -> String {
+/// The bound or rule that keeps this rule from changing the size.
+fn obstacle(
+    policy: &Policy,
+    rules: &[ScaleRule],
+    rule: &ScaleRule,
+    sample: &Sample,
+    replication: Option<u32>,
+) -> Option<&'static str> {
+    let size = u32::try_from(sample.members.len()).unwrap_or(u32::MAX);
+    let opposes = |other: &ScaleRule| {
+        let keeps_size = match other.step {
+            Step::Add(_) => true,
+            Step::AtLeast(least) => size <= least,
+            Step::Remove(_) | Step::Grow(_) | Step::Condition(_) => false,
+        };
+        keeps_size && rule.overlaps(other) && other.evaluate(sample) == Truth::True
+    };
+    match rule.step {
+        Step::AtLeast(least) if size >= least => Some("a size that is large enough"),
+        Step::Add(_) | Step::AtLeast(_) if size >= policy.scale.bounds.max => Some("scale.bounds.max"),
+        Step::Remove(_) if size <= policy.scale.bounds.min => Some("scale.bounds.min"),
+        Step::Remove(_) if sample.has_primary && size <= least_voters(policy, size) => {
+            Some("the members that a failover needs")
+        }
+        Step::Remove(_) if !sample.has_primary && replication.is_none_or(|factor| size <= factor) => {
+            Some("the replication factor")
+        }
+        Step::Remove(_) if rules.iter().any(opposes) => Some("a rule that adds members"),
+        Step::Add(_) | Step::AtLeast(_) | Step::Remove(_) | Step::Grow(_) | Step::Condition(_) => None,
+    }
+}
+
+pub(super) fn render(results: &Results) -> String {
     let time = |seconds| format_duration(Duration::from_secs(seconds));
     let mut lines = vec![match results.states {
         1 => "1 state".to_owned(),
@@ -188,6 +192,7 @@ fn render(results: &Results) -> String {
             (Some(true), None) => format!("true, but not yet for {}", format_duration(result.rule.hold)),
         };
         lines.push(format!("  in the last state: {end}"));
+        lines.extend(result.unknown_because.iter().map(|why| format!("  because {why}")));
         let shown = |value: f64| ((value * 100.0).round() / 100.0).to_string();
         lines.extend(
             result
@@ -208,7 +213,7 @@ mod tests {
     const POLICY: &str =
         "{apiVersion: pilotmesh.io/v1alpha1, kind: ClusterPolicy, metadata: {name: t}, spec: {scale: {rules: [
         {name: full, when: disk.usedPercent.max > 75, for: 15m, add: 1},
-        {name: slow, when: reads.latencyMillis.max > 9 || true, for: 0s, condition: slow}]}}}";
+        {name: slow, when: reads.latencyMillis.max > 9 && true, for: 0s, condition: slow}]}}}";
 
     /// States at these minutes, with disks this full.
     fn recording(samples: &[(u64, u64)]) -> String {
@@ -224,7 +229,10 @@ mod tests {
     }
 
     fn test(recording: &str) -> Result<Results, String> {
-        replay(&Policy::parse(POLICY, "test").unwrap(), recording.as_bytes())
+        let policy = Policy::parse(POLICY, "test").unwrap();
+        let mut replay = Replay::new(&policy);
+        super::super::recording::feed(&mut replay, recording.as_bytes()).map_err(|error| error.to_string())?;
+        Ok(replay.results)
     }
 
     #[test]
@@ -240,7 +248,10 @@ mod tests {
     fn single_state_shows_each_value_with_its_facts() {
         let text = render(&test(&recording(&[(0, 80)])).unwrap());
         assert!(text.contains("true, but not yet for 15m\n    disk.usedPercent.max = 80\n"), "{text}");
-        assert!(text.contains("does not fire\n    reads.latencyMillis.max = unknown\n"), "{text}");
+        assert!(
+            text.contains("do not report `reads.latencyMillis`\n    reads.latencyMillis.max = unknown\n"),
+            "{text}"
+        );
     }
 
     #[test]

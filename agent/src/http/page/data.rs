@@ -2,7 +2,7 @@
 
 use crate::http::board::Board;
 use crate::http::summary::admin::AdminView;
-use crate::http::summary::{self, Summary, peers, site, timeline};
+use crate::http::summary::{self, Summary, peers, rules, site, timeline};
 use crate::pilot::state::{MemberState, StateDocument};
 use policies::policy::Policy;
 use serde_json::{Value, json};
@@ -23,6 +23,7 @@ pub(crate) fn data(board: &Board, state: &StateDocument, admin: &AdminView) -> V
         "coordinator": state.coordinator,
         "members": state.members.iter().map(|one| member(state, admin, one)).collect::<Vec<_>>(),
         "events": events,
+        "rules": rules::lines(&admin.writes.rules, rules::unix_now()),
         "policy": { "hash": state.policy.hash, "differing": peers::with_other_policy(state) },
         "settings": board.policy().iter().flat_map(|policy| settings(policy)).collect::<Vec<_>>(),
     });
@@ -68,9 +69,8 @@ fn member(state: &StateDocument, admin: &AdminView, member: &MemberState) -> Val
 }
 
 fn settings(policy: &Policy) -> impl Iterator<Item = Value> {
-    let rules = policy
-        .rules
-        .iter()
+    let rules = policies::internal::scale_rules(policy)
+        .into_iter()
         .map(|rule| json!({ "path": format!("rule {}", rule.name), "value": rule.to_string(), "changed": true }));
     let exclusions = policies::internal::changed_json_settings(policy).into_iter();
     let exclusions =

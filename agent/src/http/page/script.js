@@ -201,6 +201,14 @@ function showTables() {
     row(html("code", "", path), changed ? html("b", "", value, " (not the default)") : value)));
 }
 
+function showRules() {
+  const tones = { due: "working", pending: "working", held: "working", unknown: "attention", "primary-only": "attention" };
+  const lines = (first, ...rest) => html("td", "", html("p", "", ...first), html("p", "dim", ...rest));
+  byId("rules").hidden = data.rules.length === 0;
+  fill("rule-rows", ...data.rules.map(({ name, state, rule, values, progress }) => html("tr", "",
+    lines([html("b", "", name)], rule), html("td", tones[state] ?? "dim", state), lines([values], ...withCode(progress)))));
+}
+
 function showRing() {
   const { lines = [], missing = [] } = data.ring ?? {};
   byId("ring").hidden = lines.length === 0;
@@ -212,7 +220,7 @@ function showRing() {
 }
 
 function show() {
-  if (data) for (const part of [showVerdict, showMesh, showTasks, showTimeline, showTables, showRing]) part();
+  if (data) for (const part of [showVerdict, showMesh, showTasks, showTimeline, showTables, showRules, showRing]) part();
 }
 
 let freshAt = Date.now();

@@ -2,8 +2,8 @@
 
 use super::admin::AdminView;
 use super::site::FencedSite;
-use super::writes;
 use super::{Level, cluster_name, disk_percent, is_datacenter_removed, is_rebuilding, overview, phase, phase_name};
+use super::{rules, writes};
 use crate::pilot::state::{MemberState, StateDocument};
 use policies::database::Terms;
 use policies::plan::Rule;
@@ -96,6 +96,7 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
     findings.extend(admin.writes.unready_primary());
     findings.extend(admin.writes.crashing_pilots());
     findings.extend(admin.writes.gossip_over_tcp());
+    findings.extend(rules::findings(&admin.writes.rules, rules::unix_now()));
     // An isolated pilot knows nothing about the others, and must not suggest replacing them.
     let is_isolated = is_isolated(state);
     if !is_isolated {
@@ -191,6 +192,9 @@ fn of_notice(state: &StateDocument, notice: &Notice, terms: &Terms, namespace: &
         _ if notice.refused && notice.rule != "UnknownHolds" => Level::Attention,
         // `SizeRefused` stays after the replica count was put back.
         Some("SizeRefused" | "RepairDelegated" | "EvenSize" | "Imported" | "Standby" | "Demoted") => Level::Healthy,
+        Some("PolicyRuleUnsupported") => Level::Healthy,
+        // A rule may wait for hours, while the cluster has all that was requested.
+        None if notice.rule == Rule::PolicyRule.word() => Level::Healthy,
         Some("UpgradeUnfinished") if notice.approval.is_none() => Level::Working,
         Some("RebuildNeeded") if is_rebuilding(state) => Level::Working,
         // Their repair starts by itself. If it is cancelled, the next step is the user's.
@@ -253,6 +257,9 @@ fn remedy(notice: &Notice, terms: &Terms, level: Level) -> String {
         }
         "Paused" => "run `pilot resume`",
         "MaintenanceWindow" => "wait for the window, or change it in the policy",
+        "PolicyRule" if notice.condition.is_none() => {
+            "`pilot why` shows each rule, and docs/reference/autoscaling.md what holds one"
+        }
         "Settle" | "OneOldLease" => NOTHING,
         _ if level == Level::Working => "wait, and follow the progress with `pilot status --watch`",
         _ => "follow the message; docs/reference/conditions-events.md explains each rule and condition",

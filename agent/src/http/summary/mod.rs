@@ -10,6 +10,7 @@ mod findings;
 pub(crate) mod peers;
 pub(crate) mod protection;
 pub(crate) mod ring;
+pub(crate) mod rules;
 pub(crate) mod site;
 #[cfg(test)]
 mod tests;
@@ -30,11 +31,14 @@ use serde::Serialize;
 use site::FencedSite;
 
 /// How the cluster is doing, from best to worst.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Level {
+    /// All members serve, and nothing is under way.
     Healthy,
+    /// Something is under way or waits, and needs no help.
     Working,
+    /// The cluster needs you.
     Attention,
 }
 

@@ -6,6 +6,7 @@ use super::admin::AdminView;
 use super::{Finding, Level, overview};
 use crate::pilot::state::StateDocument;
 use protocol::id::PilotName;
+use protocol::internal::RuleStatus;
 use protocol::internal::health::{CommitState, HealthReports, MemberHealth, VolumeCondition};
 use protocol::overview::Notice;
 use protocol::view::Liveness;
@@ -27,6 +28,8 @@ pub(crate) struct Writes {
     pub(crate) primary: Option<PrimaryStatus>,
     /// The last end of the log archive that the answering pilot has heard of, in Unix seconds.
     pub(crate) archive_end: Option<u64>,
+    /// The coordinator's report on the policy's rules.
+    pub(crate) rules: Vec<RuleStatus>,
 }
 
 /// The age of the newest commit that a member has seen.
@@ -89,6 +92,7 @@ impl Writes {
         let without_times =
             |health: &MemberHealth| MemberHealth { flush_millis: None, commit_age_seconds: None, ..health.clone() };
         self.primary == other.primary
+            && self.rules == other.rules
             && self.members.keys().eq(other.members.keys())
             && self.members.values().map(without_times).eq(other.members.values().map(without_times))
     }

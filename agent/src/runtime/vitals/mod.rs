@@ -11,6 +11,7 @@ mod old_data;
 mod signs;
 
 pub(super) use kill::kill_database;
+pub(super) use signs::CpuRequest;
 
 use super::member::Watched;
 use crate::driver::Driver;
@@ -88,9 +89,11 @@ impl Vitals {
     }
 
     /// Starts sampling the vital signs. `launcher` is the launcher's socket.
-    pub(super) fn watch_signs(&self, driver: &dyn Driver, board: Board, launcher: &Path) {
+    pub(super) fn watch_signs(&self, driver: &dyn Driver, board: Board, launcher: &Path, cpu_request: CpuRequest) {
         let sources = driver.health().map(|driver| driver.vital_signs()).unwrap_or_default();
-        tokio::spawn(signs::sample(board, sources, launcher.to_owned(), self.recorder.clone()));
+        let sampler =
+            signs::Sampler { board, sources, traits: driver.traits(), launcher: launcher.to_owned(), cpu_request };
+        tokio::spawn(signs::sample(sampler, self.recorder.clone()));
     }
 
     /// Starts measuring the data that this driver moves aside.

@@ -4,9 +4,11 @@ use super::Pilot;
 use policies::internal::health::{
     CommitMonitor, DeviceCounters, FailoverMode, FlushError, LoginMonitor, Space, VolumeMonitor, settings,
 };
+use policies::internal::{Measure, wanted_measures};
 use policies::plan::{Reason, Rule, Verdict};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
+use protocol::internal::Readings;
 use protocol::internal::bottleneck::Bottleneck;
 use protocol::internal::health::{
     CommitProbe, HealthReports, LoginProbe, MemberHealth, PilotProblems, VolumeCondition, is_news,
@@ -33,6 +35,8 @@ pub enum Measurement {
     Login(LoginProbe),
     /// The vital signs have been sampled.
     Bottlenecks(Vec<Bottleneck>),
+    /// The same sample, as the facts that rules can read.
+    Facts(Readings),
     /// The crashes that the server's supervisor has counted.
     ServerCrashes(Option<u32>),
     /// Whether the member holds the only copy of some data.
@@ -62,6 +66,8 @@ pub(super) struct Health {
     pub(super) killed_for_logins: Option<Timestamp>,
     server_crashes: Option<u32>,
     bottlenecks: Vec<Bottleneck>,
+    /// Only those that a rule reads, so that the gossip of a cluster without rules can idle.
+    facts: Readings,
     /// The volume's condition as of the last step.
     pub(super) condition: VolumeCondition,
     /// False until the first measurement. Until then, nothing is reported.
@@ -96,6 +102,11 @@ impl Pilot {
             Measurement::Commit(result) => self.health.commits.record(at, result),
             Measurement::Login(result) => self.health.logins.record(at, result),
             Measurement::Bottlenecks(found) => self.health.bottlenecks = found,
+            Measurement::Facts(mut facts) => {
+                let wanted = wanted_measures(&self.setup.rules.policy);
+                facts.retain(|name, _| Measure::named(name).is_some_and(|measure| wanted.contains(&measure)));
+                self.health.facts = facts;
+            }
             Measurement::ServerCrashes(count) => self.health.server_crashes = count,
             Measurement::OldData(report) => self.health.old_data = report,
             Measurement::Import(report) => self.health.import = report,
@@ -189,6 +200,8 @@ impl Pilot {
             import: self.health.import,
             old_data: self.health.old_data.clone(),
             protection: self.leadership.as_ref().and_then(|leading| leading.protection.clone()),
+            facts: self.health.facts.clone(),
+            rules: self.leadership.as_ref().map(|leading| leading.rule_statuses.clone()).unwrap_or_default(),
             pilot: self.health.problems.clone(),
         })
     }

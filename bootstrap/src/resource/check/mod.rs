@@ -6,6 +6,7 @@ mod intent;
 pub(crate) mod jvm;
 pub(crate) mod kubernetes;
 mod pod;
+mod rules;
 pub(crate) mod settings;
 
 use super::reader::{Found, Reader};
@@ -60,6 +61,7 @@ pub(crate) fn run(
         super::access::check_secret_names(&mut reader, &spec, cluster);
         warnings.extend(pod::identity_warnings(cluster));
         warnings.extend(intent::warnings(profile, &cluster.metadata.name, &spec));
+        warnings.extend(rules::warnings(profile, spec.node));
     }
     for field in ["service.type", "readService.type"] {
         let is_exposed = spec.node.scalar_at(field).is_some_and(|kind| kind != "ClusterIP");

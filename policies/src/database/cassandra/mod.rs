@@ -1,5 +1,6 @@
 //! Cassandra.
 
+use crate::policy::automation::Measure;
 use crate::world::DatabaseRules;
 use crate::world::traits::{BackupBy, DatabaseTraits, Predicted, Quorum, Replacement, Terms};
 use crate::world::wording::Wording;
@@ -43,6 +44,18 @@ static WORDING: Wording = Wording {
 struct CassandraRules;
 
 impl DatabaseRules for CassandraRules {
+    fn measures(&self) -> &'static [Measure] {
+        &[
+            Measure::Connections,
+            Measure::RequestLatency,
+            Measure::Queued,
+            Measure::ReadLatency,
+            Measure::WriteLatency,
+            Measure::Tombstones,
+            Measure::HintFiles,
+        ]
+    }
+
     fn wording(&self) -> &'static Wording {
         &WORDING
     }

@@ -2,6 +2,7 @@
 
 pub use super::even_size::EVEN_SIZE;
 
+use crate::policy::automation::Measure;
 use crate::rule::Rule;
 use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules};
 use crate::world::traits::{DatabaseTraits, Terms};
@@ -50,6 +51,15 @@ static WORDING: Wording = Wording {
 struct EtcdRules;
 
 impl DatabaseRules for EtcdRules {
+    fn measures(&self) -> &'static [Measure] {
+        &[Measure::Queued, Measure::LogSync, Measure::LagBehind]
+    }
+
+    /// Every write and every linearizable read needs a majority.
+    fn members_share_load(&self) -> bool {
+        false
+    }
+
     fn copies(&self, members: usize) -> CopyRule {
         if members == 1 {
             CopyRule::SameNamespace

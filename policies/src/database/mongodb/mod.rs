@@ -6,6 +6,7 @@ pub use super::even_size::EVEN_SIZE;
 pub use op_time::OpTime;
 
 use super::even_size;
+use crate::policy::automation::Measure;
 use crate::rule::Rule;
 use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules, Objection};
 use crate::world::traits::{DatabaseTraits, Terms};
@@ -21,6 +22,8 @@ use protocol::record::ClusterRecord;
 pub const ARBITER_PRESENT: &str = "ArbiterPresent";
 /// MongoDB's limit for the number of members that vote.
 pub const MOST_VOTERS: usize = 7;
+/// MongoDB's limit for the members of a replica set.
+const MOST_MEMBERS: usize = 50;
 
 /// The family's traits.
 pub static TRAITS: DatabaseTraits = DatabaseTraits {
@@ -64,6 +67,29 @@ static WORDING: Wording = Wording {
 struct MongoRules;
 
 impl DatabaseRules for MongoRules {
+    fn measures(&self) -> &'static [Measure] {
+        &[
+            Measure::Connections,
+            Measure::ConnectionsPercent,
+            Measure::RequestLatency,
+            Measure::LockWaits,
+            Measure::LongestLockWait,
+            Measure::OldestTransaction,
+            Measure::LagBehind,
+            Measure::LagMillis,
+            Measure::ReadLatency,
+            Measure::WriteLatency,
+        ]
+    }
+
+    fn most_members(&self) -> usize {
+        MOST_MEMBERS
+    }
+
+    fn most_voters(&self) -> usize {
+        MOST_VOTERS
+    }
+
     fn copies(&self, _members: usize) -> CopyRule {
         CopyRule::SameNamespace
     }

@@ -4,6 +4,7 @@ pub use super::even_size::EVEN_SIZE;
 
 use super::{even_size, size_limit};
 use crate::assess::regroup::LOGIN_REFUSED;
+use crate::policy::automation::Measure;
 use crate::rule::Rule;
 use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules, Objection};
 use crate::world::traits::{DatabaseTraits, Terms};
@@ -66,6 +67,23 @@ static WORDING: Wording = Wording {
 struct MysqlRules;
 
 impl DatabaseRules for MysqlRules {
+    fn measures(&self) -> &'static [Measure] {
+        &[
+            Measure::Connections,
+            Measure::ConnectionsPercent,
+            Measure::RequestLatency,
+            Measure::LockWaits,
+            Measure::LongestLockWait,
+            Measure::OldestTransaction,
+            Measure::LagBehind,
+            Measure::LagMillis,
+        ]
+    }
+
+    fn most_members(&self) -> usize {
+        MOST_MEMBERS
+    }
+
     fn copies(&self, _members: usize) -> CopyRule {
         CopyRule::SameNamespace
     }

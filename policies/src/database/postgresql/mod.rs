@@ -6,6 +6,7 @@ pub use super::even_size::EVEN_SIZE;
 pub use position::position;
 
 use super::{even_size, size_limit};
+use crate::policy::automation::Measure;
 use crate::rule::Rule;
 use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules, Objection};
 use crate::world::traits::{DatabaseTraits, Terms};
@@ -75,6 +76,24 @@ static WORDING: Wording = Wording {
 struct PostgresqlRules;
 
 impl DatabaseRules for PostgresqlRules {
+    fn measures(&self) -> &'static [Measure] {
+        &[
+            Measure::Connections,
+            Measure::ConnectionsPercent,
+            Measure::RequestLatency,
+            Measure::LockWaits,
+            Measure::LongestLockWait,
+            Measure::OldestTransaction,
+            Measure::LagBehind,
+            Measure::LagMillis,
+            Measure::UnreadLog,
+        ]
+    }
+
+    fn most_members(&self) -> usize {
+        MOST_MEMBERS
+    }
+
     fn copies(&self, _members: usize) -> CopyRule {
         CopyRule::Anywhere
     }

@@ -4,6 +4,7 @@ use super::reports::{health, needed_by, reports, search_of};
 use super::{WORDING, conditions, roles};
 use crate::assess::availability;
 use crate::plan::Rule;
+use crate::policy::automation::Measure;
 use crate::world::rules::{ConditionCheck, CopyRule, HealthCondition, Objection, SecondMember};
 use crate::world::traits::Predicted;
 use crate::world::wording::Wording;
@@ -26,6 +27,19 @@ static FIRST_DATA_NODE: SecondMember = SecondMember {
 pub(super) struct SearchRules;
 
 impl DatabaseRules for SearchRules {
+    fn measures(&self) -> &'static [Measure] {
+        &[
+            Measure::HeapPercent,
+            Measure::Connections,
+            Measure::RequestLatency,
+            Measure::Queued,
+            Measure::Rejections,
+            Measure::ReadLatency,
+            Measure::WriteLatency,
+            Measure::Shards,
+        ]
+    }
+
     fn copies(&self, _members: usize) -> CopyRule {
         CopyRule::Never("the servers have stored the original's snapshot repository, and their shards may disagree")
     }

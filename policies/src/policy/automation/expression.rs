@@ -3,13 +3,17 @@
 //! The `cel` crate has neither a type checker nor an evaluation budget. So only operators on numbers and booleans are accepted,
 //! and their types are checked here. Without loops, an evaluation takes time in proportion to the length of the text.
 
-use super::facts::{self, Members};
+use super::facts::{self, Fact, Missing};
+use super::measure::Measure;
+use super::range::{self, Range};
+use super::sample::{Members, Sample};
 use crate::policy::fault::quoted;
 use crate::policy::nearest;
 use cel::common::ast::{CallExpr, Expr, IdedExpr, LiteralValue, operators as op};
 use cel::parser::PrattParser;
 use cel::{Context, Value};
 use protocol::admin::AdminReports;
+use protocol::internal::health::HealthReports;
 use std::fmt;
 
 /// The longest expression.
@@ -25,7 +29,7 @@ pub struct Expression {
     text: String,
     tree: IdedExpr,
     /// The facts that it names. The tree refers to them by index.
-    facts: Vec<String>,
+    facts: Vec<(String, Fact)>,
 }
 
 /// Why an expression is rejected.
@@ -78,7 +82,7 @@ impl Expression {
 
     /// The facts that it names, with their values if they are known.
     pub fn facts<'a>(&'a self, members: &'a Members<'_>) -> impl Iterator<Item = (&'a str, Option<f64>)> {
-        self.facts.iter().map(|name| (name.as_str(), facts::value(name, members, &AdminReports::new())))
+        self.values(&Sample::of(members, &AdminReports::new(), &HealthReports::new()), Missing::Unknown).into_iter()
     }
 
     /// [`Self::facts`] for a database whose pilots send admin reports.
@@ -87,20 +91,44 @@ impl Expression {
         members: &'a Members<'_>,
         admin: &'a AdminReports,
     ) -> impl Iterator<Item = (&'a str, Option<f64>)> {
-        self.facts.iter().map(|name| (name.as_str(), facts::value(name, members, admin)))
+        self.values(&Sample::of(members, admin, &HealthReports::new()), Missing::Unknown).into_iter()
     }
 
-    /// Its value, or `None` if any of its facts is unknown.
+    /// Its value, or `None` if that depends on a fact that is unknown.
     pub fn evaluate(&self, members: &Members<'_>) -> Option<bool> {
-        self.evaluate_with(members, &AdminReports::new())
+        self.truth(&Sample::of(members, &AdminReports::new(), &HealthReports::new()), Missing::Unknown)
     }
 
-    pub(super) fn evaluate_with(&self, members: &Members<'_>, admin: &AdminReports) -> Option<bool> {
+    /// The measures behind its facts.
+    pub(crate) fn measures(&self) -> Vec<Measure> {
+        self.facts.iter().filter_map(|(_, fact)| fact.measure()).collect()
+    }
+
+    pub(super) fn values(&self, sample: &Sample, missing: Missing) -> Vec<(&str, Option<f64>)> {
+        self.facts.iter().map(|(name, fact)| (name.as_str(), fact.range(sample, missing).exact())).collect()
+    }
+
+    pub(super) fn why_unknown(&self, sample: &Sample) -> Option<String> {
+        self.facts.iter().find_map(|(_, fact)| fact.why_unknown(sample))
+    }
+
+    pub(super) fn truth(&self, sample: &Sample, missing: Missing) -> Option<bool> {
+        let ranges: Vec<Range> = self.facts.iter().map(|(_, fact)| fact.range(sample, missing)).collect();
         let mut context = Context::empty();
-        for (index, name) in self.facts.iter().enumerate() {
-            context.add_variable_from_value(variable(index), facts::value(name, members, admin)?);
+        for (index, range) in ranges.iter().enumerate() {
+            let Some(value) = range.exact() else { return self.truth_within(&ranges) };
+            context.add_variable_from_value(variable(index), value);
         }
         if let Ok(Value::Bool(value)) = context.resolve(&self.tree) { Some(value) } else { None }
+    }
+
+    /// CEL has no ranges, so facts that are not exact need an evaluation of their own.
+    fn truth_within(&self, ranges: &[Range]) -> Option<bool> {
+        let range_of = |name: &str| {
+            let found = ranges.iter().enumerate().find(|(index, _)| variable(*index) == name);
+            found.map_or(Range::ANY, |(_, range)| *range)
+        };
+        range::truth(&self.tree.expr, &range_of)
     }
 }
 
@@ -130,7 +158,7 @@ enum Type {
 
 struct Checker<'a> {
     text: &'a str,
-    facts: Vec<String>,
+    facts: Vec<(String, Fact)>,
 }
 
 impl Checker<'_> {
@@ -191,17 +219,17 @@ impl Checker<'_> {
 
     /// The index of a fact.
     fn fact(&mut self, name: String) -> Result<usize, ExpressionError> {
-        let known = facts::names();
-        if !known.contains(&name) {
+        let Some(fact) = Fact::named(&name) else {
+            let known = facts::names();
             let known: Vec<&str> = known.iter().map(String::as_str).collect();
             let meant = known.iter().copied().find(|known| known.starts_with(&name)).or_else(|| nearest(&name, &known));
             let remedy = meant.map_or("docs/reference/policy.md lists the facts".to_owned(), |meant| {
                 format!("did you mean {meant}?")
             });
             return Err(error(format!("using the unknown name {}", self.locate(&name)), remedy));
-        }
-        Ok(self.facts.iter().position(|fact| *fact == name).unwrap_or_else(|| {
-            self.facts.push(name);
+        };
+        Ok(self.facts.iter().position(|(_, known)| *known == fact).unwrap_or_else(|| {
+            self.facts.push((name, fact));
             self.facts.len() - 1
         }))
     }

@@ -2,13 +2,25 @@
 
 mod expression;
 mod facts;
-mod timers;
+pub(crate) mod measure;
+mod range;
+pub(crate) mod rule;
+pub(crate) mod sample;
+pub(crate) mod short_forms;
+pub(crate) mod timers;
 
 pub use expression::{Expression, ExpressionError, MAX_EXPRESSION_BYTES};
-pub use facts::{Members, reference as facts_reference};
+pub use facts::reference as facts_reference;
+pub use sample::Members;
 pub use timers::{Outcome, Timers};
 
-use humantime::format_duration;
+pub(crate) use measure::{Measure, NOT_FILLING_HOURS};
+pub(crate) use rule::{Growth, ScaleRule, Step, Truth};
+pub(crate) use sample::Sample;
+pub(crate) use short_forms::{expand, has_rules, scale_rules, written_rules};
+pub(crate) use timers::{RuleTimers, Timer};
+
+use super::SCALE_MAX;
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 use std::fmt;
@@ -73,28 +85,12 @@ pub enum Action {
 impl PolicyRule {
     /// The type of its condition: `RuleDiskFull` for the rule `disk-full`.
     pub fn condition_type(&self) -> String {
-        let words = self.name.split('-').filter_map(|word| word.split_at_checked(1));
-        words.fold("Rule".to_owned(), |name, (first, rest)| name + &first.to_ascii_uppercase() + rest)
+        ScaleRule::from(self).condition_type()
     }
 
     /// The rule as a policy file has it.
     pub fn to_json(&self) -> Value {
-        let mut rule =
-            json!({ "name": self.name, "when": self.when.text(), "for": format_duration(self.hold).to_string() });
-        if let Some(set) = &self.stateful_set {
-            rule["statefulSet"] = json!(set);
-        }
-        match &self.action {
-            Action::Add(members) => rule["add"] = json!(members),
-            Action::Remove(members) => rule["remove"] = json!(members),
-            Action::GrowVolumes { percent, max } => {
-                rule["growVolumes"] = json!({ "percent": percent, "max": format_size(*max) })
-            }
-            Action::Condition(message) => rule["condition"] = json!(message),
-        }
-        // The policy's hash must not depend on whether another crate makes `serde_json` preserve the order.
-        rule.sort_all_objects();
-        rule
+        ScaleRule::from(self).to_json()
     }
 }
 
@@ -107,8 +103,7 @@ impl Serialize for PolicyRule {
 /// Everything but the name, on one line.
 impl fmt::Display for PolicyRule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} when {} for {}", self.action, self.when, format_duration(self.hold))?;
-        self.stateful_set.iter().try_for_each(|set| write!(f, " in {set}"))
+        ScaleRule::from(self).fmt(f)
     }
 }
 
@@ -141,27 +136,30 @@ pub fn format_size(bytes: u64) -> String {
 /// The JSON schema of `scale.rules`.
 pub(super) fn schema(duration_pattern: &str) -> Value {
     let step = json!({ "type": "integer", "minimum": 1, "maximum": MAX_STEP });
+    let size = json!({ "type": "string", "pattern": "^[0-9]+[MGT]i?$" });
+    let duration = json!({ "type": "string", "pattern": duration_pattern });
     json!({
-        "description": "Rules that scale the cluster, grow its volumes or set a condition (docs/tasks/tune.md).",
+        "description": "Rules that scale the cluster, grow its volumes or set a condition (docs/tasks/autoscale.md).",
         "type": "array",
         "maxItems": MAX_RULES,
         "items": {
             "type": "object",
             "additionalProperties": false,
             "required": ["name", "when"],
-            "oneOf": (["add", "remove", "growVolumes", "condition"].map(|action| json!({ "required": [action] }))),
+            "oneOf": (["add", "remove", "atLeast", "growVolumes", "condition"].map(|action| json!({ "required": [action] }))),
             "properties": {
                 "name": { "type": "string", "maxLength": MAX_RULE_NAME_BYTES, "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$" },
                 "when": { "type": "string", "maxLength": MAX_EXPRESSION_BYTES },
-                "for": { "anyOf": [{ "type": "string", "pattern": duration_pattern }, { "const": 0 }] },
+                "for": { "anyOf": [duration, { "const": 0 }] },
                 "statefulSet": { "type": "string" },
                 "add": step,
                 "remove": step,
+                "atLeast": { "type": "integer", "minimum": 1, "maximum": SCALE_MAX.max },
                 "growVolumes": {
                     "type": "object",
                     "additionalProperties": false,
-                    "required": ["percent", "max"],
-                    "properties": { "percent": step, "max": { "type": "string", "pattern": "^[0-9]+[MGT]i?$" } },
+                    "required": ["max"],
+                    "properties": { "percent": step, "amount": size, "toLast": duration, "max": size },
                 },
                 "condition": { "type": "string", "maxLength": MAX_MESSAGE_BYTES },
             },

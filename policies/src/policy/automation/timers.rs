@@ -1,14 +1,17 @@
 //! Tracks how long each rule's expression has been true. The coordinator and `pilot policy test` share this.
 
+use super::rule::{ScaleRule, Truth};
+use super::sample::Sample;
 use super::{Members, PolicyRule};
 use protocol::admin::AdminReports;
+use protocol::internal::health::HealthReports;
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
 
 /// The result of evaluating a rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// One of its facts is unknown.
+    /// Its value depends on a fact that is unknown.
     Unknown,
     /// Its expression is false.
     False,
@@ -20,7 +23,7 @@ pub enum Outcome {
 
 /// The rules that are true, and since when. A rule starts over if it is edited, false or unknown.
 #[derive(Debug, Clone, Default)]
-pub struct Timers(Vec<(PolicyRule, Timestamp)>);
+pub struct Timers(RuleTimers);
 
 impl Timers {
     /// Evaluates the rules, and returns their outcomes by name.
@@ -36,22 +39,57 @@ impl Timers {
         members: &Members<'_>,
         admin: &AdminReports,
     ) -> BTreeMap<String, Outcome> {
-        let before = std::mem::take(self);
-        let mut outcome = |rule: &PolicyRule| match rule.when.evaluate_with(&rule.scope(members), admin) {
-            None => Outcome::Unknown,
-            Some(false) => Outcome::False,
-            Some(true) => {
-                let since = before.true_since(rule).unwrap_or(now);
-                self.0.push((rule.clone(), since));
-                if now.since(since) >= rule.hold { Outcome::Due } else { Outcome::Pending }
-            }
-        };
-        rules.iter().map(|rule| (rule.name.clone(), outcome(rule))).collect()
+        let rules: Vec<ScaleRule> = rules.iter().map(ScaleRule::from).collect();
+        self.0.update(now, &rules, &Sample::of(members, admin, &HealthReports::new()))
     }
 
     /// Since when this rule has been true, if it was at the last update.
     pub fn true_since(&self, rule: &PolicyRule) -> Option<Timestamp> {
-        self.0.iter().find(|(known, _)| known == rule).map(|(_, since)| *since)
+        self.0.true_since(&rule.into())
+    }
+}
+
+/// The value of each rule, and since when it has had that value.
+#[derive(Debug, Clone, Default)]
+pub struct RuleTimers(Vec<Timer>);
+
+#[derive(Debug, Clone)]
+pub(crate) struct Timer {
+    pub(crate) rule: ScaleRule,
+    pub(crate) truth: Truth,
+    pub(crate) since: Timestamp,
+}
+
+impl Timer {
+    fn outcome(&self, now: Timestamp) -> Outcome {
+        match self.truth {
+            Truth::Unknown => Outcome::Unknown,
+            Truth::False | Truth::PrimaryOnly => Outcome::False,
+            Truth::True if now.since(self.since) >= self.rule.hold => Outcome::Due,
+            Truth::True => Outcome::Pending,
+        }
+    }
+}
+
+impl RuleTimers {
+    /// Evaluates the rules, and returns their outcomes by name.
+    pub fn update(&mut self, now: Timestamp, rules: &[ScaleRule], sample: &Sample) -> BTreeMap<String, Outcome> {
+        let before = std::mem::take(&mut self.0);
+        for rule in rules {
+            let truth = rule.evaluate(sample);
+            let running = before.iter().find(|timer| timer.rule == *rule && timer.truth == truth);
+            self.0.push(Timer { rule: rule.clone(), truth, since: running.map_or(now, |timer| timer.since) });
+        }
+        self.0.iter().map(|timer| (timer.rule.name.clone(), timer.outcome(now))).collect()
+    }
+
+    /// Since when this rule has been true, if it was at the last update.
+    pub fn true_since(&self, rule: &ScaleRule) -> Option<Timestamp> {
+        self.0.iter().find(|timer| timer.rule == *rule && timer.truth == Truth::True).map(|timer| timer.since)
+    }
+
+    pub(crate) fn all(&self) -> &[Timer] {
+        &self.0
     }
 }
 

@@ -1,20 +1,22 @@
 //! Reads `scale.rules`.
 
 use super::{Reader, Refusal, count, duration};
-use crate::policy::MAX_NAME_CHARS;
 use crate::policy::automation::{
-    Action, DEFAULT_HOLD, Expression, ExpressionError, MAX_MESSAGE_BYTES, MAX_RULE_NAME_BYTES, MAX_RULES, MAX_STEP,
-    PATH, PolicyRule, parse_size,
+    DEFAULT_HOLD, Expression, ExpressionError, Growth, MAX_MESSAGE_BYTES, MAX_RULE_NAME_BYTES, MAX_RULES, MAX_STEP,
+    PATH, ScaleRule, Step, expand, parse_size, short_forms::SCHEDULE_END, written_rules,
 };
-use crate::policy::fault::{FaultKind, quoted};
+use crate::policy::fault::{FaultKind, Position, quoted};
 use crate::policy::file::{Node, Written, path_of};
+use crate::policy::scaling::SCHEDULE;
+use crate::policy::{MAX_NAME_CHARS, MINIMUM, SCALE_MAX};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-const FIELDS: [&str; 8] = ["name", "when", "for", "statefulSet", "add", "remove", "growVolumes", "condition"];
+const FIELDS: [&str; 9] =
+    ["name", "when", "for", "statefulSet", "add", "remove", "atLeast", "growVolumes", "condition"];
 
 /// The fields of one mapping.
-struct Fields<'a> {
+pub(super) struct Fields<'a> {
     path: String,
     values: BTreeMap<String, &'a Node>,
 }
@@ -32,26 +34,63 @@ impl Reader {
         for (index, item) in items.iter().enumerate() {
             let path = format!("{PATH}[{index}]");
             let Some(rule) = self.policy_rule(item, &path) else { continue };
-            if self.policy.rules.iter().any(|other| other.condition_type() == rule.condition_type()) {
+            if written_rules(&self.policy).iter().any(|other| other.condition_type() == rule.condition_type()) {
                 let (path, unique) = (path_of(&path, "name"), "differ from the other names in more than dashes".into());
                 self.push(item.at, &path, FaultKind::Duplicate, quoted(&rule.name), unique, "rename the rule".into());
             }
-            self.policy.rules.push(rule);
+            match rule.released() {
+                Some(rule) => self.policy.rules.push(rule),
+                None => self.policy.scaling.newer_rules.push((index, rule)),
+            }
         }
     }
 
-    fn policy_rule(&mut self, node: &Node, path: &str) -> Option<PolicyRule> {
+    /// Checks the short forms against the bounds and the written rules.
+    pub(super) fn check_short_forms(&mut self) {
+        let place = |path| self.set.get(path).copied().unwrap_or(Position::START);
+        let rules_at = place(PATH);
+        let schedule_at = place(SCHEDULE.path);
+        let written = written_rules(&self.policy);
+        let most = self.policy.scale.bounds.max;
+        for rule in expand(&self.policy) {
+            if written.iter().any(|other| other.name == rule.name) {
+                let found = format!("using the name {}", quoted(&rule.name));
+                let must = "leave that name to the rule of a short form".into();
+                self.push(rules_at, PATH, FaultKind::Duplicate, found, must, "rename the rule".into());
+            }
+            if let Step::AtLeast(members) = rule.step
+                && members > most
+            {
+                let found = format!("asking for {members} members");
+                let must = format!("stay within spec.scale.bounds.max ({most})");
+                self.push(
+                    schedule_at,
+                    SCHEDULE.path,
+                    FaultKind::Conflict,
+                    found,
+                    must,
+                    "lower min or raise max".into(),
+                );
+            }
+            if rule.name == SCHEDULE_END && !self.policy.has_written_minimum() {
+                self.missing(schedule_at, MINIMUM, "set it to the size outside the periods of the schedule".into());
+            }
+        }
+    }
+
+    fn policy_rule(&mut self, node: &Node, path: &str) -> Option<ScaleRule> {
         let required = [("name", "disk-is-filling"), ("when", "disk.usedPercent.max > 75")];
-        let fields = self.fields(node, path, &FIELDS, required)?;
+        let fields = self.fields(node, path, &FIELDS, &required)?;
         let name = self.field(&fields, "name", |value| label(value, MAX_RULE_NAME_BYTES));
         let when = self.expression(&fields);
         let hold = self.field(&fields, "for", hold).unwrap_or(DEFAULT_HOLD);
         let stateful_set = self.field(&fields, "statefulSet", |value| label(value, MAX_NAME_CHARS));
         let actions = [
-            self.field(&fields, "add", step).map(Action::Add),
-            self.field(&fields, "remove", step).map(Action::Remove),
+            self.field(&fields, "add", step).map(Step::Add),
+            self.field(&fields, "remove", step).map(Step::Remove),
+            self.field(&fields, "atLeast", members).map(Step::AtLeast),
             self.growth(&fields),
-            self.field(&fields, "condition", message).map(Action::Condition),
+            self.field(&fields, "condition", message).map(Step::Condition),
         ];
         let given = FIELDS[4..].iter().filter(|name| fields.values.contains_key(**name)).count();
         if given != 1 {
@@ -59,7 +98,8 @@ impl Reader {
                 (format!("a rule with {given} actions"), format!("choose one of {}", FIELDS[4..].join(", ")));
             self.push(node.at, path, FaultKind::Conflict, found, "have one".into(), remedy);
         }
-        Some(PolicyRule { name: name?, when: when?, hold, stateful_set, action: actions.into_iter().flatten().next()? })
+        let step = actions.into_iter().flatten().next()?;
+        Some(ScaleRule { name: name?, when: when?, hold, stateful_set, step, is_short_form: false })
     }
 
     fn expression(&mut self, fields: &Fields<'_>) -> Option<Expression> {
@@ -78,20 +118,28 @@ impl Reader {
         Expression::compile(&text).map_err(report).ok()
     }
 
-    fn growth(&mut self, rule: &Fields<'_>) -> Option<Action> {
+    fn growth(&mut self, rule: &Fields<'_>) -> Option<Step> {
         let (node, path) = (rule.values.get("growVolumes")?, path_of(&rule.path, "growVolumes"));
-        let fields = self.fields(node, &path, &["percent", "max"], [("percent", "25"), ("max", "500Gi")])?;
-        let (percent, max) = (self.field(&fields, "percent", step), self.field(&fields, "max", size));
-        Some(Action::GrowVolumes { percent: percent?, max: max? })
+        let fields = self.fields(node, &path, &["percent", "amount", "toLast", "max"], &[("max", "500Gi")])?;
+        if fields.values.keys().all(|name| name == "max") {
+            let remedy = "add a line such as \"percent: 25\", \"amount: 10Gi\" or \"toLast: 24h\"".into();
+            self.missing(node.at, &path_of(&path, "percent"), remedy);
+        }
+        Some(Step::Grow(Growth {
+            percent: self.field(&fields, "percent", step),
+            amount: self.field(&fields, "amount", size),
+            to_last: self.field(&fields, "toLast", horizon),
+            max: self.field(&fields, "max", size)?,
+        }))
     }
 
     /// Reports unknown, repeated and missing fields. Each required field comes with an example.
-    fn fields<'a>(
+    pub(super) fn fields<'a>(
         &mut self,
         node: &'a Node,
         path: &str,
         known: &[&str],
-        required: [(&str, &str); 2],
+        required: &[(&str, &str)],
     ) -> Option<Fields<'a>> {
         let entries = self.mapping(node, path)?;
         let mut values = BTreeMap::new();
@@ -102,13 +150,18 @@ impl Reader {
             }
             values.insert(name, &entry.value);
         }
-        for (name, example) in required.into_iter().filter(|(name, _)| !values.contains_key(*name)) {
+        for (name, example) in required.iter().filter(|(name, _)| !values.contains_key(*name)) {
             self.missing(node.at, &path_of(path, name), format!("add a line such as \"{name}: {example}\""));
         }
         Some(Fields { path: path.to_owned(), values })
     }
 
-    fn field<T>(&mut self, fields: &Fields<'_>, name: &str, read: fn(&Written) -> Result<T, Refusal>) -> Option<T> {
+    pub(super) fn field<T>(
+        &mut self,
+        fields: &Fields<'_>,
+        name: &str,
+        read: fn(&Written) -> Result<T, Refusal>,
+    ) -> Option<T> {
         let node = fields.values.get(name)?;
         let report = |Refusal { kind, rule, remedy }| {
             self.push(node.at, &path_of(&fields.path, name), kind, node.value.describe(), rule, remedy);
@@ -121,7 +174,7 @@ fn require<T>(is_valid: bool, value: T, rule: String, remedy: &str) -> Result<T,
     if is_valid { Ok(value) } else { Err(Refusal { kind: FaultKind::OutOfBounds, rule, remedy: remedy.into() }) }
 }
 
-fn text(value: &Written) -> Result<&String, Refusal> {
+pub(super) fn text(value: &Written) -> Result<&String, Refusal> {
     if let Written::Text(text) = value { Ok(text) } else { Err(Refusal::wrong_type("be text", "put it in quotes")) }
 }
 
@@ -158,6 +211,18 @@ fn step(value: &Written) -> Result<u32, Refusal> {
         format!("be between 1 and {MAX_STEP}"),
         "choose a number in that range",
     )
+}
+
+pub(super) fn members(value: &Written) -> Result<u32, Refusal> {
+    let members = count(value)?;
+    let rule = format!("be between 1 and {}", SCALE_MAX.max);
+    require((1..=SCALE_MAX.max).contains(&members), members, rule, "choose a number in that range")
+}
+
+fn horizon(value: &Written) -> Result<Duration, Refusal> {
+    let horizon = duration(value)?;
+    let allowed = Duration::from_mins(1)..=Duration::from_hours(90 * 24);
+    require(allowed.contains(&horizon), horizon, "be between 1m and 90days".into(), "choose a time in that range")
 }
 
 fn size(value: &Written) -> Result<u64, Refusal> {

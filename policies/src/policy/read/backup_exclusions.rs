@@ -6,7 +6,7 @@ use crate::policy::fault::FaultKind;
 use crate::policy::file::{Node, Written};
 
 impl Reader {
-    pub(super) fn backup_exclusions(&mut self, node: &Node) {
+    pub(in crate::policy) fn backup_exclusions(&mut self, node: &Node) {
         let Written::List(items) = &node.value else {
             let remedy = "write the names in brackets, such as [cache, \"scratch*\"]".into();
             return self.push(node.at, PATH, FaultKind::WrongType, node.value.describe(), "be a list".into(), remedy);

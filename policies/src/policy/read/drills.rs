@@ -6,7 +6,7 @@ use crate::policy::file::{Node, Written};
 use crate::policy::protection::{MAX_QUERIES, MAX_QUERY_BYTES, QUERIES};
 
 impl Reader {
-    pub(super) fn drill_queries(&mut self, node: &Node) {
+    pub(in crate::policy) fn drill_queries(&mut self, node: &Node) {
         let Written::List(items) = &node.value else {
             let remedy = "write each query on a line that starts with a dash".into();
             return self.push(

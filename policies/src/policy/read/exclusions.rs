@@ -7,7 +7,7 @@ use crate::policy::file::{Node, Written};
 use protocol::request::parse_scope;
 
 impl Reader {
-    pub(super) fn excluded_names(&mut self, node: &Node) {
+    pub(in crate::policy) fn excluded_names(&mut self, node: &Node) {
         let Written::List(items) = &node.value else {
             let remedy = "write it like [logs, store.events]".into();
             return self.push(
@@ -36,7 +36,7 @@ impl Reader {
         }
     }
 
-    pub(super) fn time_window_tables(&mut self, node: &Node) {
+    pub(in crate::policy) fn time_window_tables(&mut self, node: &Node) {
         if let Written::Flag(include) = node.value {
             self.policy.repair_exclusions.include_time_window_tables = include;
         } else {

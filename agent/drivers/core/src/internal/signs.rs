@@ -13,6 +13,14 @@ pub enum Sign {
     Latency,
     /// The 99th percentile of their duration.
     LatencyP99,
+    /// The requests a second that only read, if they are not simply the rest.
+    Reads,
+    /// Those that write.
+    Writes,
+    /// The mean duration of a read.
+    ReadLatency,
+    /// The mean duration of a write.
+    WriteLatency,
     /// The mean duration of a flush of the server's log.
     LogSync,
     /// Open connections.
@@ -49,6 +57,8 @@ pub enum Sign {
     HeapLimit,
     /// The cores that the container uses.
     Cpu,
+    /// The cores that it has requested.
+    CpuRequest,
     /// The cores that it may use.
     CpuLimit,
     /// The share of scheduling periods in which it was throttled.

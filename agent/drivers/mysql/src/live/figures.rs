@@ -13,6 +13,7 @@ use steps::database::mysql::observe::Observation;
 pub(super) const SIGNS: Sources = &[
     (Sign::Requests, Source::Rate(&["mysql_queries"])),
     (Sign::Latency, Source::Ratio("mysql_statement_seconds", &["mysql_queries"])),
+    (Sign::Writes, Source::Rate(&["mysql_proposed_transactions"])),
     (Sign::ConnectionLimit, Source::Sum(&["mysql_max_connections"])),
     (Sign::LockWaits, Source::Sum(&["mysql_lock_waits"])),
     (Sign::Connections, Source::Sum(&["mysql_connections"])),
@@ -29,6 +30,8 @@ const STATUS: &str = "SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_sche
     FROM performance_schema.events_transactions_current WHERE STATE = 'ACTIVE' \
     UNION ALL SELECT 'statement_time', SUM(SUM_TIMER_WAIT) / 1e12 FROM performance_schema.events_statements_summary_global_by_event_name \
     WHERE EVENT_NAME LIKE 'statement/sql/%' OR EVENT_NAME = 'statement/com/Execute' \
+    UNION ALL SELECT 'proposed', COUNT_TRANSACTIONS_LOCAL_PROPOSED FROM performance_schema.replication_group_member_stats \
+    WHERE MEMBER_ID = @@server_uuid \
     UNION ALL SELECT 'longest_lock_wait', COALESCE(MAX(LEAST(PROCESSLIST_TIME, COALESCE(waited, PROCESSLIST_TIME))), 0) \
     FROM performance_schema.threads LEFT JOIN (SELECT trx_mysql_thread_id, \
         ABS(TIMESTAMPDIFF(SECOND, trx_wait_started, CONVERT_TZ(NOW(), @@time_zone, 'SYSTEM'))) AS waited \
@@ -43,7 +46,7 @@ const DATA_SIZE: &str =
 /// A variable of the server, and its figure's name, kind, unit and help.
 type Exported = (&'static str, &'static str, FigureKind, &'static str, &'static str);
 
-const EXPORTED: [Exported; 11] = [
+const EXPORTED: [Exported; 12] = [
     ("statement_time", "mysql_statement_seconds", FigureKind::Counter, "seconds", "The time spent in statements."),
     (
         "longest_lock_wait",
@@ -64,6 +67,13 @@ const EXPORTED: [Exported; 11] = [
     ("max_connections", "mysql_max_connections", FigureKind::Gauge, "", "The limit of open connections."),
     ("Threads_running", "mysql_threads_running", FigureKind::Gauge, "", "Threads that are not sleeping."),
     ("Questions", "mysql_queries", FigureKind::Counter, "", "Statements from clients and pilots."),
+    (
+        "proposed",
+        "mysql_proposed_transactions",
+        FigureKind::Counter,
+        "",
+        "Transactions that have written on this member.",
+    ),
     ("Slow_queries", "mysql_slow_queries", FigureKind::Counter, "", "Statements that exceeded long_query_time."),
     (
         "Innodb_buffer_pool_bytes_data",

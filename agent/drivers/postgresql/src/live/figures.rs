@@ -13,6 +13,7 @@ use steps::database::postgresql::voter::Voter;
 pub(super) const SIGNS: Sources = &[
     (Sign::Requests, Source::Rate(&["postgresql_commits", "postgresql_rollbacks"])),
     (Sign::Latency, Source::Ratio("postgresql_active_seconds", &["postgresql_commits", "postgresql_rollbacks"])),
+    (Sign::Writes, Source::Rate(&["postgresql_transaction_ids"])),
     (Sign::ConnectionLimit, Source::Sum(&["postgresql_max_connections"])),
     (Sign::LockWaits, Source::Sum(&["postgresql_lock_waits"])),
     (Sign::Connections, Source::Sum(&["postgresql_connections"])),
@@ -31,7 +32,7 @@ struct Queried {
     expression: &'static str,
 }
 
-const QUERIED: [Queried; 16] = [
+const QUERIED: [Queried; 17] = [
     Queried {
         name: "postgresql_connections",
         kind: Gauge,
@@ -60,6 +61,13 @@ const QUERIED: [Queried; 16] = [
         unit: "",
         help: "Transactions that were rolled back.",
         expression: "sum(xact_rollback)",
+    },
+    Queried {
+        name: "postgresql_transaction_ids",
+        kind: Counter,
+        unit: "",
+        help: "Transactions and subtransactions that have written. Only the primary reports it.",
+        expression: "CASE WHEN NOT pg_is_in_recovery() THEN pg_snapshot_xmax(pg_current_snapshot()) END",
     },
     Queried {
         name: "postgresql_deadlocks",

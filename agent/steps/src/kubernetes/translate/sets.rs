@@ -8,6 +8,7 @@ use bootstrap::names::{may_be_adopted_pool, rack_of};
 use bootstrap::owned::adopted::is_pool_of;
 use bootstrap::owned::racks::{RACK_OF, Sets};
 use policies::digests::Digests;
+use policies::internal::GROWN_AT;
 use policies::world::{GROWN_BY_RULE, SCALED_BY_RULE, Scaled, SetAutomation, SetFacts, Size};
 use protocol::request;
 use serde_json::Value;
@@ -72,9 +73,11 @@ fn scaled(body: &Value) -> Result<Option<Scaled>, Failure> {
 
 fn requests(body: &Value) -> BTreeMap<String, String> {
     let annotations = body["metadata"]["annotations"].as_object().into_iter().flatten();
-    annotations
+    let mut requests: BTreeMap<String, String> = annotations
         .filter_map(|(name, value)| Some((name.strip_prefix(request::PREFIX)?.to_owned(), value.as_str()?.to_owned())))
-        .collect()
+        .collect();
+    requests.extend(annotation(body, GROWN_AT).map(|time| (GROWN_AT.to_owned(), time.to_owned())));
+    requests
 }
 
 /// Those of a namespace whose names can be the cluster's.

@@ -3,6 +3,7 @@
 use super::leadership::{Leadership, Seen, Step};
 use crate::pilot::{Pilot, Purpose, Setup};
 use bootstrap::formation;
+use policies::internal::rule_statuses;
 use policies::plan::{Plan, Reason, Rule};
 use policies::world::{DatabaseFacts, Outranked, RecordFacts, World};
 use policies::{decide, fence, job, replace};
@@ -46,6 +47,7 @@ impl Pilot {
         let isolated = leadership.hears_nobody(&self.view);
         let cx = Context { world: &world, database: &database, setup: &self.setup, isolated };
         leadership.assign_jobs(&cx);
+        leadership.rule_statuses = rule_statuses(&leadership.rules, now, &world, &database, self.setup.rules.limits);
         let plan = leadership
             .plan(&cx)
             .and_then(|plan| if isolated { Ok(plan) } else { self.review(now, &world, &database, plan) });

@@ -108,6 +108,8 @@ pub(crate) struct Leadership {
     pub(crate) resync: Resync,
     pub(crate) review: Review,
     pub(crate) rules: Tracker,
+    /// The state of the policy's rules at the last pass.
+    pub(crate) rule_statuses: Vec<protocol::internal::RuleStatus>,
     pub(crate) hurry: bool,
     pub(crate) operation: Option<OperationReport>,
     pub(crate) degraded: Option<String>,
@@ -270,6 +272,7 @@ impl Leadership {
             backs_off: false,
             review: Review::default(),
             rules: Tracker::default(),
+            rule_statuses: Vec::new(),
             burst: Burst::default(),
             resync: Resync::default(),
             hurry: true,

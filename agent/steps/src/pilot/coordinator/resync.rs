@@ -5,6 +5,7 @@
 
 use super::leadership::{LOOK_EVERY, LOOK_OFTEN, Leadership};
 use crate::pilot::Pilot;
+use policies::internal::{has_rules, is_rule_due};
 use protocol::database::DatabasePhase;
 use protocol::id::Voter;
 use protocol::time::Timestamp;
@@ -35,11 +36,11 @@ impl Pilot {
     /// Whether a pass is due although nothing has asked for one.
     pub(super) fn is_resync_due(&self, now: Timestamp, leading: &Leadership) -> bool {
         let (waited, policy) = (now.since(leading.looked_at), &self.setup.rules.policy);
-        if leading.hurry || leading.routing.unready.is_in_doubt() {
+        if leading.hurry || leading.routing.unready.is_in_doubt() || is_rule_due(&leading.rules, now) {
             return waited >= LOOK_OFTEN;
         }
         // Rules and a cluster resource's status depend on values whose changes start no pass.
-        let needs_polls = !policy.rules.is_empty() || self.setup.document.is_some();
+        let needs_polls = has_rules(policy) || self.setup.document.is_some();
         if !leading.resync.is_watching || leading.resync.quiet_polls < QUIET_POLLS || needs_polls {
             return waited >= LOOK_EVERY;
         }

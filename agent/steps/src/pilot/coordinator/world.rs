@@ -58,8 +58,8 @@ impl Pilot {
             leadership.routing.describe(now, &world, &mut database);
             leadership.routing.unready.follow(now, &world, &database, self.setup.rules.limits, is_unready);
         }
-        world.rules = leadership.rules.update_with(now, &world, &database);
         world.clock = self.clock.unix;
+        world.rules = leadership.rules.update_with(now, &world, &database);
         world.tables = self.member.database.maintenance.as_ref().map(|(_, tables)| tables.clone());
         world.was_stopped = self.durable.stopped_in.is_some();
         self.discovery.others_run = world.pods.iter().any(|(name, pod)| {

@@ -114,8 +114,8 @@ fn plan(laptop: &Laptop) {
     laptop.expect(&format!("{manifest} | sed s/512Mi/600Mi/ | pilot plan -n shop orders -f -"), "4 database restarts");
     laptop.expect("pilot plan -n shop orders", "0 database restarts");
 
-    let page = include_str!("../../../../../docs/tasks/tune.md");
-    let policy = page.split("```").find_map(|block| block.strip_prefix("yaml")).expect("an example policy");
+    let page = include_str!("../../../../../docs/tasks/autoscale.md");
+    let policy = page.split("```").filter_map(|block| block.strip_prefix("yaml")).last().expect("an example policy");
     let replay = format!(
         "cd {}; echo '{policy}' > policy.yaml
          export -f pilot; timeout 10 bash -c 'pilot status -n shop orders --watch -o json > orders.jsonl' || true
@@ -124,6 +124,8 @@ fn plan(laptop: &Laptop) {
     );
     // A member that has just joined has no request rate yet.
     laptop.await_text(&replay, "reads.perSecond.sum = 0");
+    let of_cluster = format!("cd {}; pilot policy test policy.yaml -n shop orders", laptop.home.path().display());
+    laptop.await_text(&of_cluster, "disk.hoursUntilFull.min = ");
 
     // The API server's field managers decide whether a rule may scale.
     let rule = "{name: more, when: cluster.members > 0, add: 1}";

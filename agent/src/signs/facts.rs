@@ -1,0 +1,226 @@
+//! Turns vital signs into the facts that the policy's rules read, and keeps the last hour of them for `pilot policy test`.
+
+use super::history::{History, SAMPLES, push};
+use driver_core::internal::signs::Sign;
+use policies::database::DatabaseTraits;
+use policies::internal::{Measure, MemberSample, NOT_FILLING_HOURS, has_measure};
+use protocol::id::PilotName;
+use protocol::internal::{Reading, Readings};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, VecDeque};
+
+const PER_GIB: f64 = 1.0 / (1 << 30) as f64;
+
+/// How a measure follows from the signs.
+#[derive(Clone, Copy)]
+enum Formula {
+    /// The sign, times this factor.
+    Scaled(Sign, f64),
+    /// The first sign as a percentage of the second.
+    Percent(Sign, Sign),
+    /// The first sign without the second, which is missing if it is zero.
+    Rest(Sign, Sign),
+    /// Zero, if this other sign shows that the member is being measured. A mean over no requests is missing, for example.
+    ZeroBeside(Sign),
+}
+
+/// The first formula of a measure that has a value applies.
+const FORMULAS: &[(Measure, Formula)] = &[
+    (Measure::CpuPercent, Formula::Percent(Sign::Cpu, Sign::CpuRequest)),
+    // Kubernetes takes the limit as the request if there is none.
+    (Measure::CpuPercent, Formula::Percent(Sign::Cpu, Sign::CpuLimit)),
+    (Measure::CpuCores, Formula::Scaled(Sign::Cpu, 1.0)),
+    (Measure::CpuThrottled, Formula::Scaled(Sign::Throttled, 100.0)),
+    (Measure::CpuThrottled, Formula::ZeroBeside(Sign::Cpu)),
+    (Measure::MemoryPercent, Formula::Percent(Sign::Memory, Sign::MemoryLimit)),
+    (Measure::MemoryGib, Formula::Scaled(Sign::Memory, PER_GIB)),
+    (Measure::HeapPercent, Formula::Percent(Sign::Heap, Sign::HeapLimit)),
+    (Measure::Connections, Formula::Scaled(Sign::Connections, 1.0)),
+    (Measure::ConnectionsPercent, Formula::Percent(Sign::Connections, Sign::ConnectionLimit)),
+    (Measure::Requests, Formula::Scaled(Sign::Requests, 1.0)),
+    (Measure::RequestLatency, Formula::Scaled(Sign::Latency, 1000.0)),
+    (Measure::RequestLatency, Formula::Scaled(Sign::LatencyP99, 1000.0)),
+    (Measure::RequestLatency, Formula::ZeroBeside(Sign::Requests)),
+    (Measure::Queued, Formula::Scaled(Sign::Queued, 1.0)),
+    (Measure::Rejections, Formula::Scaled(Sign::Rejections, 1.0)),
+    (Measure::Reads, Formula::Scaled(Sign::Reads, 1.0)),
+    (Measure::Reads, Formula::Rest(Sign::Requests, Sign::Writes)),
+    (Measure::Writes, Formula::Scaled(Sign::Writes, 1.0)),
+    (Measure::Writes, Formula::ZeroBeside(Sign::Requests)),
+    (Measure::ReadLatency, Formula::Scaled(Sign::ReadLatency, 1000.0)),
+    (Measure::ReadLatency, Formula::ZeroBeside(Sign::Reads)),
+    (Measure::WriteLatency, Formula::Scaled(Sign::WriteLatency, 1000.0)),
+    (Measure::WriteLatency, Formula::ZeroBeside(Sign::Writes)),
+    (Measure::Tombstones, Formula::Scaled(Sign::Tombstones, 1.0)),
+    (Measure::LockWaits, Formula::Scaled(Sign::LockWaits, 1.0)),
+    (Measure::LongestLockWait, Formula::Scaled(Sign::LongestLockWait, 1.0)),
+    (Measure::OldestTransaction, Formula::Scaled(Sign::OldestTransaction, 1.0)),
+    (Measure::LagMillis, Formula::Scaled(Sign::Lag, 1000.0)),
+    (Measure::LogSync, Formula::Scaled(Sign::LogSync, 1000.0)),
+    (Measure::LogSync, Formula::ZeroBeside(Sign::Requests)),
+    (Measure::UnreadLog, Formula::Scaled(Sign::UnreadLog, PER_GIB)),
+    (Measure::UnreadLog, Formula::ZeroBeside(Sign::Connections)),
+    (Measure::HintFiles, Formula::Scaled(Sign::HintFiles, 1.0)),
+];
+
+/// A database without a primary has these in its main report, which older pilots read too.
+const OF_TRAFFIC: [Measure; 4] = [Measure::Reads, Measure::Writes, Measure::ReadLatency, Measure::WriteLatency];
+
+impl Formula {
+    fn value(self, sign: &dyn Fn(Sign) -> Option<f64>) -> Option<f64> {
+        match self {
+            Self::Scaled(one, factor) => Some(sign(one)? * factor),
+            Self::Percent(part, whole) => Some((100.0 * sign(part)? / sign(whole)?).round()),
+            Self::Rest(all, part) => Some((sign(all)? - sign(part).unwrap_or(0.0)).max(0.0)),
+            Self::ZeroBeside(other) => sign(other).map(|_| 0.0),
+        }
+    }
+}
+
+/// The facts that follow from the newest sample.
+pub(crate) fn readings(history: &History, traits: &DatabaseTraits, is_primary: bool) -> Readings {
+    let sign = |sign: Sign| Some(f64::from(history.value(sign, 0))).filter(|value| value.is_finite());
+    let mut values = BTreeMap::new();
+    for (measure, formula) in FORMULAS {
+        let is_wanted = has_measure(traits, *measure) && (traits.has_primary || !OF_TRAFFIC.contains(measure));
+        if is_wanted && let Some(value) = formula.value(&sign) {
+            values.entry(*measure).or_insert(value);
+        }
+    }
+    // Some servers also count the writes that they replicate.
+    if !is_primary && let Some(writes) = values.get_mut(&Measure::Writes) {
+        *writes = 0.0;
+    }
+    if sign(Sign::Disk).is_some() {
+        let hours = history.disk_forecast.map(|forecast| f64::from(forecast.full_in_seconds) / 3600.0);
+        values.insert(Measure::HoursUntilFull, hours.unwrap_or(NOT_FILLING_HOURS).min(NOT_FILLING_HOURS));
+    }
+    let reading = |(measure, value): (Measure, f64)| Some((measure.name().to_owned(), Reading::rounded(value)?));
+    values.into_iter().filter_map(reading).collect()
+}
+
+/// The last hour of a member's facts, as `/facts` serves it. Every list has the oldest entry first.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct FactHistory {
+    /// The time of each sample, in Unix seconds.
+    pub(crate) times: VecDeque<u64>,
+    serving: VecDeque<bool>,
+    elected: VecDeque<bool>,
+    holds_data: bool,
+    disk_is_cache: bool,
+    facts: BTreeMap<String, VecDeque<Value>>,
+}
+
+/// NaN if it was not measured, which is `null` in JSON. An `Option` would double the memory of the hour.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+#[serde(from = "Option<f32>")]
+struct Value(f32);
+
+impl From<Option<f32>> for Value {
+    fn from(value: Option<f32>) -> Self {
+        Self(value.unwrap_or(f32::NAN))
+    }
+}
+
+impl FactHistory {
+    pub(crate) fn record(&mut self, time: u64, member: &MemberSample) {
+        for measure in member.values.keys() {
+            if !self.facts.contains_key(measure.name()) {
+                self.facts.insert(measure.name().to_owned(), vec![Value::from(None); self.times.len()].into());
+            }
+        }
+        for (name, series) in &mut self.facts {
+            let value = Measure::named(name).and_then(|measure| member.values.get(&measure));
+            push(series, Value::from(value.map(|value| *value as f32)), SAMPLES);
+        }
+        push(&mut self.times, time, SAMPLES);
+        push(&mut self.serving, member.is_serving, SAMPLES);
+        push(&mut self.elected, member.is_elected, SAMPLES);
+        self.holds_data = member.holds_data;
+        self.disk_is_cache = member.disk_is_cache;
+    }
+
+    /// The member as it was at this place in `times`.
+    pub(crate) fn member(&self, name: PilotName, index: usize) -> MemberSample {
+        let value = |(name, series): (&String, &VecDeque<Value>)| {
+            let value = series.get(index)?.0;
+            value.is_finite().then_some((Measure::named(name)?, f64::from(value)))
+        };
+        MemberSample {
+            name,
+            is_serving: self.serving.get(index) == Some(&true),
+            is_elected: self.elected.get(index) == Some(&true),
+            holds_data: self.holds_data,
+            disk_is_cache: self.disk_is_cache,
+            values: self.facts.iter().filter_map(value).collect(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::driver::registry;
+    use driver_core::DriverArgs;
+    use policies::database::postgresql::TRAITS;
+
+    fn facts(signs: &[(Sign, f64)], traits: &DatabaseTraits, is_primary: bool) -> BTreeMap<String, f64> {
+        let mut history = History::default();
+        history.record(0, signs);
+        readings(&history, traits, is_primary).into_iter().map(|(name, reading)| (name, reading.value())).collect()
+    }
+
+    #[test]
+    fn cpu_is_a_share_of_the_request_or_else_of_the_limit() {
+        let percent = |signs: &[(Sign, f64)]| facts(signs, &TRAITS, false).get("cpu.usedPercent").copied();
+        assert_eq!(percent(&[(Sign::Cpu, 0.75), (Sign::CpuRequest, 0.5), (Sign::CpuLimit, 1.0)]), Some(150.0));
+        assert_eq!(percent(&[(Sign::Cpu, 0.75), (Sign::CpuLimit, 1.0)]), Some(75.0));
+        assert_eq!(percent(&[(Sign::Cpu, 0.75)]), None);
+    }
+
+    #[test]
+    fn only_the_primary_counts_writes() {
+        let signs = [(Sign::Requests, 100.0), (Sign::Writes, 30.0)];
+        let primary = facts(&signs, &TRAITS, true);
+        assert_eq!((primary["reads.perSecond"], primary["writes.perSecond"]), (70.0, 30.0));
+        assert_eq!(facts(&signs, &TRAITS, false)["writes.perSecond"], 0.0);
+    }
+
+    #[test]
+    fn server_that_is_not_measured_has_no_facts() {
+        assert_eq!(facts(&[], &TRAITS, true), BTreeMap::new());
+    }
+
+    /// The measures that come from the reports are checked on the real servers.
+    #[test]
+    fn every_driver_has_the_signs_of_the_facts_that_its_family_declares() {
+        let reported =
+            [Measure::DiskPercent, Measure::DiskFree, Measure::DataSize, Measure::Shards, Measure::LagBehind];
+        for profile in bootstrap::database::ALL {
+            let driver = registry::named(profile.name).unwrap().build(DriverArgs::default()).unwrap();
+            let traits = driver.traits();
+            let sources = driver.health().unwrap().vital_signs().iter().chain(crate::signs::cgroup::SIGNS);
+            let signs: Vec<_> = sources.map(|(sign, _)| (*sign, 5.0)).chain([(Sign::Disk, 5.0)]).collect();
+            let found = facts(&signs, traits, true);
+            for measure in Measure::ALL.iter().copied().filter(|measure| has_measure(traits, *measure)) {
+                let is_reported = reported.contains(&measure) || (!traits.has_primary && OF_TRAFFIC.contains(&measure));
+                let is_measured =
+                    found.get(measure.name()).is_some_and(|value| *value > 0.0 || measure != Measure::Writes);
+                assert!(is_reported || is_measured, "{} lacks {}", profile.name, measure.name());
+            }
+        }
+    }
+
+    #[test]
+    fn history_gives_back_what_was_recorded() {
+        let name = PilotName::parse("orders-0").unwrap();
+        let quiet = MemberSample::unreachable(name.clone());
+        let busy = MemberSample { is_serving: true, values: [(Measure::Requests, 7.0)].into(), ..quiet.clone() };
+        let mut history = FactHistory::default();
+        history.record(5, &quiet);
+        history.record(10, &busy);
+        let read: FactHistory = serde_json::from_str(&serde_json::to_string(&history).unwrap()).unwrap();
+        assert_eq!([read.member(name.clone(), 0), read.member(name, 1)], [quiet, busy]);
+    }
+}

@@ -1,0 +1,80 @@
+//! What a coordinator remembers about rules between reconcile passes.
+
+use super::{sample, scale, volumes};
+use crate::database;
+use crate::policy::automation::{RuleTimers, Truth, has_rules, scale_rules};
+use crate::policy::scaling::cooldown;
+use crate::world::{DatabaseFacts, Observed, RuleFacts, World};
+use protocol::time::Timestamp;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// What a coordinator remembers about rules between reconcile passes. A new coordinator starts each `for` over, and the
+/// cooldown of the members.
+#[derive(Debug, Clone, Default)]
+pub struct Tracker {
+    pub(super) timers: RuleTimers,
+    /// For each timer, its start and the wall-clock time that it had then.
+    pub(super) started: BTreeMap<String, (Timestamp, u64)>,
+    /// The next moment at which a rule's `for` or cooldown ends.
+    pub(super) next_due: Option<Timestamp>,
+    members_settled: Option<Timestamp>,
+    /// The last pass that saw a PVC being expanded.
+    expansion_seen: Option<Timestamp>,
+}
+
+impl Tracker {
+    /// Evaluates the rules on this pass's reports.
+    pub fn update(&mut self, now: Timestamp, world: &World) -> RuleFacts {
+        self.update_with(now, world, &database::implied_by(world))
+    }
+
+    /// [`Self::update`] for any family of databases.
+    pub fn update_with(&mut self, now: Timestamp, world: &World, database: &DatabaseFacts) -> RuleFacts {
+        let Some(facts) = world.record.as_ref().filter(|_| has_rules(&world.policy)) else {
+            *self = Self::default();
+            return RuleFacts::default();
+        };
+        let sample = sample(&Observed::new(world, database));
+        let outcomes = self.timers.update(now, &scale_rules(&world.policy), &sample);
+        self.note_starts(now, world.clock);
+
+        if scale::unsettled(world, &facts.record).is_some() {
+            self.members_settled = None;
+        } else if self.members_settled.is_none() {
+            self.members_settled = Some(now);
+        }
+        if volumes::unsettled(world, &facts.record).is_some() {
+            self.expansion_seen = Some(now);
+        }
+        let since_seen = self.expansion_seen.map_or(Duration::MAX, |seen| now.since(seen));
+        let rules = RuleFacts {
+            outcomes,
+            members_settled_for: now.since(self.members_settled.unwrap_or(now)),
+            volumes_settled_for: since_seen.min(volumes::since_growth(world)),
+        };
+        self.next_due = self.next_due(now, world, &rules);
+        rules
+    }
+
+    /// The two clocks tick apart, so a start is converted once, and stays the same in gossip.
+    fn note_starts(&mut self, now: Timestamp, clock: Option<u64>) {
+        let before = std::mem::take(&mut self.started);
+        let Some(unix) = clock else { return };
+        for timer in self.timers.all() {
+            let known = before.get(&timer.rule.name).copied().filter(|(since, _)| *since == timer.since);
+            let start = known.unwrap_or((timer.since, unix.saturating_sub(now.since(timer.since).as_secs())));
+            self.started.insert(timer.rule.name.clone(), start);
+        }
+    }
+
+    fn next_due(&self, now: Timestamp, world: &World, rules: &RuleFacts) -> Option<Timestamp> {
+        let mut waits = Vec::new();
+        for timer in self.timers.all().iter().filter(|timer| timer.truth == Truth::True) {
+            let (cooldown, _) = cooldown(&world.policy, &timer.rule.step);
+            waits.push(timer.rule.hold.saturating_sub(now.since(timer.since)));
+            waits.push(cooldown.saturating_sub(rules.settled_for(&timer.rule.step)));
+        }
+        waits.into_iter().filter(|wait| !wait.is_zero()).min().map(|wait| now.plus(wait))
+    }
+}

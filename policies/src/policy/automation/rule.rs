@@ -1,0 +1,240 @@
+//! A rule with every action. [`PolicyRule`] is a released type, and describes only those of the first release.
+
+use super::facts::Missing;
+use super::measure::Measure;
+use super::sample::Sample;
+use super::{Action, Expression, PolicyRule, format_size};
+use humantime::format_duration;
+use serde_json::{Value, json};
+use std::fmt;
+use std::time::Duration;
+
+/// A rule of `scale.rules`, or one that a short form expands to.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ScaleRule {
+    /// Its name, unique in the policy.
+    pub name: String,
+    /// When it applies.
+    pub when: Expression,
+    /// How long `when` must be true without interruption.
+    pub hold: Duration,
+    /// Limits its facts and its action to one pool.
+    pub stateful_set: Option<String>,
+    /// What it does.
+    pub step: Step,
+    /// Whether `scale.target`, `scale.schedule` or `scale.volumes` has produced it.
+    pub is_short_form: bool,
+}
+
+/// What a rule does.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Step {
+    /// Adds this many members.
+    Add(u32),
+    /// Removes this many members.
+    Remove(u32),
+    /// Scales out to this size, and lets no rule scale below it.
+    AtLeast(u32),
+    /// Expands the data volumes.
+    Grow(Growth),
+    /// Sets a condition with this message.
+    Condition(String),
+}
+
+/// By how much volumes grow. The largest of the given steps applies.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Growth {
+    /// A share of the present size.
+    pub percent: Option<u32>,
+    /// A fixed number of bytes.
+    pub amount: Option<u64>,
+    /// Enough for this long, at the rate at which the volume fills.
+    pub to_last: Option<Duration>,
+    /// The largest size, in bytes.
+    pub max: u64,
+}
+
+/// The value of a rule's expression.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Truth {
+    /// It is true, whatever the members that have not reported may measure.
+    True,
+    /// It is false in the same way.
+    False,
+    /// It depends on a fact that is missing.
+    Unknown,
+    /// The rule would add members for load that only the primary has.
+    PrimaryOnly,
+}
+
+impl From<&PolicyRule> for ScaleRule {
+    fn from(rule: &PolicyRule) -> Self {
+        let step = match &rule.action {
+            Action::Add(members) => Step::Add(*members),
+            Action::Remove(members) => Step::Remove(*members),
+            Action::GrowVolumes { percent, max } => {
+                Step::Grow(Growth { percent: Some(*percent), amount: None, to_last: None, max: *max })
+            }
+            Action::Condition(message) => Step::Condition(message.clone()),
+        };
+        Self {
+            name: rule.name.clone(),
+            when: rule.when.clone(),
+            hold: rule.hold,
+            stateful_set: rule.stateful_set.clone(),
+            step,
+            is_short_form: false,
+        }
+    }
+}
+
+impl ScaleRule {
+    /// The same as the released type, if that can describe it.
+    pub(crate) fn released(&self) -> Option<PolicyRule> {
+        let action = match &self.step {
+            Step::Add(members) => Action::Add(*members),
+            Step::Remove(members) => Action::Remove(*members),
+            Step::Grow(Growth { percent: Some(percent), amount: None, to_last: None, max }) => {
+                Action::GrowVolumes { percent: *percent, max: *max }
+            }
+            Step::Condition(message) => Action::Condition(message.clone()),
+            Step::AtLeast(_) | Step::Grow(_) => return None,
+        };
+        Some(PolicyRule {
+            name: self.name.clone(),
+            when: self.when.clone(),
+            hold: self.hold,
+            stateful_set: self.stateful_set.clone(),
+            action,
+        })
+    }
+
+    /// The type of its condition: `RuleDiskFull` for the rule `disk-full`.
+    pub(crate) fn condition_type(&self) -> String {
+        let words = self.name.split('-').filter_map(|word| word.split_at_checked(1));
+        words.fold("Rule".to_owned(), |name, (first, rest)| name + &first.to_ascii_uppercase() + rest)
+    }
+
+    /// Whether it is about the members of this StatefulSet.
+    pub(crate) fn covers(&self, set: &str) -> bool {
+        self.stateful_set.as_ref().is_none_or(|own| own == set)
+    }
+
+    /// Whether both rules are about some of the same members.
+    pub fn overlaps(&self, other: &Self) -> bool {
+        other.stateful_set.as_ref().is_none_or(|set| self.covers(set))
+    }
+
+    /// The measures that its expression and its action read.
+    pub fn measures(&self) -> Vec<Measure> {
+        let mut measures = self.when.measures();
+        if matches!(self.step, Step::Grow(Growth { to_last: Some(_), .. })) {
+            measures.push(Measure::HoursUntilFull);
+        }
+        measures
+    }
+
+    /// Growth protects the database, and is most urgent while a member is down.
+    fn missing(&self) -> Missing {
+        if matches!(self.step, Step::Grow(_)) { Missing::LeftOut } else { Missing::Unknown }
+    }
+
+    /// The facts in its expression, with their values if they are known.
+    pub fn facts(&self, sample: &Sample) -> Vec<(&str, Option<f64>)> {
+        self.when.values(&sample.limited_to(self.stateful_set.as_deref()), self.missing())
+    }
+
+    /// The first fact that is missing, and where.
+    pub fn why_unknown(&self, sample: &Sample) -> Option<String> {
+        self.when.why_unknown(&sample.limited_to(self.stateful_set.as_deref()))
+    }
+
+    /// Evaluates its expression.
+    pub fn evaluate(&self, sample: &Sample) -> Truth {
+        let sample = &sample.limited_to(self.stateful_set.as_deref());
+        let truth = self.when.truth(sample, self.missing());
+        match (truth, &self.step) {
+            (Some(true), Step::Remove(_)) if self.when.why_unknown(sample).is_some() => Truth::Unknown,
+            (Some(true), Step::Add(_)) if self.is_true_by_primary(sample) => Truth::PrimaryOnly,
+            (Some(false), Step::Add(_)) if self.is_short_form && self.is_true_of_primary(sample) => Truth::PrimaryOnly,
+            (Some(true), _) => Truth::True,
+            (Some(false), _) => Truth::False,
+            (None, _) => Truth::Unknown,
+        }
+    }
+
+    /// Whether the primary's load alone makes the expression true, and the replicas' load does not.
+    fn is_true_by_primary(&self, sample: &Sample) -> bool {
+        sample.primary().is_some()
+            && self.when.truth(&sample.with_replica_load(|_| Some(0.0)), Missing::Unknown) == Some(true)
+            && self.when.truth(&sample.with_primary_as_replica(), Missing::Unknown) == Some(false)
+    }
+
+    /// Whether the primary exceeds a target that is about the replicas.
+    fn is_true_of_primary(&self, sample: &Sample) -> bool {
+        let Some(primary) = sample.primary() else { return false };
+        let like_primary = sample.with_replica_load(|measure| primary.values.get(&measure).copied());
+        self.when.truth(&like_primary, Missing::Unknown) == Some(true)
+    }
+
+    /// The rule as a policy file has it.
+    pub fn to_json(&self) -> Value {
+        let mut rule =
+            json!({ "name": self.name, "when": self.when.text(), "for": format_duration(self.hold).to_string() });
+        if let Some(set) = &self.stateful_set {
+            rule["statefulSet"] = json!(set);
+        }
+        match &self.step {
+            Step::Add(members) => rule["add"] = json!(members),
+            Step::Remove(members) => rule["remove"] = json!(members),
+            Step::AtLeast(members) => rule["atLeast"] = json!(members),
+            Step::Grow(growth) => rule["growVolumes"] = growth.to_json(),
+            Step::Condition(message) => rule["condition"] = json!(message),
+        }
+        // The policy's hash must not depend on whether another crate makes `serde_json` preserve the order.
+        rule.sort_all_objects();
+        rule
+    }
+}
+
+impl Growth {
+    fn to_json(self) -> Value {
+        let mut growth = json!({ "max": format_size(self.max) });
+        if let Some(percent) = self.percent {
+            growth["percent"] = json!(percent);
+        }
+        if let Some(bytes) = self.amount {
+            growth["amount"] = json!(format_size(bytes));
+        }
+        if let Some(duration) = self.to_last {
+            growth["toLast"] = json!(format_duration(duration).to_string());
+        }
+        growth
+    }
+}
+
+/// Everything but the name, on one line.
+impl fmt::Display for ScaleRule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} when {} for {}", self.step, self.when, format_duration(self.hold))?;
+        self.stateful_set.iter().try_for_each(|set| write!(f, " in {set}"))
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Add(count) => Action::Add(*count).fmt(f),
+            Self::Remove(count) => Action::Remove(*count).fmt(f),
+            Self::AtLeast(count) => write!(f, "keep the size at {count} or more"),
+            Self::Condition(message) => Action::Condition(message.clone()).fmt(f),
+            Self::Grow(growth) => {
+                let mut steps = Vec::new();
+                steps.extend(growth.percent.map(|percent| format!("by {percent}%")));
+                steps.extend(growth.amount.map(|bytes| format!("by {}", format_size(bytes))));
+                steps.extend(growth.to_last.map(|duration| format!("to last {}", format_duration(duration))));
+                write!(f, "grow the volumes {} up to {}", steps.join(" or "), format_size(growth.max))
+            }
+        }
+    }
+}

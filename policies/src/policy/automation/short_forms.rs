@@ -1,0 +1,135 @@
+//! Expands `scale.target`, `scale.schedule` and `scale.volumes` to ordinary rules.
+
+use super::measure::Measure;
+use super::rule::{Growth, ScaleRule, Step};
+use super::{Expression, MAX_STEP};
+use crate::policy::Policy;
+use crate::policy::scaling::{GrowthStep, Period, Target, Volumes};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// The rule that returns to `scale.bounds.min` outside the periods of `scale.schedule`.
+pub(crate) const SCHEDULE_END: &str = "schedule-end";
+/// Members are removed only if the others would then stay below this share of the target, so that they are not added again.
+const SCALE_IN_PERCENT: u64 = 90;
+/// A volume that is about to fill up grows early, unless it is emptier than this.
+const EARLY_GROWTH_PERCENT: u32 = 50;
+/// Long enough to ignore a temporary file.
+const GROW_AFTER: Duration = Duration::from_secs(30);
+/// Some cloud volumes can be expanded only once in six hours.
+const GROWTH_LASTS: Duration = Duration::from_hours(6);
+
+/// Every rule of a policy, in order of priority: those of `scale.rules`, and then those of the short forms.
+pub fn scale_rules(policy: &Policy) -> Vec<ScaleRule> {
+    let mut rules = written_rules(policy);
+    rules.extend(expand(policy));
+    rules
+}
+
+/// The measures that the members have to report for a policy's rules.
+pub fn wanted_measures(policy: &Policy) -> BTreeSet<Measure> {
+    scale_rules(policy).iter().flat_map(ScaleRule::measures).collect()
+}
+
+/// The rules in `scale.rules`.
+pub fn written_rules(policy: &Policy) -> Vec<ScaleRule> {
+    let mut rules: Vec<ScaleRule> = policy.rules.iter().map(ScaleRule::from).collect();
+    for (place, rule) in &policy.scaling.newer_rules {
+        rules.insert(rules.len().min(*place), rule.clone());
+    }
+    rules
+}
+
+/// Whether a policy has any rule.
+pub fn has_rules(policy: &Policy) -> bool {
+    let scaling = &policy.scaling;
+    !policy.rules.is_empty()
+        || !scaling.newer_rules.is_empty()
+        || scaling.has_size_goal()
+        || scaling.volumes.max.is_some()
+}
+
+pub(crate) fn expand(policy: &Policy) -> Vec<ScaleRule> {
+    let scaling = &policy.scaling;
+    let mut rules = Vec::new();
+    rules.extend(of_volumes(&scaling.volumes));
+    for (index, period) in scaling.schedule.iter().enumerate() {
+        let name = format!("schedule-{}", index + 1);
+        rules.extend(rule(&name, &during(period), Duration::ZERO, Step::AtLeast(period.min)));
+    }
+    let of_target = of_target(&scaling.target);
+    let scales = |rule: &ScaleRule| matches!(rule.step, Step::Add(_) | Step::Remove(_));
+    // Another rule may have added members for a reason, and then decides when they go.
+    if !scaling.schedule.is_empty() && of_target.is_empty() && !written_rules(policy).iter().any(scales) {
+        rules.extend(rule(SCHEDULE_END, "true", Duration::ZERO, Step::Remove(MAX_STEP)));
+    }
+    if scaling.has_size_goal() && policy.has_written_minimum() {
+        let when = format!("cluster.members < {}", policy.scale.bounds.min);
+        rules.extend(rule("minimum", &when, Duration::ZERO, Step::Add(1)));
+    }
+    rules.extend(of_target);
+    rules
+}
+
+fn of_target(target: &Target) -> Vec<ScaleRule> {
+    let mut above = Vec::new();
+    let mut below = Vec::new();
+    for (measure, value) in target.goals() {
+        let name = measure.name();
+        let lower = (u64::from(value) * SCALE_IN_PERCENT) as f64 / 100.0;
+        above.push(format!("replicas.{name}.mean > {value}"));
+        below.push(format!("replicas.{name}.sum < {lower} * (replicas.count - cluster.step)"));
+    }
+    if above.is_empty() {
+        return Vec::new();
+    }
+    let out = rule("target-out", &above.join(" || "), target.add_after, Step::Add(1));
+    let inward = rule("target-in", &below.join(" && "), target.remove_after, Step::Remove(1));
+    out.into_iter().chain(inward).collect()
+}
+
+fn of_volumes(volumes: &Volumes) -> Option<ScaleRule> {
+    let mut growth = Growth { percent: None, amount: None, to_last: Some(GROWTH_LASTS), max: volumes.max?.0 };
+    match volumes.step {
+        GrowthStep::Percent(percent) => growth.percent = Some(percent),
+        GrowthStep::Bytes(bytes) => growth.amount = Some(bytes),
+    }
+    let when = format!(
+        "disk.usedPercent.max > {} || (disk.usedPercent.max > {EARLY_GROWTH_PERCENT} && disk.hoursUntilFull.min < 1)",
+        volumes.used_percent
+    );
+    rule("volumes", &when, GROW_AFTER, Step::Grow(growth))
+}
+
+/// A period that ends before it starts runs past midnight, and belongs to the day on which it starts.
+fn during(period: &Period) -> String {
+    let hour = |minutes: u16| f64::from(minutes) / 60.0;
+    let starts = format!("time.hour >= {}", hour(period.from.0));
+    let ends = format!("time.hour < {}", hour(period.to.0));
+    let today = period.days.ranges();
+    if period.from < period.to {
+        return on_days(&today, &format!("{starts} && {ends}"));
+    }
+    format!("({}) || ({})", on_days(&today, &starts), on_days(&period.days.next().ranges(), &ends))
+}
+
+fn on_days(ranges: &[(u8, u8)], condition: &str) -> String {
+    let one = |&(first, last): &(u8, u8)| {
+        if first == last {
+            format!("time.weekday == {first}")
+        } else {
+            format!("time.weekday >= {first} && time.weekday <= {last}")
+        }
+    };
+    match ranges {
+        [(1, 7)] => condition.to_owned(),
+        [range] => format!("{} && {condition}", one(range)),
+        _ => format!("({}) && {condition}", ranges.iter().map(one).collect::<Vec<_>>().join(" || ")),
+    }
+}
+
+/// A test compiles the longest expression of each short form.
+fn rule(name: &str, when: &str, hold: Duration, step: Step) -> Option<ScaleRule> {
+    let when = Expression::compile(when).ok()?;
+    Some(ScaleRule { name: name.to_owned(), when, hold, stateful_set: None, step, is_short_form: true })
+}

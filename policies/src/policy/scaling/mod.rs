@@ -1,0 +1,234 @@
+//! The parts of the `scale` section that state a goal: a target, a schedule and a limit for the volumes.
+
+mod period;
+
+pub(crate) use period::{Days, MAX_PERIODS, Period, SCHEDULE, TimeOfDay};
+
+use super::Policy;
+use super::automation::sample::LocalTime;
+use super::automation::{MAX_STEP, Measure, ScaleRule, Step, format_size, parse_size};
+use super::schedule::Zone;
+use super::setting::{Bounds, Field, Kind, Section, Setting, section};
+use super::text::{Syntax, TextField};
+use std::time::Duration;
+
+const CPU_PERCENT: Bounds<u32> = Bounds { min: 0, default: 0, max: 1_000 };
+const CONNECTIONS: Bounds<u32> = Bounds { min: 0, default: 0, max: 1_000_000 };
+const REQUESTS: Bounds<u32> = Bounds { min: 0, default: 0, max: 10_000_000 };
+const ADD_AFTER: Bounds<Duration> =
+    Bounds { min: Duration::ZERO, default: Duration::from_mins(2), max: Duration::from_hours(7 * 24) };
+const REMOVE_AFTER: Bounds<Duration> = Bounds { default: Duration::from_mins(15), ..ADD_AFTER };
+const USED_PERCENT: Bounds<u32> = Bounds { min: 10, default: 80, max: 95 };
+/// With a short form, scaling out and growth wait no longer than this unless their own cooldown is set.
+const SHORT_FORM_COOLDOWN: Duration = Duration::from_mins(5);
+const SHORTEST_COOLDOWN: Duration = Duration::from_secs(10);
+
+/// What [`Scale`](super::Scale) and [`Policy::rules`] cannot hold, because they are released types.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Scaling {
+    pub(crate) target: Target,
+    pub(crate) volumes: Volumes,
+    cooldowns: Cooldowns,
+    time_zone: Zone,
+    pub(crate) schedule: Vec<Period>,
+    /// The rules whose action is newer than `PolicyRule`, each with its place in `scale.rules`.
+    pub(crate) newer_rules: Vec<(usize, ScaleRule)>,
+}
+
+impl Scaling {
+    pub(crate) fn has_size_goal(&self) -> bool {
+        !self.schedule.is_empty() || !self.target.goals().is_empty()
+    }
+}
+
+pub(super) const TIME_ZONE: Setting = Setting {
+    path: "spec.scale.timeZone",
+    doc: &[" The time zone of `scale.schedule`, and of the facts `time.hour` and `time.weekday`."],
+    kind: Kind::Text(TextField {
+        syntax: Zone::NAME,
+        example: Zone::EXAMPLE,
+        get: |policy| policy.scaling.time_zone.write(),
+        set: |policy, text| Syntax::read(text).map(|read| policy.scaling.time_zone = read),
+    }),
+};
+
+section! {
+    /// The load that a replica should have. The coordinator adds and removes members within `scale.bounds` to meet every target that is set. In a database without a primary, every member that holds data is a replica.
+    Target at "spec.scale.target" in (p => p.scaling.target), with {}
+
+    /// The mean CPU of the replicas, as a percentage of `resources.requests.cpu`. 0 sets no target.
+    ///
+    /// Raising it saves members, and leaves less room for a spike.
+    ///
+    /// Source: it has the same meaning as the `averageUtilization` of a HorizontalPodAutoscaler.
+    "cpuPercent" cpu_percent: Count = CPU_PERCENT,
+
+    /// The mean number of open connections of a replica. 0 sets no target.
+    ///
+    /// Raising it saves members. Keep it below the server's limit.
+    ///
+    /// Source: the fact `connections.open`.
+    "connections" connections: Count = CONNECTIONS,
+
+    /// The mean request rate of a replica. 0 sets no target.
+    ///
+    /// Raising it saves members, and leaves less room for a spike.
+    ///
+    /// Source: the fact `requests.perSecond`.
+    "requestsPerSecond" requests_per_second: Count = REQUESTS,
+
+    /// How long the load must stay above a target before members are added.
+    ///
+    /// Raising it rides out longer spikes, and adds members later.
+    ///
+    /// Source: a choice, not a measurement. A new member must copy its data first, so it cannot help with a short spike.
+    "addAfter" add_after: Duration = ADD_AFTER,
+
+    /// How long fewer members must have been enough before some are removed. They are enough if they would stay under 90% of each target.
+    ///
+    /// Raising it keeps members through longer lulls.
+    ///
+    /// Source: a choice, not a measurement. Adding a member again costs a copy of the data.
+    "removeAfter" remove_after: Duration = REMOVE_AFTER,
+}
+
+impl Target {
+    /// The targets that are set.
+    pub(crate) fn goals(&self) -> Vec<(Measure, u32)> {
+        let all = [
+            (Measure::CpuPercent, self.cpu_percent),
+            (Measure::Connections, self.connections),
+            (Measure::Requests, self.requests_per_second),
+        ];
+        all.into_iter().filter(|(_, value)| *value > 0).collect()
+    }
+}
+
+section! {
+    /// Automatic growth of the data volumes. Their StorageClass must allow expansion.
+    Volumes at "spec.scale.volumes" in (p => p.scaling.volumes), with {}
+    text {
+        /// The size up to which the volumes grow. If empty, only rules grow them.
+        "max" max: Option<Bytes>,
+        /// The smallest step: a percentage of the present size, or a size such as `10Gi`. Volumes that fill quickly get enough for
+        /// six hours instead, but that at most doubles them.
+        "step" step: GrowthStep,
+    }
+
+    /// The volumes grow when one is fuller than this. They also grow when one is over half full and would fill up within an hour.
+    ///
+    /// Raising it leaves less time for the storage driver to expand them.
+    ///
+    /// Source: a choice, not a measurement. From 90%, `pilot status` reports a volume as a problem.
+    "usedPercent" used_percent: Count = USED_PERCENT,
+}
+
+section! {
+    /// Replaces `scale.cooldown` for one kind of change.
+    Cooldowns at "spec.scale.cooldowns" in (p => p.scaling.cooldowns), with {}
+    text {
+        /// How long after the last operation a rule may add members. If empty, `scale.cooldown` applies, but at most 5m with
+        /// `scale.target` or `scale.schedule`.
+        "out" out: Option<Cooldown>,
+        /// How long after the last operation a rule may remove members. If empty, `scale.cooldown` applies.
+        "in" inward: Option<Cooldown>,
+        /// How long after the last expansion a rule may grow the volumes. If empty, `scale.cooldown` applies, but at most 5m with
+        /// `scale.volumes.max`.
+        "volumes" volumes: Option<Cooldown>,
+    }
+}
+
+/// The time that must pass before a rule takes this step, and the setting that changes it.
+pub fn cooldown(policy: &Policy, step: &Step) -> (Duration, &'static str) {
+    let scaling = &policy.scaling;
+    let (own, setting, has_short_form) = match step {
+        Step::Add(_) | Step::AtLeast(_) => (scaling.cooldowns.out, "scale.cooldowns.out", scaling.has_size_goal()),
+        Step::Remove(_) => (scaling.cooldowns.inward, "scale.cooldowns.in", false),
+        Step::Grow(_) => (scaling.cooldowns.volumes, "scale.cooldowns.volumes", scaling.volumes.max.is_some()),
+        Step::Condition(_) => return (Duration::ZERO, ""),
+    };
+    match own {
+        Some(Cooldown(duration)) => (duration, setting),
+        None if has_short_form && policy.scale.cooldown > SHORT_FORM_COOLDOWN => (SHORT_FORM_COOLDOWN, setting),
+        None => (policy.scale.cooldown, "scale.cooldown"),
+    }
+}
+
+/// The time in `scale.timeZone`.
+pub fn local_time(policy: &Policy, unix: u64) -> Option<LocalTime> {
+    policy.scaling.time_zone.local_time(unix)
+}
+
+/// A size of a volume.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Bytes(pub(crate) u64);
+
+impl Syntax for Bytes {
+    const NAME: &str = "size";
+    const EXAMPLE: &str = "500Gi";
+
+    fn read(text: &str) -> Result<Self, String> {
+        let remedy = "write a whole number with Mi, Gi, Ti, M, G or T, for example 500Gi";
+        parse_size(text).map(Self).ok_or_else(|| remedy.to_owned())
+    }
+
+    fn write(&self) -> String {
+        format_size(self.0)
+    }
+}
+
+/// The value of `scale.volumes.step`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum GrowthStep {
+    /// A share of the present size.
+    Percent(u32),
+    /// A fixed amount.
+    Bytes(u64),
+}
+
+impl Default for GrowthStep {
+    fn default() -> Self {
+        Self::Percent(20)
+    }
+}
+
+impl Syntax for GrowthStep {
+    const NAME: &str = "percentage or size";
+    const EXAMPLE: &str = "10Gi";
+
+    fn read(text: &str) -> Result<Self, String> {
+        let step = match text.strip_suffix('%') {
+            Some(number) => {
+                number.trim().parse().ok().filter(|number| (1..=MAX_STEP).contains(number)).map(Self::Percent)
+            }
+            None => parse_size(text).map(Self::Bytes),
+        };
+        step.ok_or_else(|| "write 1% to 100%, or a size such as 10Gi".to_owned())
+    }
+
+    fn write(&self) -> String {
+        match self {
+            Self::Percent(percent) => format!("{percent}%"),
+            Self::Bytes(bytes) => format_size(*bytes),
+        }
+    }
+}
+
+/// A value of `scale.cooldowns`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Cooldown(Duration);
+
+impl Syntax for Cooldown {
+    const NAME: &str = "duration";
+    const EXAMPLE: &str = "10m";
+
+    fn read(text: &str) -> Result<Self, String> {
+        let allowed = SHORTEST_COOLDOWN..=ADD_AFTER.max;
+        let duration = humantime::parse_duration(text).ok().filter(|duration| allowed.contains(duration));
+        duration.map(Self).ok_or_else(|| "write 10s to 7days, with a unit, for example 10m".to_owned())
+    }
+
+    fn write(&self) -> String {
+        self.0.write()
+    }
+}
