@@ -37,6 +37,8 @@ backup:
 policy:
   scale:
     bounds: { min: 3, max: 5 }
+    # The volumes grow up to this size, if their StorageClass allows expansion. See docs/tasks/autoscale.md.
+    volumes: { max: 500Gi }  # CHANGE
   # A spare stands in for a member that is down for this long. It needs a node without a member.
   replace: { after: 10m, spares: 1 }
   backup:
