@@ -261,7 +261,9 @@ impl Observation {
     fn lag(&self) -> Lag {
         let is_close = self.delay.map_or(self.backlog <= CAUGHT_UP_BACKLOG, |delay| delay <= CAUGHT_UP_WITHIN);
         let mut lag = Lag::new(self.backlog, is_close);
-        lag.millis = self.delay.map(|delay| u64::try_from(delay.as_millis()).unwrap_or(u64::MAX));
+        // The server has no delay to report while it applies nothing, as it does most of the time when it has caught up.
+        let delay = self.delay.or(is_close.then_some(Duration::ZERO));
+        lag.millis = delay.map(|delay| u64::try_from(delay.as_millis()).unwrap_or(u64::MAX));
         lag
     }
 

@@ -37,12 +37,31 @@ pub fn count_exit(seen: &mut Observation) {
     seen.exits = seen.exits.saturating_add(1);
 }
 
-/// The lag of a standby that has lacked some WAL for this long. The primary reports no time for one that receives nothing.
+/// The lag of a standby that has lacked some WAL for this long, which is zero if it lacks none.
+///
+/// It always has a time. The primary reports none for a standby that is idle or receives nothing.
 pub fn with_backlog(mut lag: Lag, age: Duration) -> Lag {
     let millis = age.as_secs() * 1000;
+    lag.millis = lag.millis.max(Some(millis));
     if millis > MOST_MILLIS_BEHIND {
-        lag.millis = lag.millis.max(Some(millis));
         lag.caught_up = false;
     }
     lag
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lag_has_a_time_even_if_the_primary_reports_none() {
+        for (reported, seconds, millis, caught_up) in
+            [(None, 0, 0, true), (None, 3, 3_000, true), (Some(200), 0, 200, true), (None, 11, 11_000, false)]
+        {
+            let mut lag = Lag::new(0, true);
+            lag.millis = reported;
+            let lag = with_backlog(lag, Duration::from_secs(seconds));
+            assert_eq!((lag.millis, lag.caught_up), (Some(millis), caught_up));
+        }
+    }
 }

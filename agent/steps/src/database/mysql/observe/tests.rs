@@ -51,6 +51,12 @@ fn newer_series_cannot_be_appointed_while_an_older_member_remains() {
 }
 
 #[test]
+fn secondary_with_nothing_to_apply_lags_by_no_time() {
+    let secondary = open(1, &view(1, 2, &[0, 1]), &[]);
+    assert_eq!(secondary.report().lag.and_then(|lag| lag.millis), Some(0));
+}
+
+#[test]
 fn delay_decides_whether_a_secondary_has_caught_up() {
     let mut secondary = open(1, &view(1, 2, &[0, 1]), &[]);
     secondary.backlog = 5_000;
