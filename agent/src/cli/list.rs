@@ -11,6 +11,8 @@ use crate::http::summary::{Level, Summary};
 use clap::Args;
 use futures_util::{StreamExt, stream};
 use protocol::admin::MemberRole;
+use protocol::id::PilotName;
+use protocol::view::Liveness;
 use serde::Serialize;
 use std::time::Duration;
 
@@ -85,7 +87,6 @@ async fn row(cluster: &Cluster, timeout: Duration) -> Row {
         Err(summary) => return Row { health: "unknown", summary, ..row },
     };
     let summary = Summary::of(&state.document, &state.admin_view(), Some(&cluster.namespace));
-    let claims = state.admin.iter().filter(|(_, report)| report.role == Some(MemberRole::Primary));
     Row {
         health: match summary.level {
             Level::Healthy => "healthy",
@@ -94,11 +95,19 @@ async fn row(cluster: &Cluster, timeout: Duration) -> Row {
         },
         ready: summary.ready as u64,
         members: summary.desired.map_or(row.members, |desired| desired as u64),
-        primary: claims.max_by_key(|(_, report)| report.term).map(|(name, _)| name.to_string()),
+        primary: primary(&state).map(ToString::to_string),
         last_backup: state.document.backups.as_ref().and_then(|backups| backups.newest),
         summary: summary.headline,
         ..row
     }
+}
+
+/// The last report of an unreachable pilot says nothing about the present.
+pub(super) fn primary(state: &ClusterState) -> Option<&PilotName> {
+    let reachable = state.document.members.iter().filter(|member| member.liveness == Liveness::Live);
+    let reports = reachable.filter_map(|member| state.admin.get_key_value(&member.name));
+    let claims = reports.filter(|(_, report)| report.role == Some(MemberRole::Primary));
+    claims.max_by_key(|(_, report)| report.term).map(|(name, _)| name)
 }
 
 fn cells(row: &Row) -> [Cell; 8] {

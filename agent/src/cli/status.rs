@@ -9,6 +9,7 @@ use super::{DEGRADED, Done, Output, StatusArgs, document, fetch, say};
 use crate::http::summary::admin::AdminView;
 use crate::http::summary::ring::RingOverview;
 use crate::http::summary::site::FencedSite;
+use crate::http::summary::writes::silent_primary;
 use crate::http::summary::{self, Level, Summary, peers};
 use crate::pilot::state::{MemberState, StateDocument};
 use protocol::admin::HealthLevel;
@@ -208,6 +209,7 @@ fn header(
 /// The lines about the primary, commits, sick volumes and bottlenecks.
 fn write_lines(state: &StateDocument, admin: &AdminView, namespace: Option<&str>) -> Vec<(&'static str, Tone, String)> {
     let writes = &admin.writes;
+    let silent_primary = silent_primary(state, admin);
     let mut lines = Vec::new();
     if let Some(name) = writes.primary_name() {
         let text = match writes.changes().last().filter(|change| change.is_failover() && change.to == *name) {
@@ -215,11 +217,15 @@ fn write_lines(state: &StateDocument, admin: &AdminView, namespace: Option<&str>
             None => name.to_string(),
         };
         lines.push(("primary", Tone::Plain, text));
+    } else if let Some(name) = silent_primary {
+        lines.push(("primary", Tone::Bad, format!("unknown: it was {name}, whose pilot is unreachable")));
     } else if writes.lacks_primary() {
         lines.push(("primary", Tone::Bad, "none reachable".to_owned()));
     }
     if let Some(fenced) = FencedSite::of(state, admin) {
         lines.extend(super::status_site::lines(&fenced));
+    } else if silent_primary.is_some() {
+        lines.push(("last commit", Tone::Plain, "unknown".to_owned()));
     } else if let Some(commit) = writes.last_commit() {
         let bound = if commit.exact { "" } else { "under " };
         lines.push(("last commit", Tone::Plain, format!("{bound}{} ago", duration(commit.seconds))));

@@ -2,14 +2,14 @@
 
 use super::paint::Paint;
 use super::state::ClusterState;
-use super::{Cli, Command, status, why};
+use super::{Cli, Command, list, status, why};
 use crate::http::sample::{decisions, healthy, name, overview};
 use crate::http::summary::protection::{AtRisk, at_risk};
 use crate::http::{Board, Health, answer};
 use crate::pilot::state::StateDocument;
 use clap::Parser;
 use http_body_util::BodyExt;
-use protocol::admin::AdminReport;
+use protocol::admin::{AdminReport, MemberRole};
 use protocol::archive::{ArchiveStatus, TimeRange};
 use protocol::database::DatabasePhase;
 use protocol::internal::bottleneck::{Bottleneck, BottleneckCause};
@@ -18,6 +18,7 @@ use protocol::internal::health::{CommitState, HealthReports, MemberHealth, Volum
 use protocol::internal::protection::ProtectionReport;
 use protocol::overview::Notice;
 use protocol::time::Timestamp;
+use protocol::view::Liveness;
 use steps::internal::primary::{ChangeCause, FailedHandOver, PrimaryChange, PrimaryStatus};
 
 /// What `orders-1` knows. At first the cluster is healthy, and `orders-0` is its primary.
@@ -91,6 +92,22 @@ async fn head_names_the_primary_and_the_newest_commit() {
     cluster.member(1).commit_age_seconds = Some(2);
     assert_has(&cluster.status().await, "last commit  2 s ago\n");
     assert_eq!(cluster.headline().await, "orders is healthy: 3 of 3 members ready");
+}
+
+#[tokio::test]
+async fn primary_and_commits_are_unknown_while_its_pilot_is_unreachable() {
+    let mut cluster = Cluster::new();
+    cluster.primary.name = None;
+    cluster.member(1).commit_age_seconds = Some(26);
+    let mut state = cluster.served().await;
+    let mut report = AdminReport::default();
+    report.role = Some(MemberRole::Primary);
+    state.admin.insert(name(0), report.into());
+    assert_eq!(list::primary(&state), Some(&name(0)));
+    state.document.members[0].liveness = Liveness::Silent;
+    assert_eq!(list::primary(&state), None);
+    let status = status::render(&state, None, Paint::Plain, false);
+    assert_has(&status, "primary      unknown: it was orders-0, whose pilot is unreachable\nlast commit  unknown\n");
 }
 
 #[tokio::test]

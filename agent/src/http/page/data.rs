@@ -2,6 +2,7 @@
 
 use crate::http::board::Board;
 use crate::http::summary::admin::AdminView;
+use crate::http::summary::writes::silent_primary;
 use crate::http::summary::{self, Summary, peers, site, timeline};
 use crate::pilot::state::{MemberState, StateDocument};
 use policies::policy::Policy;
@@ -29,7 +30,9 @@ pub(crate) fn data(board: &Board, state: &StateDocument, admin: &AdminView) -> V
     if let Some(primary) = &admin.writes.primary {
         data["primary"] = json!({ "name": primary.name });
     }
-    if let Some(commit) = admin.writes.last_commit()
+    if let Some(name) = silent_primary(state, admin) {
+        data["primary"]["lastKnown"] = json!(name);
+    } else if let Some(commit) = admin.writes.last_commit()
         && !site::is_fenced(state, admin)
     {
         data["lastCommit"] = json!(commit);

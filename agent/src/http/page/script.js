@@ -62,9 +62,10 @@ function showVerdict() {
   fill("source", `pilotmesh ${self.version}, as seen by ${self.name}`);
   fill("vitals-title", `Vital signs of ${self.name}`);
   fill("headline", html("span", summary.level, summary.headline));
+  const noPrimary = primary?.lastKnown ? `unknown: it was ${primary.lastKnown}, whose pilot is unreachable` : "none reachable";
   const facts = [
     ["Members", `${summary.ready} ready, ${summary.desired ?? "unknown"} desired`],
-    ...primary ? [["Primary", primary.name ?? "none reachable"]] : [],
+    ...primary ? [["Primary", primary.name ?? noPrimary]] : [],
     ...lastCommit ? [["Last commit", `${lastCommit.exact ? "" : "under "}${duration(lastCommit.seconds)} ago`]] : [],
     ["Coordinator", coordinator ? `${coordinator.pilot}, epoch ${coordinator.epoch}` : "none"],
     ...summary.maintenance.map(({ label, started }) =>

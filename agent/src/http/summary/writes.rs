@@ -5,6 +5,7 @@
 use super::admin::AdminView;
 use super::{Finding, Level, overview};
 use crate::pilot::state::StateDocument;
+use protocol::admin::MemberRole;
 use protocol::id::PilotName;
 use protocol::internal::health::{CommitState, HealthReports, MemberHealth, VolumeCondition};
 use protocol::overview::Notice;
@@ -152,6 +153,20 @@ pub(super) fn has_unreported_primary(state: &StateDocument, admin: &AdminView) -
     let reachable = state.members.iter().filter(|member| member.liveness == Liveness::Live);
     let mut reports = reachable.filter_map(|member| admin.report(&member.name));
     admin.writes.lacks_primary() && reports.any(|report| report.available == Some(true))
+}
+
+/// The last known primary, if its pilot is unreachable and no other member has taken over. Its database may still commit.
+pub(crate) fn silent_primary<'a>(state: &'a StateDocument, admin: &AdminView) -> Option<&'a PilotName> {
+    if !admin.writes.lacks_primary() {
+        return None;
+    }
+    let mut claims = Vec::new();
+    for member in state.members.iter().filter(|member| member.liveness != Liveness::Live) {
+        if let Some(report) = admin.report(&member.name).filter(|report| report.role == Some(MemberRole::Primary)) {
+            claims.push((report.term, &member.name));
+        }
+    }
+    claims.into_iter().max().map(|(_, name)| name)
 }
 
 /// The finding for an initialized cluster without a primary.

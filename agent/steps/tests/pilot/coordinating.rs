@@ -197,6 +197,19 @@ fn a_coordinator_looks_every_ten_seconds_at_rest_and_every_two_while_something_w
 }
 
 #[test]
+fn votes_that_arrive_late_are_not_reported_as_too_few() {
+    let mut story = Story::coordinating_three();
+    let epoch = coordinator(&story).epoch;
+    story.followers = vec![];
+    story.until("degraded", |story| coordinator(story).degraded.is_some());
+    let round = story.round() - 2;
+    story.hears(1, Message::Promised { epoch, round, claim: Some(claim(1)) });
+    story.pass(100);
+    let why = coordinator(&story).degraded.expect("no fresh majority");
+    assert!(why.starts_with("no quorum: the votes of 2 of 3 voting members arrive too late"), "{why}");
+}
+
+#[test]
 fn a_coordinator_without_a_majority_says_so_and_gives_the_lease_back_after_two_leases() {
     let mut story = Story::coordinating_three();
     story.followers = vec![1];

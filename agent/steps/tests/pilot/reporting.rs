@@ -194,6 +194,19 @@ fn the_state_names_everybody_in_order_and_those_that_run_another_policy() {
 }
 
 #[test]
+fn policy_of_a_pilot_that_was_scaled_in_does_not_differ() {
+    let mut story = Story::one_of_three();
+    let silent = |ordinal| {
+        let (ordinal, mut peer) = story.peer(ordinal, |report| report.about.policy = "another".to_owned());
+        peer.liveness = protocol::view::Liveness::Silent;
+        (ordinal, peer)
+    };
+    let peers = [silent(2), silent(3)];
+    story.sees_peers(peers);
+    assert_eq!(story.pilot.state(at(story.now)).policy.differing, [name(2)]);
+}
+
+#[test]
 fn the_operation_under_way_and_why_nothing_is_decided_are_known_from_the_coordinators_word() {
     let mut story = Story::one_of_three();
     let operation = OperationReport {

@@ -139,6 +139,11 @@ impl Pilot {
         let (have, of) = leading.promises();
         let why = if alone {
             "no other pilot is reachable: all operations wait".to_owned()
+        } else if have * 2 > of {
+            format!(
+                "no quorum: the votes of {have} of {of} voting members arrive too late. Check the pilots' CPU, volumes \
+                 and network"
+            )
         } else {
             format!("no quorum: {have} of {of} voting members voted for the coordinator, and a majority is required")
         };

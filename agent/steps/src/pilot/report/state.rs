@@ -198,6 +198,14 @@ impl Pilot {
             self.view.peers.get(name)?.report.as_ref()?.operation.clone()
         });
         let hash = self.setup.rules.hash.clone();
+        let roster = match &self.leadership {
+            Some(leading) if !leading.roster().is_empty() => leading.roster().to_vec(),
+            Some(_) | None => self.durable.roster.clone(),
+        };
+        // Gossip keeps the last report of a pilot that was scaled in, and its policy never changes again.
+        let is_in_cluster = |member: &&MemberState| {
+            member.liveness == Liveness::Live || roster.iter().any(|voter| voter.name == member.name)
+        };
         StateDocument {
             version: 1,
             me: SelfState {
@@ -226,15 +234,13 @@ impl Pilot {
             policy: PolicyState {
                 differing: members
                     .iter()
+                    .filter(is_in_cluster)
                     .filter(|m| m.report.as_ref().is_some_and(|r| r.about.policy != hash))
                     .map(|m| m.name.clone())
                     .collect(),
                 hash,
             },
-            roster: match &self.leadership {
-                Some(leading) if !leading.roster().is_empty() => leading.roster().to_vec(),
-                Some(_) | None => self.durable.roster.clone(),
-            },
+            roster,
             cluster: self.durable.cluster.clone(),
             members,
             gossip: GossipState {
