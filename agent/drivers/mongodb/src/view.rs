@@ -146,6 +146,12 @@ fn set_standing(entry: &mut Document, standing: Standing) {
     entry.insert("votes", i32::from(standing.votes()));
     entry.insert("priority", i32::from(standing.is_electable()));
     let mut tags = entry.get_document("tags").cloned().unwrap_or_default();
+    // Drivers find the secondaries without a Service, and would read from a new one however far behind it is.
+    if standing == Standing::Joining {
+        entry.insert("hidden", true);
+    } else if tags.get_str(TAG).ok() == Standing::Joining.tag() {
+        entry.remove("hidden");
+    }
     tags.remove(TAG);
     if let Some(tag) = standing.tag() {
         tags.insert(TAG, tag);
@@ -198,12 +204,22 @@ mod tests {
     }
 
     #[test]
-    fn new_member_has_no_vote() {
+    fn new_member_has_no_vote_and_is_hidden() {
         let config = view().changed(&Call::Add(identity(70_000), "c:1".to_owned())).unwrap();
-        let added =
-            doc! { "_id": 70_000, "host": "c:1", "votes": 0, "priority": 0, "tags": { "pilotmesh": "joining" } };
+        let added = doc! { "_id": 70_000, "host": "c:1", "votes": 0, "priority": 0, "hidden": true, "tags": { "pilotmesh": "joining" } };
         assert_eq!(documents(&config, "members").last(), Some(&added));
         assert_eq!((integer(&config, "version"), config.get("term")), (Some(5), None));
+    }
+
+    #[test]
+    fn member_that_has_caught_up_is_no_longer_hidden() {
+        for standing in [Standing::Voter, Standing::NewVoter, Standing::Spare] {
+            let mut view = view();
+            for call in [Call::Add(identity(4), "c:1".to_owned()), Call::Set(identity(4), standing)] {
+                view.config = view.changed(&call).unwrap();
+            }
+            assert!(!documents(&view.config, "members").any(|entry| is_set(entry, "hidden")), "{standing:?}");
+        }
     }
 
     #[test]

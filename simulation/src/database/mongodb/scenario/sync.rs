@@ -38,6 +38,8 @@ pub(super) async fn initial_sync_is_left_alone(stage: &mut Stage) -> Result<(), 
     let members = configured_members(&primary(stage)?).await?;
     let voters = members.iter().filter(|member| member["votes"] == 1).count();
     must(members.len() == 4 && voters == 3, format!("during the initial sync, the members are {members:?}"))?;
+    let hidden = members.iter().filter(|member| member["hidden"] == true).count();
+    must(hidden == 1, format!("drivers would read from the new member too early: {members:?}"))?;
 
     let body = json!({ "configureFailPoint": SYNC_FAIL_POINT, "mode": "off" });
     syncing.command("admin", "configureFailPoint", body, PATIENT).await.map_err(failed)?;
