@@ -5,6 +5,7 @@ pub(crate) mod agents;
 pub(crate) mod approval;
 pub(crate) mod availability;
 pub(crate) mod cleanup;
+pub(crate) mod clients;
 pub(crate) mod datacenters;
 pub(crate) mod departures;
 pub(crate) mod down;

@@ -5,6 +5,7 @@ pub mod down;
 pub mod health;
 
 pub use crate::assess::activity::{Activity, Admission, Conflict, Explanation, RestorePhase, Running, admit};
+pub use crate::assess::clients::OutOfService;
 pub use crate::assess::departures::member_token;
 pub use crate::assess::regroup::LOGIN_REFUSED;
 pub use crate::job::backup::automatic::{is_automatic as is_automatic_backup, protection_report};

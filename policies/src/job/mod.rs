@@ -8,7 +8,7 @@ pub mod cleanup;
 pub(crate) mod coverage;
 mod extent;
 pub(crate) mod import_claim;
-mod old_data;
+pub(crate) mod old_data;
 pub(crate) mod rebuild;
 pub(crate) mod recovery;
 pub(crate) mod removal;

@@ -7,10 +7,65 @@ use crate::plan::record::DATA_LOST;
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::schedule::rfc3339;
 use crate::world::Context;
-use protocol::id::PilotName;
+use protocol::id::{DatabaseIdentity, PilotName};
 use protocol::internal::old_data::{KEPT, OldDataRemoval, OldDataReport, REQUEST};
+use protocol::internal::operation::OperationKind;
 use protocol::internal::protection::Protection;
+use protocol::record::{ClusterRecord, Retirement};
 use protocol::request::PREFIX;
+
+/// So many decommissions are remembered. The data of an earlier one stays until a user removes it.
+const MOST_DECOMMISSIONS: usize = 64;
+
+/// A copy that may be removed.
+struct Removable<'a> {
+    member: &'a PilotName,
+    report: &'a OldDataReport,
+    cause: Cause,
+}
+
+#[derive(Clone, Copy)]
+enum Cause {
+    /// The oldest copy is requested or has expired, or its removal has begun.
+    Age,
+    /// The newest copy is what an orderly decommission has left behind.
+    Decommission,
+}
+
+impl Removable<'_> {
+    fn removal(&self) -> OldDataRemoval {
+        let id = match self.cause {
+            Cause::Age => &self.report.oldest_id,
+            Cause::Decommission => &self.report.newest_id,
+        };
+        OldDataRemoval { member: self.member.clone(), id: id.clone() }
+    }
+
+    fn fact(&self) -> String {
+        let Self { member, report, cause } = *self;
+        match cause {
+            Cause::Age if report.oldest == 0 => format!("resuming the removal of old data on {member}"),
+            Cause::Age => format!("removing the data that was moved aside on {member} at {}", rfc3339(report.oldest)),
+            Cause::Decommission => {
+                format!("{member} has joined again and serves: removing its data from before its decommission")
+            }
+        }
+    }
+}
+
+/// Records whether this host ID is being decommissioned in an orderly way, so that the other members have all of its data.
+pub(crate) fn record_decommission(record: &mut ClusterRecord, identity: &DatabaseIdentity, is_orderly: bool) {
+    let mut protection = Protection::of(&record.jobs);
+    let decommissioned = &mut protection.decommissioned;
+    decommissioned.retain(|known| known != identity);
+    if is_orderly {
+        decommissioned.push(identity.clone());
+    }
+    if decommissioned.len() > MOST_DECOMMISSIONS {
+        decommissioned.remove(0);
+    }
+    protection.store(&mut record.jobs);
+}
 
 /// Records which copy may be removed now, or that none may.
 pub(super) fn advance(cx: &Context<'_>, mut plan: Plan) -> Decision {
@@ -22,34 +77,58 @@ pub(super) fn advance(cx: &Context<'_>, mut plan: Plan) -> Decision {
             None
         }
     };
-    let mut next = next_copy(cx, requested.max(expired_until(cx)));
+    let recorded = Protection::of(&cx.record.jobs);
+    // A copy whose removal has begun has the time 0. What is left of it is of no use.
+    let until = requested.max(expired_until(cx)).unwrap_or(0);
+    let copies = copies_until(cx, until).chain(decommissioned_copies(cx, &recorded.decommissioned));
+    // A member whose removal fails must not hold up the others.
+    let mut next = copies.min_by_key(|copy| copy.report.error.is_some());
     if next.is_some()
         && let Some(why) = obstacle(cx)
     {
         next = None;
-        if next_copy(cx, requested).is_some() {
+        if requested.is_some_and(|until| copies_until(cx, until).next().is_some()) {
             plan = plan.wait(subject, Rule::JobRequested, format!("{KEPT}, because it may still be needed: {why}"));
         }
     }
-    let removal = next.map(|(name, data)| OldDataRemoval { member: name.clone(), id: data.oldest_id.clone() });
-    let recorded = Protection::of(&cx.record.jobs);
+    let removal = next.as_ref().map(Removable::removal);
     if recorded.removal == removal {
         return Ok(plan);
     }
-    let fact = match next {
-        Some((name, data)) if data.oldest == 0 => format!("resuming the removal of old data on {name}"),
-        Some((name, data)) => format!("removing the data that was moved aside on {name} at {}", rfc3339(data.oldest)),
-        None => "the removal of old data has ended".to_owned(),
-    };
+    let fact = next.map_or_else(|| "the removal of old data has ended".to_owned(), |copy| copy.fact());
     cx.write(plan, |record| Protection { removal, ..recorded }.store(&mut record.jobs), Rule::JobRequested, fact)
 }
 
-/// A member with a copy from this time or before. One whose removal fails comes last.
-fn next_copy<'a>(cx: &Context<'a>, until: Option<u64>) -> Option<(&'a PilotName, &'a OldDataReport)> {
-    let until = until?;
+/// The members that have old data.
+fn reports<'a>(cx: &Context<'a>) -> impl Iterator<Item = (&'a PilotName, &'a OldDataReport)> {
     let Context { world, record, .. } = *cx;
-    let reports = record.members.keys().filter_map(|name| Some((name, world.health(name)?.old_data.as_ref()?)));
-    reports.filter(|(_, data)| data.oldest <= until).min_by_key(|(_, data)| data.error.is_some())
+    record.members.keys().filter_map(move |name| Some((name, world.health(name)?.old_data.as_ref()?)))
+}
+
+/// Each member's oldest copy, if it is from this time or before.
+fn copies_until<'a>(cx: &Context<'a>, until: u64) -> impl Iterator<Item = Removable<'a>> {
+    let due = reports(cx).filter(move |(_, report)| report.oldest <= until);
+    due.map(|(member, report)| Removable { member, report, cause: Cause::Age })
+}
+
+/// Each member's newest copy, if it is the data of one of these host IDs and the cluster has kept that data ever since.
+fn decommissioned_copies<'a>(cx: &Context<'a>, decommissioned: &[DatabaseIdentity]) -> Vec<Removable<'a>> {
+    let mut copies = Vec::new();
+    for (member, report) in reports(cx) {
+        let identity = decommissioned.iter().find(|identity| report.newest_is_from_join(member, identity));
+        let retirement = identity.and_then(|identity| cx.record.retired.get(identity));
+        if retirement.is_some_and(|retirement| has_only_scaled_since(cx.record, retirement)) {
+            copies.push(Removable { member, report, cause: Cause::Decommission });
+        }
+    }
+    copies
+}
+
+/// Whether this retirement and all later ones are decommissions. A restore, a recovery or the loss of a member may lose data.
+fn has_only_scaled_since(record: &ClusterRecord, first: &Retirement) -> bool {
+    let number = |retirement: &Retirement| ClusterRecord::operation_number(&retirement.operation);
+    let mut since = record.retired.values().filter(|retirement| number(retirement) >= number(first));
+    since.all(|retirement| OperationKind::decode(&retirement.operation) == OperationKind::Other)
 }
 
 fn requested_until(cx: &Context<'_>) -> Result<Option<u64>, String> {

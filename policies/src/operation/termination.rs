@@ -2,7 +2,7 @@
 
 use super::admin;
 use super::hand_over::{self, Progress};
-use crate::assess::{availability, size};
+use crate::assess::{availability, clients, size};
 use crate::guard::scale_in;
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, World};
@@ -38,7 +38,11 @@ pub(crate) fn drain_for_restart(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
     };
     let keeps_serving = |name: &PilotName, phase| phase == DatabasePhase::Serving && is_needed(name);
 
-    let (name, report) = waiting.find(|(name, report)| !leaves(name) && !keeps_serving(name, report.database.phase))?;
+    // A member that is scaled in restarts first if its decommission cannot begin yet.
+    let has_clients = |name: &PilotName| wanted.exclude(world, name) && clients::wait_reason(cx, name).is_some();
+
+    let (name, report) = waiting
+        .find(|(name, report)| !leaves(name) && !keeps_serving(name, report.database.phase) && !has_clients(name))?;
     match hand_over::before_stop(cx, &name, hand_over::TERMINATION) {
         Some(Progress::Due(_) | Progress::Running) => return None,
         // The pod's deletion cannot be withdrawn, and an orderly stop is better than one at the end of its grace period.

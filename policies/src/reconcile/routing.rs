@@ -4,6 +4,7 @@
 //! restarting a pilot must not take its database out of a Service.
 
 use crate::assess::{agents, down, primary};
+use crate::guard;
 use crate::plan::{Plan, Rule, Verdict};
 use crate::world::{Context, Outranked};
 use protocol::admin::MemberRole;
@@ -12,6 +13,7 @@ use protocol::id::PilotName;
 use protocol::internal::entry::Entry;
 use protocol::internal::standby::Site;
 use protocol::primary::{ROLE_LABEL, RoleLabel};
+use protocol::record::IntentKind;
 
 /// Changes one label. The former primary loses its label before the new one gets it.
 pub(crate) fn follow(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {
@@ -49,6 +51,7 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
             Some(_) => "it has caught up with the primary: labelling its pod as a replica",
             None if withholds_label(cx, name) => "this is not the primary site: removing its pod's role label",
             None if is_primary(found) => "it is no longer the primary: removing its pod's role label",
+            None if is_leaving(cx, name) => "it is being decommissioned: removing its pod's role label",
             None => "it is not a caught-up secondary: removing its pod's role label",
         };
         let target = pod.object.target(cx.world.epoch)?;
@@ -69,6 +72,17 @@ fn withholds_label(cx: &Context<'_>, name: &PilotName) -> bool {
     site.is_fenced() && (site.successor.is_none() || report.is_none_or(|report| report.fenced))
 }
 
+/// Whether this member's decommission is open and can go on. One that is held up may be the only replica left for reads.
+fn is_leaving(cx: &Context<'_>, name: &PilotName) -> bool {
+    let Some(IntentKind::Leave { leaver, granted, .. }) = cx.record.intent.as_ref().map(|intent| &intent.kind) else {
+        return false;
+    };
+    if leaver.name != *name {
+        return false;
+    }
+    *granted || (!cx.world.is_paused() && guard::enough_serving(cx.world, cx.record, Some(name)).is_ok())
+}
+
 fn wanted_label(
     cx: &Context<'_>,
     name: &PilotName,
@@ -85,7 +99,7 @@ fn wanted_label(
         return None;
     }
     if primary::is_caught_up(cx, name) {
-        return Some(RoleLabel::Replica);
+        return if is_leaving(cx, name) { None } else { Some(RoleLabel::Replica) };
     }
     let phase = cx.world.live_report(name).map_or(DatabasePhase::Unknown, |report| report.database.phase);
     let role = primary::serving_report(cx, name).and_then(|report| report.role);

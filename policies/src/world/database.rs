@@ -30,6 +30,8 @@ pub struct DatabaseFacts {
     /// For how long each member that is down has been so. Unstable too.
     #[doc(hidden)]
     pub down_for: BTreeMap<PilotName, Duration>,
+    /// For how long each pod that terminates or is being decommissioned has been out of the Services.
+    pub(crate) out_of_service_for: BTreeMap<PilotName, Duration>,
 }
 
 impl DatabaseFacts {
@@ -42,6 +44,7 @@ impl DatabaseFacts {
             labels_refused: BTreeMap::new(),
             health: HealthReports::new(),
             down_for: BTreeMap::new(),
+            out_of_service_for: BTreeMap::new(),
         }
     }
 }

@@ -3,6 +3,7 @@
 use crate::world::*;
 use policies::database::{DatabaseTraits, Quorum};
 use policies::decide::decide_with;
+use policies::internal::OutOfService;
 use policies::internal::health::{SilentAgents, UnreadyPrimary};
 use policies::job::outcome;
 use policies::plan::{Act, Plan, Rule, Verdict};
@@ -11,6 +12,7 @@ use protocol::admin::{AdminReport, Lag, MemberRole};
 use protocol::database::DatabasePhase;
 use protocol::id::OperationId;
 use protocol::internal::command::AdminCommand;
+use protocol::internal::protection::Protection;
 use protocol::order::OrderKind;
 use protocol::primary::{HandOver, HandOverStatus, RoleLabel};
 use protocol::record::IntentKind;
@@ -317,6 +319,100 @@ fn primary_hands_over_before_its_decommission_is_granted() {
     assert_eq!(cluster.hand_over(3).cause(), "removal");
     cluster.elects(0, 3);
     assert!(matches!(intent_of(&cluster.plan()), Some(IntentKind::Leave { granted: true, .. })));
+}
+
+/// Member 3 is a secondary whose decommission has been opened, and whose pilot counts transactions.
+fn scaling_in() -> Cluster {
+    let mut cluster = Cluster::of(&[0, 1, 2, 3], 0);
+    kept_for(&mut cluster.world, 3);
+    leaving(&mut cluster.world, 3);
+    cluster.facts.health.entry(name(3)).or_default().counts_transactions = true;
+    cluster
+}
+
+/// The plan when member 3 has been out of the Services for so long.
+fn plan_after(cluster: &mut Cluster, seconds: u64, running: Option<u32>) -> Plan {
+    let mut out = OutOfService::default();
+    for millis in [1_000, 1_000 + seconds * 1_000] {
+        out.follow(Timestamp::from_millis(millis), &cluster.world, &mut cluster.facts);
+    }
+    cluster.facts.health.entry(name(3)).or_default().running_transactions = running;
+    cluster.plan()
+}
+
+fn grants(plan: &Plan) -> bool {
+    matches!(intent_of(plan), Some(IntentKind::Leave { granted: true, .. }))
+}
+
+#[test]
+fn scale_in_removes_the_label_and_waits_for_transactions_up_to_a_limit() {
+    let cluster = &mut scaling_in();
+    assert_eq!(cluster.relabel(), [(3, None)]);
+    let course = [
+        (4, Some(0), "waiting 5 s for new connections to stop arriving"),
+        (29, Some(2), "waiting up to 30 s for 2 running transactions to finish"),
+        (29, None, "waiting up to 30 s for its pilot to count the running transactions"),
+    ];
+    for (seconds, running, why) in course {
+        let plan = plan_after(cluster, seconds, running);
+        assert!(plan.act.is_none() && plan.reasons.iter().any(|reason| reason.fact.ends_with(why)), "{plan:?}");
+    }
+    for (seconds, running) in [(5, Some(0)), (30, Some(2)), (30, None)] {
+        assert!(grants(&plan_after(cluster, seconds, running)), "{running:?} after {seconds} s");
+    }
+}
+
+#[test]
+fn terminating_member_waits_for_transactions_within_its_grace_period() {
+    let cluster = &mut scaling_in();
+    cluster.world.pods.get_mut(&name(3)).expect("a pod").terminating = true;
+    pilot(&mut cluster.world, 3).database.terminating = true;
+    cluster.relabel();
+    assert_eq!(plan_after(cluster, 19, Some(1)).act, None);
+    assert!(grants(&plan_after(cluster, 20, Some(1))));
+}
+
+#[test]
+fn scale_in_does_not_wait_for_a_pilot_that_counts_no_transactions() {
+    let cluster = &mut scaling_in();
+    cluster.facts.health.clear();
+    cluster.relabel();
+    assert!(grants(&plan_after(cluster, 0, None)));
+}
+
+#[test]
+fn member_serves_reads_again_while_its_decommission_is_held_up() {
+    let mut cluster = scaling_in();
+    cluster.relabel();
+    pilot(&mut cluster.world, 1).database.phase = DatabasePhase::Starting;
+    assert_eq!(cluster.relabel(), [(1, None), (3, Some(RoleLabel::Replica))]);
+    let mut cluster = scaling_in();
+    cluster.relabel();
+    cluster.world.set.requests.insert(PAUSE.to_owned(), "test".to_owned());
+    assert_eq!(cluster.relabel(), [(3, Some(RoleLabel::Replica))]);
+}
+
+#[test]
+fn new_member_gets_reads_only_once_it_has_caught_up() {
+    let mut cluster = Cluster::of(&[0, 1, 2, 3], 0);
+    cluster.falls_behind(3);
+    assert_eq!(cluster.relabel(), []);
+    cluster.admin(3).lag = None;
+    assert_eq!(cluster.relabel(), []);
+    cluster.reports(3, MemberRole::Secondary, 1);
+    assert_eq!(cluster.relabel(), [(3, Some(RoleLabel::Replica))]);
+}
+
+#[test]
+fn decommission_of_a_diverged_member_is_not_recorded_as_orderly() {
+    for (diverged, expected) in [(None, vec![identity(3)]), (Some("2 transactions".to_owned()), vec![])] {
+        let cluster = &mut scaling_in();
+        cluster.admin(3).diverged = diverged;
+        cluster.relabel();
+        let plan = plan_after(cluster, 5, Some(0));
+        assert!(grants(&plan), "{plan:?}");
+        assert_eq!(Protection::of(&rewritten(&plan).expect("a write").jobs).decommissioned, expected);
+    }
 }
 
 #[test]

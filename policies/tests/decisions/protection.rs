@@ -278,3 +278,50 @@ fn policy_removes_old_data_only_after_its_time_and_a_newer_backup() {
         assert_eq!(removes(cluster), expected, "kept for {keep} s, with a backup of {created}");
     }
 }
+
+/// Member 1 was decommissioned as host ID 9, and has joined again on the same volume.
+fn after_a_cycle() -> Cluster {
+    let mut cluster = with_old_data("");
+    let report = health(&mut cluster, 1).old_data.as_mut().expect("a report");
+    report.oldest_id = "from-a-restore".to_owned();
+    report.newest_id = "copy".to_owned();
+    report.newest_name = format!("6-join-{}-{}", name(1), identity(9));
+    retired(&mut cluster.world, 9, "5-leave-c-1");
+    Protection { decommissioned: vec![identity(9)], ..Protection::default() }.store(&mut cluster.record().jobs);
+    cluster
+}
+
+#[test]
+fn data_of_a_decommission_is_removed_once_all_members_serve() {
+    let cluster = &mut after_a_cycle();
+    retired(&mut cluster.world, 8, "2-restore-c-0");
+    pilot(&mut cluster.world, 1).database.phase = DatabasePhase::Starting;
+    assert_eq!(protection(cluster).removal, None);
+    pilot(&mut cluster.world, 1).database.phase = DatabasePhase::Serving;
+    assert!(removes(cluster));
+}
+
+#[test]
+fn data_that_may_exist_nowhere_else_outlives_a_scale_out() {
+    let cluster = &mut after_a_cycle();
+    Protection::default().store(&mut cluster.record().jobs);
+    assert_eq!(protection(cluster).removal, None, "the decommission was not orderly");
+
+    for (host, operation) in [(9, "5-retire-c-1"), (8, "7-restore-c-0"), (8, "7-recover-c-0"), (8, "7-replace-c-0")] {
+        let cluster = &mut after_a_cycle();
+        retired(&mut cluster.world, host, operation);
+        assert_eq!(protection(cluster).removal, None, "after {operation}");
+    }
+    for directory in [format!("6-restore-c-1-{}", identity(9)), format!("6-join-c-1-{}", identity(8))] {
+        let cluster = &mut after_a_cycle();
+        health(cluster, 1).old_data.as_mut().expect("a report").newest_name = directory.clone();
+        assert_eq!(protection(cluster).removal, None, "{directory}");
+    }
+}
+
+#[test]
+fn interrupted_removal_resumes_without_a_request() {
+    let cluster = &mut with_old_data("");
+    health(cluster, 1).old_data.as_mut().expect("a report").oldest = 0;
+    assert!(removes(cluster));
+}

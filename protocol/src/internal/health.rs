@@ -54,6 +54,12 @@ pub struct MemberHealth {
     /// True for `health.cooldown` after the pilot has killed a server that answered no new connection.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub killed_for_logins: bool,
+    /// True if the pilot counts its clients' transactions, so that a scale-in can wait for them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub counts_transactions: bool,
+    /// The clients' running statements and transactions, while the member is being decommissioned or its pod terminates.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub running_transactions: Option<u32>,
     /// The crashes of a server that runs under a supervisor, since that started. `unintendedEnds` does not include them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub server_crashes: Option<u32>,
@@ -223,7 +229,9 @@ pub fn is_news(old: Option<&MemberHealth>, new: Option<&MemberHealth>) -> bool {
     let old_data = |health: &MemberHealth| health.old_data.clone();
     let rejects_policy = |health: &MemberHealth| health.pilot.policy_error.is_some();
     let clients = |health: &MemberHealth| (health.login_error.is_some(), health.role_move.clone());
+    let is_idle = |health: &MemberHealth| health.running_transactions == Some(0);
     old.map(facts) != new.map(facts)
+        || old.map(is_idle) != new.map(is_idle)
         || old.map(clients) != new.map(clients)
         || old.map(rejects_policy) != new.map(rejects_policy)
         || old.and_then(old_data) != new.and_then(old_data)

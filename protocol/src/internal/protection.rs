@@ -2,6 +2,7 @@
 
 use super::drill::{Drills, PassedDrill};
 use super::old_data::OldDataRemoval;
+use crate::id::DatabaseIdentity;
 use crate::job::JobsRecord;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -50,6 +51,9 @@ pub struct Protection {
     /// The backups that the pilots have yet to verify, because a task has found a bad object.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub suspects: BTreeSet<String>,
+    /// The latest host IDs that served until their decommission was granted, oldest first. Leaving one out only keeps its data.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub decommissioned: Vec<DatabaseIdentity>,
 }
 
 impl Protection {

@@ -32,6 +32,16 @@ impl TopDriver for Mongo {
         })
     }
 
+    fn sessions(&self, address: IpAddr) -> Option<BoxFuture<'_, TopResult<Vec<Session>>>> {
+        Some(Box::pin(async move {
+            let pilot = self.access.credentials.as_deref().map(read_user).transpose()?.map(|user| user.username);
+            let mut client = self.borrow_client(address).await?;
+            let operations = operations(&mut client).await?;
+            self.return_client(client).await;
+            Ok(operations.iter().map(|operation| session(operation, pilot.as_deref())).collect())
+        }))
+    }
+
     fn end<'a>(&'a self, address: IpAddr, session: &'a Session) -> BoxFuture<'a, TopResult<()>> {
         Box::pin(async move {
             if session.idle {
@@ -177,7 +187,8 @@ fn session(operation: &Document, pilot: Option<&str>) -> Session {
         client: format!("{host} {}", text(operation, "appName")).trim().to_owned(),
         state: state.to_owned(),
         idle: state == "idle" || (is_internal && wait.is_empty()),
-        seconds: seconds("microsecs_running"),
+        // The age of a monitor's `hello` would make its connection look as if it had just been used.
+        seconds: seconds("microsecs_running").filter(|_| is_active),
         transaction_seconds,
         wait,
         blocked_by: Vec::new(),
@@ -225,4 +236,21 @@ async fn collections(client: &mut Client) -> TopResult<Table> {
     let columns = ["totalSeconds", "reads", "writes", "collection"];
     let table = Table::new("collections", "Busiest collections, since the server started", &columns, rows);
     Ok(table.ranked_by(&["totalSeconds"]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn monitor_of_a_driver_is_idle_and_has_no_age() {
+        let operation = doc! {
+            "active": true,
+            "microsecs_running": 200_000_i64,
+            "clientMetadata": { "driver": { "name": "PyMongo" } },
+            "command": { "hello": 1, "maxAwaitTimeMS": 500 },
+        };
+        let monitor = session(&operation, None);
+        assert!(monitor.idle && monitor.seconds.is_none());
+    }
 }

@@ -55,7 +55,7 @@ enum Unavailable {
 impl TopDriver for Postgresql {
     fn snapshot(&self, _address: IpAddr) -> BoxFuture<'_, TopResult<Snapshot>> {
         Box::pin(async move {
-            let own_roles = format!("({}, {})", literal(SUPERVISOR), literal(&self.access.pilot()?.username));
+            let own_roles = own_roles(self)?;
             match self.access.supervisor().await {
                 Ok(connection) => {
                     let snapshot = read(&connection, &own_roles).await;
@@ -69,6 +69,16 @@ impl TopDriver for Postgresql {
                 }
             }
         })
+    }
+
+    fn sessions(&self, _address: IpAddr) -> Option<BoxFuture<'_, TopResult<Vec<Session>>>> {
+        Some(Box::pin(async move {
+            let own_roles = own_roles(self)?;
+            let connection = self.access.supervisor().await?;
+            let sessions = sessions(&connection, &own_roles).await;
+            connection.close().await;
+            sessions
+        }))
     }
 
     fn end<'a>(&'a self, _address: IpAddr, session: &'a Session) -> BoxFuture<'a, TopResult<()>> {
@@ -87,6 +97,11 @@ impl TopDriver for Postgresql {
             if ended?.iter().any(|row| row.flag(0)) { Ok(()) } else { Err(Unavailable::Session.into()) }
         })
     }
+}
+
+/// The roles of the pilots, as an SQL list.
+fn own_roles(driver: &Postgresql) -> TopResult<String> {
+    Ok(format!("({}, {})", literal(SUPERVISOR), literal(&driver.access.pilot()?.username)))
 }
 
 /// Without a limit, each reading would leave a backend behind that waits for a locked catalog.

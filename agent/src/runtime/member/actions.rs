@@ -8,6 +8,7 @@ use crate::effect::{JoinCleanup, LocalAct, StartAs};
 use crate::launch_client::LauncherClient;
 use crate::machine::Machine;
 use policies::replace::is_isolated;
+use protocol::internal::old_data::LONGEST_NAME;
 use protocol::internal::operation::OperationKind;
 use protocol::launcher::{Ask, DatabaseProgram, Reply, StartPermission};
 use protocol::maintenance::StorageMode;
@@ -18,8 +19,6 @@ use std::time::Duration;
 
 /// The limit for reloading seeds, which takes about a second on an idle machine.
 const RELOAD_WITHIN: Duration = Duration::from_secs(60);
-/// The longest directory name that [`Driver::move_aside`] accepts.
-const LONGEST_LABEL: usize = 100;
 
 /// Performs one action.
 ///
@@ -156,7 +155,7 @@ async fn reload_seeds(driver: &dyn Driver, launcher: &LauncherClient, context: S
 }
 
 async fn move_aside(machine: &impl Machine, driver: Arc<dyn Driver>, label: &str) -> Result<(), String> {
-    let label: String = label.chars().take(LONGEST_LABEL).collect();
+    let label: String = label.chars().take(LONGEST_NAME).collect();
     let moved = machine.beside(move || driver.move_aside(&label)).await?;
     match moved.map_err(|error| error.to_string())? {
         MovedAside::Moved(to) | MovedAside::Already(to) => {

@@ -9,6 +9,7 @@ mod flush;
 mod kill;
 mod old_data;
 mod signs;
+mod transactions;
 
 pub(super) use kill::kill_database;
 
@@ -36,6 +37,7 @@ pub(super) struct Vitals {
     device: Option<Device>,
     old_data: Option<OldDataKeeper>,
     login_interval: watch::Sender<Option<std::time::Duration>>,
+    is_about_to_stop: watch::Sender<bool>,
     demotion: Option<tokio::task::JoinHandle<()>>,
     /// What the driver was given last.
     told_driver: HealthReports,
@@ -67,6 +69,7 @@ impl Vitals {
             device: None,
             old_data: None,
             login_interval: watch::Sender::default(),
+            is_about_to_stop: watch::Sender::default(),
             demotion: None,
             told_driver: HealthReports::new(),
             failover_mode: None,
@@ -109,7 +112,7 @@ impl Vitals {
         }
     }
 
-    /// Starts checking for commits and logins, if the driver can.
+    /// Starts checking for commits, logins and running transactions, if the driver can.
     pub(super) fn watch_commits(
         &self,
         driver: &Arc<dyn Driver>,
@@ -121,13 +124,17 @@ impl Vitals {
             tokio::spawn(commits::run(driver.clone(), runtime.clone(), address, member, self.recorder.clone()));
             let interval = self.login_interval.subscribe();
             runtime.spawn(clients::try_logins(driver.clone(), address, interval, self.recorder.clone()));
+            let is_about_to_stop = self.is_about_to_stop.subscribe();
+            runtime.spawn(transactions::count(driver.clone(), address, is_about_to_stop, self.recorder.clone()));
         }
     }
 
-    /// Paces the logins, and starts this member's part in a move off an unready primary.
+    /// Paces the logins and the count of transactions, and starts this member's part in a move off an unready primary.
     pub(super) fn follow_clients(&mut self, pilot: &Pilot, driver: &Arc<dyn Driver>, runtime: &Handle) {
         let interval = health::login_interval(pilot);
         self.login_interval.send_if_modified(|known| std::mem::replace(known, interval) != interval);
+        let is_due = health::is_about_to_stop(pilot);
+        self.is_about_to_stop.send_if_modified(|known| std::mem::replace(known, is_due) != is_due);
         if self.demotion.as_ref().is_none_or(|running| running.is_finished()) {
             self.demotion = health::demotion(pilot).map(|due| runtime.spawn(clients::demote(driver.clone(), due)));
         }

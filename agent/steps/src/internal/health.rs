@@ -61,3 +61,8 @@ pub fn login_interval(pilot: &Pilot) -> Option<std::time::Duration> {
 pub fn demotion(pilot: &Pilot) -> Option<Demotion> {
     pilot.demotion()
 }
+
+/// Whether the coordinator may be waiting for this member's clients to finish, so that their transactions are to be counted.
+pub fn is_about_to_stop(pilot: &Pilot) -> bool {
+    pilot.is_about_to_stop()
+}

@@ -31,6 +31,8 @@ pub enum Measurement {
     Commit(CommitProbe),
     /// A new connection has been tried.
     Login(LoginProbe),
+    /// The clients' running transactions have been counted, or are unknown. A pilot that cannot count them never sends this.
+    Transactions(Option<u32>),
     /// The vital signs have been sampled.
     Bottlenecks(Vec<Bottleneck>),
     /// The crashes that the server's supervisor has counted.
@@ -60,6 +62,8 @@ pub(super) struct Health {
     pub(super) logins: LoginMonitor,
     /// When the server was last killed because it answered no new connection.
     pub(super) killed_for_logins: Option<Timestamp>,
+    counts_transactions: bool,
+    running_transactions: Option<u32>,
     server_crashes: Option<u32>,
     bottlenecks: Vec<Bottleneck>,
     /// The volume's condition as of the last step.
@@ -96,6 +100,10 @@ impl Pilot {
             Measurement::Commit(result) => self.health.commits.record(at, result),
             Measurement::Login(result) => self.health.logins.record(at, result),
             Measurement::Bottlenecks(found) => self.health.bottlenecks = found,
+            Measurement::Transactions(count) => {
+                self.health.counts_transactions = true;
+                self.health.running_transactions = count;
+            }
             Measurement::ServerCrashes(count) => self.health.server_crashes = count,
             Measurement::OldData(report) => self.health.old_data = report,
             Measurement::Import(report) => self.health.import = report,
@@ -177,6 +185,8 @@ impl Pilot {
             login_error: self.health.logins.error().map(str::to_owned),
             bottlenecks: self.health.bottlenecks.clone(),
             killed_for_logins: self.health.killed_for_logins.is_some_and(|at| now.since(at) < policy.cooldown),
+            counts_transactions: self.health.counts_transactions,
+            running_transactions: self.health.running_transactions.filter(|_| self.is_about_to_stop()),
             server_crashes: self.health.server_crashes,
             role_move: self.leadership.as_ref().and_then(|leading| leading.routing.unready.role_move().cloned()),
             response: self.sick_volume.response(),

@@ -10,12 +10,13 @@ use crate::assess::peers::PeersSay;
 use crate::assess::recovery::repair_after_decommission;
 use crate::assess::removal;
 use crate::guard::Blocked;
-use crate::job::cleanup;
+use crate::job::{cleanup, old_data};
 use crate::plan::record::without_voter;
 use crate::plan::{Decision, Plan, Rule};
 use crate::reconcile::marks;
 use crate::world::Context;
-use protocol::id::{DatabaseIdentity, Voter};
+use protocol::database::DatabasePhase;
+use protocol::id::{DatabaseIdentity, PilotName, Voter};
 use protocol::order::OrderKind;
 use protocol::record::{ClusterRecord, Intent, IntentKind, Retirement};
 use stage::Stage;
@@ -64,9 +65,18 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, leaving: Leaving<'_>) -> Dec
         }
         Stage::Draining => Ok(admin::drain(cx, plan, name)),
         Stage::HandingOver(progress) => Ok(hand_over::advance(cx, plan, name, progress, Rule::LeaveByGrant)),
+        Stage::AwaitingClients(why) => Ok(plan.wait(name, Rule::LeaveByGrant, why)),
         Stage::ReadyForGrant => {
-            let fact = "enough members remain and all are serving: recording that the decommission may start";
-            cx.write(plan, grant, Rule::LeaveByGrant, fact)
+            let mut fact =
+                "enough members remain and all are serving: recording that the decommission may start".to_owned();
+            if let Some(count @ 1..) = cx.world.health(name).and_then(|health| health.running_transactions) {
+                fact.push_str(&format!(", although {count} of its clients have not finished"));
+            }
+            let change = |record: &mut ClusterRecord| {
+                grant(record);
+                old_data::record_decommission(record, identity, is_in_step(cx, name));
+            };
+            cx.write(plan, change, Rule::LeaveByGrant, fact)
         }
         Stage::Granted(report) => {
             let kind = OrderKind::Leave { identity: identity.clone() };
@@ -115,6 +125,12 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, leaving: Leaving<'_>) -> Dec
     }
 }
 
+/// Whether the member serves as a part of the cluster. Any other may have writes that exist nowhere else.
+fn is_in_step(cx: &Context<'_>, name: &PilotName) -> bool {
+    let serves = cx.world.live_report(name).is_some_and(|report| report.database.phase == DatabasePhase::Serving);
+    serves && cx.world.admin(name).is_none_or(|report| report.diverged.is_none())
+}
+
 fn grant(record: &mut ClusterRecord) {
     if let Some(Intent { kind: IntentKind::Leave { granted, .. }, .. }) = &mut record.intent {
         *granted = true;
@@ -126,6 +142,10 @@ fn retire(record: &mut ClusterRecord, leaving: Leaving<'_>) {
     let retirement =
         Retirement { name: name.clone(), claim: claim.clone(), operation: leaving.intent.operation.clone() };
     record.members.remove(name);
+    if !leaving.granted {
+        // An earlier grant may have been withdrawn.
+        old_data::record_decommission(record, leaving.identity, false);
+    }
     record.retired.insert(leaving.identity.clone(), retirement);
     if record.members.is_empty() && removal::is_approved(record) {
         // Its pilot keeps its vote. Without any voter, the cluster state could never be written again.

@@ -3,7 +3,7 @@
 use super::Leaving;
 use crate::assess::availability::{is_quiet, will_not_come_up};
 use crate::assess::peers::{PeersSay, all_see, is_asked_to_leave, line_of, peers_say, phase_word, rings};
-use crate::assess::{datacenters, down, loss, removal, size, stranger};
+use crate::assess::{clients, datacenters, down, loss, removal, size, stranger};
 use crate::guard::{self, Blocked, Check, Guard, scale_in};
 use crate::operation::{admin, hand_over, has_obeyed};
 use crate::plan::{ClaimMarks, Rule};
@@ -43,6 +43,8 @@ pub(super) enum Stage<'a> {
     Draining,
     /// It is the primary.
     HandingOver(hand_over::Progress),
+    /// It has left the Services, and its clients are finishing. This can still be cancelled.
+    AwaitingClients(String),
     /// All guards pass. The grant is recorded before the command is sent.
     ReadyForGrant,
     /// The command can be sent.
@@ -132,7 +134,7 @@ fn before_grant<'a>(cx: &Context<'a>, name: &PilotName) -> Stage<'a> {
     }
     match guard::schema_agreed(cx.world, cx.record, Some(name)) {
         Ok(()) if admin::needs_drain(cx.world, name) => Stage::Draining,
-        Ok(()) => Stage::ReadyForGrant,
+        Ok(()) => clients::wait_reason(cx, name).map_or(Stage::ReadyForGrant, Stage::AwaitingClients),
         Err(blocked) => Stage::Blocked(blocked),
     }
 }

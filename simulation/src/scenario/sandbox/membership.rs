@@ -83,7 +83,7 @@ pub async fn leave_without_own_agent(stage: &mut Stage) -> Result<(), StoryError
 /// Out to four again on the claim that a leaver left behind.
 ///
 /// # Errors
-/// When the old identity comes back, or its data is gone.
+/// When the old identity comes back, or its data is not moved aside and then removed.
 pub async fn rejoin_on_kept_claim(stage: &mut Stage) -> Result<(), StoryError> {
     let retired: BTreeSet<String> = stage
         .seen()
@@ -97,9 +97,10 @@ pub async fn rejoin_on_kept_claim(stage: &mut Stage) -> Result<(), StoryError> {
     let now = seen.identity(&pod).ok_or_else(|| StoryError::Wrong(format!("{pod} has no identity")))?;
     must(!retired.contains(&now), format!("{pod} came back as the retired {now}"))?;
     let volume = stage.sandbox.options().layout.volume(&format!("data-{pod}"));
-    let kept = find(&volume, &|name| retired.iter().any(|r| name.contains(r.as_str())), 4);
-    must(kept, format!("the data of {retired:?} does not lie aside in {}", volume.display()))?;
-    stage.evidence.fact("kept claim used again", format!("new host id {now}, old data moved aside"), true);
+    must(find(&volume, &|name| name == "retired", 3), format!("nothing was moved aside in {}", volume.display()))?;
+    let is_kept = || find(&volume, &|name| retired.iter().any(|r| name.contains(r.as_str())), 4);
+    stage.until("the removal of the decommissioned member's data", PATIENCE, |_| !is_kept()).await?;
+    stage.evidence.fact("kept claim used again", format!("new host id {now}, old data moved aside and removed"), true);
     Ok(())
 }
 

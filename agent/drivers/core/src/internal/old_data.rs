@@ -54,6 +54,8 @@ impl OldCopies {
             oldest_id: oldest.id.clone(),
             oldest: oldest.moved,
             newest: newest.moved,
+            newest_id: newest.id.clone(),
+            newest_name: newest.path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
             error: None,
         }))
     }
@@ -112,6 +114,7 @@ mod tests {
         symlink("../data", pod.at("retired/link")).unwrap();
         let mut copies = OldCopies::new(directory(&pod.volume));
         copies.remove("a").unwrap();
+        assert_eq!(copies.report().unwrap().unwrap().newest_name, "a");
         for name in ["retired/b.removing", "retired/a"] {
             assert!(pod.volume.join(name).exists());
             let report = copies.report().unwrap().unwrap();

@@ -25,6 +25,16 @@ impl TopDriver for Mysql {
         })
     }
 
+    fn sessions(&self, _address: IpAddr) -> Option<BoxFuture<'_, TopResult<Vec<Session>>>> {
+        Some(Box::pin(async move {
+            let mut connection = self.access.local().await?;
+            connection.execute(SESSION).await?;
+            let sessions = sessions(&mut connection, &self.access).await;
+            connection.close().await;
+            sessions
+        }))
+    }
+
     fn end<'a>(&'a self, _address: IpAddr, session: &'a Session) -> BoxFuture<'a, TopResult<()>> {
         Box::pin(async move {
             let id: u64 = session.id.parse()?;

@@ -5,6 +5,7 @@
 use super::leadership::Refused;
 use crate::kubernetes::call::{Answer, Call, Failure};
 use crate::kubernetes::translate::role_label;
+use policies::internal::OutOfService;
 use policies::internal::health::UnreadyPrimary;
 use policies::plan::Relabel;
 use policies::world::{DatabaseFacts, Target, World};
@@ -25,6 +26,7 @@ pub(crate) struct Routing {
     /// The change in the plan that is being followed.
     pub(crate) planned: Option<Relabel>,
     pub(crate) unready: UnreadyPrimary,
+    out_of_service: OutOfService,
     /// The pod whose label was written last.
     sent: Option<Target>,
     refused: BTreeMap<Uid, Refused>,
@@ -33,7 +35,7 @@ pub(crate) struct Routing {
 }
 
 impl Routing {
-    /// Adds the labels that the pods have, and those that cannot be written now.
+    /// Adds the labels that the pods have, those that cannot be written now, and the pods that have left the Services.
     pub(crate) fn describe(&mut self, now: Timestamp, world: &World, facts: &mut DatabaseFacts) {
         self.refused.retain(|uid, _| world.pods.values().any(|pod| pod.object.uid == *uid));
         facts.labels_refused = Refused::lately(now, &self.refused);
@@ -42,6 +44,7 @@ impl Routing {
                 facts.labels.insert(name.clone(), label);
             }
         }
+        self.out_of_service.follow(now, world, facts);
     }
 
     /// The change that goes with this call, which is being sent.

@@ -20,6 +20,20 @@ impl Pilot {
         Some(if self.is_primary() { PRIMARY_LOGIN_EVERY } else { LOGIN_EVERY })
     }
 
+    /// Whether the server serves while its pod terminates or its decommission is open.
+    pub(crate) fn is_about_to_stop(&self) -> bool {
+        let operation = match &self.leadership {
+            Some(leading) => leading.operation.as_ref(),
+            None => {
+                let coordinator = self.glance.coordinator.as_ref().and_then(|(id, _)| self.view.peers.get(&id.name));
+                coordinator.and_then(|peer| peer.report.as_ref()?.operation.as_ref())
+            }
+        };
+        let is_leaving = operation.is_some_and(|open| open.kind == "leave" && open.subject == self.own().as_str());
+        let is_terminating = self.member.launcher.as_ref().is_some_and(|status| status.terminating);
+        (is_leaving || is_terminating) && self.phase() == DatabasePhase::Serving
+    }
+
     pub(crate) fn respond_to_hung_logins(&mut self, now: Timestamp) {
         if self.phase() != DatabasePhase::Serving || self.view.woken {
             self.health.logins = LoginMonitor::default();

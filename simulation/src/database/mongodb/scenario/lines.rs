@@ -12,6 +12,7 @@ use crate::scenario::sandbox::voters::damage::corrupt_backup_stops_counting;
 use crate::scenario::sandbox::voters::drill::{back_up, missing_segment_fails};
 use crate::scenario::sandbox::voters::protection;
 use crate::scenario::sandbox::voters::recovery::two_of_three;
+use crate::scenario::sandbox::voters::scale_in::cycle_costs_nothing;
 use crate::scenario::sandbox::voters::{backup as restores, certificates, operations as shared, writer};
 use crate::scenario::sandbox::{Stage, coordinators, deaths, founding, returns, rows, spares};
 
@@ -38,6 +39,7 @@ pub const OPERATIONS: &[Story] = &[
     WRITE,
     (Members(3), "switchover_moves_the_primary_and_its_label", |s| Box::pin(shared::switchover::<Mongo>(s))),
     ROLL,
+    (Members(3), "scale_in_lets_reads_finish", |s| Box::pin(cycle_costs_nothing::<Mongo>(s))),
     (Members(3), "scale_to_one_and_back_on_old_volumes", |s| Box::pin(shared::scale_to_one_and_back::<Mongo>(s))),
     (Members(3), "killed_coordinator_is_replaced", |s| Box::pin(coordinators::kill_idle_coordinator(s))),
     (Members(3), "killed_server_returns_without_api_or_agent", |s| Box::pin(deaths::kill_database_alone(s))),

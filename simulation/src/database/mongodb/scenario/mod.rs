@@ -17,6 +17,7 @@ mod upgrade;
 
 use super::ENTRY;
 use super::pymongo::{Connection, PATIENT};
+use crate::scenario::sandbox::voters::scale_in::SlowReads;
 use crate::scenario::sandbox::voters::{Inspector, WITHIN, admin, contacts, eventually, files, items};
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must};
 use policies::database::mongodb::MOST_VOTERS;
@@ -67,6 +68,21 @@ impl Inspector for Mongo {
     async fn is_marked(stage: &Stage, name: &str) -> Result<bool, StoryError> {
         let found = primary(stage)?.find_one(MARKERS, MARKERS, json!({ "_id": name }), PATIENT).await;
         Ok(found.map_err(failed)?.is_object())
+    }
+}
+
+impl SlowReads for Mongo {
+    type Client = Connection;
+
+    async fn connect(stage: &Stage, pod: &str) -> Result<Connection, StoryError> {
+        member(stage, pod)
+    }
+
+    async fn read(client: &Connection, seconds: u32) -> Result<(), StoryError> {
+        let filter = json!({ "$where": format!("sleep({seconds} * 1000) || true") });
+        let body = json!({ "find": MARKERS, "filter": filter, "limit": 1 });
+        let reply = client.command(MARKERS, "find", body, PATIENT).await.map_err(failed)?;
+        must(reply["cursor"]["firstBatch"][0].is_object(), "the read found no marker")
     }
 }
 

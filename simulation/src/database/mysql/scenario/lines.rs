@@ -11,6 +11,7 @@ use crate::scenario::sandbox::voters::archive::gap_is_reported_first;
 use crate::scenario::sandbox::voters::damage::corrupt_backup_stops_counting;
 use crate::scenario::sandbox::voters::drill::{back_up, missing_segment_fails};
 use crate::scenario::sandbox::voters::protection;
+use crate::scenario::sandbox::voters::scale_in::cycle_costs_nothing;
 use crate::scenario::sandbox::voters::{backup as restores, operations as shared, writer};
 use crate::scenario::sandbox::{Stage, coordinators, deaths, founding, outages, returns, rows, spares, tune};
 
@@ -74,6 +75,7 @@ pub const SESSIONS: &[Story] = &[
 pub const SCALE: &[Story] = &[
     FORM,
     WRITE,
+    (Members(3), "scale_in_lets_reads_finish", |s| Box::pin(cycle_costs_nothing::<MySql>(s))),
     (Members(3), "plan_predicts_a_scale_out", |s| Box::pin(tune::plan_predicts_scaling(s, 4))),
     (Members(4), "primary_hands_over_before_its_removal", |s| Box::pin(shared::remove_the_leader::<MySql>(s))),
     (Members(3), "single_member_restarts_and_grows_again", |s| Box::pin(operations::scale_to_one_and_back(s))),

@@ -26,6 +26,7 @@ use super::pymysql::Connection;
 use super::servers::{APPLICATION, log_in};
 use crate::sandbox::client::WriterSettings;
 use crate::scenario::sandbox::voters::faults::{kill_servers, server_process};
+use crate::scenario::sandbox::voters::scale_in::SlowReads;
 use crate::scenario::sandbox::voters::writer::with_pause;
 use crate::scenario::sandbox::voters::{Inspector, WITHIN, admin, contacts, eventually, items};
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must};
@@ -71,6 +72,19 @@ impl Inspector for MySql {
 
     async fn is_marked(stage: &Stage, name: &str) -> Result<bool, StoryError> {
         Ok(primary(stage)?.value(&format!("SELECT COUNT(*) FROM markers.markers WHERE name = '{name}'")).await? == 1)
+    }
+}
+
+impl SlowReads for MySql {
+    type Client = Connection;
+
+    async fn connect(stage: &Stage, pod: &str) -> Result<Connection, StoryError> {
+        application(stage, pod).await
+    }
+
+    async fn read(client: &Connection, seconds: u32) -> Result<(), StoryError> {
+        let result = client.value(&format!("SELECT SLEEP({seconds})")).await?;
+        must(result == 0, "the read was interrupted")
     }
 }
 

@@ -11,6 +11,7 @@ use crate::scenario::sandbox::voters::archive::gap_is_reported_first;
 use crate::scenario::sandbox::voters::damage::corrupt_backup_stops_counting;
 use crate::scenario::sandbox::voters::drill::{back_up, missing_segment_fails};
 use crate::scenario::sandbox::voters::protection;
+use crate::scenario::sandbox::voters::scale_in::cycle_costs_nothing;
 use crate::scenario::sandbox::voters::writer::{self, with_pause};
 use crate::scenario::sandbox::voters::{backup as restores, operations as shared, recovery};
 use crate::scenario::sandbox::{Stage, coordinators, deaths, founding, outages, returns, rows, spares, tune};
@@ -103,6 +104,7 @@ pub const SETTINGS: &[Story] = &[
 pub const SCALE: &[Story] = &[
     FORM,
     WRITE,
+    (Members(3), "scale_in_lets_reads_finish", |s| Box::pin(cycle_costs_nothing::<Postgres>(s))),
     (Members(3), "five_members_need_two_standbys", |s| Box::pin(operations::scale(s, 5))),
     (Members(5), "primary_of_five_is_killed", |s| Box::pin(failover::kill_primary(s))),
     (Members(5), "removed_member_leaves_no_slot", |s| Box::pin(operations::scale(s, 4))),

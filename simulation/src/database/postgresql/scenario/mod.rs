@@ -24,10 +24,11 @@ mod upgrade_faults;
 
 use super::ENTRY;
 use super::client::FENCE;
-use super::sql::{Connection, Session, Target};
+use super::sql::{Connection, PATIENT, Session, Target};
 use crate::sandbox::client::WriterSettings;
 use crate::sandbox::secrets;
 use crate::scenario::sandbox::command::pilot;
+use crate::scenario::sandbox::voters::scale_in::SlowReads;
 use crate::scenario::sandbox::voters::{Inspector, WITHIN, admin, contacts, eventually};
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must};
 use std::collections::BTreeMap;
@@ -72,6 +73,19 @@ impl Inspector for Postgres {
 
     async fn is_marked(stage: &Stage, name: &str) -> Result<bool, StoryError> {
         Ok(primary(stage)?.text(&has_marker(name)).await? == "t")
+    }
+}
+
+impl SlowReads for Postgres {
+    type Client = Session;
+
+    async fn connect(stage: &Stage, pod: &str) -> Result<Session, StoryError> {
+        session(stage, pod).await
+    }
+
+    async fn read(client: &Session, seconds: u32) -> Result<(), StoryError> {
+        client.run(&format!("SELECT pg_sleep({seconds})"), PATIENT).await?;
+        Ok(())
     }
 }
 

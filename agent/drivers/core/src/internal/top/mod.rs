@@ -22,6 +22,11 @@ pub trait TopDriver: Send + Sync {
     /// Reads the server's activity, also if clients hold all of its connections.
     fn snapshot(&self, address: IpAddr) -> BoxFuture<'_, TopResult<Snapshot>>;
 
+    /// Reads only the sessions, so that a scale-in can wait for them. `None` if it should not. May overlap the other calls.
+    fn sessions(&self, _address: IpAddr) -> Option<BoxFuture<'_, TopResult<Vec<Session>>>> {
+        None
+    }
+
     /// Ends an unprotected session of the snapshot that was just taken.
     fn end<'a>(&'a self, _address: IpAddr, _session: &'a Session) -> BoxFuture<'a, TopResult<()>> {
         Box::pin(async { Err("this database cannot end a single request".into()) })

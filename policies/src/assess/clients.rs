@@ -1,0 +1,62 @@
+//! Whether the clients of a member that is being scaled in have finished.
+
+use super::primary;
+use crate::world::{Context, DatabaseFacts, World};
+use protocol::database::DatabasePhase;
+use protocol::id::PilotName;
+use protocol::record::{ClusterRecord, IntentKind};
+use protocol::time::Timestamp;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// New connections may arrive for this long after a pod has left a Service, until every node's proxy knows.
+const PROPAGATION: Duration = Duration::from_secs(5);
+/// The longest wait for clients.
+const LIMIT: Duration = Duration::from_secs(30);
+/// The same in a terminating pod. With the shortest grace period, its launcher stops the server by itself after 30 seconds.
+const LIMIT_IF_TERMINATING: Duration = Duration::from_secs(20);
+
+/// Since when this pilot, as the coordinator, has seen pods out of the Services. A new coordinator starts at zero.
+#[derive(Debug, Clone, Default)]
+pub struct OutOfService(BTreeMap<PilotName, Timestamp>);
+
+impl OutOfService {
+    /// Takes in one reconcile pass, and adds the durations to its facts, which must have the labels already.
+    pub fn follow(&mut self, now: Timestamp, world: &World, database: &mut DatabaseFacts) {
+        let before = std::mem::take(&mut self.0);
+        let leaver = world.record.as_ref().and_then(|facts| leaver(&facts.record));
+        for (name, pod) in &world.pods {
+            let has_lost_label = leaver == Some(name) && !database.labels.contains_key(name);
+            if pod.terminating || has_lost_label {
+                self.0.insert(name.clone(), before.get(name).copied().unwrap_or(now));
+            }
+        }
+        database.out_of_service_for = self.0.iter().map(|(name, since)| (name.clone(), now.since(*since))).collect();
+    }
+}
+
+/// The member whose decommission is open.
+fn leaver(record: &ClusterRecord) -> Option<&PilotName> {
+    let intent = record.intent.as_ref().filter(|intent| matches!(intent.kind, IntentKind::Leave { .. }))?;
+    Some(&intent.kind.subject().name)
+}
+
+/// What this member's server must still stay up for, if anything.
+///
+/// A pod that cannot be taken out of the Services keeps getting clients, so nothing would be gained by waiting.
+pub(crate) fn wait_reason(cx: &Context<'_>, name: &PilotName) -> Option<String> {
+    let elapsed = *cx.world.database.out_of_service_for.get(name)?;
+    let health = cx.world.health(name).filter(|health| health.counts_transactions)?;
+    let limit = if primary::is_terminating(cx, name) { LIMIT_IF_TERMINATING } else { LIMIT };
+    if elapsed >= limit || cx.world.live_report(name)?.database.phase != DatabasePhase::Serving {
+        return None;
+    }
+    let awaited = match health.running_transactions {
+        _ if elapsed < PROPAGATION => format!("{} s for new connections to stop arriving", PROPAGATION.as_secs()),
+        Some(0) => return None,
+        Some(1) => format!("up to {} s for 1 running transaction to finish", limit.as_secs()),
+        Some(count) => format!("up to {} s for {count} running transactions to finish", limit.as_secs()),
+        None => format!("up to {} s for its pilot to count the running transactions", limit.as_secs()),
+    };
+    Some(format!("it has left the Services: waiting {awaited}"))
+}
