@@ -43,7 +43,8 @@ pub(super) const KEEP_OLD_DATA_FOR: Setting = Setting {
     path: "spec.backup.keepOldDataFor",
     doc: &[
         " How long the data that a restore, recovery or join has moved aside stays on a volume. It is removed only while all",
-        " members serve and a newer backup exists. If empty, it stays until you run `pilot old-data remove`.",
+        " members serve and a newer backup exists. If empty, it stays until you run `pilot old-data remove`. The data of a",
+        " member that was decommissioned in good order is always removed once its volume's new member serves.",
     ],
     kind: Kind::Text(TextField {
         syntax: Duration::NAME,

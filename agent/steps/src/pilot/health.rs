@@ -33,6 +33,8 @@ pub enum Measurement {
     Commit(CommitProbe),
     /// A new connection has been tried.
     Login(LoginProbe),
+    /// The clients' running transactions have been counted, or are unknown. A pilot that cannot count them never sends this.
+    Transactions(Option<u32>),
     /// The vital signs have been sampled.
     Bottlenecks(Vec<Bottleneck>),
     /// The same sample, as the facts that rules can read.
@@ -64,6 +66,8 @@ pub(super) struct Health {
     pub(super) logins: LoginMonitor,
     /// When the server was last killed because it answered no new connection.
     pub(super) killed_for_logins: Option<Timestamp>,
+    counts_transactions: bool,
+    running_transactions: Option<u32>,
     server_crashes: Option<u32>,
     bottlenecks: Vec<Bottleneck>,
     /// Only those that a rule reads, so that the gossip of a cluster without rules can idle.
@@ -106,6 +110,10 @@ impl Pilot {
                 let wanted = wanted_measures(&self.setup.rules.policy);
                 facts.retain(|name, _| Measure::named(name).is_some_and(|measure| wanted.contains(&measure)));
                 self.health.facts = facts;
+            }
+            Measurement::Transactions(count) => {
+                self.health.counts_transactions = true;
+                self.health.running_transactions = count;
             }
             Measurement::ServerCrashes(count) => self.health.server_crashes = count,
             Measurement::OldData(report) => self.health.old_data = report,
@@ -188,6 +196,8 @@ impl Pilot {
             login_error: self.health.logins.error().map(str::to_owned),
             bottlenecks: self.health.bottlenecks.clone(),
             killed_for_logins: self.health.killed_for_logins.is_some_and(|at| now.since(at) < policy.cooldown),
+            counts_transactions: self.health.counts_transactions,
+            running_transactions: self.health.running_transactions.filter(|_| self.is_about_to_stop()),
             server_crashes: self.health.server_crashes,
             role_move: self.leadership.as_ref().and_then(|leading| leading.routing.unready.role_move().cloned()),
             response: self.sick_volume.response(),
