@@ -3,7 +3,7 @@
 use crate::assess::activity::{Activity, Running};
 use crate::assess::availability;
 use crate::plan::{Act, Plan, Rule, Verdict};
-use crate::world::{GivenImage, Outranked, PodFacts, SidecarFacts, World};
+use crate::world::{GivenImage, Observed, Outranked, PodFacts, SidecarFacts, World};
 use protocol::id::{Generation, PilotName};
 use protocol::internal::entry;
 use protocol::internal::spares::vacancies;
@@ -28,8 +28,8 @@ fn sidecars(world: &World) -> impl Iterator<Item = (&PilotName, &PodFacts, &Side
 ///
 /// Whatever else is under way goes on: a pilot may end at any moment. One that does not run with the image keeps the others from it,
 /// and nothing else from being done. Whoever is down is changed first, since that may be what mends it, then those whose database is away
-/// anyway, and who coordinates last.
-pub(crate) fn upgrade(plan: &mut Plan, world: &World) -> Result<Option<Plan>, Outranked> {
+/// anyway. The coordinator is last, but for the primary.
+pub(crate) fn upgrade(plan: &mut Plan, world: &Observed<'_>) -> Result<Option<Plan>, Outranked> {
     let Some(wanted) = &world.set.pilot else { return Ok(None) };
     if let Some(name) = image_ignored(world).filter(|_| world.image_ignored_for >= KUBELET_FOLLOWS_WITHIN) {
         let fact = format!(
@@ -65,6 +65,8 @@ pub(crate) fn upgrade(plan: &mut Plan, world: &World) -> Result<Option<Plan>, Ou
         (
             sidecar.waits.is_none(),
             !availability::is_away(world, name),
+            // Its pod leaves the write Service until the new pilot runs, so the image has to prove itself elsewhere.
+            world.traits().has_primary && world.is_leader(name),
             coordinates(world, name),
             Reverse((name.set(), name.ordinal())),
         )

@@ -517,3 +517,20 @@ fn agent_that_stays_down_in_a_ready_pod_costs_its_label_and_gets_a_reverted_imag
         assert_eq!(matches!(cluster.plan().act, Some(Act::GiveImage { .. })), is_down);
     }
 }
+
+#[test]
+fn new_pilot_image_reaches_the_primary_last() {
+    let mut cluster = Cluster::of(&[0, 1, 2], 2);
+    cluster.world.set.pilot = Some("pilot:2".to_owned());
+    cluster.world.set.revision = Some("next".to_owned());
+    for pod in cluster.world.pods.values_mut() {
+        pod.sidecar = Some(SidecarFacts { image: "pilot:1".to_owned(), native: true, given: None, waits: None });
+    }
+    let mut order = Vec::new();
+    while let Some(Act::GiveImage { pod, image, .. }) = cluster.plan().act {
+        let member = protocol::id::PilotName::parse(pod.name()).unwrap();
+        cluster.world.pods.get_mut(&member).unwrap().sidecar.as_mut().unwrap().image = image.image;
+        order.push(member);
+    }
+    assert_eq!(order, [name(1), name(0), name(2)]);
+}
