@@ -26,6 +26,8 @@ pub(super) struct VitalSigns {
     pub(super) facts: FactHistory,
     /// The metrics that the last sample has added to the driver's.
     pub(super) figures: Vec<Figure>,
+    /// The newest samples in which the member has served, without an operation or a backup task in the cluster.
+    undisturbed: usize,
     began: Instant,
     /// When the driver's counters last changed, since `began`.
     counted_at: Duration,
@@ -40,6 +42,7 @@ impl VitalSigns {
             history: History::default(),
             facts: FactHistory::default(),
             figures: Vec::new(),
+            undisturbed: 0,
             began: Instant::now(),
             counted_at: Duration::ZERO,
             database: Meter::default(),
@@ -66,6 +69,10 @@ impl VitalSigns {
         // A driver may keep the last figures of a server that no longer answers.
         let serves = database.is_some_and(|database| database.phase == DatabasePhase::Serving);
         let figures = if serves { figures } else { &[] };
+
+        let has_task = state.backups.as_ref().is_some_and(|backups| backups.task.is_some());
+        let is_disturbed = !serves || has_task || state.operation.is_some();
+        self.undisturbed = if is_disturbed { 0 } else { self.undisturbed.saturating_add(1) };
 
         let read_at = self.counted_at.max(now.saturating_sub(READ_WITHIN));
         let mut signs = self.database.measure(read_at, figures, sources);
@@ -97,7 +104,7 @@ impl VitalSigns {
         traits: &DatabaseTraits,
     ) -> Readings {
         let is_primary = admin.is_some_and(|admin| admin.role == Some(MemberRole::Primary));
-        let readings = facts::readings(&self.history, traits, is_primary);
+        let readings = facts::readings(&self.history, traits, is_primary, self.undisturbed);
         let own = state.members.iter().find(|member| member.name == state.me.name);
         if let Some(database) = own.and_then(|member| member.database.as_ref()) {
             self.facts.record(unix_seconds(), &MemberSample::of(state.me.name.clone(), database, admin, &readings));

@@ -78,7 +78,9 @@ impl Formula {
 }
 
 /// The facts that follow from the newest sample.
-pub(crate) fn readings(history: &History, traits: &DatabaseTraits, is_primary: bool) -> Readings {
+///
+/// The forecast uses only the last `undisturbed` samples. A join or a restore fills a volume quickly, and then stops.
+pub(crate) fn readings(history: &History, traits: &DatabaseTraits, is_primary: bool, undisturbed: usize) -> Readings {
     let sign = |sign: Sign| Some(f64::from(history.value(sign, 0))).filter(|value| value.is_finite());
     let mut values = BTreeMap::new();
     for (measure, formula) in FORMULAS {
@@ -92,7 +94,7 @@ pub(crate) fn readings(history: &History, traits: &DatabaseTraits, is_primary: b
         *writes = 0.0;
     }
     if sign(Sign::Disk).is_some() {
-        let hours = history.disk_forecast.map(|forecast| f64::from(forecast.full_in_seconds) / 3600.0);
+        let hours = history.forecast(undisturbed).map(|forecast| f64::from(forecast.full_in_seconds) / 3600.0);
         values.insert(Measure::HoursUntilFull, hours.unwrap_or(NOT_FILLING_HOURS).min(NOT_FILLING_HOURS));
     }
     let reading = |(measure, value): (Measure, f64)| Some((measure.name().to_owned(), Reading::rounded(value)?));
@@ -168,7 +170,7 @@ mod tests {
     fn facts(signs: &[(Sign, f64)], traits: &DatabaseTraits, is_primary: bool) -> BTreeMap<String, f64> {
         let mut history = History::default();
         history.record(0, signs);
-        readings(&history, traits, is_primary).into_iter().map(|(name, reading)| (name, reading.value())).collect()
+        readings(&history, traits, is_primary, 1).into_iter().map(|(name, reading)| (name, reading.value())).collect()
     }
 
     #[test]
@@ -185,6 +187,16 @@ mod tests {
         let primary = facts(&signs, &TRAITS, true);
         assert_eq!((primary["reads.perSecond"], primary["writes.perSecond"]), (70.0, 30.0));
         assert_eq!(facts(&signs, &TRAITS, false)["writes.perSecond"], 0.0);
+    }
+
+    #[test]
+    fn forecast_leaves_out_the_samples_of_a_join() {
+        let mut history = History::default();
+        for sample in 0..100 {
+            history.record(sample * 5, &[(Sign::Disk, sample as f64), (Sign::DiskLimit, 99.0 + 720.0)]);
+        }
+        let hours = |undisturbed| readings(&history, &TRAITS, false, undisturbed)["disk.hoursUntilFull"].value();
+        assert_eq!([hours(18), hours(19)], [NOT_FILLING_HOURS, 1.0]);
     }
 
     #[test]

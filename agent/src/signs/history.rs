@@ -60,7 +60,7 @@ impl History {
             push(series, measured.map_or(f32::NAN, |(_, value)| *value as f32), SAMPLES);
         }
         push(&mut self.times, time, SAMPLES);
-        self.disk_forecast = self.forecast();
+        self.disk_forecast = self.forecast(SAMPLES);
     }
 
     pub(crate) fn mark(&mut self, time: u64, kind: MarkKind, text: String) {
@@ -72,9 +72,10 @@ impl History {
         self.signs.get(&sign).and_then(|series| series.iter().rev().nth(ago)).copied().unwrap_or(f32::NAN)
     }
 
-    /// The longest trend, unless a shorter one is much steeper.
-    fn forecast(&self) -> Option<Forecast> {
-        let trends = TRENDS.into_iter().rev().filter_map(|samples| self.trend(samples));
+    /// The longest trend within so many of the newest samples, unless a shorter one is much steeper.
+    pub(crate) fn forecast(&self, within: usize) -> Option<Forecast> {
+        let trends =
+            TRENDS.into_iter().rev().filter(|samples| *samples < within).filter_map(|samples| self.trend(samples));
         trends.reduce(|long, short| if short.full_in_seconds * 4.0 < long.full_in_seconds { short } else { long })
     }
 

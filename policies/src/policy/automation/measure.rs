@@ -69,7 +69,7 @@ measures! {
     HintFiles "hints.files" State "Files with writes that other members have missed.",
     DiskPercent "disk.usedPercent" State "How full the data volume is, from 0 to 100.",
     DiskFree "disk.freeGiB" State "The free space on the data volume.",
-    HoursUntilFull "disk.hoursUntilFull" State "The time until the volume is full, if it has grown steadily for at least 90 seconds. Otherwise 8760, a year.",
+    HoursUntilFull "disk.hoursUntilFull" State "The time until the volume is full, if it has grown steadily for at least 90 seconds since the last operation, backup or restore. Otherwise 8760, a year.",
     DataSize "data.sizeGiB" State "The size of the data, as the server reports it.",
     Shards "data.shards" State "Shard copies.",
 }
