@@ -6,6 +6,7 @@
 mod cassandra;
 pub mod etcd;
 mod even_size;
+pub(crate) mod families;
 pub(crate) mod implied;
 pub mod mongodb;
 pub mod mysql;
@@ -16,11 +17,5 @@ mod size_limit;
 pub use crate::world::traits::{BackupBy, DatabaseTraits, Predicted, Quorum, Replacement, Terms};
 pub(crate) use implied::implied_by;
 
-/// Every family.
-pub(crate) mod families {
-    use super::{DatabaseTraits, cassandra, etcd, mongodb, mysql, postgresql, search};
-
-    /// The traits of every family.
-    pub static FAMILIES: [&DatabaseTraits; 6] =
-        [&postgresql::TRAITS, &mysql::TRAITS, &mongodb::TRAITS, &cassandra::TRAITS, &search::TRAITS, &etcd::TRAITS];
-}
+static ALL: [&DatabaseTraits; 6] =
+    [&postgresql::TRAITS, &mysql::TRAITS, &mongodb::TRAITS, &cassandra::TRAITS, &search::TRAITS, &etcd::TRAITS];

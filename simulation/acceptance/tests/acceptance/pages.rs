@@ -261,7 +261,8 @@ const TYPED: &[(&str, &[&str])] = &[
             "pilot replace -n shop orders-3",
             "pilot plan -n shop orders --members 3",
             "pilot status -n shop orders --watch ",
-            "pilot policy test ",
+            "pilot policy test policy.yaml orders.jsonl",
+            "pilot policy test policy.yaml -n shop orders",
         ],
     ),
     (

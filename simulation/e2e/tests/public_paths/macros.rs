@@ -12,6 +12,8 @@ pub(super) fn outline(name: &str, rules: TokenStream, arguments: TokenStream) ->
     match name {
         "register" => fixed,
         "kinds" => format!("impl KindId {{ {} {fixed} }}", constants(&arguments)),
+        // The enum is only in `internal`, so its variants are not listed.
+        "measures" => format!("pub enum Measure {{}} impl Measure {{ {fixed} }}"),
         "text_newtype" => {
             let name = arguments.last().expect("the type's name");
             format!("pub struct {name}(()); impl {name} {{ {fixed} }}")
