@@ -95,8 +95,11 @@ fn explain(file: &str, setting: Option<&str>, output: Output) -> Done {
     match output {
         Output::Json | Output::Yaml => say(&document(&explained, output)?),
         Output::Text | Output::Wide => {
-            let rules =
-                if setting.is_some() { String::new() } else { exclusion_lines(&policy) + &rule_lines(&policy, "") };
+            let rules = if setting.is_some() {
+                String::new()
+            } else {
+                exclusion_lines(&policy) + &rule_lines(&policy, "") + &cooldown_lines(&policy)
+            };
             say(&(explanation(&explained, setting.is_some(), Paint::for_stdout()) + &rules))
         }
     }
@@ -104,6 +107,18 @@ fn explain(file: &str, setting: Option<&str>, output: Output) -> Done {
 
 fn exclusion_lines(policy: &Policy) -> String {
     changed_json_settings(policy).iter().map(|(path, value)| format!("{path}: {value}\n")).collect()
+}
+
+/// The cooldown in effect for each rule that has one.
+fn cooldown_lines(policy: &Policy) -> String {
+    let mut lines = String::new();
+    for rule in scale_rules(policy) {
+        let (duration, setting) = policies::internal::cooldown(policy, &rule.step);
+        if !duration.is_zero() {
+            lines += &format!("cooldown of {}: {} ({setting})\n", rule.name, humantime::format_duration(duration));
+        }
+    }
+    lines
 }
 
 fn rule_lines(policy: &Policy, prefix: &str) -> String {

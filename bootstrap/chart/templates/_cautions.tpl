@@ -170,4 +170,12 @@ rule {{ $rule.name }} reads `{{ first $lacking }}`, which this database does not
 {{- if and $readsCpu (not (or ((.Values.resources).requests).cpu ((.Values.resources).limits).cpu .Values.pools)) }}
 the policy scales by a percentage of the CPU request, but there is none: set resources.requests.cpu.
 {{- end }}
+{{- if and $targets $db.hasPrimary (eq (int .Values.members) 1) (le (int (($scale.bounds).min | default 1)) 1) }}
+policy.scale.target measures the replicas, and one member has none: set members and policy.scale.bounds.min to 3.
+{{- end }}
+{{- with regexFind "^[0-9]+[MGT]i?$" (($scale.volumes).max | toString) }}
+  {{- if le (float64 (include "pilotmesh.number" .)) (float64 (include "pilotmesh.number" $.Values.storage.size)) }}
+policy.scale.volumes.max is not above storage.size, so the volumes cannot grow: raise it.
+  {{- end }}
+{{- end }}
 {{- end -}}

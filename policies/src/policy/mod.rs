@@ -55,6 +55,7 @@ pub const UNSUPPORTED: &[(&str, &str)] = &[
 ];
 
 const MINIMUM: &str = "spec.scale.bounds.min";
+const VOLUMES_MAX: &str = "spec.scale.volumes.max";
 
 /// How pilots may act.
 #[derive(Debug, Clone)]
@@ -256,10 +257,16 @@ impl Policy {
             format!("apiVersion: {API_VERSION}\nkind: {KIND}\nmetadata:\n  name: \"{}\"\nspec:\n", self.name);
         // Written out, the default would let rules go further.
         let omits_minimum = automation::has_rules(self) && !self.has_written_minimum();
+        let is_printed = |setting: &setting::Setting| match setting.path {
+            MINIMUM => !omits_minimum,
+            // Even if it is empty, because the section's other settings need it.
+            VOLUMES_MAX => self.scaling.volumes != scaling::Volumes::default(),
+            _ => setting.is_used_in(self),
+        };
         for section in SECTIONS {
             let mut lines = Vec::new();
             for setting in section.settings {
-                if setting.is_used_in(self) && !(omits_minimum && setting.path == MINIMUM) {
+                if is_printed(setting) {
                     lines.push((setting.name(), format!(" {}", setting.value(self))));
                 }
             }

@@ -235,12 +235,14 @@ impl Reader {
     }
 
     fn unknown(&mut self, entry: &Entry, path: &str, name: &str, names: &[&str]) {
-        let remedy = match (nearest(name, names), elsewhere(name)) {
+        let longer = names.iter().copied().find(|known| name.len() > 2 && known.starts_with(name));
+        let place = elsewhere(name).map(str::to_owned).or_else(|| nearby(path, name));
+        let remedy = match (nearest(name, names), place) {
             (Some(near), _) => format!("did you mean {near}?"),
             (None, Some(place)) => format!("move it to {place}"),
             (None, None) => match nearest(name, &names_anywhere()).and_then(elsewhere) {
                 Some(place) => format!("did you mean {place}?"),
-                None => "remove it".to_owned(),
+                None => longer.map_or_else(|| "remove it".to_owned(), |longer| format!("did you mean {longer}?")),
             },
         };
         let rule = format!("be one of {}", names.join(", "));
@@ -420,6 +422,14 @@ fn elsewhere(name: &str) -> Option<&'static str> {
         (Some(place), None) => Some(place),
         _ => None,
     }
+}
+
+/// The places of a name within the same top-level section as `path`.
+fn nearby(path: &str, name: &str) -> Option<String> {
+    let section = format!("spec.{}.", path.split('.').nth(1)?);
+    let found: Vec<&str> =
+        places().filter(|place| place.starts_with(&section) && place.rsplit('.').next() == Some(name)).collect();
+    (!found.is_empty()).then(|| found.join(" or "))
 }
 
 /// The known name that was most probably meant: one slip of the hand for every three letters, case and dashes aside.

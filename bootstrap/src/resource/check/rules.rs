@@ -1,10 +1,18 @@
-//! Warns of a policy's rule that cannot work on this database. The chart's `_cautions.tpl` gives the same warnings.
+//! Warns of a policy's rule that cannot work in this cluster. The chart's `_cautions.tpl` gives the same warnings.
 
 use crate::manifest::node::NodeExt;
 use crate::profile::Profile;
+use crate::resource::Quantity;
 use policies::file::Node;
 use policies::internal::{Measure, rule_objection, scale_rules};
 use policies::policy::Policy;
+
+const NO_CPU_REQUEST: &str =
+    "the policy scales by a percentage of the CPU request, but there is none: set resources.requests.cpu";
+const NO_REPLICA: &str =
+    "policy.scale.target measures the replicas, and one member has none: set members and policy.scale.bounds.min to 3";
+const NO_ROOM_TO_GROW: &str =
+    "policy.scale.volumes.max is not above storage.size, so the volumes cannot grow: raise it";
 
 pub(super) fn warnings(profile: &Profile, spec: &Node) -> Vec<String> {
     let (Some(policy), Some(traits)) = (spec.find("policy"), profile.traits()) else { return Vec::new() };
@@ -13,13 +21,22 @@ pub(super) fn warnings(profile: &Profile, spec: &Node) -> Vec<String> {
     // One warning is enough for both rules of a target.
     let own = rules.iter().filter(|rule| !(rule.is_short_form && rule.name == "target-in"));
     let mut warnings: Vec<String> = own.filter_map(|rule| rule_objection(traits, rule)).collect();
-    let has_request =
-        ["resources.requests.cpu", "resources.limits.cpu", "pools"].iter().any(|path| spec.find(path).is_some());
+
+    let cpu_fields = ["resources.requests.cpu", "resources.limits.cpu", "pools"];
+    let has_request = cpu_fields.iter().any(|path| spec.find(path).is_some());
     if !has_request && rules.iter().any(|rule| rule.measures().contains(&Measure::CpuPercent)) {
-        warnings.push(
-            "the policy scales by a percentage of the CPU request, but there is none: set resources.requests.cpu"
-                .to_owned(),
-        );
+        warnings.push(NO_CPU_REQUEST.to_owned());
+    }
+    let has_target = rules.iter().any(|rule| rule.is_short_form && rule.name == "target-out");
+    let stays_alone = spec.scalar_at("members").as_deref() == Some("1") && policy.scale.bounds.min == 1;
+    if has_target && stays_alone && profile.has_primary {
+        warnings.push(NO_REPLICA.to_owned());
+    }
+    let size = |path| Quantity::parse(&spec.scalar_at(path)?);
+    if let (Some(max), Some(size)) = (size("policy.scale.volumes.max"), size("storage.size"))
+        && !max.exceeds(&size)
+    {
+        warnings.push(NO_ROOM_TO_GROW.to_owned());
     }
     warnings
 }

@@ -164,3 +164,23 @@ fn http_port_with_tls_declares_https() {
         assert_eq!(protocols, [expected; 2]);
     }
 }
+
+#[test]
+fn goal_that_cannot_be_met_gets_a_warning() {
+    let rule = "rules: [{name: heap, when: heap.usedPercent.max > 80, add: 1}]";
+    let futile = format!(
+        "members: 1\nstorage: {{size: 10Gi}}\nresources: {{limits: {{memory: 2Gi}}}}\n\
+         policy: {{scale: {{target: {{cpuPercent: 60}}, volumes: {{max: 10Gi}}, {rule}}}}}"
+    );
+    let warnings = [
+        "rule heap reads `heap.usedPercent`, which this database does not report",
+        "set resources.requests.cpu",
+        "one member has none",
+        "the volumes cannot grow",
+    ];
+    assert_warnings(&values("postgresql", &futile), &warnings, &["adds no members"]);
+    let sound =
+        futile.replace("members: 1", "members: 3").replace("max: 10Gi", "max: 1Ti").replace("2Gi", "2Gi, cpu: 1");
+    assert_warnings(&values("opensearch", &sound), &[], &warnings);
+    assert_warnings(&values("etcd", &sound), &["rule target-out adds no members"], &warnings[1..]);
+}

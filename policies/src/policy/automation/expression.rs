@@ -222,7 +222,9 @@ impl Checker<'_> {
         let Some(fact) = Fact::named(&name) else {
             let known = facts::names();
             let known: Vec<&str> = known.iter().map(String::as_str).collect();
-            let meant = known.iter().copied().find(|known| known.starts_with(&name)).or_else(|| nearest(&name, &known));
+            let spelled = name.replace(".average", ".mean").replace(".avg", ".mean").replace(".total", ".sum");
+            let meant =
+                known.iter().copied().find(|known| known.starts_with(&spelled)).or_else(|| nearest(&spelled, &known));
             let remedy = meant.map_or("docs/reference/policy.md lists the facts".to_owned(), |meant| {
                 format!("did you mean {meant}?")
             });

@@ -103,7 +103,8 @@ fn of_volumes(volumes: &Volumes) -> Option<ScaleRule> {
 
 /// A period that ends before it starts runs past midnight, and belongs to the day on which it starts.
 fn during(period: &Period) -> String {
-    let hour = |minutes: u16| f64::from(minutes) / 60.0;
+    // Rounded down to two decimals, a time still lies after the minute before it.
+    let hour = |minutes: u16| f64::from(u32::from(minutes) * 100 / 60) / 100.0;
     let starts = format!("time.hour >= {}", hour(period.from.0));
     let ends = format!("time.hour < {}", hour(period.to.0));
     let today = period.days.ranges();

@@ -7,8 +7,8 @@ use crate::policy::automation::{
 };
 use crate::policy::fault::{FaultKind, Position, quoted};
 use crate::policy::file::{Node, Written, path_of};
-use crate::policy::scaling::SCHEDULE;
-use crate::policy::{MAX_NAME_CHARS, MINIMUM, SCALE_MAX};
+use crate::policy::scaling::{SCHEDULE, Volumes};
+use crate::policy::{MAX_NAME_CHARS, MINIMUM, SCALE_MAX, VOLUMES_MAX};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -52,7 +52,27 @@ impl Reader {
         let schedule_at = place(SCHEDULE.path);
         let written = written_rules(&self.policy);
         let most = self.policy.scale.bounds.max;
+        let least = self.policy.scale.bounds.min;
+        let growth_at = self.set.iter().find(|(path, _)| path.starts_with(Volumes::SECTION.path)).map(|(_, at)| *at);
+        if let Some(at) = growth_at
+            && !self.set.contains_key(VOLUMES_MAX)
+        {
+            self.missing(
+                at,
+                VOLUMES_MAX,
+                "add a line such as \"max: 500Gi\", without which the volumes do not grow".into(),
+            );
+        }
         for rule in expand(&self.policy) {
+            if let Step::AtLeast(members) = rule.step
+                && members <= least
+            {
+                let found = format!("asking for {members} members");
+                let must = format!("exceed spec.scale.bounds.min ({least})");
+                let remedy =
+                    "list the periods with more members, and make bounds.min the size at all other times".into();
+                self.push(schedule_at, SCHEDULE.path, FaultKind::Conflict, found, must, remedy);
+            }
             if written.iter().any(|other| other.name == rule.name) {
                 let found = format!("using the name {}", quoted(&rule.name));
                 let must = "leave that name to the rule of a short form".into();
