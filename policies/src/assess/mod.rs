@@ -19,6 +19,7 @@ pub(crate) mod rebuild;
 pub(crate) mod recovery;
 pub(crate) mod regroup;
 pub(crate) mod removal;
+pub(crate) mod replicas;
 pub(crate) mod restore;
 pub(crate) mod rollout;
 pub(crate) mod size;

@@ -178,6 +178,8 @@ pub(crate) fn schema_unsettled(world: &World, record: &ClusterRecord, left_out: 
 }
 
 /// The highest replication factor that any live member knows; `None` where none knows.
+///
+/// It tells how many members the schema needs. `Replicas` counts the copies that exist.
 pub(crate) fn replication(world: &World, record: &ClusterRecord) -> Option<u32> {
     record.members.keys().filter_map(|name| world.live_report(name)?.database.replication).max()
 }

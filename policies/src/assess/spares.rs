@@ -4,11 +4,11 @@ use super::activity::{Activity, Running};
 use super::availability::not_all_serving;
 use super::down::{self, Cause};
 use super::loss::Lost;
+use super::replicas::{Replicas, SingleCopies};
 use super::upgrade;
 use crate::world::spares::spare_takes_over;
 use crate::world::{Observed, PodFacts};
 use protocol::id::PilotName;
-use protocol::internal::replication::ReplicationChange;
 use protocol::internal::spares::{GatedMembers, Spares, vacancies};
 use protocol::record::ClusterRecord;
 use std::collections::BTreeSet;
@@ -54,6 +54,7 @@ pub(crate) fn objection(world: &Observed<'_>, record: &ClusterRecord, name: &Pil
 
 fn objection_in_ring(world: &Observed<'_>, record: &ClusterRecord, name: &PilotName) -> Option<&'static str> {
     let is_gated = record.members.get(name).is_some_and(|member| GatedMembers::of(record).0.contains(&member.identity));
+    let others = record.members.keys().filter(|other| *other != name);
     if !is_gated {
         Some(
             "its server could start by itself and take its tokens back, because `replace.after` was not in force in its \
@@ -61,7 +62,7 @@ fn objection_in_ring(world: &Observed<'_>, record: &ClusterRecord, name: &PilotN
         )
     } else if !record.given_up.is_empty() || not_all_serving(world, record, Some(name)).is_some() {
         Some("another member is not serving")
-    } else if may_have_single_replicas(world, record.members.keys().filter(|other| *other != name)) {
+    } else if Replicas::reported_by(world, record, others).single != SingleCopies::None {
         Some("some data has no other replica: bring it back, or give that data up with `pilot replace`")
     } else if Running::observed(world, record).admit(Activity::Takeover).is_err() {
         Some("a restore waits for it, which a takeover would end half done: bring it back, or run `pilot replace`")
@@ -109,18 +110,6 @@ pub(crate) fn lost_before_join<'a>(world: &'a Observed<'_>, record: &ClusterReco
         .filter(|name| !record.members.contains_key(*name) && !vacancies.contains_key(name))
         .filter(|name| !take_over(world) || spares.0.contains_key(*name) || member_awaiting(record, name).is_some())
         .collect()
-}
-
-/// Whether one of these members does not report that all user data has several replicas.
-pub(crate) fn may_have_single_replicas<'a>(
-    world: &Observed<'_>,
-    mut members: impl Iterator<Item = &'a PilotName>,
-) -> bool {
-    let change = world.record.as_ref().and_then(|facts| ReplicationChange::of(&facts.record.jobs));
-    if change.is_some_and(|change| change.may_have_single_copies()) {
-        return true;
-    }
-    members.any(|name| world.health(name).and_then(|health| health.single_replicas) != Some(false))
 }
 
 /// Whether the pilots see this member of a token ring down for a reason that a spare remedies.

@@ -2,7 +2,7 @@
 
 use super::{Blocked, Check, Guard, check, wait_if, wait_on};
 use crate::assess::availability::{self, serves_nobody};
-use crate::assess::peers::replication;
+use crate::assess::replicas::Replicas;
 use crate::assess::stranger;
 use crate::assess::voters::{retired_member_is_listed, why_not_counted};
 use crate::database::Quorum;
@@ -77,7 +77,7 @@ fn few_enough_unavailable(cx: &Context<'_>, name: &PilotName) -> Check {
     if cx.world.traits().quorum != Quorum::Replicas {
         return Ok(());
     }
-    let tolerated = replication(cx.world, cx.record).map_or(0, |factor| factor.saturating_sub(1) / 2);
+    let tolerated = Replicas::of(cx.world, cx.record).filled.map_or(0, |factor| factor.saturating_sub(1) / 2);
     if including_it > tolerated {
         let why = format!(
             "{other} is unavailable ({why}), and the replication factor tolerates {tolerated} unavailable, including \

@@ -3,7 +3,7 @@
 
 use super::{Blocked, Check, defer_if};
 use crate::assess::activity::{Activity, Running};
-use crate::assess::peers::replication;
+use crate::assess::replicas::Replicas;
 use crate::assess::{cleanup, down, loss, racks, removal, size, voters};
 use crate::database::Quorum;
 use crate::guard;
@@ -71,7 +71,7 @@ fn enough_members_remain(cx: &Context<'_>) -> Check {
     if traits.quorum == Quorum::Voters {
         return database_rules_allow(cx);
     }
-    match replication(cx.world, cx.record) {
+    match Replicas::of(cx.world, cx.record).promised {
         Some(factor) if left < factor && !traits.has_roles => {
             let why = format!(
                 "{left} members would remain for a replication factor of {factor}: lower the replication factor first"

@@ -7,6 +7,7 @@ pub mod health;
 pub use crate::assess::activity::{Activity, Admission, Conflict, Explanation, RestorePhase, Running, admit};
 pub use crate::assess::departures::member_token;
 pub use crate::assess::regroup::LOGIN_REFUSED;
+pub use crate::assess::replicas::{Replicas, SingleCopies};
 pub use crate::job::backup::automatic::{is_automatic as is_automatic_backup, protection_report};
 pub use crate::policy::backup_exclusions::backup_exclusions;
 pub use crate::policy::json_settings::{changed_json_settings, json_settings};

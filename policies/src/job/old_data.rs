@@ -3,6 +3,7 @@
 use super::backup::time;
 use super::run;
 use crate::assess::activity::{Activity, Running};
+use crate::assess::replicas::{Replicas, SingleCopies};
 use crate::plan::record::DATA_LOST;
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::schedule::rfc3339;
@@ -66,7 +67,11 @@ fn expired_until(cx: &Context<'_>) -> Option<u64> {
     let keep = cx.world.policy.protection.keep_old_data_for?;
     let newest = cx.record.jobs.backups.as_ref()?.complete.last().filter(|backup| !backup.damaged)?;
     // A member that was replaced may have had the only replica of some rows.
-    let has_single_replicas = cx.world.database.health.values().any(|health| health.single_replicas == Some(true));
+    let has_single_replicas = match Replicas::of(cx.world, cx.record).single {
+        SingleCopies::All | SingleCopies::Unrepaired(_) | SingleCopies::Some => true,
+        // Only the members of a token ring report it.
+        SingleCopies::Unknown | SingleCopies::None => false,
+    };
     let protection = Protection::of(&cx.record.jobs);
     if has_single_replicas || protection.due.is_some() || protection.drills.failure.is_some() {
         return None;

@@ -57,7 +57,7 @@ fn backup_is_told_of_rows_that_a_factor_change_leaves_without_a_majority() {
         (2, 3, ChangeStage::RepairAfter, None),
     ] {
         let mut record = cluster.record().clone();
-        let step = FactorStep { unit: "shop".to_owned(), from, to };
+        let step = FactorStep::new("shop", from, to);
         ReplicationChange::store(Some(ReplicationChange::new(step, stage)), &mut record.jobs);
         let assigned = overview(&cluster.world, &record).and_then(|overview| overview.task).expect("an assignment");
         assert_eq!(Scope::of(&assigned.work).unrepaired.as_deref(), expected, "{from} to {to}");

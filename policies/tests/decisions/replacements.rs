@@ -8,6 +8,7 @@ use policies::replace::{DATA_LOST, repair_wanted, with_repairs_done};
 use policies::world::World;
 use protocol::database::{DatabasePhase, RingMember, RingStatus, VolumeState};
 use protocol::id::{ClusterId, OperationId, Uid, Voter};
+use protocol::internal::replication::{ChangeStage, FactorStep, ReplicationChange};
 use protocol::job::JobKind;
 use protocol::order::OrderKind;
 use protocol::record::{Approval, Intent, IntentKind, MemberRecord};
@@ -123,6 +124,23 @@ fn whose_claim_was_deleted_and_whose_node_is_out_of_service_is_replaced_without_
     world.outside.insert(node, says(true));
     assert!(waits_for(&plan(&world), Rule::ReplaceByApproval), "{:?}", plan(&world));
     repaired(&mut world, "9-repair-and-replace-c-2");
+    let subject = intent_of(&plan(&world)).map(|kind| kind.subject().name.clone());
+    assert_eq!(subject, Some(name(2)));
+}
+
+#[test]
+fn unrepaired_step_to_two_replicas_needs_an_approval_despite_the_taint() {
+    let mut world = with_a_deleted_claim();
+    world.outside.insert(Question::Node("worker-3".to_owned()), Finding::OutOfService(true));
+    let change = ReplicationChange::new(FactorStep::new("shop", 1, 2), ChangeStage::RepairAfter);
+    ReplicationChange::store(Some(change), &mut record(&mut world).jobs);
+    repaired(&mut world, "9-repair-and-replace-c-2");
+    written(&mut world);
+    assert_eq!(record(&mut world).intent, None);
+    let message = &record(&mut world).condition(DATA_LOST).expect("a condition").message;
+    assert!(message.contains("factor of shop from 1 to 2") && message.contains("only copy"), "{message}");
+
+    approve(&mut world, "9-repair-and-replace-c-2");
     let subject = intent_of(&plan(&world)).map(|kind| kind.subject().name.clone());
     assert_eq!(subject, Some(name(2)));
 }

@@ -8,6 +8,7 @@ use policies::world::World;
 use protocol::database::{DatabasePhase, RingMember, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{OperationId, Uid};
+use protocol::internal::replication::{ChangeStage, FactorStep, ReplicationChange};
 use protocol::record::{Intent, IntentKind};
 use protocol::view::Liveness;
 use std::time::Duration;
@@ -86,6 +87,19 @@ fn a_restart_begins_within_what_may_be_unavailable_and_what_replication_tolerate
     }
     assert!(waits_for(&plan(&world), Rule::RollInBudget), "whatever replication bears, the policy allows one");
     assert!(intent_of(&plan_under(two, &world)).is_some(), "five copies keep one with two away");
+}
+
+#[test]
+fn replica_that_is_not_repaired_yet_allows_no_further_restart() {
+    let mut world = healthy(&[0, 1, 2, 3, 4], 5);
+    outdated(&mut world, &[4]);
+    pilot(&mut world, 0).database.phase = DatabasePhase::Restarting;
+    pilot(&mut world, 1).database.replication = Some(5);
+    let two = Limits { rollout: Roll { max_unavailable: 2, ..LIMITS.rollout }, ..LIMITS };
+    assert!(intent_of(&plan_under(two, &world)).is_some());
+    let change = ReplicationChange::new(FactorStep::new("shop", 4, 5), ChangeStage::RepairAfter);
+    ReplicationChange::store(Some(change), &mut record(&mut world).jobs);
+    assert_eq!(intent_of(&plan_under(two, &world)), None);
 }
 
 #[test]

@@ -21,6 +21,11 @@ pub struct FactorStep {
 }
 
 impl FactorStep {
+    /// A step of this unit.
+    pub fn new(unit: &str, from: u32, to: u32) -> Self {
+        Self { unit: unit.to_owned(), from, to }
+    }
+
     /// The steps that a member reports as due.
     pub fn due(report: &AdminReport) -> &[Self] {
         &report.factor_steps

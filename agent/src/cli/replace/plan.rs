@@ -6,6 +6,7 @@ use crate::cli::text::quiet;
 use crate::http::summary::admin::AdminView;
 use crate::pilot::state::StateDocument;
 use policies::database::Replacement;
+use policies::internal::{Replicas, SingleCopies};
 use policies::plan::condition::PAUSED;
 use policies::replace::{
     DATA_LOST, change_in_reach, isolation_warning, rival_in_reach, unlisted_datacenters, why_no_lock, without_isolation,
@@ -200,6 +201,7 @@ fn check_other_replicas(observed: &Observed) -> Result<(), String> {
     if record.members.len() < 2 {
         return refuse("it is the only member");
     }
+    let mut serving = Vec::new();
     for peer in record.members.keys().filter(|name| *name != member) {
         let database = live_report(state, peer).map(|report| &report.database);
         let Some(database) = database.filter(|database| database.phase == DatabasePhase::Serving) else {
@@ -209,11 +211,18 @@ fn check_other_replicas(observed: &Observed) -> Result<(), String> {
             if admin.report(peer).and_then(|report| report.available) != Some(true) {
                 return refuse(admin.traits.terms.unavailable);
             }
-        } else if database.unreplicated {
-            return refuse(&format!("no {} has a second replica", admin.traits.terms.replicated_unit));
+        } else {
+            serving.push((Some(database), None));
         }
     }
-    Ok(())
+    match Replicas::count(record, serving).single {
+        SingleCopies::All => refuse(&format!("no {} has a second replica", admin.traits.terms.replicated_unit)),
+        SingleCopies::Unrepaired(step) => {
+            refuse(&format!("the repair after {step} has not finished. Bring the member back, so that it can"))
+        }
+        // The plan warns of data that is meant to have a single replica. This command is how a user gives that up.
+        SingleCopies::Some | SingleCopies::Unknown | SingleCopies::None => Ok(()),
+    }
 }
 
 fn delete_claim(claim: &Value) -> Deletion {

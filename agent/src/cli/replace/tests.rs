@@ -5,6 +5,7 @@ use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::datacenter::{DatacenterReport, NodeCounts, OtherDatacenter};
 use protocol::id::DatabaseIdentity;
+use protocol::internal::replication::{ChangeStage, FactorStep, ReplicationChange};
 use protocol::report::Report;
 use protocol::view::Liveness;
 use serde_json::{Value, json};
@@ -138,6 +139,23 @@ fn unsafe_replacement_is_refused_with_the_reason() {
     refused("only member", |o| o.record.members.retain(|member, _| *member == name(2)));
     refused("on its own", |o| request_approval(o, "7-repair-and-replace-orders-1+orders-2"));
     refused("on its own", |o| request_approval(o, "7-start-orders-2"));
+}
+
+#[test]
+fn nothing_is_deleted_until_a_step_to_two_replicas_is_repaired() {
+    for (from, to, stage, is_refused) in [
+        (1, 2, ChangeStage::Alter, true),
+        (1, 2, ChangeStage::RepairAfter, true),
+        (3, 2, ChangeStage::RepairAfter, true),
+        (3, 2, ChangeStage::RepairBefore, false),
+        (2, 3, ChangeStage::RepairAfter, false),
+    ] {
+        let change = ReplicationChange::new(FactorStep::new("shop", from, to), stage);
+        let result = deletions(|observed| ReplicationChange::store(Some(change), &mut observed.record.jobs));
+        let reason = format!("factor of shop from {from} to {to} has not finished");
+        assert_eq!(result.as_ref().is_err_and(|error| error.contains(&reason)), is_refused, "{result:?}");
+        assert_eq!(result.is_err(), is_refused);
+    }
 }
 
 /// The risk of the plan for a database of voters, after each listed member has sent its report.

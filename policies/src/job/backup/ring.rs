@@ -3,7 +3,8 @@
 use crate::assess::availability::not_all_serving;
 use crate::assess::down;
 use crate::assess::peers::schema_unsettled;
-use crate::assess::spares::{may_have_single_replicas, take_over};
+use crate::assess::replicas::{Replicas, SingleCopies};
+use crate::assess::spares::take_over;
 use crate::policy::backup_exclusions::backup_exclusions;
 use crate::world::Observed;
 use protocol::internal::spares::vacancies;
@@ -33,7 +34,7 @@ pub(super) fn survivors(
     }
     // Only the members can tell whether all such data is excluded.
     let should_wait = waited < AWAITS_ONLY_REPLICA && backup_exclusions(&world.policy).is_empty();
-    if should_wait && may_have_single_replicas(world, rest.members.keys()) {
+    if should_wait && Replicas::of(world, &rest).single != SingleCopies::None {
         return Err(format!("{dead} is down, and some data may have no other replica"));
     }
     Ok(Some(rest))

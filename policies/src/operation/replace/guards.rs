@@ -2,7 +2,8 @@
 
 use crate::assess::availability::not_all_serving;
 use crate::assess::loss::Lost;
-use crate::assess::peers::{line_of, replication, without_pod_beyond_the_size};
+use crate::assess::peers::{line_of, without_pod_beyond_the_size};
+use crate::assess::replicas::{Replicas, SingleCopies};
 use crate::assess::{approval, down, jobs, takeover, upgrade};
 use crate::database;
 use crate::guard::{self, Blocked, Check, Guard, wait_if};
@@ -57,8 +58,9 @@ fn data_has_other_replicas(cx: &Context<'_>) -> Check {
     if removes_then_adds(cx) {
         return Ok(());
     }
-    let unreplicated = |name| cx.world.live_report(name).is_some_and(|report| report.database.unreplicated);
-    if cx.record.members.keys().any(unreplicated) {
+    let replicas = Replicas::of(cx.world, cx.record);
+    // An unrepaired step needs a user's approval, but must not block: its repair waits for this replacement.
+    if replicas.single == SingleCopies::All {
         let why = format!(
             "no {} has a second replica to stream from: restore its volume, or raise a replication factor to continue \
              without its data",
@@ -66,7 +68,7 @@ fn data_has_other_replicas(cx: &Context<'_>) -> Check {
         );
         return Err(Blocked::wait(Rule::ReplicasKeepHomes, why));
     }
-    match replication(cx.world, cx.record) {
+    match replicas.promised {
         Some(factor) if factor > 1 => Ok(()),
         Some(_) => Err(Blocked::wait(Rule::ReplicasKeepHomes, "no data has a second replica to stream from")),
         None => Err(Blocked::wait(Rule::UnknownHolds, "no member has reported its replication factors")),

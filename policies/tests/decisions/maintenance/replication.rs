@@ -16,7 +16,7 @@ fn ring() -> Cluster {
 }
 
 fn step(from: u32, to: u32) -> FactorStep {
-    FactorStep { unit: "shop".to_owned(), from, to }
+    FactorStep::new("shop", from, to)
 }
 
 fn all_report(ring: &mut Cluster, steps: &[FactorStep]) {

@@ -1,0 +1,97 @@
+//! How many copies of the data exist. The schema can promise more: a new replica is empty until it is repaired.
+
+use crate::world::Observed;
+use protocol::id::PilotName;
+use protocol::internal::health::MemberHealth;
+use protocol::internal::replication::{ChangeStage, FactorStep, ReplicationChange};
+use protocol::record::ClusterRecord;
+use protocol::report::DatabaseReport;
+
+/// The copies that a guard may count on.
+#[derive(Debug)]
+pub struct Replicas {
+    /// The highest factor that the schema has, or is about to have. `None` if no member reports one.
+    pub(crate) promised: Option<u32>,
+    /// That factor, or the lower one of a step that is not repaired yet.
+    pub(crate) filled: Option<u32>,
+    /// What may exist on one member only.
+    pub single: SingleCopies,
+}
+
+/// Which data may exist on one member only. If several cases apply, it is the first.
+#[derive(Debug, PartialEq, Eq)]
+pub enum SingleCopies {
+    /// No user data has a second replica.
+    All,
+    /// Rows of this step's unit, although its factor may be higher.
+    Unrepaired(FactorStep),
+    /// Some user data has a single replica in this datacenter.
+    Some,
+    /// A member has not reported it.
+    Unknown,
+    /// All user data has several copies.
+    None,
+}
+
+impl Replicas {
+    /// Counts from the cluster state, and from what each member reports.
+    pub fn count<'a>(
+        record: &ClusterRecord,
+        members: impl IntoIterator<Item = (Option<&'a DatabaseReport>, Option<&'a MemberHealth>)>,
+    ) -> Self {
+        let mut factor = None;
+        let mut is_unreplicated = false;
+        let mut has_single = false;
+        let mut is_unknown = false;
+        for (database, health) in members {
+            factor = factor.max(database.and_then(|database| database.replication));
+            is_unreplicated |= database.is_some_and(|database| database.unreplicated);
+            match health.and_then(|health| health.single_replicas) {
+                Some(reported) => has_single |= reported,
+                None => is_unknown = true,
+            }
+        }
+        let change = ReplicationChange::of(&record.jobs).filter(|change| change.stage != ChangeStage::RepairBefore);
+        let mut promised = factor;
+        let mut filled = factor;
+        if let Some(ReplicationChange { step, .. }) = &change {
+            promised = factor.map(|factor| factor.max(step.to));
+            filled = factor.map(|factor| factor.min(step.from).min(step.to));
+        }
+        let single = if is_unreplicated {
+            SingleCopies::All
+        } else if let Some(change) = change.filter(ReplicationChange::may_have_single_copies) {
+            SingleCopies::Unrepaired(change.step)
+        } else if has_single {
+            SingleCopies::Some
+        } else if is_unknown {
+            SingleCopies::Unknown
+        } else {
+            SingleCopies::None
+        };
+        Self { promised, filled, single }
+    }
+
+    /// As all members report them.
+    pub(crate) fn of(world: &Observed<'_>, record: &ClusterRecord) -> Self {
+        Self::reported_by(world, record, record.members.keys())
+    }
+
+    /// As these members report them.
+    pub(crate) fn reported_by<'a>(
+        world: &Observed<'_>,
+        record: &ClusterRecord,
+        members: impl Iterator<Item = &'a PilotName>,
+    ) -> Self {
+        let database = |name: &PilotName| world.live_report(name).map(|report| &report.database);
+        Self::count(record, members.map(|name| (database(name), world.health(name))))
+    }
+
+    /// The step that may have left rows on one member only.
+    pub(crate) fn unrepaired(&self) -> Option<&FactorStep> {
+        match &self.single {
+            SingleCopies::Unrepaired(step) => Some(step),
+            SingleCopies::All | SingleCopies::Some | SingleCopies::Unknown | SingleCopies::None => None,
+        }
+    }
+}
