@@ -14,6 +14,7 @@ use protocol::id::PilotName;
 use protocol::internal::replication::{ChangeStage, FactorStep, ReplicationChange};
 use protocol::job::{CleanupRecord, JobKind, JobsRecord};
 use protocol::maintenance::{RunState, Trigger};
+use protocol::record::Approval;
 
 /// The rule that these decisions cite.
 pub(crate) const RULE: Rule = Rule::RepairInTime;
@@ -32,11 +33,10 @@ pub(crate) enum Next<'a> {
 
 /// The step that is under way or due, and what it needs.
 pub(crate) fn next<'a>(cx: &Context<'a>) -> Option<(FactorStep, Next<'a>)> {
-    // Always the same member makes the call, so its report tells whether one can still take effect.
-    let caller = cx.record.members.keys().next()?;
+    let caller = caller(cx)?;
     let Some(change) = ReplicationChange::of(&cx.record.jobs) else {
-        let step = due_on(cx, caller).first()?;
-        return Some((step.clone(), begin(cx, step)));
+        let step = first_due(cx, caller)?;
+        return Some((step.clone(), begin(cx, step, caller)));
     };
     let next = match change.stage {
         ChangeStage::Alter => alter(cx, &change.step, caller),
@@ -46,6 +46,35 @@ pub(crate) fn next<'a>(cx: &Context<'a>) -> Option<(FactorStep, Next<'a>)> {
         ChangeStage::RepairBefore | ChangeStage::RepairAfter => repair(cx, &change, caller),
     };
     Some((change.step, next))
+}
+
+/// The approval that the next step needs before it begins.
+///
+/// A member computes its share of a counter from its own copy, which a cleanup has deleted if it lost those rows before. As a new
+/// replica it would count from zero, and the repair would spread that value.
+pub(crate) fn approval(cx: &Context<'_>) -> Option<Approval> {
+    let caller = caller(cx)?;
+    let step = first_due(cx, caller)?;
+    if !step.counters || ReplicationChange::of(&cx.record.jobs).is_some() {
+        return None;
+    }
+    let operation = cx.record.name_operation("raise", format!("{}-to-{}", step.unit, step.to));
+    Some(Approval { operation, claim: cx.world.claims.get(caller)?.object.name.clone() })
+}
+
+fn is_approved(cx: &Context<'_>, caller: &PilotName) -> bool {
+    let given = cx.world.claims.get(caller).and_then(|claim| claim.approved.as_ref());
+    approval(cx).is_some_and(|approval| given == Some(&approval.operation))
+}
+
+/// Always the same member makes the call, so its report tells whether one can still take effect.
+fn caller<'a>(cx: &Context<'a>) -> Option<&'a PilotName> {
+    cx.record.members.keys().next()
+}
+
+/// A step that needs an approval comes last, so that it holds up no other.
+fn first_due<'a>(cx: &Context<'a>, caller: &PilotName) -> Option<&'a FactorStep> {
+    due_on(cx, caller).iter().min_by_key(|step| step.counters)
 }
 
 fn due_on<'a>(cx: &Context<'a>, member: &PilotName) -> &'a [FactorStep] {
@@ -70,7 +99,10 @@ fn entering(cx: &Context<'_>, step: &FactorStep, stage: ChangeStage) -> Box<Jobs
     jobs_with(cx, Some(ReplicationChange::new(step.clone(), stage)))
 }
 
-fn begin<'a>(cx: &Context<'a>, step: &FactorStep) -> Next<'a> {
+fn begin<'a>(cx: &Context<'a>, step: &FactorStep, caller: &PilotName) -> Next<'a> {
+    if step.counters && !is_approved(cx, caller) {
+        return Next::Wait("it has counters, so it needs an approval: see `pilot approve`".to_owned());
+    }
     if let Some(why) = obstacle(cx, step) {
         return Next::Wait(why);
     }
@@ -132,7 +164,8 @@ fn after_repair<'a>(cx: &Context<'a>, change: &ReplicationChange, caller: &Pilot
     }
     // This repair also serves as the one before the keyspace's next step.
     let continues = |step: &&FactorStep| step.unit == change.step.unit && step.from == change.step.to;
-    match due_on(cx, caller).iter().find(continues) {
+    // An approval covers one step.
+    match due_on(cx, caller).iter().find(continues).filter(|step| !step.counters) {
         Some(step) => Next::Record(entering(cx, step, ChangeStage::Alter), "repaired, and another step follows"),
         None => Next::Record(jobs_with(cx, None), "its repair has finished"),
     }

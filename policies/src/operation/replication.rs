@@ -6,14 +6,19 @@ use crate::plan::condition::REPLICATION_CHANGING;
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
 use protocol::internal::replication::FactorStep;
+use protocol::record::{Approval, ClusterRecord};
 
 /// Advances the change that is under way or due.
 pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {
     let next = replication::next(cx);
-    let message = next.as_ref().map(|(step, next)| message(step, next));
+    let approval = replication::approval(cx);
+    if let Some(updated) = void_approval(cx, plan, approval.as_ref())? {
+        return Ok(Some(updated));
+    }
+    let message = next.as_ref().map(|(step, next)| message(step, next, approval.as_ref()));
     // The reason tells `pilot status` whether the next move is the user's.
     let reason = if matches!(next, Some((_, Next::RepairByUser))) { Rule::JobRequested } else { RULE };
-    if let Some(updated) = cx.update_condition(plan, REPLICATION_CHANGING.because(reason), message, None)? {
+    if let Some(updated) = cx.update_condition(plan, REPLICATION_CHANGING.because(reason), message, approval)? {
         return Ok(Some(updated));
     }
     let Some((step, next)) = next else { return Ok(None) };
@@ -30,11 +35,35 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
     }
 }
 
+/// Keeps an approval that was used or is no longer wanted from counting for a later step. The condition stays meanwhile,
+/// because its end tells the user that increments are safe again.
+fn void_approval(cx: &Context<'_>, plan: &Plan, wanted: Option<&Approval>) -> Result<Option<Plan>, Outranked> {
+    let Some(mut condition) = cx.record.condition(REPLICATION_CHANGING.name).cloned() else { return Ok(None) };
+    let Some(offered) = condition.approval.take().filter(|offered| Some(offered) != wanted) else { return Ok(None) };
+    if ClusterRecord::operation_number(&offered.operation) != Some(cx.record.next_operation) {
+        return Ok(None);
+    }
+    let change = |record: &mut ClusterRecord| {
+        record.say(condition);
+        record.next_operation += 1;
+    };
+    cx.write(plan.clone(), change, RULE, format!("{} is no longer waiting for approval", offered.operation)).map(Some)
+}
+
 /// It leaves out what the step waits for, because each new text costs a write.
-fn message(step: &FactorStep, next: &Next<'_>) -> String {
+fn message(step: &FactorStep, next: &Next<'_>, approval: Option<&Approval>) -> String {
+    if let Some(Approval { operation, .. }) = approval {
+        return format!(
+            "{step} needs an approval, because an increment before its repair has finished can reset a counter. Stop all \
+             writes to the counter tables of {}, run `pilot approve {operation}`, and resume them only after the \
+             condition {} has cleared",
+            step.unit, REPLICATION_CHANGING.name
+        );
+    }
     let advice = match next {
         Next::RepairByUser => "Its repair was cancelled: run `pilot job start repair`",
         Next::Record(..) | Next::Alter(_) | Next::Wait(_) => "`pilot why` shows what it waits for",
     };
-    format!("{step}: reads below a quorum can miss rows until it is repaired. {advice}")
+    let counters = if step.counters { " Keep all writes to its counter tables stopped." } else { "" };
+    format!("{step}: reads below a quorum can miss rows until it is repaired.{counters} {advice}")
 }

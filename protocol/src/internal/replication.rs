@@ -18,12 +18,15 @@ pub struct FactorStep {
     pub from: u32,
     /// Its factor after the step.
     pub to: u32,
+    /// True if it adds a replica of counters. An increment before the repair can reset one, so the step needs an approval.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub counters: bool,
 }
 
 impl FactorStep {
-    /// A step of this unit.
+    /// A step that needs no approval.
     pub fn new(unit: &str, from: u32, to: u32) -> Self {
-        Self { unit: unit.to_owned(), from, to }
+        Self { unit: unit.to_owned(), from, to, counters: false }
     }
 
     /// The steps that a member reports as due.
@@ -43,7 +46,9 @@ impl FactorStep {
 
     /// The call that takes it. A pilot compares this with its own due steps, and never parses it.
     pub fn call(&self) -> NamedCall {
-        NamedCall::Maintain(format!("factor-{}-{}-{}", self.from, self.to, self.unit))
+        // An older coordinator asks for no approval. It does not know this prefix, so its call has no effect.
+        let prefix = if self.counters { "approved-" } else { "" };
+        NamedCall::Maintain(format!("{prefix}factor-{}-{}-{}", self.from, self.to, self.unit))
     }
 }
 

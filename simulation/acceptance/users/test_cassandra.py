@@ -1,6 +1,7 @@
 """Declared users and keyspaces, through Cassandra's own driver. Each scenario also runs alone."""
 
 import logging
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
@@ -175,6 +176,31 @@ def test_factor_changes_in_steps_that_keep_quorum_reads_right(cluster: Cluster) 
         await_factor(cluster, session, "moved", most - 1)
         cleanup = cluster.state()["jobs"]["cleanup"]
         assert cleanup["job"] != earlier and all(cleanup["members"].values())
+
+
+def test_raise_with_counters_waits_for_an_approval_and_keeps_them(cluster: Cluster) -> None:
+    def increment(session: Any) -> None:
+        for number in range(ROWS):
+            session.execute(f"UPDATE counted.views SET n = n + 1 WHERE id = {number}")
+
+    cluster.declare(keyspaces=keyspaces(counted=2), users=[])
+    with admin(cluster) as session:
+        eventually("the keyspace", lambda: factor(session, "counted"))
+        fill(session, "counted")
+        session.execute("CREATE TABLE counted.views (id int PRIMARY KEY, n counter)")
+        increment(session)
+        # The cleanup deletes the shares of members that then become replicas again.
+        cluster.declare(keyspaces=keyspaces(counted=1))
+        await_factor(cluster, session, "counted", 1)
+        cluster.declare(keyspaces=keyspaces(counted=2))
+        pending = eventually("the approval", lambda: re.search(r"\d+-raise-counted-to-2", run("pilot", "approve")), 600)
+        note(run("pilot", "status"))
+        increment(session)
+        assert factor(session, "counted") == 1
+        run("pilot", "approve", pending[0])
+        await_factor(cluster, session, "counted", 2)
+        increment(session)
+        assert [row.n for row in session.execute("SELECT n FROM counted.views")] == [3] * ROWS
 
 
 def test_restore_brings_back_a_dropped_keyspace_and_a_lost_cluster(cluster: Cluster) -> None:

@@ -22,6 +22,7 @@ const GOSSIP: &str = "SELECT address, generation, heartbeat, host_id, status_wit
 const CLUSTER_NAME: &str = "SELECT cluster_name FROM system.local WHERE key = 'local'";
 const KEYSPACES: &str = "SELECT keyspace_name, replication FROM system_schema.keyspaces";
 const TABLES: &str = "SELECT keyspace_name, gc_grace_seconds FROM system_schema.tables";
+const TABLE_FLAGS: &str = "SELECT keyspace_name, flags FROM system_schema.tables";
 const DATA_CENTER: &str = "SELECT data_center FROM system.local WHERE key = 'local'";
 const STREAMS: &str = "SELECT status, bytes_received, bytes_sent, bytes_to_receive, bytes_to_send \
      FROM system_views.streaming";
@@ -42,6 +43,8 @@ pub(super) struct Node {
     tombstones_kept: Option<(Instant, Option<u64>)>,
     leftovers: Leftovers,
     labels: Labels,
+    /// The schema version at which the keyspaces with counters were read.
+    counters_read_at: Option<String>,
 }
 
 /// Which peers were found to be left over, and from what. They stay for good, and each member may have hundreds of tokens: these are
@@ -61,7 +64,13 @@ impl Node {
 
     /// The node at the other end of this connection.
     pub(super) fn over(connection: Connection) -> Self {
-        Self { connection, tombstones_kept: None, leftovers: Leftovers::default(), labels: Labels::default() }
+        Self {
+            connection,
+            tombstones_kept: None,
+            leftovers: Leftovers::default(),
+            labels: Labels::default(),
+            counters_read_at: None,
+        }
     }
 
     pub(super) fn connection(&mut self) -> &mut Connection {
@@ -80,6 +89,10 @@ impl Node {
             self.labels.cluster_name = name;
         }
         let (local, peers) = self.members().await?;
+        if local.schema.is_none() || local.schema != self.counters_read_at {
+            self.labels.with_counters = keyspaces_with_counters(&mut self.connection).await?;
+            self.counters_read_at.clone_from(&local.schema);
+        }
         let gossip = self.gossip().await?;
         Ok(Rows {
             local,
@@ -233,6 +246,13 @@ pub(super) async fn data_center(connection: &mut Connection) -> Result<String, C
 pub(super) async fn keyspaces(connection: &mut Connection) -> Result<Vec<Keyspace>, CqlError> {
     let rows = rows::<(String, BTreeMap<String, String>)>(connection, KEYSPACES).await?;
     Ok(rows.into_iter().map(|(name, replication)| Keyspace { name, replication }).collect())
+}
+
+/// The keyspaces that have a counter table.
+pub(super) async fn keyspaces_with_counters(connection: &mut Connection) -> Result<BTreeSet<String>, CqlError> {
+    let mut tables = rows::<(String, Vec<String>)>(connection, TABLE_FLAGS).await?;
+    tables.retain(|(_, flags)| flags.iter().any(|flag| flag == "counter"));
+    Ok(tables.into_iter().map(|(keyspace, _)| keyspace).collect())
 }
 
 /// Whether a node of another datacenter owns tokens. Any role may read this.

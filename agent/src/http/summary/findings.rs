@@ -197,7 +197,9 @@ fn of_notice(state: &StateDocument, notice: &Notice, terms: &Terms, namespace: &
         Some("RepairAfterRebuild" | "DatacenterRemoval") if notice.approval.is_none() && is_busy(state) => {
             Level::Working
         }
-        Some("ReplicationChanging") if notice.rule == Rule::RepairInTime.word() => Level::Working,
+        Some("ReplicationChanging") if notice.approval.is_none() && notice.rule == Rule::RepairInTime.word() => {
+            Level::Working
+        }
         Some("MemberDown" | "MemberRetired") if heals_itself(notice) => Level::Working,
         Some("Paused" | "VolumesExpanding" | "TopologyChangeBlocked" | "Importing") | None => Level::Working,
         Some(_) => Level::Attention,

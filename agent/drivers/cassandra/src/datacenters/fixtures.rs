@@ -37,6 +37,7 @@ pub(super) fn view(datacenters: &[&str]) -> View {
         own: datacenters[0].to_owned(),
         nodes: (0_u8..).zip(datacenters).map(node).collect(),
         keyspaces: SYSTEM.map(|name| keyspace(name, &[("dc1", "3")])).to_vec(),
+        with_counters: [].into(),
         schema: Some("s".to_owned()),
     }
 }

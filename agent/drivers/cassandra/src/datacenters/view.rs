@@ -19,6 +19,8 @@ pub(crate) struct Labels {
     pub(crate) cluster_name: String,
     /// By the address in gossip.
     pub(crate) nodes: BTreeMap<IpAddr, Label>,
+    /// The keyspaces that have a counter table.
+    pub(crate) with_counters: BTreeSet<String>,
 }
 
 /// What a node gossips about its place and its version.
@@ -66,6 +68,8 @@ pub(crate) struct View {
     pub(crate) nodes: Vec<Node>,
     /// All keyspaces, also those of the topology lock.
     pub(crate) keyspaces: Vec<Keyspace>,
+    /// The names of those that have a counter table.
+    pub(crate) with_counters: BTreeSet<String>,
     /// The schema version of the node that was probed.
     pub(crate) schema: Option<String>,
 }
@@ -123,6 +127,7 @@ impl View {
             own,
             nodes,
             keyspaces: rows.keyspaces.clone(),
+            with_counters: labels.with_counters.clone(),
             schema: rows.local.schema.clone(),
         };
         seen.ring.retain(|member| !hidden.contains(&member.identity));

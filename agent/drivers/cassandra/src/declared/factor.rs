@@ -6,6 +6,7 @@ use crate::roles::{literal, name};
 use crate::rows::Keyspace;
 use protocol::database::RingStatus;
 use protocol::internal::replication::FactorStep;
+use std::collections::BTreeSet;
 
 const LONGEST_NAME: usize = 48;
 const OF_THE_SERVER: [&str; 4] = ["system", "system_schema", "system_views", "system_virtual_schema"];
@@ -45,6 +46,8 @@ pub(super) struct Place<'a> {
     members: usize,
     is_shared: bool,
     schema_agreed: bool,
+    /// The keyspaces that have a counter table.
+    with_counters: &'a BTreeSet<String>,
 }
 
 impl<'a> Place<'a> {
@@ -55,7 +58,13 @@ impl<'a> Place<'a> {
             members: view.local().filter(|node| node.status == RingStatus::Normal).count(),
             is_shared: view.has_others(),
             schema_agreed: up.all(|node| node.schema == view.schema),
+            with_counters: &view.with_counters,
         }
+    }
+
+    /// The same with a newer list of the keyspaces that have a counter table.
+    pub(super) fn with_counters(self, with_counters: &'a BTreeSet<String>) -> Self {
+        Self { with_counters, ..self }
     }
 
     fn admits(self, wanted: u32) -> Result<(), Obstacle> {
@@ -96,7 +105,8 @@ impl<'a> Place<'a> {
             return Err(Obstacle::SharedRing);
         }
         let to = if wanted > from { from + 1 } else { from - 1 };
-        Ok(Some(FactorStep { unit: keyspace.name.clone(), from, to }))
+        let counters = to > from && self.with_counters.contains(&keyspace.name);
+        Ok(Some(FactorStep { unit: keyspace.name.clone(), from, to, counters }))
     }
 }
 
@@ -113,7 +123,8 @@ pub(super) fn check_name(keyspace: &str) -> Result<(), Obstacle> {
 mod tests {
     use super::*;
 
-    const PLACE: Place<'_> = Place { datacenter: "dc1", members: 5, is_shared: false, schema_agreed: true };
+    const PLACE: Place<'_> =
+        Place { datacenter: "dc1", members: 5, is_shared: false, schema_agreed: true, with_counters: &BTreeSet::new() };
 
     fn keyspace(class: &str, factors: &[(&str, &str)]) -> Keyspace {
         let options = factors.iter().copied().chain([("class", class)]);
@@ -130,6 +141,16 @@ mod tests {
         assert_eq!([next(1), next(3), next(5)], [Ok(Some(2)), Ok(None), Ok(Some(4))]);
         assert_eq!(next(0), Err(Obstacle::NoReplicas));
         assert_eq!(next(6), Err(Obstacle::TooFewMembers { wanted: 6, members: 5 }));
+    }
+
+    #[test]
+    fn only_a_raise_of_a_keyspace_with_counters_is_marked() {
+        let shop = keyspace("NetworkTopologyStrategy", &[("dc1", "3")]);
+        for (with_counters, wanted, expected) in [("shop", 4, true), ("shop", 2, false), ("other", 4, false)] {
+            let names = BTreeSet::from([with_counters.to_owned()]);
+            let step = PLACE.with_counters(&names).step(&shop, wanted);
+            assert_eq!(step.map(|step| step.map(|step| step.counters)), Ok(Some(expected)));
+        }
     }
 
     #[test]

@@ -92,7 +92,8 @@ impl Cassandra {
         let Some(keyspace) = keyspaces.iter().find(|keyspace| keyspace.name == step.unit) else { return Ok(()) };
         // Only the declared factor must fit the ring. A restore can bring one that is several above its size.
         let Some(wanted) = locked(&self.declared.keyspaces).factors.get(&step.unit).copied() else { return Ok(()) };
-        if Place::of(&view).step(keyspace, wanted)?.as_ref() != Some(step) {
+        let with_counters = cql::keyspaces_with_counters(session).await?;
+        if Place::of(&view).with_counters(&with_counters).step(keyspace, wanted)?.as_ref() != Some(step) {
             return Ok(());
         }
         let result = set_factor(session, &step.unit, &view.own, Some(step.to)).await;
