@@ -230,3 +230,45 @@ def test_restore_brings_back_a_dropped_keyspace_and_a_lost_cluster(cluster: Clus
         assert not may(session, "DROP TABLE kept.items")
     assert not accepts(cluster, "keeper", old_password)
     assert not cluster.problem()
+
+
+def test_restore_gives_a_declared_user_no_earlier_grant_or_password(cluster: Cluster) -> None:
+    def assert_only_reads() -> None:
+        with user(cluster, "legacy") as session:
+            eventually("the access", lambda: may(session, "SELECT * FROM past.items"))
+            assert not may(session, "INSERT INTO past.items (id) VALUES (0)")
+            assert not may(session, "DROP TABLE past.items")
+
+    cluster.declare(keyspaces=keyspaces(past=1), users=[])
+    with admin(cluster) as session:
+        eventually("the keyspace", lambda: factor(session, "past"))
+        session.execute("CREATE ROLE legacy WITH PASSWORD = 'leaked' AND LOGIN = true")
+        session.execute("GRANT CREATE ON KEYSPACE past TO legacy")
+    with login(cluster, "legacy", "leaked") as session:
+        fill(session, "past")
+    eventually("a backup", lambda: cluster.backup("create"), 600)
+    name = cluster.state()["jobs"]["backups"]["complete"][-1]["name"]
+    for access in ["owner", "readOnly"]:
+        cluster.declare(users=[entry("legacy", "past", access)])
+        if access == "owner":
+            cluster.set_password("legacy", "leaked")
+        cluster.await_users("legacy")
+
+    cluster.backup("restore", name, "--only=past", "--replace", "--no-wait")
+    pending = eventually("the approval", lambda: re.search(r"restore-\d[\w-]+", run("pilot", "approve")), 900)
+    assert "earlier grants back: legacy" in run("pilot", "approve")
+    run("pilot", "approve", pending[0])
+    cluster.backup("wait")
+    assert_only_reads()
+
+    note("losing the cluster")
+    cluster.install(restore_from=f"{cluster.name}/{name}")
+    cluster.await_ready()
+    cluster.await_users("legacy")
+    assert_only_reads()
+    assert not accepts(cluster, "legacy", "leaked")
+    assert not cluster.problem()
+
+    with admin(cluster) as session:
+        session.execute("ALTER ROLE legacy WITH LOGIN = false")
+    eventually("the condition", lambda: "LOGIN = false" in cluster.problem())

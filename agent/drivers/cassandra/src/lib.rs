@@ -220,7 +220,12 @@ impl Cassandra {
     /// Adds backups, if there are settings for them.
     #[must_use]
     pub fn with_backups(self, settings: Option<BackupSettings>) -> Self {
-        Self { backups: settings.map(|settings| backup::Backups { database: self.settings.clone(), settings }), ..self }
+        let backups = settings.map(|settings| backup::Backups {
+            database: self.settings.clone(),
+            settings,
+            declared_users: Mutex::default(),
+        });
+        Self { backups, ..self }
     }
 
     /// The settings of the user's that are left out because the pilot sets them, in order; for a line in the log.

@@ -34,6 +34,7 @@ async fn follow_file(shared: &Shared, driver: &dyn UsersDriver, edited: watch::S
         {
             if let Ok(spec) = serde_json::from_str::<AccessSpec>(text.as_deref().unwrap_or("{}")) {
                 driver.declare(&spec.schema);
+                driver.declare_users(&spec.users);
             }
             known = Some(text);
             edited.send_replace(());

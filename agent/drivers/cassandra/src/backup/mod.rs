@@ -20,17 +20,22 @@ pub(super) use losses::describe as describe_losses;
 use super::settings::Settings;
 use driver_core::backup::download::Reader;
 use driver_core::backup::{Backup, BackupSettings, Meter, Repository, Result, Workspace};
+use driver_core::internal::accounts::Grant;
 use driver_core::{BackupDriver, JobContext};
 use futures_util::future::LocalBoxFuture;
 use protocol::backup::{Failure, Step, Summary};
 use protocol::restore::{RestoreStep, with_notes};
 use session::Server;
+use std::collections::BTreeMap;
+use std::sync::Mutex;
 use steps::backup::StepRun;
 
 /// The backup driver of one member.
 pub(super) struct Backups {
     pub(super) database: Settings,
     pub(super) settings: BackupSettings,
+    /// By name.
+    pub(super) declared_users: Mutex<BTreeMap<String, Grant>>,
 }
 
 /// What every step works with.
@@ -42,6 +47,7 @@ struct Task<'a> {
     home: String,
     workspace: Workspace<'a>,
     meter: &'a Meter,
+    declared_users: &'a Mutex<BTreeMap<String, Grant>>,
 }
 
 impl Backups {
@@ -54,6 +60,7 @@ impl Backups {
             home: format!("{}/{}", settings.cluster, run.task.cluster),
             workspace: Workspace(&settings.workspace),
             meter,
+            declared_users: &self.declared_users,
         }
     }
 }

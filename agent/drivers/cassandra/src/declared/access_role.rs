@@ -11,10 +11,10 @@ const LEVELS: [AccessLevel; 3] = [AccessLevel::Owner, AccessLevel::ReadWrite, Ac
 
 /// One level of access to one keyspace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct AccessRole<'a> {
-    pub(super) access: AccessLevel,
-    pub(super) keyspace: &'a str,
-    pub(super) datacenter: &'a str,
+pub(crate) struct AccessRole<'a> {
+    pub(crate) access: AccessLevel,
+    pub(crate) keyspace: &'a str,
+    pub(crate) datacenter: &'a str,
 }
 
 fn word(access: AccessLevel) -> &'static str {
@@ -26,14 +26,14 @@ fn word(access: AccessLevel) -> &'static str {
 }
 
 impl<'a> AccessRole<'a> {
-    pub(super) fn parse(name: &'a str) -> Option<Self> {
+    pub(crate) fn parse(name: &'a str) -> Option<Self> {
         let (level, rest) = name.strip_prefix(PREFIX)?.split_once(':')?;
         let (keyspace, datacenter) = rest.split_once(':')?;
         let access = LEVELS.into_iter().find(|access| word(*access) == level)?;
         Some(Self { access, keyspace, datacenter })
     }
 
-    pub(super) fn name(self) -> String {
+    pub(crate) fn name(self) -> String {
         format!("{PREFIX}{}:{}:{}", word(self.access), self.keyspace, self.datacenter)
     }
 
@@ -52,7 +52,7 @@ impl<'a> AccessRole<'a> {
     }
 
     /// Whether a resource is the keyspace, or one of its tables or functions.
-    pub(super) fn covers(self, resource: &str) -> bool {
+    pub(crate) fn covers(self, resource: &str) -> bool {
         let mut parts = resource.split('/');
         matches!(parts.next(), Some("data" | "functions")) && parts.next() == Some(self.keyspace)
     }

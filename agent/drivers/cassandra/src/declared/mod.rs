@@ -6,11 +6,13 @@ mod factor;
 mod keyspaces;
 mod users;
 
+pub(crate) use access_role::AccessRole;
+
 use crate::datacenters::locked;
 use crate::roles::COPIES;
 use crate::wire::{Access, Connection, CqlError};
 use crate::{Cassandra, access};
-use bootstrap::internal::{DeclaredSchema, SchemaObject};
+use bootstrap::internal::{DeclaredSchema, DeclaredUser, SchemaObject};
 use driver_core::credentials::Credentials;
 use driver_core::internal::accounts::{AccountCall, Grant, Refusal, UsersDriver, refuse_own_account};
 use std::collections::BTreeMap;
@@ -37,6 +39,8 @@ enum DeclaredError {
     NotServing,
     #[error("Cassandra mishandles an apostrophe in a role's name: choose another")]
     Apostrophe,
+    #[error("its role has `LOGIN = false`: set `LOGIN = true` with `ALTER ROLE`, or remove the entry")]
+    Disabled,
     #[error("its keyspace does not exist yet")]
     NoKeyspace,
     #[error("the cluster has no passwords: set `authentication`, or remove the entry")]
@@ -62,6 +66,16 @@ impl UsersDriver for Cassandra {
     fn declare(&self, schema: &DeclaredSchema) {
         let factors = schema.keyspaces.iter().map(|keyspace| (keyspace.name.clone(), keyspace.replication_factor));
         locked(&self.declared.keyspaces).declare(factors.collect());
+    }
+
+    fn declare_users(&self, users: &[DeclaredUser]) {
+        let Some(backups) = &self.backups else { return };
+        let grants = users.iter().filter_map(|user| {
+            let grant = Grant { database: user.database.clone(), access: user.access.level()? };
+            // No pass would give a refused entry its password.
+            users::check_entry(&user.name, &grant).is_ok().then(|| (user.name.clone(), grant))
+        });
+        *locked(&backups.declared_users) = grants.collect();
     }
 
     fn apply_object<'a>(&'a self, address: IpAddr, object: SchemaObject<'a>) -> AccountCall<'a> {

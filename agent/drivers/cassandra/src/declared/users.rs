@@ -24,6 +24,7 @@ pub(super) struct Verified {
 
 struct Role {
     is_superuser: bool,
+    can_login: bool,
     hash: Option<String>,
     member_of: Vec<String>,
 }
@@ -37,14 +38,7 @@ impl Cassandra {
         grant: &Grant,
     ) -> Result<(), DeclaredError> {
         let name = user.username.as_str();
-        if name == "cassandra" || name.starts_with("pilotmesh:") || name.starts_with(access_role::PREFIX) {
-            return Err(Refusal::Name.into());
-        }
-        // However it is quoted, `CREATE ROLE` fails for such a name after it has created the role.
-        if name.contains('\'') {
-            return Err(DeclaredError::Apostrophe);
-        }
-        check_name(&grant.database)?;
+        check_entry(name, grant)?;
         let session = &mut self.administer(address).await?;
         let topology = Topology::read(session).await?;
         let wanted = AccessRole { access: grant.access, keyspace: &grant.database, datacenter: &topology.datacenter };
@@ -76,7 +70,8 @@ impl Cassandra {
         if has_new_access || !has_password {
             caches::await_expiry(session).await?;
         }
-        Ok(())
+        // An administrator may have locked the user out on purpose, so that is not undone.
+        if role.can_login { Ok(()) } else { Err(DeclaredError::Disabled) }
     }
 
     async fn has_password(&self, address: IpAddr, user: &Credentials, role: &Role) -> Result<bool, CqlError> {
@@ -102,12 +97,31 @@ impl Cassandra {
     }
 }
 
+/// Refuses an entry that no cluster could take.
+pub(super) fn check_entry(name: &str, grant: &Grant) -> Result<(), DeclaredError> {
+    if name == "cassandra" || name.starts_with("pilotmesh:") || name.starts_with(access_role::PREFIX) {
+        return Err(Refusal::Name.into());
+    }
+    // However it is quoted, `CREATE ROLE` fails for such a name after it has created the role.
+    if name.contains('\'') {
+        return Err(DeclaredError::Apostrophe);
+    }
+    Ok(check_name(&grant.database)?)
+}
+
 async fn find(session: &mut Connection, name: &str) -> Result<Option<Role>, CqlError> {
-    let statement =
-        format!("SELECT is_superuser, salted_hash, member_of FROM system_auth.roles WHERE role = {}", literal(name));
-    type Row = (Option<bool>, Option<String>, Vec<String>);
+    let statement = format!(
+        "SELECT is_superuser, can_login, salted_hash, member_of FROM system_auth.roles WHERE role = {}",
+        literal(name)
+    );
+    type Row = (Option<bool>, Option<bool>, Option<String>, Vec<String>);
     let row = rows_at::<Row>(session, Consistency::LocalQuorum, &statement).await?.pop();
-    Ok(row.map(|(is_superuser, hash, member_of)| Role { is_superuser: is_superuser == Some(true), hash, member_of }))
+    Ok(row.map(|(is_superuser, can_login, hash, member_of)| Role {
+        is_superuser: is_superuser == Some(true),
+        can_login: can_login == Some(true),
+        hash,
+        member_of,
+    }))
 }
 
 /// The members of a superuser are superusers too.

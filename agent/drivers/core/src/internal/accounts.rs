@@ -2,7 +2,7 @@
 
 use crate::BoxFuture;
 use crate::credentials::Credentials;
-use bootstrap::internal::{AccessLevel, DeclaredSchema, SchemaObject};
+use bootstrap::internal::{AccessLevel, DeclaredSchema, DeclaredUser, SchemaObject};
 use serde::{Deserialize, Serialize};
 use std::error::Error;
 use std::net::IpAddr;
@@ -66,6 +66,9 @@ pub trait UsersDriver: Send + Sync {
 
     /// Gives every pilot of a database without a primary the declared objects, at its start and after each change.
     fn declare(&self, _schema: &DeclaredSchema) {}
+
+    /// Gives every such pilot the declared users too, so that a restore does not bring back their earlier access.
+    fn declare_users(&self, _users: &[DeclaredUser]) {}
 
     /// Creates or updates an object of such a database. It is not called during a restore.
     fn apply_object<'a>(&'a self, _address: IpAddr, _object: SchemaObject<'a>) -> AccountCall<'a> {

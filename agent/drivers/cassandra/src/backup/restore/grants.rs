@@ -20,7 +20,7 @@ struct Grant {
     permissions: BTreeSet<String>,
 }
 
-fn field<'a>(row: &'a Value, name: &str) -> &'a str {
+pub(super) fn field<'a>(row: &'a Value, name: &str) -> &'a str {
     row[name].as_str().unwrap_or_default()
 }
 
@@ -39,7 +39,7 @@ fn grants(rows: &Rows) -> Vec<Grant> {
     parsed(rows, roles::PERMISSIONS).map(grant).filter(|grant| !grant.permissions.is_empty()).collect()
 }
 
-fn role_names(rows: &Rows) -> BTreeSet<String> {
+pub(super) fn role_names(rows: &Rows) -> BTreeSet<String> {
     parsed(rows, roles::ROLES).map(|row| field(&row, "role").to_owned()).collect()
 }
 

@@ -4,6 +4,7 @@
 //! every row on its replicas. Each member keeps the resulting SSTables. The switch creates the real tables and imports those.
 
 mod confirm;
+mod declared_users;
 mod drill;
 mod fetch;
 mod fit;
@@ -56,7 +57,7 @@ pub(super) async fn step(task: &Task<'_>, step: RestoreStep) -> Result<Summary> 
         RestoreStep::Unstage => staging::remove(task, &plan()?).await?,
         RestoreStep::Approval => return Err(Failure::permanent("members do not run this step")),
         RestoreStep::Recheck => switch::recheck(task, &plan()?).await?,
-        RestoreStep::Prepare => switch::prepare(task, &plan()?).await?,
+        RestoreStep::Prepare => switch::prepare(task, plan()?).await?,
         RestoreStep::Load => switch::load(task, &plan()?).await?,
         RestoreStep::Finish => switch::finish(task, &plan()?).await?,
         RestoreStep::Confirm => confirm::confirm(task, &plan()?).await?,

@@ -3,11 +3,12 @@
 use super::fit::{self, Mode};
 use super::placement::{Layout, counterpart};
 use super::share::Division;
-use super::{notes, select, shared_ring, staging, unstaged};
+use super::{declared_users, notes, select, shared_ring, staging, unstaged};
 use crate::backup::datacenters::{self, Replication};
 use crate::backup::losses::Losses;
 use crate::backup::session::Session;
 use crate::backup::{Task, cql, excluded, roles, schema};
+use crate::datacenters::locked;
 use driver_core::backup::format::{Manifest, Member, Schema};
 use driver_core::backup::{Backup, Repository, Result};
 use policies::version::Version;
@@ -223,8 +224,10 @@ pub(super) async fn make(task: &Task<'_>) -> Result<Vec<String>> {
     super::grants::check(&plan, &live_roles)?;
     plan.bytes = measure(task, &plan, &repository, &backup, &saved_replication).await?;
     task.workspace.save(SAVED, &plan)?;
+    let withheld = declared_users::enforce(&mut plan.roles, &live_roles, &locked(task.declared_users), &own.datacenter);
+    let withheld = declared_users::note(&plan, &withheld);
     let notes = notes::of(&plan, &live, &surviving, &live_roles, task.run.task.started);
-    Ok(warning.into_iter().chain(degraded).chain(notes).collect())
+    Ok(warning.into_iter().chain(degraded).chain(withheld).chain(notes).collect())
 }
 
 pub(super) async fn ring(task: &Task<'_>, session: &mut Session) -> Result<Ring> {

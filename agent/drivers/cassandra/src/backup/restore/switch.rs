@@ -5,9 +5,10 @@ use super::folders::Attempt;
 use super::jmx::{self, Call};
 use super::plan::{self, RestorePlan};
 use super::share::is_index_file;
-use super::{fit, gate, grants, salvage, shared_ring};
+use super::{declared_users, fit, gate, grants, salvage, shared_ring};
 use crate::backup::session::Session;
 use crate::backup::{Task, roles, schema};
+use crate::datacenters::locked;
 use crate::roles::name as quoted;
 use driver_core::backup::Result;
 use driver_core::backup::format::{Schema, SchemaObject};
@@ -51,11 +52,15 @@ pub(super) async fn recheck(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
     task.workspace.save(RECHECKED, &())
 }
 
-pub(super) async fn prepare(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
+pub(super) async fn prepare(task: &Task<'_>, mut plan: RestorePlan) -> Result<()> {
     let workspace = task.workspace;
     workspace.require::<()>(RECHECKED)?;
     let session = &mut task.server.admin_session().await?;
     let live_roles = workspace.once("roles", roles::read(task.server)).await?;
+    // The users may have changed while the restore waited for its approval, so the saved plan has the backup's own rows.
+    let datacenter = session.topology().await?.datacenter;
+    declared_users::enforce(&mut plan.roles, &live_roles, &locked(task.declared_users), &datacenter);
+    let plan = &plan;
     let surviving: Schema = workspace.once("surviving", async { plan.fit(&schema::read(session).await?) }).await?;
     workspace.once("dropped", drop_replaced(session, plan)).await?;
     // A member that sees a table's drop and creation at once could take them for a change of the same table.
