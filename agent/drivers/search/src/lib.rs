@@ -152,8 +152,7 @@ impl Search {
     /// Adds backups, if there are settings for them.
     #[must_use]
     pub fn with_backups(self, settings: Option<BackupSettings>) -> Self {
-        let backups =
-            settings.map(|settings| backup::Backups { product: self.product, server: self.settings.clone(), settings });
+        let backups = settings.map(|settings| backup::Backups::new(self.product, self.settings.clone(), settings));
         Self { backups, ..self }
     }
 

@@ -38,7 +38,7 @@ pub(super) enum Kind {
     LegacyTemplate,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Definition {
     pub(super) kind: Kind,
     pub(super) name: String,

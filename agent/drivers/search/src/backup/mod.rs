@@ -14,6 +14,7 @@ use super::client::Endpoint;
 use super::settings::Settings;
 use api::Api;
 use bootstrap::database::search::HTTP_PORT;
+use bootstrap::internal::DeclaredSchema;
 use driver_core::backup::{BackupSettings, Meter, Result, Workspace};
 use driver_core::{BackupDriver, JobContext};
 use futures_util::future::LocalBoxFuture;
@@ -22,9 +23,10 @@ use protocol::backup::{Failure, LATEST, Step, Summary};
 use protocol::internal::cause::bad_object;
 use protocol::restore::{RestoreStep, Selection, Source, pinned, with_notes};
 use repository::Repository;
-use restore::Stored;
+use restore::{Declared, Stored};
 use serde_json::Value;
 use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, PoisonError};
 use steps::backup::StepRun;
 
 /// Starts the name of every index that a drill creates. After a dot, the pattern `.*` would match it although it is hidden.
@@ -42,9 +44,19 @@ pub(super) struct Backups {
     pub(super) product: Product,
     pub(super) server: Settings,
     pub(super) settings: BackupSettings,
+    declared: Mutex<Arc<Declared>>,
 }
 
 impl Backups {
+    pub(super) fn new(product: Product, server: Settings, settings: BackupSettings) -> Self {
+        Self { product, server, settings, declared: Mutex::default() }
+    }
+
+    /// Notes the templates and pipelines that take precedence over a backup's.
+    pub(super) fn declare(&self, schema: &DeclaredSchema) {
+        *self.declared.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(Declared::of(schema));
+    }
+
     /// The pilot's own user may not read or write documents, and a snapshot does both.
     fn api(&self, context: JobContext<'_>) -> Api {
         Api::new(Endpoint {
@@ -163,7 +175,10 @@ impl Backups {
             | RestoreStep::Prepare
             | RestoreStep::Load
             | RestoreStep::Finish
-            | RestoreStep::Confirm => restore::run(step, self.product, api, workspace, meter).await?,
+            | RestoreStep::Confirm => {
+                let declared = self.declared.lock().unwrap_or_else(PoisonError::into_inner).clone();
+                restore::run(step, self.product, &declared, api, workspace, meter).await?
+            }
         };
         Ok(with_notes(Summary::default(), notes))
     }

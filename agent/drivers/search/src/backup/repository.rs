@@ -190,7 +190,7 @@ mod tests {
             restore_from: None,
             workspace: "/".into(),
         };
-        Backups { product, server: Default::default(), settings }.server_settings().into_iter().collect()
+        Backups::new(product, Default::default(), settings).server_settings().into_iter().collect()
     }
 
     #[test]

@@ -8,7 +8,7 @@ pub(crate) use session::Session;
 
 use crate::Search;
 use crate::client::Endpoint;
-use bootstrap::internal::{JsonKind, SchemaObject};
+use bootstrap::internal::{DeclaredSchema, JsonKind, SchemaObject};
 use driver_core::credentials::Credentials;
 use driver_core::internal::accounts::{AccountCall, Grant, Refusal, UsersDriver, refuse_own_account};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
@@ -19,6 +19,12 @@ impl UsersDriver for Search {
     /// A database is a prefix of index names, so there is nothing to create.
     fn create_database<'a>(&'a self, name: &'a str) -> AccountCall<'a> {
         Box::pin(async move { if roles::is_own_prefix(name) { Ok(()) } else { Err(Refusal::Name.into()) } })
+    }
+
+    fn declare(&self, schema: &DeclaredSchema) {
+        if let Some(backups) = &self.backups {
+            backups.declare(schema);
+        }
     }
 
     fn apply_user<'a>(&'a self, address: IpAddr, user: &'a Credentials, grant: &'a Grant) -> AccountCall<'a> {

@@ -1,7 +1,8 @@
 //! Restores what clients need besides documents: templates, pipelines, stored scripts and the closed state of indices.
 //!
-//! A definition that the cluster already has is never changed.
+//! A definition that the cluster already has is never changed, and a declared one takes precedence over the backup's.
 
+use super::declared::Declared;
 use super::losses::Losses;
 use super::plan::Plan;
 use super::stage::Settings;
@@ -31,12 +32,12 @@ pub(super) struct Needs {
     streams: Vec<String>,
 }
 
-fn find<'a>(all: &'a [Definition], kind: Kind, name: &str) -> Option<&'a Definition> {
+pub(super) fn find<'a>(all: &'a [Definition], kind: Kind, name: &str) -> Option<&'a Definition> {
     all.iter().find(|object| object.kind == kind && object.name == name)
 }
 
 /// The index template that the server would choose for this data stream.
-fn template_of<'a>(all: &'a [Definition], stream: &str) -> Option<&'a Definition> {
+pub(super) fn template_of<'a>(all: &'a [Definition], stream: &str) -> Option<&'a Definition> {
     let matching = all.iter().filter(|object| object.kind == Kind::IndexTemplate).filter_map(|object| {
         let body = object.parsed();
         let matches = rows(&body["index_patterns"]).any(|pattern| is_match(&text(pattern), stream));
@@ -87,7 +88,7 @@ impl Needs {
 }
 
 /// Whether the server or one of its tools installs it. Another version may have replaced it.
-fn is_managed(object: &Definition) -> bool {
+pub(super) fn is_managed(object: &Definition) -> bool {
     object.name.starts_with('.') || object.parsed()["_meta"]["managed"] == true
 }
 
@@ -127,14 +128,37 @@ impl Restore<'_> {
         Ok(needs)
     }
 
+    /// Puts the declared definitions in the place of the saved ones that they replace. Returns a note about those left out.
+    fn prefer(&self, declared: &Declared, saved: &mut Vec<Definition>, live: &[Definition]) -> Result<Option<String>> {
+        let needs = self.needs()?;
+        let needed: Vec<String> = needs.select(saved, live).iter().map(ToString::to_string).collect();
+        let mut rivals = declared.replace_in(saved, &needs.streams);
+        rivals.retain(|rival| find(live, rival.kind, &rival.name).is_none());
+        let mut names: Vec<String> = rivals.iter().map(ToString::to_string).collect();
+        names.retain(|name| self.plan.is_whole || needed.contains(name));
+        let note = format!("leaves out what would override a declared template: {}", some_of(&names));
+        Ok((!names.is_empty()).then_some(note))
+    }
+
+    /// Tells the user before the approval which saved templates will be left out.
+    pub(super) async fn rival_note(&mut self, product: Product, declared: &Declared) -> Result<Option<String>> {
+        if declared.is_empty() {
+            return Ok(None);
+        }
+        let mut saved = self.saved_definitions()?.objects;
+        let live = read_live(self.api, product, usize::MAX).await?.objects;
+        self.prefer(declared, &mut saved, &live)
+    }
+
     /// Creates the definitions that the cluster lacks: all of them, or with `--only` those that the selection needs.
-    pub(super) async fn create_definitions(&mut self, product: Product) -> Result<Vec<String>> {
-        let saved = self.saved_definitions()?.objects;
-        if saved.is_empty() {
+    pub(super) async fn create_definitions(&mut self, product: Product, declared: &Declared) -> Result<Vec<String>> {
+        let mut saved = self.saved_definitions()?.objects;
+        if saved.is_empty() && declared.is_empty() {
             return Ok(Vec::new());
         }
         // Creating one that could not be read changes nothing either.
         let live = read_live(self.api, product, usize::MAX).await?.objects;
+        let left_out = self.prefer(declared, &mut saved, &live)?;
         let needed = self.needs()?.select(&saved, &live);
         let wanted = if self.plan.is_whole { saved.iter().collect() } else { needed.clone() };
         let mut created = Vec::new();
@@ -142,12 +166,17 @@ impl Restore<'_> {
         let mut refused = Vec::new();
         for object in wanted {
             if let Some(existing) = find(&live, object.kind, &object.name) {
-                if existing.parsed() != object.parsed() && !is_managed(object) {
+                if existing.parsed() != object.parsed() && !is_managed(object) && !declared.has(object) {
                     kept.push(object.to_string());
                 }
                 continue;
             }
-            let Some(reason) = object.create(self.api).await? else {
+            let refusal = object.create(self.api).await?;
+            // It is not the backup's. If the server refuses it, the next pass over the declared entries reports that.
+            if declared.has(object) {
+                continue;
+            }
+            let Some(reason) = refusal else {
                 tracing::info!("restored {object}");
                 created.push(object.to_string());
                 continue;
@@ -165,6 +194,7 @@ impl Restore<'_> {
             let names = some_of(refused);
             notes.push(findings::partial(format!("the server refuses {names}: the pilot's log has its reasons")));
         }
+        notes.extend(left_out);
         if !created.is_empty() {
             notes.push(format!("created {}", some_of(created)));
         }

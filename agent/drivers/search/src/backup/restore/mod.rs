@@ -9,6 +9,7 @@ mod aliases;
 mod allocation;
 mod application;
 mod auto_create;
+mod declared;
 mod direct;
 pub(super) mod drill;
 pub(super) mod indices;
@@ -17,6 +18,8 @@ mod losses;
 mod plan;
 mod stage;
 mod switch;
+
+pub(super) use declared::Declared;
 
 use super::api::{Api, Snapshot};
 use super::repository::Repository;
@@ -88,6 +91,7 @@ pub(super) async fn plan(
 pub(super) async fn run(
     step: RestoreStep,
     product: Product,
+    declared: &Declared,
     api: &mut Api,
     workspace: Workspace<'_>,
     meter: &Meter,
@@ -99,7 +103,10 @@ pub(super) async fn run(
             restore.check_stream_definitions().await?;
             restore.read_settings().await?;
             let plan = &remaining_plan(workspace)?;
-            return Restore { api, workspace, plan }.stage(meter).await;
+            let mut restore = Restore { api, workspace, plan };
+            let mut notes = restore.stage(meter).await?;
+            notes.extend(restore.rival_note(product, declared).await?);
+            return Ok(notes);
         }
         RestoreStep::Recheck => restore.recheck().await?,
         RestoreStep::Prepare => {
@@ -110,7 +117,7 @@ pub(super) async fn run(
             // This part needs the destination, so it comes before anything is replaced.
             restore.load_directly(meter).await?;
             // With its template in place any sooner, a client's write could create a data stream before the restore does.
-            let notes = workspace.once("definitions-created", restore.create_definitions(product)).await?;
+            let notes = workspace.once("definitions-created", restore.create_definitions(product, declared)).await?;
             restore.switch_all(meter).await?;
             return Ok(notes);
         }
