@@ -37,6 +37,7 @@ mod racks;
 mod removal;
 mod renamed;
 mod render;
+mod replay;
 mod replication;
 mod roles;
 mod rollback;
@@ -280,6 +281,7 @@ impl Driver for Cassandra {
             settings.jvm_options.insert(0, option.to_owned());
         }
         let mut program = render::program(&settings, &self.base(), context)?;
+        program.run = replay::serial_if_repeated(&settings, program.run);
         program.run = commit_log::without_blank_files(&settings, program.run);
         if self.skips_paxos_repair() {
             program.run = tools::noting_skipped_paxos_repair(&settings, program.run);
