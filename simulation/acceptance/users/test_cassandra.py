@@ -256,7 +256,7 @@ def test_restore_gives_a_declared_user_no_earlier_grant_or_password(cluster: Clu
 
     cluster.backup("restore", name, "--only=past", "--replace", "--no-wait")
     pending = eventually("the approval", lambda: re.search(r"restore-\d[\w-]+", run("pilot", "approve")), 900)
-    assert "earlier grants back: legacy" in run("pilot", "approve")
+    assert "earlier grants back: legacy" in str(cluster.state())
     run("pilot", "approve", pending[0])
     cluster.backup("wait")
     assert_only_reads()

@@ -298,7 +298,7 @@ def test_restore_leaves_out_templates_that_would_beat_a_declared_one(cluster: Cl
 
     cluster.backup("restore", backup, "--replace", "--no-wait")
     pending = eventually("the approval", lambda: re.search(r"restore-\d[\w-]+", run("pilot", "approve")), 900)
-    assert "a declared template: template higher, template renamed" in run("pilot", "approve")
+    assert "a declared template: template higher, template renamed" in str(cluster.state())
     run("pilot", "approve", pending[0])
     note(cluster.backup("wait"))
     assert_declared_wins("sale-eu-1")

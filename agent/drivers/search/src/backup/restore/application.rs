@@ -172,8 +172,14 @@ impl Restore<'_> {
                 continue;
             }
             let refusal = object.create(self.api).await?;
-            // It is not the backup's. If the server refuses it, the next pass over the declared entries reports that.
             if declared.has(object) {
+                // The next pass over the declared entries reports a refusal. Until it is fixed, the saved version must do.
+                if refusal.is_some()
+                    && let Some(earlier) = find(&self.saved_definitions()?.objects, object.kind, &object.name)
+                    && earlier.create(self.api).await?.is_some()
+                {
+                    refused.push(object.to_string());
+                }
                 continue;
             }
             let Some(reason) = refusal else {
