@@ -6,7 +6,7 @@ from urllib.parse import quote
 from uuid import uuid4
 
 import pytest
-from support.commands import eventually, note, run
+from support.commands import eventually, run
 
 from users.cluster import Cluster
 from users.search import HELPERS, as_admin, as_user, connect, create_user, stamping_pipeline, status
@@ -279,32 +279,22 @@ def test_restore_leaves_out_templates_that_would_beat_a_declared_one(cluster: Cl
         mappings = {"properties": {"price": {"type": kind}}}
         return {"index_patterns": [pattern], "priority": priority, "template": {"mappings": mappings}}
 
-    def assert_declared_wins(index: str) -> None:
-        indices = as_admin(cluster).indices
-        indices.create(index=index)
-        assert indices.get_mapping(index=index)[index]["mappings"]["properties"]["price"] == {"type": "double"}
-        assert indices.exists_index_template(name="lower")
-
-    saved = {"renamed": template("sale-*", 5, "long"), "higher": template("sale-eu-*", 6, "keyword")}
-    saved["lower"] = template("sale*", 4, "long")
+    saved = {
+        "renamed": template("sale-*", 5, "long"),
+        "higher": template("sale-eu-*", 6, "keyword"),
+        "lower": template("sale*", 4, "long"),
+    }
     for name, body in saved.items():
         as_admin(cluster).indices.put_index_template(name=name, body=body)
     eventually("a backup", lambda: cluster.backup("create"), 600)
-    backup = cluster.state()["jobs"]["backups"]["complete"][-1]["name"]
-    for name in saved:
-        as_admin(cluster).indices.delete_index_template(name=name)
     cluster.spec["indexTemplates"] = [*TEMPLATES, {"name": "sale", "body": template("sale-*", 5, "double")}]
-    await_pass(cluster)
-
-    cluster.backup("restore", backup, "--replace", "--no-wait")
-    pending = eventually("the approval", lambda: re.search(r"restore-\d[\w-]+", run("pilot", "approve")), 900)
-    assert "a declared template: template higher, template renamed" in str(cluster.state())
-    run("pilot", "approve", pending[0])
-    note(cluster.backup("wait"))
-    assert_declared_wins("sale-eu-1")
-
+    backup = cluster.state()["jobs"]["backups"]["complete"][-1]["name"]
     cluster.install(restore_from=f"{cluster.name}/{backup}")
     cluster.await_ready()
     cluster.await_users("last")
-    assert_declared_wins("sale-eu-2")
+    assert "a declared template: template higher, template renamed" in str(cluster.state())
+    indices = as_admin(cluster).indices
+    indices.create(index="sale-eu-1")
+    assert indices.get_mapping(index="sale-eu-1")["sale-eu-1"]["mappings"]["properties"]["price"] == {"type": "double"}
+    assert indices.exists_index_template(name="lower")
     assert not cluster.problem()

@@ -218,7 +218,7 @@ fn check_other_replicas(observed: &Observed) -> Result<(), String> {
     match Replicas::count(record, serving).single {
         SingleCopies::All => refuse(&format!("no {} has a second replica", admin.traits.terms.replicated_unit)),
         SingleCopies::Unrepaired(step) => {
-            refuse(&format!("the repair after {step} has not finished. Bring the member back, so that it can"))
+            refuse(&format!("the repair after {step} has not finished. Bring the member back first"))
         }
         // The plan warns of data that is meant to have a single replica. This command is how a user gives that up.
         SingleCopies::Some | SingleCopies::Unknown | SingleCopies::None => Ok(()),
