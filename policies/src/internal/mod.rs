@@ -8,6 +8,7 @@ pub use crate::assess::activity::{Activity, Admission, Conflict, Explanation, Re
 pub use crate::assess::clients::OutOfService;
 pub use crate::assess::departures::member_token;
 pub use crate::assess::regroup::LOGIN_REFUSED;
+pub use crate::assess::replicas::{Replicas, SingleCopies};
 pub use crate::automation::sizes::least_voters;
 pub use crate::automation::status::{is_rule_due, rule_statuses};
 pub use crate::database::families::FAMILIES;

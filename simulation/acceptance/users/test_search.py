@@ -272,3 +272,29 @@ def test_lost_cluster_admits_users_only_with_its_data(cluster: Cluster) -> None:
     writer.index(index="shop", id="2", body=ORDER)
     assert_new_index_is_shaped(cluster, "shop-d", "ip")
     assert status(connect(cluster, f"writer:{lost}").cluster.health) == 401
+
+
+def test_restore_leaves_out_templates_that_would_beat_a_declared_one(cluster: Cluster) -> None:
+    def template(pattern: str, priority: int, kind: str) -> dict[str, Any]:
+        mappings = {"properties": {"price": {"type": kind}}}
+        return {"index_patterns": [pattern], "priority": priority, "template": {"mappings": mappings}}
+
+    saved = {
+        "renamed": template("sale-*", 5, "long"),
+        "higher": template("sale-eu-*", 6, "keyword"),
+        "lower": template("sale*", 4, "long"),
+    }
+    for name, body in saved.items():
+        as_admin(cluster).indices.put_index_template(name=name, body=body)
+    eventually("a backup", lambda: cluster.backup("create"), 600)
+    cluster.spec["indexTemplates"] = [*TEMPLATES, {"name": "sale", "body": template("sale-*", 5, "double")}]
+    backup = cluster.state()["jobs"]["backups"]["complete"][-1]["name"]
+    cluster.install(restore_from=f"{cluster.name}/{backup}")
+    cluster.await_ready()
+    cluster.await_users("last")
+    assert "a declared template: template higher, template renamed" in str(cluster.state())
+    indices = as_admin(cluster).indices
+    indices.create(index="sale-eu-1")
+    assert indices.get_mapping(index="sale-eu-1")["sale-eu-1"]["mappings"]["properties"]["price"] == {"type": "double"}
+    assert indices.exists_index_template(name="lower")
+    assert not cluster.problem()

@@ -37,6 +37,7 @@ mod racks;
 mod removal;
 mod renamed;
 mod render;
+mod replay;
 mod replication;
 mod roles;
 mod rollback;
@@ -220,7 +221,12 @@ impl Cassandra {
     /// Adds backups, if there are settings for them.
     #[must_use]
     pub fn with_backups(self, settings: Option<BackupSettings>) -> Self {
-        Self { backups: settings.map(|settings| backup::Backups { database: self.settings.clone(), settings }), ..self }
+        let backups = settings.map(|settings| backup::Backups {
+            database: self.settings.clone(),
+            settings,
+            declared_users: Mutex::default(),
+        });
+        Self { backups, ..self }
     }
 
     /// The settings of the user's that are left out because the pilot sets them, in order; for a line in the log.
@@ -275,6 +281,7 @@ impl Driver for Cassandra {
             settings.jvm_options.insert(0, option.to_owned());
         }
         let mut program = render::program(&settings, &self.base(), context)?;
+        program.run = replay::serial_if_repeated(&settings, program.run);
         program.run = commit_log::without_blank_files(&settings, program.run);
         if self.skips_paxos_repair() {
             program.run = tools::noting_skipped_paxos_repair(&settings, program.run);
