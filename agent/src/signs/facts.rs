@@ -146,8 +146,8 @@ impl FactHistory {
     /// The member as it was at this place in `times`.
     pub(crate) fn member(&self, name: PilotName, index: usize) -> MemberSample {
         let value = |(name, series): (&String, &VecDeque<Value>)| {
-            let value = series.get(index)?.0;
-            value.is_finite().then_some((Measure::named(name)?, f64::from(value)))
+            let reading = Reading::rounded(series.get(index)?.0.into())?;
+            Some((Measure::named(name)?, reading.value()))
         };
         MemberSample {
             name,

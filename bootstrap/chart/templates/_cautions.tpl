@@ -167,8 +167,9 @@ rule {{ $rule.name }} adds no members, because more members do not make this dat
 rule {{ $rule.name }} reads `{{ first $lacking }}`, which this database does not report: choose a fact from docs/reference/autoscaling.md.
   {{- end }}
 {{- end }}
-{{- if and $readsCpu (not (or ((.Values.resources).requests).cpu ((.Values.resources).limits).cpu .Values.pools)) }}
-the policy scales by a percentage of the CPU request, but there is none: set resources.requests.cpu.
+{{- $cpu := ((.Values.resources).requests).cpu | default ((.Values.resources).limits).cpu | default "" | toString }}
+{{- if and $readsCpu (not .Values.pools) (or (not $cpu) (and .Values.secure (eq $cpu "100m"))) }}
+the policy scales by a percentage of the CPU request, but that is missing or the 100m that `secure` sets for a trial: set resources.requests.cpu.
 {{- end }}
 {{- if and $targets $db.hasPrimary (eq (int .Values.members) 1) (le (int (($scale.bounds).min | default 1)) 1) }}
 policy.scale.target measures the replicas, and one member has none: set members and policy.scale.bounds.min to 3.

@@ -11,9 +11,7 @@ use std::time::Duration;
 
 /// New connections may arrive for this long after a pod has left a Service, until every node's proxy knows.
 const PROPAGATION: Duration = Duration::from_secs(5);
-/// The longest wait for clients.
-const LIMIT: Duration = Duration::from_secs(30);
-/// The same in a terminating pod. With the shortest grace period, its launcher stops the server by itself after 30 seconds.
+/// The longest wait for clients in a terminating pod. With the shortest grace period, its launcher stops the server by itself after 30 seconds.
 const LIMIT_IF_TERMINATING: Duration = Duration::from_secs(20);
 
 /// Since when this pilot, as the coordinator, has seen pods out of the Services. A new coordinator starts at zero.
@@ -47,15 +45,18 @@ fn leaver(record: &ClusterRecord) -> Option<&PilotName> {
 pub(crate) fn wait_reason(cx: &Context<'_>, name: &PilotName) -> Option<String> {
     let elapsed = *cx.world.database.out_of_service_for.get(name)?;
     let health = cx.world.health(name).filter(|health| health.counts_transactions)?;
-    let limit = if primary::is_terminating(cx, name) { LIMIT_IF_TERMINATING } else { LIMIT };
+    let timeout = cx.world.policy.scaling.drain_timeout.0;
+    let limit = if primary::is_terminating(cx, name) { timeout.min(LIMIT_IF_TERMINATING) } else { timeout };
     if elapsed >= limit || cx.world.live_report(name)?.database.phase != DatabasePhase::Serving {
         return None;
     }
     let awaited = match health.running_transactions {
         _ if elapsed < PROPAGATION => format!("{} s for new connections to stop arriving", PROPAGATION.as_secs()),
         Some(0) => return None,
-        Some(1) => format!("up to {} s for 1 running transaction to finish", limit.as_secs()),
-        Some(count) => format!("up to {} s for {count} running transactions to finish", limit.as_secs()),
+        Some(1) => format!("up to {} s for 1 running transaction or busy connection to finish", limit.as_secs()),
+        Some(count) => {
+            format!("up to {} s for {count} running transactions or busy connections to finish", limit.as_secs())
+        }
         None => format!("up to {} s for its pilot to count the running transactions", limit.as_secs()),
     };
     Some(format!("it has left the Services: waiting {awaited}"))

@@ -77,9 +77,14 @@ fn change<'a>(cx: &Context<'a>, rule: &ScaleRule) -> Result<Option<Change<'a>>, 
 
 /// The end of a decision's message: the rule's expression, and the values that made it true.
 fn because(world: &Observed<'_>, rule: &ScaleRule) -> String {
-    let mut text = format!(", because {} for {}", rule.when, format_duration(rule.hold));
+    let mut text = format!(", because {}", rule.when);
+    if !rule.hold.is_zero() {
+        text.push_str(&format!(" for {}", format_duration(rule.hold)));
+    }
     let known = |(name, value): (&str, Option<f64>)| Some(format!("{name} is {}", Reading::rounded(value?)?));
-    let values: Vec<String> = rule.facts(&sample(world)).into_iter().filter_map(known).collect();
+    // The decision has its own time.
+    let measured = rule.facts(&sample(world)).into_iter().filter(|(name, _)| !name.starts_with("time."));
+    let values: Vec<String> = measured.filter_map(known).collect();
     if !values.is_empty() {
         text.push_str(&format!(" ({})", values.join(", ")));
     }

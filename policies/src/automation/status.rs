@@ -1,6 +1,6 @@
 //! Explains each rule: its value, its timer, and what holds it.
 
-use super::{Tracker, change, cooldown_left, sample};
+use super::{Tracker, change, cooldown_left, cooled_down, sample};
 use crate::policy::Limits;
 use crate::policy::automation::{Sample, Timer, Truth};
 use crate::world::{Context, DatabaseFacts, Observed, World};
@@ -61,6 +61,9 @@ fn explain(cx: &Context<'_>, sample: &Sample, timer: &Timer, hold_left: Duration
             let name = sample.primary().map_or("", |primary| primary.name.as_str());
             let why = format!("only the primary {name} has this load, so more replicas would not help");
             (RuleState::PrimaryOnly, Some(why))
+        }
+        Truth::True if cooldown_left(cx.world, rule) > hold_left && !hold_left.is_zero() => {
+            (RuleState::Pending, cooled_down(cx.world, rule).err().map(|blocked| blocked.why))
         }
         Truth::True if !hold_left.is_zero() => (RuleState::Pending, None),
         Truth::True => match change(cx, rule) {

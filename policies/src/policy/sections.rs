@@ -1,6 +1,6 @@
 //! The sections of a policy: what each setting means, what it may be, and why it is what it is.
 
-use crate::policy::scaling::TIME_ZONE;
+use crate::policy::scaling::{DRAIN_TIMEOUT, TIME_ZONE};
 use crate::policy::setting::{Bounds, Decimal, Field, Kind, Section, Setting, section};
 use protocol::launcher::Care;
 use std::time::Duration;
@@ -228,7 +228,7 @@ pub const SCALE_SETTLE: Bounds<Duration> = Bounds { min: s(0), default: s(5), ma
 section! {
     /// How far and how quickly the number of members may change.
     Scale at "spec.scale" in (p => p.scale), with { bounds: ScaleBounds }
-    and [TIME_ZONE]
+    and [DRAIN_TIMEOUT, TIME_ZONE]
 
     /// How long the coordinator waits after an operation, or after it takes over, before the next join or decommission.
     ///

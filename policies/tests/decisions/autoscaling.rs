@@ -136,9 +136,9 @@ fn short_forms_expand_to_ordinary_rules() {
     let expected = [
         "volumes: grow the volumes by 20% or to last 6h up to 500Gi when disk.usedPercent.max > 80 || \
          (disk.usedPercent.max > 50 && disk.hoursUntilFull.min < 1) for 30s",
-        "minimum: add 1 member when cluster.members < 3 for 0s",
-        "target-out: add 1 member when replicas.cpu.usedPercent.mean > 60 for 2m",
-        "target-in: remove 1 member when replicas.cpu.usedPercent.sum < 54 * (replicas.count - cluster.step) for 15m",
+        "minimum: add members when cluster.members < 3 for 0s",
+        "target-out: add members when replicas.cpu.usedPercent.mean > 60 for 2m",
+        "target-in: remove members when replicas.cpu.usedPercent.sum < 54 * (replicas.count - cluster.step) for 15m",
     ];
     assert_eq!(rules, expected);
 }
@@ -204,7 +204,7 @@ fn bad_goals_are_refused_with_a_remedy() {
 #[test]
 fn target_adds_two_replicas_after_its_time_and_cooldown() {
     let cluster = Cluster::postgresql(3, TARGET).with(CPU, &[10.0, 70.0, 80.0]);
-    cluster.after(1).assert_rule("target-out", RuleState::Pending, "");
+    cluster.after(1).assert_rule("target-out", RuleState::Pending, "`scale.cooldowns.out`");
     let held = cluster.after(4);
     held.assert_rule("target-out", RuleState::Held, "`scale.cooldowns.out` (5m)");
     assert_eq!(held.statuses[1].due_at, Some(MONDAY + 300));

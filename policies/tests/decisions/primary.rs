@@ -350,7 +350,7 @@ fn scale_in_removes_the_label_and_waits_for_transactions_up_to_a_limit() {
     assert_eq!(cluster.relabel(), [(3, None)]);
     let course = [
         (4, Some(0), "waiting 5 s for new connections to stop arriving"),
-        (29, Some(2), "waiting up to 30 s for 2 running transactions to finish"),
+        (29, Some(2), "waiting up to 30 s for 2 running transactions or busy connections to finish"),
         (29, None, "waiting up to 30 s for its pilot to count the running transactions"),
     ];
     for (seconds, running, why) in course {

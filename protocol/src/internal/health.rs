@@ -58,7 +58,7 @@ pub struct MemberHealth {
     /// True if the pilot counts its clients' transactions, so that a scale-in can wait for them.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub counts_transactions: bool,
-    /// The clients' running statements and transactions, while the member is being decommissioned or its pod terminates.
+    /// The clients' running transactions and busy connections, while the member is being decommissioned or its pod terminates.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub running_transactions: Option<u32>,
     /// The crashes of a server that runs under a supervisor, since that started. `unintendedEnds` does not include them.

@@ -54,20 +54,29 @@ pub(super) async fn feed(replay: &mut Replay<'_>, kube: &KubeArgs, name: Option<
     }
 }
 
-/// A member counts from its first sample on, because it may have joined only then.
+/// Before its first sample, a member may not have joined, or its pilot may have restarted since. So its facts are unknown.
 fn members_at(histories: &Histories, time: u64) -> Vec<MemberSample> {
-    let mut members = Vec::new();
-    for (name, history) in histories {
-        let Some(history) = history else {
-            members.push(MemberSample::unreachable(name.clone()));
-            continue;
-        };
-        let Some(index) = history.times.iter().rposition(|sampled| *sampled <= time) else { continue };
-        if time - history.times[index] > STALE_AFTER_SECONDS {
-            members.push(MemberSample::unreachable(name.clone()));
-        } else {
-            members.push(history.member(name.clone(), index));
-        }
+    let measured = |name: &PilotName, history: &FactHistory| {
+        let index = history.times.iter().rposition(|sampled| *sampled <= time)?;
+        (time - history.times[index] <= STALE_AFTER_SECONDS).then(|| history.member(name.clone(), index))
+    };
+    let member = |(name, history): &(PilotName, Option<FactHistory>)| {
+        let sample = history.as_ref().and_then(|history| measured(name, history));
+        sample.unwrap_or_else(|| MemberSample::unreachable(name.clone()))
+    };
+    histories.iter().map(member).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn member_whose_pilot_has_restarted_still_counts() {
+        let name = PilotName::parse("orders-0").unwrap();
+        let mut history = FactHistory::default();
+        history.record(100, &MemberSample { is_serving: true, ..MemberSample::unreachable(name.clone()) });
+        let histories = vec![(name, Some(history))];
+        assert_eq!([99, 100, 200].map(|time| members_at(&histories, time)[0].is_serving), [false, true, false]);
     }
-    members
 }

@@ -13,8 +13,8 @@ use tokio::time::{sleep, timeout};
 
 const COUNT_EVERY: Duration = Duration::from_millis(500);
 const COUNT_WITHIN: Duration = Duration::from_secs(5);
-/// A session that has been idle for less is probably between two statements of one request.
-const PAUSE_SECONDS: f64 = 1.0;
+/// A session that has been idle for less is in steady use. Pools check a connection only after it has been idle for a while.
+const PAUSE_SECONDS: f64 = 5.0;
 
 /// Runs until the pilot stops, or returns at once if the driver lists no sessions.
 pub(super) async fn count(
@@ -58,11 +58,11 @@ mod tests {
 
     #[test]
     fn idle_connections_and_the_servers_own_sessions_do_not_count() {
-        let active = Session { seconds: Some(4.0), ..Session::default() };
+        let active = Session { seconds: Some(6.0), ..Session::default() };
         let pooled = Session { idle: true, ..active.clone() };
-        let between_statements = Session { seconds: Some(0.1), ..pooled.clone() };
+        let in_steady_use = Session { seconds: Some(2.0), ..pooled.clone() };
         let replication = Session { protected: true, ..active.clone() };
         assert_eq!(running(&[pooled, replication]), 0);
-        assert_eq!(running(&[active, between_statements]), 2);
+        assert_eq!(running(&[active, in_steady_use]), 2);
     }
 }

@@ -130,10 +130,10 @@ impl Fact {
             others => format!("{} and {others} more do not report `{}`", first.name, measure.name()),
         };
         if first.is_serving && measure == Measure::CpuPercent {
-            why.push_str(", which needs `resources.requests.cpu`");
+            why.push_str(" yet, or `resources.requests.cpu` is not set");
         }
         if first.is_serving && measure == Measure::MemoryPercent {
-            why.push_str(", which needs `resources.limits.memory`");
+            why.push_str(" yet, or `resources.limits.memory` is not set");
         }
         Some(why)
     }

@@ -216,7 +216,15 @@ impl Growth {
 /// Everything but the name, on one line.
 impl fmt::Display for ScaleRule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} when {} for {}", self.step, self.when, format_duration(self.hold))?;
+        // The family decides how many members a step of a short form has.
+        match self.step {
+            Step::Add(_) if self.is_short_form => f.write_str("add members")?,
+            Step::Remove(_) if self.is_short_form => f.write_str("remove members")?,
+            Step::Add(_) | Step::Remove(_) | Step::AtLeast(_) | Step::Grow(_) | Step::Condition(_) => {
+                self.step.fmt(f)?
+            }
+        }
+        write!(f, " when {} for {}", self.when, format_duration(self.hold))?;
         self.stateful_set.iter().try_for_each(|set| write!(f, " in {set}"))
     }
 }

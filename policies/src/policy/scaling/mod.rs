@@ -18,6 +18,8 @@ const REQUESTS: Bounds<u32> = Bounds { min: 0, default: 0, max: 10_000_000 };
 const ADD_AFTER: Bounds<Duration> =
     Bounds { min: Duration::ZERO, default: Duration::from_mins(2), max: Duration::from_hours(7 * 24) };
 const REMOVE_AFTER: Bounds<Duration> = Bounds { default: Duration::from_mins(15), ..ADD_AFTER };
+const DRAIN_BOUNDS: Bounds<Duration> =
+    Bounds { min: Duration::ZERO, default: Duration::from_secs(30), max: Duration::from_hours(2) };
 const USED_PERCENT: Bounds<u32> = Bounds { min: 10, default: 80, max: 95 };
 /// With a short form, scaling out and growth wait no longer than this unless their own cooldown is set.
 const SHORT_FORM_COOLDOWN: Duration = Duration::from_mins(5);
@@ -30,6 +32,7 @@ pub(crate) struct Scaling {
     pub(crate) volumes: Volumes,
     cooldowns: Cooldowns,
     time_zone: Zone,
+    pub(crate) drain_timeout: DrainTimeout,
     pub(crate) schedule: Vec<Period>,
     /// The rules whose action is newer than `PolicyRule`, each with its place in `scale.rules`.
     pub(crate) newer_rules: Vec<(usize, ScaleRule)>,
@@ -51,6 +54,32 @@ pub(super) const TIME_ZONE: Setting = Setting {
         set: |policy, text| Syntax::read(text).map(|read| policy.scaling.time_zone = read),
     }),
 };
+
+pub(super) const DRAIN_TIMEOUT: Setting = Setting {
+    path: "spec.scale.drainTimeout",
+    doc: &[
+        " How long a replica that is scaled in waits for running transactions, and for connections that are in steady use.",
+        "",
+        " Raising it above the lifetime of your pool's connections lets a scale-in close none that is in use. Other operations wait meanwhile.",
+        "",
+        " Source: the default termination grace period of a pod.",
+    ],
+    kind: Kind::Duration(Field {
+        bounds: DRAIN_BOUNDS,
+        get: |policy| policy.scaling.drain_timeout.0,
+        slot: |policy| &mut policy.scaling.drain_timeout.0,
+    }),
+};
+
+/// The value of `scale.drainTimeout`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct DrainTimeout(pub(crate) Duration);
+
+impl Default for DrainTimeout {
+    fn default() -> Self {
+        Self(DRAIN_BOUNDS.default)
+    }
+}
 
 section! {
     /// The load that a replica should have. The coordinator adds and removes members within `scale.bounds` to meet every target that is set. In a database without a primary, every member that holds data is a replica.
