@@ -9,6 +9,8 @@ use protocol::internal::{Reading, Readings};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 
+/// A minute of samples. A dip in the usage must not start a rule's `for` over.
+const FORECAST_GRACE: usize = 12;
 const PER_GIB: f64 = 1.0 / (1 << 30) as f64;
 
 /// How a measure follows from the signs.
@@ -94,7 +96,8 @@ pub(crate) fn readings(history: &History, traits: &DatabaseTraits, is_primary: b
         *writes = 0.0;
     }
     if sign(Sign::Disk).is_some() {
-        let hours = history.forecast(undisturbed).map(|forecast| f64::from(forecast.full_in_seconds) / 3600.0);
+        let hours =
+            history.forecast(undisturbed, FORECAST_GRACE).map(|forecast| f64::from(forecast.full_in_seconds) / 3600.0);
         values.insert(Measure::HoursUntilFull, hours.unwrap_or(NOT_FILLING_HOURS).min(NOT_FILLING_HOURS));
     }
     let reading = |(measure, value): (Measure, f64)| Some((measure.name().to_owned(), Reading::rounded(value)?));
@@ -197,6 +200,18 @@ mod tests {
         }
         let hours = |undisturbed| readings(&history, &TRAITS, false, undisturbed)["disk.hoursUntilFull"].value();
         assert_eq!([hours(18), hours(19)], [NOT_FILLING_HOURS, 1.0]);
+    }
+
+    #[test]
+    fn forecast_stays_while_usage_rises_in_a_sawtooth() {
+        let mut history = History::default();
+        for sample in 0..200 {
+            let recycled = f64::from(sample % 11) * 1.5;
+            history
+                .record(u64::from(sample) * 5, &[(Sign::Disk, f64::from(sample) + recycled), (Sign::DiskLimit, 500.0)]);
+            let hours = readings(&history, &TRAITS, false, usize::MAX)["disk.hoursUntilFull"].value();
+            assert!(sample < 30 || hours < 24.0, "{hours} hours at sample {sample}");
+        }
     }
 
     #[test]

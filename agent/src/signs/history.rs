@@ -60,7 +60,7 @@ impl History {
             push(series, measured.map_or(f32::NAN, |(_, value)| *value as f32), SAMPLES);
         }
         push(&mut self.times, time, SAMPLES);
-        self.disk_forecast = self.forecast(SAMPLES);
+        self.disk_forecast = self.forecast(SAMPLES, 0);
     }
 
     pub(crate) fn mark(&mut self, time: u64, kind: MarkKind, text: String) {
@@ -73,24 +73,36 @@ impl History {
     }
 
     /// The longest trend within so many of the newest samples, unless a shorter one is much steeper.
-    pub(crate) fn forecast(&self, within: usize) -> Option<Forecast> {
-        let trends =
-            TRENDS.into_iter().rev().filter(|samples| *samples < within).filter_map(|samples| self.trend(samples));
+    ///
+    /// Usage rises in a sawtooth where logs are recycled, so a trend still counts for `grace` samples after it last held.
+    pub(crate) fn forecast(&self, within: usize, grace: usize) -> Option<Forecast> {
+        let trends = TRENDS.into_iter().rev().filter_map(|samples| self.trend(samples, within, grace));
         trends.reduce(|long, short| if short.full_in_seconds * 4.0 < long.full_in_seconds { short } else { long })
     }
 
-    /// The slowest third counts, so that one large file is no trend.
-    fn trend(&self, samples: usize) -> Option<Forecast> {
-        let third = samples / 3;
-        let used = |thirds: usize| self.value(Sign::Disk, thirds * third);
-        let growth = [0, 1, 2].map(|thirds| used(thirds) - used(thirds + 1));
+    fn trend(&self, samples: usize, within: usize, grace: usize) -> Option<Forecast> {
+        let mut ages = (0..=grace).filter(|ago| ago + samples < within);
+        let rate = ages.find_map(|ago| self.growth(samples, ago))?;
+        let free = self.value(Sign::DiskLimit, 0) - self.value(Sign::Disk, 0);
+        let observed_seconds = SAMPLE_EVERY.as_secs_f32() * samples as f32;
+        free.is_finite().then(|| Forecast { full_in_seconds: (free / rate).max(0.0).round(), observed_seconds })
+    }
+
+    /// The bytes a second by which the volume grew in the samples before `ago`. The means of four parts are compared, and the
+    /// smallest difference counts, so that one large file is no trend.
+    fn growth(&self, samples: usize, ago: usize) -> Option<f32> {
+        let apart = (samples + 2) / 4;
+        let length = apart.min(samples + 1 - 3 * apart);
+        let mean = |part: usize| {
+            let used = (0..length).map(|index| f64::from(self.value(Sign::Disk, ago + part * apart + index)));
+            used.sum::<f64>() / length as f64
+        };
+        let growth = [0, 1, 2].map(|part| mean(part) - mean(part + 1));
         if !growth.iter().all(|bytes| *bytes > 0.0) {
             return None;
         }
-        let observed_seconds = SAMPLE_EVERY.as_secs_f32() * samples as f32;
-        let rate = growth.into_iter().reduce(f32::min)? * 3.0 / observed_seconds;
-        let free = self.value(Sign::DiskLimit, 0) - used(0);
-        Some(Forecast { full_in_seconds: (free / rate).max(0.0).round(), observed_seconds })
+        let seconds = SAMPLE_EVERY.as_secs_f64() * apart as f64;
+        Some((growth.into_iter().reduce(f64::min)? / seconds) as f32)
     }
 }
 
