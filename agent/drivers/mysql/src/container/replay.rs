@@ -7,11 +7,13 @@ use crate::overrides;
 use crate::sql::{Connection, Row, SqlError, literal};
 use driver_core::volume::{ORDINARY, Volume};
 use policies::job::backup::time;
-use std::path::Path;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use steps::database::mysql::gtid::GtidSet;
 
-const CHANNEL: &str = "pilot_restore";
+const PARALLEL_CHANNEL: &str = "pilot_restore";
+const SERIAL_CHANNEL: &str = "pilot_restore_serial";
 const UNKNOWN_TIME_ZONE: u16 = 1298;
 const POLL_EVERY: Duration = Duration::from_millis(100);
 const REPORT_EVERY: Duration = Duration::from_secs(10);
@@ -41,12 +43,17 @@ pub(crate) async fn apply(
     let volume = launch.files.volume();
     if relay.files > 0 {
         use_live_time_zone(connection, launch).await?;
-        let prefix = file_prefix(connection).await?;
-        install(volume, directory, data, &prefix, relay.closing_file())?;
-        start(connection, &prefix, relay).await?;
-        await_end(connection, &prefix, relay, data).await?;
-        on_channel(connection, "STOP REPLICA").await?;
-        on_channel(connection, "RESET REPLICA ALL").await?;
+        connection.execute(SETTINGS).await?;
+        let mut channel = Channel::new(connection, PARALLEL_CHANNEL).await?;
+        channel.install(volume, data, 1..=relay.closing_file(), |number| directory.join(Relay::file_name(number)))?;
+        channel.start(connection, 1, relay).await?;
+        if channel.await_end(connection, relay, data).await? == Ending::Contended {
+            tracing::info!("going on with one worker, because several wait for each other's locks");
+            channel = channel.hand_over(connection, volume, relay, data).await?;
+            channel.await_end(connection, relay, data).await?;
+        }
+        channel.run(connection, "STOP REPLICA").await?;
+        channel.run(connection, "RESET REPLICA ALL").await?;
         connection.execute("SET GLOBAL innodb_flush_log_at_trx_commit = 1").await?;
     }
     prove(&executed(connection).await?, relay)?;
@@ -63,100 +70,145 @@ async fn use_live_time_zone(connection: &mut Connection, launch: &Launch) -> Res
     }
 }
 
-/// The name that the server expects before the number of each of the channel's files.
-async fn file_prefix(connection: &mut Connection) -> Result<String, SqlError> {
-    let path = connection.value("SELECT @@global.relay_log_basename").await?.unwrap_or_default();
-    let name = path.rsplit('/').next().unwrap_or_default();
-    Ok(format!("{name}-{CHANNEL}"))
+/// Why the wait for a channel has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Ending {
+    Applied,
+    /// It is still running, but one worker would be faster.
+    Contended,
 }
 
-/// The server reads the index when the channel is created.
-fn install(volume: Volume<'_>, directory: &Path, data: &Path, prefix: &str, files: u32) -> Result<(), TaskError> {
-    let mut index = String::new();
-    for number in (1..=files).map(Relay::file_name) {
-        let name = format!("{prefix}.{number}");
-        let downloaded = directory.join(number);
-        volume.rename(&downloaded, &data.join(&name)).map_err(failed("move", &downloaded))?;
-        index.push_str(&format!("./{name}\n"));
+/// A replication channel of the private server.
+struct Channel {
+    name: &'static str,
+    /// The name that the server expects before the number of each of its files.
+    prefix: String,
+}
+
+impl Channel {
+    async fn new(connection: &mut Connection, name: &'static str) -> Result<Self, SqlError> {
+        let path = connection.value("SELECT @@global.relay_log_basename").await?.unwrap_or_default();
+        let base = path.rsplit('/').next().unwrap_or_default();
+        Ok(Self { name, prefix: format!("{base}-{name}") })
     }
-    let path = data.join(format!("{prefix}.index"));
-    volume.replace(&path, index.as_bytes(), ORDINARY).map_err(failed("write", &path))
-}
 
-async fn start(connection: &mut Connection, prefix: &str, relay: &Relay) -> Result<(), SqlError> {
-    connection.execute(SETTINGS).await?;
-    // A channel needs a host, but only the applier is started.
-    let source = format!(
-        "CHANGE REPLICATION SOURCE TO SOURCE_HOST = 'restore.invalid', SOURCE_AUTO_POSITION = 0, RELAY_LOG_FILE = {}, \
-         RELAY_LOG_POS = 4",
-        file(prefix, 1)
-    );
-    on_channel(connection, &source).await?;
-    on_channel(connection, NO_FILTERS).await?;
-    start_applier(connection, prefix, relay).await
-}
-
-async fn start_applier(connection: &mut Connection, prefix: &str, relay: &Relay) -> Result<(), SqlError> {
-    let until = format!("RELAY_LOG_FILE = {}, RELAY_LOG_POS = {}", file(prefix, relay.files), relay.end);
-    on_channel(connection, &format!("START REPLICA SQL_THREAD UNTIL {until}")).await.map(drop)
-}
-
-fn file(prefix: &str, number: u32) -> String {
-    literal(&format!("{prefix}.{}", Relay::file_name(number)))
-}
-
-/// Whether the workers' locks get in each other's way, as those on the gaps of a unique index do. Each retry holds up all of
-/// them for a second or more, so one worker is then far faster.
-async fn is_contended(connection: &mut Connection, running_for: Duration) -> Result<bool, SqlError> {
-    let query = format!(
-        "SELECT COUNT_TRANSACTIONS_RETRIES FROM performance_schema.replication_applier_status \
-         WHERE CHANNEL_NAME = '{CHANNEL}'"
-    );
-    let retries = connection.value(&query).await?.and_then(|count| count.parse::<u64>().ok());
-    Ok(retries.unwrap_or_default() > running_for.as_secs() / SECONDS_PER_RETRY)
-}
-
-async fn await_end(connection: &mut Connection, prefix: &str, relay: &Relay, data: &Path) -> Result<(), TaskError> {
-    let began = Instant::now();
-    let mut reported = began;
-    let mut is_parallel = true;
-    loop {
-        let rows = on_channel(connection, "SHOW REPLICA STATUS").await?;
-        let column = |name: &str| rows.first().and_then(|status| status.named(name)).unwrap_or_default();
-        if column("Replica_SQL_Running") != "Yes" {
-            return match column("Last_SQL_Errno") {
-                "" | "0" => Ok(()),
-                code => Err(explain(connection, code, data).await),
-            };
-        }
-        if is_parallel && is_contended(connection, began.elapsed()).await? {
-            tracing::info!("going on with one worker, because several wait for each other's locks");
-            is_parallel = false;
-            on_channel(connection, "STOP REPLICA").await?;
-            connection.execute("SET GLOBAL replica_parallel_workers = 1").await?;
-            start_applier(connection, prefix, relay).await?;
-        }
-        if reported.elapsed() >= REPORT_EVERY {
-            reported = Instant::now();
-            let left = relay.gtids.subtract(&executed(connection).await?).count();
-            tracing::info!(left, total = relay.gtids.count(), "replaying the archived transactions");
-        }
-        tokio::time::sleep(POLL_EVERY).await;
+    fn file(&self, number: u32) -> String {
+        format!("{}.{}", self.prefix, Relay::file_name(number))
     }
-}
 
-/// The server's message quotes rows and password hashes, so it stays in the server's log, beside the staging directory.
-async fn explain(connection: &mut Connection, code: &str, data: &Path) -> TaskError {
-    let query = format!(
-        "SELECT APPLYING_TRANSACTION, FLOOR(UNIX_TIMESTAMP(APPLYING_TRANSACTION_ORIGINAL_COMMIT_TIMESTAMP) * 1000), \
-         LAST_ERROR_NUMBER FROM performance_schema.replication_applier_status_by_worker \
-         WHERE CHANNEL_NAME = '{CHANNEL}' AND LAST_ERROR_NUMBER NOT IN (0, {EARLIER_FAILURE}) \
-         AND APPLYING_TRANSACTION <> '' ORDER BY APPLYING_TRANSACTION_ORIGINAL_COMMIT_TIMESTAMP"
-    );
-    let worker = connection.row(&query).await.unwrap_or_default();
-    let transaction = worker.as_ref().and_then(|row| Some((row.text(0), row.number(1)?)));
-    let code = worker.as_ref().map_or(code, |row| row.text(2));
-    TaskError::Refused(cannot_apply(code, transaction, data))
+    async fn run(&self, connection: &mut Connection, statement: &str) -> Result<Vec<Row>, SqlError> {
+        connection.rows(&format!("{statement} FOR CHANNEL '{}'", self.name)).await
+    }
+
+    /// Takes the files with these numbers from their `source`. The server reads the index when the channel is created.
+    fn install(
+        &self,
+        volume: Volume<'_>,
+        data: &Path,
+        numbers: RangeInclusive<u32>,
+        source: impl Fn(u32) -> PathBuf,
+    ) -> Result<(), TaskError> {
+        let mut index = String::new();
+        for number in numbers {
+            let name = self.file(number);
+            let from = source(number);
+            volume.rename(&from, &data.join(&name)).map_err(failed("move", &from))?;
+            index.push_str(&format!("./{name}\n"));
+        }
+        let path = data.join(format!("{}.index", self.prefix));
+        volume.replace(&path, index.as_bytes(), ORDINARY).map_err(failed("write", &path))
+    }
+
+    /// Creates the channel, and applies its files from the one with the number `first` on.
+    async fn start(&self, connection: &mut Connection, first: u32, relay: &Relay) -> Result<(), SqlError> {
+        // A channel needs a host, but only the applier is started.
+        let source = format!(
+            "CHANGE REPLICATION SOURCE TO SOURCE_HOST = 'restore.invalid', SOURCE_AUTO_POSITION = 0, RELAY_LOG_FILE = {}, \
+             RELAY_LOG_POS = 4",
+            literal(&self.file(first))
+        );
+        self.run(connection, &source).await?;
+        self.run(connection, NO_FILTERS).await?;
+        let until = format!("RELAY_LOG_FILE = {}, RELAY_LOG_POS = {}", literal(&self.file(relay.files)), relay.end);
+        self.run(connection, &format!("START REPLICA SQL_THREAD UNTIL {until}")).await.map(drop)
+    }
+
+    /// Goes on with one worker in a new channel, which skips the applied transactions by their GTIDs.
+    ///
+    /// This channel cannot start again. MySQL would look for its workers' gaps by the offsets in the sources' binary logs,
+    /// and those do not rise in the archive.
+    async fn hand_over(
+        self,
+        connection: &mut Connection,
+        volume: Volume<'_>,
+        relay: &Relay,
+        data: &Path,
+    ) -> Result<Self, TaskError> {
+        self.run(connection, "STOP REPLICA").await?;
+        let path = |number: u32| data.join(self.file(number));
+        // The server has deleted the files that it has applied.
+        let mut first = 1;
+        while first < relay.files && !volume.exists(&path(first)).map_err(failed("inspect", data))? {
+            first += 1;
+        }
+        let serial = Self::new(connection, SERIAL_CHANNEL).await?;
+        serial.install(volume, data, first..=relay.closing_file(), path)?;
+        self.run(connection, "RESET REPLICA ALL").await?;
+        connection.execute("SET GLOBAL replica_parallel_workers = 1").await?;
+        serial.start(connection, first, relay).await?;
+        Ok(serial)
+    }
+
+    /// Whether the workers' locks get in each other's way, as those on the gaps of a unique index do. Each retry holds up all
+    /// of them for a second or more, so one worker is then far faster.
+    async fn is_contended(&self, connection: &mut Connection, running_for: Duration) -> Result<bool, SqlError> {
+        let query = format!(
+            "SELECT COUNT_TRANSACTIONS_RETRIES FROM performance_schema.replication_applier_status \
+             WHERE CHANNEL_NAME = '{}'",
+            self.name
+        );
+        let retries = connection.value(&query).await?.and_then(|count| count.parse::<u64>().ok());
+        Ok(retries.unwrap_or_default() > running_for.as_secs() / SECONDS_PER_RETRY)
+    }
+
+    async fn await_end(&self, connection: &mut Connection, relay: &Relay, data: &Path) -> Result<Ending, TaskError> {
+        let began = Instant::now();
+        let mut reported = began;
+        loop {
+            let rows = self.run(connection, "SHOW REPLICA STATUS").await?;
+            let column = |name: &str| rows.first().and_then(|status| status.named(name)).unwrap_or_default();
+            if column("Replica_SQL_Running") != "Yes" {
+                return match column("Last_SQL_Errno") {
+                    "" | "0" => Ok(Ending::Applied),
+                    code => Err(self.explain(connection, code, data).await),
+                };
+            }
+            if self.name == PARALLEL_CHANNEL && self.is_contended(connection, began.elapsed()).await? {
+                return Ok(Ending::Contended);
+            }
+            if reported.elapsed() >= REPORT_EVERY {
+                reported = Instant::now();
+                let left = relay.gtids.subtract(&executed(connection).await?).count();
+                tracing::info!(left, total = relay.gtids.count(), "replaying the archived transactions");
+            }
+            tokio::time::sleep(POLL_EVERY).await;
+        }
+    }
+
+    /// The server's message quotes rows and password hashes, so it stays in the server's log, beside the staging directory.
+    async fn explain(&self, connection: &mut Connection, code: &str, data: &Path) -> TaskError {
+        let query = format!(
+            "SELECT APPLYING_TRANSACTION, FLOOR(UNIX_TIMESTAMP(APPLYING_TRANSACTION_ORIGINAL_COMMIT_TIMESTAMP) * 1000), \
+             LAST_ERROR_NUMBER FROM performance_schema.replication_applier_status_by_worker \
+             WHERE CHANNEL_NAME = '{}' AND LAST_ERROR_NUMBER NOT IN (0, {EARLIER_FAILURE}) \
+             AND APPLYING_TRANSACTION <> '' ORDER BY APPLYING_TRANSACTION_ORIGINAL_COMMIT_TIMESTAMP",
+            self.name
+        );
+        let worker = connection.row(&query).await.unwrap_or_default();
+        let transaction = worker.as_ref().and_then(|row| Some((row.text(0), row.number(1)?)));
+        let code = worker.as_ref().map_or(code, |row| row.text(2));
+        TaskError::Refused(cannot_apply(code, transaction, data))
+    }
 }
 
 /// `transaction` is a GTID and its time.
@@ -169,10 +221,6 @@ fn cannot_apply(code: &str, transaction: Option<(&str, u64)>, data: &Path) -> St
         "MySQL cannot apply {what} (error {code}): restore to an earlier time, or from a later backup. Its log is {}",
         data.parent().unwrap_or(data).with_extension("log").display()
     )
-}
-
-async fn on_channel(connection: &mut Connection, statement: &str) -> Result<Vec<Row>, SqlError> {
-    connection.rows(&format!("{statement} FOR CHANNEL '{CHANNEL}'")).await
 }
 
 async fn executed(connection: &mut Connection) -> Result<GtidSet, SqlError> {
