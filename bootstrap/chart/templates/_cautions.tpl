@@ -102,6 +102,14 @@ Setting {{ .setting.name }} is {{ .setting.value }}, more than {{ .row.percent }
 policy.backup.{{ $key }} has no effect, because backups have no destination: set backup.destination.
   {{- end }}
 {{- end }}
+{{- range $key, $age := pick ((.Values.policy).backup | default dict) "keepFor" "keepOldDataFor" }}
+  {{- if regexMatch "^[0-9]{1,2} ?[ms]$" (toString $age) }}
+policy.backup.{{ $key }} is {{ $age }}, and `m` means minutes and `s` seconds: for three months, write 90d.
+  {{- end }}
+{{- end }}
+{{- if regexMatch "^[0-9]+ ?M$" (toString ((.Values.policy).replace).after) }}
+policy.replace.after is {{ .Values.policy.replace.after }}, and `M` means months: for ten minutes, write 10m.
+{{- end }}
 {{- if .Values.users }}{{ include "pilotmesh.userWarnings" . }}{{ end }}
 {{- if and .Values.pooler $db.rules.cautions.connections }}{{ include "pilotmesh.poolSizeWarning" . }}{{ end }}
 {{- if and $db.rules.cautions.needsImageUser (.Values.pod).platformIds (contains $db.image (.Values.image | default $db.image)) }}

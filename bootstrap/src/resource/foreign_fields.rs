@@ -40,7 +40,7 @@ const EQUIVALENTS: &[(&str, &str, &str)] = &[
         "policy.backup.schedule",
         ", a cron expression with five fields",
     ),
-    (r"backups?\.retention(Policy)?", "policy.backup.keepFor", ""),
+    (r"backups?\.retention(Policy)?", "policy.backup.keepFor", ", in days such as 90d, because `m` means minutes"),
     (r"backups?\.(barmanObjectStore\.)?(destinationPath|bucket)", "backup.destination", ""),
     (r"backups?\.(barmanObjectStore\.)?endpointURL", "backup.endpoint", ""),
     (r"backup\.barmanObjectStore\.\w+Credentials", "backup.credentialsSecret", ""),

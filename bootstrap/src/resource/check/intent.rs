@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn warnings(profile: &Profile, cluster: &str, spec: &Found<'_>) -> Vec<String> {
     let mut all = idle_schedules(spec.node);
+    all.extend(mistaken_units(spec.node));
     all.extend(reserved_users(profile, cluster, spec.node));
     if profile.rules.cautions.has_one_owner {
         all.extend(second_owners(spec.node));
@@ -37,6 +38,25 @@ fn idle_schedules(spec: &Node) -> Vec<String> {
             format!("spec.{path} has no effect, because backups have no destination: set spec.backup.destination")
         })
         .collect()
+}
+
+/// Other operators write months as `m`, and some users write minutes as `M`.
+fn mistaken_units(spec: &Node) -> Vec<String> {
+    const SHORT: &str = "[0-9]{1,2} ?[ms]";
+    const TOO_SHORT: &str = "and `m` means minutes and `s` seconds: for three months, write 90d";
+    let mistakes = [
+        ("policy.backup.keepFor", SHORT, TOO_SHORT),
+        ("policy.backup.keepOldDataFor", SHORT, TOO_SHORT),
+        ("policy.replace.after", "[0-9]+ ?M", "and `M` means months: for ten minutes, write 10m"),
+    ];
+    let mut warnings = Vec::new();
+    for (path, pattern, problem) in mistakes {
+        let value = text(spec, path);
+        if matches(pattern, &value) {
+            warnings.push(format!("spec.{path} is {value}, {problem}"));
+        }
+    }
+    warnings
 }
 
 fn reserved_users(profile: &Profile, cluster: &str, spec: &Node) -> Vec<String> {

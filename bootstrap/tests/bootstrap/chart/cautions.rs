@@ -58,6 +58,14 @@ fn sizes_beyond_the_pod_get_a_warning() {
 }
 
 #[test]
+fn months_and_minutes_that_look_swapped_get_a_warning() {
+    let policy = |keep_for, after| format!("policy: {{backup: {{keepFor: {keep_for}}}, replace: {{after: {after}}}}}");
+    let expected = ["keepFor is 3m, and `m` means minutes", "after is 10M, and `M` means months"];
+    assert_warnings(&postgresql::PROFILE, &policy("3m", "10M"), &expected, &[]);
+    assert_warnings(&postgresql::PROFILE, &policy("3M", "10m"), &[], &["means"]);
+}
+
+#[test]
 fn names_that_the_real_servers_lack_get_a_warning() {
     assert_warnings(
         &mysql::PROFILE,
