@@ -26,6 +26,12 @@ pub use voters::{Stamp, VoterId, Voters};
 #[doc(hidden)]
 pub use wal::{History, Lsn, Position, Term};
 
+/// Items that only pilotmesh's own crates use. **Unstable:** any release may change them.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::wal::recent_history;
+}
+
 // Compiled with the crate, because only `cfg(test)` can remove a guard.
 #[cfg(test)]
 #[path = "../tests/check/mod.rs"]

@@ -34,7 +34,7 @@ pub enum Body {
     Lead {
         /// The list to store.
         voters: Voters,
-        /// The history of the term's timeline.
+        /// The history of the term's timeline. It may lack its oldest forks.
         history: History,
         /// Whether a probe has committed in this term.
         open: bool,

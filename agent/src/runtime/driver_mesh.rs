@@ -1,7 +1,7 @@
 //! Carries the messages of a driver that talks to its peers over the control connections.
 
 use crate::driver::Driver;
-use crate::stream::{StreamEvent, StreamsHandle};
+use crate::stream::{SendRefused, StreamEvent, StreamsHandle};
 use driver_core::mesh::{Carrier, Mesh, MeshEvent, Surroundings};
 use protocol::id::{PilotName, Uid};
 use protocol::regroup::Peer;
@@ -93,9 +93,15 @@ pub(super) async fn ended(mesh: Option<&DriverMesh>) {
 }
 
 async fn forward(mut outgoing: mpsc::Receiver<(PilotName, Vec<u8>)>, streams: StreamsHandle) {
+    let mut has_reported = false;
     while let Some((to, mut bytes)) = outgoing.recv().await {
         bytes.insert(0, DRIVER_MESSAGE);
-        if let Err(error) = streams.send(&to, bytes) {
+        let Err(error) = streams.send(&to, bytes) else { continue };
+        // Repeating such a message does not help, so the members may be unable to elect a primary.
+        if matches!(error, SendRefused::TooLong { .. }) && !has_reported {
+            has_reported = true;
+            tracing::error!(%to, %error, "cannot send the driver's message to a peer");
+        } else {
             tracing::debug!(%to, %error, "cannot send the driver's message to a peer");
         }
     }

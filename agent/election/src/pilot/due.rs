@@ -3,6 +3,7 @@
 use super::{Effect, Pilot};
 use crate::command::{Command, Order, Role};
 use crate::message::Body;
+use crate::wal::recent_history;
 use crate::{History, VoterId, Voters};
 
 impl Pilot {
@@ -61,7 +62,7 @@ impl Pilot {
         if let Some(goal) = &leadership.goal {
             members.extend(goal.voters.iter().chain(&goal.learners));
         }
-        let lead = Body::Lead { voters: voters.clone(), history: history.clone(), open: self.current.open };
+        let lead = Body::Lead { voters: voters.clone(), history: recent_history(history), open: self.current.open };
         self.broadcast(&members, &lead, due);
 
         if self.current.open {

@@ -15,6 +15,7 @@ use crate::upgrade::commits_alone_at_start;
 use crate::volume::Files;
 use driver_core::internal::health::LOGIN_WITHIN;
 use election::gate::Outcome;
+use election::internal::recent_history;
 use election::{Term, VoterId, Voters};
 use rustix::process::Signal;
 use std::sync::atomic::Ordering;
@@ -85,7 +86,8 @@ pub(super) async fn promote(server: &Server, term: Term, voters: &Voters) -> Res
     if commits_alone_at_start(&postmaster.binaries.version) {
         await_checkpointer(&postmaster, &mut session).await?;
     }
-    Ok(Outcome::Promoted(server.on_volume(move |files| timelines::history(files, term)).await?))
+    let history = server.on_volume(move |files| timelines::history(files, term)).await?;
+    Ok(Outcome::Promoted(recent_history(&history)))
 }
 
 /// Returns once commits wait for the named standbys. No probe runs and no client is admitted before that.
