@@ -18,7 +18,7 @@ use serde::Serialize;
 const DISK_FULL: u64 = 90;
 const NOTHING: &str = "nothing: this ends by itself";
 /// The conditions that can be the reason why clients cannot write. In an outage, all others are listed last.
-const OUTAGE_CONDITIONS: [&str; 16] = [
+const OUTAGE_CONDITIONS: [&str; 17] = [
     "ClientsHeld",
     "DataInconsistent",
     "DataLost",
@@ -34,6 +34,7 @@ const OUTAGE_CONDITIONS: [&str; 16] = [
     "RingProblem",
     "ServerFailing",
     "ShardsUnavailable",
+    "TransactionIdsExhausted",
     "VersionRefused",
 ];
 

@@ -1,5 +1,7 @@
 //! PostgreSQL with quorum commit, whose primary the pilots elect.
 
+#[doc(hidden)]
+pub mod internal;
 mod position;
 
 pub use super::even_size::EVEN_SIZE;
@@ -117,6 +119,7 @@ impl DatabaseRules for PostgresqlRules {
             SLOT_RETAINS_WAL,
             SETTINGS_REJECTED,
             LOGICAL_SLOT_UNPROTECTED,
+            internal::TRANSACTION_IDS_EXHAUSTED,
         ]
     }
 

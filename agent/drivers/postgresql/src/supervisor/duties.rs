@@ -8,6 +8,7 @@ use crate::sql::SqlError;
 use election::Term;
 use election::command::{Role, Status};
 use policies::database::postgresql::SETTINGS_REJECTED;
+use policies::database::postgresql::internal::TRANSACTION_IDS_EXHAUSTED;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -118,7 +119,7 @@ async fn keep_slots(server: &Server) -> Infallible {
         if knows_peers {
             match slot_conditions(server, &mut session, &mut alarms).await {
                 Ok(conditions) => server.observe(|seen| {
-                    seen.conditions.retain(|kind, _| kind == SETTINGS_REJECTED);
+                    seen.conditions.retain(|kind, _| kind == SETTINGS_REJECTED || kind == TRANSACTION_IDS_EXHAUSTED);
                     seen.conditions.extend(conditions);
                 }),
                 Err(error) => {

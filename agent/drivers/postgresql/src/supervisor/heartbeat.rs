@@ -3,9 +3,11 @@
 use super::refused;
 use super::server::Server;
 use super::session::{DEADLINE, Session};
+use super::waiting::Pace;
 use crate::container::TaskError;
 use crate::sql::UNLIMITED;
-use election::{Lsn, Position, Term};
+use election::{Lsn, Position, Term, VoterId, Voters};
+use policies::database::postgresql::internal::TRANSACTION_IDS_EXHAUSTED;
 use rustix::process::Signal;
 use std::convert::Infallible;
 use std::time::Duration;
@@ -15,6 +17,14 @@ use tokio::time::{sleep, timeout};
 const EVERY: Duration = Duration::from_secs(1);
 /// A commit without WAL would wait for no standby.
 const COMMIT: &str = "SELECT pg_logical_emit_message(true, 'pilotmesh', '')";
+/// The same without a transaction ID. PostgreSQL then waits for no standby.
+const MESSAGE: &str = "SELECT pg_logical_emit_message(false, 'pilotmesh', '')";
+/// The SQLSTATE of a server that assigns no more transaction IDs.
+const PROGRAM_LIMIT_EXCEEDED: &str = "54000";
+/// How long a [`MESSAGE`] waits for the standbys. The voters may have changed by then.
+const FLUSHED_WITHIN: Duration = Duration::from_secs(5);
+const NO_TRANSACTION_IDS: &str = "PostgreSQL refuses writes to prevent a wraparound of its transaction IDs, and a \
+    failover would not help. Log in to the primary, end old transactions, drop unused replication slots, and run VACUUM";
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// Ten seconds. Looks are counted, so that a supervisor that was frozen does not blame the server.
@@ -29,8 +39,18 @@ pub(super) async fn beat(server: &Server, term: Term) -> Infallible {
     let mut was_failing = false;
     loop {
         let probe = server.take_probe();
-        let current = server.voters().map(|voters| voters.stamp);
-        let result = commit(&mut session).await;
+        let voters = server.voters();
+        let current = voters.as_ref().map(|voters| voters.stamp);
+        let mut result = commit(&mut session).await;
+        let is_exhausted =
+            matches!(&result, Err(TaskError::Sql(error)) if error.code() == Some(PROGRAM_LIMIT_EXCEEDED));
+        if is_exhausted || result.is_ok() {
+            report_exhaustion(server, is_exhausted);
+        }
+        // Every member would fail in the same way, and the cure needs a primary that admits its administrators.
+        if is_exhausted && let Some(voters) = &voters {
+            result = replicate_message(server, &mut session, voters).await;
+        }
         match &result {
             Ok(lsn) => {
                 server.observe(|seen| seen.acknowledged = Some(Position { timeline: term, lsn: *lsn }));
@@ -55,6 +75,36 @@ pub(super) async fn beat(server: &Server, term: Term) -> Infallible {
 async fn commit(session: &mut Session<'_>) -> Result<Lsn, TaskError> {
     let row = session.connection().await?.committed_row(COMMIT).await?;
     row.lsn(0).ok_or_else(|| refused("the heartbeat has no LSN"))
+}
+
+/// Proves what [`commit`] does: that a majority has flushed all WAL up to the returned position, in this term.
+async fn replicate_message(server: &Server, session: &mut Session<'_>, voters: &Voters) -> Result<Lsn, TaskError> {
+    let row = session.connection().await?.row(MESSAGE).await?;
+    let lsn = row.lsn(0).ok_or_else(|| refused("the heartbeat has no LSN"))?;
+    let pace = Pace::new();
+    while !is_on_majority(&server.seen(), server.me, voters, lsn) {
+        if pace.elapsed() > FLUSHED_WITHIN {
+            return Err(refused("no majority of the voters has flushed it"));
+        }
+        pace.pause().await;
+    }
+    Ok(lsn)
+}
+
+/// The observation has only the senders of this term.
+fn is_on_majority(seen: &Observation, me: VoterId, voters: &Voters, lsn: Lsn) -> bool {
+    let has_flushed = |voter| seen.senders.iter().any(|sender| sender.standby == voter && sender.flushed >= Some(lsn));
+    seen.flushed >= Some(lsn) && voters.majority(|voter| voter == me || has_flushed(voter))
+}
+
+fn report_exhaustion(server: &Server, is_exhausted: bool) {
+    server.observe(|seen| {
+        if is_exhausted {
+            seen.conditions.insert(TRANSACTION_IDS_EXHAUSTED.to_owned(), NO_TRANSACTION_IDS.to_owned());
+        } else {
+            seen.conditions.remove(TRANSACTION_IDS_EXHAUSTED);
+        }
+    });
 }
 
 /// Refuses clients while neither commits nor replication advance. This limits stale reads on a primary that is cut off.
@@ -142,7 +192,6 @@ impl Stall {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use election::VoterId;
     use steps::database::postgresql::observation::Sender;
 
     fn admitted() -> Observation {
@@ -173,6 +222,25 @@ mod tests {
             seen.senders[0].flushed = Some(Lsn(step));
             assert!(!stall.look(&seen, true));
         }
+    }
+
+    #[test]
+    fn message_counts_once_a_majority_of_voters_has_flushed_it() {
+        let voters = Voters { members: [1, 2, 3].map(VoterId).into(), ..Voters::default() };
+        let holds = |own: u64, standbys: &[(u64, u64)]| {
+            let mut seen = admitted();
+            seen.flushed = Some(Lsn(own));
+            for (id, flushed) in standbys {
+                let mut sender = Sender::new(VoterId(*id));
+                sender.flushed = Some(Lsn(*flushed));
+                seen.senders.push(sender);
+            }
+            is_on_majority(&seen, VoterId(1), &voters, Lsn(10))
+        };
+        assert!(holds(10, &[(2, 9), (3, 10)]));
+        assert!(!holds(10, &[(2, 9), (3, 9)]));
+        assert!(!holds(10, &[(4, 10)]), "a learner does not count");
+        assert!(!holds(9, &[(2, 10)]));
     }
 
     #[test]

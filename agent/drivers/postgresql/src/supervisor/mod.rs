@@ -45,6 +45,7 @@ use election::Term;
 use election::command::{Order, Role, Status};
 use election::gate::{Action, Effect, Event, Gate, Memory, Outcome};
 use failures::Failures;
+use policies::database::postgresql::internal::TRANSACTION_IDS_EXHAUSTED;
 use rewind_mark::RewindMark;
 use server::Server;
 use std::fmt::Display;
@@ -339,6 +340,7 @@ impl Supervisor {
                 seen.failover_slots = None;
                 seen.senders.clear();
                 seen.checks.clear();
+                seen.conditions.remove(TRANSACTION_IDS_EXHAUSTED);
                 if duty != Duty::Wait {
                     seen.failure = None;
                 }
