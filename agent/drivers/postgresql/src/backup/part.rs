@@ -48,7 +48,7 @@ pub(crate) enum PartError {
     Missing(String),
     #[error(
         "a schema or table is restored only with its database: restore a copy with `--only {0} --as {0}_restored`, and take \
-         what you need from there with `pg_dump --table` and `psql`"
+         what you need from there with `pg_dump` and `psql`"
     )]
     Inside(String),
     #[error(

@@ -111,7 +111,7 @@ fn outcome(problem: &str, remedy: &str, names: Result<Vec<String>, SqlError>) ->
     }
 }
 
-fn warning(problem: &str, remedy: &str, names: &[String]) -> Option<String> {
+pub(super) fn warning(problem: &str, remedy: &str, names: &[String]) -> Option<String> {
     let first = shortened(names.first()?);
     let others = match names.len() - 1 {
         0 => String::new(),

@@ -7,6 +7,7 @@ mod admin;
 mod backlog;
 mod checks;
 mod claim;
+pub(crate) mod collations;
 mod departure;
 mod figures;
 mod health;
@@ -156,6 +157,7 @@ impl MeshDriver for Postgresql {
                 () = statistics::collect(self) => {}
                 () = statistics::measure_databases(self) => {}
                 () = unlogged::watch(self) => {}
+                () = collations::watch(self) => {}
                 () = recovery::delete_unused(self) => {}
                 () = departure::serve(self) => {}
             }

@@ -5,6 +5,7 @@ use crate::container::TaskError;
 use crate::container::accounts::{self, Attributes};
 use crate::container::private::PrivateServer;
 use crate::launch::Launch;
+use crate::live::collations::OUTDATED_COLLATIONS;
 use crate::sql::{Connection, Row, SqlError, UNLIMITED, literal};
 use driver_core::backup::notes::{about, listed};
 use protocol::internal::cause::BAD_DATA_CODE;
@@ -89,16 +90,23 @@ pub(super) async fn prepare(launch: &Launch, server: &PrivateServer) -> Result<V
     switch::drop_leftovers(client).await?;
     let mut tables = 0;
     let mut with_unlogged = Vec::new();
+    let mut collations = Vec::new();
     for database in client.rows(DATABASES).await?.into_iter().filter(|database| database.flag(1)) {
         let name = database.text(0);
         let mut problem = format!("cannot read the database {name:?} of the backup");
-        let counted = server.connect(name).await?.row(TABLES).await;
+        let connection = server.connect(name).await?;
+        let counted = connection.row(TABLES).await;
         // These are `data_corrupted` and `index_corrupted`.
         if counted.as_ref().is_err_and(|error| matches!(error.code(), Some("XX001" | "XX002"))) {
             problem = format!("{BAD_DATA_CODE} {problem}");
         }
         let counted = counted.map_err(|error| explained(error, &problem, "use another backup"))?;
         tables += counted.number::<u64>(0).unwrap_or_default();
+        match connection.rows(OUTDATED_COLLATIONS).await {
+            Ok(rows) => collations.extend(rows),
+            // An image that lacks a collation can still restore the data.
+            Err(error) => tracing::warn!(%error, name, "cannot check the versions of collations"),
+        }
         if counted.number::<u64>(1) > Some(0) {
             with_unlogged.push(database);
         }
@@ -109,6 +117,7 @@ pub(super) async fn prepare(launch: &Launch, server: &PrivateServer) -> Result<V
     notes.extend(about("a DROP DATABASE had begun, so only an earlier time or backup has", dropped));
     notes.extend(about("these subscriptions are disabled until you enable them:", names(&subscriptions)));
     notes.extend(other_collations(client).await?);
+    notes.extend(about("REINDEX what uses these collations, whose version has changed:", names(&collations)));
     notes.extend(about("unlogged tables are empty in", names(&with_unlogged)));
     notes.extend(undecided);
     notes.push(format!("{tables} tables are staged"));
