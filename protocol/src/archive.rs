@@ -60,6 +60,15 @@ pub struct ArchiveStatus {
     /// True if the log leads from no complete backup to the present.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub needs_backup: bool,
+    /// By how many milliseconds the times in the log have gone back since the newest backup.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clock_went_back: Option<u64>,
+    /// The ID of an encryption key that a backup needs, and that is not configured.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub missing_key: Option<String>,
+    /// The newest backup that needs that key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub missing_key_backup: Option<String>,
     /// Why archiving keeps failing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,

@@ -211,6 +211,17 @@ async fn writes_after_a_gap_or_a_restore_are_at_risk() {
 }
 
 #[tokio::test]
+async fn everything_is_at_risk_without_the_key_of_any_backup() {
+    let mut cluster = Cluster::new();
+    cluster.state.backups.as_mut().unwrap().newest = Some(10);
+    let mut report = AdminReport::default();
+    report.archive.insert(ArchiveStatus::default()).missing_key = Some("0a1b".to_owned());
+    let mut state = cluster.served().await;
+    state.admin.insert(name(0), report.into());
+    assert_eq!(at_risk(&state.document, &state.admin_view()), Some(AtRisk::Everything));
+}
+
+#[tokio::test]
 async fn log_after_a_damaged_backup_is_at_risk() {
     let mut cluster = Cluster::new();
     for (newest_intact, end) in [(10, 20), (25, 30)] {

@@ -5,7 +5,7 @@ use crate::assess::activity::{Activity, Running};
 use crate::assess::datacenters;
 use crate::assess::jobs::is_supported;
 use crate::plan::condition::{REPAIR_DELEGATED, REPAIR_OVERDUE};
-use crate::plan::{Plan, Rule};
+use crate::plan::{Plan, Rule, Verdict};
 use crate::policy::schedule::{Schedule, rfc3339};
 use crate::world::{Context, Observed, Outranked, World};
 use protocol::coverage::{SCHEDULED_PREFIX, TableFacts};
@@ -35,7 +35,7 @@ pub(super) fn delegated(world: &Observed<'_>, record: &ClusterRecord) -> Option<
 }
 
 /// Starts a repair if one is due.
-pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
     let Some(now) = world.clock else { return Ok(None) };
     let history = &record.jobs.repaired;
@@ -58,8 +58,12 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
     if next_due(world, record).is_none_or(|due| due > now)
         || run::active(record, JobKind::FullRepair).is_some()
         || delegated(world, record).is_some()
-        || Running::observed(world, record).only(Activity::REBUILDS).admit(Activity::Repair).is_err()
     {
+        return Ok(None);
+    }
+    if let Err(conflict) = Running::observed(world, record).only(Activity::REBUILDS).admit(Activity::Repair) {
+        let fact = format!("the scheduled repair waits: {conflict}");
+        plan.note(Verdict::Wait, &world.set.object.name, Rule::RepairInTime, fact);
         return Ok(None);
     }
     let change = |record: &mut ClusterRecord| {

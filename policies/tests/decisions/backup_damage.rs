@@ -1,6 +1,6 @@
 //! Damaged and partial backups, and `backup.exclude`.
 
-use crate::log_archive::{add_backup, backups, has_condition, task};
+use crate::log_archive::{NOW, add_backup, backups, has_condition, surveys, task};
 use crate::protection::{cluster, named, policy_text, request, step_ends};
 use crate::voters::Cluster;
 use policies::internal::backup_exclusions;
@@ -104,6 +104,82 @@ fn bad_object_is_looked_for_until_a_backup_passes() {
     }
     assert_eq!(running(cluster), None);
     assert_eq!(damaged(cluster), [false, true, true]);
+}
+
+#[test]
+fn retention_that_finds_the_kept_backup_damaged_keeps_the_earlier_one() {
+    let cluster = &mut cluster(&[0, 1, 2], "keep: 1");
+    add_backup(cluster, "second", 1);
+    assert_eq!(running(cluster), Some((Action::Delete, "first".to_owned())));
+    step_ends(cluster, Err(Failure::permanent(findings::other_backup_is_damaged("second"))));
+    assert_eq!(running(cluster), Some((Action::Verify, "second".to_owned())));
+    finish(cluster, "second", Some(bad_object("a chunk")));
+    finish(cluster, "first", None);
+    cluster.world.clock = Some(NOW + 7_200);
+    assert_eq!(running(cluster), None);
+    assert_eq!(damaged(cluster), [false, true]);
+    assert!(has_condition(cluster, "BackupFailed"));
+}
+
+#[test]
+fn damage_that_the_next_backup_finds_is_marked_and_verified() {
+    let cluster = &mut cluster(&[0, 1, 2], "");
+    back_up(cluster, Some(findings::other_backup_is_damaged("first")));
+    assert_eq!(running(cluster), Some((Action::Verify, "first".to_owned())));
+    assert_eq!(damaged(cluster), [true, false]);
+}
+
+#[test]
+fn backup_dated_in_the_future_is_reported_and_holds_up_no_retention() {
+    let cluster = &mut cluster(&[0, 1, 2], "keep: 1, keepFor: 1h");
+    backups(cluster).complete[0].created = NOW + 365 * 86_400;
+    cluster.settle();
+    assert!(cluster.condition("BackupFailed").message.contains("in the future"));
+    let record = cluster.record().clone();
+    assert_eq!(overview(&cluster.world, &record).expect("an overview").newest, None);
+
+    add_backup(cluster, "second", NOW);
+    assert!(!has_condition(cluster, "BackupFailed"));
+    assert_eq!(running(cluster), None);
+    cluster.world.clock = Some(NOW + 3_600);
+    assert_eq!(running(cluster), Some((Action::Delete, "first".to_owned())));
+}
+
+#[test]
+fn refused_restore_is_reported_only_to_its_author() {
+    for (failure, is_reported) in [(Failure::permanent("no such database"), false), (bad_object("a chunk"), true)] {
+        let cluster = &mut cluster(&[0, 1, 2], "");
+        request(cluster, r#""action": "replace", "backup": "first""#);
+        step_ends(cluster, Err(failure));
+        assert_eq!(has_condition(cluster, "RestoreFailed"), is_reported);
+    }
+}
+
+#[test]
+fn backup_that_is_due_behind_another_task_says_so() {
+    let cluster = &mut cluster(&[0, 1, 2], "schedule: '* * * * *'");
+    request(cluster, r#""action": "verify", "backup": "first""#);
+    cluster.settle();
+    cluster.world.clock = Some(NOW + 120);
+    let plan = cluster.settle();
+    let says_why = |fact: &str| fact.starts_with("the scheduled backup waits: the verification of backup first");
+    assert!(plan.reasons.iter().any(|reason| says_why(&reason.fact)), "{:?}", plan.reasons);
+}
+
+#[test]
+fn missing_key_is_reported_until_it_is_back() {
+    let cluster = &mut cluster(&[0, 1, 2], "");
+    let status = surveys(cluster, false);
+    status.missing_key = Some("0a1b".to_owned());
+    status.missing_key_backup = Some("first".to_owned());
+    cluster.settle();
+    assert!(
+        cluster.condition("BackupKeyMissing").message.contains("backup first and any earlier one with key ID 0a1b")
+    );
+    cluster.admin(0).archive = None;
+    assert!(has_condition(cluster, "BackupKeyMissing"), "a failover proves nothing");
+    surveys(cluster, false);
+    assert!(!has_condition(cluster, "BackupKeyMissing"));
 }
 
 #[test]

@@ -161,6 +161,18 @@ fn conditions_end_when_the_destination_is_removed() {
 }
 
 #[test]
+fn gap_backup_that_may_have_a_replaced_key_is_repeated_after_a_pause() {
+    let mut cluster = backed_up(&[0, 1, 2]);
+    surveys(&mut cluster, true);
+    backup_ends(&mut cluster, None);
+    backups(&mut cluster).complete[1].created = NOW;
+    surveys(&mut cluster, true).missing_key = Some("0a1b".to_owned());
+    assert!(task(&mut cluster).is_none());
+    cluster.world.clock = Some(NOW + 300);
+    assert!(task(&mut cluster).is_some());
+}
+
+#[test]
 fn failed_backup_for_a_gap_is_repeated_after_a_pause() {
     let mut cluster = backed_up(&[0, 1, 2]);
     surveys(&mut cluster, true);

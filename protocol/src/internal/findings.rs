@@ -4,6 +4,7 @@ use std::fmt::Display;
 
 const PARTIAL: &str = "partial: ";
 const OF_MEMBER: &str = "member: ";
+const OTHER_BACKUP: &str = "cannot read backup `";
 
 /// The note of a backup whose destination is new or has been emptied. The listed backups then stop counting.
 pub const NO_EARLIER_BACKUP: &str = "the destination has no earlier backup";
@@ -31,6 +32,18 @@ pub fn of_member(warning: impl Display) -> String {
 /// The warning to record for a note that needs no other member's agreement.
 pub fn standing_alone(note: &str) -> Option<&str> {
     if missing(note).is_some() { Some(note) } else { note.strip_prefix(OF_MEMBER) }
+}
+
+/// The part of a note or an error which says that the task has found damage in another backup than its own.
+pub fn other_backup_is_damaged(name: &str) -> String {
+    format!("{OTHER_BACKUP}{name}`")
+}
+
+/// The backup that an [`other_backup_is_damaged`] in this text names.
+pub fn other_damaged_backup(text: &str) -> Option<&str> {
+    let (_, rest) = text.split_once(OTHER_BACKUP)?;
+    let (name, _) = rest.split_once('`')?;
+    Some(name)
 }
 
 /// The sentence about a task that has ended with this recorded error.

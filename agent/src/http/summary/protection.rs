@@ -35,6 +35,10 @@ pub(crate) fn at_risk(state: &StateDocument, admin: &AdminView) -> Option<AtRisk
         return Some(AtRisk::SinceRestore);
     }
     let reports = state.members.iter().filter_map(|member| admin.report(&member.name));
+    let mut archives = reports.clone().filter_map(|report| report.archive.as_ref());
+    if archives.any(|archive| archive.missing_key.is_some() && archive.restorable.is_empty()) {
+        return Some(AtRisk::Everything);
+    }
     let end = archive_end(backup, reports, admin.writes.archive_end);
     Some(end.filter(|end| *end >= backup).map_or(AtRisk::SinceBackup(backup), AtRisk::SinceArchive))
 }

@@ -5,6 +5,7 @@ use agent::backup::Meter;
 use agent::backup::download::Reader;
 use agent::backup::format::{CHUNK_SIZE, Manifest, Member};
 use agent::backup::upload::Target;
+use driver_core::internal::backup::find_unreadable;
 use driver_core::internal::backup::meter_up_to;
 use std::fs;
 use std::path::PathBuf;
@@ -100,6 +101,27 @@ async fn lost_index_chunk_stops_pruning_but_not_the_next_backup() {
     refused(Reader { repository, backup, host: "host", meter: &Meter::new(None) }.verify(&files).await, DATA);
     site.back_up("3").await;
     assert!(site.export("3").await.unwrap()[DATA] == indexed());
+}
+
+#[tokio::test]
+async fn any_lost_chunk_of_a_kept_backup_is_found_before_a_deletion() {
+    let site = Site::new();
+    site.back_up("1").await;
+    site.write(DATA, &indexed());
+    let earlier = site.chunks();
+    site.back_up("2").await;
+    let repository = &site.open();
+    let unreadable = async || find_unreadable(repository, HOME, &["1", "2"]).await.unwrap().map(|it| it.backup);
+    assert_eq!(unreadable().await, None);
+    let mut added = site.chunks();
+    added.retain(|name, _| !earlier.contains_key(name));
+    assert!(added.len() > 1);
+    for path in added.values() {
+        let content = fs::read(path).unwrap();
+        fs::remove_file(path).unwrap();
+        assert_eq!(unreadable().await.as_deref(), Some("2"), "without {}", path.display());
+        fs::write(path, content).unwrap();
+    }
 }
 
 #[tokio::test]

@@ -4,13 +4,17 @@ use super::schedule::failed_lately;
 use super::{Backups, Origin, reports};
 use crate::assess::primary;
 use crate::plan::{Decision, Plan};
+use humantime::format_duration;
 use protocol::archive::{ArchiveStatus, GapBackup, target_time};
 use protocol::backup::{Action, LATEST, Work};
+use std::time::Duration;
 
 /// The log archive leads from no backup to the present, so recent times cannot be restored.
 pub const LOG_ARCHIVE_GAP: &str = "LogArchiveGap";
 /// The primary's pilot cannot store the database's log.
 pub const LOG_ARCHIVE_FAILING: &str = "LogArchiveFailing";
+/// A backup is encrypted with a key that the pilots do not have.
+pub(super) const BACKUP_KEY_MISSING: &str = "BackupKeyMissing";
 
 /// The pause after a failed backup, in seconds.
 pub(super) const BACKUP_RETRY: u64 = 300;
@@ -60,6 +64,13 @@ fn recorded(backups: &Backups<'_>, kind: &str) -> Option<String> {
 pub(super) fn gap(backups: &Backups<'_>) -> Option<String> {
     backups.state.complete.first()?;
     let Some(status) = fresh_status(backups) else { return recorded(backups, LOG_ARCHIVE_GAP) };
+    if let Some(millis) = status.clock_went_back {
+        return Some(format!(
+            "the times in the database's log have gone back by {}, so some times cannot be restored. The pilots take one \
+             backup to close the gap. Check the clocks of the nodes. If this condition stays, run `pilot backup create`",
+            format_duration(Duration::from_secs(millis / 1000))
+        ));
+    }
     let message = "the log archive leads from no backup to the present, so recent times cannot be restored. The pilots take \
                    one backup to close the gap. If this condition stays, make the database keep its log for longer, and run \
                    `pilot backup create`";
@@ -72,6 +83,19 @@ pub(super) fn failure(backups: &Backups<'_>) -> Option<String> {
     let Some(status) = status(backups) else { return recorded(backups, LOG_ARCHIVE_FAILING) };
     let error = status.error.as_ref()?;
     Some(format!("the log archive is falling behind, and gets a gap once the database discards its log: {error}"))
+}
+
+/// The message of [`BACKUP_KEY_MISSING`].
+pub(super) fn missing_key(backups: &Backups<'_>) -> Option<String> {
+    let surveyed = status(backups).filter(|status| status.surveyed.is_some());
+    let Some(status) = surveyed else { return recorded(backups, BACKUP_KEY_MISSING) };
+    let key = status.missing_key.as_ref()?;
+    let backup = status.missing_key_backup.as_ref()?;
+    Some(format!(
+        "backup {backup} and any earlier one with key ID {key} cannot be restored, because that key is no longer in the \
+         Secret of the encryption keys. Add it again, under a name that sorts before the new key's. If it is lost, delete \
+         those backups"
+    ))
 }
 
 /// Whether the archive has a gap for which [`close_gap`] has yet to start a backup.
@@ -100,9 +124,11 @@ pub(super) fn close_gap(backups: &Backups<'_>, plan: Plan) -> Decision {
     if !status.needs_backup {
         return forget_gap(backups, plan);
     }
-    let was_taken = details.gap_backup.as_ref().is_some_and(|taken| {
-        taken.history == status.history && state.complete.iter().any(|backup| backup.name == taken.backup)
-    });
+    let taken = details.gap_backup.as_ref().filter(|taken| taken.history == status.history);
+    let taken = taken.and_then(|taken| state.complete.iter().find(|backup| backup.name == taken.backup));
+    // A changed Secret reaches the pods one by one, so that backup or the log after it may still have the old key.
+    let may_lack_key = |created: u64| status.missing_key.is_some() && backups.now.abs_diff(created) >= BACKUP_RETRY;
+    let was_taken = taken.is_some_and(|backup| !may_lack_key(backup.created));
     let in_a_row = state.complete.iter().rev().take_while(|backup| is_gap_backup(&backup.name)).count();
     if was_taken
         || in_a_row >= MOST_GAP_BACKUPS

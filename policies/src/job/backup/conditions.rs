@@ -1,14 +1,16 @@
 //! The conditions about backups. Each is derived from the cluster state.
 
-use super::archive::{self, LOG_ARCHIVE_FAILING, LOG_ARCHIVE_GAP};
-use super::{Backups, damage, describe, drills, left_out, progress, standby, task, time};
+use super::archive::{self, BACKUP_KEY_MISSING, LOG_ARCHIVE_FAILING, LOG_ARCHIVE_GAP};
+use super::{Backups, damage, describe, drills, left_out, progress, schedule, standby, task, time};
 use crate::plan::{Decision, Plan, Rule};
-use crate::policy::schedule::Schedule;
+use crate::policy::schedule::{Schedule, rfc3339};
 use protocol::archive::target_time;
 use protocol::backup::{Action, LATEST, Outcome, Step};
 use protocol::internal::cause::Ending;
 use protocol::internal::findings;
+use protocol::internal::task::TaskKind;
 use protocol::record::{Approval, Condition};
+use protocol::restore::RestoreStep;
 
 /// The last backup, verification or deletion by retention failed.
 pub const BACKUP_FAILED: &str = "BackupFailed";
@@ -32,9 +34,10 @@ pub(super) fn update(backups: &Backups<'_>, plan: Plan) -> Decision {
         (RESTORE_PENDING, Rule::Restore, pending, approval),
         (RESTORE_FAILED, Rule::Restore, restore_failure(backups), None),
         (RESTORE_INCOMPLETE, Rule::Restore, incomplete(backups), None),
-        (BACKUP_FAILED, Rule::Backup, backup_failure(backups), None),
+        (BACKUP_FAILED, Rule::Backup, backup_failure(backups).or_else(|| wrong_date(backups)), None),
         (BACKUP_OVERDUE, Rule::Backup, overdue(backups).or_else(|| drills::overdue(backups)), None),
         (drills::DRILL_FAILED, Rule::Backup, backups.protection.drills.failure.clone(), None),
+        (BACKUP_KEY_MISSING, Rule::Backup, archive::missing_key(backups), None),
         (LOG_ARCHIVE_GAP, Rule::Backup, archive::gap(backups), None),
         (LOG_ARCHIVE_FAILING, Rule::Backup, archive::failure(backups), None),
     ];
@@ -91,8 +94,22 @@ fn restore_failure(backups: &Backups<'_>) -> Option<String> {
     if backups.details.restore.as_ref().is_some_and(|restore| restore.dry_run && restore.request == last.request) {
         return None;
     }
+    if was_refused(backups, last) {
+        return None;
+    }
     (backups.now.abs_diff(last.ended) < RESTORE_FAILURE_SHOWN)
         .then(|| findings::describe_error(&describe(&last.work), error))
+}
+
+/// Whether a user's restore has ended without changing data or finding damage. That user has got the error.
+fn was_refused(backups: &Backups<'_>, last: &Outcome) -> bool {
+    let own = backups.details.restore.as_ref().filter(|restore| restore.request == last.request);
+    let has_changed_data = own.and_then(|restore| restore.step).is_some_and(RestoreStep::changes_data);
+    last.request.is_some()
+        && matches!(TaskKind::decode(&last.work), TaskKind::Restore | TaskKind::Replace)
+        && Ending::decode(last) == Ending::Failed
+        && !has_changed_data
+        && backups.details.incomplete.is_none()
 }
 
 fn incomplete(backups: &Backups<'_>) -> Option<String> {
@@ -113,6 +130,9 @@ fn backup_failure(backups: &Backups<'_>) -> Option<String> {
             return None;
         }
         let error = reported_error(last)?;
+        if findings::other_damaged_backup(error).is_some_and(|name| is_superseded(backups, name)) {
+            return None;
+        }
         Some(findings::describe_error(&describe(&last.work), error))
     });
     let damaged = backups.state.complete.last().filter(|newest| newest.damaged);
@@ -130,6 +150,15 @@ fn backup_failure(backups: &Backups<'_>) -> Option<String> {
     }))
 }
 
+fn wrong_date(backups: &Backups<'_>) -> Option<String> {
+    let newest = backups.state.complete.last().filter(|newest| schedule::is_ahead(newest.created, backups.now))?;
+    Some(format!(
+        "the newest backup, {}, is dated {}, which is in the future: check the clocks of the nodes, and take a new backup",
+        newest.name,
+        rfc3339(newest.created)
+    ))
+}
+
 /// Whether a good backup has been taken after this one, which is damaged or has been deleted.
 fn is_superseded(backups: &Backups<'_>, name: &str) -> bool {
     let listed = &backups.state.complete;
@@ -144,7 +173,8 @@ fn overdue(backups: &Backups<'_>) -> Option<String> {
         let due = schedule.and_then(|schedule| schedule.next_after(last));
         due.is_some_and(|due| now > due.saturating_add(policy.deadline.as_secs()))
     };
-    let newest = state.complete.iter().rfind(|backup| !backup.damaged).map(|backup| backup.created);
+    let good = state.complete.iter().filter(|backup| !backup.damaged);
+    let newest = good.map(|backup| backup.created).rfind(|created| !schedule::is_ahead(*created, now));
     let (what, setting) = if is_overdue(policy.schedule(), newest.unwrap_or(state.since)) {
         ("backup", "schedule")
     } else if newest.is_some() && is_overdue(policy.verify_schedule(), state.last_verified.unwrap_or(state.since)) {
@@ -153,11 +183,13 @@ fn overdue(backups: &Backups<'_>) -> Option<String> {
         return None;
     };
     let remedy = if cx.world.is_paused() {
-        "the cluster is paused, so run `pilot resume`"
+        "the cluster is paused, so run `pilot resume`".to_owned()
     } else if details.incomplete.is_some() {
-        "a restore did not finish, so run it again or run `pilot backup release`"
+        "a restore did not finish, so run it again or run `pilot backup release`".to_owned()
+    } else if let Some(conflict) = schedule::conflict(backups).filter(|_| state.task.is_none()) {
+        conflict.to_string()
     } else {
-        "run `pilot backup list`"
+        "run `pilot backup list`".to_owned()
     };
     Some(format!("no {what} has succeeded within `backup.deadline` of its time in `backup.{setting}`: {remedy}"))
 }

@@ -29,6 +29,9 @@ pub(super) fn record(
     if let Some(holdings) = error.as_deref().filter(|text| Damage::decode(text).is_some()).and_then(Holdings::decode) {
         record_holdings(next, &holdings);
     }
+    if let Some(name) = error.as_deref().and_then(findings::other_damaged_backup) {
+        record_other(next, name);
+    }
     let Some(index) = position_of_read_backup(backups, &next.state, current) else { return };
     let backup = &mut next.state.complete[index];
     let warnings = next.details.warnings.entry(backup.name.clone()).or_default();
@@ -55,6 +58,16 @@ pub(super) fn record(
         // A verification marks all bad objects, so that no backup reuses them.
         next.protection.suspects.insert(backup.name.clone());
     }
+}
+
+/// Marks a backup that a task about another one could not read. Its verification then confirms or clears the mark.
+pub(super) fn record_other(next: &mut Next, name: &str) {
+    let Some(backup) = next.state.complete.iter_mut().find(|backup| backup.name == name && !backup.damaged) else {
+        return;
+    };
+    backup.damaged = true;
+    backup.verified = None;
+    next.protection.suspects.insert(backup.name.clone());
 }
 
 /// The good backups that may share a bad object with the one at this index. Only consecutive backups share one.
@@ -159,7 +172,7 @@ pub(super) fn to_verify_before_request<'a>(backups: &Backups<'a>) -> Option<&'a 
 
 pub(super) fn verify(backups: &Backups<'_>, plan: Plan, backup: &Summary) -> Decision {
     let why = if backup.damaged {
-        "because a drill or restore could not read it"
+        "because another task could not read it"
     } else {
         "because it may share objects with a damaged backup"
     };

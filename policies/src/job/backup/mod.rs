@@ -82,7 +82,9 @@ impl Next {
 /// What the coordinator gossips about backups. `None` until it has fenced the cluster state, which may be stale before.
 pub fn overview(world: &World, record: &ClusterRecord) -> Option<Overview> {
     let state = record.jobs.backups.as_deref().filter(|_| record.epoch == world.epoch)?;
-    let newest_first = || state.complete.iter().rev().filter(|backup| !backup.damaged);
+    // A date in the future would make the backup look fresh until then.
+    let is_misdated = |created: u64| world.clock.is_some_and(|now| schedule::is_ahead(created, now));
+    let newest_first = || state.complete.iter().rev().filter(|backup| !backup.damaged && !is_misdated(backup.created));
     let details = BackupDetails::of(&record.jobs);
     let current = state.task.as_ref().map(|task| Current::new(task, &details));
     // An unreadable mark of an incomplete restore must not make the pods ready.
@@ -182,6 +184,11 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan) -> Decision {
         if automatic::delays_restore(&backups, task) || damage::delays_restore(&backups) {
             return automatic::postpone(&backups, plan, task);
         }
+        let plan = if task.work.action == Action::Create {
+            plan
+        } else {
+            schedule::note_held_backup(&backups, plan, format!("the {} has not ended", describe(&task.work)))
+        };
         return task::advance(&backups, plan, Current::new(task, backups.details));
     }
     if incomplete::is_released(&backups) {

@@ -1,6 +1,6 @@
 //! Which backup the retention policy deletes next.
 
-use super::{Backups, automatic, damage};
+use super::{Backups, automatic, damage, schedule};
 use protocol::backup::Summary;
 
 /// The most backups that are kept, because the cluster state lists them all.
@@ -29,9 +29,16 @@ fn uncovered<'a>(backups: &Backups<'a>, keep: usize) -> Option<&'a Summary> {
     let counts = |backup: &&Summary| !backup.damaged && !automatic::is_automatic(&backup.name);
     let is_surplus = newer.iter().filter(counts).count() >= keep;
     // With a log archive, a backup restores the times up to the next one.
-    let next = if backups.details.archives_log { newer.iter().find(|backup| !backup.damaged) } else { None };
-    let needed_until = next.map_or(oldest.created, |next| next.created.max(oldest.created));
+    let next = if backups.details.archives_log { newer.iter().position(|backup| !backup.damaged) } else { None };
+    let taken = taken_by(&backups.state.complete, backups.now);
+    let needed_until = next.map_or(taken, |next| taken_by(&newer[next..], backups.now).max(taken));
     let keep_for = backups.cx.world.policy.backup.keep_for;
     let is_recent = keep_for.is_some_and(|age| backups.now.saturating_sub(needed_until) < age.as_secs());
     (is_surplus && !is_recent).then_some(oldest)
+}
+
+/// When the first of these consecutive backups was taken at the latest. If its date is in the future, a later one's tells.
+fn taken_by(consecutive: &[Summary], now: u64) -> u64 {
+    let mut dates = consecutive.iter().map(|backup| backup.created);
+    dates.find(|date| !schedule::is_ahead(*date, now)).unwrap_or(now)
 }

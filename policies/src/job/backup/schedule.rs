@@ -1,13 +1,14 @@
 //! The tasks that the pilots start by themselves: `restoreFrom`, the schedules and retention.
 
 use super::{Backups, Origin, archive, automatic, damage, drills, reports, retention};
-use crate::assess::activity::{Activity, Running};
+use crate::assess::activity::{Activity, Conflict, Running};
 use crate::assess::{removal, upgrade_pause};
-use crate::plan::{Decision, Plan, Rule};
+use crate::plan::{Decision, Plan, Rule, Verdict};
 use crate::policy::schedule::Schedule;
 use protocol::backup::{Action, LATEST, Work};
 use protocol::internal::drill;
 use protocol::restore::Source;
+use std::fmt::Display;
 
 /// The pause after a failed `restoreFrom`, in seconds.
 const RESTORE_RETRY: u64 = 30;
@@ -21,8 +22,11 @@ pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
     if state.awaits_restore {
         return restore_new_cluster(backups, plan);
     }
-    if removal::ends_backups(cx.record) || Running::observed(cx.world, cx.record).admit(Activity::Schedule).is_err() {
+    if removal::ends_backups(cx.record) {
         return Ok(plan);
+    }
+    if let Some(conflict) = conflict(backups) {
+        return Ok(note_held_backup(backups, plan, conflict));
     }
     let work = |action, backup: &str| Work { action, backup: backup.to_owned(), ..Work::default() };
     if let Some(backup) = damage::to_verify(backups) {
@@ -69,9 +73,28 @@ pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
     }
 }
 
+/// What keeps the pilots from starting tasks by themselves.
+pub(super) fn conflict(backups: &Backups<'_>) -> Option<Conflict> {
+    Running::observed(backups.cx.world, backups.cx.record).admit(Activity::Schedule).err()
+}
+
+/// Says why the scheduled backup does not start, if one is due. A standby takes none.
+pub(super) fn note_held_backup(backups: &Backups<'_>, mut plan: Plan, why: impl Display) -> Plan {
+    if backup_is_due(backups) && !backups.site.follows() {
+        let subject = &backups.cx.world.set.object.name;
+        plan.note(Verdict::Wait, subject, Rule::Backup, format!("the scheduled backup waits: {why}"));
+    }
+    plan
+}
+
+/// Whether a recorded time came from a clock that was ahead.
+pub(super) fn is_ahead(time: u64, now: u64) -> bool {
+    time > now.saturating_add(CLOCK_SKEW)
+}
+
 pub(super) fn is_due(schedule: Option<Schedule>, last: u64, now: u64) -> bool {
     let next = schedule.and_then(|schedule| schedule.next_after(last));
-    next.is_some_and(|next| next <= now || last > now.saturating_add(CLOCK_SKEW))
+    next.is_some_and(|next| next <= now || is_ahead(last, now))
 }
 
 /// Whether `backup.schedule` calls for a backup. None is taken of partly restored data.

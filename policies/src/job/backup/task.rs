@@ -390,6 +390,10 @@ fn record_warnings(next: &mut Next, backup: &str, results: &[Summary]) {
     // What any member has saved can be restored.
     let is_general = |note: &str| results.iter().all(|result| restore::notes(result).any(|own| own == note));
     for note in results.iter().flat_map(restore::notes) {
+        if let Some(other) = findings::other_damaged_backup(note) {
+            damage::record_other(next, other);
+            continue;
+        }
         let Some(warning) = findings::standing_alone(note).or_else(|| is_general(note).then_some(note)) else {
             continue;
         };

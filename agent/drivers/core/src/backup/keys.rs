@@ -79,6 +79,11 @@ impl Keys {
         }
     }
 
+    /// The IDs of all keys.
+    pub(super) fn ids(&self) -> Vec<String> {
+        self.0.iter().map(|key| key.id.clone()).collect()
+    }
+
     /// The cipher for new backups.
     pub(super) fn current(&self) -> Cipher<'_> {
         Cipher(self.0.last())

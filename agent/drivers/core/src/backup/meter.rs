@@ -28,6 +28,8 @@ pub struct Meter {
     pub(crate) newest_format: u32,
     /// Whether uploads also read the files that seem unchanged.
     pub(crate) reads_all_files: bool,
+    /// The previous backup, if an upload has found it damaged.
+    pub(crate) damaged_backup: Cell<Option<String>>,
 }
 
 impl Meter {
@@ -42,6 +44,7 @@ impl Meter {
             memory: Semaphore::new(buffered as usize),
             newest_format: VERSION,
             reads_all_files: false,
+            damaged_backup: Cell::default(),
         }
     }
 

@@ -18,6 +18,7 @@ mod fetch;
 mod file_list;
 pub mod format;
 mod http;
+pub(crate) mod kept;
 mod keys;
 pub mod live;
 pub mod log;

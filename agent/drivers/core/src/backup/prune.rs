@@ -8,6 +8,7 @@ use super::format::DAMAGED;
 use super::pages::Page;
 use super::{Backup, Repository, Result};
 use protocol::backup::Failure;
+use protocol::internal::cause::bad_object;
 
 impl Repository {
     /// Deletes a backup, if it exists, and everything that only deleted or failed backups used. It can be repeated.
@@ -41,7 +42,7 @@ impl Repository {
             };
             self.store.delete_where(&format!("{home}/chunks/{folder}"), is_unused).await?;
         }
-        self.prune_log(home, &kept).await
+        self.prune_log(home, &kept, name).await
     }
 
     /// The chunks in the folder of a host, or in [`SHARED`], that these backups need.
@@ -50,13 +51,16 @@ impl Repository {
         let mut needed = Needed { is_shared, ..Needed::default() };
         for backup in backups {
             for host in backup.marker.members.keys().filter(|host| is_shared || *host == folder) {
-                needed
-                    .add(&backup.marker.name, self.source(backup, host)?, self.file_list(backup, host).await?)
-                    .await?;
+                let source = self.source(backup, host).map_err(|error| without_key(backup, &error))?;
+                needed.add(&backup.marker.name, source, self.file_list(backup, host).await?).await?;
             }
         }
         Ok(needed.chunks)
     }
+}
+
+fn without_key(backup: &Backup, error: &Failure) -> Failure {
+    bad_object(format!("unused chunks cannot be found without the key of backup {}: {error}", backup.marker.name))
 }
 
 /// The chunks of one folder that must stay.

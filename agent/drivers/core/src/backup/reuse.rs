@@ -17,6 +17,7 @@ use super::store::Listed;
 use super::upload::Target;
 use super::{Backup, Meter, Repository, Result};
 use futures_util::{StreamExt, TryStreamExt, stream};
+use protocol::internal::cause::Damage;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Smaller files are always read, because a database may rewrite some of them in place.
@@ -66,6 +67,11 @@ pub(super) struct Previous {
     trusts_stamps: bool,
     /// The paths of the large files that lack a chunk.
     incomplete: BTreeSet<String>,
+    /// The folder of its chunks.
+    folder: String,
+    lacks_chunk: bool,
+    /// Whether a part of its list of files or chunks cannot be read.
+    has_bad_list: bool,
 }
 
 impl Previous {
@@ -126,7 +132,17 @@ impl Repository {
         for host in newest.marker.members.keys().filter(|host| layout == Layout::Shared || *host == target.host) {
             // Another member's inodes and times say nothing about this one's files.
             let trusts_stamps = host == target.host && !meter.reads_all_files;
-            match self.add_intact(&newest, host, &stored, &mut reusable.chunks, trusts_stamps, meter).await {
+            let added = self.add_intact(&newest, host, &stored, &mut reusable.chunks, trusts_stamps, meter).await;
+            // After a change of the layout, the previous backup's chunks are not among those that were listed.
+            let was_listed = |previous: &Previous| previous.folder == folder && layout != Layout::Format1;
+            let is_damaged = match &added {
+                Ok(previous) => previous.has_bad_list || (previous.lacks_chunk && was_listed(previous)),
+                Err(error) => Damage::decode(&error.message).is_some(),
+            };
+            if is_damaged {
+                meter.damaged_backup.set(Some(newest.marker.name.clone()));
+            }
+            match added {
                 Ok(previous) if host == target.host || !newest.marker.members.contains_key(target.host) => {
                     reusable.previous = previous
                 }
@@ -153,7 +169,8 @@ impl Repository {
         let source = self.source(backup, host)?;
         let list = self.file_list(backup, host).await?;
         let sections = list.sections.iter().filter_map(Unread::stored).cloned().collect();
-        let mut previous = Previous { sections, trusts_stamps, ..Previous::default() };
+        let folder = list.folder(host).to_owned();
+        let mut previous = Previous { sections, trusts_stamps, folder, ..Previous::default() };
         let mut add = |part: &Part| -> Result<bool> {
             let is_stored = stored.has(source.cipher, part)?;
             if is_stored {
@@ -168,6 +185,7 @@ impl Repository {
                 Err(damaged) => {
                     let error = source.corrupt_list(damaged);
                     tracing::warn!(%error, "some files of the previous backup are uploaded again");
+                    previous.has_bad_list = true;
                     previous.sections.retain(|section| section.chunk != damaged.chunk);
                     continue;
                 }
@@ -177,7 +195,7 @@ impl Repository {
                 objects = readable(source, stored, objects, meter).await?;
             }
             for part in &objects {
-                add(part)?;
+                previous.lacks_chunk |= !add(part)?;
             }
             let files = loaded.section.files;
             let visit = |number: usize, page: Fetched<Page>| {
@@ -185,6 +203,8 @@ impl Repository {
                 for part in page.iter().flat_map(Page::objects) {
                     is_complete &= add(part)?;
                 }
+                previous.has_bad_list |= page.is_err();
+                previous.lacks_chunk |= !is_complete;
                 if !is_complete && previous.trusts(&files[number]) {
                     previous.incomplete.insert(files[number].path.clone());
                 }

@@ -5,6 +5,7 @@ pub use crate::backup::chunk_table::use_scratch_directory;
 pub use crate::backup::clusters::{StoredCluster, earlier_clusters, last_write};
 #[cfg(feature = "testing")]
 pub use crate::backup::decoders::{decode_manifest, decode_section};
+pub use crate::backup::kept::{Unreadable, find_unreadable};
 pub use crate::backup::log::end::{ArchiveEnd, archive_end};
 pub use crate::backup::log::fallback::substitute_base;
 pub use crate::backup::salvage::{DatabaseFiles, Salvage, with_finding};
@@ -52,4 +53,9 @@ pub fn inspect_with(upload: &mut LiveUpload<'_>, inspector: Inspector) {
 /// Makes the uploads of this meter read every file. They then reuse a stored chunk only if its hash is that of the live data.
 pub fn read_all_files(meter: &mut Meter) {
     meter.reads_all_files = true;
+}
+
+/// The name of the previous backup, if an upload of this meter has found it damaged.
+pub fn take_damaged_backup(meter: &Meter) -> Option<String> {
+    meter.damaged_backup.take()
 }

@@ -4,7 +4,9 @@ use super::{Postgres, all_pods, await_on_all, has_marker, insert_marker, session
 use crate::database::postgresql::sql::{PATIENT, SqlError, first};
 use crate::scenario::sandbox::voters::backup::refusal;
 use crate::scenario::sandbox::voters::faults::{self, kill_servers};
-use crate::scenario::sandbox::voters::{HELD_FOR, Inspector, WITHIN, await_condition, eventually, secondaries, writer};
+use crate::scenario::sandbox::voters::{
+    HELD_FOR, Inspector, WITHIN, await_no_condition, eventually, secondaries, writer,
+};
 use crate::scenario::sandbox::{Stage, StoryError, failed, must};
 use crate::scenario::steps as shared;
 use policies::job::backup::RESTORE_FAILED;
@@ -108,7 +110,7 @@ pub(super) async fn stale_standby_does_not_win(stage: &mut Stage) -> Result<(), 
 pub(super) async fn outranks_a_failed_restore(stage: &mut Stage) -> Result<(), StoryError> {
     Postgres::await_clean(stage).await?;
     refusal(stage, "restore latest --only mistyped").await?;
-    await_condition(stage, RESTORE_FAILED).await?;
+    await_no_condition(stage, RESTORE_FAILED).await?;
     let survivor = Postgres::leader(stage).await?;
     let url = stage.pod(&survivor)?.state_url();
     faults::take_down(stage, &secondaries::<Postgres>(stage).await?).await?;

@@ -1,8 +1,10 @@
 //! Keeps a member's log archived, and reports the state of the archive.
 
 use super::LogSource;
+use super::clock::Jump;
 use super::inventory::Inventory;
 use super::writer::{Progress, Writer};
+use crate::backup::keys::Keys;
 use crate::backup::{Repository, Result, StorageArgs};
 use protocol::archive::ArchiveStatus;
 use protocol::backup::Failure;
@@ -20,7 +22,7 @@ const PASS_WITHIN: Duration = Duration::from_secs(120);
 const SURVEY_EVERY: Duration = Duration::from_secs(3600);
 const SURVEY_RETRY: Duration = Duration::from_secs(15);
 const SURVEY_WITHIN: Duration = Duration::from_secs(1800);
-/// How often the credentials and keys are read again.
+/// How often the credentials are read again.
 const REOPEN_EVERY: Duration = Duration::from_secs(60);
 /// A failover or a restart of the object store is over sooner.
 const REPORT_FAILURE_AFTER: Duration = Duration::from_secs(30);
@@ -92,6 +94,10 @@ fn shorten(message: &str) -> String {
 pub struct Archiver<'a> {
     storage: &'a StorageArgs,
     repository: Option<(Repository, Instant)>,
+    /// The IDs of its keys.
+    keys: Vec<String>,
+    /// What they were when the last survey began.
+    surveyed_keys: Vec<String>,
     writer: Writer<'a>,
     inventory: Inventory,
     /// The number of backup steps that the inventory reflects.
@@ -108,6 +114,8 @@ impl<'a> Archiver<'a> {
         Self {
             storage,
             repository: None,
+            keys: Vec::new(),
+            surveyed_keys: Vec::new(),
             writer: Writer::new(home, source),
             inventory: Inventory::default(),
             surveyed: None,
@@ -154,10 +162,13 @@ impl<'a> Archiver<'a> {
     }
 
     async fn write(&mut self, tasks: Tasks) -> Result<Progress> {
-        let (repository, opened) = match self.repository.take() {
+        let (mut repository, opened) = match self.repository.take() {
             Some((repository, opened)) if opened.elapsed() < REOPEN_EVERY => (repository, opened),
             Some(_) | None => (Repository::open(self.storage)?, Instant::now()),
         };
+        // A backup reads the keys when it starts, and the log after it must not have one that was replaced before.
+        repository.keys = Keys::read(self.storage.encryption_keys.as_deref())?;
+        self.keys = repository.keys.ids();
         let progress = self.writer.pass(&repository, tasks).await?;
         self.repository = Some((repository, opened));
         Ok(progress)
@@ -169,16 +180,21 @@ impl<'a> Archiver<'a> {
             return age >= SURVEY_RETRY;
         }
         let task_has_ended = !tasks.is_running && self.surveyed != Some(tasks.sequence);
-        self.writer.has_moved || task_has_ended || age >= SURVEY_EVERY || TIMELINE_CHANGED.load(Ordering::Relaxed)
+        self.writer.has_moved
+            || task_has_ended
+            || self.keys != self.surveyed_keys
+            || age >= SURVEY_EVERY
+            || TIMELINE_CHANGED.load(Ordering::Relaxed)
     }
 
     /// A survey that borrows nothing from the archiver, because listing a large archive must not hold up the passes.
     pub(super) fn begin_survey(&mut self, tasks: Tasks) -> impl Future<Output = Result<Inventory>> + use<'a> {
         TIMELINE_CHANGED.store(false, Ordering::Relaxed);
         self.inventory.spans.add_all(&std::mem::take(&mut self.writer.written));
-        if std::mem::take(&mut self.writer.has_moved) {
+        if std::mem::take(&mut self.writer.has_moved) || self.keys != self.surveyed_keys {
             self.surveyed = None;
         }
+        self.surveyed_keys.clone_from(&self.keys);
         let earlier = (self.surveyed == Some(tasks.sequence)).then(|| self.inventory.clone());
         let storage = self.storage;
         let home = self.writer.home.clone();
@@ -209,7 +225,14 @@ impl<'a> Archiver<'a> {
         let is_settled = !writer.has_moved && (writer.position().is_some() || writer.is_stranded());
         if is_settled && self.surveyed.is_some() {
             status.surveyed = self.surveyed;
-            status.needs_backup = writer.position().is_none_or(|at| !inventory.has_base_for(&writer.history, at));
+            let fall = writer.position().and_then(|at| inventory.fall_without_backup(&writer.history, at));
+            let has_base = writer.position().is_some_and(|at| inventory.has_base_for(&writer.history, at));
+            status.needs_backup = fall.is_some() || !has_base;
+            status.clock_went_back = fall.map(Jump::size);
+            if let Some(missing) = inventory.missing_key {
+                status.missing_key = Some(missing.id);
+                status.missing_key_backup = Some(missing.backup);
+            }
         }
         status
     }

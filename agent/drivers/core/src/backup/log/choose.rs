@@ -1,6 +1,7 @@
 //! Chooses the backup from which a restore reaches its target time.
 
-use super::inventory::Inventory;
+use super::clock::Ambiguous;
+use super::inventory::{Inventory, Keyless};
 use super::route::Route;
 use super::{Base, now};
 use crate::backup::{Backup, Meter, Repository, Result};
@@ -15,20 +16,23 @@ impl Repository {
     pub(in crate::backup) async fn find_base(&self, home: &str, name: &str, target: u64) -> Result<Backup> {
         let mut bases = self.complete_bases(home).await?;
         bases.retain(|(other, _)| name == LATEST || other == name);
+        let mut ambiguous = None;
         // This one nearly always does, and trying it lists only the log that follows it.
         if let Some((candidate, base)) = bases.iter().rfind(|(_, base)| base.point.time <= target) {
             let route = self.route(home, base, target).await?;
-            if route.reaches(target) {
+            ambiguous = route.ambiguous;
+            // A leap may be the end of a time in which the clock was behind, and only the log before the backup shows that.
+            if route.reaches(target) && !route.ends_in_leap {
                 match self.check_base(home, candidate, base, route, target).await {
                     Err(failure) if failure.permanent && bases.len() > 1 => {}
                     result => return result,
                 }
             }
         }
-        let inventory = self.inventory_of(home, bases, None).await?;
+        let inventory = self.inventory_of(home, bases, None, Keyless::Included).await?;
         let mut first_failure = None;
         for (candidate, base) in inventory.bases.iter().rev() {
-            if inventory.reach(base).is_none_or(|range| target < range.from || range.to < target) {
+            if !inventory.reach(base).iter().any(|range| range.from <= target && target <= range.to) {
                 continue;
             }
             let route = self.route(home, base, target).await?;
@@ -40,7 +44,7 @@ impl Repository {
                 result => return result,
             }
         }
-        Err(first_failure.unwrap_or_else(|| refusal(&inventory, name, target)))
+        Err(first_failure.unwrap_or_else(|| refusal(&inventory, name, target, ambiguous)))
     }
 
     /// Listings do not tell whether a failover has undone the entry at which a backup ends.
@@ -59,12 +63,16 @@ impl Repository {
     }
 }
 
-fn refusal(inventory: &Inventory, name: &str, target: u64) -> Failure {
+fn refusal(inventory: &Inventory, name: &str, target: u64, ambiguous: Option<Ambiguous>) -> Failure {
     if let Some(elsewhere) = inventory.timeline.refuse_time(target) {
         return Failure::permanent(elsewhere);
     }
     let what = if name == LATEST { String::new() } else { format!(" backup {name}") };
     let message = |problem: &str| format!("cannot restore{what} to {}: {problem}", time::format(target));
+    if let Some(ambiguous) = ambiguous {
+        let problem = format!("{ambiguous}. Choose a time that `pilot backup list` shows as restorable");
+        return Failure::permanent(message(&problem));
+    }
     let may_arrive = !inventory.bases.is_empty() && now().abs_diff(target) < RECENT;
     let ranges = inventory.ranges();
     let next = ranges.iter().map(|range| range.from).find(|from| *from > target);

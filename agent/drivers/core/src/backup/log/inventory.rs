@@ -1,61 +1,27 @@
 //! Finds out from listings alone which times can be restored.
 
-use super::segment::{Log, Segment};
-use super::{Base, Point};
+use super::clock::{Jump, SEARCHED_AFTER};
+use super::segment::Log;
+use super::span::{Span, Spans};
+use super::{Base, now};
 use crate::backup::timeline::{Period, Timeline};
-use crate::backup::{Repository, Result};
+use crate::backup::{Backup, Repository, Result};
 use protocol::archive::TimeRange;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A part of the log without a gap.
+/// Whether backups and segments count although their encryption key is not configured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Span {
-    pub(super) first: Point,
-    pub(super) last: Point,
+pub(super) enum Keyless {
+    Included,
+    LeftOut,
 }
 
-/// The archived parts of each history's log.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Spans(BTreeMap<String, Vec<Span>>);
-
-impl Spans {
-    pub(super) fn add_segments(&mut self, history: &str, segments: &[Segment]) {
-        self.add(history, segments.iter().map(|segment| Span { first: segment.first, last: segment.last }));
-    }
-
-    pub(super) fn add_all(&mut self, other: &Self) {
-        for (history, spans) in &other.0 {
-            self.add(history, spans.iter().copied());
-        }
-    }
-
-    /// Adds spans, and joins those that share an entry.
-    fn add(&mut self, history: &str, more: impl Iterator<Item = Span>) {
-        let joined = self.0.entry(history.to_owned()).or_default();
-        let mut spans = std::mem::take(joined);
-        spans.extend(more);
-        spans.sort_by_key(|span| span.first.position);
-        for span in spans {
-            match joined.last_mut() {
-                Some(before) if span.first.position <= before.last.position => {
-                    if span.last.position > before.last.position {
-                        before.last = span.last;
-                    }
-                }
-                Some(_) | None => joined.push(span),
-            }
-        }
-    }
-
-    pub(super) fn around(&self, history: &str, position: u64) -> Option<Span> {
-        let holds = |span: &Span| (span.first.position..=span.last.position).contains(&position);
-        self.0.get(history)?.iter().copied().find(holds)
-    }
-
-    pub(super) fn all(&self) -> impl Iterator<Item = &Span> {
-        self.0.values().flatten()
-    }
+/// The newest backup that was left out, and the ID of its key.
+#[derive(Debug, Clone)]
+pub(super) struct MissingKey {
+    pub(super) backup: String,
+    pub(super) id: String,
 }
 
 /// A cluster's complete backups and its archived log.
@@ -65,32 +31,35 @@ pub(super) struct Inventory {
     pub(super) bases: Vec<(String, Base)>,
     pub(super) spans: Spans,
     pub(super) timeline: Timeline,
+    pub(super) missing_key: Option<MissingKey>,
     /// What the listing of each folder showed, by history and folder.
     folders: Arc<BTreeMap<(String, u64), Vec<Span>>>,
 }
 
 impl Inventory {
     /// The times to which a backup can be restored.
-    pub(super) fn reach(&self, base: &Base) -> Option<TimeRange> {
-        let span = self.spans.around(&base.history, base.point.position)?;
-        let range = TimeRange { from: base.point.time, to: span.last.time };
-        (range.from <= range.to).then_some(range)
+    pub(super) fn reach(&self, base: &Base) -> Vec<TimeRange> {
+        let span = self.spans.around(&base.history, base.point.position);
+        span.map(|span| span.reach(base.point)).unwrap_or_default()
     }
 
     /// The part of that in which this site took the writes.
-    fn served(&self, base: &Base) -> Option<TimeRange> {
-        let mut range = self.reach(base)?;
+    fn served(&self, base: &Base) -> Vec<TimeRange> {
         let fence = self.timeline.fence_of(&base.history, base.point.time);
-        range.to = range.to.min(fence.map_or(u64::MAX, Period::complete_until));
+        let mut end = fence.map_or(u64::MAX, Period::complete_until);
         if let Some((_, replaced)) = self.timeline.replaced_by {
-            range.to = range.to.min(replaced);
+            end = end.min(replaced);
         }
-        (range.from <= range.to).then_some(range)
+        let served = self.reach(base).into_iter().filter(|range| range.from <= end);
+        served.map(|range| TimeRange { from: range.from, to: range.to.min(end) }).collect()
     }
 
     /// The times to which any backup can be restored, oldest first.
     pub(super) fn ranges(&self) -> Vec<TimeRange> {
-        let mut reaches: Vec<TimeRange> = self.bases.iter().filter_map(|(_, base)| self.served(base)).collect();
+        let mut reaches: Vec<TimeRange> = self.bases.iter().flat_map(|(_, base)| self.served(base)).collect();
+        // A backup that was taken while the clock was far ahead restores only times that no user means.
+        let horizon = now().saturating_add(SEARCHED_AFTER);
+        reaches.retain(|reach| reach.from <= horizon);
         reaches.sort();
         let mut ranges: Vec<TimeRange> = Vec::new();
         for reach in reaches {
@@ -107,6 +76,13 @@ impl Inventory {
         let start = self.spans.around(history, position).map_or(position, |span| span.first.position);
         self.bases.iter().any(|(_, base)| base.history == history && base.point.position >= start)
     }
+
+    /// The last fall of the clock in the log that leads to this position, unless a backup has followed it.
+    pub(super) fn fall_without_backup(&self, history: &str, position: u64) -> Option<Jump> {
+        let fall = self.spans.around(history, position)?.last_fall()?;
+        let follows = |base: &Base| base.history == history && base.point.position >= fall.position;
+        (!self.bases.iter().any(|(_, base)| follows(base))).then_some(fall)
+    }
 }
 
 impl Repository {
@@ -115,20 +91,33 @@ impl Repository {
     /// # Errors
     /// If the destination cannot be read.
     pub async fn restorable(&self, home: &str) -> Result<Vec<TimeRange>> {
-        Ok(self.inventory(home, None).await?.ranges())
+        // Listing needs no key, so a user who gives none asks what the archive holds.
+        let keyless = if self.keys.ids().is_empty() { Keyless::Included } else { Keyless::LeftOut };
+        Ok(self.inventory_of(home, self.complete_bases(home).await?, None, keyless).await?.ranges())
     }
 
-    /// Lists the archive. With an `earlier` inventory, the folders that end before the newest backup are taken from that.
+    /// Lists what the configured keys can restore. With an `earlier` inventory, the folders that end before the newest backup are taken from that.
     pub(super) async fn inventory(&self, home: &str, earlier: Option<&Inventory>) -> Result<Inventory> {
-        self.inventory_of(home, self.complete_bases(home).await?, earlier).await
+        self.inventory_of(home, self.complete_bases(home).await?, earlier, Keyless::LeftOut).await
     }
 
     pub(super) async fn inventory_of(
         &self,
         home: &str,
-        bases: Vec<(String, Base)>,
+        mut bases: Vec<(String, Base)>,
         earlier: Option<&Inventory>,
+        keyless: Keyless,
     ) -> Result<Inventory> {
+        let is_left_out = |key_id: Option<&str>| keyless == Keyless::LeftOut && self.keys.find(key_id).is_err();
+        let mut missing_key = None;
+        if keyless == Keyless::LeftOut {
+            for Backup { marker, .. } in self.list(home).await? {
+                if let Some(id) = marker.key_id.filter(|id| is_left_out(Some(id))) {
+                    bases.retain(|(name, _)| *name != marker.name);
+                    missing_key = Some(MissingKey { backup: marker.name, id });
+                }
+            }
+        }
         // With other backups, a folder may have been pruned, or may have grown since it was listed.
         let earlier = earlier.filter(|earlier| earlier.bases == bases);
         let newest: BTreeMap<&str, u64> =
@@ -148,15 +137,17 @@ impl Repository {
                     Some(own) if is_closed => own.clone(),
                     Some(_) | None => {
                         let mut own = Spans::default();
-                        own.add_segments(history, &log.segments(folder).await?);
-                        own.all().copied().collect()
+                        let mut segments = log.segments(folder).await?;
+                        segments.retain(|segment| !is_left_out(segment.key_id.as_deref()));
+                        own.add_segments(history, &segments);
+                        own.all().cloned().collect()
                     }
                 };
-                spans.add(history, own.iter().copied());
+                spans.add(history, own.iter().cloned());
                 listed.insert(key, own);
             }
         }
         let timeline = self.timeline(home).await?;
-        Ok(Inventory { bases, spans, timeline, folders: Arc::new(listed) })
+        Ok(Inventory { bases, spans, timeline, missing_key, folders: Arc::new(listed) })
     }
 }

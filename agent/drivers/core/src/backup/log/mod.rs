@@ -17,6 +17,7 @@
 mod archiver;
 mod base;
 mod choose;
+mod clock;
 pub(crate) mod cursor;
 pub(crate) mod end;
 pub(crate) mod fallback;
@@ -26,6 +27,7 @@ mod prune;
 mod replay;
 mod route;
 mod segment;
+mod span;
 #[cfg(test)]
 mod tests;
 mod walk;

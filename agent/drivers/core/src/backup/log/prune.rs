@@ -1,6 +1,8 @@
 //! Deletes the log that no backup needs any more.
 
 use super::base::bases_folder;
+use super::clock::SEARCHED_AFTER;
+use super::now;
 use super::segment::{Log, Segment, histories_folder};
 use crate::backup::format::DAMAGED;
 use crate::backup::{Backup, Repository, Result};
@@ -9,16 +11,22 @@ impl Repository {
     /// Keeps the log back to the oldest of these backups, which are sorted. It can be repeated.
     ///
     /// It deletes only what is older than one of them, so it is safe on a member that was frozen while others went on.
-    pub(in crate::backup) async fn prune_log(&self, home: &str, kept: &[Backup]) -> Result<()> {
+    pub(in crate::backup) async fn prune_log(&self, home: &str, kept: &[Backup], deleted: &str) -> Result<()> {
         let bases = self.bases(home).await?;
         if bases.is_empty() {
             return Ok(());
         }
         let Some(newest) = kept.last() else { return Ok(()) };
         let newest = &newest.marker;
+        // A backup that was taken while the clock was ahead has a late name, but an early place in the log.
+        let is_misdated = |name: &str| {
+            let (Some(own), Some(newest)) = (bases.get(name), bases.get(&newest.name)) else { return false };
+            let is_earlier = own.history == newest.history && own.point.position < newest.point.position;
+            is_earlier && own.point.time > now().saturating_add(SEARCHED_AFTER)
+        };
         // Names start with the time. Those after the newest backup's may belong to a running one.
-        let is_needed =
-            |name: &str| name > newest.name.as_str() || kept.iter().any(|backup| backup.marker.name == name);
+        let may_run = |name: &str| name > newest.name.as_str() && name != deleted && !is_misdated(name);
+        let is_needed = |name: &str| may_run(name) || kept.iter().any(|backup| backup.marker.name == name);
         for history in self.store.folders(&histories_folder(home)).await? {
             let needed = bases.iter().filter(|(name, base)| base.history == history && is_needed(name));
             let oldest = needed.map(|(_, base)| base.point.position).min();

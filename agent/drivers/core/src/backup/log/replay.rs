@@ -1,5 +1,6 @@
 //! Reads the log from the end of a backup to a target time.
 
+use super::clock::DISORDER;
 use super::pieces::Piece;
 use super::route::Route;
 use super::segment::{Log, Segment};
@@ -23,6 +24,10 @@ pub struct Replay<'a> {
     home: String,
     history: String,
     pub(crate) target: u64,
+    /// As [`Route::settled`].
+    settled: u64,
+    /// As [`Route::crossing`].
+    crossing: u64,
     walk: Walk,
     /// The position at which the last segment ends. `None` once no segment is left.
     end: Option<u64>,
@@ -52,6 +57,9 @@ impl Repository {
             return Err(refuse(format!("it holds changes up to {}", time::format(base.point.time))));
         }
         let route = self.route(&backup.home, &base, target).await?;
+        if let Some(ambiguous) = route.ambiguous {
+            return Err(refuse(ambiguous.to_string()));
+        }
         if !route.reaches(target) && route.missing_key.is_none() {
             let end = time::format(route.latest.unwrap_or(base.point.time));
             return Err(refuse(format!("the log archive ends or has a gap after {end}")));
@@ -91,6 +99,8 @@ impl Repository {
             home: home.to_owned(),
             history: base.history,
             target,
+            settled: route.settled,
+            crossing: route.crossing,
             walk: route.walk,
             end,
             bytes: route.bytes.saturating_add(in_pieces),
@@ -115,6 +125,8 @@ impl<'a> Replay<'a> {
             home: home.to_owned(),
             history: base.history,
             target,
+            settled: 0,
+            crossing: 0,
             end: segments.last().map(|segment| segment.last.position),
             bytes: segments.iter().map(|segment| segment.bytes).sum(),
             walk: Walk::over(segments, base.point),
@@ -150,7 +162,7 @@ impl<'a> Replay<'a> {
         }
         let contents = try_join_all(group.iter().map(|segment| self.read(segment, meter))).await?;
         let mut next = Vec::new();
-        for entries in contents {
+        for (segment, entries) in group.iter().zip(contents) {
             let Some(known) = entries.iter().position(|entry| entry.point.is_same_entry(self.reached)) else {
                 return Err(Failure::permanent(format!(
                     "the log archive does not continue the entry of {}, which a failover may have undone: use another \
@@ -159,7 +171,7 @@ impl<'a> Replay<'a> {
                 )));
             };
             for entry in entries.into_iter().skip(known + 1) {
-                if entry.point.time > self.target {
+                if self.is_after_target(entry.point, segment) {
                     self.end = None;
                     self.beyond = Some(entry);
                     return Ok(Some(next));
@@ -169,6 +181,34 @@ impl<'a> Replay<'a> {
             }
         }
         Ok(Some(next))
+    }
+
+    fn is_after_target(&self, point: Point, segment: &Segment) -> bool {
+        // No name shows a clock that was ahead only within one segment.
+        let is_misdated = point.position < self.crossing
+            && segment.last.time <= self.target
+            && point.time > segment.last.time.saturating_add(DISORDER);
+        point.time > self.target && point.position > self.settled && !is_misdated
+    }
+
+    /// Checks the end of a replay that was not planned by a [`Route`].
+    ///
+    /// # Errors
+    /// If it has stopped at an entry that may be later than the target only by a wrong clock.
+    pub(crate) async fn confirm_end(&self) -> Result<()> {
+        let Some(Entry { point: beyond, .. }) = &self.beyond else { return Ok(()) };
+        let log = Log { repository: self.repository, home: &self.home, history: &self.history };
+        let route = Route::find(log, self.reached, self.target).await?;
+        let is_crossing = route.crossing <= beyond.position || beyond.time <= self.target.saturating_add(DISORDER);
+        if is_crossing && route.ambiguous.is_none() && route.settled <= self.reached.position {
+            return Ok(());
+        }
+        Err(Failure::permanent(format!(
+            "cannot stop at {}, because the source's clock jumped after {}: choose that time, or one after the source's next \
+             backup",
+            time::format(self.target),
+            time::format(self.reached.time)
+        )))
     }
 
     /// Passes the [`Entry::rest`] of a returned entry to `write`, a few megabytes at a time.

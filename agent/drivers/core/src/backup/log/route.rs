@@ -1,6 +1,7 @@
 //! Works out how far the log leads from a backup, and how much of it there is.
 
 use super::Point;
+use super::clock::{Ambiguous, DISORDER, Place, Search};
 use super::segment::{Log, Segment};
 use super::walk::Walk;
 use crate::backup::{Result, budget};
@@ -20,22 +21,21 @@ pub(super) struct Route {
     pub(super) beyond_gap: Option<u64>,
     /// Why one of them cannot be decrypted.
     pub(super) missing_key: Option<Failure>,
+    /// The entries up to this position come before the target, although a clock that went back afterwards may have dated them later.
+    pub(super) settled: u64,
+    /// The position by which the log has passed the target. `u64::MAX` if it does not.
+    pub(super) crossing: u64,
+    /// Whether the log has no entry near the target.
+    pub(super) ends_in_leap: bool,
+    /// Why the target cannot be found. The route then reaches nothing.
+    pub(super) ambiguous: Option<Ambiguous>,
 }
 
 impl Route {
     pub(super) async fn find(log: Log<'_>, start: Point, target: u64) -> Result<Self> {
-        let mut route = Self::follow(log, Walk::near(log, start).await?, target).await?;
+        let route = Self::follow(log, Walk::near(log, start).await?, start, target).await?;
         if route.beyond_gap.is_some() && !route.reaches(target) {
-            route = Self::follow(log, Walk::through_all(log, start).await?, target).await?;
-        }
-        // Concurrent commits are logged slightly out of the order of their times, and a name has only that of the last.
-        if let Some(last) = &route.last
-            && !route.reaches(target)
-            && route.missing_key.is_none()
-        {
-            let _memory = budget::reserve(last.memory()).await?;
-            let entries = log.read(last).await?.unwrap_or_default();
-            route.latest = route.latest.max(entries.iter().map(|entry| entry.point.time).max());
+            return Self::follow(log, Walk::through_all(log, start).await?, start, target).await;
         }
         Ok(route)
     }
@@ -44,24 +44,113 @@ impl Route {
         self.latest >= Some(target)
     }
 
-    async fn follow(log: Log<'_>, mut walk: Walk, target: u64) -> Result<Self> {
-        let mut route =
-            Self { walk: walk.clone(), last: None, latest: None, bytes: 0, beyond_gap: None, missing_key: None };
-        while route.latest <= Some(target) {
-            let Some(segment) = walk.next(log).await? else {
-                route.beyond_gap = walk.beyond_gap(log).await?;
-                break;
-            };
-            if route.missing_key.is_none()
-                && let Err(failure) = log.repository.keys.find(segment.key_id.as_deref())
-            {
-                let after = time::format(segment.first.time);
-                route.missing_key = Some(Failure::permanent(format!("cannot read the log after {after}: {failure}")));
+    async fn follow(log: Log<'_>, mut walk: Walk, start: Point, target: u64) -> Result<Self> {
+        let beginning = walk.clone();
+        let mut search = Search::new(start.time, target);
+        let mut whole = Extent::default();
+        // The extents that end with a segment in which the target may be.
+        let mut candidates = Vec::new();
+        while !search.is_finished()
+            && let Some(segment) = walk.next(log).await?
+        {
+            let reached = whole.last.as_ref().map_or(start.position, |last| last.last.position);
+            let straddles = (segment.first.time > target) != (segment.last.time > target);
+            // The backup itself may be from a moment at which the clock was ahead.
+            let before = if whole.last.is_none() { start.time } else { segment.first.time };
+            let falls = segment.last.time.saturating_add(DISORDER) < before;
+            if straddles || falls {
+                search_entries(log, &segment, reached, &mut search).await?;
+            } else {
+                search.step_to(segment.last.time, segment.last.position);
             }
-            route.bytes = route.bytes.saturating_add(segment.bytes);
-            route.latest = route.latest.max(Some(segment.last.time));
-            route.last = Some(segment);
+            let is_candidate = segment.last.time > target && whole.latest() <= Some(target);
+            whole.add(log, segment);
+            if is_candidate || straddles || falls {
+                candidates.push(whole.clone());
+            }
         }
+        // Concurrent commits are logged slightly out of the order of their times, and a name has only that of the last.
+        if let Some(last) = &whole.last
+            && !search.has_reached_target()
+        {
+            search_entries(log, last, start.position, &mut search).await?;
+        }
+
+        let mut route = Self {
+            walk: beginning,
+            last: None,
+            latest: None,
+            bytes: 0,
+            beyond_gap: None,
+            missing_key: None,
+            settled: 0,
+            crossing: u64::MAX,
+            ends_in_leap: false,
+            ambiguous: None,
+        };
+        let mut extent = whole;
+        match search.place() {
+            Ok(Place::At(crossing)) => {
+                let holds = |it: &Extent| it.last.as_ref().is_some_and(|last| last.last.position >= crossing.position);
+                extent = candidates.into_iter().find(holds).unwrap_or(extent);
+                route.latest = extent.latest().max(Some(target));
+                route.settled = crossing.settled;
+                route.crossing = crossing.position;
+                route.ends_in_leap = crossing.leap.is_some();
+            }
+            Ok(Place::End { settled, latest }) => {
+                route.latest = latest;
+                route.settled = settled;
+                route.beyond_gap = walk.beyond_gap(log).await?;
+            }
+            Err(ambiguous) => {
+                route.ambiguous = Some(ambiguous);
+                return Ok(route);
+            }
+        }
+        route.last = extent.last;
+        route.bytes = extent.bytes;
+        route.missing_key = extent.missing_key;
         Ok(route)
     }
+}
+
+/// The segments from the start of a route up to one of them.
+#[derive(Clone, Default)]
+struct Extent {
+    last: Option<Segment>,
+    bytes: u64,
+    missing_key: Option<Failure>,
+}
+
+impl Extent {
+    fn latest(&self) -> Option<u64> {
+        self.last.as_ref().map(|last| last.last.time)
+    }
+
+    fn add(&mut self, log: Log<'_>, segment: Segment) {
+        if self.missing_key.is_none()
+            && let Err(failure) = log.repository.keys.find(segment.key_id.as_deref())
+        {
+            let after = time::format(segment.first.time);
+            self.missing_key = Some(Failure::permanent(format!("cannot read the log after {after}: {failure}")));
+        }
+        self.bytes = self.bytes.saturating_add(segment.bytes);
+        self.last = Some(segment);
+    }
+}
+
+/// Shows the search a segment's entries from a position on. If they cannot be read, the name must do: a replay reports why.
+async fn search_entries(log: Log<'_>, segment: &Segment, from: u64, search: &mut Search) -> Result<()> {
+    let mut points = vec![segment.last];
+    if log.repository.keys.find(segment.key_id.as_deref()).is_ok() {
+        let _memory = budget::reserve(segment.memory()).await?;
+        if let Some(entries) = log.read(segment).await? {
+            points = entries.iter().map(|entry| entry.point).collect();
+        }
+    }
+    for point in points.into_iter().filter(|point| point.position >= from) {
+        search.step_to(point.time, point.position);
+    }
+    Ok(())
 }

@@ -1,5 +1,6 @@
 //! The log archive on a directory, with a log in memory.
 
+mod clock;
 mod delayed;
 mod following;
 mod long;
@@ -428,6 +429,26 @@ async fn log_is_encrypted_and_needs_each_of_its_keys() {
     fs::remove_file(site.path("keys/b")).unwrap();
     refused(site.find(LATEST, 50_000).await, "encrypted with key ID");
     site.assert_restores(35_000, "b010", 11..=35).await;
+}
+
+#[tokio::test]
+async fn replaced_key_ends_the_ranges_and_calls_for_a_backup() {
+    let site = Site::encrypted();
+    let database = site.fill().await;
+    let mut archiver = site.archiver(&database);
+    site.archive(&mut archiver).await;
+    fs::write(site.path("keys/a"), "z".repeat(32)).unwrap();
+    database.write(41..=50);
+    let status = site.archive(&mut archiver).await;
+    assert!(status.needs_backup && status.restorable.is_empty() && status.missing_key.is_some());
+
+    site.back_up("h", point(45)).await;
+    let status = site.archive(&mut archiver).await;
+    assert!(!status.needs_backup);
+    assert_eq!(status.missing_key_backup.as_deref(), Some("b010"));
+    assert_eq!(seconds(&status.restorable), [(45, 50)]);
+    assert_eq!(site.ranges().await, [(45, 50)]);
+    site.assert_restores(50_000, "b045", 46..=50).await;
 }
 
 #[tokio::test]

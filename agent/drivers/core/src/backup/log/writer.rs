@@ -3,9 +3,9 @@
 //! It goes on from the archive's last entry. If the member's log no longer has that, it starts again at the next backup, because
 //! no restore could use the entries between the gap and that backup.
 
-use super::inventory::Spans;
 use super::pieces::{Piece, Upload};
 use super::segment::{Log, is_in_order, stored_size};
+use super::span::Spans;
 use super::{Entry, LogSource, Point, Tasks, now};
 use crate::backup::{Repository, Result, budget};
 use policies::job::backup::request::check_name;

@@ -111,6 +111,7 @@ impl<'a> Replica<'a> {
         let appended = appended.await.map_err(Failure::transient)?;
         // Retention may have removed a segment since it was listed.
         let (order, point) = appended.inspect_err(|_| self.cursor = Cursor::default())?;
+        replay.confirm_end().await?;
         let record = Record { order, end: Base::new(end.history.clone(), point), ..self.record.clone() };
         self.staging.save(RECORD, &record).map_err(io_failure("write to", &directory))?;
         self.record = record;

@@ -44,6 +44,12 @@ impl Site {
 #[tokio::test]
 async fn restore_lists_no_folder_far_from_its_range() {
     let site = Site::long().await;
+    // A restore looks a day past its target for a clock that has gone back.
+    let log = Log { repository: &site.open(), home: HOME, history: "h" };
+    let mut next_days = Database::new("h", 200..=210).entries.take();
+    next_days[10].point.time += 2 * 86_400_000;
+    fs::remove_dir_all(site.log_folder(200)).unwrap();
+    log.write(200, &next_days).await.unwrap();
     site.forbid(80);
     site.forbid(250);
     assert!(site.open().restorable(HOME).await.is_err());
