@@ -9,8 +9,8 @@ use policies::job::backup::time::format;
 pub(super) const DISORDER: u64 = 5_000;
 /// Even an idle database logs more often. A longer pause is a *leap*: an outage, or a clock that has jumped ahead.
 const LONGEST_PAUSE: u64 = 60_000;
-/// For how long after a time the log is searched for a clock that returns to it. That covers a mistaken time zone.
-pub(super) const SEARCHED_AFTER: u64 = 25 * 3_600_000;
+/// For how long after a time the log is read for a clock that returns to it. That covers a mistaken time zone.
+pub(super) const LOOKAHEAD: u64 = 25 * 3_600_000;
 
 /// A step of the log's time that no running clock explains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,7 +61,7 @@ pub(super) struct Crossing {
     pub(super) leap: Option<Jump>,
 }
 
-/// Where the target is in the log that was searched.
+/// Where the target is in the log that was followed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Place {
     At(Crossing),
@@ -74,7 +74,7 @@ pub(super) enum Place {
 
 /// Follows the log's times in the order of their positions.
 #[derive(Debug)]
-pub(super) struct Search {
+pub(super) struct Finder {
     target: u64,
     previous: u64,
     /// The latest time since the last fall.
@@ -88,8 +88,8 @@ pub(super) struct Search {
     fall: Option<Jump>,
 }
 
-impl Search {
-    /// A search that starts at a backup of this time.
+impl Finder {
+    /// A finder that starts at a backup of this time.
     pub(super) fn new(start: u64, target: u64) -> Self {
         Self {
             target,
@@ -149,7 +149,7 @@ impl Search {
     pub(super) fn is_finished(&self) -> bool {
         self.is_past
             && self.crossings.iter().any(|crossing| crossing.leap.is_none())
-            && self.previous > self.target.saturating_add(SEARCHED_AFTER)
+            && self.previous > self.target.saturating_add(LOOKAHEAD)
     }
 
     pub(super) fn has_reached_target(&self) -> bool {
@@ -163,7 +163,7 @@ impl Search {
         };
         let run_through: Vec<Crossing> = self.crossings.iter().copied().filter(|it| it.leap.is_none()).collect();
         // A clock that has gone back a little will show the target again.
-        let will_return = !self.is_past && self.target.saturating_sub(self.previous) <= SEARCHED_AFTER;
+        let will_return = !self.is_past && self.target.saturating_sub(self.previous) <= LOOKAHEAD;
         match (run_through.as_slice(), will_return) {
             ([crossing], false) => Ok(Place::At(*crossing)),
             ([], true) => Ok(Place::End { settled: self.settled, latest: Some(self.peak) }),

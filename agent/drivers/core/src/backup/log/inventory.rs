@@ -1,6 +1,6 @@
 //! Finds out from listings alone which times can be restored.
 
-use super::clock::{Jump, SEARCHED_AFTER};
+use super::clock::{Jump, LOOKAHEAD};
 use super::segment::Log;
 use super::span::{Span, Spans};
 use super::{Base, now};
@@ -58,7 +58,7 @@ impl Inventory {
     pub(super) fn ranges(&self) -> Vec<TimeRange> {
         let mut reaches: Vec<TimeRange> = self.bases.iter().flat_map(|(_, base)| self.served(base)).collect();
         // A backup that was taken while the clock was far ahead restores only times that no user means.
-        let horizon = now().saturating_add(SEARCHED_AFTER);
+        let horizon = now().saturating_add(LOOKAHEAD);
         reaches.retain(|reach| reach.from <= horizon);
         reaches.sort();
         let mut ranges: Vec<TimeRange> = Vec::new();

@@ -1,7 +1,7 @@
 //! Deletes the log that no backup needs any more.
 
 use super::base::bases_folder;
-use super::clock::SEARCHED_AFTER;
+use super::clock::LOOKAHEAD;
 use super::now;
 use super::segment::{Log, Segment, histories_folder};
 use crate::backup::format::DAMAGED;
@@ -22,7 +22,7 @@ impl Repository {
         let is_misdated = |name: &str| {
             let (Some(own), Some(newest)) = (bases.get(name), bases.get(&newest.name)) else { return false };
             let is_earlier = own.history == newest.history && own.point.position < newest.point.position;
-            is_earlier && own.point.time > now().saturating_add(SEARCHED_AFTER)
+            is_earlier && own.point.time > now().saturating_add(LOOKAHEAD)
         };
         // Names start with the time. Those after the newest backup's may belong to a running one.
         let may_run = |name: &str| name > newest.name.as_str() && name != deleted && !is_misdated(name);

@@ -1,7 +1,7 @@
 //! Works out how far the log leads from a backup, and how much of it there is.
 
 use super::Point;
-use super::clock::{Ambiguous, DISORDER, Place, Search};
+use super::clock::{Ambiguous, DISORDER, Finder, Place};
 use super::segment::{Log, Segment};
 use super::walk::Walk;
 use crate::backup::{Result, budget};
@@ -46,11 +46,11 @@ impl Route {
 
     async fn follow(log: Log<'_>, mut walk: Walk, start: Point, target: u64) -> Result<Self> {
         let beginning = walk.clone();
-        let mut search = Search::new(start.time, target);
+        let mut finder = Finder::new(start.time, target);
         let mut whole = Extent::default();
         // The extents that end with a segment in which the target may be.
         let mut candidates = Vec::new();
-        while !search.is_finished()
+        while !finder.is_finished()
             && let Some(segment) = walk.next(log).await?
         {
             let reached = whole.last.as_ref().map_or(start.position, |last| last.last.position);
@@ -59,9 +59,9 @@ impl Route {
             let before = if whole.last.is_none() { start.time } else { segment.first.time };
             let falls = segment.last.time.saturating_add(DISORDER) < before;
             if straddles || falls {
-                search_entries(log, &segment, reached, &mut search).await?;
+                show_entries(log, &segment, reached, &mut finder).await?;
             } else {
-                search.step_to(segment.last.time, segment.last.position);
+                finder.step_to(segment.last.time, segment.last.position);
             }
             let is_candidate = segment.last.time > target && whole.latest() <= Some(target);
             whole.add(log, segment);
@@ -71,9 +71,9 @@ impl Route {
         }
         // Concurrent commits are logged slightly out of the order of their times, and a name has only that of the last.
         if let Some(last) = &whole.last
-            && !search.has_reached_target()
+            && !finder.has_reached_target()
         {
-            search_entries(log, last, start.position, &mut search).await?;
+            show_entries(log, last, start.position, &mut finder).await?;
         }
 
         let mut route = Self {
@@ -89,7 +89,7 @@ impl Route {
             ambiguous: None,
         };
         let mut extent = whole;
-        match search.place() {
+        match finder.place() {
             Ok(Place::At(crossing)) => {
                 let holds = |it: &Extent| it.last.as_ref().is_some_and(|last| last.last.position >= crossing.position);
                 extent = candidates.into_iter().find(holds).unwrap_or(extent);
@@ -140,8 +140,8 @@ impl Extent {
     }
 }
 
-/// Shows the search a segment's entries from a position on. If they cannot be read, the name must do: a replay reports why.
-async fn search_entries(log: Log<'_>, segment: &Segment, from: u64, search: &mut Search) -> Result<()> {
+/// Shows the finder a segment's entries from a position on. If they cannot be read, the name must do: a replay reports why.
+async fn show_entries(log: Log<'_>, segment: &Segment, from: u64, finder: &mut Finder) -> Result<()> {
     let mut points = vec![segment.last];
     if log.repository.keys.find(segment.key_id.as_deref()).is_ok() {
         let _memory = budget::reserve(segment.memory()).await?;
@@ -150,7 +150,7 @@ async fn search_entries(log: Log<'_>, segment: &Segment, from: u64, search: &mut
         }
     }
     for point in points.into_iter().filter(|point| point.position >= from) {
-        search.step_to(point.time, point.position);
+        finder.step_to(point.time, point.position);
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! The unbroken parts of a log, and the times that each can restore.
 
 use super::Point;
-use super::clock::{Jump, Place, SEARCHED_AFTER, Search};
+use super::clock::{Finder, Jump, LOOKAHEAD, Place};
 use super::segment::Segment;
 use protocol::archive::TimeRange;
 use std::cmp::Reverse;
@@ -61,7 +61,7 @@ impl Span {
             return Vec::from_iter((range.from <= range.to).then_some(range));
         }
         // The answer changes only at these times.
-        let mut starts = vec![base.time, self.last.time.saturating_add(SEARCHED_AFTER + 1)];
+        let mut starts = vec![base.time, self.last.time.saturating_add(LOOKAHEAD + 1)];
         for time in self.jumps().flat_map(|jump| [jump.from, jump.to]).chain([self.last.time]) {
             starts.extend([time, time.saturating_add(1)]);
         }
@@ -82,15 +82,15 @@ impl Span {
 
     fn restores(&self, base: Point, target: u64) -> bool {
         let (earlier, later): (Vec<Jump>, Vec<Jump>) = self.jumps().partition(|jump| jump.position <= base.position);
-        let mut search = Search::new(base.time, target);
+        let mut finder = Finder::new(base.time, target);
         for jump in later {
-            search.run_to(jump.from, jump.position);
-            search.step_to(jump.to, jump.position);
+            finder.run_to(jump.from, jump.position);
+            finder.step_to(jump.to, jump.position);
         }
-        search.run_to(self.last.time, self.last.position);
+        finder.run_to(self.last.time, self.last.position);
         // The backup then has commits from after the target.
         let was_passed = earlier.iter().any(|jump| jump.to <= target && target < jump.from);
-        match search.place() {
+        match finder.place() {
             Ok(Place::At(crossing)) => crossing.leap.is_none() || !was_passed,
             // The time of a clock that was ahead restores everything, but it is no time to offer.
             Ok(Place::End { .. }) => target <= self.last.time,
