@@ -12,6 +12,9 @@ from secure.installation import install, turn_on_later
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--deployment", action="store_true", help="run the scenarios of Helm and GitOps instead")
+    parser.addoption(
+        "--autoscale", type=int, metavar="N", help="run the autoscaling benchmark, with a day of N minutes"
+    )
     parser.addoption("--later", action="store_true", help="start without TLS, and turn it on in steps")
 
 

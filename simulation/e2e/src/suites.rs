@@ -871,6 +871,20 @@ pub(crate) const SUITES: &[Suite] = &[
         command: "cargo test --workspace --test acceptance pages:: -- --include-ignored --nocapture",
     },
     kubernetes!("cost", Soak, "the pilots' resource use, and failover time after the coordinator is killed"),
+    Suite {
+        name: "kubernetes-autoscale-mongodb",
+        tier: Tier::Soak,
+        about: "a day's read load in 20 minutes, under a CPU target",
+        inputs: REAL,
+        command: ".ci/kubernetes-secure mongodb --autoscale 20",
+    },
+    Suite {
+        name: "kubernetes-autoscale-postgresql",
+        tier: Tier::Soak,
+        about: "a day's read load in 20 minutes, under a CPU target, and a volume that fills while a member is down",
+        inputs: REAL,
+        command: ".ci/kubernetes-secure postgresql --autoscale 20",
+    },
     // Parts of `cargo test --workspace`.
     Suite {
         name: "crates",
