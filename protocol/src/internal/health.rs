@@ -7,7 +7,8 @@ use super::protection::ProtectionReport;
 use crate::admin::AdminReport;
 use crate::id::PilotName;
 use crate::primary::{HandOver, Successor};
-use crate::report::{Identities, Report, ReportError};
+use crate::report::{Identities, Report, ReportError, scaling};
+use crate::scaling::{Readings, RuleStatus};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -54,6 +55,12 @@ pub struct MemberHealth {
     /// True for `health.cooldown` after the pilot has killed a server that answered no new connection.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub killed_for_logins: bool,
+    /// True if the pilot counts its clients' transactions, so that a scale-in can wait for them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub counts_transactions: bool,
+    /// The clients' running statements and transactions, while the member is being decommissioned or its pod terminates.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub running_transactions: Option<u32>,
     /// The crashes of a server that runs under a supervisor, since that started. `unintendedEnds` does not include them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub server_crashes: Option<u32>,
@@ -90,6 +97,12 @@ pub struct MemberHealth {
     /// The state of automatic backups, drills and the removal of old data, if this pilot is the coordinator.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protection: Option<ProtectionReport>,
+    /// The member's vital signs that the policy's rules read, by their names in rules.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub facts: Readings,
+    /// The state of the policy's rules, if this pilot is the coordinator. `/state` has it at the top level.
+    #[serde(skip)]
+    pub rules: Vec<RuleStatus>,
     /// What the pilot itself works around, if anything.
     #[serde(skip_serializing_if = "PilotProblems::is_empty")]
     pub pilot: PilotProblems,
@@ -196,7 +209,10 @@ impl MemberHealth {
 
     /// The report among a pilot's gossip values, if it has a readable one.
     pub fn from_values(values: &BTreeMap<String, String>) -> Option<Self> {
-        serde_json::from_str(values.get(KEY)?).ok()
+        let mut health: Self = serde_json::from_str(values.get(KEY)?).ok()?;
+        health.facts = scaling::read_facts(values);
+        health.rules = scaling::read_rules(values);
+        Some(health)
     }
 }
 
@@ -223,7 +239,9 @@ pub fn is_news(old: Option<&MemberHealth>, new: Option<&MemberHealth>) -> bool {
     let old_data = |health: &MemberHealth| health.old_data.clone();
     let rejects_policy = |health: &MemberHealth| health.pilot.policy_error.is_some();
     let clients = |health: &MemberHealth| (health.login_error.is_some(), health.role_move.clone());
+    let is_idle = |health: &MemberHealth| health.running_transactions == Some(0);
     old.map(facts) != new.map(facts)
+        || old.map(is_idle) != new.map(is_idle)
         || old.map(clients) != new.map(clients)
         || old.map(rejects_policy) != new.map(rejects_policy)
         || old.and_then(old_data) != new.and_then(old_data)

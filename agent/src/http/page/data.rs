@@ -2,7 +2,8 @@
 
 use crate::http::board::Board;
 use crate::http::summary::admin::AdminView;
-use crate::http::summary::{self, Summary, peers, site, timeline};
+use crate::http::summary::writes::silent_primary;
+use crate::http::summary::{self, Summary, peers, rules, site, timeline};
 use crate::pilot::state::{MemberState, StateDocument};
 use policies::policy::Policy;
 use serde_json::{Value, json};
@@ -23,13 +24,16 @@ pub(crate) fn data(board: &Board, state: &StateDocument, admin: &AdminView) -> V
         "coordinator": state.coordinator,
         "members": state.members.iter().map(|one| member(state, admin, one)).collect::<Vec<_>>(),
         "events": events,
+        "rules": rules::lines(&admin.writes.rules, rules::unix_now()),
         "policy": { "hash": state.policy.hash, "differing": peers::with_other_policy(state) },
         "settings": board.policy().iter().flat_map(|policy| settings(policy)).collect::<Vec<_>>(),
     });
     if let Some(primary) = &admin.writes.primary {
         data["primary"] = json!({ "name": primary.name });
     }
-    if let Some(commit) = admin.writes.last_commit()
+    if let Some(name) = silent_primary(state, admin) {
+        data["primary"]["lastKnown"] = json!(name);
+    } else if let Some(commit) = admin.writes.last_commit()
         && !site::is_fenced(state, admin)
     {
         data["lastCommit"] = json!(commit);
@@ -68,9 +72,8 @@ fn member(state: &StateDocument, admin: &AdminView, member: &MemberState) -> Val
 }
 
 fn settings(policy: &Policy) -> impl Iterator<Item = Value> {
-    let rules = policy
-        .rules
-        .iter()
+    let rules = policies::internal::scale_rules(policy)
+        .into_iter()
         .map(|rule| json!({ "path": format!("rule {}", rule.name), "value": rule.to_string(), "changed": true }));
     let exclusions = policies::internal::changed_json_settings(policy).into_iter();
     let exclusions =

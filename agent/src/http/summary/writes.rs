@@ -5,7 +5,9 @@
 use super::admin::AdminView;
 use super::{Finding, Level, overview};
 use crate::pilot::state::StateDocument;
+use protocol::admin::MemberRole;
 use protocol::id::PilotName;
+use protocol::internal::RuleStatus;
 use protocol::internal::health::{CommitState, HealthReports, MemberHealth, VolumeCondition};
 use protocol::overview::Notice;
 use protocol::view::Liveness;
@@ -27,6 +29,8 @@ pub(crate) struct Writes {
     pub(crate) primary: Option<PrimaryStatus>,
     /// The last end of the log archive that the answering pilot has heard of, in Unix seconds.
     pub(crate) archive_end: Option<u64>,
+    /// The coordinator's report on the policy's rules.
+    pub(crate) rules: Vec<RuleStatus>,
 }
 
 /// The age of the newest commit that a member has seen.
@@ -89,6 +93,7 @@ impl Writes {
         let without_times =
             |health: &MemberHealth| MemberHealth { flush_millis: None, commit_age_seconds: None, ..health.clone() };
         self.primary == other.primary
+            && self.rules == other.rules
             && self.members.keys().eq(other.members.keys())
             && self.members.values().map(without_times).eq(other.members.values().map(without_times))
     }
@@ -152,6 +157,20 @@ pub(super) fn has_unreported_primary(state: &StateDocument, admin: &AdminView) -
     let reachable = state.members.iter().filter(|member| member.liveness == Liveness::Live);
     let mut reports = reachable.filter_map(|member| admin.report(&member.name));
     admin.writes.lacks_primary() && reports.any(|report| report.available == Some(true))
+}
+
+/// The last known primary, if its pilot is unreachable and no other member has taken over. Its database may still commit.
+pub(crate) fn silent_primary<'a>(state: &'a StateDocument, admin: &AdminView) -> Option<&'a PilotName> {
+    if !admin.writes.lacks_primary() {
+        return None;
+    }
+    let mut claims = Vec::new();
+    for member in state.members.iter().filter(|member| member.liveness != Liveness::Live) {
+        if let Some(report) = admin.report(&member.name).filter(|report| report.role == Some(MemberRole::Primary)) {
+            claims.push((report.term, &member.name));
+        }
+    }
+    claims.into_iter().max().map(|(_, name)| name)
 }
 
 /// The finding for an initialized cluster without a primary.
