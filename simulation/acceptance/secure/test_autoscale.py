@@ -19,17 +19,16 @@ from secure.volumes import expandable_volumes
 pytestmark = [pytest.mark.databases(*SESSIONS), pytest.mark.mode("autoscale")]
 
 # A shop's reads at each full hour from midnight on, as a percentage of the evening's peak.
-DAY = [25, 18, 14, 12, 12, 15, 25, 42, 60, 72, 78, 80, 80, 78, 76, 75, 76, 80, 88, 96, 100, 90, 65, 40, 25]
+DAY = [25, 18, 14, 12, 12, 15, 25, 42, 60, 72, 78, 80, 80, 78, 76, 75, 76, 80, 88, 96, 100, 90, 65, 40]
 # Without warning, the load doubles between these hours.
 SPIKE = (12, 14)
 REQUEST = 0.15
-# The spike's reads take half the CPU request of six replicas, so it needs all seven members.
-SPIKE_CORES = 6 * REQUEST / 2
+TARGET = 60
 ADD_AFTER = 20
 COOLDOWN = 60
 GOAL = {
     "bounds": {"min": 3, "max": 7},
-    "target": {"cpuPercent": 60, "addAfter": f"{ADD_AFTER}s", "removeAfter": "60s"},
+    "target": {"cpuPercent": TARGET, "addAfter": f"{ADD_AFTER}s", "removeAfter": "60s"},
     "cooldowns": {"out": f"{COOLDOWN}s", "in": f"{COOLDOWN}s"},
 }
 READERS = 18
@@ -50,8 +49,8 @@ def fresh(kubernetes: None, database: str, directory: Path, cleans_up: bool) -> 
 
 
 def share_of_spike(hour: float) -> float:
-    whole = min(int(hour), 23)
-    load = DAY[whole] + (DAY[whole + 1] - DAY[whole]) * min(hour - whole, 1)
+    whole = int(hour)
+    load = DAY[whole] + (DAY[(whole + 1) % 24] - DAY[whole]) * (hour - whole)
     factor = 2 if SPIKE[0] <= hour < SPIKE[1] else 1
     return load * factor / (2 * DAY[SPIKE[0]])
 
@@ -59,11 +58,11 @@ def share_of_spike(hour: float) -> float:
 def cpu_seconds(cluster: Cluster, pods: list[str]) -> float:
     """What the databases' containers have used, by the kernel's count in cgroup v1 or v2."""
     script = "cd /sys/fs/cgroup; cat cpuacct/cpuacct.usage || echo $(sed -n s/usage_usec.//p cpu.stat)000"
-    return sum(int(cluster.run(f"kubectl exec {pod} -c {cluster.name} -- sh -c '{script}'")) for pod in pods) / 1e9
+    return sum(int(cluster.run(f"kubectl exec {pod} -c database -- sh -c '{script}'")) for pod in pods) / 1e9
 
 
-def cost_of_a_read(cluster: Cluster, connect: Callable[[], Session]) -> float:
-    """In CPU seconds. It sizes the load, so that a day needs the same members on any processor."""
+def rate_of_spike(cluster: Cluster, connect: Callable[[], Session]) -> float:
+    """The reads a second that take six replicas to the target, so that a day needs the same members anywhere."""
     replicas = cluster.run("kubectl get pods -l pilotmesh.io/role=replica -o name").split()
     first = cpu_seconds(cluster, replicas)
     time.sleep(20)
@@ -72,7 +71,10 @@ def cost_of_a_read(cluster: Cluster, connect: Callable[[], Session]) -> float:
         time.sleep(20)
     third = cpu_seconds(cluster, replicas)
     assert not reads.failures
-    return ((third - second) - (second - first)) / len(reads.latencies)
+    idle = (second - first) / 20 / len(replicas)
+    cost = ((third - second) - (second - first)) / len(reads.latencies)
+    note(f"an idle replica uses {idle:.3f} cores, and a read takes {cost * 1000:.1f} ms of CPU")
+    return 6 * (REQUEST * TARGET / 100 - idle) / cost
 
 
 def test_day_of_reads(fresh: Cluster, pytestconfig: pytest.Config) -> None:
@@ -83,7 +85,7 @@ def test_day_of_reads(fresh: Cluster, pytestconfig: pytest.Config) -> None:
     with closing(session(primary)) as setup:
         setup.create_items()
     fresh.await_healthy()
-    spike_rate = SPIKE_CORES / cost_of_a_read(fresh, lambda: session(replicas))
+    spike_rate = rate_of_spike(fresh, lambda: session(replicas))
     note(f"the spike has {spike_rate:.0f} reads a second")
     fresh.helm(policy={"scale": {"settle": "1s", **GOAL}})
     eventually("the rules", lambda: "target-out" in fresh.run("pilot why -n shop orders"))
@@ -91,7 +93,7 @@ def test_day_of_reads(fresh: Cluster, pytestconfig: pytest.Config) -> None:
     start = time.time()
 
     def hour() -> float:
-        return 24 * (time.time() - start) / seconds
+        return 24 * (time.time() - start) / seconds % 24
 
     with (
         recording(fresh) as timeline,
@@ -101,7 +103,7 @@ def test_day_of_reads(fresh: Cluster, pytestconfig: pytest.Config) -> None:
     ):
         time.sleep(seconds)
         end = time.time()
-        # The last scale-in must cost the clients nothing either.
+        # The load goes on into the next night, because the last scale-in must cost the clients nothing either.
         eventually("the night's size", lambda: timeline.size(timeline.pods) == fresh.members)
 
     note(f"reads: {reads}")
