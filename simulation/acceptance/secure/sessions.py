@@ -87,7 +87,7 @@ class MongodbSession:
             service.address,
             username="app",
             password=service.password,
-            authSource="app",
+            authSource="admin",
             tls=True,
             # The certificate has the Service's name, which this machine cannot resolve.
             tlsInsecure=True,
