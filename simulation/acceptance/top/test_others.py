@@ -34,7 +34,10 @@ def running(cluster: Cluster) -> Any:
 
 
 def post(cluster: Cluster, path: str, body: object, method: str = "POST") -> Any:
-    login = cluster.login("admin")
+    return send(cluster.login("admin"), path, body, method)
+
+
+def send(login: Login, path: str, body: object, method: str = "POST") -> Any:
     headers = {"Content-Type": "application/json"}
     context = None
     if login.password:
