@@ -79,6 +79,7 @@ const DURING_OPERATION: &[Step] = &[
     |cx, plan| marks::stamp(cx, plan),
     |cx, plan| marks::count_again(cx, plan),
     |cx, plan| job::recovery::watch_join(cx, plan),
+    |cx, plan| job::old_data::make_room_for_join(cx, plan),
 ];
 
 /// Run before an operation is opened.

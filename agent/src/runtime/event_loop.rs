@@ -148,6 +148,9 @@ impl<M: Machine> Agent<M> {
                 self.vitals.remove_old_data(&self.pilot);
             }
             if let Some(report) = outcome.report {
+                if self.logged_phase != Some(report.database.phase) {
+                    self.vitals.measure_old_data();
+                }
                 self.log_phase_change(&report);
                 let health = member_health::published(&self.pilot);
                 let has_admin_news = is_admin_news(self.last_admin_report.as_ref(), outcome.admin.as_ref())

@@ -3,15 +3,16 @@
 use super::backup::time;
 use super::run;
 use crate::assess::activity::{Activity, Running};
+use crate::assess::availability::not_all_serving;
 use crate::plan::record::DATA_LOST;
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::schedule::rfc3339;
-use crate::world::Context;
+use crate::world::{Context, Outranked};
 use protocol::id::{DatabaseIdentity, PilotName};
 use protocol::internal::old_data::{KEPT, OldDataRemoval, OldDataReport, REQUEST};
 use protocol::internal::operation::OperationKind;
 use protocol::internal::protection::Protection;
-use protocol::record::{ClusterRecord, Retirement};
+use protocol::record::{ClusterRecord, IntentKind, Retirement};
 use protocol::request::PREFIX;
 
 /// So many decommissions are remembered. The data of an earlier one stays until a user removes it.
@@ -47,7 +48,7 @@ impl Removable<'_> {
             Cause::Age if report.oldest == 0 => format!("resuming the removal of old data on {member}"),
             Cause::Age => format!("removing the data that was moved aside on {member} at {}", rfc3339(report.oldest)),
             Cause::Decommission => {
-                format!("{member} has joined again and serves: removing its data from before its decommission")
+                format!("all members serve: removing the data that {member} had before its decommission")
             }
         }
     }
@@ -67,6 +68,34 @@ pub(crate) fn record_decommission(record: &mut ClusterRecord, identity: &Databas
     protection.store(&mut record.jobs);
 }
 
+/// The pod whose join is open. A replacement does not count.
+pub(super) fn joiner(record: &ClusterRecord) -> Option<&PilotName> {
+    let IntentKind::Join { joiner, .. } = &record.intent.as_ref()?.kind else { return None };
+    Some(&joiner.name)
+}
+
+/// Lets a new member remove what its decommission has left, because its volume may have no room for two copies.
+///
+/// This precedes the join's own steps, which repeat their command for as long as the database fails to start.
+pub(crate) fn make_room_for_join(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    if joiner(cx.record).is_none() {
+        return Ok(None);
+    }
+    permit(cx, plan, copy_of_joiner(cx))
+}
+
+/// Plans the write that permits the removal of this copy and no other, unless that is recorded.
+fn permit(cx: &Context<'_>, plan: &Plan, copy: Option<Removable<'_>>) -> Result<Option<Plan>, Outranked> {
+    let recorded = Protection::of(&cx.record.jobs);
+    let removal = copy.as_ref().map(Removable::removal);
+    if recorded.removal == removal {
+        return Ok(None);
+    }
+    let fact = copy.map_or_else(|| "the removal of old data has ended".to_owned(), |copy| copy.fact());
+    let change = |record: &mut ClusterRecord| Protection { removal, ..recorded }.store(&mut record.jobs);
+    cx.write(plan.clone(), change, Rule::JobRequested, fact).map(Some)
+}
+
 /// Records which copy may be removed now, or that none may.
 pub(super) fn advance(cx: &Context<'_>, mut plan: Plan) -> Decision {
     let subject = &cx.world.set.object.name;
@@ -80,7 +109,9 @@ pub(super) fn advance(cx: &Context<'_>, mut plan: Plan) -> Decision {
     let recorded = Protection::of(&cx.record.jobs);
     // A copy whose removal has begun has the time 0. What is left of it is of no use.
     let until = requested.max(expired_until(cx)).unwrap_or(0);
-    let copies = copies_until(cx, until).chain(decommissioned_copies(cx, &recorded.decommissioned));
+    let decommissioned =
+        reports(cx).filter_map(|(member, report)| decommissioned_copy(cx, member, report, &recorded.decommissioned));
+    let copies = copies_until(cx, until).chain(decommissioned);
     // A member whose removal fails must not hold up the others.
     let mut next = copies.min_by_key(|copy| copy.report.error.is_some());
     if next.is_some()
@@ -91,12 +122,8 @@ pub(super) fn advance(cx: &Context<'_>, mut plan: Plan) -> Decision {
             plan = plan.wait(subject, Rule::JobRequested, format!("{KEPT}, because it may still be needed: {why}"));
         }
     }
-    let removal = next.as_ref().map(Removable::removal);
-    if recorded.removal == removal {
-        return Ok(plan);
-    }
-    let fact = next.map_or_else(|| "the removal of old data has ended".to_owned(), |copy| copy.fact());
-    cx.write(plan, |record| Protection { removal, ..recorded }.store(&mut record.jobs), Rule::JobRequested, fact)
+    let next = next.or_else(|| copy_of_joiner(cx));
+    Ok(permit(cx, &plan, next)?.unwrap_or(plan))
 }
 
 /// The members that have old data.
@@ -111,17 +138,31 @@ fn copies_until<'a>(cx: &Context<'a>, until: u64) -> impl Iterator<Item = Remova
     due.map(|(member, report)| Removable { member, report, cause: Cause::Age })
 }
 
-/// Each member's newest copy, if it is the data of one of these host IDs and the cluster has kept that data ever since.
-fn decommissioned_copies<'a>(cx: &Context<'a>, decommissioned: &[DatabaseIdentity]) -> Vec<Removable<'a>> {
-    let mut copies = Vec::new();
-    for (member, report) in reports(cx) {
-        let identity = decommissioned.iter().find(|identity| report.newest_is_from_join(member, identity));
-        let retirement = identity.and_then(|identity| cx.record.retired.get(identity));
-        if retirement.is_some_and(|retirement| has_only_scaled_since(cx.record, retirement)) {
-            copies.push(Removable { member, report, cause: Cause::Decommission });
-        }
+/// A member's newest copy, if it is the data of one of these host IDs and the cluster has kept that data ever since.
+fn decommissioned_copy<'a>(
+    cx: &Context<'_>,
+    member: &'a PilotName,
+    report: &'a OldDataReport,
+    decommissioned: &[DatabaseIdentity],
+) -> Option<Removable<'a>> {
+    let identity = decommissioned.iter().find(|identity| report.newest_is_from_join(member, identity))?;
+    let retirement = cx.record.retired.get(identity)?;
+    has_only_scaled_since(cx.record, retirement).then_some(Removable { member, report, cause: Cause::Decommission })
+}
+
+/// The copy that the new member of an open join may remove now.
+fn copy_of_joiner<'a>(cx: &Context<'a>) -> Option<Removable<'a>> {
+    let Context { world, record, .. } = *cx;
+    let member = joiner(record)?;
+    let report = world.health(member)?.old_data.as_ref()?;
+    let others = Running::observed(world, record).without(&[Activity::Join]);
+    if data_at_risk(cx, &others).is_some() || not_all_serving(world, record, None).is_some() {
+        return None;
     }
-    copies
+    if report.oldest == 0 {
+        return Some(Removable { member, report, cause: Cause::Age });
+    }
+    decommissioned_copy(cx, member, report, &Protection::of(&record.jobs).decommissioned)
 }
 
 /// Whether this retirement and all later ones are decommissions. A restore, a recovery or the loss of a member may lose data.
@@ -156,15 +197,21 @@ fn expired_until(cx: &Context<'_>) -> Option<u64> {
 /// Why the live data may not be complete and replicated.
 fn obstacle(cx: &Context<'_>) -> Option<String> {
     let Context { world, record, .. } = *cx;
-    if let Some(why) = Running::observed(world, record).wait_reason(Activity::OldDataRemoval) {
+    if let Some(why) = data_at_risk(cx, &Running::observed(world, record)) {
         return Some(why);
-    }
-    if record.condition(DATA_LOST).is_some() || world.available() == Some(false) {
-        return Some("the cluster does not serve all of its data".to_owned());
     }
     let wanted = world.requested_size().unwrap_or_else(|| world.wanted());
     if u32::try_from(record.members.len()).is_ok_and(|members| members < wanted) {
         return Some(format!("only {} of {wanted} members have joined", record.members.len()));
     }
     run::unsteady(world, record)
+}
+
+/// Why the live data may be incomplete, or about to be replaced.
+fn data_at_risk(cx: &Context<'_>, running: &Running) -> Option<String> {
+    if let Some(why) = running.wait_reason(Activity::OldDataRemoval) {
+        return Some(why);
+    }
+    let is_incomplete = cx.record.condition(DATA_LOST).is_some() || cx.world.available() == Some(false);
+    is_incomplete.then(|| "the cluster does not serve all of its data".to_owned())
 }

@@ -17,6 +17,7 @@ request it again. Any pair that the table does not list can run at the same time
 - An *online import* counts from the start of its copy. A *cut-over* counts from `pilot promote` until the data is proven equal.
 - A repair that you request does not wait for a datacenter's first rebuild to start. The removal of a datacenter waits for
   no rebuild or cleanup.
+- The data that a decommission has left on a volume is removed during the next join on that volume.
 
 Each kind of work also has preconditions, such as serving members, one database version or an approval. `pilot why` names
 the one that is not met.

@@ -3,13 +3,14 @@
 use crate::log_archive::{NOW, add_backup, backed_up, backups, has_condition, surveys, task};
 use crate::voters::Cluster;
 use crate::world::*;
-use policies::internal::drill_queries;
+use policies::internal::{drill_queries, protection_report};
 use policies::job::backup::request::ExtendedRequest;
+use policies::plan::Act;
 use policies::policy::Policy;
 use protocol::admin::Lag;
 use protocol::archive::target_time;
 use protocol::backup::{Action, BackupReport, Failure, Step, StepStatus, Summary};
-use protocol::database::DatabasePhase;
+use protocol::database::{DatabasePhase, VolumeState};
 use protocol::internal::drill;
 use protocol::internal::health::MemberHealth;
 use protocol::internal::old_data::{OldDataReport, REQUEST};
@@ -317,6 +318,69 @@ fn data_that_may_exist_nowhere_else_outlives_a_scale_out() {
         health(cluster, 1).old_data.as_mut().expect("a report").newest_name = directory.clone();
         assert_eq!(protection(cluster).removal, None, "{directory}");
     }
+}
+
+/// Member 3 was decommissioned as host ID 9. Its new join has moved that data aside, and its database fails to start.
+fn joining_on_a_retired_volume() -> Cluster {
+    let mut cluster = cluster(&[0, 1, 2], "");
+    cluster.world.set.replicas = 4;
+    newcomer(&mut cluster.world, 3, VolumeState::Empty);
+    joining(&mut cluster.world, 3);
+    health(&mut cluster, 3).old_data = Some(OldDataReport {
+        oldest_id: "from-a-restore".to_owned(),
+        oldest: 900,
+        newest_id: "copy".to_owned(),
+        newest_name: format!("9-join-{}-{}", name(3), identity(9)),
+        ..OldDataReport::default()
+    });
+    retired(&mut cluster.world, 9, "5-leave-c-3");
+    Protection { decommissioned: vec![identity(9)], ..Protection::default() }.store(&mut cluster.record().jobs);
+    cluster
+}
+
+/// The ID of the copy that the coordinator's gossip lets the new member remove.
+fn permitted_during_join(cluster: &mut Cluster) -> Option<String> {
+    for _ in 0..10 {
+        let Some(Act::WriteRecord(_, written)) = cluster.plan().act else { break };
+        *cluster.record() = *written;
+    }
+    let record = cluster.record().clone();
+    assert!(record.intent.is_some(), "the join has ended");
+    let removal = protection_report(&cluster.world, &record)?.removal?;
+    assert_eq!(removal.member, name(3));
+    Some(removal.id)
+}
+
+#[test]
+fn data_of_a_decommission_makes_room_for_the_join() {
+    let cluster = &mut joining_on_a_retired_volume();
+    assert_eq!(permitted_during_join(cluster).as_deref(), Some("copy"));
+    assert!(cluster.command().is_some(), "the join goes on");
+
+    let report = health(cluster, 3).old_data.as_mut().expect("a report");
+    report.oldest_id = "partly-removed".to_owned();
+    report.oldest = 0;
+    assert_eq!(permitted_during_join(cluster).as_deref(), Some("partly-removed"));
+
+    pilot(&mut cluster.world, 2).database.phase = DatabasePhase::Starting;
+    assert_eq!(permitted_during_join(cluster), None, "a member does not serve");
+}
+
+#[test]
+fn data_that_may_be_needed_stays_during_the_join() {
+    let cluster = &mut joining_on_a_retired_volume();
+    Protection::default().store(&mut cluster.record().jobs);
+    assert_eq!(permitted_during_join(cluster), None, "the decommission was not orderly");
+
+    for operation in ["7-restore-c-0", "7-recover-c-0", "7-replace-c-0", "7-retire-c-0"] {
+        let cluster = &mut joining_on_a_retired_volume();
+        retired(&mut cluster.world, 8, operation);
+        assert_eq!(permitted_during_join(cluster), None, "after {operation}");
+    }
+
+    let cluster = &mut joining_on_a_retired_volume();
+    backups(cluster).awaits_restore = true;
+    assert_eq!(permitted_during_join(cluster), None, "a restore is pending");
 }
 
 #[test]

@@ -108,6 +108,13 @@ impl Vitals {
         }
     }
 
+    /// Measures the old data at once. A join needs the room of what it has moved aside before its start.
+    pub(super) fn measure_old_data(&self) {
+        if let Some(keeper) = &self.old_data {
+            keeper.wake();
+        }
+    }
+
     /// Starts the removal of old data that the coordinator has permitted.
     pub(super) fn remove_old_data(&mut self, pilot: &Pilot) {
         if let Some(keeper) = &mut self.old_data {

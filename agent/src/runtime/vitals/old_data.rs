@@ -32,6 +32,11 @@ impl OldDataKeeper {
             return;
         }
         self.removal = id.map(str::to_owned);
+        self.wake();
+    }
+
+    /// Has the thread list the copies now.
+    pub(super) fn wake(&self) {
         if self.removals.send(self.removal.clone()).is_err() {
             tracing::error!("the thread that removes old data has stopped: restart the pilot");
         }

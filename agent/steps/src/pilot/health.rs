@@ -7,7 +7,7 @@ use policies::internal::health::{
 use policies::internal::{Measure, wanted_measures};
 use policies::plan::{Reason, Rule, Verdict};
 use protocol::database::DatabasePhase;
-use protocol::id::PilotName;
+use protocol::id::{OperationId, PilotName};
 use protocol::internal::Readings;
 use protocol::internal::bottleneck::Bottleneck;
 use protocol::internal::health::{
@@ -15,6 +15,7 @@ use protocol::internal::health::{
 };
 use protocol::internal::import_claim::ImportReport;
 use protocol::internal::old_data::OldDataReport;
+use protocol::internal::operation::OperationKind;
 use protocol::time::{Millis, Timestamp};
 
 /// The newest backup format that this release reads.
@@ -57,6 +58,16 @@ fn peer_backup_format(health: Option<&MemberHealth>, is_reachable: bool) -> Opti
         return Some(1);
     }
     health.map(|health| health.backup_format.unwrap_or(2))
+}
+
+/// Whether the join that began this member's data has moved this copy aside, or the copy is partly removed already.
+fn is_in_way_of_join(old_data: &OldDataReport, id: &str, begun_under: Option<&OperationId>) -> bool {
+    let Some(join) = begun_under.filter(|operation| OperationKind::decode(operation) == OperationKind::Other) else {
+        return false;
+    };
+    let is_from_join = old_data.newest_id == id && old_data.newest_name.starts_with(join.as_str());
+    let is_partly_removed = old_data.oldest_id == id && old_data.oldest == 0;
+    is_from_join || is_partly_removed
 }
 
 #[derive(Debug, Clone, Default)]
@@ -229,7 +240,7 @@ impl Pilot {
     }
 
     pub(crate) fn old_data_to_remove(&self) -> Option<&str> {
-        self.health.old_data.as_ref()?;
+        let old_data = self.health.old_data.as_ref()?;
         let report = match &self.leadership {
             Some(leading) => &leading.protection,
             None => {
@@ -237,8 +248,10 @@ impl Pilot {
                 &self.health_of_peer(&coordinator.name)?.protection
             }
         };
-        let removal = report.as_ref()?.removal.as_ref()?;
-        (removal.member == *self.own() && self.phase() == DatabasePhase::Serving).then_some(removal.id.as_str())
+        let removal = report.as_ref()?.removal.as_ref().filter(|removal| removal.member == *self.own())?;
+        let is_serving = self.phase() == DatabasePhase::Serving;
+        let makes_room = is_in_way_of_join(old_data, &removal.id, self.durable.begun_under.as_ref());
+        (is_serving || makes_room).then_some(removal.id.as_str())
     }
 
     pub(crate) fn failover_mode(&self) -> FailoverMode {
@@ -270,6 +283,26 @@ impl Pilot {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn member_that_does_not_serve_removes_only_its_joins_copy() {
+        let mut old_data = OldDataReport {
+            oldest_id: "older".to_owned(),
+            oldest: 900,
+            newest_id: "copy".to_owned(),
+            newest_name: "6-join-c-3-host".to_owned(),
+            ..OldDataReport::default()
+        };
+        let join = OperationId::new("6-join-c-3");
+        assert!(is_in_way_of_join(&old_data, "copy", Some(&join)));
+        assert!(!is_in_way_of_join(&old_data, "older", Some(&join)));
+        assert!(!is_in_way_of_join(&old_data, "copy", Some(&OperationId::new("8-join-c-3"))));
+        assert!(!is_in_way_of_join(&old_data, "copy", None));
+        old_data.oldest = 0;
+        assert!(is_in_way_of_join(&old_data, "older", Some(&join)));
+        old_data.newest_name = "6-restore-c-3-host".to_owned();
+        assert!(!is_in_way_of_join(&old_data, "copy", Some(&OperationId::new("6-restore-c-3"))));
+    }
 
     #[test]
     fn older_peer_holds_the_backup_format_back_even_while_down() {

@@ -4,6 +4,7 @@
 
 use super::schedule::failed_lately;
 use super::{Backups, Origin, archive, describe, intake, task};
+use crate::job::old_data;
 use crate::plan::{Decision, Plan};
 use crate::world::World;
 use protocol::backup::{Action, BackupsRecord, LATEST, Step, Task, Work};
@@ -91,7 +92,8 @@ pub(super) fn skip_for_latest(state: &BackupsRecord, work: &mut Work) -> Option<
 /// What the coordinator gossips. `None` if there is nothing, and until it has fenced the cluster state.
 pub fn protection_report(world: &World, record: &ClusterRecord) -> Option<ProtectionReport> {
     let Protection { due, drills, removal, .. } = Protection::of(&record.jobs);
-    let may_remove = record.intent.is_none() && !world.is_paused() && entry::check(record).is_ok();
+    let is_for_joiner = removal.as_ref().is_some_and(|removal| old_data::joiner(record) == Some(&removal.member));
+    let may_remove = (record.intent.is_none() || is_for_joiner) && !world.is_paused() && entry::check(record).is_ok();
     let report = ProtectionReport {
         backup_due: due.is_some(),
         next_backup: world.clock.and_then(|now| world.policy.backup.schedule()?.next_after(now)),
