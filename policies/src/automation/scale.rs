@@ -151,7 +151,7 @@ fn may_scale(cx: &Context<'_>, rule: &ScaleRule, set: &SetFacts) -> Check {
     wait(rollout::is_due(world, record).then(|| "waiting for the rolling restart".to_owned()))?;
     wait(not_all_serving(world, record, None))?;
     wait(world.database_rules().autoscaling_objection(world))?;
-    wait(bulk_work(cx))?;
+    wait(bulk_work(world, record))?;
     cooled_down(world, rule)?;
     // Streaming data loads every member. Elsewhere, a change of size has to follow the load to be of use.
     if sizes::moves_data(world) {
@@ -161,8 +161,8 @@ fn may_scale(cx: &Context<'_>, rule: &ScaleRule, set: &SetFacts) -> Check {
 }
 
 /// The work that makes the members' load say nothing about their clients.
-fn bulk_work(cx: &Context<'_>) -> Option<String> {
-    let running = Running::observed(cx.world, cx.record);
+pub(super) fn bulk_work(world: &Observed<'_>, record: &ClusterRecord) -> Option<String> {
+    let running = Running::observed(world, record);
     let has = |activity: Activity| running.activities().contains(&activity);
     if running.has_restore() || has(Activity::SideRestore) || has(Activity::Promotion) {
         return Some("waiting for the restore".to_owned());

@@ -35,11 +35,13 @@ impl Tracker {
             *self = Self::default();
             return RuleFacts::default();
         };
-        let sample = sample(&Observed::new(world, database));
+        let observed = &Observed::new(world, database);
+        let sample = sample(observed);
         let outcomes = self.timers.update(now, &scale_rules(&world.policy), &sample);
         self.note_starts(now, world.clock);
 
-        if scale::unsettled(world, &facts.record).is_some() {
+        // A rule that became due under the load of a restore or an import must not act the moment that it ends.
+        if scale::unsettled(world, &facts.record).is_some() || scale::bulk_work(observed, &facts.record).is_some() {
             self.members_settled = None;
         } else if self.members_settled.is_none() {
             self.members_settled = Some(now);
