@@ -6,6 +6,7 @@
 #[doc(hidden)]
 pub mod internal {
     pub use crate::world::fault::volumes::{break_volume, coordinator, damage_data, measure_health, primary};
+    pub use crate::world::load::{Resize, resizes, set_data_size, set_load, volume_capacity};
     pub use crate::world::moves::import::{ImportModel, SourceModel, follow_server, import, import_mut};
     pub use crate::world::moves::site::{change_site, follow_archive};
 

@@ -75,6 +75,8 @@ pub(crate) struct Agent {
     /// The admin report of its driver's last probe.
     pub(super) admin: Option<AdminReport>,
     pub(super) probes: super::fault::volumes::Probes,
+    /// When its vital signs are sampled next.
+    pub(super) next_sample: u64,
     /// Only planted bugs keep anything here.
     pub(crate) kept: planted::Kept,
 }
@@ -164,6 +166,7 @@ impl World {
             versions: None,
             admin: None,
             probes: Default::default(),
+            next_sample: 0,
             kept: planted::Kept::default(),
         };
         self.agents.insert(life, agent);
@@ -189,6 +192,7 @@ impl World {
         let wait = self.clock(agent.place()).wait(TICK) + planted::happens_to_be(self.options.planted);
         self.watch(life);
         self.run_health_probes(life);
+        self.sample_load(life);
         self.hear(life, Event::Tick);
         self.after(wait, Happening::Tick(life));
     }
@@ -592,6 +596,7 @@ impl World {
             }
             state.version = state.version.map(|version| self.running_version(&name).unwrap_or(version));
             state.maintenance = self.maintenance_facts(&name).filter(|_| state.phase == DatabasePhase::Serving);
+            state.disk = self.disk_of(&name).or(state.disk);
             state.tombstones_kept = self.options.tombstones.filter(|_| planted != Some(Planted::TombstonesUntold));
             self.look_at_versions(life, &name, &claim);
             let admin = self.damage_report(&claim).or_else(|| self.model.admin_report(self, &name));

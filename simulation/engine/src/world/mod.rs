@@ -14,6 +14,7 @@ pub(crate) mod fault;
 mod gossip;
 mod invariant;
 mod launchers;
+pub(crate) mod load;
 pub mod marks;
 pub mod mass;
 mod mesh;
@@ -267,6 +268,7 @@ pub struct World {
     pub backups: database::backups::BackupModel,
     pub(crate) maintenance: database::maintenance::Maintenance,
     moves: moves::Moves,
+    load: load::Load,
     watch: invariant::members::Watch,
     /// Who owned data on a disk that is lost.
     lost_identities: BTreeSet<DatabaseIdentity>,
@@ -347,6 +349,7 @@ impl World {
             rows: database::client::Rows::default(),
             backups: Default::default(),
             moves: moves::Moves::default(),
+            load: load::Load::default(),
             pieces: BTreeMap::new(),
             maintenance: Default::default(),
             watch: invariant::members::Watch::default(),

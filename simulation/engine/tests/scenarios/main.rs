@@ -2,6 +2,7 @@
 
 mod activities;
 mod adoption;
+mod autoscaling;
 mod backups;
 mod cores;
 mod databases;

@@ -101,7 +101,7 @@ pub fn coordinator(world: &World) -> Option<u32> {
     world.agents.get(&life)?.place().ordinal()
 }
 
-fn claims_primary(agent: &Agent) -> bool {
+pub(crate) fn claims_primary(agent: &Agent) -> bool {
     agent.admin.as_ref().is_some_and(|admin| admin.role == Some(MemberRole::Primary))
 }
 

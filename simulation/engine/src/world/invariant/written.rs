@@ -97,6 +97,9 @@ impl World {
         if let Call::Scale(set, size) = call {
             self.judge_size(from, record, set.name(), size.now);
         }
+        if let Call::Correct(_, _, patch) = call {
+            self.note_resize(record, patch);
+        }
         if let Call::GiveImage { .. } = call {
             self.judge_disruption("the upgrade of a pilot");
         }

@@ -33,6 +33,13 @@ fn clients_wait(model: &ImportModel) -> bool {
 }
 
 impl World {
+    /// Whether a restore, a promotion or an import is under way.
+    pub(crate) fn moves_data_in_bulk(&self, record: &ClusterRecord) -> bool {
+        let promotes =
+            task(record).is_some_and(|task| matches!(TaskKind::decode(&task.work), TaskKind::Promotion { .. }));
+        promotes || replaces_data(record) || self.moves.import.as_ref().is_some_and(needs_copy)
+    }
+
     /// C-DATA: neither a restore nor a fence takes the cluster from an import, and a fenced site restores nothing.
     pub(super) fn judge_overlap(&mut self, record: &ClusterRecord) {
         let replaces = replaces_data(record);

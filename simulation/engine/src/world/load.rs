@@ -1,0 +1,116 @@
+//! The clients' load and the size of the data, as the policy's rules read them, and the changes of size that rules make.
+
+use super::World;
+use super::agents::Life;
+use super::cluster::{claim_name, pod_name};
+use super::fault::volumes::claims_primary;
+use crate::kubernetes::KindId;
+use policies::internal::{Measure, NOT_FILLING_HOURS};
+use policies::world::{SCALED_BY_RULE, Scaled};
+use protocol::database::Disk;
+use protocol::id::PilotName;
+use protocol::internal::{Reading, Readings};
+use protocol::record::ClusterRecord;
+use serde_json::Value;
+use steps::internal::health::{Measurement, measure};
+
+/// Between two samples of a member's vital signs, in milliseconds.
+const SAMPLE_EVERY: u64 = 5_000;
+/// The requests per second of a primary, which gets none of the reads.
+const WRITES: f64 = 10.0;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Load {
+    /// The reads per second. Until it is set, pilots get no facts.
+    reads: Option<u32>,
+    /// The bytes on each volume.
+    data: u64,
+    resizes: Vec<Resize>,
+}
+
+/// A change of size that a rule has written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Resize {
+    /// The true time in milliseconds.
+    pub at: u64,
+    /// The size before.
+    pub from: u32,
+    /// The size that the rule chose.
+    pub to: u32,
+    /// Whether a restore, a promotion or an import was under way.
+    pub is_beside_bulk_work: bool,
+}
+
+/// Clients send so many reads per second from now on, which the serving replicas share.
+pub fn set_load(world: &mut World, reads: u32) {
+    world.tell(format!("clients send {reads} reads per second"));
+    world.load.reads = Some(reads);
+}
+
+/// Each volume holds so many bytes from now on.
+pub fn set_data_size(world: &mut World, bytes: u64) {
+    world.load.data = bytes;
+}
+
+/// Every change of size that a rule has made, oldest first.
+pub fn resizes(world: &World) -> &[Resize] {
+    &world.load.resizes
+}
+
+/// The capacity of this pod's PVC in bytes.
+pub fn volume_capacity(world: &World, ordinal: u32) -> Option<u64> {
+    world.capacity_of(&pod_name(ordinal)?)
+}
+
+impl World {
+    /// The claim template and the rules both use whole gibibytes.
+    fn capacity_of(&self, pod: &PilotName) -> Option<u64> {
+        let claim = self.cluster.object(KindId::CLAIMS, &claim_name(pod))?;
+        let gibibytes: u64 = claim["status"]["capacity"]["storage"].as_str()?.strip_suffix("Gi")?.parse().ok()?;
+        Some(gibibytes << 30)
+    }
+
+    /// What a probe says about this pod's volume.
+    pub(super) fn disk_of(&self, pod: &PilotName) -> Option<Disk> {
+        self.load.reads?;
+        let total = self.capacity_of(pod)?;
+        Some(Disk { used: self.load.data.min(total), total })
+    }
+
+    /// Gives a pilot its member's facts, if a sample is due.
+    pub(super) fn sample_load(&mut self, life: Life) {
+        let Some(reads) = self.load.reads else { return };
+        let Some(agent) = self.agents.get(&life).filter(|agent| self.now >= agent.next_sample) else { return };
+        let pod = agent.place().clone();
+        let values =
+            [(Measure::Requests, self.requests_of(&pod, reads)), (Measure::HoursUntilFull, Some(NOT_FILLING_HOURS))];
+        let reading = |(fact, value): (Measure, Option<f64>)| Some((fact.name().to_owned(), Reading::rounded(value?)?));
+        let facts: Readings = values.into_iter().filter_map(reading).collect();
+        let local = self.reads(&pod);
+        let Some(agent) = self.agents.get_mut(&life) else { return };
+        agent.next_sample = self.now + SAMPLE_EVERY;
+        measure(&mut agent.pilot, local, Measurement::Facts(facts));
+    }
+
+    /// The requests per second that this member answers. `None` unless it serves.
+    fn requests_of(&self, pod: &PilotName, reads: u32) -> Option<f64> {
+        self.serving_process(pod)?;
+        let is_primary = |pod: &PilotName| {
+            self.model.traits().has_primary
+                && self.agents.values().any(|agent| agent.place() == pod && claims_primary(agent))
+        };
+        if is_primary(pod) {
+            return Some(WRITES);
+        }
+        let replicas = self.pods.keys().filter(|pod| self.serving_process(pod).is_some() && !is_primary(pod));
+        Some(f64::from(reads) / replicas.count() as f64)
+    }
+
+    /// Records a patch of the StatefulSet, if a rule scales with it.
+    pub(crate) fn note_resize(&mut self, record: &ClusterRecord, patch: &Value) {
+        let annotation = patch["metadata"]["annotations"][SCALED_BY_RULE].as_str();
+        let Some(Scaled { from, to }) = annotation.and_then(Scaled::parse) else { return };
+        let is_beside_bulk_work = self.moves_data_in_bulk(record);
+        self.load.resizes.push(Resize { at: self.now, from, to, is_beside_bulk_work });
+    }
+}

@@ -1,0 +1,305 @@
+//! The policy's rules under a load that rises and falls, also beside spares, restores, imports and standbys.
+
+use crate::spares::{FOR_GOOD, REPLACE, condition, is_replaced, members, policy, returns_to_three, spares};
+use crate::support::{at_rest, pass, seeds, size, until};
+use engine::internal::{
+    change_site, follow_archive, follow_server, import, import_mut, measure_health, resizes, set_data_size, set_load,
+    volume_capacity,
+};
+use engine::world::World;
+use engine::world::chance::Chance;
+use engine::world::database::Model;
+use engine::world::run::Options;
+use engine::world::schedule::{Action, Whom};
+use policies::decide::Limits;
+use policies::job::backup::RESTORE_PENDING;
+use protocol::internal::standby::{Change, PromotionGoal, Site, SiteRole};
+use protocol::record::ClusterRecord;
+use serde_json::json;
+use std::sync::Arc;
+use steps::internal::import::{Approval, Step};
+use summary::internal::sample;
+
+/// The databases in which more members take more reads.
+const MODELS: [&str; 5] = ["postgresql", "mongodb", "mysql", "ring", "elasticsearch"];
+const TARGET: &str = "target: { requestsPerSecond: 100, addAfter: 20s, removeAfter: 30s }";
+const SMALLEST: u32 = 3;
+const LARGEST: u32 = 7;
+/// In milliseconds, as are all times here.
+const COOLDOWN: u64 = 60_000;
+/// Long enough for a rule to act if nothing holds it.
+const TWO_COOLDOWNS: u64 = 2 * COOLDOWN;
+const WITHIN: u64 = 1_200_000;
+
+/// Reads per second that three members can take.
+const QUIET: u32 = 50;
+/// Too many for three replicas, and few enough for four.
+const BUSY: u32 = 350;
+/// Too many for the largest size.
+const SPIKE: u32 = 2_000;
+const MIB: u64 = 1 << 20;
+const GIB: u64 = 1 << 30;
+
+fn has_voters(model: &str) -> bool {
+    !["ring", "elasticsearch"].contains(&model)
+}
+
+/// The size that has four replicas.
+fn busy_size(model: &str) -> u32 {
+    if has_voters(model) { 5 } else { 4 }
+}
+
+/// Three members before they have formed. `scale` and `rest` are added to the policy.
+fn unformed(model: &str, seed: u64, scale: &str, rest: &str) -> World {
+    println!("model {model}");
+    let bounds = format!("bounds: {{ min: {SMALLEST}, max: {LARGEST} }}");
+    let policy = policy(&format!("scale: {{ {bounds}, cooldown: {}s, {scale} }}, {rest}", COOLDOWN / 1_000));
+    let mut options = Options { aloud: std::env::var_os("ALOUD").is_some(), ..Options::calm(seed, SMALLEST) };
+    options.maintained = model == "ring";
+    options.rules.limits = Limits::from(&policy);
+    options.rules.policy = Arc::new(policy);
+    let mut world = World::with_model(options, Model::named(model).expect("a registered model"));
+    measure_health(&mut world);
+    set_load(&mut world, QUIET);
+    world
+}
+
+fn rested(model: &str, seed: u64, scale: &str, rest: &str) -> World {
+    let mut world = unformed(model, seed, scale, rest);
+    at_rest(&mut world, WITHIN);
+    world
+}
+
+fn backed_up(model: &str) -> World {
+    let mut world = unformed(model, 1, TARGET, "");
+    world.backups.enabled = true;
+    until(&mut world, WITHIN, "the first backup", |world| !world.backups.complete.is_empty());
+    at_rest(&mut world, WITHIN);
+    world
+}
+
+fn record(world: &World) -> Arc<ClusterRecord> {
+    world.kubernetes().record().expect("a cluster state")
+}
+
+fn has_size(world: &World, members: u32) -> bool {
+    size(world) == members as usize && record(world).intent.is_none()
+}
+
+fn chosen_sizes(world: &World) -> Vec<u32> {
+    resizes(world).iter().map(|resize| resize.to).collect()
+}
+
+#[track_caller]
+fn reaches(world: &mut World, members: u32) {
+    until(world, WITHIN, &format!("{members} members"), |world| has_size(world, members));
+}
+
+/// Kills the coordinator once a rule has acted, and again in the operation that follows.
+#[track_caller]
+fn reaches_despite_kills(world: &mut World, members: u32) {
+    let before = resizes(world).len();
+    until(world, WITHIN, "a rule to act", |world| resizes(world).len() > before);
+    world.act(&Action::KillAgent(Whom::Coordinator));
+    until(world, WITHIN, "an operation", |world| record(world).intent.is_some());
+    world.act(&Action::KillAgent(Whom::Coordinator));
+    reaches(world, members);
+}
+
+/// What must hold of every change that a rule has made.
+#[track_caller]
+fn check_resizes(world: &World, model: &str) {
+    let all = resizes(world);
+    for resize in all {
+        assert!((SMALLEST..=LARGEST).contains(&resize.to), "out of bounds: {all:?}");
+        assert!(!has_voters(model) || resize.to % 2 == 1, "an even number of voters: {all:?}");
+        assert!(!resize.is_beside_bulk_work, "during a restore or an import: {all:?}");
+    }
+    for pair in all.windows(2) {
+        // A pilot's clock may run 2% fast.
+        assert!(pair[1].at - pair[0].at >= COOLDOWN * 98 / 100, "within the cooldown: {all:?}");
+        assert_eq!(pair[1].from, pair[0].to, "{all:?}");
+    }
+}
+
+#[test]
+fn size_follows_the_load_while_coordinators_die() {
+    for model in sample(1, MODELS) {
+        let mut world = rested(model, 1, TARGET, "");
+        set_load(&mut world, BUSY);
+        reaches_despite_kills(&mut world, busy_size(model));
+        pass(&mut world, TWO_COOLDOWNS);
+        assert_eq!(chosen_sizes(&world), [busy_size(model)]);
+        set_load(&mut world, QUIET);
+        reaches_despite_kills(&mut world, SMALLEST);
+        at_rest(&mut world, WITHIN);
+        check_resizes(&world, model);
+    }
+}
+
+#[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
+fn spike_ends_at_the_upper_bound_and_a_lull_at_the_lower() {
+    for model in sample(1, MODELS) {
+        let mut world = rested(model, 2, TARGET, "");
+        for (reads, members) in [(SPIKE, LARGEST), (0, SMALLEST)] {
+            set_load(&mut world, reads);
+            reaches(&mut world, members);
+            pass(&mut world, TWO_COOLDOWNS);
+            assert!(has_size(&world, members));
+        }
+        at_rest(&mut world, WITHIN);
+        check_resizes(&world, model);
+    }
+}
+
+#[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
+fn random_load_and_faults_never_make_the_size_flap() {
+    for seed in seeds(5) {
+        let model = MODELS[seed as usize % MODELS.len()];
+        let mut chance = Chance::of(seed, "load");
+        let mut world = rested(model, seed, TARGET, "");
+        for round in 0..8 {
+            let reads = if round % 2 == 0 { chance.between(310, 600) } else { chance.between(0, 170) };
+            set_load(&mut world, u32::try_from(reads).expect("a small number"));
+            pass(&mut world, chance.between(10_000, TWO_COOLDOWNS));
+            let faults = [
+                Action::KillAgent(Whom::Coordinator),
+                Action::Pause(Whom::Coordinator, 20_000),
+                Action::HoldWrite(Whom::Coordinator, 40_000),
+                Action::ApiOutage(20_000),
+                Action::KillDatabase(1),
+            ];
+            world.act(chance.pick(&faults).expect("a fault"));
+            pass(&mut world, chance.between(10_000, COOLDOWN));
+        }
+        world.heal();
+        for (reads, members) in [(SPIKE, LARGEST), (QUIET, SMALLEST)] {
+            set_load(&mut world, reads);
+            reaches(&mut world, members);
+        }
+        at_rest(&mut world, WITHIN);
+        check_resizes(&world, model);
+    }
+}
+
+#[test]
+fn etcd_ignores_its_load_and_follows_other_facts() {
+    let rules = "rules: [{ name: large, when: 'disk.usedPercent.max > 50', for: 10s, atLeast: 5 }]";
+    let mut world = rested("etcd", 1, &format!("{TARGET}, {rules}"), "");
+    set_load(&mut world, SPIKE);
+    pass(&mut world, TWO_COOLDOWNS);
+    assert_eq!(resizes(&world), []);
+    assert!(condition(&world, "PolicyRuleUnsupported").contains("more members do not make this database faster"));
+    set_load(&mut world, QUIET);
+    set_data_size(&mut world, 600 * MIB);
+    reaches_despite_kills(&mut world, 5);
+    set_data_size(&mut world, 0);
+    reaches_despite_kills(&mut world, SMALLEST);
+    at_rest(&mut world, WITHIN);
+    check_resizes(&world, "etcd");
+}
+
+#[test]
+fn volumes_grow_ahead_of_the_data_while_a_member_is_down() {
+    for model in sample(1, ["etcd"].into_iter().chain(MODELS)) {
+        let mut world = rested(model, 1, "volumes: { max: 3Gi }", "");
+        world.act(&Action::LoseNode(1, FOR_GOOD));
+        for data in (780..1_900).step_by(20) {
+            set_data_size(&mut world, data * MIB);
+            // The second growth is then about to be due.
+            if data == 1_660 {
+                world.act(&Action::KillAgent(Whom::Coordinator));
+            }
+            pass(&mut world, 8_000);
+            assert!(volume_capacity(&world, 0) > Some(data * MIB), "full at {data} MiB");
+        }
+        // No growth goes beyond `max`.
+        set_data_size(&mut world, 2_900 * MIB);
+        pass(&mut world, TWO_COOLDOWNS);
+        set_data_size(&mut world, 1_900 * MIB);
+        world.heal();
+        world.act(&Action::Scale(4));
+        at_rest(&mut world, WITHIN);
+        let capacities: Vec<_> = (0..4).map(|ordinal| volume_capacity(&world, ordinal)).collect();
+        assert_eq!(capacities, [Some(3 * GIB); 4]);
+    }
+}
+
+#[test]
+fn size_follows_the_load_beside_a_spare() {
+    for model in sample(1, ["mongodb", "postgresql", "mysql", "elasticsearch"]) {
+        let mut world = rested(model, 1, TARGET, REPLACE);
+        world.act(&Action::LoseNode(1, FOR_GOOD));
+        set_load(&mut world, BUSY);
+        until(&mut world, WITHIN, "the replacement", |world| is_replaced(world, 1));
+        assert_eq!(resizes(&world), []);
+        reaches_despite_kills(&mut world, busy_size(model));
+        pass(&mut world, TWO_COOLDOWNS);
+        assert!(has_size(&world, busy_size(model)) && spares(&world) == 1, "{:?}", members(&world));
+        set_load(&mut world, QUIET);
+        reaches_despite_kills(&mut world, SMALLEST);
+        returns_to_three(&mut world);
+        assert_eq!(chosen_sizes(&world), [busy_size(model), SMALLEST]);
+        check_resizes(&world, model);
+    }
+}
+
+#[test]
+fn rules_wait_for_a_restore() {
+    for model in sample(1, ["postgresql", "ring"]) {
+        let mut world = backed_up(model);
+        world.request("backup", Some(&json!({ "id": "1", "action": "replace" }).to_string()));
+        until(&mut world, WITHIN, "the staged restore", |world| record(world).condition(RESTORE_PENDING).is_some());
+        set_load(&mut world, BUSY);
+        pass(&mut world, TWO_COOLDOWNS);
+        assert_eq!(resizes(&world), []);
+        world.approve_restore();
+        reaches_despite_kills(&mut world, busy_size(model));
+        at_rest(&mut world, WITHIN);
+        assert_eq!(world.backups.violations, [""; 0]);
+        check_resizes(&world, model);
+    }
+}
+
+#[test]
+fn load_of_an_import_adds_no_member_even_as_it_ends() {
+    let is_at = |world: &World, step| import(world).is_some_and(|import| import.stored.step == step);
+    let mut world = backed_up("postgresql");
+    follow_server(&mut world, true);
+    until(&mut world, WITHIN, "the copy", |world| is_at(world, Step::Ready));
+    set_load(&mut world, SPIKE);
+    pass(&mut world, TWO_COOLDOWNS);
+    _ = import_mut(&mut world).expect("an import").stored.promote(Approval::default());
+    until(&mut world, WITHIN, "the cut-over", |world| is_at(world, Step::Done));
+    set_load(&mut world, QUIET);
+    pass(&mut world, TWO_COOLDOWNS);
+    assert_eq!(resizes(&world), []);
+    set_load(&mut world, BUSY);
+    reaches(&mut world, 5);
+    at_rest(&mut world, WITHIN);
+    check_resizes(&world, "postgresql");
+}
+
+#[test]
+fn standby_follows_its_load_except_during_its_promotion() {
+    let role = |world: &World| Site::of(&record(world).jobs).role;
+    let mut world = backed_up("postgresql");
+    follow_archive(&mut world);
+    pass(&mut world, 5_000);
+    change_site(&mut world, Change::Follow);
+    until(&mut world, WITHIN, "a standby", |world| role(world) == SiteRole::Standby);
+    set_load(&mut world, BUSY);
+    reaches_despite_kills(&mut world, 5);
+    set_load(&mut world, QUIET);
+    // The cooldown then ends during the promotion.
+    pass(&mut world, COOLDOWN - 5_000);
+    change_site(&mut world, Change::Promote(PromotionGoal::AtLeast(1)));
+    until(&mut world, WITHIN, "the promotion", |world| role(world) == SiteRole::Primary);
+    assert_eq!(chosen_sizes(&world), [5]);
+    until(&mut world, WITHIN, "the scale-in", |world| chosen_sizes(world) == [5, SMALLEST]);
+    at_rest(&mut world, WITHIN);
+    assert_eq!((role(&world), members(&world)), (SiteRole::Primary, vec![0, 1, 2]));
+    check_resizes(&world, "postgresql");
+}
