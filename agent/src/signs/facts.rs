@@ -205,7 +205,7 @@ mod tests {
     #[test]
     fn forecast_stays_while_usage_rises_in_a_sawtooth() {
         let mut history = History::default();
-        for sample in 0..200 {
+        for sample in 0..200u32 {
             let recycled = f64::from(sample % 11) * 1.5;
             history
                 .record(u64::from(sample) * 5, &[(Sign::Disk, f64::from(sample) + recycled), (Sign::DiskLimit, 500.0)]);
