@@ -1,6 +1,6 @@
 //! The tour on a PostgreSQL cluster.
 
-use super::scenario::{Postgres, failover};
+use super::scenario::{Postgres, autoscale, failover};
 use crate::sandbox::chapters::{self, Chapter};
 use crate::scenario::sandbox::voters::operations;
 use crate::scenario::sandbox::{returns, roll};
@@ -10,6 +10,10 @@ pub(super) const CHAPTERS: &[Chapter] = &[
     chapters::WRITE.titled("insert numbered rows through a multi-host connection string until the tour ends"),
     chapters::SCALE_OUT.titled("scale out to four: the new member catches up, and then votes"),
     chapters::SCALE_IN.titled("scale in to three: one member gives up its vote"),
+    Chapter {
+        title: "let reads come and go: the coordinator adds two replicas, and removes them",
+        run: |running| Box::pin(autoscale::follow_the_load(&mut running.stage)),
+    },
     Chapter {
         title: "kill -9 the primary: the pilots elect another, and the old one rejoins",
         run: |running| Box::pin(failover::kill_primary(&mut running.stage)),

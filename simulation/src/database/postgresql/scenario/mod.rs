@@ -2,6 +2,7 @@
 
 mod adoption;
 mod archive;
+pub(super) mod autoscale;
 mod backup;
 mod clients;
 pub(super) mod debian;
