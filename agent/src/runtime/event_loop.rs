@@ -154,7 +154,8 @@ impl<M: Machine> Agent<M> {
                 self.log_phase_change(&report);
                 let health = member_health::published(&self.pilot);
                 let has_admin_news = is_admin_news(self.last_admin_report.as_ref(), outcome.admin.as_ref())
-                    || is_health_news(self.last_health.as_ref(), health);
+                    || is_health_news(self.last_health.as_ref(), health)
+                    || super::rule_news::is_news(self.last_health.as_ref(), health);
                 self.last_health = health.cloned();
                 self.last_admin_report = outcome.admin;
                 // Otherwise the endpoints could show a job as running here after the next member has started it.

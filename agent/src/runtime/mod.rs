@@ -22,6 +22,7 @@ mod policy_file;
 mod policy_sharing;
 mod restore_pin;
 mod rights;
+mod rule_news;
 mod seeds;
 pub mod settings;
 mod standby;
