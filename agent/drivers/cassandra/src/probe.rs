@@ -233,8 +233,7 @@ async fn ask(memory: &mut Memory, address: SocketAddr, deadline: Duration, acces
 fn disk(volume: &Path) -> Option<Disk> {
     let stat = rustix::fs::statvfs(volume).ok()?;
     let block = stat.f_frsize;
-    Some(Disk {
-        used: stat.f_blocks.saturating_sub(stat.f_bfree).saturating_mul(block),
-        total: stat.f_blocks.saturating_mul(block),
-    })
+    let used = stat.f_blocks.saturating_sub(stat.f_bfree).saturating_mul(block);
+    // As in `df`, the blocks that are reserved for root do not count. The server cannot write to them.
+    Some(Disk { used, total: used.saturating_add(stat.f_bavail.saturating_mul(block)) })
 }
