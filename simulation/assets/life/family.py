@@ -35,6 +35,10 @@ class Session(ABC):
     def insert(self, key: int) -> None: ...
 
     @abstractmethod
+    def look_up(self, key: int) -> None:
+        """One cheap read."""
+
+    @abstractmethod
     def keys(self) -> set[int]: ...
 
     @abstractmethod

@@ -41,6 +41,7 @@ STEPS: dict[str, Step] = {
     "lose-standby": losses.lose_standby,
     "disaster": losses.disaster,
     "scale": operations.scale,
+    "autoscale": operations.autoscale,
     "upgrade": operations.upgrade,
     "password": operations.password,
     "pause": operations.pause,

@@ -59,6 +59,10 @@ class MongodbSession(Session):
         self.database.orders.insert_one({"_id": key})
 
     @errors()
+    def look_up(self, key: int) -> None:
+        self.database.orders.find_one({"_id": key})
+
+    @errors()
     def keys(self) -> set[int]:
         return {order["_id"] for order in self.database.orders.find()}
 

@@ -55,6 +55,9 @@ class MysqlSession(Session):
     def insert(self, key: int) -> None:
         self.run(f"INSERT INTO orders VALUES ({key})")
 
+    def look_up(self, key: int) -> None:
+        self.run(f"SELECT id FROM orders WHERE id = {key}")
+
     @errors()
     def keys(self) -> set[int]:
         cursor = self.connection.cursor()

@@ -1,11 +1,16 @@
 """The everyday steps, which leave the data as it is."""
 
+import json
 import time
+from contextlib import ExitStack, closing
 from random import Random
 
 from cluster import Cluster
 from verdicts import Check, eventually, require
 from world import World
+
+# Reads a second on one member. The pilots' own probes stay below it.
+BUSY = 100
 
 
 def either_cluster(world: World, random: Random) -> Cluster:
@@ -22,6 +27,55 @@ def scale(world: World, random: Random) -> None:
     world.note(f"scaling {cluster.name} to {cluster.site.members}")
     cluster.apply_size()
     world.under_way.set()
+
+
+def autoscale(world: World, _random: Random) -> None:
+    """Reads until a rule has added a member, and stops until another has removed it."""
+    cluster = world.primary
+    size = cluster.site.members
+    policy = (cluster.directory / "policy.yaml").read_text()
+
+    def has_members(count: int) -> bool:
+        return len(cluster.record()["members"]) == count and not cluster.record().get("operation")
+
+    def has_grown_under_load() -> bool:
+        read_from_all(world, cluster, seconds=10)
+        return has_members(size + 1)
+
+    cluster.mount("policy.yaml", scaling_policy(size))
+    world.note(f"the load on {cluster.name} rises")
+    world.under_way.set()
+    eventually(Check.DONE, f"a rule to add a member to {cluster.name}", has_grown_under_load)
+    world.note(f"{cluster.name} has {size + 1} members, and the load falls")
+    eventually(Check.DONE, f"a rule to remove a member of {cluster.name}", lambda: has_members(size))
+    cluster.settle()
+    cluster.mount("policy.yaml", policy)
+    # Otherwise a later `scale` would count as a revert, and stop the rules.
+    cluster.api("PATCH", cluster.set_path, {"metadata": {"annotations": {"pilotmesh.io/scaled-by-rule": None}}})
+
+
+def scaling_policy(size: int) -> str:
+    rules = [
+        {"name": "busy", "when": f"reads.perSecond.max > {BUSY}", "for": "5s", "add": 1},
+        {"name": "quiet", "when": f"reads.perSecond.max < {BUSY}", "for": "20s", "remove": 1},
+    ]
+    scale = {"bounds": {"min": size, "max": size + 1}, "cooldown": "10s", "rules": rules}
+    head = {"apiVersion": "pilotmesh.io/v1alpha1", "kind": "ClusterPolicy", "metadata": {"name": "autoscale"}}
+    return json.dumps({**head, "spec": {"scale": scale}})
+
+
+def read_from_all(world: World, cluster: Cluster, seconds: int) -> None:
+    """Loads the members that the site had before the rule acted."""
+    pods = sorted(cluster.pods(), key=lambda pod: pod["metadata"]["name"])[: cluster.site.members]
+    hosts = {pod["status"].get("podIP") for pod in pods}
+    logins = [login for login in cluster.logins(world.sales.name) if login.host in hosts]
+    with ExitStack() as stack:
+        sessions = [stack.enter_context(closing(world.settings.family.connect(login))) for login in logins]
+        end = time.monotonic() + seconds
+        while time.monotonic() < end:
+            for session in sessions:
+                session.look_up(0)
+            time.sleep(1 / (4 * BUSY))
 
 
 def upgrade(world: World, random: Random) -> None:

@@ -47,6 +47,9 @@ class PostgresqlSession(Session):
     def insert(self, key: int) -> None:
         self.run(f"INSERT INTO orders VALUES ({key})")
 
+    def look_up(self, key: int) -> None:
+        self.run(f"SELECT id FROM orders WHERE id = {key}")
+
     @errors()
     def keys(self) -> set[int]:
         return {key for (key,) in self.connection.execute("TABLE orders")}
