@@ -29,6 +29,7 @@ enum Action {
     LoseStandby,
     Disaster,
     Scale,
+    Autoscale,
     Upgrade,
     Password,
     Pause,
@@ -59,7 +60,7 @@ impl Action {
             Scale | Pause => &[Backup, Drill, KillNode, Password, RestoreCopy],
             Password => &[Backup, KillNode],
             KillNode => &[Backup, Drill, Password, Scale],
-            Self::Follow | Self::LoseSite | Self::LoseStandby | Self::Disaster => &[],
+            Self::Follow | Self::LoseSite | Self::LoseStandby | Self::Disaster | Self::Autoscale => &[],
         }
     }
 }
