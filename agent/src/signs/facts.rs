@@ -210,7 +210,7 @@ mod tests {
             history
                 .record(u64::from(sample) * 5, &[(Sign::Disk, f64::from(sample) + recycled), (Sign::DiskLimit, 500.0)]);
             let hours = readings(&history, &TRAITS, false, usize::MAX)["disk.hoursUntilFull"].value();
-            assert!(sample < 30 || hours < 24.0, "{hours} hours at sample {sample}");
+            assert!(sample < 30 || hours < 2.0, "{hours} hours at sample {sample}");
         }
     }
 

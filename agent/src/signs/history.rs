@@ -74,15 +74,15 @@ impl History {
 
     /// The longest trend within so many of the newest samples, unless a shorter one is much steeper.
     ///
-    /// Usage rises in a sawtooth where logs are recycled, so a trend still counts for `grace` samples after it last held.
+    /// Usage rises in a sawtooth where logs are recycled, so the steepest rate of the last `grace` samples counts.
     pub(crate) fn forecast(&self, within: usize, grace: usize) -> Option<Forecast> {
         let trends = TRENDS.into_iter().rev().filter_map(|samples| self.trend(samples, within, grace));
         trends.reduce(|long, short| if short.full_in_seconds * 4.0 < long.full_in_seconds { short } else { long })
     }
 
     fn trend(&self, samples: usize, within: usize, grace: usize) -> Option<Forecast> {
-        let mut ages = (0..=grace).filter(|ago| ago + samples < within);
-        let rate = ages.find_map(|ago| self.growth(samples, ago))?;
+        let ages = (0..=grace).filter(|ago| ago + samples < within);
+        let rate = ages.filter_map(|ago| self.growth(samples, ago)).reduce(f32::max)?;
         let free = self.value(Sign::DiskLimit, 0) - self.value(Sign::Disk, 0);
         let observed_seconds = SAMPLE_EVERY.as_secs_f32() * samples as f32;
         free.is_finite().then(|| Forecast { full_in_seconds: (free / rate).max(0.0).round(), observed_seconds })
