@@ -97,7 +97,7 @@ impl Cluster {
             let plan = decide_with(&world, &database, limits, world.record.as_ref().expect("recorded")).expect("leads");
             if let Some(relabel) = plan.relabel() {
                 let pod = protocol::id::PilotName::parse(relabel.pod.name()).expect("a pod");
-                database.labels.extend(relabel.label.clone().map(|label| (pod, label)));
+                database.labels.extend(relabel.label.map(|label| (pod, label)));
             } else if matches!(plan.act, None | Some(Act::Correct(..))) {
                 return Pass { plan, statuses };
             } else {
