@@ -13,6 +13,7 @@ use super::network::{Identity, Network};
 use super::observe::Observer;
 use super::seal::SealError;
 use super::settings::GossipSettings;
+use super::throttle::LARGE_MESH;
 use super::transport::{CodecCounts, GossipCodec, SealedTransport};
 use super::wake::WakeGuard;
 use crate::clock::SharedClock;
@@ -247,7 +248,7 @@ impl ChitchatMembership {
         Ok(())
     }
 
-    /// Word of every new view: at least two a round, unless gossip has slowed down.
+    /// Word of every new view: at least two a round, unless gossip has slowed down or the mesh is large.
     pub fn changes(&self) -> watch::Receiver<Arc<MembershipView>> {
         self.view.clone()
     }
@@ -476,6 +477,7 @@ impl Supervisor {
                         self.send_heartbeats(chitchat, &mut monitor).await;
                         self.say(chitchat).await;
                         if !self.outbox.send_to(self.clock.boot(), &name, self.version) && self.may_push() {
+                            self.network.throttle.allow_push(peer);
                             // An error means that the task has ended, which the first branch reports.
                             let _ = chitchat.gossip(peer);
                         }
@@ -490,7 +492,8 @@ impl Supervisor {
                 greet_at = now + self.settings.interval * 9 / 10;
                 self.greet_seeds(chitchat);
             }
-            let is_postponed = has_changes && monitor.is_confirmed(now) && now < self.next_view_at(&monitor);
+            let may_wait = monitor.is_confirmed(now) || self.is_large();
+            let is_postponed = has_changes && may_wait && now < self.next_view_at(&monitor);
             if !is_postponed {
                 needs_view |= std::mem::take(&mut has_changes);
             }
@@ -504,6 +507,10 @@ impl Supervisor {
             tick.as_mut().reset(tokio::time::Instant::now() + wait);
             self.send_heartbeats(chitchat, &mut monitor).await;
         }
+    }
+
+    fn is_large(&self) -> bool {
+        self.view.borrow().peers.len() >= LARGE_MESH
     }
 
     /// The earliest time at which a peer's changed values renew the view.
@@ -546,7 +553,9 @@ impl Supervisor {
         }
         let view = self.view.borrow().clone();
         let awaits_peer = view.peers.values().any(|peer| peer.liveness == Liveness::Silent);
-        if is_active || has_changes || awaits_peer || now >= view.at + round * IDLE_VIEW_ROUNDS {
+        let is_too_soon = self.is_large() && now < self.next_view_at(monitor);
+        let is_wanted = (is_active || awaits_peer) && !is_too_soon;
+        if is_wanted || has_changes || now >= view.at + round * IDLE_VIEW_ROUNDS {
             self.look(chitchat, observer, monitor).await;
         }
     }
@@ -569,6 +578,7 @@ impl Supervisor {
         let mut live = view.peers.values().filter(|peer| peer.liveness == Liveness::Live).cycle();
         for _ in 0..2 {
             for peer in live.by_ref().take(PEERS_A_ROUND) {
+                self.network.throttle.allow_push(peer.address);
                 let _ = chitchat.gossip(peer.address);
             }
             tokio::time::sleep(self.settings.interval / 8).await;
@@ -654,12 +664,13 @@ impl Supervisor {
             .chain([self.advertise])
             .collect();
         let strangers: Vec<&SocketAddr> = seeds.iter().filter(|seed| !met.contains(seed)).collect();
-        for at in 0..strangers.len().min(SEEDS_A_ROUND) {
+        let greetings = if self.is_large() { 1 } else { SEEDS_A_ROUND };
+        for at in 0..strangers.len().min(greetings) {
             let seed = strangers[(self.next_seed + at) % strangers.len()];
             // An error means that the task has ended, which is seen where it is watched.
             let _ = chitchat.gossip(*seed);
         }
-        self.next_seed = self.next_seed.wrapping_add(SEEDS_A_ROUND);
+        self.next_seed = self.next_seed.wrapping_add(greetings);
     }
 
     async fn look(&mut self, chitchat: &ChitchatHandle, observer: &mut Observer, monitor: &mut Monitor) {

@@ -3,6 +3,7 @@
 use super::Supervisor;
 use crate::gossip::direct::{Audience, Changes};
 use crate::gossip::heartbeat::{Kind, Message, Monitor};
+use crate::gossip::throttle::Rate;
 use chitchat::ChitchatHandle;
 use protocol::id::PilotId;
 use std::collections::BTreeMap;
@@ -51,7 +52,7 @@ impl Supervisor {
     /// Queues the values that were just published for those who need them at once.
     pub(super) fn announce(&mut self, audience: Audience) {
         self.urgent_version = self.version;
-        if audience >= Audience::Everyone {
+        if audience >= Audience::Everyone || self.outbox.is_isolated() {
             self.outbox.broadcast(self.clock.boot(), self.version);
         }
     }
@@ -90,14 +91,19 @@ impl Supervisor {
         let (now, throttle) = (self.clock.boot(), &self.network.throttle);
         let is_idle = monitor.is_idle(now);
         self.flags.is_idle.store(is_idle, Ordering::Relaxed);
-        if !is_idle && !monitor.is_direct(now) {
+        let rate = if is_idle || monitor.is_direct(now) {
+            Rate::Slow
+        } else if self.is_large() {
+            Rate::Reduced
+        } else {
             return throttle.release();
-        }
-        if !throttle.is_engaged() {
-            throttle.engage(monitor.live_addresses(), self.settings.interval);
+        };
+        if throttle.rate() != Some(rate) {
+            throttle.engage(rate, monitor.live_addresses(), self.settings.interval);
         }
         // Only the coordinator has everyone's news.
-        let partner = if is_idle { None } else { monitor.coordinators().next().map(|(_, address)| address) };
-        throttle.set_partner(partner);
+        let uses_direct_messages = rate == Rate::Slow && !is_idle;
+        let partner = if uses_direct_messages { monitor.coordinators().next() } else { None };
+        throttle.set_partner(partner.map(|(_, address)| address));
     }
 }

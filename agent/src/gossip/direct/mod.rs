@@ -58,23 +58,27 @@ impl Recipient {
     }
 }
 
-/// The peers that take direct messages, and the versions that they have yet to confirm. It is empty in a small mesh.
+/// The peers that take direct messages, and the versions that they have yet to confirm. It is empty in a small mesh,
+/// unless no packet from a peer reaches this pilot.
 #[derive(Debug)]
 pub(super) struct Outbox {
     round: Duration,
     recipients: BTreeMap<PilotName, Recipient>,
     broadcast_at: Option<Duration>,
+    is_isolated: bool,
 }
 
 impl Outbox {
     pub(super) fn new(round: Duration) -> Self {
-        Self { round, recipients: BTreeMap::new(), broadcast_at: None }
+        Self { round, recipients: BTreeMap::new(), broadcast_at: None, is_isolated: false }
     }
 
     /// Follows the mesh. A process that is new to this pilot is owed its present `version`, which is also a sign of life.
     pub(super) fn follow(&mut self, now: Duration, peers: &BTreeMap<PilotName, PeerView>, version: u64) {
         let is_present = |peer: &PeerView| peer.liveness != Liveness::Departed;
-        if peers.values().filter(|peer| is_present(peer)).count() + 1 < MIN_PILOTS {
+        let present = || peers.values().filter(|peer| is_present(peer));
+        self.is_isolated = present().any(|peer| peer.met) && present().all(|peer| peer.liveness != Liveness::Live);
+        if present().count() + 1 < MIN_PILOTS && !self.is_isolated {
             self.recipients.clear();
             return;
         }
@@ -96,6 +100,11 @@ impl Outbox {
             };
             self.recipients.insert(name.clone(), recipient);
         }
+    }
+
+    /// Whether this pilot has stopped hearing its peers. They may still hear it, but gossip carries values only in answers.
+    pub(super) fn is_isolated(&self) -> bool {
+        self.is_isolated
     }
 
     /// Sends this version to one peer at once. Returns false if only gossip can reach it.

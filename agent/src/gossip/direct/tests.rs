@@ -48,6 +48,20 @@ fn small_mesh_and_older_pilot_get_only_gossip() {
 }
 
 #[test]
+fn pilot_that_hears_nobody_sends_directly_in_a_small_mesh() {
+    let mut outbox = Outbox::new(ROUND);
+    let mut two = peers(2);
+    for (silent, recipients) in [(1, 0), (2, 2)] {
+        two.get_mut(&id(silent).name).unwrap().liveness = Liveness::Silent;
+        outbox.follow(Duration::ZERO, &two, 1);
+        assert_eq!(outbox.take_due(Duration::ZERO).len(), recipients);
+    }
+    outbox.follow(ROUND, &peers(2), 2);
+    assert!(!outbox.is_isolated());
+    assert_eq!(outbox.next_due(ROUND), None);
+}
+
+#[test]
 fn changes_are_repeated_each_round_until_confirmed() {
     let mut outbox = confirmed();
     outbox.send_to(ROUND, &id(3).name, 4);
