@@ -118,3 +118,16 @@ fn pause_dated_in_the_future_takes_one_backup() {
     cluster.settle();
     assert_eq!(backups(&mut cluster).task, None);
 }
+
+#[test]
+fn stalled_link_of_another_member_holds_the_next_restart() {
+    for is_stalled in [false, true] {
+        let mut cluster = upgraded_except(1);
+        runs(&mut cluster.world, 1, "9.6.0");
+        pilot(&mut cluster.world, 3).database.dispensable = Some(!is_stalled);
+        let plan = cluster.settle();
+        let printed = format!("{plan:?}");
+        assert_eq!(printed.contains("the messages of c-3 do not reach another member"), is_stalled, "{printed}");
+        assert_eq!(rewritten(&plan).is_none(), is_stalled, "{printed}");
+    }
+}

@@ -63,6 +63,10 @@ pub mod standby {
     pub use crate::standby::*;
 }
 
+pub mod tcp_table {
+    pub use crate::tcp_table::*;
+}
+
 pub mod top {
     pub use crate::top::*;
 }

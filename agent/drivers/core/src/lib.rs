@@ -31,6 +31,7 @@ pub mod staging;
 mod standby;
 mod system;
 pub mod task;
+mod tcp_table;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 pub mod tls;

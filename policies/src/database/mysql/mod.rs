@@ -94,6 +94,11 @@ impl DatabaseRules for MysqlRules {
 
     fn membership_objection(&self, world: &World, record: &ClusterRecord) -> Option<Objection> {
         size_limit::objection(world, record, "group", MOST_MEMBERS)
+            .or_else(|| stalled_link(world, record.members.keys()))
+    }
+
+    fn rollout_objection(&self, world: &World) -> Option<Objection> {
+        stalled_link(world, world.pods.keys())
     }
 
     fn disruption_objection(&self, world: &World, _: &ClusterRecord, name: &PilotName) -> Option<Objection> {
@@ -103,6 +108,10 @@ impl DatabaseRules for MysqlRules {
         Some((Rule::RollInBudget, format!("a restart would make the clone of {name} start over")))
     }
 
+    fn why_indispensable(&self, _: &World, name: &PilotName) -> String {
+        why_stalled(name)
+    }
+
     fn conditions(&self) -> &'static [ConditionCheck] {
         &[ConditionCheck { kind: EVEN_SIZE, rule: Rule::Bounds, check: has_even_size }]
     }
@@ -110,6 +119,17 @@ impl DatabaseRules for MysqlRules {
     fn reported_conditions(&self) -> &'static [&'static str] {
         &[UNSUPPORTED_TABLES, BINARY_LOGS_KEPT, LOGIN_REFUSED]
     }
+}
+
+/// A member reports that it is indispensable while its messages do not reach another. Commits may then need any third member.
+fn stalled_link<'a>(world: &World, mut members: impl Iterator<Item = &'a PilotName>) -> Option<Objection> {
+    let has_stalled_link =
+        |name: &&PilotName| world.live_report(name).is_some_and(|report| report.database.dispensable == Some(false));
+    Some((Rule::RollInBudget, why_stalled(members.find(has_stalled_link)?)))
+}
+
+fn why_stalled(name: &PilotName) -> String {
+    format!("the messages of {name} do not reach another member, so the group cannot spare a member")
 }
 
 fn has_even_size(world: &World, _: &ClusterRecord) -> Option<String> {

@@ -18,6 +18,7 @@ pub(crate) mod events;
 pub(crate) mod fence;
 mod figures;
 mod hand_over;
+mod links;
 pub(crate) mod local_account;
 mod login;
 mod majority_timeout;

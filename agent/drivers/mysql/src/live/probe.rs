@@ -1,6 +1,7 @@
 //! Probes the server, opens or closes it to clients, and starts the step that follows from its state.
 
 use super::consensus::Consensus;
+use super::links::Links;
 use super::membership::{Membership, Step};
 use super::notes::Notes;
 use super::peers::{self, Peers};
@@ -20,7 +21,7 @@ use protocol::launcher::ProcessState;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use steps::database::mysql::internal::{Marks, course};
+use steps::database::mysql::internal::{Marks, course, set_stalled_link};
 use steps::database::mysql::join::{Course, Obstacle};
 use steps::database::mysql::observe::Observation;
 use steps::database::mysql::view::State;
@@ -50,6 +51,7 @@ pub(super) struct Watched {
     connection: Option<Connection>,
     peers: Peers,
     consensus: Consensus,
+    links: Links,
     /// The addresses that were last written for the database's container.
     seeds: Vec<IpAddr>,
     has_served: bool,
@@ -71,6 +73,7 @@ impl Watched {
             connection: None,
             peers: Peers::default(),
             consensus: Consensus::default(),
+            links: Links::default(),
             seeds: Vec::new(),
             has_served: false,
             was_primary: clients::was_primary(&mysql.access.config, pid),
@@ -124,6 +127,8 @@ impl Watched {
             self.consensus = Consensus::default();
         }
         self.add_peers(mysql, &server, &mut seen).await;
+        let pods = mysql.live.shared().pods.clone();
+        set_stalled_link(&mut seen, self.links.stalled_member(&server.peer, &pods).await);
         if seen.peers.is_empty() && seen.waiting.is_none() {
             seen.waiting = self.peers.failure();
         }

@@ -9,6 +9,7 @@ pub mod join;
 mod marks;
 pub mod observe;
 pub mod regroup;
+mod stalled_link;
 mod step_down;
 pub mod uuid;
 pub mod view;

@@ -60,6 +60,8 @@ pub struct Observation {
     pub holdings: Option<Holdings>,
     /// Why that preparation has failed, or the bootstrap after it.
     pub failure: Option<String>,
+    /// The name of a voting member that its messages do not reach.
+    pub(super) stalled_link: Option<String>,
 }
 
 impl Observation {
@@ -85,6 +87,7 @@ impl Observation {
             is_changing: false,
             holdings: None,
             failure: None,
+            stalled_link: None,
         }
     }
 
@@ -136,7 +139,7 @@ impl Observation {
             state.ring = Some(RingMember::in_order(self.view.members.iter().map(ring_member).collect()));
         }
         if state.phase == DatabasePhase::Serving {
-            state.dispensable = Some(true);
+            state.dispensable = Some(self.stalled_link.is_none());
         }
         state
     }
@@ -284,6 +287,11 @@ impl Observation {
         let summary = format!("{online} of {all} members in the group are ONLINE");
         if self.view.members.iter().any(|member| !member.state.votes()) {
             return ClusterHealth::new(HealthLevel::Degraded, summary, "bring the others back, or replace them");
+        }
+        if let Some(member) = &self.stalled_link {
+            let problem = format!("the group's messages do not reach {member}, so commits may need all other members");
+            let remedy = "check the network to that member. This ends within two minutes of its repair";
+            return ClusterHealth::new(HealthLevel::Degraded, problem, remedy);
         }
         ClusterHealth::new(HealthLevel::Healthy, summary, "")
     }

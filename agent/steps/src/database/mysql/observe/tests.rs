@@ -35,6 +35,15 @@ fn new_primary_is_not_outvoted_by_the_thawed_one() {
 }
 
 #[test]
+fn member_with_a_stalled_link_is_degraded_and_must_stay() {
+    let mut seen = open(1, &view(1, 3, &[0, 1, 2]), &[0]);
+    let verdict = |seen: &Observation| (seen.report().health.unwrap().level, seen.state().dispensable);
+    assert_eq!(verdict(&seen), (HealthLevel::Healthy, Some(true)));
+    seen.stalled_link = Some("mysql-2:3306".to_owned());
+    assert_eq!(verdict(&seen), (HealthLevel::Degraded, Some(false)));
+}
+
+#[test]
 fn member_of_a_minority_does_not_serve() {
     let mut minority = view(1, 2, &[0, 1]);
     minority.members[1].state = State::Unreachable;
