@@ -4,6 +4,7 @@ use super::workload::Workload;
 use crate::sandbox::disk::Machines;
 use crate::scenario::sandbox::Stage;
 use crate::scenario::{ScenarioError, Snapshot};
+use agent::pilot::state::StateDocument;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -68,11 +69,23 @@ impl Cluster {
         if !seen.is_settled(members) || seen.coordinator().is_none() || awaited_approval(&seen).is_some() {
             return Some(seen.describe());
         }
+        if let Some(pod) = indispensable(&seen) {
+            return Some(format!("{pod} reports that the cluster cannot spare it"));
+        }
         match self.workload.check_redundancy(&self.members()).await {
             Ok(()) => None,
             Err(error) => Some(error.to_string()),
         }
     }
+}
+
+/// A member whose loss the cluster would not survive yet, because the last fault still has an effect.
+fn indispensable(seen: &Snapshot) -> Option<&String> {
+    let is_needed = |state: &StateDocument| {
+        let own = state.members.iter().find(|member| member.name == state.me.name);
+        own.and_then(|own| own.report.as_ref()?.database.dispensable) == Some(false)
+    };
+    seen.states.iter().find(|(_, state)| is_needed(state)).map(|(pod, _)| pod)
 }
 
 /// The operation that waits for manual approval.
