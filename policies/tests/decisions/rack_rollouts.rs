@@ -19,13 +19,17 @@ const RACK_A: [u32; 4] = [0, 1, 2, 3];
 
 /// A cluster that has opened the restart of rack `a`. The members of its other racks serve on the new template.
 fn restarting_rack(size: u32) -> (World, DatabaseFacts) {
+    restarting(&RACK_A, size)
+}
+
+fn restarting(rack_a: &[u32], size: u32) -> (World, DatabaseFacts) {
     let members: Vec<u32> = (0..size).collect();
     let mut world = healthy(&members, size);
     world.policy = Arc::new(Policy::parse(BY_RACK, "test").expect("a valid policy"));
-    outdated(&mut world, &RACK_A);
+    outdated(&mut world, rack_a);
     let mut database = DatabaseFacts::new(DatabaseTraits::of(world.capabilities));
     for ordinal in members {
-        let rack = if RACK_A.contains(&ordinal) { "a".to_owned() } else { format!("other-{}", ordinal % 2) };
+        let rack = if rack_a.contains(&ordinal) { "a".to_owned() } else { format!("other-{}", ordinal % 2) };
         let placement = Some(Placement { rack, obstacle: None });
         database.health.insert(name(ordinal), MemberHealth { placement, ..MemberHealth::default() });
     }
@@ -45,6 +49,12 @@ fn rack_leaves_the_pilots_their_majority() {
         let rack = RackRestart::open_in(record(&mut world)).unwrap();
         assert_eq!(rack.pods.len() + 1, restarting, "of {size} members");
     }
+}
+
+#[test]
+fn large_rack_restarts_forty_members_at_a_time() {
+    let (mut world, _) = restarting(&(0..42).collect::<Vec<_>>(), 90);
+    assert_eq!(RackRestart::open_in(record(&mut world)).unwrap().pods.len() + 1, 40);
 }
 
 #[test]

@@ -21,6 +21,9 @@ use protocol::internal::rack_restart::RackRestart;
 use protocol::record::{ClusterRecord, IntentKind};
 use std::collections::BTreeMap;
 
+/// The most members in one restart. Each eviction costs the coordinator about twenty requests to the Kubernetes API.
+const MAX_TOGETHER: usize = 40;
+
 /// Who restarts together with a member.
 pub(super) enum Company {
     /// The policy does not ask for racks, or the member is the last of its kind in its rack.
@@ -61,6 +64,9 @@ pub(super) fn company(cx: &Context<'_>, next: &Outdated<'_>) -> Company {
     }
     // The pilots need a majority of their own, however unequal the racks are.
     while !pods.is_empty() && (pods.len() + 1) * 2 >= record.roster.len() {
+        pods.pop_first();
+    }
+    while pods.len() + 1 > MAX_TOGETHER {
         pods.pop_first();
     }
     if pods.is_empty() { Company::Nobody } else { Company::Rack { name: rack.clone(), pods } }

@@ -30,7 +30,7 @@ fn f54_ten_of_a_hundred_pilots_restarted_at_once_cost_the_api_little_and_are_kno
     println!("{came:?}");
 }
 
-/// `MEMBERS` sets another size. At 1,000, use `--profile simulator`.
+/// `MEMBERS` sets another size, and `RESTARTS` ends the rollout after that many operations. Above 100, use `--profile simulator`.
 #[test]
 #[ignore = "slow: cargo e2e --shard scenarios"]
 fn large_ring_grows_by_a_member_and_rolls_by_rack() {
@@ -51,9 +51,17 @@ fn large_ring_grows_by_a_member_and_rolls_by_rack() {
     println!("{} members after {} simulated seconds", members + 1, joined / 1_000);
 
     world.act(&Action::Template(1));
-    for operations in 2..=5 {
-        until(&mut world, 3_600_000, "a restart has ended", |world| is_done(world, first + operations));
-        println!("restart {} has ended after {} simulated seconds", operations - 1, (world.now() - joined) / 1_000);
+    let restarted = |world: &World| world.database_starts().values().filter(|starts| **starts == 2).count();
+    let limit = std::env::var("RESTARTS").map_or(u64::MAX, |restarts| restarts.parse().unwrap());
+    for restarts in 1..=limit {
+        let before = restarted(&world);
+        until(&mut world, 3_600_000, "a restart has ended", |world| is_done(world, first + 1 + restarts));
+        let (count, seconds) = (restarted(&world), (world.now() - joined) / 1_000);
+        println!("{count} members have restarted after {seconds} simulated seconds");
+        assert!(count > before);
+        if count == size(&world) {
+            assert!(restarts <= 1 + 3 * u64::from((members / 3 + 1).div_ceil(40)), "{restarts} restarts");
+            return;
+        }
     }
-    assert!(world.database_starts().values().all(|starts| *starts == 2));
 }
