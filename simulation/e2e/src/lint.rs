@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
 
 /// Replaces `cargo`: prints `$UNFORMATTED` for `fmt` and `$CLIPPY` for `clippy`.
 const CARGO: &str = r#"#!/bin/sh
@@ -12,6 +13,15 @@ case $1 in
   clippy) echo "$CLIPPY"; [ -z "$CLIPPY_FAILS" ] ;;
 esac
 "#;
+
+/// The script needs jq, which is fetched if the machine lacks it.
+static JQ_DIRECTORY: LazyLock<PathBuf> = LazyLock::new(|| {
+    let fetch = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../.ci/fetch");
+    let output = Command::new(fetch).arg("jq").output().expect("the script runs");
+    assert!(output.status.success(), "cannot fetch jq: {output:?}");
+    let program = String::from_utf8(output.stdout).expect("a path");
+    Path::new(program.trim_end()).parent().expect("a directory").to_owned()
+});
 
 struct Repository(tempfile::TempDir);
 
@@ -56,7 +66,8 @@ impl Repository {
 
     /// Returns the exit code, and standard output followed by standard error.
     fn lint(&self, arguments: &[&str], env: &[(&str, &str)]) -> (i32, String) {
-        let path = format!("{}:{}", self.0.path().join("bin").display(), std::env::var("PATH").unwrap_or_default());
+        let inherited = std::env::var("PATH").unwrap_or_default();
+        let path = format!("{}:{inherited}:{}", self.0.path().join("bin").display(), JQ_DIRECTORY.display());
         let output = Command::new("bash")
             .arg(self.0.path().join(".ci/lint"))
             .args(arguments)

@@ -9,6 +9,7 @@ pub(crate) mod debian;
 pub(crate) mod pins;
 pub(crate) mod prerequisites;
 pub(crate) mod progress;
+mod trust_store;
 
 pub use crate::database::cassandra::distribution::{CassandraHome, ensure_cassandra, ensure_cassandra_before};
 pub use crate::database::search::distribution as search;

@@ -1,7 +1,7 @@
 //! What the machine must bring along, and how to get it.
 
 use super::pins::Pin;
-use super::{FetchError, Progress, cache_root, conda, unprivileged_cache_root};
+use super::{FetchError, Progress, cache_root, conda, trust_store, unprivileged_cache_root};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -55,7 +55,11 @@ pub(crate) fn maven() -> Result<Command, FetchError> {
         FetchError::Missing { missing: vec![Missing { what, remedy: "apt install maven" }] }
     })?;
     let mut command = Command::new(bin.join("mvn"));
-    command.env("JAVA_HOME", bin.with_file_name(JAVA_HOME_IN_CONDA));
+    let java_home = bin.with_file_name(JAVA_HOME_IN_CONDA);
+    if let Some(store) = trust_store::write(&java_home)? {
+        command.arg(format!("-Djavax.net.ssl.trustStore={}", store.display()));
+    }
+    command.env("JAVA_HOME", java_home);
     Ok(command)
 }
 
