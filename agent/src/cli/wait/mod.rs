@@ -10,7 +10,7 @@ use super::state::ClusterState;
 use super::text::quiet;
 use super::{Done, fetch, obstacles, say};
 use crate::access::users::is_applied;
-use crate::http::summary::{Summary, site};
+use crate::http::summary::{Level, Summary, site};
 use crate::kubernetes::translate;
 use anyhow::bail;
 use clap::{Args, ValueEnum};
@@ -142,6 +142,9 @@ async fn check_running(
     let lacks_primary = cluster.profile().has_primary && !is_fenced && !pods.iter().any(pods::is_ready_primary);
     if summary.outage || summary.ready == 0 {
         return Err(format!("the database does not serve ({})", summary.headline).into());
+    }
+    if lacks_primary && summary.level == Level::Attention {
+        return Err(format!("the write Service has no pod ({})", summary.headline).into());
     }
     // Kubernetes learns of a change later than the pilots, whose headline would contradict these.
     if lacks_primary {
