@@ -28,6 +28,7 @@ resources:
 backup:
   destination: s3://backups/shop  # CHANGE
   region: eu-central-1  # CHANGE
+  # endpoint: https://s3.example:9000  # for another server than AWS, such as MinIO
   credentialsSecret: orders-s3
   encryptionSecret: orders-backup-keys
 
