@@ -88,7 +88,7 @@ pub enum TakeOver {
     Free,
     /// It has not changed for its whole duration, by our own clock.
     Expired,
-    /// A majority of the roster holds the holder's process ended or silent: its promises and stamps fence it.
+    /// A majority of the roster holds the holder's process ended or silent, or it hears no other pilot: its promises and stamps fence it.
     Early,
 }
 

@@ -35,6 +35,7 @@ impl Pilot {
         if let Some((id, epoch)) = self.glance.coordinator.clone() {
             self.mesh.names(now, id, epoch);
         }
+        self.mesh.isolation.observe(now, &view, self.glance.coordinator.as_ref());
         self.view = view;
         if changed {
             self.poke(now);

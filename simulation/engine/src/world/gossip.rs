@@ -246,7 +246,7 @@ impl Gossip {
         }
     }
 
-    /// A digest arrives, and no answer goes back: only that these lives beat is learnt.
+    /// A digest arrives, and no answer goes back: only that these lives beat is learnt, and the values of a lonely sender.
     pub(crate) fn merge_beats(&mut self, now: u64, own: &PilotName, teller: &Teller, others: &Self) {
         let Some((own, itself)) = self.meet_teller(now, own, teller, others) else { return };
         let mut beats = |at: usize, theirs: &Pulse| {
@@ -261,6 +261,14 @@ impl Gossip {
             }
         }
         beats(itself, &teller.pulse);
+        if others.is_lonely() && self.pulses.get(itself).is_some_and(|pulse| pulse.known) {
+            self.merge_one(now, itself, &teller.pulse, || Some(&teller.told));
+        }
+    }
+
+    /// Whether it heard no other pilot when it was last shown a view. It then sends its own values directly.
+    pub(crate) fn is_lonely(&self) -> bool {
+        self.last.is_some_and(|(lonely, _, _)| lonely)
     }
 
     /// What it sees now, if that is anything else than what it has seen last.

@@ -64,6 +64,9 @@ impl World {
         for silent in agent.gossip.not_live() {
             self.held_silent.insert((own.clone(), silent), now);
         }
+        if agent.gossip.is_lonely() {
+            self.lonely_at.insert(life, now);
+        }
         if let Some(view) = view {
             let at = self.reads(&name);
             let view = planted::view_misread(self.options.planted, &name, view);

@@ -252,6 +252,8 @@ pub struct World {
     older: BTreeSet<u32>,
     /// When the pilot of this pod last held that life silent: only the oracle asks.
     held_silent: BTreeMap<(PilotName, PilotId), u64>,
+    /// When each life last heard no other pilot. Only the oracle asks.
+    lonely_at: BTreeMap<Life, u64>,
     next: u64,
     rescued: bool,
     excused: Option<String>,
@@ -329,6 +331,7 @@ impl World {
             leading: BTreeSet::new(),
             links: BTreeMap::new(),
             held_silent: BTreeMap::new(),
+            lonely_at: BTreeMap::new(),
             databases: Databases::new(seed),
             consensus: consensus::Consensus::new(seed),
             model: model.0,

@@ -11,7 +11,6 @@ use summary::internal::sample;
 const FOR_GOOD: u64 = 3_600_000;
 
 #[test]
-#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f13_a_coordinator_that_all_hear_and_that_hears_nobody_is_replaced_and_does_not_come_back() {
     for seed in sample(1, 0..3) {
         let mut world = founded(160 + seed, 5);
@@ -19,7 +18,7 @@ fn f13_a_coordinator_that_all_hear_and_that_hears_nobody_is_replaced_and_does_no
         let deaf = world.coordinator_ordinal().expect("one coordinates");
         world.act(&Action::Deaf(deaf, FOR_GOOD));
         let led_by_another = |w: &engine::world::World| w.coordinator_ordinal().is_some_and(|o| o != deaf);
-        until(&mut world, 90_000, "another coordinates", |w| epoch(w) > before && led_by_another(w));
+        until(&mut world, 10_000, "another coordinates", |w| epoch(w) > before && led_by_another(w));
         let after = epoch(&world);
         pass(&mut world, 600_000);
         assert_eq!(epoch(&world), after, "nothing disturbs the one that leads");

@@ -1,5 +1,6 @@
 //! A coordinator asks those who count for their promises, again and again: without a fresh majority of them it changes nothing.
 
+use super::isolation::HEARS_NOBODY;
 use crate::effect::Effect;
 use crate::pilot::Pilot;
 use policies::plan::{Reason, Rule, Verdict};
@@ -138,7 +139,7 @@ impl Pilot {
         }
         let (have, of) = leading.promises();
         let why = if alone {
-            "no other pilot is reachable: all operations wait".to_owned()
+            HEARS_NOBODY.to_owned()
         } else if have * 2 > of {
             format!(
                 "no quorum: the votes of {have} of {of} voting members arrive too late. Check the pilots' CPU, volumes \

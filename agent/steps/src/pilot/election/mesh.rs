@@ -1,5 +1,6 @@
 //! Streams, promises, and the evidence that a process ended.
 
+use super::isolation::Isolation;
 use crate::effect::Effect;
 use crate::pilot::Pilot;
 use policies::election::{candidates, holds_silent, next_candidate};
@@ -40,6 +41,7 @@ pub(crate) struct Mesh {
     streams_for: Option<StreamsFor>,
     /// A coordinator said goodbye and named this pilot.
     pub(crate) named: bool,
+    pub(crate) isolation: Isolation,
 }
 
 #[derive(Debug, Clone)]
@@ -138,6 +140,7 @@ impl Pilot {
         let known = asked.into_iter().chain(told);
         known
             .filter(|(id, _)| !self.mesh.found_ended(id) && **id != self.setup.id && !self.superseded(id))
+            .filter(|(id, epoch)| !self.may_replace_isolated(now, id, *epoch))
             .max_by_key(|(_, epoch)| *epoch)
             .map(|(id, epoch)| (id.clone(), epoch))
     }

@@ -1,5 +1,6 @@
 //! Taking, renewing and giving back the Lease.
 
+mod isolation;
 pub(super) mod majority;
 pub(super) mod mesh;
 pub(super) mod promises;
@@ -314,7 +315,7 @@ impl Pilot {
             return None;
         }
         let roster = record.map_or(self.durable.roster.as_slice(), |r| r.roster.as_slice());
-        if self.is_held_lost(now, holder, roster) {
+        if self.is_held_lost(now, holder, roster) || self.may_replace_isolated(now, holder, lease.content.epoch) {
             return Some((TakeOver::Early, Some(holder.clone())));
         }
         if self.election.has_left(holder, lease.content.epoch) && unchanged < RELEASED_WITHIN {
@@ -328,6 +329,16 @@ impl Pilot {
         let told = self.mesh.told_ended(now, holder);
         let ended = self.mesh.found_ended(holder).then(|| holder.clone()).into_iter().collect();
         majority_holds_it_lost(holder, roster, &self.setup.id.name, &ended, &told, &self.view)
+    }
+
+    /// Whether this coordinator hears no other pilot, and this pilot could get a majority without it.
+    pub(super) fn may_replace_isolated(&self, now: Timestamp, holder: &PilotId, epoch: Epoch) -> bool {
+        if !self.mesh.isolation.is_confirmed(now, holder, epoch) {
+            return false;
+        }
+        let roster = &self.durable.roster;
+        let could_vote = |name: &PilotName| *name != holder.name && (name == self.own() || self.view.hears(name));
+        roster.iter().filter(|voter| could_vote(&voter.name)).count() * 2 > roster.len()
     }
 
     /// The others notice an end some milliseconds earlier or later: whoever asked for the Lease before the last of them need

@@ -499,8 +499,8 @@ impl World {
         }
     }
 
-    /// The Lease has passed from this holder to a pilot: given back, run out, its process ended, or held silent by a
-    /// majority of the roster. Nothing else gives the right.
+    /// The Lease has passed from this holder to a pilot: given back, run out, its process ended, it heard no other
+    /// pilot, or held silent by a majority of the roster. Nothing else gives the right.
     pub(crate) fn judge_taking(&mut self, by: &PilotId, holder: &str) {
         let of_holder = self.agents.values().find(|a| a.id.to_string() == holder && a.id != *by);
         let (Some(agent), Some(record)) = (of_holder, self.cluster.record()) else { return };
@@ -511,6 +511,9 @@ impl World {
             return;
         }
         self.marks.mark(marks::TAKEN_EARLY);
+        if self.lonely_at.get(&agent.life).is_some_and(|at| at + EVIDENCE_HOLDS >= renewed) {
+            return;
+        }
         let id = agent.id.clone();
         let witness = |name: &PilotName| {
             let seen = self.held_silent.get(&(name.clone(), id.clone())).copied();
