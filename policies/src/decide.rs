@@ -99,6 +99,7 @@ const BETWEEN_OPERATIONS: &[Step] = &[
 const MAINTENANCE: &[Step] = &[
     |cx, plan| topology_lock::follow(cx, plan),
     |cx, plan| datacenters::report(cx, plan),
+    |cx, plan| drift::note_stuck_pods(cx, plan),
     |cx, plan| expansion::advance(cx, plan),
     automation::advance,
     // Before anything that starts a repair, which would overwrite the result of the last.

@@ -37,7 +37,12 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
         return Ok(Some(plan));
     }
     let world = cx.world;
-    let upkeep = [scale::forget_superseded(world), cpu::forget_superseded(world), cpu::align_racks(world)];
+    let upkeep = [
+        scale::forget_superseded(world),
+        scale::withdraw_beyond_bounds(cx),
+        cpu::forget_superseded(world),
+        cpu::align_racks(world),
+    ];
     if let Some(change) = upkeep.into_iter().flatten().find(|change| accepts_writes(world, change.set).is_ok()) {
         return write(world, plan, &world.set.object.name, change).map(Some);
     }

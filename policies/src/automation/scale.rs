@@ -120,6 +120,36 @@ pub(super) fn forget_superseded(world: &World) -> Option<Change<'_>> {
     Some(Change { set, patch: json!({ "metadata": { "annotations": { SCALED_BY_RULE: annotation } } }), description })
 }
 
+/// Takes back the part of a scale-out that has not joined, if `scale.bounds.max` has been lowered since. The size would stay refused.
+pub(super) fn withdraw_beyond_bounds<'a>(cx: &Context<'a>) -> Option<Change<'a>> {
+    let Context { world, record, .. } = *cx;
+    let most = cx.limits.max.max(size::of_members(world, record));
+    world.sets().find_map(|set| {
+        let scaled = set.automation.scaled?;
+        let room = match world.racks.fixed_total() {
+            Some(total) => {
+                let other_pools = total.saturating_sub(world.racks.desired_size(&set.object.name, 0));
+                most.saturating_sub(other_pools).max(size::held_by(record, set))
+            }
+            None => most,
+        };
+        let to = room.max(scaled.from);
+        if to >= scaled.to {
+            return None;
+        }
+        let annotation = (to > scaled.from).then(|| Scaled { to, ..scaled }.to_string());
+        let description = format!(
+            "`scale.bounds.max` is now {}: the scale-out of {} to {} members ends at {to}",
+            cx.limits.max, set.object.name, scaled.to
+        );
+        Some(Change {
+            set,
+            patch: json!({ "metadata": { "annotations": { SCALED_BY_RULE: annotation } } }),
+            description,
+        })
+    })
+}
+
 fn total(world: &World) -> u32 {
     world.requested_size().unwrap_or_else(|| world.wanted())
 }

@@ -270,6 +270,19 @@ fn raising_the_size_in_the_resource_removes_no_member() {
 }
 
 #[test]
+fn lower_maximum_takes_back_what_has_not_joined() {
+    for (from, most, annotation) in [(4, 5, json!("4 to 5")), (4, 4, Value::Null), (2, 3, json!("2 to 4"))] {
+        let mut world = cluster(ADD);
+        asks(&mut world, from);
+        world.set.automation.scaled = Some(Scaled { from, to: 6 });
+        Arc::make_mut(&mut world.policy).scale.bounds.max = most;
+        let Some(Act::WriteRecord(_, refused)) = after(30, &world).act else { panic!("the size is not refused") };
+        *record(&mut world) = *refused;
+        assert_eq!(patch(&world), json!({ "metadata": { "annotations": { SCALED_BY_RULE: annotation } } }));
+    }
+}
+
+#[test]
 fn disk_facts_leave_out_frozen_nodes() {
     let mut world = cluster(&ADD.replace("25", "35"));
     assert_ne!(patch(&world), Value::Null);
