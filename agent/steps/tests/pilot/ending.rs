@@ -65,6 +65,19 @@ fn without_a_coordinator_a_terminating_member_drains_unless_it_is_scaled_in() {
 }
 
 #[test]
+fn terminating_member_without_permissions_drains_once_no_pilot_coordinates() {
+    let mut ending = running();
+    ending.terminating = true;
+    let mut story = Story::beside(member(), running());
+    story.fails = |_| Some(forbidden());
+    story.launcher(ending);
+    story.pass_led(20);
+    assert!(!story.acts_are(Ok(())).contains(&LocalAct::DrainAndStop), "a coordinator may still decommission it");
+    story.pass(20 * SECOND);
+    assert!(story.acts_are(Ok(())).contains(&LocalAct::DrainAndStop));
+}
+
+#[test]
 fn an_ending_member_whose_set_was_deleted_finishes_the_leave_it_was_granted() {
     let mut ending = running();
     ending.terminating = true;

@@ -36,6 +36,8 @@ enum SetSays {
     Return,
     /// It asks for none: a coordinator decides whether the member leaves.
     Beyond,
+    /// The pilot may not read it, as after `helm uninstall` has deleted the Role and the ServiceAccount.
+    Forbidden,
 }
 
 /// What is under way for the own member.
@@ -606,7 +608,7 @@ impl Pilot {
         self.local.unled_since = unled;
         let returns = match self.local.set_says {
             Some(SetSays::Gone) => true,
-            Some(SetSays::Return) => unled.is_some_and(|since| now.since(since) >= GATHER),
+            Some(SetSays::Return | SetSays::Forbidden) => unled.is_some_and(|since| now.since(since) >= GATHER),
             Some(SetSays::Beyond) | None => false,
         };
         // Who has left and stands is still a pilot of the roster: until the others have recorded that, its voice may be
@@ -656,6 +658,7 @@ impl Pilot {
             Ok(Answer::Set(Some(_))) => return self.call(now, Purpose::Whole, Call::ListSets),
             // That of a further rack is made again as long as the first is there.
             Ok(Answer::Sets(sets, _)) => sets.own.get(self.own().set()).map_or(SetSays::Return, |(set, _)| says(set)),
+            Err(Failure::Refused { status: 401 | 403, .. }) => self.local.set_says.unwrap_or(SetSays::Forbidden),
             Ok(_) | Err(_) => return,
         });
     }
