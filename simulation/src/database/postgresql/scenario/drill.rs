@@ -22,7 +22,9 @@ pub(super) async fn queries_read_the_replayed_copy(stage: &mut Stage) -> Result<
     let legacy = Target::primary(&contacts(stage), &admin(stage)?).in_database("legacy").client();
     legacy.execute(r"DO $$ BEGIN EXECUTE format('CREATE TABLE %I ()', E'caf\xe9'); END $$").await?;
     drill::replays_the_log::<Postgres>(stage, &[&has_marker(LATER), "postgres: SELECT count(*) FROM markers;"]).await?;
-    drill::fails(stage, &[&has_marker("never")], "returned false").await?;
+    let advice = "returned false, 0 or NULL on the restored copy: check the data, or correct the query. \
+                  The drill had replayed the log up to 2";
+    drill::fails(stage, &[&has_marker("never")], advice).await?;
     drill::fails(stage, &["SELECT 1; DELETE FROM markers"], "multiple commands").await?;
     drill::fails(stage, &["SELECT pg_read_file('PG_VERSION')"], "permission denied").await?;
     drill::fails(stage, &["SELECT * FROM outside"], "has no handler").await

@@ -1,5 +1,6 @@
 //! The agent's part of a drill, for a database whose backup is one member's files.
 
+use super::query::ON_THE_COPY;
 use super::{AWAITED, NOTE, QUERIES, require_space, while_space_lasts};
 use crate::backup::extensions::archive_end;
 use crate::backup::single::{REFUSED, Task};
@@ -53,8 +54,19 @@ pub async fn run<D: Drills>(task: &Task<'_, D>, queries: &[String]) -> Result<Su
     if let Err(error) = discard(task.driver).await {
         tracing::warn!(%error, "cannot remove the drill's copy yet: the cleanup tries again");
     }
+    let notes = checked.map_err(|failure| with_end_of_replay(failure, target))?;
     let replayed = target.map(|target| format!("replayed the log up to {}", time::format(target)));
-    Ok(with_notes(backup.marker.summary(), replayed.into_iter().chain(checked?)))
+    Ok(with_notes(backup.marker.summary(), replayed.into_iter().chain(notes)))
+}
+
+/// A query also fails if its rows were written after the end of the log archive.
+fn with_end_of_replay(mut failure: Failure, target: Option<u64>) -> Failure {
+    if let Some(target) = target
+        && failure.message.contains(ON_THE_COPY)
+    {
+        failure.message += &format!(". The drill had replayed the log up to {}", time::format(target));
+    }
+    failure
 }
 
 /// Waits until the task of an interrupted drill has stopped its server, and removes the copy.

@@ -7,6 +7,8 @@ use std::time::Duration;
 const ANSWER_WITHIN: Duration = Duration::from_secs(3600);
 /// A message quotes this many bytes of a query.
 const QUOTED: usize = 80;
+/// These words are in the message of a query that has run and failed.
+pub(super) const ON_THE_COPY: &str = "on the restored copy";
 
 /// A query, as the user wrote it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -80,14 +82,14 @@ impl Query {
             Verdict::Empty => "nothing",
             Verdict::False => "false, 0 or NULL",
         };
-        Err(self.error(format!("returned {result} on the restored copy: check the data, or correct the query")))
+        Err(self.error(format!("returned {result} {ON_THE_COPY}: check the data, or correct the query")))
     }
 
     /// Waits for the query's answer, and fails unless it passes.
     pub async fn judge<E: Display>(&self, answer: impl Future<Output = Result<Verdict, E>>) -> Result<(), QueryError> {
         match tokio::time::timeout(ANSWER_WITHIN, answer).await {
             Ok(Ok(verdict)) => self.require(verdict),
-            Ok(Err(error)) => Err(self.error(format!("failed on the restored copy: {error}"))),
+            Ok(Err(error)) => Err(self.error(format!("failed {ON_THE_COPY}: {error}"))),
             Err(_) => Err(self.error("took more than an hour: use a cheaper one")),
         }
     }
