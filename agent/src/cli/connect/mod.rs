@@ -6,9 +6,15 @@
 pub(super) mod container;
 
 use super::cluster::{self, Cluster, KubeArgs};
+use super::live_state::LiveState;
 use super::objects::{items, name_of};
+use super::source::Source;
+use super::state::ClusterState;
+use super::text::quiet;
+use super::{fetch, obstacles};
 use crate::access::secrets::{Secrets, Stored};
 use crate::access::users::USER_APPLIED;
+use crate::http::summary::Summary;
 use anyhow::Context;
 use bootstrap::internal::{ClientProgram, Login, Session, security};
 use bootstrap::pod::{BIN_AT, CLIENT_TLS, CREDENTIALS, RUN_AT, SUPERUSER};
@@ -22,6 +28,7 @@ use std::time::{Duration, Instant};
 const POLL_EVERY: Duration = Duration::from_secs(1);
 const HEARTBEAT_EVERY: Duration = Duration::from_secs(5);
 const REPORT_EVERY: Duration = Duration::from_secs(15);
+const EXPLAIN_WITHIN: Duration = Duration::from_secs(3);
 const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Args)]
@@ -62,8 +69,8 @@ pub(super) struct ConnectArgs {
 
 #[derive(Debug, thiserror::Error)]
 enum ConnectError {
-    #[error("{0} is not ready: `pilot why` gives the reason")]
-    NotReady(String),
+    #[error("{wanted} is not ready{cause}. See `pilot why`")]
+    NotReady { wanted: String, cause: String },
     #[error("the user {0:?} is not declared in `users`: to log in as another, name its Secret with --secret")]
     Undeclared(String),
     #[error(
@@ -124,8 +131,25 @@ async fn session(args: ConnectArgs, input: Stdio, output: Stdio) -> anyhow::Resu
     Ok(result?)
 }
 
+/// A colon and what holds the cluster up, according to Kubernetes or else to the pilots. Empty if neither knows.
+async fn cause(cluster: &Cluster) -> String {
+    let find = async {
+        let pods = cluster.pods().await.ok()?;
+        if let Some(obstacle) = obstacles::find(cluster, &pods).await.into_iter().next() {
+            return Some(obstacle);
+        }
+        let reach = |pod: &Value| Source::pod(cluster, pod, EXPLAIN_WITHIN);
+        let document = LiveState::default().of_coordinator(Source::best_of(cluster, pods, reach)).await.ok()?;
+        let state: ClusterState = fetch::read(&document).ok()?;
+        Some(quiet(&Summary::of(&state.document, &state.admin_view(), Some(&cluster.namespace)).headline))
+    };
+    let found = tokio::time::timeout(EXPLAIN_WITHIN, find).await.ok().flatten();
+    found.map(|cause| format!(": {}", cause.trim_end_matches('.'))).unwrap_or_default()
+}
+
 /// Polls until `find` has a result, and shows progress.
 async fn wait_for<T>(
+    cluster: &Cluster,
     wanted: String,
     timeout: Duration,
     find: impl AsyncFn() -> anyhow::Result<Option<T>>,
@@ -136,9 +160,11 @@ async fn wait_for<T>(
         if let Some(found) = find().await? {
             return Ok(found);
         }
-        anyhow::ensure!(began.elapsed() < timeout, ConnectError::NotReady(wanted));
+        if began.elapsed() >= timeout {
+            return Err(ConnectError::NotReady { wanted, cause: cause(cluster).await }.into());
+        }
         if began.elapsed() >= next_report {
-            eprintln!("waiting for {wanted} ({}s)", next_report.as_secs());
+            eprintln!("waiting for {wanted} ({}s){}", next_report.as_secs(), cause(cluster).await);
             next_report += REPORT_EVERY;
         }
         tokio::time::sleep(POLL_EVERY).await;
@@ -157,17 +183,17 @@ async fn await_member(args: &ConnectArgs, cluster: &Cluster, has_primary: bool) 
     };
     let any = || format!("a {} of {}", if has_primary { role } else { "member" }, cluster.name);
     let wanted = named.map_or_else(any, |name| format!("pod {name}"));
-    wait_for(wanted, args.timeout, async || Ok(cluster.pods().await?.into_iter().find(fits))).await
+    wait_for(cluster, wanted, args.timeout, async || Ok(cluster.pods().await?.into_iter().find(fits))).await
 }
 
-async fn await_user(secrets: &Secrets, name: &str, timeout: Duration) -> anyhow::Result<Stored> {
+async fn await_user(cluster: &Cluster, secrets: &Secrets, name: &str, timeout: Duration) -> anyhow::Result<Stored> {
     let user = secrets.spec.users.iter().find(|user| user.name == name);
     let user = user.ok_or_else(|| ConnectError::Undeclared(name.to_owned()))?;
     let applied = async || {
         let mut secret = secrets.read(&user.secret_name(&secrets.spec.cluster)).await?;
         Ok(secret.annotations().contains_key(USER_APPLIED).then_some(secret))
     };
-    wait_for(format!("the user {name:?}"), timeout, applied).await
+    wait_for(cluster, format!("the user {name:?}"), timeout, applied).await
 }
 
 fn volume<'a>(pod: &'a Value, name: &str) -> &'a Value {
@@ -192,7 +218,7 @@ async fn login_secret(
         return Ok(None);
     }
     let name = match (&args.user, args.secret.as_deref().or(volume(pod, SUPERUSER)["secret"]["secretName"].as_str())) {
-        (Some(name), _) => return await_user(secrets, name, args.timeout).await.map(Some),
+        (Some(name), _) => return await_user(cluster, secrets, name, args.timeout).await.map(Some),
         (None, Some(secret)) => secret.to_owned(),
         (None, None) if volume(pod, CREDENTIALS).is_null() => return Ok(None),
         (None, None) => return Err(ConnectError::NoAdministrator.into()),

@@ -68,9 +68,9 @@ impl Finding {
         self.condition().is_some_and(|condition| !OUTAGE_CONDITIONS.contains(&condition))
     }
 
-    /// Whether this only records a task that failed earlier, and changed nothing.
+    /// Whether this only records a task or request that failed earlier, and changed nothing.
     fn is_past(&self) -> bool {
-        matches!(self.condition(), Some("RestoreFailed" | "BackupFailed" | "DrillFailed"))
+        matches!(self.condition(), Some("RestoreFailed" | "BackupFailed" | "DrillFailed" | "VolumeExpansionRefused"))
     }
 
     pub(crate) fn awaits_approval(&self) -> bool {

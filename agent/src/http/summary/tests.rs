@@ -109,6 +109,13 @@ fn unknown_condition_needs_the_user_but_a_past_refusal_does_not() {
 }
 
 #[test]
+fn refused_expansion_does_not_hide_a_later_problem() {
+    let notice = |kind: &str| Notice { condition: Some(kind.into()), message: kind.into(), ..Notice::default() };
+    let both = summary(|s| overview(s).notices.extend([notice("VolumeExpansionRefused"), notice("Stalled")]));
+    assert!(both.headline.ends_with("needs you: Stalled"), "{}", both.headline);
+}
+
+#[test]
 fn failing_job_needs_the_user_but_a_refused_request_does_not() {
     for (rule, condition) in [("JobRequested", "JobFailing"), ("Backup", "BackupFailed")] {
         let refusal = Notice { rule: rule.into(), refused: true, ..Notice::default() };
