@@ -603,7 +603,8 @@ impl Supervisor {
             ),
             marked_for_deletion_grace_period: settings.dead_grace,
             catchup_callback: None,
-            extra_liveness_predicate: None,
+            // This only filters a watcher that nothing reads. chitchat would copy every peer's values into it after each change.
+            extra_liveness_predicate: Some(Box::new(|_| false)),
             protocol_version: ProtocolVersion::V1,
         };
         let transport = SealedTransport {

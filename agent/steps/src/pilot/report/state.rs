@@ -174,7 +174,7 @@ impl Pilot {
             database: Some(own.database.clone()),
             report: Some(Arc::clone(&own)),
         });
-        members.sort_by_key(|m| (m.name.set().to_owned(), m.name.ordinal(), m.name.clone()));
+        members.sort_by_cached_key(|m| (m.name.set().to_owned(), m.name.ordinal(), m.name.clone()));
         let coordinator = self.coordinator(now).map(|(who, epoch)| {
             let mine = self.leadership.as_ref().filter(|_| who == *id);
             let told = self.view.peers.get(&who.name).and_then(|p| p.report.as_ref());
