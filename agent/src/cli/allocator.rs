@@ -7,6 +7,9 @@ use std::ffi::c_int;
 use std::time::Duration;
 
 const M_MMAP_THRESHOLD: c_int = -3;
+const M_TRIM_THRESHOLD: c_int = -1;
+/// Compressing a large gossip message borrows less than this. Otherwise the heap would grow and shrink for each one.
+const KEPT_UNTIL_TRIM: c_int = 2 << 20;
 const LARGE_BYTES: c_int = 512 << 10;
 const TRIM_EVERY: Duration = Duration::from_secs(10);
 
@@ -32,7 +35,8 @@ pub(super) fn trim_regularly() {
             malloc_trim(0);
         }
     };
-    if let Err(error) = std::thread::Builder::new().name("trim".to_owned()).spawn(trim) {
-        eprintln!("pilot: cannot start a thread, so freed memory may stay in use: {error}");
+    match std::thread::Builder::new().name("trim".to_owned()).spawn(trim) {
+        Ok(_) => _ = mallopt(M_TRIM_THRESHOLD, KEPT_UNTIL_TRIM),
+        Err(error) => eprintln!("pilot: cannot start a thread, so freed memory may stay in use: {error}"),
     }
 }

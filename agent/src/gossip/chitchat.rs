@@ -518,9 +518,12 @@ impl Supervisor {
         let view = self.view.borrow();
         let peers = if self.flags.is_coordinator.load(Ordering::Relaxed) { 0 } else { view.peers.len() };
         let mut pause = BETWEEN_LOOKS.max(VIEW_PAUSE_PER_PEER.mul_f64(peers as f64));
-        if monitor.is_confirmed(self.clock.boot()) {
+        let now = self.clock.boot();
+        if monitor.is_confirmed(now) {
             let longest = self.settings.interval * 3;
             pause = pause.max(DIRECT_VIEW_PAUSE_PER_PEER.mul_f64(peers as f64).min(longest));
+        } else if peers >= LARGE_MESH && !monitor.is_direct(now) && monitor.hears_coordinator(now) {
+            pause = pause.max(self.settings.interval * 2);
         }
         view.at + pause
     }
@@ -545,7 +548,9 @@ impl Supervisor {
             monitor.wake(now);
         }
         let is_active = !monitor.is_idle(now) && !monitor.is_direct(now);
-        if is_active || news.is_some() || now >= self.said_at + round * IDLE_PUBLISH_ROUNDS {
+        // In a large mesh, every published figure is work for all other pilots.
+        let publishes_figures = is_active && !self.is_large();
+        if publishes_figures || news.is_some() || now >= self.said_at + round * IDLE_PUBLISH_ROUNDS {
             self.say(chitchat).await;
         }
         if let Some(audience) = news {

@@ -37,7 +37,8 @@ impl Observer {
         let own = chitchat.self_chitchat_id();
         let live: BTreeSet<&ChitchatId> = chitchat.live_nodes().collect();
         let mut seen = Seen { peers: BTreeMap::new(), digest_bytes: 0, lives: 0, namesake: None };
-        for (id, state) in chitchat.node_states() {
+        let mut states = chitchat.node_states().iter().peekable();
+        while let Some((id, state)) = states.next() {
             // Heartbeat, two versions, generation, lengths, name and address, as the uncompressed digest has them.
             let address = if id.gossip_advertise_addr.is_ipv4() { 41 } else { 53 };
             seen.digest_bytes += address + id.node_id.len();
@@ -46,6 +47,14 @@ impl Observer {
                 if id.generation_id >= own.generation_id && id != own {
                     seen.namesake = seen.namesake.max(Some(Generation(id.generation_id)));
                 }
+                continue;
+            }
+            // They are in order of name and generation. After a rollout, half of them are earlier processes.
+            if states
+                .peek()
+                .is_some_and(|(next, _)| next.node_id == id.node_id && next.generation_id > id.generation_id)
+            {
+                self.tracks.remove(id);
                 continue;
             }
             // A name that is no pilot's cannot have come from a pilot.

@@ -17,6 +17,12 @@ const PARTNER_EXCHANGES_PER_ROUND: u32 = 10;
 /// An exchange lists every pilot, so its cost grows with the mesh. Pilots that are short of CPU answer late, which calls for more gossip.
 pub(super) const LARGE_MESH: usize = 50;
 
+/// A pilot with this many live peers also limits its exchanges with the others, to one in [`ROUNDS_PER_GREETING`].
+///
+/// Many pilots then greet a lost peer between them. If they are short of CPU, live peers also seem lost, and must not cause more gossip.
+const MANY_LIVE: usize = LARGE_MESH / 2;
+const ROUNDS_PER_GREETING: u32 = 4;
+
 /// How often a pilot starts an exchange with a live peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Rate {
@@ -38,9 +44,19 @@ struct Limit {
     /// The peers with which one more exchange may start at once.
     pushes: BTreeSet<SocketAddr>,
     next_exchange: Instant,
+    next_greeting: Instant,
 }
 
 impl Limit {
+    /// Whether an exchange with a seed or a silent peer may start.
+    fn may_greet(&mut self, now: Instant) -> bool {
+        if self.live.len() >= MANY_LIVE && now < self.next_greeting {
+            return false;
+        }
+        self.next_greeting = now + self.round * ROUNDS_PER_GREETING;
+        true
+    }
+
     fn pause(&self) -> Duration {
         match self.rate {
             // The margin keeps a round that begins a little early from being skipped.
@@ -55,10 +71,11 @@ impl Limit {
 }
 
 impl Throttle {
-    /// Limits exchanges with these peers. Seeds and silent peers are contacted as usual, so that partitions heal.
+    /// Limits exchanges with these peers. Seeds and silent peers are still contacted, so that partitions heal.
     pub(super) fn engage(&self, rate: Rate, live: BTreeSet<SocketAddr>, round: Duration) {
-        let next_exchange = Instant::now();
-        let mut limit = Limit { rate, live, round, partner: None, pushes: BTreeSet::new(), next_exchange };
+        let now = Instant::now();
+        let pushes = BTreeSet::new();
+        let mut limit = Limit { rate, live, round, partner: None, pushes, next_exchange: now, next_greeting: now };
         if rate == Rate::Slow {
             // All pilots become idle at the same moment.
             limit.next_exchange += limit.pause().mul_f64(rand::random());
@@ -103,13 +120,14 @@ impl Throttle {
 
     fn start_exchange(&self, to: SocketAddr) -> Option<SocketAddr> {
         let mut state = self.state();
-        let Some(limit) = state.as_mut().filter(|limit| limit.live.contains(&to)) else {
-            return Some(to);
-        };
+        let Some(limit) = state.as_mut() else { return Some(to) };
         if limit.pushes.remove(&to) {
             return Some(to);
         }
         let now = Instant::now();
+        if !limit.live.contains(&to) {
+            return limit.may_greet(now).then_some(to);
+        }
         if now < limit.next_exchange {
             return None;
         }
@@ -153,6 +171,15 @@ mod tests {
         assert_eq!(passed(&Throttle::default()).await, 300);
         assert_eq!(passed(&engaged(Rate::Reduced)).await, 100);
         assert_eq!(passed(&engaged(Rate::Slow)).await, 10);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn pilot_with_many_live_peers_greets_silent_ones_rarely() {
+        for (live, expected) in [(24, 300), (25, 25)] {
+            let throttle = Throttle::default();
+            throttle.engage(Rate::Reduced, (100..100 + live).map(peer).collect(), ROUND);
+            assert_eq!(passed(&throttle).await, expected);
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -4,10 +4,9 @@
 //! no member ends by it. That is why it needs no majority, which may be lacking just for want of such an object.
 
 use crate::assess::rack_restart::may_have_raised_budget;
-use crate::assess::stuck_pods;
 use crate::plan::{Act, Plan, Rule};
 use crate::world::declared_size::MEMBERS;
-use crate::world::{Context, Drift, Outranked, Owned, World};
+use crate::world::{Drift, Outranked, Owned, World};
 
 /// So many fields are named in a reason.
 const NAMED: usize = 5;
@@ -19,10 +18,8 @@ pub(crate) fn correct(plan: &Plan, world: &World, owned: &Owned, drift: Drift) -
     }
     let (rule, source) = match owned {
         Owned::Rack(_) => (Rule::OneSetPerRack, "the first StatefulSet and the cluster's spec"),
-        Owned::Budget(_) if may_have_raised_budget(world) => {
-            (Rule::DriftCorrected, "the evictions that are allowed now")
-        }
-        Owned::Budget(_) if world.document.is_none() => (Rule::DriftCorrected, "the number of pods without a member"),
+        Owned::Budget(_) if may_have_raised_budget(world) => (Rule::DriftCorrected, "the evictions that are allowed now"),
+        Owned::Budget(_) if world.document.is_none() => (Rule::DriftCorrected, "the number of retired members"),
         Owned::Service(_) | Owned::Budget(_) => (Rule::DriftCorrected, "the rendered manifest"),
         Owned::Claim(_) => (Rule::VolumesGrow, "the requested storage size"),
     };
@@ -38,26 +35,15 @@ pub(crate) fn correct(plan: &Plan, world: &World, owned: &Owned, drift: Drift) -
     Ok(Some(plan.clone().act(act, owned, rule, fact)))
 }
 
-/// Notes in the cluster state that the budget is raised for stuck pods, so that a later coordinator lowers it again.
-pub(crate) fn note_stuck_pods(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
-    let Context { world, record, .. } = *cx;
-    if record.members.is_empty() || stuck_pods::are_noted(record) || stuck_pods::count(world, record) == 0 {
-        return Ok(None);
-    }
-    let fact = "a new pod cannot start: it holds no member, so it need not block evictions";
-    cx.write(plan.clone(), stuck_pods::note, Rule::DriftCorrected, fact).map(Some)
-}
-
-/// Corrects the first Service or budget that has drifted.
+/// The same for the first Service or budget that has drifted.
 pub(crate) fn next(plan: &Plan, world: &World) -> Result<Option<Plan>, Outranked> {
     let mut due = world.drift.iter().filter(|(_, drift)| !world.is_paused() || sets_only_the_limit(world, drift));
     due.find_map(|(owned, drift)| correct(plan, world, owned, drift.clone()).transpose()).transpose()
 }
 
 /// Whether this sets the limit that the chart leaves to the pilots. It cannot wait for a pause to end, because no node drains without it.
-/// Nor may a limit stay raised for a rack, or for pods that were stuck.
+/// Nor may a limit stay raised for a rack.
 fn sets_only_the_limit(world: &World, drift: &Drift) -> bool {
-    let had_stuck_pods = world.record.as_ref().is_some_and(|facts| stuck_pods::are_noted(&facts.record));
-    (world.set.requests.contains_key(MEMBERS) || may_have_raised_budget(world) || had_stuck_pods)
+    (world.set.requests.contains_key(MEMBERS) || may_have_raised_budget(world))
         && matches!(drift, Drift::Changed { fields, .. } if *fields == ["spec.maxUnavailable"])
 }

@@ -195,6 +195,12 @@ impl Monitor {
         coordinators.map(|(name, peer)| (name, peer.address))
     }
 
+    /// Whether a coordinator's heartbeats arrive on time, so that no election waits for this pilot's view.
+    pub(super) fn hears_coordinator(&self, now: Duration) -> bool {
+        let is_on_time = |peer: &Peer| peer.is_live && peer.silence(now) <= late_after(&self.settings);
+        self.peers.values().any(|peer| peer.is_coordinator && is_on_time(peer))
+    }
+
     pub(super) fn live_addresses(&self) -> BTreeSet<SocketAddr> {
         self.peers.values().filter(|peer| peer.is_live).map(|peer| peer.address).collect()
     }
