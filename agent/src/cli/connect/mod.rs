@@ -14,7 +14,7 @@ use super::text::quiet;
 use super::{fetch, obstacles};
 use crate::access::secrets::{Secrets, Stored};
 use crate::access::users::USER_APPLIED;
-use crate::http::summary::Summary;
+use crate::http::summary::{Level, Summary};
 use anyhow::Context;
 use bootstrap::internal::{ClientProgram, Login, Session, security};
 use bootstrap::pod::{BIN_AT, CLIENT_TLS, CREDENTIALS, RUN_AT, SUPERUSER};
@@ -131,20 +131,21 @@ async fn session(args: ConnectArgs, input: Stdio, output: Stdio) -> anyhow::Resu
     Ok(result?)
 }
 
-/// A colon and what holds the cluster up, according to Kubernetes or else to the pilots. Empty if neither knows.
+/// A further sentence with what may hold the cluster up, according to Kubernetes or else to the pilots. Empty if neither knows.
 async fn cause(cluster: &Cluster) -> String {
     let find = async {
         let pods = cluster.pods().await.ok()?;
         if let Some(obstacle) = obstacles::find(cluster, &pods).await.into_iter().next() {
-            return Some(obstacle);
+            return Some(format!("Kubernetes reports: {obstacle}"));
         }
         let reach = |pod: &Value| Source::pod(cluster, pod, EXPLAIN_WITHIN);
         let document = LiveState::default().of_coordinator(Source::best_of(cluster, pods, reach)).await.ok()?;
         let state: ClusterState = fetch::read(&document).ok()?;
-        Some(quiet(&Summary::of(&state.document, &state.admin_view(), Some(&cluster.namespace)).headline))
+        let summary = Summary::of(&state.document, &state.admin_view(), Some(&cluster.namespace));
+        (summary.level != Level::Healthy).then(|| format!("Status: {}", quiet(&summary.headline)))
     };
     let found = tokio::time::timeout(EXPLAIN_WITHIN, find).await.ok().flatten();
-    found.map(|cause| format!(": {}", cause.trim_end_matches('.'))).unwrap_or_default()
+    found.map(|cause| format!(". {}", cause.trim_end_matches('.'))).unwrap_or_default()
 }
 
 /// Polls until `find` has a result, and shows progress.
