@@ -18,7 +18,8 @@ use crate::plan::condition::{PAUSED, STATE_UNREADABLE};
 use crate::plan::{Act, Decision, Plan, Rule};
 use crate::reconcile::{
     absence, conditions, datacenters, diverged, document, drift, expansion, group_size, marks, members, memory, pilots,
-    pods, replicas, resize, routing, sets, sidecar, stale, stop, storage_mode, upgrade_pause, versions, volumes,
+    pods, replicas, resize, routing, sets, sidecar, stale, stop, storage_mode, stuck_scale_out, upgrade_pause,
+    versions, volumes,
 };
 use crate::world::{Context, DatabaseFacts, Observed, Outranked, RecordFacts, World};
 use crate::{automation, database, job};
@@ -52,6 +53,7 @@ const ALWAYS: &[Step] = &[
     |cx, plan| spare::give_up(cx, plan),
     |cx, plan| spare::follow(cx, plan),
     |cx, plan| spare::report(cx, plan),
+    |cx, plan| stuck_scale_out::follow(cx, plan),
     replicas::refuse,
     replicas::give,
     |cx, plan| volumes::note(cx, plan),
@@ -99,7 +101,6 @@ const BETWEEN_OPERATIONS: &[Step] = &[
 const MAINTENANCE: &[Step] = &[
     |cx, plan| topology_lock::follow(cx, plan),
     |cx, plan| datacenters::report(cx, plan),
-    |cx, plan| drift::note_stuck_pods(cx, plan),
     |cx, plan| expansion::advance(cx, plan),
     automation::advance,
     // Before anything that starts a repair, which would overwrite the result of the last.

@@ -1,7 +1,7 @@
 //! Measures for how long members have been down.
 
 use crate::assess::down::{self, Cause};
-use crate::assess::{spares, stuck_pods};
+use crate::assess::spares;
 use crate::policy::Policy;
 use crate::world::{DatabaseFacts, Observed, World};
 use protocol::database::DatabasePhase;
@@ -85,15 +85,11 @@ pub fn vacant_pods(world: &World) -> usize {
         return 0;
     }
     let serves = |name| world.live_report(name).is_some_and(|report| report.database.phase == DatabasePhase::Serving);
-    let retired = vacancies(record).into_keys().filter(|name| world.declares(name) && !serves(name)).count();
-    let stuck = if stuck_pods::are_noted(record) { stuck_pods::count(world, record) } else { 0 };
-    retired + stuck
+    vacancies(record).into_keys().filter(|name| world.declares(name) && !serves(name)).count()
 }
 
-/// Whether a member was ever retired while it was down, or a new pod was stuck. An earlier coordinator may then have raised the budget.
+/// Whether a member was ever retired while it was down, so that an earlier coordinator may have raised the budget.
 pub fn has_had_vacant_pods(world: &World) -> bool {
-    let Some(record) = world.record.as_ref().map(|facts| &facts.record) else { return false };
-    let mut retirements = record.retired.values();
-    stuck_pods::are_noted(record)
-        || retirements.any(|retirement| OperationKind::decode(&retirement.operation) == OperationKind::Retire)
+    let mut retirements = world.record.iter().flat_map(|facts| facts.record.retired.values());
+    retirements.any(|retirement| OperationKind::decode(&retirement.operation) == OperationKind::Retire)
 }

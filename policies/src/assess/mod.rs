@@ -29,7 +29,6 @@ pub(crate) mod rollout;
 pub(crate) mod size;
 pub(crate) mod spares;
 pub(crate) mod stranger;
-pub(crate) mod stuck_pods;
 pub(crate) mod survivors;
 pub(crate) mod takeover;
 pub(crate) mod upgrade;

@@ -123,6 +123,10 @@ pub(super) fn forget_superseded(world: &World) -> Option<Change<'_>> {
 /// Takes back the part of a scale-out that has not joined, if `scale.bounds.max` has been lowered since. The size would stay refused.
 pub(super) fn withdraw_beyond_bounds<'a>(cx: &Context<'a>) -> Option<Change<'a>> {
     let Context { world, record, .. } = *cx;
+    // A member that is joining is not counted yet.
+    if record.intent.is_some() {
+        return None;
+    }
     let most = cx.limits.max.max(size::of_members(world, record));
     world.sets().find_map(|set| {
         let scaled = set.automation.scaled?;

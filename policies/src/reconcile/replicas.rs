@@ -4,6 +4,7 @@
 //! decommission. If that could take down more than one member, the StatefulSet keeps its pods and the target is noted
 //! beside the replica count ([`Size`]). The members then leave one at a time, and the count falls with each.
 
+use super::stuck_scale_out;
 use crate::assess::peers::{PeersSay, peers_say, without_pod_beyond_the_size};
 use crate::assess::rollout::{self, not_before_the_roll};
 use crate::assess::size::{self, with_whom_is_replaced};
@@ -125,6 +126,9 @@ fn give_to(
         wanted = present;
     }
     let size = Size { now: wanted.max(kept), wanted: wanted.min(requested) };
+    if let Some(postponed) = stuck_scale_out::postponed_size(cx, set, size, kept) {
+        return stuck_scale_out::hold(cx, plan, set, postponed);
+    }
     if (size.now, size.note()) == (set.replicas, set.noted) {
         return Ok(None);
     }

@@ -177,8 +177,11 @@ fn why_not_retired(cx: &Context<'_>, name: &PilotName) -> Option<String> {
     }
     // A retired member's data is never served again.
     let rules = world.database_rules();
-    if rules.lacks_replicas(world) || rules.rollout_objection(world).is_some() {
+    if rules.lacks_replicas(world) {
         return Some("some data lacks a replica".to_owned());
+    }
+    if let Some((_, why)) = rules.rollout_objection(world) {
+        return Some(why);
     }
     let checked = guard::old_commands_expired(cx).and_then(|()| guard::enough_serving(world, record, None));
     checked.err().map(|blocked| blocked.why)

@@ -183,6 +183,24 @@ fn f44_a_pod_that_two_budgets_are_about_is_never_let_go_and_that_is_told_until_o
     assert_eq!(world.kubernetes().outdated(), None);
 }
 
+#[test]
+fn scale_out_without_nodes_waits_for_a_rollout_and_then_goes_on() {
+    let mut world = founded(17, 3);
+    world.act(&Action::Budget(1));
+    world.act(&Action::Drain(3, 900_000));
+    world.act(&Action::Drain(4, 900_000));
+    world.act(&Action::Scale(5));
+    pass(&mut world, 70_000);
+    world.act(&Action::Template(1));
+    let restarted = |world: &World| world.database_starts().values().filter(|starts| **starts == 2).count();
+    until(&mut world, 200_000, "the first restart", |world| restarted(world) == 1);
+    world.act(&Action::KillAgent(Whom::Coordinator));
+    until(&mut world, 600_000, "the rollout", |world| restarted(world) == 3);
+    assert_eq!(size(&world), 3);
+    assert!(refusals(&world) <= 1, "only the first eviction may come before the budget has noticed");
+    until(&mut world, 1_200_000, "both joins", |world| size(world) == 5);
+}
+
 fn refusals(world: &World) -> u64 {
     world.marks.count("a budget refuses an eviction")
 }

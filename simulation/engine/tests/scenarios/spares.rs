@@ -1,6 +1,6 @@
 //! Members that stay down: the operations beside them, and their spares.
 
-use crate::support::{at_rest, founded, pass, seeds, size, sound, until};
+use crate::support::{at_rest, pass, seeds, size, sound, until};
 use engine::internal::{break_volume, coordinator, max_unavailable, measure_health, power_on, primary};
 use engine::world::World;
 use engine::world::chance::Chance;
@@ -394,23 +394,6 @@ fn budget_allows_one_eviction_beside_a_retired_member() {
         ["db-1", "db-2", "db-3"].iter().all(|pod| world.database_starts().get(*pod) > starts.get(*pod))
     });
     returns_to_three(&mut world);
-    assert_eq!(max_unavailable(&world), Some(1));
-}
-
-#[test]
-fn pods_without_a_node_block_no_rollout() {
-    let mut world = founded(17, 3);
-    world.act(&Action::Budget(1));
-    world.act(&Action::Drain(3, 900_000));
-    world.act(&Action::Drain(4, 900_000));
-    world.act(&Action::Scale(5));
-    pass(&mut world, 70_000);
-    assert_eq!(max_unavailable(&world), Some(3));
-    world.act(&Action::Template(1));
-    until(&mut world, 800_000, "the rollout", |world| world.database_starts().values().all(|starts| *starts == 2));
-    assert_eq!(members(&world), [0, 1, 2]);
-    world.act(&Action::KillAgent(Whom::Coordinator));
-    until(&mut world, 1_200_000, "the first join", |world| members(world).len() == 4);
     assert_eq!(max_unavailable(&world), Some(1));
 }
 
