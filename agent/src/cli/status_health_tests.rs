@@ -9,7 +9,7 @@ use crate::http::{Board, Health, answer};
 use crate::pilot::state::StateDocument;
 use clap::Parser;
 use http_body_util::BodyExt;
-use protocol::admin::{AdminReport, MemberRole};
+use protocol::admin::{AdminReport, ClusterHealth, HealthLevel, MemberRole};
 use protocol::archive::{ArchiveStatus, TimeRange};
 use protocol::database::DatabasePhase;
 use protocol::internal::bottleneck::{Bottleneck, BottleneckCause};
@@ -153,6 +153,27 @@ async fn present_outage_comes_before_an_old_failure() {
     assert_eq!(cluster.headline().await, "orders needs you: no reachable member is the primary");
     cluster.set_condition("DataLost", "two members have lost their data");
     assert_eq!(cluster.headline().await, "orders needs you: two members have lost their data");
+}
+
+#[tokio::test]
+async fn former_primary_that_is_stalled_is_no_outage_while_the_primary_commits() {
+    let mut cluster = Cluster::new();
+    cluster.member(2).commits = CommitState::Stalled;
+    assert!(!cluster.headline().await.contains("needs you"));
+    cluster.member(0).commits = CommitState::Unknown;
+    assert_eq!(cluster.headline().await, "orders needs you: commits are stalled on orders-2");
+}
+
+#[tokio::test]
+async fn lag_of_a_replica_that_reaches_no_primary_is_unknown() {
+    let mut state = Cluster::new().served().await;
+    for (level, shown) in [(HealthLevel::Healthy, "0 ms"), (HealthLevel::Unavailable, "unknown")] {
+        let mut report = AdminReport::default();
+        report.lag = Some(serde_json::from_str(r#"{"behind": 0, "millis": 0, "caughtUp": true}"#).unwrap());
+        report.health = Some(ClusterHealth::new(level, "", ""));
+        state.admin.insert(name(2), report.into());
+        assert_eq!(state.admin_view().cell(&name(2), "LAG"), Some(shown));
+    }
 }
 
 #[tokio::test]

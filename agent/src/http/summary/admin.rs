@@ -181,7 +181,10 @@ fn role(report: &AdminReport) -> &'static str {
 }
 
 fn lag(report: &AdminReport) -> String {
+    // A replica measures its lag against the last position that it has heard of.
+    let sees_no_primary = report.health.as_ref().is_some_and(|health| health.level == HealthLevel::Unavailable);
     match report.lag {
+        Some(_) if sees_no_primary => "unknown".to_owned(),
         Some(Lag { millis: Some(millis), .. }) => format!("{millis} ms"),
         Some(lag) => lag.behind.to_string(),
         None if report.role == Some(MemberRole::Primary) => "-".to_owned(),

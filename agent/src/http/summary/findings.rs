@@ -185,14 +185,14 @@ fn mesh(state: &StateDocument, namespace: &str) -> Vec<Finding> {
         );
     }
     let quorum = "make sure that most pilots run, and reach each other and the Kubernetes API";
-    match state.coordinator.as_ref().map(|coordinator| &coordinator.degraded) {
+    match state.coordinator.as_ref().map(|coordinator| (&coordinator.pilot, &coordinator.degraded)) {
         None if state.roster.is_empty() && state.me.api != ApiReach::Unreachable => {
             let wait = "wait; if this lasts a minute, check that the pilots reach each other and the Kubernetes API";
             findings.push(Finding::new(Level::Working, "the first coordinator is being elected".to_owned(), wait));
         }
         None => add("there is no coordinator".to_owned(), quorum),
-        Some(Some(reason)) => add(format!("the coordinator cannot act: {reason}"), quorum),
-        Some(None) => {}
+        Some((pilot, Some(reason))) => add(format!("the coordinator {pilot} cannot act: {reason}"), quorum),
+        Some((_, None)) => {}
     }
     findings
 }

@@ -61,7 +61,14 @@ impl Writes {
     }
 
     pub(crate) fn is_stalled(&self) -> bool {
-        self.members.values().any(|health| health.commits == CommitState::Stalled)
+        self.stalled_members().next().is_some()
+    }
+
+    /// The members whose commits are stalled. None counts while the primary commits, as beside a former primary that is cut off.
+    fn stalled_members(&self) -> impl Iterator<Item = (&PilotName, &MemberHealth)> {
+        let of_primary = self.primary_name().and_then(|primary| self.members.get(primary));
+        let commits = of_primary.is_some_and(|health| health.commits == CommitState::Ok);
+        self.members.iter().filter(move |(_, health)| !commits && health.commits == CommitState::Stalled)
     }
 
     pub(crate) fn lacks_primary(&self) -> bool {
@@ -135,7 +142,7 @@ impl Writes {
 
     /// One finding for all members whose commits are stalled.
     pub(crate) fn stalled_commits(&self) -> Option<Finding> {
-        let mut stalled = self.members.iter().filter(|(_, health)| health.commits == CommitState::Stalled);
+        let mut stalled = self.stalled_members();
         let (name, health) = stalled.next()?;
         let mut message = match stalled.count() {
             0 => format!("commits are stalled on {name}"),
