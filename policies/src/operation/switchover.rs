@@ -29,6 +29,8 @@ enum Refusal {
     OtherPrimary { primary: PilotName, from: PilotName },
     #[error(transparent)]
     Conflict(#[from] Conflict),
+    #[error("{0}: try again when `pilot status` is healthy")]
+    AllNeeded(String),
     #[error("no other member serves, votes and has caught up: check `pilot status`")]
     NoSuccessor,
     #[error("{member} {why}")]
@@ -146,6 +148,9 @@ fn successor<'a>(
         return Err(Refusal::OtherPrimary { primary: primary.clone(), from: from.clone() });
     }
     Running::observed(cx.world, cx.record).admit(Activity::Switchover)?;
+    if let Some(why) = cx.world.database_rules().why_all_are_needed(cx.world) {
+        return Err(Refusal::AllNeeded(why));
+    }
     let Some(to) = &request.to else {
         let refusal = || primary::any_loss(cx).map_or(Refusal::NoSuccessor, Refusal::WouldLose);
         return primary::successor(cx, &[]).ok_or_else(refusal);

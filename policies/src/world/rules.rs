@@ -165,6 +165,11 @@ pub(crate) trait DatabaseRules: Sync {
         None
     }
 
+    /// Why writes would stop if any member left or the primary moved now, although all members serve.
+    fn why_all_are_needed(&self, _world: &World) -> Option<String> {
+        None
+    }
+
     /// Why a member that reports `dispensable: false` is not restarted.
     fn why_indispensable(&self, _world: &World, name: &PilotName) -> String {
         format!("some data is served only by {name}, or by no member: waiting for its replicas")

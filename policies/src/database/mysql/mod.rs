@@ -108,6 +108,11 @@ impl DatabaseRules for MysqlRules {
         Some((Rule::RollInBudget, format!("a restart would make the clone of {name} start over")))
     }
 
+    /// A switchover also needs an answer from every member, and refuses transactions until it has them.
+    fn why_all_are_needed(&self, world: &World) -> Option<String> {
+        stalled_link(world, world.pods.keys()).map(|(_, why)| why)
+    }
+
     fn why_indispensable(&self, _: &World, name: &PilotName) -> String {
         why_stalled(name)
     }

@@ -1,0 +1,79 @@
+//! While a MySQL member's messages do not reach another, the group needs all members and keeps its primary.
+
+use crate::voters::Cluster;
+use crate::world::*;
+use policies::database::mysql::{CAPABILITIES, TRAITS, VERSION_RULES};
+use policies::job::outcome;
+use policies::world::SidecarFacts;
+use protocol::id::PilotName;
+use protocol::order::OrderKind;
+use protocol::primary::HandOver;
+use protocol::regroup::{Group, RegroupRecord, Standing};
+use protocol::request::SWITCHOVER;
+
+const GROUP: Group = Group { generation: 4, lineage: 77 };
+const MEMBERS: [u32; 3] = [0, 1, 2];
+const WHY: &str = "the messages of c-0 do not reach another member";
+
+/// Member 0 is the primary.
+fn group(is_stalled: bool) -> Cluster {
+    let mut cluster = Cluster::new(healthy(&MEMBERS, 3), &TRAITS, CAPABILITIES, VERSION_RULES);
+    for member in MEMBERS {
+        let report = cluster.admin(member).group.get_or_insert_default();
+        report.standing = Standing::Active;
+        report.promised = GROUP.generation;
+        report.last = Some(GROUP);
+    }
+    RegroupRecord::change(cluster.record(), |state| state.generation = GROUP.generation);
+    pilot(&mut cluster.world, 0).database.dispensable = Some(!is_stalled);
+    cluster.settle();
+    cluster
+}
+
+fn commanded(cluster: &mut Cluster) -> Option<(PilotName, OrderKind)> {
+    cluster.command().map(|(member, _, kind)| (member, kind))
+}
+
+fn hands_over(cluster: &mut Cluster) -> bool {
+    commanded(cluster) == Some((name(0), OrderKind::Administer { goal: HandOver::GOAL }))
+}
+
+#[test]
+fn switchover_is_refused() {
+    let request = "1 to=c-1";
+    let requested = |is_stalled: bool| {
+        let mut cluster = group(is_stalled);
+        cluster.world.set.requests.insert(SWITCHOVER.to_owned(), request.to_owned());
+        cluster
+    };
+    assert!(hands_over(&mut requested(false)));
+
+    let mut cluster = requested(true);
+    cluster.write();
+    let refusal = outcome(&cluster.record().jobs, SWITCHOVER, request).expect("handled").unwrap_err();
+    assert!(refusal.contains(WHY), "{refusal}");
+}
+
+#[test]
+fn deleted_secondary_keeps_serving() {
+    for is_stalled in [false, true] {
+        let mut cluster = group(is_stalled);
+        pilot(&mut cluster.world, 1).database.terminating = true;
+        let expected = (!is_stalled).then(|| (name(1), OrderKind::EndAndReturn));
+        assert_eq!(commanded(&mut cluster), expected);
+    }
+}
+
+#[test]
+fn update_of_the_primarys_pilot_waits() {
+    for is_stalled in [false, true] {
+        let mut cluster = group(is_stalled);
+        cluster.world.set.pilot = Some("pilot:2".to_owned());
+        cluster.world.set.revision = Some("next".to_owned());
+        for (member, pod) in &mut cluster.world.pods {
+            let image = if *member == name(0) { "pilot:1" } else { "pilot:2" };
+            pod.sidecar = Some(SidecarFacts { image: image.to_owned(), native: true, given: None, waits: None });
+        }
+        assert_eq!(hands_over(&mut cluster), !is_stalled, "{:?}", cluster.plan());
+    }
+}
