@@ -29,7 +29,8 @@ pub(crate) fn refuse(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
     let Some(wanted) = world.requested_size() else { return Ok(None) };
     let asked = match world.racks.fixed_total() {
         Some(_) => format!("the pools have {wanted} members in total"),
-        None if world.annotated_size().is_some() => format!("`members` is {wanted}"),
+        None if world.annotated_size() == Some(wanted) => format!("`members` is {wanted}"),
+        None if world.annotated_size().is_some() => format!("a rule has requested {wanted} members"),
         None => format!("`spec.members` is {wanted}"),
     };
     let said = record.condition(SIZE_REFUSED);

@@ -36,14 +36,16 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
             .write(plan.clone(), postpone, Rule::RollInBudget, format!("postponing the scale-out: {WHY}"))
             .map(Some);
     }
+    // After any change of a StatefulSet, no pod counts as outdated until its controller has observed that.
+    let is_unobserved = world.sets().any(|set| set.revision.is_none());
     let is_between_restarts = record.intent.is_none()
-        && rollout::is_due(world, record)
+        && (is_unobserved || rollout::is_due(world, record))
         && world.quiet_for < limits.rollout.settle.saturating_add(ROLLOUT_RESTS);
     if (is_restarting || is_between_restarts) && is_complete() {
         return Ok(None);
     }
     let resume = |record: &mut ClusterRecord| _ = record.later.remove(POSTPONED);
-    cx.write(plan.clone(), resume, Rule::RollInBudget, "resuming the scale-out").map(Some)
+    cx.write(plan.clone(), resume, Rule::RollInBudget, "scaling no longer waits for the rolling restart").map(Some)
 }
 
 fn is_stuck_beyond_members(cx: &Context<'_>, name: &PilotName, pod: &PodFacts) -> bool {

@@ -283,6 +283,16 @@ fn lower_maximum_takes_back_what_has_not_joined() {
 }
 
 #[test]
+fn refusal_does_not_blame_members_for_a_rules_size() {
+    let mut world = cluster(ADD);
+    world.set.requests.insert("members".to_owned(), "4".to_owned());
+    world.set.automation.scaled = Some(Scaled { from: 4, to: 6 });
+    Arc::make_mut(&mut world.policy).scale.bounds.max = 5;
+    let reasons = after(30, &world).reasons;
+    assert!(reasons.iter().any(|reason| reason.fact.starts_with("a rule has requested 6 members")), "{reasons:?}");
+}
+
+#[test]
 fn disk_facts_leave_out_frozen_nodes() {
     let mut world = cluster(&ADD.replace("25", "35"));
     assert_ne!(patch(&world), Value::Null);

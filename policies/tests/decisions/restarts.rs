@@ -187,6 +187,29 @@ fn an_eviction_that_a_budget_refused_is_put_off_and_holds_up_nothing_else() {
 }
 
 #[test]
+fn scale_out_stays_postponed_while_the_revision_is_unknown() {
+    const POSTPONED: &str = "scaleOutPostponed";
+    let resumes = |world: &World| rewritten(&plan(world)).is_some_and(|record| !record.later.contains_key(POSTPONED));
+    let mut world = healthy(&[0, 1, 2], 3);
+    world.quiet_for = Duration::ZERO;
+    record(&mut world).later.insert(POSTPONED.to_owned(), true.into());
+    world.set.revision = Some("current".to_owned());
+    assert!(resumes(&world));
+    world.set.revision = None;
+    assert!(!resumes(&world));
+}
+
+#[test]
+fn join_says_why_its_pod_does_not_start() {
+    let mut world = healthy(&[0, 1, 2], 4);
+    newcomer(&mut world, 3, VolumeState::Empty);
+    world.pilots.remove(&name(3));
+    world.pods.get_mut(&name(3)).expect("a pod").stuck = Some("no node fits".to_owned());
+    let reasons = plan(&world).reasons;
+    assert!(reasons.iter().any(|reason| reason.fact == "its pilot has not reported: no node fits"), "{reasons:?}");
+}
+
+#[test]
 fn a_new_pod_that_has_never_run_holds_up_no_restart_and_is_made_anew_when_the_template_is_mended() {
     let mut world = healthy(&[0, 1, 2], 4);
     newcomer(&mut world, 3, VolumeState::Empty);

@@ -235,7 +235,11 @@ fn old_data_is_not_needed(cx: &Context<'_>, name: &PilotName) -> Check {
 /// The report and PVC of a pod that stays, if its pilot and the API agree on the PVC.
 fn current_report<'a>(world: &'a World, name: &PilotName) -> Result<(&'a Report, &'a Uid), Blocked> {
     let Some(report) = world.live_report(name) else {
-        return Err(Blocked::defer(Rule::JoinByGrant, "its pilot has not reported"));
+        let why = match world.pods.get(name).and_then(|pod| pod.stuck.as_ref()) {
+            Some(cause) => format!("its pilot has not reported: {cause}"),
+            None => "its pilot has not reported".to_owned(),
+        };
+        return Err(Blocked::defer(Rule::JoinByGrant, why));
     };
     let current = world.claims.get(name).filter(|claim| !claim.terminating).map(|claim| &claim.object.uid);
     let Some(claim) = current.filter(|claim| report.about.claim.as_ref() == Some(*claim)) else {
