@@ -43,7 +43,7 @@ pub(super) async fn keep(server: &Server) -> Infallible {
         if matches!(result, Err(TaskError::Sql(SqlError::TimedOut))) {
             session.close();
         }
-        report(server, result.err().map(|error| format!("the accounts in the Secrets are not applied: {error}")));
+        report(server, result.err().and_then(problem));
         if refusals == LASTING
             && let Some(postmaster) = server.postmaster()
         {
@@ -52,6 +52,12 @@ pub(super) async fn keep(server: &Server) -> Infallible {
         }
         sleep(EVERY).await;
     }
+}
+
+/// A server that starts or stops says nothing about its accounts, and the member's phase shows that it is down.
+fn problem(error: TaskError) -> Option<String> {
+    let is_down = matches!(error, TaskError::Sql(SqlError::NotAccepting(_) | SqlError::Unreachable(_)));
+    (!is_down).then(|| format!("the accounts in the Secrets are not applied: {error}"))
 }
 
 async fn pass(server: &Server, session: &mut Session<'_>, keeper: &mut Keeper) -> Result<(), TaskError> {
@@ -127,4 +133,17 @@ pub(super) async fn repair_promoted(server: &Server, postmaster: &Postmaster, te
     let repair = timeout(APPLY_WITHIN, supervisor_role::write_offline(&server.launch, command));
     waiting::showing_progress(server, repair).await.map_err(|_| SqlError::TimedOut)??;
     Err(refused(format!("the role {SUPERVISOR} could not log in. It is repaired, and another election follows")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stopping_server_is_no_problem_of_its_accounts() {
+        let reported = |error: SqlError| problem(error.into()).is_some();
+        assert!(!reported(SqlError::NotAccepting("the database system is shutting down".to_owned())));
+        assert!(!reported(SqlError::Unreachable("terminating connection".to_owned())));
+        assert!(reported(SqlError::Denied("role is not permitted to log in".to_owned())));
+    }
 }
