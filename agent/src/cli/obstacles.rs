@@ -10,7 +10,7 @@ use steps::internal::pod_facts;
 
 const EXPLAIN_WITHIN: Duration = Duration::from_secs(3);
 
-/// One sentence for each object that is held up. Without the permission to list Events, only the pods' status is used.
+/// One entry for each pod or other object that is held up. Without the permission to list Events, only the pods' status is used.
 pub(super) async fn find(cluster: &Cluster, pods: &[Value]) -> Vec<String> {
     let jobs = Jobs::read(cluster).await;
     if jobs.are_running() && pods.iter().all(cluster::is_ready) && !cluster.sets.iter().any(lacks_pods) {
@@ -85,9 +85,10 @@ fn describe(sets: &[Value], pods: &[Value], warnings: &[Value]) -> Vec<String> {
     }
     for pod in pods {
         let Ok(facts) = pod_facts(pod) else { continue };
+        let mut causes = Vec::new();
         match facts.stuck {
-            Some(why) => found.push(format!("Pod {}: {why}", name_of(pod))),
-            None if facts.pending => found.extend(newest(warnings, |object| object["uid"] == pod["metadata"]["uid"])),
+            Some(why) => causes.push(format!("Pod {}: {why}", name_of(pod))),
+            None if facts.pending => causes.extend(newest(warnings, |object| object["uid"] == pod["metadata"]["uid"])),
             // The status of a sidecar whose new image cannot be pulled only shows that the old one has ended.
             None if facts.sidecar.is_some_and(|sidecar| sidecar.waits.is_some()) => {
                 let is_pull = |event: &&Value| {
@@ -96,17 +97,21 @@ fn describe(sets: &[Value], pods: &[Value], warnings: &[Value]) -> Vec<String> {
                         .is_some_and(|text| text.contains("to pull image") || text.contains("pulling image"))
                 };
                 let pulls: Vec<Value> = warnings.iter().filter(is_pull).cloned().collect();
-                found.extend(newest(&pulls, |object| object["uid"] == pod["metadata"]["uid"]));
+                causes.extend(newest(&pulls, |object| object["uid"] == pod["metadata"]["uid"]));
             }
             None => {}
         }
         if pod["spec"]["nodeName"].is_null() {
             for volume in items(&pod["spec"]["volumes"]) {
                 let claim = &volume["persistentVolumeClaim"]["claimName"];
-                found.extend(newest(warnings, |object| {
+                causes.extend(newest(warnings, |object| {
                     object["kind"] == "PersistentVolumeClaim" && object["name"] == *claim
                 }));
             }
+        }
+        // Some commands show only the first entry, and the scheduler does not say what is wrong with a volume.
+        if !causes.is_empty() {
+            found.push(causes.join("; "));
         }
     }
     // The pods may be waiting for the Secrets that this Job creates.
@@ -176,7 +181,11 @@ mod tests {
             "spec": { "volumes": [{ "emptyDir": {} }, { "persistentVolumeClaim": { "claimName": "data-orders-0" } }] },
             "status": { "phase": "Pending" },
         });
-        let warnings = [warning("PersistentVolumeClaim", "data-orders-0", "1", "no such class")];
-        assert_eq!(describe(&[], &[pod], &warnings), ["PersistentVolumeClaim data-orders-0: no such class"]);
+        let warnings = [
+            warning("PersistentVolumeClaim", "data-orders-0", "1", "no such class"),
+            warning("Pod", "pod", "1", "unbound claims"),
+        ];
+        let expected = "Pod pod: unbound claims; PersistentVolumeClaim data-orders-0: no such class";
+        assert_eq!(describe(&[], &[pod], &warnings), [expected]);
     }
 }
