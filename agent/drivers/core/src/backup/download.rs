@@ -12,7 +12,6 @@ use crate::volume::{ORDINARY, Volume};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use protocol::backup::Failure;
 use std::cell::Cell;
-use std::num::NonZeroU64;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
@@ -301,9 +300,11 @@ impl Transfer<'_> {
 }
 
 /// Writes, and has the kernel begin to flush. One large flush at the end would stall the live database's commits.
+///
+/// The kernel drops only what it has flushed, so each call covers the earlier parts too. The file then needs little page cache.
 fn write_out(file: &fs::File, content: &[u8], offset: u64) -> io::Result<()> {
     file.write_all_at(content, offset)?;
-    Ok(crate::system::evict_from_cache(file, offset, NonZeroU64::new(content.len() as u64))?)
+    Ok(crate::system::evict_from_cache(file, 0)?)
 }
 
 impl Repository {

@@ -6,7 +6,6 @@ use rustix::io::Result;
 use rustix::process::Signal;
 use rustix::time::ClockId;
 use std::fs::File;
-use std::num::NonZeroU64;
 use std::os::fd::OwnedFd;
 use std::path::Path;
 
@@ -26,9 +25,9 @@ pub fn adopt_orphans() -> Result<()> {
     rustix::process::set_child_subreaper(Some(rustix::process::getpid()))
 }
 
-/// Has the kernel begin to flush a part of a file, and drop it from the page cache. Without `length`, it goes to the end.
-pub fn evict_from_cache(file: &File, offset: u64, length: Option<NonZeroU64>) -> Result<()> {
-    rustix::fs::fadvise(file, offset, length, Advice::DontNeed)
+/// Has the kernel begin to flush a file from `offset` on, and drop from the page cache what is flushed already.
+pub fn evict_from_cache(file: &File, offset: u64) -> Result<()> {
+    rustix::fs::fadvise(file, offset, None, Advice::DontNeed)
 }
 
 pub(crate) fn stop_reading_ahead(file: &File) -> Result<()> {

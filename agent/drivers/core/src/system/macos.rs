@@ -6,7 +6,6 @@ use rustix::io::{Errno, Result};
 use rustix::process::Signal;
 use rustix::time::ClockId;
 use std::fs::File;
-use std::num::NonZeroU64;
 use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -28,7 +27,7 @@ pub fn adopt_orphans() -> Result<()> {
 }
 
 /// Leaves the page cache to the kernel.
-pub fn evict_from_cache(_file: &File, _offset: u64, _length: Option<NonZeroU64>) -> Result<()> {
+pub fn evict_from_cache(_file: &File, _offset: u64) -> Result<()> {
     Ok(())
 }
 

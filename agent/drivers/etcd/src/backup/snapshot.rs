@@ -76,7 +76,7 @@ async fn save(task: &Task<'_>, gateway: &mut Gateway) -> Result<()> {
         task.meter.advance(data.len() as u64);
         written += data.len() as u64;
         if written - flushed >= FLUSH_EVERY {
-            evict_from_cache(&file, flushed, None).map_err(|error| io_failure("write", &path)(error.into()))?;
+            evict_from_cache(&file, flushed).map_err(|error| io_failure("write", &path)(error.into()))?;
             flushed = written;
         }
     }
