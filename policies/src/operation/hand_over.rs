@@ -107,7 +107,7 @@ pub(crate) fn before_pilot_update(cx: &Context<'_>, plan: &Plan, name: &PilotNam
     if let Err(conflict) = Running::observed(cx.world, cx.record).admit(Activity::Switchover) {
         return BeforeUpdate::Wait(format!("the switchover before its pilot image update waits, because {conflict}"));
     }
-    if let Some(why) = cx.world.database_rules().why_all_are_needed(cx.world) {
+    if let Some(why) = cx.world.database_rules().switchover_objection(cx.world, cx.record, name) {
         return BeforeUpdate::Wait(format!("the switchover before its pilot image update waits, because {why}"));
     }
     match command(cx, plan, name, &next, Rule::PilotsInPlace) {

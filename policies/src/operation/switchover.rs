@@ -29,8 +29,8 @@ enum Refusal {
     OtherPrimary { primary: PilotName, from: PilotName },
     #[error(transparent)]
     Conflict(#[from] Conflict),
-    #[error("{0}: try again when `pilot status` is healthy")]
-    AllNeeded(String),
+    #[error("{0}: check `pilot status`, and try again")]
+    WouldStall(String),
     #[error("no other member serves, votes and has caught up: check `pilot status`")]
     NoSuccessor,
     #[error("{member} {why}")]
@@ -148,8 +148,8 @@ fn successor<'a>(
         return Err(Refusal::OtherPrimary { primary: primary.clone(), from: from.clone() });
     }
     Running::observed(cx.world, cx.record).admit(Activity::Switchover)?;
-    if let Some(why) = cx.world.database_rules().why_all_are_needed(cx.world) {
-        return Err(Refusal::AllNeeded(why));
+    if let Some(why) = cx.world.database_rules().switchover_objection(cx.world, cx.record, primary) {
+        return Err(Refusal::WouldStall(why));
     }
     let Some(to) = &request.to else {
         let refusal = || primary::any_loss(cx).map_or(Refusal::NoSuccessor, Refusal::WouldLose);

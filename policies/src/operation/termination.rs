@@ -41,7 +41,7 @@ pub(crate) fn drain_for_restart(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
         returning.iter().any(|other| *other != name && !go_together(name, other))
             || world.admin_reports().any(|(other, report)| other != name && report.busy)
             || world.database_rules().holds_last_copy(world, name)
-            || world.database_rules().why_all_are_needed(world).is_some()
+            || world.database_rules().needs_all_members(world)
     };
     let keeps_serving = |name: &PilotName, phase| phase == DatabasePhase::Serving && is_needed(name);
 

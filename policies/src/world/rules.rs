@@ -165,8 +165,13 @@ pub(crate) trait DatabaseRules: Sync {
         None
     }
 
-    /// Why writes would stop if any member left or the primary moved now, although all members serve.
-    fn why_all_are_needed(&self, _world: &World) -> Option<String> {
+    /// Whether writes could stop if any member left now, although all members serve.
+    fn needs_all_members(&self, _world: &World) -> bool {
+        false
+    }
+
+    /// Why a switchover that could wait would interrupt writes for long now.
+    fn switchover_objection(&self, _world: &World, _record: &ClusterRecord, _primary: &PilotName) -> Option<String> {
         None
     }
 

@@ -22,7 +22,7 @@ mod log_archive;
 mod losses;
 mod maintenance;
 mod mongodb;
-mod mysql_stalled_link;
+mod mysql_silent_member;
 mod mysql_upgrade;
 mod peers;
 mod pilots;

@@ -1,10 +1,11 @@
-//! While a MySQL member's messages do not reach another, the group needs all members and keeps its primary.
+//! While a MySQL group lists a member that does not answer, it keeps its primary and its other members.
 
 use crate::voters::Cluster;
 use crate::world::*;
 use policies::database::mysql::{CAPABILITIES, TRAITS, VERSION_RULES};
 use policies::job::outcome;
 use policies::world::SidecarFacts;
+use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::order::OrderKind;
 use protocol::primary::HandOver;
@@ -52,6 +53,25 @@ fn switchover_is_refused() {
     cluster.write();
     let refusal = outcome(&cluster.record().jobs, SWITCHOVER, request).expect("handled").unwrap_err();
     assert!(refusal.contains(WHY), "{refusal}");
+}
+
+#[test]
+fn switchover_waits_until_a_dead_member_is_expelled() {
+    let request = "1 to=c-1";
+    for is_expelled in [false, true] {
+        let mut cluster = group(false);
+        let dead = pilot(&mut cluster.world, 2);
+        dead.database.phase = DatabasePhase::Restarting;
+        dead.ring = None;
+        if is_expelled {
+            pilot(&mut cluster.world, 0).ring = Some(ring(&[0, 1]).into());
+        }
+        cluster.world.set.requests.insert(SWITCHOVER.to_owned(), request.to_owned());
+        cluster.settle();
+        let refusal = outcome(&cluster.record().jobs, SWITCHOVER, request).and_then(Result::err);
+        assert_eq!(refusal.is_some_and(|why| why.starts_with("c-2 is down")), !is_expelled);
+        assert_eq!(hands_over(&mut cluster), is_expelled);
+    }
 }
 
 #[test]

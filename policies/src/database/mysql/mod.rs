@@ -11,9 +11,9 @@ use crate::world::traits::{DatabaseTraits, Terms};
 use crate::world::version::{UpgradeGate, VersionRules};
 use crate::world::wording::Wording;
 use crate::world::{Capabilities, World};
-use protocol::database::DatabasePhase;
+use protocol::database::{DatabasePhase, RingStatus};
 use protocol::id::PilotName;
-use protocol::record::ClusterRecord;
+use protocol::record::{ClusterRecord, MemberRecord};
 
 /// The condition of an adopted server that has tables which Group Replication cannot take.
 pub const UNSUPPORTED_TABLES: &str = "UnsupportedTables";
@@ -108,9 +108,17 @@ impl DatabaseRules for MysqlRules {
         Some((Rule::RollInBudget, format!("a restart would make the clone of {name} start over")))
     }
 
-    /// A switchover also needs an answer from every member, and refuses transactions until it has them.
-    fn why_all_are_needed(&self, world: &World) -> Option<String> {
-        stalled_link(world, world.pods.keys()).map(|(_, why)| why)
+    fn needs_all_members(&self, world: &World) -> bool {
+        stalled_link(world, world.pods.keys()).is_some()
+    }
+
+    /// The election needs an answer from every member of the group, and refuses transactions until it has them.
+    fn switchover_objection(&self, world: &World, record: &ClusterRecord, primary: &PilotName) -> Option<String> {
+        if let Some((_, why)) = stalled_link(world, record.members.keys()) {
+            return Some(why);
+        }
+        let name = awaits_expulsion(world, record, primary)?;
+        Some(format!("{name} is down, and the group has not expelled it yet"))
     }
 
     fn why_indispensable(&self, _: &World, name: &PilotName) -> String {
@@ -131,6 +139,21 @@ fn stalled_link<'a>(world: &World, mut members: impl Iterator<Item = &'a PilotNa
     let has_stalled_link =
         |name: &&PilotName| world.live_report(name).is_some_and(|report| report.database.dispensable == Some(false));
     Some((Rule::RollInBudget, why_stalled(members.find(has_stalled_link)?)))
+}
+
+/// A member that the primary still lists, although its own pilot knows that its server is not in the group.
+fn awaits_expulsion<'a>(world: &World, record: &'a ClusterRecord, primary: &PilotName) -> Option<&'a PilotName> {
+    let listed = world.live_report(primary)?.ring.as_ref()?;
+    let is_listed = |member: &MemberRecord| {
+        listed.iter().any(|line| line.identity == member.identity && line.status == RingStatus::Normal)
+    };
+    let is_outside = |name: &PilotName| {
+        let Some(report) = world.live_report(name) else { return false };
+        let may_serve = matches!(report.database.phase, DatabasePhase::Unknown | DatabasePhase::Serving);
+        !may_serve && report.ring.is_none()
+    };
+    let (name, _) = record.members.iter().find(|(name, member)| is_listed(member) && is_outside(name))?;
+    Some(name)
 }
 
 fn why_stalled(name: &PilotName) -> String {
