@@ -66,7 +66,7 @@ class Target(Sandbox):
     def await_words(self, field: str, words: str) -> None:
         eventually(f"{words} in {field}", lambda: words in str(self.status()[field]))
 
-    def steps(self) -> "subprocess.Popen[str]":
+    def steps(self) -> subprocess.Popen[str]:
         """Prints the stored state at each change."""
         watch = ["kubectl", "get", "configmap", f"{self.name}-follow", "-w", r'-ojsonpath={.data.state\.json}{"\n"}']
         return subprocess.Popen(watch, stdout=subprocess.PIPE, text=True)

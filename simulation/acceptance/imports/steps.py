@@ -27,7 +27,7 @@ class Writer:
         self.acknowledged.append(key)
 
     @contextmanager
-    def running(self) -> Iterator["Writer"]:
+    def running(self) -> Iterator[Writer]:
         def attempt() -> None:
             if error := refusal(self.write):
                 self.errors.append(error)

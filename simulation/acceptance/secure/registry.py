@@ -20,7 +20,7 @@ CHUNK = 1 << 16
 
 
 class Link(socketserver.BaseRequestHandler):
-    server: "Registry"
+    server: Registry
 
     def handle(self) -> None:
         with socket.create_connection(("127.0.0.1", self.server.own_port)) as registry, suppress(OSError):

@@ -56,7 +56,7 @@ class Site(Sandbox):
     def add_key(self) -> None:
         (self.keys / f"key-{time.time_ns()}").write_text(secrets.token_hex(32))
 
-    def copy_keys(self, source: "Site") -> None:
+    def copy_keys(self, source: Site) -> None:
         shutil.copytree(source.keys, self.source_keys, dirs_exist_ok=True)
 
     def storage(self, bucket: str, keys: Path) -> dict[str, object]:
@@ -73,7 +73,7 @@ class Site(Sandbox):
         (self.directory / "pilot.env").write_text("".join(lines))
         self.follow = follow
 
-    def point_at(self, source: "Site", **changes: object) -> None:
+    def point_at(self, source: Site, **changes: object) -> None:
         """Sets `follow.archive`, and restarts the pilots if that is a change."""
         self.copy_keys(source)
         follow = {"CLUSTER": source.name_in_bucket, **self.storage(source.name, self.source_keys), **changes}
@@ -118,7 +118,7 @@ class Site(Sandbox):
         patch = {"spec": {"template": {"spec": {"containers": [container]}}}}
         self.kubectl("patch", "statefulset", self.database, "-p", json.dumps(patch))
 
-    def spawn_pilot(self, *arguments: object) -> "subprocess.Popen[str]":
+    def spawn_pilot(self, *arguments: object) -> subprocess.Popen[str]:
         command = ["pilot", *map(str, arguments)]
         pipe = subprocess.PIPE
         return subprocess.Popen(command, env=self.environment, stdout=pipe, stderr=subprocess.STDOUT, text=True)
@@ -164,7 +164,7 @@ class Site(Sandbox):
     def login(self, user: str) -> Login:
         return self.login_at(self.primary(), user)
 
-    def session(self, user: str = "app") -> "closing[Session]":
+    def session(self, user: str = "app") -> closing[Session]:
         return closing(SESSIONS[self.database](self.login(user)))
 
     def create_application_user(self) -> None:

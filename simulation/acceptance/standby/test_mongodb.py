@@ -31,7 +31,7 @@ def is_locked(member: MongoClient[Any]) -> bool:
     return bool(member.admin.command({"currentOp": 1, "opid": -1}).get("fsyncLock"))
 
 
-def suspend_under_lock(site: Site, backup: "subprocess.Popen[str]") -> int:
+def suspend_under_lock(site: Site, backup: subprocess.Popen[str]) -> int:
     """Lets the backup's copy run in short steps until it has locked a server, and returns its suspended process."""
     login = site.login("admin")
     options = {"username": login.user, "password": login.password} if site.has_passwords else {}

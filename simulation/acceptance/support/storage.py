@@ -42,7 +42,7 @@ class Minio:
             self.process = subprocess.Popen(command, cwd=directory, env=environment, stdout=log, stderr=log)
         eventually("MinIO", self.is_ready)
 
-    def connect(self) -> "closing[http.client.HTTPConnection]":
+    def connect(self) -> closing[http.client.HTTPConnection]:
         return closing(http.client.HTTPConnection(self.host, self.port, timeout=120))
 
     def is_ready(self) -> bool:
