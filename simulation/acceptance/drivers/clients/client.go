@@ -27,7 +27,7 @@ func check(err error) {
 func withSQL(driver, url, insert string) {
 	database, err := sql.Open(driver, url)
 	check(err)
-	for n := 0; n < rows; n++ {
+	for n := range rows {
 		transaction, err := database.Begin()
 		check(err)
 		_, err = transaction.Exec(insert, n)
@@ -40,7 +40,7 @@ func withMongoDB(url string) {
 	client, err := mongo.Connect(options.Client().ApplyURI(url).SetServerSelectionTimeout(10 * time.Second))
 	check(err)
 	numbers := client.Database(os.Getenv("database")).Collection("numbers")
-	for n := 0; n < rows; n++ {
+	for n := range rows {
 		_, err = numbers.InsertOne(context.Background(), bson.M{"n": n})
 		check(err)
 	}
