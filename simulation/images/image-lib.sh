@@ -152,7 +152,7 @@ maven_fetch() {
   </dependencies>
 </project>
 END
-  mvn -q -B -f "$1/pom.xml" org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies \
+  mvn -q -B -f "$1/pom.xml" org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies \
     -DincludeScope=runtime -DoutputDirectory="$1" >&2
   rm "$1/pom.xml"
 }

@@ -48,10 +48,10 @@ image() {
 
 # Usage: add_mongosh TREE
 add_mongosh() {
-  local cache=${XDG_CACHE_HOME:-$HOME/.cache}/pilotmesh/mongosh-2.5.9 script=node_modules/@mongosh/cli-repl/bin/mongosh.js
-  [ -f "$cache/$script" ] || npm install --silent --prefix "$cache" --ignore-scripts --omit=optional @mongosh/cli-repl@2.5.9
+  local cache=${XDG_CACHE_HOME:-$HOME/.cache}/pilotmesh/mongosh-2.14.4 script=node_modules/@mongosh/cli-repl/bin/mongosh.js
+  [ -f "$cache/$script" ] || npm install --silent --prefix "$cache" --ignore-scripts --omit=optional @mongosh/cli-repl@2.14.4
   install -D "$(command -v node)" "$1/opt/mongosh/node"
-  install -D -t "$1/opt/mongosh" "$(ldd "$(command -v node)" | awk '/libstdc/ { print $3 }')"
+  ldd "$(command -v node)" | awk '/libstdc|libatomic|libgcc_s/ { print $3 }' | xargs install -t "$1/opt/mongosh"
   tar -cC "$cache" --exclude='*.map' --exclude='*.ts' --exclude=dist-es node_modules | tar -xC "$1/opt/mongosh"
   script "$1/usr/local/bin/mongosh" <<<"LD_LIBRARY_PATH=/opt/mongosh exec /opt/mongosh/node /opt/mongosh/$script \"\$@\""
   echo 'mongosh: { forceDisableTelemetry: true, updateURL: "", snippetIndexSourceURLs: "" }' >"$1/etc/mongosh.conf"
