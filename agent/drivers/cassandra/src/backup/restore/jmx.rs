@@ -70,17 +70,28 @@ pub(super) async fn run(task: &Task<'_>, calls: &[Call<'_>]) -> Result<()> {
 mod tests {
     use super::*;
     use std::fs;
+    use std::path::PathBuf;
     use std::process::Command;
+
+    /// Another version would write other bytes.
+    fn find_javac_17() -> Option<PathBuf> {
+        let installed = fs::read_dir("/usr/lib/jvm").into_iter().flatten().flatten();
+        let mut candidates = vec![PathBuf::from("javac")];
+        candidates.extend(installed.map(|jdk| jdk.path().join("bin/javac")));
+        candidates.into_iter().find(|javac| {
+            let version = Command::new(javac).arg("-version").output();
+            version.is_ok_and(|version| version.stdout.starts_with(b"javac 17"))
+        })
+    }
 
     #[test]
     fn embedded_class_is_built_from_its_source() {
         let folder = tempfile::tempdir().expect("a folder");
         fs::write(folder.path().join("Calls.java"), include_str!("Calls.java")).expect("the source");
-        let version = Command::new("javac").arg("-version").output();
-        if !version.is_ok_and(|version| version.stdout.starts_with(b"javac 17")) {
+        let Some(javac) = find_javac_17() else {
             return summary::internal::missing_tool("the embedded class", "put javac 17 first in PATH");
-        }
-        let mut javac = Command::new("javac");
+        };
+        let mut javac = Command::new(javac);
         javac.args(["--release", "8", "-g:none", "Calls.java"]).current_dir(&folder);
         assert!(javac.status().expect("javac runs").success());
         assert!(fs::read(folder.path().join("Calls.class")).expect("the class") == calls::CLASS, "rebuild Calls.class");
