@@ -61,9 +61,12 @@ fn record(count: usize, reason: &str) -> io::Result<()> {
     OpenOptions::new().create(true).append(true).open(path)?.write_all(format!("{count} {reason}\n").as_bytes())
 }
 
-/// A directory next to the test binaries.
+/// A directory that all test binaries share. Cargo gives each its own, below the profile's directory, which has this lock.
 fn directory() -> io::Result<PathBuf> {
-    let directory = std::env::current_exe()?.with_file_name("skipped-tests");
+    let program = std::env::current_exe()?;
+    let mut locks = program.ancestors().map(|ancestor| ancestor.join(".cargo-build-lock"));
+    let sibling = locks.find(|lock| lock.exists()).unwrap_or_else(|| program.clone());
+    let directory = sibling.with_file_name("skipped-tests");
     fs::create_dir_all(&directory)?;
     Ok(directory)
 }
@@ -118,6 +121,12 @@ mod tests {
     #[test]
     fn run_without_skips_mentions_only_the_slow_tests() {
         assert!(render("").starts_with("\nSlow tests "));
+    }
+
+    #[test]
+    fn records_are_kept_above_the_binaries_of_every_package() {
+        let profile = directory().unwrap().parent().unwrap().to_owned();
+        assert!(profile.join("build/summary").is_dir(), "{}", profile.display());
     }
 
     #[test]
