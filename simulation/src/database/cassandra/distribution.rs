@@ -57,7 +57,7 @@ const BEFORE: Pinned = Pinned {
 };
 
 /// Pinned, as everything that decides which bytes arrive.
-const COPY: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies";
+const COPY: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies";
 
 /// Written last: holds the fingerprint of the list that the jars were compared with.
 const STAMP: &str = "verified";

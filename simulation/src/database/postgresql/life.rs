@@ -11,7 +11,7 @@ const PSYCOPG: Release = Release {
     pin: Pin::of("psycopg"),
     program: "python3",
     version_arguments: &["-I", "-c", "import psycopg; print(psycopg.__version__)"],
-    remedy: "run `python3.13 -m venv DIR && DIR/bin/pip install psycopg[binary]` and set \
+    remedy: "run `python3 -m venv DIR && DIR/bin/pip install psycopg[binary]` and set \
              PILOT_E2E_PSYCOPG to DIR/bin",
 };
 

@@ -14,7 +14,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-const COPY: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy";
+const COPY: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy";
 const ZIPS: &str = include_str!("../../../assets/search/zips.sha256");
 /// The build of conda-forge's packages, which pins their content.
 const CONDA_BUILD: &str = "hd8ed1ab_0";

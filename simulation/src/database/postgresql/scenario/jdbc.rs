@@ -10,8 +10,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use tokio::process::Command;
 
-const VERSION: &str = "42.7.7";
-const COPY: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy";
+const VERSION: &str = "42.7.15";
+const COPY: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy";
 const PROGRAM: &str = "ServerAddress.java";
 
 /// A JDK, and a directory with the driver and a program that uses it.
