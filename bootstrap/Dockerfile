@@ -3,7 +3,7 @@
 #   docker build -f bootstrap/Dockerfile -t registry.example/pilot:0.4.0 .
 
 # It needs Rust, a C compiler and the static C library of glibc 2.34 or later.
-ARG BUILDER=rust:1.95-bookworm
+ARG BUILDER=rust:1.100-bookworm
 
 FROM $BUILDER AS build
 WORKDIR /source

@@ -15,7 +15,7 @@ jobs:
     timeout-minutes: 120
     container:
       # The tests take etcd from Debian's packages.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # Some tests create namespaces and mounts, and killed servers need a PID 1 that reaps them.
       options: --privileged --init
     steps:
@@ -39,5 +39,5 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: rustup default 1.95
+      - run: rustup default 1.100
       - run: .ci/macos

@@ -23,7 +23,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: rustup default 1.95
+      - run: rustup default 1.100
       - run: cargo build --locked --profile dist -p agent --bin pilot --target x86_64-unknown-linux-gnu
         env:
           RUSTFLAGS: -C target-feature=+crt-static

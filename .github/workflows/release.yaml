@@ -32,7 +32,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: rustup default 1.95
+      - run: rustup default 1.100
       - name: Build the programs, the image and the chart
         run: |
           version=${GITHUB_REF_NAME#v}
@@ -53,7 +53,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: rustup default 1.95
+      - run: rustup default 1.100
       - name: Build the CLI
         run: |
           name=pilotmesh-${GITHUB_REF_NAME#v}-macos-$(uname -m)

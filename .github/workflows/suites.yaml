@@ -23,7 +23,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # Power cuts need loop devices, and partitions need nftables.
       options: --privileged --init
     steps:

@@ -114,7 +114,7 @@ fn configuration_file(profile: &Profile, resource: &dyn Resource, spec: &mut Nod
     prune(settings, "", &mut |name, node| {
         let value = node.scalar().unwrap_or_default();
         if name == rules.cluster_name_setting && value != rules.stock_cluster_name {
-            cluster_name = Some(node.clone()).filter(|_| own_name.is_none());
+            cluster_name = own_name.is_none().then(|| node.clone());
             return own_name.as_ref().is_none_or(|own| *own == value);
         }
         let is_ignored = name == rules.cluster_name_setting

@@ -213,3 +213,15 @@ fn syntax(at: Position, found: &str, rule: &str, remedy: &str) -> Fault {
         remedy: remedy.into(),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rare_spellings_keep_their_released_meaning() {
+        let read = |text| parse(text, Dialect::Policy, &mut Budget::new(100, 10)).unwrap().value;
+        assert_eq!(read("0X10"), Written::Whole(16));
+        assert_eq!(read("!str 5"), Written::Text("5".to_owned()));
+    }
+}

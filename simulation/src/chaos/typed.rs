@@ -89,7 +89,7 @@ fn verdict(check: &'static str, findings: &[&Finding]) -> Verdict {
 
 /// Changes the data through one member after another, if the workload has such data.
 pub(super) async fn keep_changing(cluster: &Cluster, history: &History) -> Infallible {
-    let Some(data) = cluster.workload.typed_data() else { return std::future::pending().await };
+    let Some(data) = cluster.workload.typed_data() else { match std::future::pending::<Infallible>().await {} };
     loop {
         sleep(PAUSE).await;
         let members = cluster.members();

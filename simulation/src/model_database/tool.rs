@@ -14,15 +14,18 @@ const WITHIN: Duration = Duration::from_secs(10);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 pub(super) async fn drain(config: &ProcessConfig) -> Result<ExitCode, String> {
-    done(config, Operation::Drain).await
+    done(config, Operation::Drain).await?;
+    Ok(ExitCode::SUCCESS)
 }
 
 pub(super) async fn limit(config: &ProcessConfig, bytes_per_second: Option<u64>) -> Result<ExitCode, String> {
-    done(config, Operation::LimitStreaming { bytes_per_second }).await
+    done(config, Operation::LimitStreaming { bytes_per_second }).await?;
+    Ok(ExitCode::SUCCESS)
 }
 
 pub(super) async fn seeds(config: &ProcessConfig, seeds: Vec<IpAddr>) -> Result<ExitCode, String> {
-    done(config, Operation::Seeds(seeds)).await
+    done(config, Operation::Seeds(seeds)).await?;
+    Ok(ExitCode::SUCCESS)
 }
 
 pub(super) async fn status(config: &ProcessConfig) -> Result<ExitCode, String> {
@@ -48,9 +51,9 @@ pub(super) async fn leave(config: &ProcessConfig) -> Result<ExitCode, String> {
     }
 }
 
-async fn done(config: &ProcessConfig, operation: Operation) -> Result<ExitCode, String> {
+async fn done(config: &ProcessConfig, operation: Operation) -> Result<(), String> {
     match say(config, &operation).await? {
-        Answer::Done => Ok(ExitCode::SUCCESS),
+        Answer::Done => Ok(()),
         Answer::Refused(why) => Err(why),
         Answer::Status(_) => Err("it answered another question".to_owned()),
     }

@@ -4,7 +4,7 @@ use super::datacenters::{Label, Labels};
 use super::leftovers::{self, Tokens};
 use super::rows::{Gossip, Keyspace, Local, Peer, Rows, Stream};
 use super::wire::{Access, Connection, CqlError};
-use scylla_cql::Consistency;
+use scylla_cql::frame::types::Consistency;
 use scylla_cql::deserialize::row::DeserializeRow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};

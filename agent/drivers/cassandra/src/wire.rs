@@ -5,10 +5,9 @@
 
 use super::tls::{self, Connected, Mounted, TlsError};
 use driver_core::credentials::{Credentials, CredentialsError};
-use scylla_cql::Consistency;
+use scylla_cql::frame::types::Consistency;
 use scylla_cql::frame::frame_errors::{
     CqlRequestSerializationError, CqlResponseParseError, FrameBodyExtensionsParseError,
-    ResultMetadataAndRowsCountParseError,
 };
 use scylla_cql::frame::protocol_features::ProtocolFeatures;
 use scylla_cql::frame::request::auth_response::AuthResponse;
@@ -77,8 +76,6 @@ pub(super) enum CqlError {
     Extensions(#[from] FrameBodyExtensionsParseError),
     #[error("cannot parse a CQL response: {0}")]
     Response(#[from] CqlResponseParseError),
-    #[error("cannot parse the columns of a CQL response: {0}")]
-    Metadata(#[from] ResultMetadataAndRowsCountParseError),
     #[error("a CQL response has unexpected columns: {0}")]
     Columns(#[from] scylla_cql::deserialize::TypeCheckError),
     #[error("cannot parse a CQL row: {0}")]
@@ -100,7 +97,6 @@ impl CqlError {
             | Self::Request(_)
             | Self::Extensions(_)
             | Self::Response(_)
-            | Self::Metadata(_)
             | Self::Columns(_)
             | Self::Row(_) => false,
         }
@@ -166,7 +162,7 @@ impl Connection {
         let parameters = QueryParameters { consistency, ..QueryParameters::default() };
         let answer = self.ask(&Query { contents: statement.into(), parameters }).await?;
         let Response::Result(Answer::Rows((rows, _))) = answer else { return Err(CqlError::Unexpected("no rows")) };
-        Ok(rows.deserialize_metadata()?)
+        Ok(rows)
     }
 
     /// Carries out a statement that has no rows for an answer.

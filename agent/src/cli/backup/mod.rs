@@ -72,8 +72,7 @@ pub enum BackupCommand {
         target: Target,
         /// The backup's name, or `latest`. With --to or --before, the default is the newest backup that leads there.
         #[arg(required = false, required_unless_present_any = [extension::TO, extension::BEFORE])]
-        #[arg(default_value_if(extension::TO, ArgPredicate::IsPresent, LATEST))]
-        #[arg(default_value_if(extension::BEFORE, ArgPredicate::IsPresent, LATEST))]
+        #[arg(default_value_ifs = [extension::TO, extension::BEFORE].map(|flag| (flag, ArgPredicate::IsPresent, LATEST)))]
         backup: String,
         /// Restore only these databases, keyspaces, tables, collections or indices, as far as the database allows it.
         /// Write a table as `KEYSPACE.TABLE` or `DATABASE.TABLE`. A name may end with `*`.

@@ -111,7 +111,7 @@ impl<L: Loader> BulkLoad<L> {
 
         let mut acknowledged: BTreeSet<u64> = (0..u64::from(batches)).collect();
         let go_on = async {
-            for batch in batches.. {
+            for batch in batches..=u32::MAX {
                 ticks.tick().await;
                 match loader.insert(batch).await {
                     Ok(()) => acknowledged.extend([u64::from(batch)]),

@@ -26,7 +26,7 @@ impl ClientTls {
         }
         let own: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(self.secret.certificate.as_bytes()).collect();
         let key = PrivateKeyDer::from_pem_slice(self.secret.key.as_bytes()).map_err(|e| said(&e))?;
-        let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        let config = ClientConfig::builder_with_provider(Arc::new(driver_core::tls::mounted::provider()))
             .with_safe_default_protocol_versions()
             .map_err(|e| said(&e))?
             .with_root_certificates(roots)

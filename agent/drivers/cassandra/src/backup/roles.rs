@@ -2,7 +2,7 @@
 
 use super::session::Server;
 use driver_core::backup::Result;
-use scylla_cql::Consistency;
+use scylla_cql::frame::types::Consistency;
 use serde_json::Value;
 use std::collections::BTreeMap;
 

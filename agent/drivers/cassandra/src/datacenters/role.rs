@@ -10,7 +10,7 @@ use crate::roles::{literal, name};
 use crate::wire::{Connection, CqlError};
 use anyhow::{Error, bail};
 use driver_core::credentials::Credentials;
-use scylla_cql::Consistency;
+use scylla_cql::frame::types::Consistency;
 use std::net::IpAddr;
 
 fn marker(datacenter: &str, role: &str) -> String {

@@ -18,7 +18,7 @@ use anyhow::{Context, Error, anyhow};
 use driver_core::credentials::Credentials;
 use protocol::database::RingStatus;
 use protocol::datacenter::{RingProblem, RingProblemKind};
-use scylla_cql::Consistency;
+use scylla_cql::frame::types::Consistency;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;

@@ -11,7 +11,7 @@ use crate::wire::{Connection, CqlError};
 use bootstrap::internal::AccessLevel;
 use driver_core::credentials::Credentials;
 use driver_core::internal::accounts::{Grant, Refusal};
-use scylla_cql::Consistency;
+use scylla_cql::frame::types::Consistency;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 

@@ -46,7 +46,7 @@ impl Http {
         for certificate in pem::parse_many(ca).map_err(|error| invalid(error.to_string()))? {
             roots.add(certificate.into_contents().into()).map_err(|error| invalid(error.to_string()))?;
         }
-        let tls = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        let tls = ClientConfig::builder_with_provider(Arc::new(crate::tls::mounted::provider()))
             .with_safe_default_protocol_versions()
             .map_err(Failure::permanent)?
             .with_root_certificates(roots)

@@ -62,6 +62,7 @@ pub struct Own {
 }
 
 /// ring, like every other connection of the pilot's: with two providers in one process the library refuses to choose.
+#[expect(deprecated, reason = "ring has no post-quantum key exchange, but is the only cryptography that the pilot links")]
 pub fn provider() -> CryptoProvider {
     rustls::crypto::ring::default_provider()
 }

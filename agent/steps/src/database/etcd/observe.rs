@@ -97,7 +97,7 @@ impl Observation {
         report.voter = self.is_voter();
         if !self.has_leader {
             report.position =
-                Some(self.applied).filter(|_| report.voter && !self.is_replaying && self.applied >= self.committed);
+                (report.voter && !self.is_replaying && self.applied >= self.committed).then_some(self.applied);
             return report;
         }
         if !self.serves() {

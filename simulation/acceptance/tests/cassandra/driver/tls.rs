@@ -57,7 +57,7 @@ async fn shown(server: SocketAddr, secret: &Secret) -> std::io::Result<Certifica
     let mut roots = RootCertStore::empty();
     roots.add(certificate(&secret.authority)).expect("an authority");
     let key = PrivateKeyDer::from_pem_slice(secret.key.as_bytes()).expect("a key");
-    let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    let config = ClientConfig::builder_with_provider(Arc::new(driver_core::tls::mounted::provider()))
         .with_safe_default_protocol_versions()
         .expect("versions")
         .with_root_certificates(roots)
