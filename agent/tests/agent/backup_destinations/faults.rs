@@ -124,12 +124,15 @@ async fn backup_is_deleted_on_a_server_without_bulk_deletes() {
 
 #[tokio::test]
 async fn conflict_is_retried_and_not_taken_for_a_marker() {
-    let is_first = AtomicBool::new(true);
+    // The conflict outlasts the library's own retries.
+    let is_contended = Arc::new(AtomicBool::new(true));
+    let is_still_contended = Arc::clone(&is_contended);
     let (site, _) = model(S3, move |request| {
-        let conflicts = request.header("if-none-match").is_some() && is_first.swap(false, Ordering::Relaxed);
+        let conflicts = request.header("if-none-match").is_some() && is_still_contended.load(Ordering::Relaxed);
         conflicts.then(|| error(409, "ConditionalRequestConflict", ""))
     });
     assert!(!site.back_up("1").await.unwrap_err().permanent);
+    is_contended.store(false, Ordering::Relaxed);
     site.commit("1").await.unwrap();
     assert_eq!(site.read("1").await.unwrap(), b"first");
 }
