@@ -45,8 +45,10 @@ impl Webhook {
         let url = format!("https://{}/", listener.local_addr()?);
         let rcgen::CertifiedKey { cert, signing_key } = rcgen::generate_simple_self_signed([address])?;
         let key = PrivateKeyDer::Pkcs8(signing_key.serialize_der().into());
-        let tls =
-            rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(vec![cert.der().clone()], key)?;
+        let tls = rustls::ServerConfig::builder_with_provider(Arc::new(driver_core::tls::mounted::provider()))
+            .with_safe_default_protocol_versions()?
+            .with_no_client_auth()
+            .with_single_cert(vec![cert.der().clone()], key)?;
         let delayed = Arc::default();
         let server = tokio::spawn(serve(listener, TlsAcceptor::from(Arc::new(tls)), Arc::clone(&delayed)));
         let webhook = Self { name: namespace.to_owned(), server, delayed };
