@@ -24,7 +24,7 @@ PTRACE_CONT = 7
 PTRACE_PEEKUSER = 3
 PTRACE_POKEUSER = 6
 PTRACE_SEIZE = 0x4206
-TRACE_THREADS_AND_EXEC = 0x08 | 0x10
+TRACE_CHILDREN_AND_EXEC = 0x02 | 0x04 | 0x08 | 0x10
 EVENT_EXEC = 4
 WAIT_FOR_THREADS = 0x40000000
 PR_SET_PTRACER = 0x59616D61
@@ -34,7 +34,9 @@ BREAKPOINT = b"\xcc"
 # A module gets a single pattern if that adds no more unused code than this.
 TOLERATED_BYTES = 2000
 # The names of generic functions can be very long. Their ends rarely tell used from unused ones.
-LONGEST_PREFIX = 45
+MOST_PARTS = 10
+# In Rust's v0 mangling, a crate's hash, the number of an `impl` and a back reference change with unrelated edits.
+TOKEN = re.compile(r"(?P<unstable>[sB][0-9a-zA-Z]{0,11}_)|(?P<length>[1-9][0-9]*)_?|[^.]")
 
 libc = ctypes.CDLL(None)
 libc.ptrace.restype = ctypes.c_long
@@ -55,19 +57,31 @@ def read_functions(pilot: str) -> dict[int, Function]:
     return {int(row[0], 16): Function(row[3], int(row[1], 16)) for row in rows if len(row) == 4 and row[2] in "tTW"}
 
 
-def set_breakpoints(pid: int, pilot: str, addresses: list[int]) -> tuple[int, int, dict[int, bytes]]:
-    """Returns the process's memory file, its load address, and the bytes that were replaced."""
+def load_address(pid: int, pilot: str) -> int | None:
     maps = Path(f"/proc/{pid}/maps").read_text().splitlines()
-    base = next(int(line.split("-")[0], 16) for line in maps if line.endswith(pilot))
-    memory = os.open(f"/proc/{pid}/mem", os.O_RDWR)
-    replaced = {address: os.pread(memory, 1, base + address) for address in addresses}
-    for address in addresses:
-        os.pwrite(memory, BREAKPOINT, base + address)
-    return memory, base, replaced
+    return next((int(line.split("-")[0], 16) for line in maps if line.endswith(pilot)), None)
 
 
-def trace(pid: int, pilot: str, addresses: list[int], output: Path) -> None:
-    memory, base = -1, 0
+def set_breakpoints(pid: int, base: int, addresses: list[int]) -> dict[int, bytes]:
+    """Returns the bytes that were replaced."""
+    with open(f"/proc/{pid}/mem", "r+b") as memory:
+        replaced = {address: os.pread(memory.fileno(), 1, base + address) for address in addresses}
+        for address in addresses:
+            os.pwrite(memory.fileno(), BREAKPOINT, base + address)
+    return replaced
+
+
+def remove_breakpoint(thread: int, base: int, replaced: dict[int, bytes]) -> int:
+    """Sends the thread back to the function that it has stopped at, and returns that address."""
+    address: int = libc.ptrace(PTRACE_PEEKUSER, thread, RIP, 0) - 1 - base
+    with open(f"/proc/{thread}/mem", "r+b") as memory:
+        os.pwrite(memory.fileno(), replaced[address], base + address)
+    libc.ptrace(PTRACE_POKEUSER, thread, RIP, base + address)
+    return address
+
+
+def trace(pilot: str, addresses: list[int], output: Path) -> None:
+    """Follows the watchdog, and the agent that it starts."""
     replaced: dict[int, bytes] = {}
     with output.open("w", buffering=1) as hits:
         while True:
@@ -79,13 +93,10 @@ def trace(pid: int, pilot: str, addresses: list[int], output: Path) -> None:
                 continue
             event = status >> 16
             forwarded = 0 if event else os.WSTOPSIG(status)
-            if event == EVENT_EXEC:
-                memory, base, replaced = set_breakpoints(pid, pilot, addresses)
-            elif forwarded == signal.SIGTRAP:
-                address = libc.ptrace(PTRACE_PEEKUSER, thread, RIP, 0) - 1 - base
-                os.pwrite(memory, replaced[address], base + address)
-                libc.ptrace(PTRACE_POKEUSER, thread, RIP, base + address)
-                print(address, file=hits)
+            if event == EVENT_EXEC and (base := load_address(thread, pilot)):
+                replaced = set_breakpoints(thread, base, addresses)
+            elif forwarded == signal.SIGTRAP and (base := load_address(thread, pilot)):
+                print(remove_breakpoint(thread, base, replaced), file=hits)
                 forwarded = 0
             libc.ptrace(PTRACE_CONT, thread, 0, forwarded)
 
@@ -98,10 +109,10 @@ def run_traced(directory: str, pilot: str, arguments: list[str]) -> None:
     attached, announce = os.pipe()
     if os.fork() == 0:
         signal.signal(signal.SIGTERM, signal.SIG_IGN)
-        if libc.ptrace(PTRACE_SEIZE, agent, 0, TRACE_THREADS_AND_EXEC) != 0:
+        if libc.ptrace(PTRACE_SEIZE, agent, 0, TRACE_CHILDREN_AND_EXEC) != 0:
             sys.exit("cannot trace the agent: allow ptrace")
         os.close(announce)
-        trace(agent, pilot, addresses, Path(directory, f"{agent}.hits"))
+        trace(pilot, addresses, Path(directory, f"{agent}.hits"))
         return
     os.close(announce)
     os.read(attached, 1)
@@ -123,18 +134,26 @@ def profile(bench: str, pilot: str) -> set[int]:
 
 
 def split_name(name: str) -> list[str]:
-    """The parts of a mangled name, without the hash at its end, which changes with every build."""
+    """A mangled name as parts of a pattern. Each ends with an identifier. What changes between builds is `*`."""
     parts = []
-    rest = name.removeprefix("_ZN")
-    while length := re.match(r"\d+", rest):
-        end = length.end() + int(length.group())
-        parts.append(rest[:end])
-        rest = rest[end:]
-    return [*parts[:-1], "17h"]
+    part = ""
+    position = 0
+    while token := TOKEN.match(name, position):
+        position = token.end()
+        if token["unstable"]:
+            part += token["unstable"][0] + "*_"
+        elif token["length"]:
+            position += int(token["length"])
+            parts.append(part + name[token.start() : position])
+            part = ""
+        else:
+            part += token[0]
+    return parts
 
 
 def choose_prefixes(functions: dict[int, Function], hits: set[int]) -> list[str]:
-    paths = {address: split_name(it.name) for address, it in functions.items() if it.name.startswith("_ZN")}
+    names = {address: it.name for address, it in functions.items() if it.name.startswith("_R")}
+    paths = {address: split_name(name)[:MOST_PARTS] for address, name in names.items()}
     used = {tuple(paths[address]) for address in hits if address in paths}
     unused_bytes: defaultdict[tuple[str, ...], int] = defaultdict(int)
     for address, path in paths.items():
@@ -144,16 +163,16 @@ def choose_prefixes(functions: dict[int, Function], hits: set[int]) -> list[str]
     prefixes = set()
     for name in used:
         candidates = (name[:depth] for depth in range(1, len(name) + 1))
-        shortest = next(prefix for prefix in candidates if unused_bytes[prefix] <= TOLERATED_BYTES)
-        prefixes.add("".join(shortest)[:LONGEST_PREFIX])
+        shortest = next((prefix for prefix in candidates if unused_bytes[prefix] <= TOLERATED_BYTES), name)
+        prefixes.add("".join(shortest))
     return sorted(prefixes)
 
 
 def print_script(prefixes: list[str]) -> None:
-    print("/* The code that an idle agent runs, and the standard library. Generated by profile.py. */")
-    print("SECTIONS\n{\n  .text.idle : {\n    *(\n.text._R* .text.unlikely.*")
+    print("/* The code that an idle agent runs. Generated by profile.py. */")
+    print("SECTIONS\n{\n  .text.idle : {\n    *(\n.text.unlikely.*")
     for prefix in prefixes:
-        print(f".text._ZN{prefix}*")
+        print(f".text.{prefix}*")
     print("    )\n  }\n}\nINSERT AFTER .text;")
 
 
