@@ -14,7 +14,7 @@ const FLAGS: &str =
     "-Zunstable-options --output-format=json --document-private-items --document-hidden-items --cap-lints=allow";
 
 /// The version of rustdoc's format for which [`ID_FIELDS`] is complete.
-pub(crate) const FORMAT_VERSION: u64 = 57;
+pub(crate) const FORMAT_VERSION: u64 = 61;
 /// The fields in which a number is the ID of an item.
 const ID_FIELDS: [&str; 7] = ["fields", "id", "implementations", "impls", "items", "tuple", "variants"];
 
