@@ -25,9 +25,7 @@ class Cluster:
         self.name = name
         self.directory = directory
         self.members = members
-        self.bucket = directory / "bucket"
-        self.bucket.mkdir()
-        self.bucket.chmod(0o777)
+        self.bucket = self.create_bucket("bucket")
         self.spec: dict[str, Any] = {}
         self.installs = 0
         self.current = Sandbox(name, directory / "0", members)
@@ -36,15 +34,27 @@ class Cluster:
     def home(self) -> Path:
         return self.current.directory
 
-    def install(self, restore_from: str = "") -> None:
-        """Loses the present cluster with its Secrets. The next has its spec before any server starts."""
+    def create_bucket(self, name: str) -> Path:
+        bucket = self.directory / name
+        bucket.mkdir()
+        bucket.chmod(0o777)
+        return bucket
+
+    def install(self, restore_from: str = "", own_destination: bool = False) -> None:
+        """Loses the present cluster with its Secrets. The next has its spec before any server starts.
+
+        With `own_destination`, it only restores from the shared one.
+        """
         self.stop()
         self.installs += 1
         self.current = Sandbox(self.name, self.directory / str(self.installs), self.members)
         if self.name == "mongodb":
             for user in ["pilot", "admin"]:
                 self.current.write_secret(user, f"password {self.installs} of {user}")
-        variables = f"PILOT_BACKUP_DESTINATION=file://{self.bucket}\n"
+        destination = self.create_bucket(f"bucket-{self.installs}") if own_destination else self.bucket
+        variables = f"PILOT_BACKUP_DESTINATION=file://{destination}\n"
+        if own_destination:
+            variables += f"PILOT_RESTORE_DESTINATION=file://{self.bucket}\n"
         if restore_from:
             variables += f"PILOT_RESTORE_FROM={restore_from}\n"
         self.current.write("pilot.env", variables)

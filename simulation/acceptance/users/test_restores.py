@@ -140,7 +140,8 @@ def test_reader_gets_back_no_group_or_global_right_that_writes(
 ) -> None:
     readers = ["wide", "grouped", "creator"]
     cluster.spec.update(users=[entry(name, "readOnly") for name in readers])
-    cluster.install(restore_from=f"{cluster.name}/{backup}")
+    # In the shared destination, the previous installation's automatic backup would make the pilots refuse older data.
+    cluster.install(restore_from=f"{cluster.name}/{backup}", own_destination=True)
     cluster.await_ready()
     eventually("the restore", lambda: not cluster.state()["jobs"]["backups"]["awaitsRestore"], 900)
     assert [accounts.rights(accounts.declared(name)) for name in ["wide", "grouped"]] == [["read"], ["read"]]
