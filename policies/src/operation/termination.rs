@@ -4,7 +4,7 @@ use super::admin;
 use super::hand_over::{self, Progress};
 use crate::assess::{availability, clients, rack_restart, size};
 use crate::guard::scale_in;
-use crate::plan::{Plan, Rule};
+use crate::plan::{Plan, Rule, Verdict};
 use crate::world::{Context, World};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
@@ -18,7 +18,7 @@ use protocol::report::Report;
 ///
 /// If several terminate at once, as after a mistaken scale-in, each keeps serving until those before it are back or its
 /// grace period ends. The members of a rack that restarts at once do not wait for each other.
-pub(crate) fn drain_for_restart(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
+pub(crate) fn drain_for_restart(cx: &Context<'_>, plan: &mut Plan) -> Option<Plan> {
     if let Some(plan) = hand_over::of_terminating_primary(cx, plan) {
         return Some(plan);
     }
@@ -37,13 +37,28 @@ pub(crate) fn drain_for_restart(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
         rack.as_ref().is_some_and(|rack| rack.includes(record, name) && rack.includes(record, other))
             && rack_restart::placement(world, name).is_some_and(|placement| placement.obstacle.is_none())
     };
-    let is_needed = |name: &PilotName| {
-        returning.iter().any(|other| *other != name && !go_together(name, other))
-            || world.admin_reports().any(|(other, report)| other != name && report.busy)
-            || world.database_rules().holds_last_copy(world, name)
-            || world.database_rules().needs_all_members(world)
+    let why_needed = |name: &PilotName| {
+        if let Some(other) = returning.iter().find(|other| **other != name && !go_together(name, other)) {
+            return Some(format!("{other} is restarting"));
+        }
+        if let Some((other, _)) = world.admin_reports().find(|(other, report)| *other != name && report.busy) {
+            return Some(format!("{other} is busy with maintenance or a recovery"));
+        }
+        if world.database_rules().holds_last_copy(world, name) {
+            return Some("it has the last copy of some data".to_owned());
+        }
+        let needs_all = world.database_rules().needs_all_members(world);
+        needs_all.then(|| "writes could stop if any member left now".to_owned())
     };
-    let keeps_serving = |name: &PilotName, phase| phase == DatabasePhase::Serving && is_needed(name);
+    let mut keeps_serving = |name: &PilotName, phase| {
+        if phase != DatabasePhase::Serving {
+            return false;
+        }
+        let Some(why) = why_needed(name) else { return false };
+        let fact = format!("its pod is terminating, but it keeps serving within its grace period, because {why}");
+        plan.note(Verdict::Wait, name, Rule::ReturnOnClaim, fact);
+        true
+    };
 
     // A member that is scaled in restarts first if its decommission cannot begin yet.
     let has_clients = |name: &PilotName| wanted.exclude(world, name) && clients::wait_reason(cx, name).is_some();

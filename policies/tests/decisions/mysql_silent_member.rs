@@ -4,6 +4,7 @@ use crate::voters::Cluster;
 use crate::world::*;
 use policies::database::mysql::{CAPABILITIES, TRAITS, VERSION_RULES};
 use policies::job::outcome;
+use policies::plan::Reason;
 use policies::world::SidecarFacts;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
@@ -81,6 +82,8 @@ fn deleted_secondary_keeps_serving() {
         pilot(&mut cluster.world, 1).database.terminating = true;
         let expected = (!is_stalled).then(|| (name(1), OrderKind::EndAndReturn));
         assert_eq!(commanded(&mut cluster), expected);
+        let is_explained = |reason: &Reason| reason.subject == "c-1" && reason.fact.contains("keeps serving");
+        assert_eq!(cluster.plan().reasons.iter().any(is_explained), is_stalled);
     }
 }
 
