@@ -3,7 +3,7 @@
 use super::admin::AdminView;
 use super::site::FencedSite;
 use super::{Level, cluster_name, disk_percent, is_datacenter_removed, is_rebuilding, overview, phase, phase_name};
-use super::{protection, rules, writes};
+use super::{coordinator, protection, rules, writes};
 use crate::pilot::state::{MemberState, StateDocument};
 use policies::database::Terms;
 use policies::job::backup::LOG_ARCHIVE_GAP;
@@ -11,7 +11,6 @@ use policies::plan::Rule;
 use protocol::admin::HealthLevel;
 use protocol::database::DatabasePhase;
 use protocol::overview::Notice;
-use protocol::report::ApiReach;
 use protocol::view::Liveness;
 use serde::Serialize;
 
@@ -184,16 +183,7 @@ fn mesh(state: &StateDocument, namespace: &str) -> Vec<Finding> {
             "check their pods, the headless Service, any firewall for ports 7301/TCP and 7302 (UDP or TCP), and the mesh keys",
         );
     }
-    let quorum = "make sure that most pilots run, and reach each other and the Kubernetes API";
-    match state.coordinator.as_ref().map(|coordinator| (&coordinator.pilot, &coordinator.degraded)) {
-        None if state.roster.is_empty() && state.me.api != ApiReach::Unreachable => {
-            let wait = "wait; if this lasts a minute, check that the pilots reach each other and the Kubernetes API";
-            findings.push(Finding::new(Level::Working, "the first coordinator is being elected".to_owned(), wait));
-        }
-        None => add("there is no coordinator".to_owned(), quorum),
-        Some((pilot, Some(reason))) => add(format!("the coordinator {pilot} cannot act: {reason}"), quorum),
-        Some((_, None)) => {}
-    }
+    findings.extend(coordinator::finding(state));
     findings
 }
 

@@ -5,6 +5,7 @@
 pub(crate) mod admin;
 mod bottlenecks;
 mod clients;
+mod coordinator;
 mod copies;
 mod findings;
 pub(crate) mod peers;

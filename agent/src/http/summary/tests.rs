@@ -35,6 +35,33 @@ fn headline_names_the_most_urgent_fact() {
 }
 
 #[test]
+fn change_of_coordinator_is_neither_healthy_nor_an_alarm() {
+    let vacant = |last: Liveness, other: Liveness| {
+        summary(|state| {
+            state.coordinator = None;
+            state.members[1].liveness = last;
+            state.members[2].liveness = other;
+        })
+    };
+    let orderly = vacant(Liveness::Departed, Liveness::Live).headline;
+    assert_eq!(
+        orderly,
+        "orders is waiting: the coordinator orders-1 has stepped down, and the next one is being elected"
+    );
+    let terminating = summary(|state| {
+        state.coordinator = None;
+        state.members[1].database.as_mut().expect("a report").terminating = true;
+    });
+    assert_eq!(terminating.headline, orderly);
+    assert_eq!(vacant(Liveness::Silent, Liveness::Live).level, Level::Attention);
+    let without_majority = vacant(Liveness::Departed, Liveness::Departed);
+    assert!(without_majority.findings.iter().any(|finding| finding.message == "there is no coordinator"));
+
+    let elected = summary(|state| overview(state).desired = None);
+    assert_eq!(elected.headline, "orders is waiting: the new coordinator orders-1 has not reported yet");
+}
+
+#[test]
 fn headline_names_the_rack_that_restarts() {
     let restarting = |step: &str| {
         let operation = OperationReport {

@@ -1,0 +1,69 @@
+//! Whether the mesh has a coordinator that can act, or is about to have one.
+
+use super::{Finding, Level, overview};
+use crate::pilot::state::{MemberState, StateDocument};
+use protocol::id::PilotName;
+use protocol::report::ApiReach;
+use protocol::view::Liveness;
+
+const NEEDS_QUORUM: &str = "make sure that most pilots run, and reach each other and the Kubernetes API";
+const WAIT: &str = "wait; if this lasts a minute, check that the pilots reach each other and the Kubernetes API";
+/// Starts the versions of the pilots that report no overview.
+const WITHOUT_OVERVIEW: &str = "0.1.";
+
+pub(super) fn finding(state: &StateDocument) -> Option<Finding> {
+    let Some(coordinator) = &state.coordinator else { return Some(vacancy(state)) };
+    let pilot = &coordinator.pilot;
+    if let Some(reason) = &coordinator.degraded {
+        let message = format!("the coordinator {pilot} cannot act: {reason}");
+        return Some(Finding::new(Level::Attention, message, NEEDS_QUORUM));
+    }
+    if has_reported(state, pilot) {
+        return None;
+    }
+    // Until then, its conditions and any unfinished rollout are unknown.
+    Some(Finding::new(Level::Working, format!("the new coordinator {pilot} has not reported yet"), WAIT))
+}
+
+fn vacancy(state: &StateDocument) -> Finding {
+    if state.me.api != ApiReach::Unreachable {
+        if state.roster.is_empty() {
+            return Finding::new(Level::Working, "the first coordinator is being elected", WAIT);
+        }
+        if let Some(last) = retiring_coordinator(state)
+            && has_majority(state)
+        {
+            let message = format!("the coordinator {last} has stepped down, and the next one is being elected");
+            return Finding::new(Level::Working, message, WAIT);
+        }
+    }
+    Finding::new(Level::Attention, "there is no coordinator", NEEDS_QUORUM)
+}
+
+fn member<'a>(state: &'a StateDocument, name: &PilotName) -> Option<&'a MemberState> {
+    state.members.iter().find(|member| member.name == *name)
+}
+
+fn has_reported(state: &StateDocument, coordinator: &PilotName) -> bool {
+    let report = member(state, coordinator).and_then(|member| member.report.as_ref());
+    report.is_some_and(|report| report.about.version.starts_with(WITHOUT_OVERVIEW))
+        || overview(state).is_some_and(|overview| overview.desired.is_some())
+}
+
+/// The pilot that has this pilot's vote, if it is shutting down in order, as it does in every rollout.
+fn retiring_coordinator(state: &StateDocument) -> Option<&PilotName> {
+    let holder = &state.me.promise.as_ref()?.holder;
+    let last = member(state, &holder.name)?;
+    let is_retiring = match last.liveness {
+        Liveness::Departed => true,
+        Liveness::Live => last.database.as_ref().is_some_and(|database| database.terminating),
+        Liveness::Silent => false,
+    };
+    is_retiring.then_some(&last.name)
+}
+
+fn has_majority(state: &StateDocument) -> bool {
+    let voters = state.roster.iter().filter_map(|voter| member(state, &voter.name));
+    let live = voters.filter(|member| member.liveness == Liveness::Live).count();
+    live * 2 > state.roster.len()
+}
