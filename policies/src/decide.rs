@@ -205,6 +205,11 @@ pub fn decide_with(world: &World, database: &DatabaseFacts, limits: Limits, fact
     }
     let mut plan = Plan::default();
     let plan = match (run(cx, &mut plan, ALWAYS)?, &cx.record.intent) {
+        (Some(mut plan), Some(intent)) if plan.act.is_some() => {
+            // The members and the status must not take the operation for finished.
+            plan.operation.get_or_insert_with(|| describe(cx, intent, ""));
+            plan
+        }
         (Some(plan), _) => plan,
         (None, Some(intent)) => advance_operation(cx, plan, intent)?,
         (None, None) => begin_operation(cx, plan)?,

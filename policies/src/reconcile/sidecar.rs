@@ -155,6 +155,12 @@ fn behind<'a>(world: &'a World, wanted: &str) -> impl Iterator<Item = (&'a Pilot
     })
 }
 
+/// The pilots that have yet to get the template's image.
+pub(crate) fn awaiting_image(world: &World) -> impl Iterator<Item = &PilotName> {
+    let pilots = world.set.pilot.iter().flat_map(|wanted| behind(world, wanted));
+    pilots.map(|(name, _, _)| name)
+}
+
 /// Whether a pod's spec has this image of the template.
 ///
 /// A webhook may rename the image, so a pod also has it if it was made from a revision with it, or was given it. A template that

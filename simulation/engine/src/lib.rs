@@ -9,7 +9,7 @@ pub mod internal {
     pub use crate::world::load::{Resize, resizes, set_data_size, set_load, volume_capacity};
     pub use crate::world::moves::import::{ImportModel, SourceModel, follow_server, import, import_mut};
     pub use crate::world::moves::site::{change_site, follow_archive};
-    pub use crate::world::rack_rollout::{by_rack, of_pools, of_ring};
+    pub use crate::world::rack_rollout::{by_rack, of_pools, of_ring, reports_no_work};
 
     /// The limit of the cluster's PodDisruptionBudget.
     pub fn max_unavailable(world: &crate::world::World) -> Option<u64> {

@@ -15,12 +15,14 @@ use super::{admin, hand_over};
 use crate::assess::peers;
 use crate::guard::{Blocked, Check, wait_if};
 use crate::plan::{Act, Decision, Plan, Rule};
-use crate::reconcile::pods;
-use crate::world::{Context, PodFacts};
+use crate::policy::Limits;
+use crate::reconcile::{pods, sidecar};
+use crate::world::{Context, DatabaseFacts, Observed, PodFacts, World};
 use protocol::id::{PilotName, Uid};
 use protocol::internal::rack_restart::RackRestart;
 use protocol::record::{ClusterRecord, Intent, IntentKind};
 use stage::Stage;
+use std::collections::BTreeSet;
 
 /// Plans the next step, until the member serves in a new pod and its peers see it up. `old` is the pod to be evicted.
 pub(crate) fn advance(cx: &Context<'_>, mut plan: Plan, name: &PilotName, old: &Uid) -> Decision {
@@ -88,6 +90,16 @@ pub(crate) fn advance(cx: &Context<'_>, mut plan: Plan, name: &PilotName, old: &
             cx.close_operation(plan, Rule::PeersDecide, fact)
         }
     }
+}
+
+/// The number of pods that the pilots have yet to restart, or to give a new pilot image.
+pub fn pods_to_update(world: &World, database: &DatabaseFacts, limits: Limits) -> usize {
+    let Some(facts) = &world.record else { return 0 };
+    let world = &Observed::new(world, database);
+    let outdated = order::outdated(&Context::new(limits, world, facts));
+    let mut names: BTreeSet<&PilotName> = outdated.iter().map(|member| member.name).collect();
+    names.extend(sidecar::awaiting_image(world));
+    names.len()
 }
 
 /// Makes this the pod that the open restart evicts.

@@ -61,6 +61,16 @@ fn with_faults(mut options: Options, chance: &mut Chance) -> Options {
     by_rack(options)
 }
 
+/// Whether the coordinator has finished a reconcile pass, and reports neither an operation nor anything that it waits for.
+pub fn reports_no_work(world: &World) -> bool {
+    let Some((life, _)) = world.coordinators().pop() else { return false };
+    let Some(agent) = world.agents.get(&life) else { return false };
+    let state = agent.pilot.state(world.reads(agent.place()));
+    let own = state.members.iter().find(|member| member.name == state.me.name);
+    let Some(report) = own.and_then(|member| member.report.as_ref()) else { return false };
+    report.overview.desired.is_some() && report.overview.notices.is_empty() && report.operation.is_none()
+}
+
 impl World {
     /// Gives a pilot its member's placement, if the policy asks for racks.
     pub(crate) fn measure_placement(&mut self, life: Life) {

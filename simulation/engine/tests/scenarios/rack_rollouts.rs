@@ -1,7 +1,7 @@
 //! `rollout.by: rack`.
 
 use crate::support::{at_rest, pass, seeds, until, world};
-use engine::internal::{by_rack, max_unavailable, of_pools, of_ring};
+use engine::internal::{by_rack, max_unavailable, of_pools, of_ring, reports_no_work};
 use engine::world::World;
 use engine::world::outcome::report;
 use engine::world::run::{Options, run};
@@ -43,6 +43,22 @@ fn nine_members_in_three_racks_take_a_first_member_and_three_racks() {
     let mut world = running(by_rack(ring(9, 3)));
     assert_eq!(roll(&mut world).0, 4);
     assert_eq!(max_unavailable(&world), Some(1));
+}
+
+#[test]
+fn coordinator_reports_work_until_the_last_pod_is_updated() {
+    let has_old_pilot = |world: &World| world.pilots_in_pods().values().any(|(version, _)| *version != 1);
+    let has_old_pod = |world: &World| world.kubernetes().outdated().is_some();
+    let changes: [(Action, fn(&World) -> bool); 2] =
+        [(Action::Template(1), has_old_pod), (Action::PilotImage(1), has_old_pilot)];
+    for (change, is_unfinished) in changes {
+        let mut world = running(by_rack(ring(6, 3)));
+        world.act(&change);
+        until(&mut world, WITHIN, "the rollout begins", |world| !reports_no_work(world));
+        assert!(is_unfinished(&world));
+        until(&mut world, WITHIN, "the rollout ends", reports_no_work);
+        assert!(!is_unfinished(&world), "{change:?}\n{}", world.story.last(30).join("\n"));
+    }
 }
 
 #[test]

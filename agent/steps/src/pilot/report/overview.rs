@@ -4,6 +4,7 @@ use super::progress::{self, Meter};
 use crate::decisions::waits::Wait;
 use crate::kubernetes::call::{Call, EventContent};
 use crate::pilot::{Pilot, Purpose};
+use policies::internal::pods_to_update;
 use policies::plan::{Act, Decision, Plan, Reason, Rule, Verdict};
 use policies::replace::with_repairs_done;
 use policies::world::{DatabaseFacts, World};
@@ -40,6 +41,8 @@ const SHOULD_END: [Rule; 14] = [
 pub(crate) struct Review {
     desired: Option<u32>,
     conditions: Vec<Notice>,
+    /// Counted only in a pass that acts between two operations. Any other pass reports its operation, or why it waits.
+    pods_to_update: usize,
     operation: Meter,
     job: Meter,
     backup: Meter,
@@ -75,6 +78,11 @@ impl Pilot {
             };
             notices.push(notice);
         }
+        // A rule's wait holds up no rollout.
+        let is_waiting = self.reporting.log.waits.current().any(|wait| wait.reason.rule != Rule::PolicyRule);
+        if review.pods_to_update > 0 && !is_waiting {
+            notices.push(unfinished_rollout(review.pods_to_update));
+        }
         notices.sort_by_key(|notice| (notice.approval.is_none(), notice.condition.is_none(), !notice.refused));
         let progress = review
             .operation
@@ -99,6 +107,10 @@ impl Pilot {
         let review = &mut leadership.review;
         let is_first_pass = review.desired.is_none();
         review.desired = Some(world.requested_size().unwrap_or_else(|| world.wanted()));
+        review.pods_to_update = match (&plan.act, &plan.operation) {
+            (Some(_), None) => pods_to_update(world, database, self.setup.rules.limits),
+            (None, _) | (_, Some(_)) => 0,
+        };
         let Some(facts) = &world.record else { return Ok(plan) };
         let record = &facts.record;
         review.conditions = record.conditions.iter().filter(|c| c.status).map(|c| notice(world, c)).collect();
@@ -154,6 +166,14 @@ impl Pilot {
         };
         self.call(now, Purpose::Tell, Call::PostEvent(event));
     }
+}
+
+fn unfinished_rollout(pods: usize) -> Notice {
+    let message = match pods {
+        1 => "the rollout has 1 pod left to update".to_owned(),
+        _ => format!("the rollout has {pods} pods left to update"),
+    };
+    Notice { rule: Rule::Settle.word().to_owned(), message, ..Notice::default() }
 }
 
 fn should_end(reason: &Reason) -> bool {
