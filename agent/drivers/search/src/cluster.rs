@@ -3,7 +3,7 @@
 use super::client::{ApiError, Client};
 use super::cluster_settings::{APPLIED, ClusterSettings, EXCLUDE, HOLD};
 use super::routing::{self, RoutingTable};
-use super::{Product, cluster_filters, placement};
+use super::{Product, active_shards, cluster_filters, placement};
 use hyper::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use policies::version::Version;
@@ -13,6 +13,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use steps::database::search::internal::Zones;
 use steps::database::search::{AdminView, DynamicSettings, Node};
 
 /// The ID of the block that is in place until the manager has loaded the cluster state from disk.
@@ -62,8 +63,7 @@ pub(super) struct Snapshot {
     pub(super) head: Head,
     pub(super) view: AdminView,
     pub(super) health: Health,
-    /// The attribute `zone` of the nodes that are present and have one.
-    pub(super) zones: BTreeMap<DatabaseIdentity, String>,
+    pub(super) zones: Zones,
     /// The number of data nodes needed to hold every copy of every index.
     pub(super) copies: u32,
     pub(super) settings: ClusterSettings,
@@ -171,7 +171,8 @@ impl Reader {
         let of_nodes = "nodes.*.name,nodes.*.attributes.zone";
         let path = format!("/_cluster/state/nodes,routing_table?{source}filter_path={of_nodes},{fields}");
         let State { nodes: present, mut routing_table } = client.get(&path).await?;
-        let zones = present.iter().filter_map(|(id, node)| Some((id.clone(), node.attributes.zone.clone()?))).collect();
+        let node_zones = present.iter().filter_map(|(id, node)| Some((id.clone(), node.attributes.zone.clone()?)));
+        let mut zones = Zones { of_nodes: node_zones.collect(), copies_for_writes: None };
         let has_scratch = routing_table.remove_scratch_indices();
         let (coordination, copies) = self.metadata(client, &routing_table).await?;
         let mut health = self.health(client, &routing_table).await?;
@@ -200,6 +201,9 @@ impl Reader {
             },
         };
         let retry_at = placement::limit_copies(client, &source, &mut view).await;
+        if zones.need_index_settings(&view.shards) {
+            zones.copies_for_writes = active_shards::read(client, &source).await;
+        }
         // Rewriting the filters also removes archived settings, as every update by the pilots does.
         view.filters_changed |= settings.archived().next().is_some();
         // If every pilot reported this, all would rewrite the filters at once.

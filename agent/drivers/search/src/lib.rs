@@ -4,6 +4,7 @@
 //! launcher starts the server through `pilot search` ([`Task`]), which configures it and then becomes the image's entrypoint.
 
 mod account;
+mod active_shards;
 mod backup;
 mod calls;
 mod client;

@@ -1,3 +1,3 @@
 //! Items that only pilotmesh's own crates use. **Unstable:** any release may change them.
 
-pub use super::zone::placement;
+pub use super::zone::{Zones, placement};

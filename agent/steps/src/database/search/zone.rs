@@ -5,21 +5,64 @@ use protocol::id::DatabaseIdentity;
 use protocol::internal::rack_restart::Placement;
 use std::collections::BTreeMap;
 
-/// The placement of node `id`. `zones` has the attribute `zone` of the nodes that are present.
-pub fn placement(id: &DatabaseIdentity, seen: &AdminView, zones: &BTreeMap<DatabaseIdentity, String>) -> Placement {
-    let Some(zone) = zones.get(id) else {
+/// What a cluster says about its zones.
+#[derive(Debug, Clone, Default)]
+pub struct Zones {
+    /// The attribute `zone` of the nodes that are present and have one.
+    pub of_nodes: BTreeMap<DatabaseIdentity, String>,
+    /// By index, the number in `index.write.wait_for_active_shards`. `None` if the settings have not been read.
+    pub copies_for_writes: Option<BTreeMap<String, usize>>,
+}
+
+impl Zones {
+    /// Whether [`Self::copies_for_writes`] can make a difference.
+    pub fn need_index_settings(&self, shards: &[Shard]) -> bool {
+        shards.iter().any(|shard| {
+            let mut zones = shard.started.iter().filter_map(|node| self.of_nodes.get(node));
+            zones.any(|zone| self.holds_several_of_many(zone, shard))
+        })
+    }
+
+    /// Otherwise the zone takes no more copies than a single member does, or all of them.
+    fn holds_several_of_many(&self, zone: &str, shard: &Shard) -> bool {
+        let is_inside = |node: &&DatabaseIdentity| self.of_nodes.get(*node).is_some_and(|other| other == zone);
+        shard.wanted > 2 && shard.started.iter().filter(is_inside).count() > 1
+    }
+
+    /// Why writes to this shard would wait for the zone, if only `outside` copies remain.
+    fn write_obstacle(&self, zone: &str, shard: &Shard, outside: usize) -> Option<String> {
+        if !self.holds_several_of_many(zone, shard) {
+            return None;
+        }
+        let index = &shard.index;
+        let Some(by_index) = &self.copies_for_writes else {
+            return Some(format!("zone {zone} has several copies of index {index}, whose settings cannot be read"));
+        };
+        let needed = *by_index.get(index)?;
+        (outside < needed).then(|| {
+            format!(
+                "writes to index {index} need {needed} active copies (`index.write.wait_for_active_shards`), and a \
+                 shard has {outside} outside zone {zone}"
+            )
+        })
+    }
+}
+
+/// The placement of node `id`.
+pub fn placement(id: &DatabaseIdentity, seen: &AdminView, zones: &Zones) -> Placement {
+    let Some(zone) = zones.of_nodes.get(id) else {
         return Placement { rack: String::new(), obstacle: Some("its node has no attribute `zone`".to_owned()) };
     };
-    let remains = |node: &&DatabaseIdentity| seen.node(node).is_present() && zones.get(*node) != Some(zone);
-    // A copy that moves into the zone may arrive at any time.
-    let lacks_copy = |shard: &&Shard| {
+    let remains = |node: &&DatabaseIdentity| seen.node(node).is_present() && zones.of_nodes.get(*node) != Some(zone);
+    let of_shards = seen.shards.iter().find_map(|shard| {
+        // A copy that moves into the zone may arrive at any time.
         let arriving = shard.receiving.iter().filter(|node| !remains(node)).count();
         let moving = arriving.min((shard.started.len() + shard.receiving.len()).saturating_sub(shard.wanted));
-        shard.started.iter().filter(remains).count() <= moving
-    };
-    let of_shards = seen.shards.iter().find(lacks_copy);
-    let of_shards =
-        of_shards.map(|shard| format!("index {} has a shard without a copy outside zone {zone}", shard.index));
+        match shard.started.iter().filter(remains).count().saturating_sub(moving) {
+            0 => Some(format!("index {} has a shard without a copy outside zone {zone}", shard.index)),
+            outside => zones.write_obstacle(zone, shard, outside),
+        }
+    });
     let of_voters = || {
         let voters: Vec<_> = seen.nodes.iter().filter(|(_, node)| node.votes).map(|(id, _)| id).collect();
         let outside = voters.iter().copied().filter(remains).count();
@@ -40,6 +83,11 @@ mod tests {
 
     /// The obstacle of `a1`. Each node is in the zone that its name begins with.
     fn obstacle(voters: &[&str], started: &[&str], receiving: &[&str]) -> Option<String> {
+        let (view, zones) = cluster(voters, started, receiving);
+        placement(&DatabaseIdentity::new("a1"), &view, &zones).obstacle
+    }
+
+    fn cluster(voters: &[&str], started: &[&str], receiving: &[&str]) -> (AdminView, Zones) {
         let all = ids(&["a1", "a2", "b1", "b2", "c1", "c2"]);
         let node = |id: &DatabaseIdentity| {
             let votes = voters.contains(&id.as_str());
@@ -51,8 +99,24 @@ mod tests {
             shards: vec![Shard { index: "logs".to_owned(), number: 0, wanted: 2, started, receiving }],
             ..AdminView::default()
         };
-        let zones = all.iter().map(|id| (id.clone(), id.as_str()[..1].to_owned())).collect();
-        placement(&all[0], &view, &zones).obstacle
+        let of_nodes = all.iter().map(|id| (id.clone(), id.as_str()[..1].to_owned())).collect();
+        (view, Zones { of_nodes, copies_for_writes: None })
+    }
+
+    #[test]
+    fn writes_keep_the_copies_that_their_index_waits_for() {
+        let check = |started: &[&str], needed: Option<usize>| {
+            let (mut view, mut zones) = cluster(&["a1", "b1", "c1"], started, &[]);
+            view.shards[0].wanted = started.len();
+            zones.copies_for_writes = needed.map(|copies| [("logs".to_owned(), copies)].into());
+            let obstacle = placement(&DatabaseIdentity::new("a1"), &view, &zones).obstacle;
+            (zones.need_index_settings(&view.shards), obstacle.is_some())
+        };
+        assert_eq!(check(&["a1", "b1", "c1"], None), (false, false));
+        assert_eq!(check(&["a1", "a2", "b1"], None), (true, true));
+        assert_eq!(check(&["a1", "a2", "b1"], Some(1)), (true, false));
+        assert_eq!(check(&["a1", "a2", "b1"], Some(2)), (true, true));
+        assert_eq!(check(&["a1", "a2", "b1", "b2"], Some(2)), (true, false));
     }
 
     #[test]

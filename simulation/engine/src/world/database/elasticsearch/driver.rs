@@ -67,7 +67,8 @@ impl World {
         let last = self.states.elasticsearch.last_seen.get(pod).filter(|last| last.began == process.began)?;
         let zone =
             |(id, node): (&DatabaseIdentity, &Node)| Some((id.clone(), node.name.rsplit_once('-')?.0.to_owned()));
-        let zones = last.view.nodes.iter().filter_map(zone).collect();
+        let of_nodes = last.view.nodes.iter().filter_map(zone).collect();
+        let zones = steps::database::search::internal::Zones { of_nodes, copies_for_writes: Some(Default::default()) };
         Some(steps::database::search::internal::placement(&process.identity, &last.view, &zones))
     }
 
