@@ -6,11 +6,12 @@ use policies::decide::decide_with;
 use policies::internal::{further_evictions, set_budget_raised_for};
 use policies::plan::{Act, Plan, Rule};
 use policies::policy::Policy;
-use policies::world::{DatabaseFacts, World};
+use policies::world::{Capabilities, DatabaseFacts, World};
 use protocol::database::DatabasePhase;
 use protocol::id::Uid;
 use protocol::internal::health::MemberHealth;
 use protocol::internal::rack_restart::{Placement, RackRestart, label_step, split_step};
+use protocol::search::{Health, HealthStatus, SearchReport};
 use std::sync::Arc;
 
 const BY_RACK: &str =
@@ -48,6 +49,34 @@ fn rack_leaves_the_pilots_their_majority() {
         let (mut world, _) = restarting_rack(size);
         let rack = RackRestart::open_in(record(&mut world)).unwrap();
         assert_eq!(rack.pods.len() + 1, restarting, "of {size} members");
+    }
+}
+
+#[test]
+fn zone_with_every_ingest_node_goes_one_by_one() {
+    for (ingest_outside, together) in [(false, None), (true, Some(3))] {
+        let (mut world, database) = restarting(&[0, 1, 2], 9);
+        world.capabilities = Capabilities::SEARCH;
+        let mut search = DatabaseFacts::new(DatabaseTraits::of(world.capabilities));
+        search.health = database.health;
+        record(&mut world).intent = None;
+        for ordinal in 0..9 {
+            let has_ingest = ordinal < 3 || (ingest_outside && ordinal == 8);
+            let roles = if has_ingest { vec!["data", "ingest"] } else { vec!["data", "cluster_manager"] };
+            let status = HealthStatus::Green;
+            let health = Health { status, unassigned: 0, initializing: 0, relocating: 0, red_indices: Vec::new() };
+            let report = &mut pilot(&mut world, ordinal).database;
+            report.dispensable = Some(true);
+            report.search = Some(Box::new(SearchReport {
+                roles: roles.into_iter().map(str::to_owned).collect(),
+                health: Some(health),
+                manager: ordinal == 5,
+                ..SearchReport::default()
+            }));
+        }
+        let plan = decided(&world, &search);
+        let opened = rewritten(&plan).filter(|record| record.intent.is_some()).unwrap_or_else(|| panic!("{plan:?}"));
+        assert_eq!(RackRestart::open_in(opened).map(|rack| rack.pods.len() + 1), together, "{plan:?}");
     }
 }
 

@@ -87,7 +87,22 @@ fn rack_can_be_spared(cx: &Context<'_>, name: &PilotName, rack: &str) -> Check {
         Some(placement) => placement.obstacle.clone(),
         None => Some(format!("{name} does not report rack {rack}")),
     };
-    wait_if(Rule::RollInBudget, why)
+    wait_if(Rule::RollInBudget, why)?;
+    roles_remain_outside(cx, name, rack)
+}
+
+/// A role such as `ingest` holds no data, so the database's placement says nothing about it.
+fn roles_remain_outside(cx: &Context<'_>, name: &PilotName, rack: &str) -> Check {
+    let Context { world, record, .. } = *cx;
+    if !world.traits().has_roles {
+        return Ok(());
+    }
+    let Some(own) = world.live_report(name) else { return Ok(()) };
+    let is_outside = |other: &&PilotName| placement(world, other).is_some_and(|placement| placement.rack != rack);
+    let outside = record.members.keys().filter(is_outside);
+    let peers: Vec<_> = outside.filter_map(|other| Some(&world.live_report(other)?.database)).collect();
+    let has_sole_role = world.database_rules().has_sole_role(&own.database, &peers);
+    wait_if(Rule::RollInBudget, has_sole_role.then(|| format!("{name} has a role that no member outside {rack} has")))
 }
 
 /// Racks share one template. Pools with roles each have their own.
