@@ -266,6 +266,9 @@ fn disk_pressure_follows_the_configured_watermark() {
     node(&mut world, 1).low_watermark = None;
     pilot(&mut world, 1).database.phase = DatabasePhase::Starting;
     assert_eq!(plan(&world).act, None, "a starting node does not know its watermark");
+    pilot(&mut world, 1).database.phase = DatabasePhase::Draining;
+    node(&mut world, 0).low_watermark = Some(92);
+    assert_eq!(plan(&world).act, None, "a stopping node has the watermark of the others");
 }
 
 #[test]

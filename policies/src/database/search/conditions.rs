@@ -145,8 +145,10 @@ fn foreign_volume(world: &World, _: &ClusterRecord) -> Option<String> {
 fn disk_pressure(world: &World, record: &ClusterRecord) -> Option<String> {
     let margin = if record.condition(DISK_PRESSURE).is_some() { DISK_CLEARED } else { DISK_RAISED };
     let stores = reports(world).filter(|(_, _, search)| !disk_is_a_cache(&search.roles));
+    // A node that stops or does not answer reports none. The setting is the same for the whole cluster.
+    let of_others = reports(world).filter_map(|(_, _, search)| search.low_watermark).min();
     let full = stores.filter(|(_, report, search)| {
-        let watermark = u64::from(search.low_watermark.unwrap_or(LOW_WATERMARK));
+        let watermark = u64::from(search.low_watermark.or(of_others).unwrap_or(LOW_WATERMARK));
         // A starting node has not read its watermark yet, which may be above the default.
         let is_unknown =
             search.low_watermark.is_none() && report.database.phase == DatabasePhase::Starting && margin == DISK_RAISED;
