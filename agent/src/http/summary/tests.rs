@@ -80,6 +80,24 @@ fn headline_names_the_rack_that_restarts() {
 }
 
 #[test]
+fn evicted_member_of_a_rack_needs_no_help() {
+    let operation = OperationReport {
+        operation: OperationId::new("7-restart-orders-2"),
+        kind: "restart".to_owned(),
+        subject: "orders-2".to_owned(),
+        step: "rack a (orders-0, orders-2): waiting for its old pod to terminate".to_owned(),
+    };
+    for (is_evicted, level) in [(true, Level::Working), (false, Level::Attention)] {
+        let silent = summary(|state| {
+            state.operation = Some(operation.clone());
+            state.members[0].liveness = Liveness::Silent;
+            database(state).terminating = is_evicted;
+        });
+        assert_eq!(silent.level, level);
+    }
+}
+
+#[test]
 fn search_cluster_without_a_manager_is_not_healthy() {
     let without_manager = summary(|state| {
         for member in &mut state.members {
