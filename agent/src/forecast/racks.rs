@@ -6,6 +6,7 @@ use policies::world::World;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::internal::rack_restart::RackRestart;
+use std::collections::BTreeMap;
 
 const BY_RACK: &str = "with `rollout.by: rack`, a new pod template is tried on one member first. Then a rack restarts \
                        at once where the database's placement allows it";
@@ -59,6 +60,17 @@ impl Run {
         let reports_rack = |name: &PilotName| health.get(name).is_some_and(|report| report.placement.is_some());
         if !facts.record.members.keys().all(reports_rack) {
             cluster.notes.push(PLACEMENT_UNKNOWN.to_owned());
+        }
+        let placements = facts.record.members.keys().filter_map(|name| health.get(name)?.placement.as_ref());
+        let obstacles: BTreeMap<_, _> =
+            placements.filter_map(|placement| Some((&placement.rack, placement.obstacle.as_ref()?))).collect();
+        for (rack, why) in obstacles {
+            // A search node without a zone reports an empty rack.
+            let note = match rack.as_str() {
+                "" => format!("a member restarts alone, because {why}"),
+                _ => format!("rack {rack} cannot restart at once now: {why}"),
+            };
+            cluster.notes.push(note);
         }
     }
 }

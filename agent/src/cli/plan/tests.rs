@@ -180,6 +180,19 @@ async fn rollout_by_rack_takes_one_member_and_then_whole_racks() {
 }
 
 #[tokio::test]
+async fn rollout_by_rack_says_why_a_rack_goes_one_by_one() {
+    let (_, mut snapshot) = cluster(6, None).await;
+    for ordinal in 0..6 {
+        let obstacle = (ordinal % 3 == 1).then(|| "index solo has no other copy".to_owned());
+        let placement = Placement { rack: format!("r{}", ordinal % 3), obstacle };
+        snapshot.database.health.get_mut(&name(ordinal)).unwrap().placement = Some(placement);
+    }
+    let text = render(&restarted_by_rack(snapshot));
+    assert_eq!(text.matches("cannot restart at once").count(), 1, "{text}");
+    assert!(text.contains("rack r1 cannot restart at once now: index solo has no other copy"), "{text}");
+}
+
+#[tokio::test]
 async fn rollout_by_rack_says_if_the_racks_are_unknown() {
     let (_, snapshot) = cluster(3, None).await;
     let text = render(&restarted_by_rack(snapshot));
