@@ -21,6 +21,12 @@ end all but the first, before the Job of first-size.yaml can give it their numbe
 {{- include "pilotmesh.check" $ -}}
 {{- fail (printf "StatefulSet %s has the selector %s and the serviceName %q, which are not this chart's for %s and cannot change: install under another name, keep managing it with its own manifests, or use `pilot adopt --values` (see docs/tasks/adopt.md)" $name (toJson .selector) (.serviceName | default "") $db.name) -}}
 {{- end -}}
+{{- range .volumeClaimTemplates -}}
+{{- $class := .spec.storageClassName | default "" -}}
+{{- if and (eq .metadata.name (include "pilotmesh.claimTemplate" $)) $pool.storage.class (ne $class (toString $pool.storage.class)) -}}
+{{- fail (printf "storage.class is %q, but StatefulSet %s has %s and a PVC cannot move to another StorageClass: %s, or restore a backup into a new cluster (see docs/tasks/restore.md). If no PVC was ever bound, uninstall, delete the PVCs and install again" (toString $pool.storage.class) $name (ternary "the default class" (quote $class) (empty $class)) (ternary "remove the value" "set it back" (empty $class))) -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet

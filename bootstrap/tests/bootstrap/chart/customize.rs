@@ -132,6 +132,22 @@ fn upgrade_expands_volumes_only_if_the_size_grows() {
 }
 
 #[test]
+fn upgrade_to_another_storage_class_is_refused_with_a_remedy() {
+    let Some(helm) = helm() else { return };
+    let from = |class: Option<&str>| {
+        let spec = json!({ "storageClassName": class, "resources": { "requests": { "storage": "1Gi" } } });
+        let claims = json!({ "volumeClaimTemplates": [{ "metadata": { "name": "data" }, "spec": spec }] });
+        let set = json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "spec": claims });
+        let there = json!({ "/apis/apps/v1/namespaces/shop/statefulsets/a": set });
+        let wanted = values(&LEAST.replace("{size: 1Gi}", "{size: 1Gi, class: fast}"));
+        template(beside(helm.get_program(), there), "a", &wanted)
+    };
+    from(Some("fast")).unwrap();
+    assert!(from(Some("slow")).unwrap_err().contains("set it back"));
+    assert!(from(None).unwrap_err().contains("has the default class"));
+}
+
+#[test]
 fn refused_expansion_can_be_withdrawn_and_any_can_be_rolled_back() {
     let Some(helm) = helm() else { return };
     let claim = |size: &str| {
