@@ -12,7 +12,7 @@ pub use crate::database::families::FAMILIES;
 pub use crate::job::backup::automatic::{is_automatic as is_automatic_backup, protection_report};
 pub use crate::job::backup::mark::{InvalidMark, format_mark, parse_mark, target_flag};
 pub use crate::job::backup::outcome::AFTER_FENCE;
-pub use crate::operation::restart::pods_to_update;
+pub use crate::operation::restart::{TWO_BUDGETS, pods_to_update};
 pub use crate::policy::automation::measure::{Measure, NOT_FILLING_HOURS};
 pub use crate::policy::automation::rule::{CpuStep, Growth, ScaleRule, Step, Truth};
 pub use crate::policy::automation::sample::{LocalTime, MemberSample, Members, Sample};

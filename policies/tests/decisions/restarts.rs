@@ -187,6 +187,16 @@ fn an_eviction_that_a_budget_refused_is_put_off_and_holds_up_nothing_else() {
 }
 
 #[test]
+fn second_budget_needs_the_user() {
+    let mut world = healthy(&[0, 1, 2], 3);
+    outdated(&mut world, &[2]);
+    let answer = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.";
+    world.evictions_refused.insert(Uid::new("uid-c-2"), answer.to_owned());
+    let reasons = plan(&world).reasons;
+    assert!(reasons.iter().any(|r| r.verdict == Verdict::Refuse && r.fact.contains("Delete one")), "{reasons:?}");
+}
+
+#[test]
 fn scale_out_stays_postponed_while_the_revision_is_unknown() {
     const POSTPONED: &str = "scaleOutPostponed";
     let resumes = |world: &World| rewritten(&plan(world)).is_some_and(|record| !record.later.contains_key(POSTPONED));

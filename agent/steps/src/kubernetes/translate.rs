@@ -20,6 +20,7 @@ use pods::{is_made_by, pod};
 pub(crate) use pods::{is_ready, is_unready};
 use policies::document::{DocumentStatus, Kept};
 use policies::fence::{Finding, OUT_OF_SERVICE, Question};
+use policies::internal::TWO_BUDGETS;
 use policies::pilots::{PilotObject, PilotStatus};
 use policies::replace::APPROVE;
 pub use policies::world::WANTED_SIZE;
@@ -119,9 +120,6 @@ pub fn read(names: &Names, call: &Call, status: u16, body: &[u8]) -> Result<Answ
     };
     decode(names, call, status, &value)
 }
-
-/// What the API says of a pod that two PodDisruptionBudgets are about (`pkg/registry/core/pod/storage/eviction.go`).
-const TWO_BUDGETS: &str = "more than one PodDisruptionBudget";
 
 /// Whether a budget has refused, or is not counted yet.
 fn is_of_budget(status: &Value) -> bool {

@@ -13,7 +13,7 @@ pub(crate) use begin::{begin, begin_if_unavailable};
 
 use super::{admin, hand_over};
 use crate::assess::peers;
-use crate::guard::{Blocked, Check, wait_if};
+use crate::guard::{Blocked, Check};
 use crate::plan::{Act, Decision, Plan, Rule};
 use crate::policy::Limits;
 use crate::reconcile::{pods, sidecar};
@@ -23,6 +23,9 @@ use protocol::internal::rack_restart::RackRestart;
 use protocol::record::{ClusterRecord, Intent, IntentKind};
 use stage::Stage;
 use std::collections::BTreeSet;
+
+/// What the API says of a pod that two PodDisruptionBudgets select (`pkg/registry/core/pod/storage/eviction.go`).
+pub const TWO_BUDGETS: &str = "more than one PodDisruptionBudget";
 
 /// Plans the next step, until the member serves in a new pod and its peers see it up. `old` is the pod to be evicted.
 pub(crate) fn advance(cx: &Context<'_>, mut plan: Plan, name: &PilotName, old: &Uid) -> Decision {
@@ -111,8 +114,12 @@ fn retarget(record: &mut ClusterRecord, uid: &Uid) {
 
 /// The API server has not refused to evict this pod recently.
 fn eviction_not_refused(cx: &Context<'_>, pod: &PodFacts) -> Check {
-    let refusal = cx.world.evictions_refused.get(&pod.object.uid);
-    wait_if(Rule::RollInBudget, refusal.map(|why| format!("the eviction was refused ({why}) and will be retried")))
+    let Some(why) = cx.world.evictions_refused.get(&pod.object.uid) else { return Ok(()) };
+    if why.contains(TWO_BUDGETS) {
+        let fact = format!("the eviction was refused ({why}). Delete one of those budgets, or narrow its selector");
+        return Err(Blocked::refuse(Rule::RollInBudget, fact));
+    }
+    Err(Blocked::wait(Rule::RollInBudget, format!("the eviction was refused ({why}) and will be retried")))
 }
 
 /// Whether this many members that failed to start stop the rollout.
