@@ -29,6 +29,7 @@ pub use crate::reconcile::conditions::{
     CERTIFICATE_NOT_RENEWED, DATABASE_CRASHING, IMPORT_BLOCKED, IMPORT_CONDITIONS, IMPORTED, IMPORTING,
     MESSAGE_TOO_LONG, PASSWORD_NOT_APPLIED, SOURCE_WRITTEN, USERS_NOT_APPLIED,
 };
+pub use crate::reconcile::restarted_pilot::RestartedPilot;
 pub use crate::reconcile::sidecar::{PILOT_OF_REVISION, has_pilot_image, runs_pilot_image};
 pub use crate::world::automation::GROWN_AT;
 pub use crate::world::declared_size::MEMBERS;

@@ -16,6 +16,7 @@ pub(crate) mod pilots;
 pub(crate) mod pods;
 pub(crate) mod replicas;
 pub(crate) mod resize;
+pub(crate) mod restarted_pilot;
 pub(crate) mod routing;
 pub(crate) mod sets;
 pub(crate) mod sidecar;

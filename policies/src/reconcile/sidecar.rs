@@ -55,9 +55,7 @@ pub(crate) fn upgrade(
         plan.note(Verdict::Refuse, name, Rule::PilotsInPlace, fact);
         return Ok(None);
     }
-    let away =
-        sidecars(world).find_map(|(name, _, sidecar)| Some((name, sidecar, why_away(world, name, sidecar, wanted)?)));
-    if let Some((name, sidecar, why)) = away {
+    if let Some((name, sidecar, why)) = away(world) {
         // Its node may be gone for good. Unless the image itself fails, a pilot that cannot run without it does not wait.
         if sidecar.waits.is_none()
             && let Some(plan) = mend(plan, world)?
@@ -111,6 +109,13 @@ pub(crate) fn upgrade(
         );
         return Ok(None);
     }
+    if sidecar.waits.is_none()
+        && let Some(last) = &world.database.returning_to_service
+    {
+        let why = format!("the pilot image update waits until pod {last} is back in its Services");
+        plan.note(Verdict::Wait, name, Rule::PilotsInPlace, why);
+        return Ok(None);
+    }
     if sidecar.waits.is_none() && entry::check(cx.record).is_ok() {
         match hand_over(cx, plan, name) {
             BeforeUpdate::Nothing => {}
@@ -122,6 +127,12 @@ pub(crate) fn upgrade(
         }
     }
     give(plan, world, next, wanted).map(Some)
+}
+
+/// A pilot that should run with the template's image and does not, with the reason.
+pub(super) fn away(world: &World) -> Option<(&PilotName, &SidecarFacts, String)> {
+    let wanted = world.set.pilot.as_ref()?;
+    sidecars(world).find_map(|(name, _, sidecar)| Some((name, sidecar, why_away(world, name, sidecar, wanted)?)))
 }
 
 /// Reports why a pilot does not run. An update is named only while one is under way.

@@ -35,6 +35,8 @@ pub struct DatabaseFacts {
     pub(crate) out_of_service_for: BTreeMap<PilotName, Duration>,
     /// The pods that are not ready, and so in no Service.
     pub(crate) unready: BTreeSet<PilotName>,
+    /// The pod whose pilot has just restarted, while it may still be in no Service.
+    pub(crate) returning_to_service: Option<PilotName>,
     /// The last resize of each pod, if the API server has not accepted it.
     pub(crate) resizes_refused: BTreeMap<Uid, ResizeRefusal>,
     /// For how many further evictions the coordinator has finished raising its PodDisruptionBudget. `None` in a preview or a test.
@@ -53,6 +55,7 @@ impl DatabaseFacts {
             down_for: BTreeMap::new(),
             out_of_service_for: BTreeMap::new(),
             unready: BTreeSet::new(),
+            returning_to_service: None,
             resizes_refused: BTreeMap::new(),
             budget_raised_for: None,
         }

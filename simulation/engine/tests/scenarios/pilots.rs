@@ -34,6 +34,17 @@ fn pilots_get_another_image_one_after_the_other_and_no_database_is_started_anew(
 }
 
 #[test]
+fn next_pilot_waits_until_the_last_pod_is_back_in_its_services() {
+    let mut world = founded(9_010, 5);
+    world.act(&Action::PilotImage(1));
+    let updated = |w: &World| w.pilots_in_pods().values().filter(|pilot| **pilot == (1, true)).count();
+    until(&mut world, 300_000, "one pilot is updated", |w| updated(w) == 1);
+    pass(&mut world, 4_500);
+    assert_eq!(touched(&world, 1), 1, "{}", world.story.last(30).join("\n"));
+    until(&mut world, 30_000, "the next is updated", |w| updated(w) == 2);
+}
+
+#[test]
 fn who_coordinates_gets_it_last() {
     let mut world = founded(9_020, 5);
     let led = world.coordinator_ordinal().expect("somebody leads");

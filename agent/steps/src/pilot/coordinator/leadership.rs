@@ -166,6 +166,7 @@ pub(crate) struct Leadership {
     pub(crate) steady_since: Timestamp,
     /// Since when a pilot goes on that was given another image.
     pub(crate) image_ignored_since: Option<Timestamp>,
+    pub(crate) restarted_pilot: policies::internal::RestartedPilot,
     /// Since then no look at the world has come to its end.
     pub(crate) blind_since: Option<Timestamp>,
     /// How long the slowest read of the last completed pass took.
@@ -309,6 +310,7 @@ impl Leadership {
             spares: protocol::internal::spares::Spares::default(),
             steady_since: now,
             image_ignored_since: None,
+            restarted_pilot: Default::default(),
             blind_since: None,
             slowest_read: Duration::ZERO,
         }

@@ -60,6 +60,7 @@ impl Pilot {
             leadership.routing.describe(now, &world, &mut database);
             leadership.routing.unready.follow(now, &world, &database, self.setup.rules.limits, is_unready);
         }
+        leadership.restarted_pilot.follow(now, &world, &mut database, is_unready);
         leadership.resizes.describe(now, &world, &mut database);
         policies::internal::set_budget_raised_for(&mut database, leadership.corrections.raised_for(now));
         world.clock = self.clock.unix;
