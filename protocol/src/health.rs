@@ -282,6 +282,7 @@ pub fn is_news(old: Option<&MemberHealth>, new: Option<&MemberHealth>) -> bool {
         || old.map(clients) != new.map(clients)
         || old.map(rejects_policy) != new.map(rejects_policy)
         || old.and_then(old_data) != new.and_then(old_data)
+        || old.and_then(|health| health.placement.as_ref()) != new.and_then(|health| health.placement.as_ref())
 }
 
 /// The [`HandOver::cause`] of a hand-over that a primary makes by itself, because its volume is sick.

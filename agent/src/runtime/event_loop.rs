@@ -227,6 +227,10 @@ impl<M: Machine> Agent<M> {
             }
             let now = self.now();
             self.crashes.follow(now, state.phase, self.launcher_status.as_ref(), &mut admin);
+            // In the same report as the probe, because a rack's restart is decided as soon as the database is healthy.
+            if let Some(health) = self.executor.driver.health() {
+                member_health::measure(&mut self.pilot, now, member_health::Measurement::Placement(health.placement()));
+            }
             return Input::Probe(state, admin.map(Box::new));
         }
         if let Event::View(view) = event {

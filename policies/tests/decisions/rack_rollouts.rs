@@ -9,7 +9,7 @@ use policies::policy::Policy;
 use policies::world::{Capabilities, DatabaseFacts, World};
 use protocol::database::DatabasePhase;
 use protocol::id::Uid;
-use protocol::internal::health::MemberHealth;
+use protocol::internal::health::{MemberHealth, is_news};
 use protocol::internal::rack_restart::{Placement, RackRestart, label_step, split_step};
 use protocol::search::{Health, HealthStatus, SearchReport};
 use std::sync::Arc;
@@ -78,6 +78,16 @@ fn zone_with_every_ingest_node_goes_one_by_one() {
         let opened = rewritten(&plan).filter(|record| record.intent.is_some()).unwrap_or_else(|| panic!("{plan:?}"));
         assert_eq!(RackRestart::open_in(opened).map(|rack| rack.pods.len() + 1), together, "{plan:?}");
     }
+}
+
+#[test]
+fn new_obstacle_reaches_the_coordinator_at_once() {
+    let health = |obstacle: Option<&str>| {
+        let placement = Placement { rack: "a".to_owned(), obstacle: obstacle.map(str::to_owned) };
+        MemberHealth { placement: Some(placement), ..MemberHealth::default() }
+    };
+    assert!(is_news(Some(&health(None)), Some(&health(Some("index solo has no replica")))));
+    assert!(!is_news(Some(&health(None)), Some(&health(None))));
 }
 
 #[test]

@@ -27,7 +27,6 @@ pub(super) async fn run(
         let result = check(driver.clone(), &runtime, address).await;
         let has_only_copy = driver.health().is_some_and(|health| health.has_only_copy());
         recorder.record(Measurement::OnlyCopy(has_only_copy));
-        recorder.record(Measurement::Placement(driver.health().and_then(|health| health.placement())));
         recorder.record(Measurement::ServerCrashes(driver.health().and_then(|health| health.server_crashes())));
         if !recorder.record(Measurement::Commit(result)) {
             return;
