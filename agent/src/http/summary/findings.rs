@@ -3,7 +3,7 @@
 use super::admin::AdminView;
 use super::site::FencedSite;
 use super::{Level, cluster_name, disk_percent, is_datacenter_removed, is_rebuilding, overview, phase, phase_name};
-use super::{coordinator, protection, rules, writes};
+use super::{coordinator, protection, rollouts, rules, writes};
 use crate::pilot::state::{MemberState, StateDocument};
 use policies::database::Terms;
 use policies::job::backup::LOG_ARCHIVE_GAP;
@@ -279,12 +279,9 @@ fn of_member(state: &StateDocument, member: &MemberState, namespace: &str) -> Op
     let should_serve = !is_subject && state.roster.iter().any(|voter| voter.name == *name);
     let describe = || format!("check `kubectl{namespace} describe pod {name}`");
     let in_phase = |level, action: String| Finding::new(level, format!("{name} is {}", phase_name(phase)), action);
-    // The end of its connections can arrive before the news of its departure.
-    let is_terminating = member.database.as_ref().is_some_and(|database| database.terminating);
-    let is_restarting = state.operation.as_ref().is_some_and(|operation| operation.kind == "restart");
     match member.liveness {
         Liveness::Silent | Liveness::Departed if !should_serve => None,
-        Liveness::Silent if is_terminating && is_restarting => None,
+        Liveness::Silent if rollouts::explain_silence(state, member) => None,
         Liveness::Silent => {
             let action = format!(
                 "{} and the log of its container `pilot`; if its node and disk are gone, run `pilot replace{namespace} {name}`",

@@ -95,6 +95,25 @@ fn evicted_member_of_a_rack_needs_no_help() {
         });
         assert_eq!(silent.level, level);
     }
+    let returning = summary(|state| {
+        state.operation = Some(operation);
+        state.members[0].liveness = Liveness::Silent;
+        state.members[0].timeout = None;
+    });
+    assert_eq!(returning.level, Level::Working);
+}
+
+#[test]
+fn pilot_that_has_just_started_in_an_update_needs_no_help() {
+    for (seconds, level) in [(5, Level::Working), (60, Level::Attention)] {
+        let silent = summary(|state| {
+            let wait = Notice { rule: "PilotsInPlace".into(), seconds: Some(seconds), ..Notice::default() };
+            overview(state).notices.push(wait);
+            state.members[0].liveness = Liveness::Silent;
+            state.members[0].timeout = None;
+        });
+        assert_eq!(silent.level, level);
+    }
 }
 
 #[test]
