@@ -338,6 +338,7 @@ impl Run {
                 if let Some(facts) = &mut cluster.world.record {
                     let before = std::mem::replace(&mut facts.record, *record);
                     self.note_spares(&before, reason);
+                    self.note_single_restart(reason);
                 }
             }
             Act::StampSet(set) => cluster

@@ -2,14 +2,15 @@
 
 use super::{Action, Run};
 use policies::internal::rolls_by_rack;
+use policies::plan::Reason;
 use policies::world::World;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::internal::rack_restart::RackRestart;
-use std::collections::BTreeMap;
 
-const BY_RACK: &str = "with `rollout.by: rack`, a new pod template is tried on one member first. Then a rack restarts \
-                       at once where the database's placement allows it";
+/// Precedes the cause in the coordinator's reason for a restart.
+const GOES_ALONE: &str = "It goes alone: ";
+const BY_RACK: &str = "with `rollout.by: rack`, a rack restarts at once where the database's placement allows it";
 const PLACEMENT_UNKNOWN: &str = "not every pilot reports its rack now, so the plan cannot tell which members go \
                                  together. A pilot reports it only while that policy is in effect";
 const NO_RACKS: &str = "this database has no racks, so its members restart one at a time despite `rollout.by: rack`";
@@ -61,15 +62,14 @@ impl Run {
         if !facts.record.members.keys().all(reports_rack) {
             cluster.notes.push(PLACEMENT_UNKNOWN.to_owned());
         }
-        let placements = facts.record.members.keys().filter_map(|name| health.get(name)?.placement.as_ref());
-        let obstacles: BTreeMap<_, _> =
-            placements.filter_map(|placement| Some((&placement.rack, placement.obstacle.as_ref()?))).collect();
-        for (rack, why) in obstacles {
-            // A search node without a zone reports an empty rack.
-            let note = match rack.as_str() {
-                "" => format!("a member restarts alone, because {why}"),
-                _ => format!("rack {rack} cannot restart at once now: {why}"),
-            };
+    }
+
+    /// Repeats why the coordinator restarts a member without its rack, once for each cause.
+    pub(super) fn note_single_restart(&mut self, reason: &Reason) {
+        let Some((_, why)) = reason.fact.split_once(GOES_ALONE) else { return };
+        let note = format!("a member restarts alone: {why}");
+        let cluster = &mut self.cluster;
+        if !cluster.database.traits.has_primary && !cluster.notes.contains(&note) {
             cluster.notes.push(note);
         }
     }

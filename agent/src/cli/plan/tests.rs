@@ -175,7 +175,7 @@ async fn rollout_by_rack_takes_one_member_and_then_whole_racks() {
     let text = render(&forecast);
     assert!(text.contains("restart c-8 to apply the new pod template\n"), "{text}");
     assert!(text.contains("restart c-4 to apply the new pod template, together with 2 more of rack r1\n"), "{text}");
-    assert!(text.contains("tried on one member first"), "{text}");
+    assert!(text.contains("first tried on one member"), "{text}");
     assert!(!text.contains("cannot tell"), "{text}");
 }
 
@@ -188,8 +188,7 @@ async fn rollout_by_rack_says_why_a_rack_goes_one_by_one() {
         snapshot.database.health.get_mut(&name(ordinal)).unwrap().placement = Some(placement);
     }
     let text = render(&restarted_by_rack(snapshot));
-    assert_eq!(text.matches("cannot restart at once").count(), 1, "{text}");
-    assert!(text.contains("rack r1 cannot restart at once now: index solo has no other copy"), "{text}");
+    assert_eq!(text.matches("a member restarts alone: index solo has no other copy").count(), 1, "{text}");
 }
 
 #[tokio::test]
