@@ -85,6 +85,12 @@ impl Observer {
             let timeout = chitchat.failure_detection_timeout(id);
             // chitchat has a timeout for a new peer from its second heartbeat, but calls it live only in its next round.
             let is_live = is_live || (!track.met && timeout.is_some_and(|timeout| silence <= timeout));
+            let phi = match timeout {
+                Some(timeout) => Some(settings.phi * silence.as_secs_f64() / timeout.as_secs_f64().max(1e-9)),
+                // The status tells a pilot that has just appeared from one that never answers.
+                None if !track.met => Some(silence.div_duration_f64(settings.interval)),
+                None => None,
+            };
             let peer = PeerView {
                 generation: Generation(id.generation_id),
                 address: id.gossip_advertise_addr,
@@ -97,7 +103,7 @@ impl Observer {
                 heartbeat,
                 silence,
                 timeout,
-                phi: timeout.map(|timeout| settings.phi * silence.as_secs_f64() / timeout.as_secs_f64().max(1e-9)),
+                phi,
                 values: track.values.clone(),
             };
             match seen.peers.get(&name) {

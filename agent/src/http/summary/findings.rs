@@ -3,7 +3,7 @@
 use super::admin::AdminView;
 use super::site::FencedSite;
 use super::{Level, cluster_name, disk_percent, is_datacenter_removed, is_rebuilding, overview, phase, phase_name};
-use super::{coordinator, protection, rollouts, rules, writes};
+use super::{coordinator, protection, rules, writes};
 use crate::pilot::state::{MemberState, StateDocument};
 use policies::database::Terms;
 use policies::job::backup::LOG_ARCHIVE_GAP;
@@ -16,6 +16,8 @@ use serde::Serialize;
 
 /// A volume this full, in percent, needs the user.
 const DISK_FULL: u64 = 90;
+/// For how many gossip intervals a pilot that has just appeared may be silent.
+const NEW_PILOT_ROUNDS: f64 = 10.0;
 const NOTHING: &str = "nothing: this ends by itself";
 /// The conditions that can be the reason why clients cannot write. In an outage, all others are listed last.
 const OUTAGE_CONDITIONS: [&str; 18] = [
@@ -281,7 +283,10 @@ fn of_member(state: &StateDocument, member: &MemberState, namespace: &str) -> Op
     let in_phase = |level, action: String| Finding::new(level, format!("{name} is {}", phase_name(phase)), action);
     match member.liveness {
         Liveness::Silent | Liveness::Departed if !should_serve => None,
-        Liveness::Silent if rollouts::explain_silence(state, member) => None,
+        // A new process counts as unreachable until its second heartbeat, from which it has a timeout.
+        Liveness::Silent if member.timeout.is_none() && member.phi.is_some_and(|phi| phi < NEW_PILOT_ROUNDS) => {
+            Some(Finding::new(Level::Working, format!("the pilot of {name} has not answered yet"), NOTHING))
+        }
         Liveness::Silent => {
             let action = format!(
                 "{} and the log of its container `pilot`; if its node and disk are gone, run `pilot replace{namespace} {name}`",

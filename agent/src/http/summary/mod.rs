@@ -11,7 +11,6 @@ mod findings;
 pub(crate) mod peers;
 pub(crate) mod protection;
 pub(crate) mod ring;
-mod rollouts;
 pub(crate) mod rules;
 pub(crate) mod site;
 #[cfg(test)]

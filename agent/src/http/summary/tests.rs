@@ -80,39 +80,14 @@ fn headline_names_the_rack_that_restarts() {
 }
 
 #[test]
-fn evicted_member_of_a_rack_needs_no_help() {
-    let operation = OperationReport {
-        operation: OperationId::new("7-restart-orders-2"),
-        kind: "restart".to_owned(),
-        subject: "orders-2".to_owned(),
-        step: "rack a (orders-0, orders-2): waiting for its old pod to terminate".to_owned(),
-    };
-    for (is_evicted, level) in [(true, Level::Working), (false, Level::Attention)] {
+fn pilot_that_has_just_appeared_needs_no_help() {
+    for (phi, level) in [(Some(1.0), Level::Working), (Some(10.0), Level::Attention), (None, Level::Attention)] {
         let silent = summary(|state| {
-            state.operation = Some(operation.clone());
-            state.members[0].liveness = Liveness::Silent;
-            database(state).terminating = is_evicted;
-        });
-        assert_eq!(silent.level, level);
-    }
-    let returning = summary(|state| {
-        state.operation = Some(operation);
-        state.members[0].liveness = Liveness::Silent;
-        state.members[0].timeout = None;
-    });
-    assert_eq!(returning.level, Level::Working);
-}
-
-#[test]
-fn pilot_that_has_just_started_in_an_update_needs_no_help() {
-    for (seconds, level) in [(5, Level::Working), (60, Level::Attention)] {
-        let silent = summary(|state| {
-            let wait = Notice { rule: "PilotsInPlace".into(), seconds: Some(seconds), ..Notice::default() };
-            overview(state).notices.push(wait);
             state.members[0].liveness = Liveness::Silent;
             state.members[0].timeout = None;
+            state.members[0].phi = phi;
         });
-        assert_eq!(silent.level, level);
+        assert_eq!(silent.level, level, "{phi:?}");
     }
 }
 
