@@ -102,7 +102,8 @@ fn roles_remain_outside(cx: &Context<'_>, name: &PilotName, rack: &str) -> Check
     let outside = record.members.keys().filter(is_outside);
     let peers: Vec<_> = outside.filter_map(|other| Some(&world.live_report(other)?.database)).collect();
     let has_sole_role = world.database_rules().has_sole_role(&own.database, &peers);
-    wait_if(Rule::RollInBudget, has_sole_role.then(|| format!("{name} has a role that no member outside {rack} has")))
+    let why = || format!("pool {} has a role, such as ingest, that no member outside zone {rack} has", name.set());
+    wait_if(Rule::RollInBudget, has_sole_role.then(why))
 }
 
 /// Racks share one template. Pools with roles each have their own.
