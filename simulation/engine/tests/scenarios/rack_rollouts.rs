@@ -49,8 +49,8 @@ fn nine_members_in_three_racks_take_a_first_member_and_three_racks() {
 fn coordinator_reports_work_until_the_last_pod_is_updated() {
     let has_old_pilot = |world: &World| world.pilots_in_pods().values().any(|(version, _)| *version != 1);
     let has_old_pod = |world: &World| world.kubernetes().outdated().is_some();
-    let changes: [(Action, fn(&World) -> bool); 2] =
-        [(Action::Template(1), has_old_pod), (Action::PilotImage(1), has_old_pilot)];
+    type Check = fn(&World) -> bool;
+    let changes: [(Action, Check); 2] = [(Action::Template(1), has_old_pod), (Action::PilotImage(1), has_old_pilot)];
     for (change, is_unfinished) in changes {
         let mut world = running(by_rack(ring(6, 3)));
         world.act(&change);
