@@ -4,6 +4,7 @@ use super::leadership::{LOOK_AT_MOST, Leadership, Step};
 use crate::kubernetes::call::{Answer, Call, Failure};
 use crate::pilot::{Pilot, Purpose};
 use policies::plan::{Act, Plan, Reason, Rule, Verdict};
+use protocol::internal::rack_restart::RackRestart;
 use protocol::order::OrderKind;
 use protocol::time::Timestamp;
 use std::time::Duration;
@@ -12,6 +13,8 @@ use std::time::Duration;
 const EVICT_AGAIN: Duration = Duration::from_secs(30);
 /// The longest pause between two tries of that.
 const EVICT_AT_LEAST_EVERY: Duration = Duration::from_secs(600);
+/// The pause for a further member of a rack. After a longer one, the rack would be back, and the member would go alone.
+const EVICT_WITH_RACK_AGAIN: Duration = Duration::from_secs(5);
 /// The first pause after a size that was refused; doubled with each refusal in a row.
 const SCALE_AGAIN: Duration = Duration::from_secs(10);
 /// The longest pause between two tries of that.
@@ -145,8 +148,13 @@ impl Pilot {
             // These have a pause of their own, which holds nothing else back.
             // (A pod that may not be stamped is not evicted either.)
             (Call::EvictPod(target) | Call::StampPod(target), Err(Failure::Refused { message, .. })) => {
+                let rack = leading.record.as_ref().and_then(RackRestart::open_in);
                 let refused = leading.evictions_refused.entry(target.uid().clone()).or_default();
-                refused.once_more(now, message, EVICT_AGAIN, EVICT_AT_LEAST_EVERY);
+                if rack.is_some_and(|rack| rack.pods.values().any(|pod| pod == target.uid())) {
+                    refused.pause(now, message, EVICT_WITH_RACK_AGAIN);
+                } else {
+                    refused.once_more(now, message, EVICT_AGAIN, EVICT_AT_LEAST_EVERY);
+                }
             }
             (Call::Scale(target, _), Err(Failure::Refused { message, .. })) => {
                 let refused = leading.sizes_refused.entry(target.uid().clone()).or_default();

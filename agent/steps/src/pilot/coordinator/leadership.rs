@@ -58,6 +58,12 @@ impl Refused {
         why.clone_into(&mut self.why);
     }
 
+    /// Notes a refusal that does not lengthen the pauses after later ones.
+    pub(crate) fn pause(&mut self, now: Timestamp, why: &str, pause: Duration) {
+        self.until = Some(now.plus(pause));
+        why.clone_into(&mut self.why);
+    }
+
     /// Whether it is not asked for again yet.
     pub(crate) fn holds(&self, now: Timestamp) -> bool {
         self.until.is_some_and(|until| now < until)
