@@ -151,7 +151,9 @@ impl World {
     pub(crate) fn approve(&mut self) {
         let Some(record) = self.cluster.record() else { return };
         self.model.before_approval(self, &record);
-        let Some((told, Approval { operation, claim })) = record.awaited().next() else { return };
+        // An approved restore can wait for a recovery, whose approval is listed after it.
+        let new = record.awaited().find(|(_, approval)| !self.oracle.approved.contains(approval.operation.as_str()));
+        let Some((told, Approval { operation, claim })) = new.or(record.awaited().next()) else { return };
         let lost = record.members.keys().find(|pod| claim_name(pod) == *claim);
         let Some(lost) = lost.and_then(|pod| Some(self.pods.get(pod)?.claim.clone())) else { return };
         if self.model.features().replacement == Replacement::Never {
