@@ -1,6 +1,6 @@
 # Builds the pilot image for the architecture of the container engine. Run it from the root of the repository:
 #
-#   docker build -f bootstrap/Dockerfile -t registry.example/pilot:0.4.0 .
+#   docker build -f bootstrap/Dockerfile -t registry.example/pilot:0.5.0 .
 
 # It needs Rust, a C compiler and the static C library of glibc 2.34 or later.
 ARG BUILDER=rust:1.100-bookworm

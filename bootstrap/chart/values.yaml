@@ -20,7 +20,7 @@ members: 3
 
 # The pilot image. None is published: docs/start/cli-and-image.md explains how to build it.
 pilot: {}
-  # image: registry.example/pilot:0.4.0
+  # image: registry.example/pilot:0.5.0
   # resources:
   #   requests: { cpu: 20m, memory: 32Mi }
   #   limits: { memory: 128Mi }

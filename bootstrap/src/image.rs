@@ -23,7 +23,7 @@ const MADE: &str = "1970-01-01T00:00:00Z";
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ImageFault {
     /// The name.
-    #[error("the image name is `{0}` but must have a registry, a path and a tag, such as registry.example/pilot:0.4.0")]
+    #[error("the image name is `{0}` but must have a registry, a path and a tag, such as registry.example/pilot:0.5.0")]
     Name(String),
     /// No program at all, or not one of these machines.
     #[error(

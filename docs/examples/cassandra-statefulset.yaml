@@ -353,7 +353,7 @@ spec:
       initContainers:
         # Copies the pilot binary to a shared volume, so that the database image needs no changes.
         - name: pilot-install
-          image: registry.example/pilot:0.4.0
+          image: registry.example/pilot:0.5.0
           imagePullPolicy: IfNotPresent
           args:
             - install
@@ -375,7 +375,7 @@ spec:
               mountPath: /pilot-bin
         # A native sidecar: it starts before the database and stops after it.
         - name: pilot
-          image: registry.example/pilot:0.4.0
+          image: registry.example/pilot:0.5.0
           imagePullPolicy: IfNotPresent
           restartPolicy: Always
           args:

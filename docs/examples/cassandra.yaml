@@ -9,7 +9,7 @@ spec:
   version: "5.0"
   imagePullPolicy: IfNotPresent
   pilot:
-    image: registry.example/pilot:0.4.0
+    image: registry.example/pilot:0.5.0
   storage:
     size: 10Gi
   resources:

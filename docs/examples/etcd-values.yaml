@@ -2,7 +2,7 @@
 database: etcd
 members: 3
 pilot:
-  image: registry.example/pilot:0.4.0
+  image: registry.example/pilot:0.5.0
 storage: { size: 20Gi }
 resources:
   requests: { cpu: 500m, memory: 2Gi }

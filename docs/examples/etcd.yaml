@@ -9,7 +9,7 @@ spec:
   members: 3
   version: "3.6.16"
   pilot:
-    image: registry.example/pilot:0.4.0
+    image: registry.example/pilot:0.5.0
   storage:
     size: 20Gi
   resources:

@@ -2,7 +2,7 @@
 database: mongodb
 members: 3
 pilot:
-  image: registry.example/pilot:0.4.0
+  image: registry.example/pilot:0.5.0
 storage: { size: 50Gi }
 resources:
   requests: { cpu: "1", memory: 4Gi }

@@ -10,7 +10,7 @@ spec:
   members: 3
   version: "8.0.23"
   pilot:
-    image: registry.example/pilot:0.4.0
+    image: registry.example/pilot:0.5.0
   storage:
     size: 50Gi
   resources:

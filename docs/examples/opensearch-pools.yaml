@@ -6,7 +6,7 @@ metadata:
   name: orders
 spec:
   pilot:
-    image: registry.example/pilot:0.4.0
+    image: registry.example/pilot:0.5.0
   storage: { size: 100Gi }
   resources:
     requests: { cpu: 2, memory: 8Gi }

@@ -3,7 +3,7 @@
 database: opensearch
 document: true
 pilot:
-  image: registry.example/pilot:0.4.0
+  image: registry.example/pilot:0.5.0
 storage: { size: 100Gi }
 resources:
   requests: { cpu: 2, memory: 8Gi }

@@ -7,7 +7,7 @@ metadata:
 spec:
   members: 3
   pilot:
-    image: registry.example/pilot:0.4.0
+    image: registry.example/pilot:0.5.0
   storage:
     size: 100Gi
   resources:

@@ -1,6 +1,6 @@
 # Helm values for the manual's example cluster. They are the `spec` of a CassandraCluster.
 members: 3
-pilot: { image: registry.example/pilot:0.4.0 }
+pilot: { image: registry.example/pilot:0.5.0 }
 storage: { size: 100Gi, class: fast }
 resources: { requests: { cpu: 2, memory: 8Gi }, limits: { memory: 8Gi } }
 policy:

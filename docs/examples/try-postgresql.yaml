@@ -8,4 +8,4 @@ secure: true
 # Helm returns when the database serves.
 wait: 10m
 pilot:
-  image: registry.example/pilot:0.4.0
+  image: registry.example/pilot:0.5.0

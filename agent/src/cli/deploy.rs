@@ -364,7 +364,7 @@ fn inject_with(
     // Without a look at it, a variable PILOT_IMAGE that is empty would go into the set.
     let image = args.image.as_deref().unwrap_or_default();
     if !args.remove && !bootstrap::names::is_image(image) {
-        return Err(format!("--image is `{image}` but must be an image name, such as registry.example/pilot:0.4.0"));
+        return Err(format!("--image is `{image}` but must be an image name, such as registry.example/pilot:0.5.0"));
     }
     let done = if args.remove {
         remove_file(text, source, args.set.as_deref())

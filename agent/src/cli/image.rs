@@ -10,7 +10,7 @@ use std::path::PathBuf;
 /// `pilot image`.
 #[derive(Debug, Args)]
 pub struct ImageArgs {
-    /// The image name with registry and tag, such as `registry.example/pilot:0.4.0`.
+    /// The image name with registry and tag, such as `registry.example/pilot:0.5.0`.
     pub name: String,
     /// The archive to write.
     #[arg(short, long, value_name = "FILE")]

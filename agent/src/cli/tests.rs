@@ -215,14 +215,14 @@ fn pilots_are_injected_with_an_image_that_can_be_one_and_taken_out_without() {
         let told = inject(&["--image", wrong]).unwrap_err();
         assert!(told.starts_with(&format!("--image is `{wrong}` but must be an image name")), "{told}");
     }
-    inject(&["--image", "registry.example/pilot:0.4.0"]).unwrap();
+    inject(&["--image", "registry.example/pilot:0.5.0"]).unwrap();
     inject(&["--image", "", "--remove"]).unwrap();
 }
 
 #[test]
 fn what_is_told_to_be_needed_gives_the_rights_to_the_account_that_the_pods_have() {
     const ORDERS: &str = include_str!("../../../docs/examples/orders.yaml");
-    let line = ["pilot", "inject", "-f", "orders.yaml", "--image", "registry.example/pilot:0.4.0"];
+    let line = ["pilot", "inject", "-f", "orders.yaml", "--image", "registry.example/pilot:0.5.0"];
     let Command::Inject(args) = Cli::try_parse_from(line).unwrap().command else { panic!("the command to inject") };
     let told = |text: &str| super::deploy::inject(&args, text, "orders.yaml").unwrap().remarks.join("\n");
     assert!(told(ORDERS).contains("`pilot rbac orders | kubectl apply -f -`"), "{}", told(ORDERS));

@@ -87,7 +87,7 @@ fn every_command_of_the_page_is_run_and_does_what_the_page_says() {
     assert!(of(&ran, "pilot render --document=config-map").out.contains("\n  name: orders-cluster\n"));
 
     // The diff and the remarks, the rights named beforehand, and back again.
-    let inject = "pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.4.0";
+    let inject = "pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.5.0";
     let diff = of(&ran, &format!("{inject} --diff"));
     assert!(
         diff.out.contains("\n-    type: RollingUpdate\n") && diff.out.contains("\n+    type: OnDelete\n"),
@@ -118,7 +118,7 @@ fn every_command_of_the_page_is_run_and_does_what_the_page_says() {
 
     // A set that runs keeps how it is rolled and configured, and is given back to the letter.
     let diff =
-        &of(&ran, "pilot inject -f docs/examples/orders.yaml --adopt --image registry.example/pilot:0.4.0 --diff").out;
+        &of(&ran, "pilot inject -f docs/examples/orders.yaml --adopt --image registry.example/pilot:0.5.0 --diff").out;
     assert!(diff.contains("- --adopt\n") && !diff.contains("OnDelete") && !diff.contains("Parallel"), "{diff}");
     let plain = &of(&ran, "pilot inject -f orders-adopted.yaml --remove").out;
     assert_eq!(objects(plain), objects(&file("docs/examples/orders.yaml")));
@@ -161,7 +161,7 @@ fn what_is_refused_ends_with_one_and_what_is_misspelt_with_two() {
     );
     // The program of this test is not static, unless all of it is built so.
     let image = std::env::temp_dir().join(format!("pilot-image-{}.tar", std::process::id()));
-    let (code, said, silent) = run(&["image", "registry.example/pilot:0.4.0", "-o", image.to_str().unwrap()]);
+    let (code, said, silent) = run(&["image", "registry.example/pilot:0.5.0", "-o", image.to_str().unwrap()]);
     assert!(
         cfg!(target_feature = "crt-static") || (code == Some(1) && silent && said.contains("must be static")),
         "{said}"

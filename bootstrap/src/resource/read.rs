@@ -121,7 +121,7 @@ impl Reader {
 
     pub(crate) fn pilot(&mut self, found: &Found<'_>) -> Option<Pilot> {
         let s = self.section(found, &["image", "resources", "sidecar"])?;
-        let image = self.needed(&s, "image", "add the line \"image: registry.example/pilot:0.4.0\"");
+        let image = self.needed(&s, "image", "add the line \"image: registry.example/pilot:0.5.0\"");
         let image = image.and_then(|found| self.image(&found));
         let resources = s.get("resources").map(|found| self.resources(&found));
         let words = [("native", Sidecar::Native), ("plain", Sidecar::Plain)];

@@ -38,7 +38,7 @@ fn fixed() -> Vec<u8> {
 }
 
 fn name() -> Name {
-    Name::parse("registry.example/db/pilot:0.4.0").unwrap()
+    Name::parse("registry.example/db/pilot:0.5.0").unwrap()
 }
 
 /// The files of a tar archive; asks a real tar.
@@ -88,8 +88,8 @@ fn from_the_index_to_the_program_every_digest_and_size_is_right() {
     assert_eq!(json(&files["oci-layout"])["imageLayoutVersion"], "1.0.0");
     let index = json(&files["index.json"]);
     let described = &index["manifests"][0];
-    assert_eq!(described["annotations"]["io.containerd.image.name"], "registry.example/db/pilot:0.4.0");
-    assert_eq!(described["annotations"]["org.opencontainers.image.ref.name"], "0.4.0");
+    assert_eq!(described["annotations"]["io.containerd.image.name"], "registry.example/db/pilot:0.5.0");
+    assert_eq!(described["annotations"]["org.opencontainers.image.ref.name"], "0.5.0");
     let manifest = json(blob(&files, described));
     let config = json(blob(&files, &manifest["config"]));
     assert_eq!(config["architecture"], "amd64");
@@ -153,7 +153,7 @@ fn what_could_not_run_in_the_image_is_refused() {
 #[test]
 fn a_name_has_registry_path_and_tag() {
     for good in
-        ["registry.example/pilot:0.4.0", "localhost/pilot:1", "host:5000/a/b-c/pilot:v1_2.x", "lab.local/pilot:1"]
+        ["registry.example/pilot:0.5.0", "localhost/pilot:1", "host:5000/a/b-c/pilot:v1_2.x", "lab.local/pilot:1"]
     {
         assert_eq!(Name::parse(good).unwrap().to_string(), good);
     }

@@ -23,7 +23,7 @@ const BEFORE: &str = include_str!("../../../docs/examples/orders.yaml");
 
 fn options() -> Options {
     Options {
-        image: "registry.example/pilot:0.4.0".into(),
+        image: "registry.example/pilot:0.5.0".into(),
         pull_policy: None,
         set: None,
         container: None,
@@ -117,7 +117,7 @@ fn another_image_and_another_form_of_sidecar_take_the_place_of_the_earlier_ones(
     let newer = Options { image: "registry.example/pilot:0.5.0".into(), sidecar: Sidecar::Plain, ..options() };
     let again = injected(&injected(BEFORE, &options()), &newer);
     assert_eq!(again, injected(BEFORE, &newer));
-    assert!(!again.contains("pilot:0.4.0"));
+    assert!(!again.contains("pilot:0.5.0"));
     let set = set(&again);
     let names = |kind: &str| -> Vec<String> {
         let containers = set.list_at(&["spec", "template", "spec", kind]);

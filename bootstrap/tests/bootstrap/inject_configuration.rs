@@ -31,7 +31,7 @@ spec:
 
 fn options() -> Options {
     Options {
-        image: "registry.example/pilot:0.4.0".into(),
+        image: "registry.example/pilot:0.5.0".into(),
         pull_policy: None,
         set: None,
         container: None,

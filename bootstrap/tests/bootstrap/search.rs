@@ -162,7 +162,7 @@ fn stored_resource_has_a_crd_and_permissions_for_its_own_kind() {
 
 fn options() -> Options {
     Options {
-        image: "registry.example/pilot:0.4.0".into(),
+        image: "registry.example/pilot:0.5.0".into(),
         pull_policy: None,
         set: None,
         container: None,

@@ -384,7 +384,7 @@ spec:
       initContainers:
         # Copies the pilot binary to a shared volume, so that the database image needs no changes.
         - name: pilot-install
-          image: registry.example/pilot:0.4.0
+          image: registry.example/pilot:0.5.0
           imagePullPolicy: Always
           args:
             - install
@@ -407,7 +407,7 @@ spec:
               mountPath: /pilot-bin
         # A native sidecar: it starts before the database and stops after it.
         - name: pilot
-          image: registry.example/pilot:0.4.0
+          image: registry.example/pilot:0.5.0
           imagePullPolicy: Always
           restartPolicy: Always
           args:

@@ -11,7 +11,7 @@ spec:
   imagePullPolicy: Always # may be left out
   imagePullSecrets: [registry, other] # may be left out
   pilot:
-    image: registry.example/pilot:0.4.0
+    image: registry.example/pilot:0.5.0
     resources: { requests: { cpu: 10m, memory: 48Mi }, limits: { cpu: 1, memory: 96Mi } } # may be left out
   storage:
     size: 1.5Ti

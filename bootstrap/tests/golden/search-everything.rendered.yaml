@@ -391,7 +391,7 @@ spec:
       initContainers:
         # Copies the pilot binary to a shared volume, so that the database image needs no changes.
         - name: pilot-install
-          image: registry.example/pilot:0.4.0
+          image: registry.example/pilot:0.5.0
           imagePullPolicy: Always
           args:
             - install
@@ -479,7 +479,7 @@ spec:
               readOnly: true
         # A regular container. If it stops before the database, the launcher finishes the shutdown alone.
         - name: pilot
-          image: registry.example/pilot:0.4.0
+          image: registry.example/pilot:0.5.0
           imagePullPolicy: Always
           args:
             - agent

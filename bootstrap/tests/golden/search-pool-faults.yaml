@@ -4,7 +4,7 @@ metadata:
   name: orders
 spec:
   members: 3
-  pilot: { image: registry.example/pilot:0.4.0 }
+  pilot: { image: registry.example/pilot:0.5.0 }
   storage: { size: 10Gi }
   resources: { limits: { memory: 8Gi } }
   heap: 4G

@@ -2,7 +2,7 @@
 database: elasticsearch
 version: "8.19.21"
 pilot:
-  image: registry.example/pilot:0.4.0  # CHANGE
+  image: registry.example/pilot:0.5.0  # CHANGE
 
 # Generates the passwords and certificates.
 secure: true

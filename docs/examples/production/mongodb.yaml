@@ -2,7 +2,7 @@
 database: mongodb
 version: "8.0.23"
 pilot:
-  image: registry.example/pilot:0.4.0  # CHANGE
+  image: registry.example/pilot:0.5.0  # CHANGE
 
 # Generates the passwords and certificates.
 secure: true

@@ -498,6 +498,13 @@ impl World {
         self.set.requests.get(request::PAUSE).is_some_and(|reason| reason != "false")
     }
 
+    /// Whether every reachable pilot runs the coordinator's version. Work that is new in a release starts only then.
+    pub fn pilots_have_one_version(&self) -> bool {
+        let reports = self.pilots.keys().filter_map(|name| self.live_report(name));
+        let versions: BTreeSet<&str> = reports.map(|report| report.about.version.as_str()).collect();
+        versions.len() <= 1
+    }
+
     /// Whether a user has stopped the cluster, by scaling its first StatefulSet to zero.
     pub fn is_stopped(&self) -> bool {
         let has_members = |facts: &RecordFacts| self.set.including(facts.record.members.keys()) > 0;

@@ -14,7 +14,7 @@ from support.kubernetes import PATIENCE, create_namespace, delete_namespace, enf
 
 from adopt.workloads import ETCD, Object, Server, manifests
 
-ADOPT = "pilot adopt -n shop orders --image registry.example/pilot:0.4.0"
+ADOPT = "pilot adopt -n shop orders --image registry.example/pilot:0.5.0"
 UNDO = "pilot adopt -n shop orders --undo"
 
 
@@ -46,7 +46,7 @@ class Namespace:
         run_line(f"kubectl create clusterrolebinding {self.name} --clusterrole={self.name} {subject}")
 
     def typed(self, command: str) -> str:
-        command = command.replace("registry.example/pilot:0.4.0", os.environ["PILOT_E2E_PILOT_IMAGE"])
+        command = command.replace("registry.example/pilot:0.5.0", os.environ["PILOT_E2E_PILOT_IMAGE"])
         return command.replace("-n shop", f"-n {self.name}")
 
     def run(self, command: str, text: str = "") -> str:

@@ -120,7 +120,7 @@ fn object_name(text: &str) -> Result<String, &'static str> {
 impl AdoptArgs {
     fn request(&self) -> anyhow::Result<Request> {
         let image = self.image.clone().unwrap_or_default();
-        ensure!(names::is_image(&image), "--image must name the pilot image, such as registry.example/pilot:0.4.0");
+        ensure!(names::is_image(&image), "--image must name the pilot image, such as registry.example/pilot:0.5.0");
         let options = Options {
             image,
             pull_policy: self.image_pull_policy.clone(),

@@ -69,7 +69,7 @@ fn read_spec(reader: &mut Reader, found: &Found<'_>, name: &str) -> Option<Spec>
     let image = s.get("image").map(|found| reader.image(&found));
     let image_pull_policy = s.get("imagePullPolicy").map(|found| reader.pull_policy(&found));
     let image_pull_secrets = s.get("imagePullSecrets").map(|found| reader.texts(&found));
-    let pilot = reader.needed(&s, "pilot", "add the line \"pilot: { image: registry.example/pilot:0.4.0 }\"");
+    let pilot = reader.needed(&s, "pilot", "add the line \"pilot: { image: registry.example/pilot:0.5.0 }\"");
     let pilot = pilot.and_then(|found| reader.pilot(&found));
     let storage = reader.needed(&s, "storage", "add the line \"storage: { size: 100Gi }\"");
     let storage = storage.and_then(|found| reader.storage(&found));

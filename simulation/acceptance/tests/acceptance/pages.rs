@@ -158,7 +158,7 @@ const TYPED: &[(&str, &[&str])] = &[
     ),
     (
         "simulation/acceptance/tests/kubernetes/cassandra/platform.rs",
-        &["pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.4.0 --all | "],
+        &["pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.5.0 --all | "],
     ),
     (
         "simulation/acceptance/tests/kubernetes/cassandra/readme.rs",
@@ -411,7 +411,7 @@ const NOT_TYPED: &[(&str, &str)] = &[
     ("cargo install ", "it writes into the reader's home directory"),
     ("pilot connect -n shop orders", "the kubernetes-secure suites pass statements of their own"),
     ("kubectl -n shop get pods -l pilotmesh.io/pooler-of=", "it only lists pods"),
-    ("\"target/$host/dist/pilot\" image registry.example/pilot:0.4.0 --push", "the registry suite pushes to its own"),
+    ("\"target/$host/dist/pilot\" image registry.example/pilot:0.5.0 --push", "the registry suite pushes to its own"),
     ("kubectl -n shop create secret generic old-orders ", "the import suites create it for their own source"),
     ("pilot follow ", "the import and standby suites run it in their own namespaces"),
     ("pilot promote ", "the import and standby suites run it in their own namespaces"),

@@ -66,7 +66,7 @@ impl Site {
             .replace("-n shop", &format!("-n {}", self.cluster.namespace))
             .replace("--database opensearch", &format!("--database {}", self.database.name))
             .replace("opensearchclusters", &format!("{}clusters", self.database.name))
-            .replace("registry.example/pilot:0.4.0", &self.pilot_image))
+            .replace("registry.example/pilot:0.5.0", &self.pilot_image))
     }
 
     pub(crate) fn types(&self, begin: &str) -> Result<String, String> {

@@ -116,7 +116,7 @@ fn kustomize_makes_with_the_component_what_inject_makes() {
     const ORDERS: &str = include_str!("../../../../../docs/examples/orders.yaml");
     let Some(program) = program_for("the component for kustomize") else { return };
     let inject = |more: &[&str]| {
-        let words = ["pilot", "inject", "-f", "orders.yaml", "--image", "registry.example/pilot:0.4.0"];
+        let words = ["pilot", "inject", "-f", "orders.yaml", "--image", "registry.example/pilot:0.5.0"];
         let Command::Inject(arguments) = Cli::parse_from(words.iter().chain(more)).command else {
             panic!("it is the command to inject");
         };

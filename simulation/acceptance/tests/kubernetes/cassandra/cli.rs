@@ -44,7 +44,7 @@ fn quick_start(laptop: &Laptop) {
         .lines()
         .find(|line| line.starts_with("helm install orders ") && line.contains("members="));
     let images = "$PILOT_E2E_PILOT_IMAGE,image=$PILOT_E2E_CASSANDRA_IMAGE";
-    let install = install.expect("the README installs the chart").replace("registry.example/pilot:0.4.0", images);
+    let install = install.expect("the README installs the chart").replace("registry.example/pilot:0.5.0", images);
     laptop.run("kubectl version; kubectl get nodes; kubectl cordon $VICTIM");
     laptop.run(&format!("echo '{values}' | {install} -f -"));
     laptop.await_serving(3);

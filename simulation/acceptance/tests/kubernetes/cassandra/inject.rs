@@ -6,7 +6,7 @@ use super::typed::IMAGE;
 use super::watch::{SET, Seen};
 use std::time::Instant;
 
-const INJECT: &str = "pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.4.0 > ";
+const INJECT: &str = "pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.5.0 > ";
 const APPLY: &str = "kubectl -n shop apply -f orders-with-pilots.yaml";
 
 impl Story {

@@ -7,7 +7,7 @@ use crate::cluster::kubectl;
 use serde_json::{Value, json};
 
 const FILE: &str = "docs/examples/orders.yaml";
-const INJECT: &str = "pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.4.0 --all | ";
+const INJECT: &str = "pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.5.0 --all | ";
 const UID: &str = "1000680000";
 const COMMIT_LOG: &str = "/var/lib/cassandra/commitlog";
 

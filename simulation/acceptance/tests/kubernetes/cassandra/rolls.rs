@@ -9,7 +9,7 @@ use simulation::scenario::steps;
 use std::time::Instant;
 
 /// The other image of the pilot, as the page names it.
-const TOLD: &str = "registry.example/pilot:0.4.0";
+const TOLD: &str = "registry.example/pilot:0.5.0";
 
 /// The pilot's entry in one of these two lists of a pod: it is a native sidecar or a plain container.
 fn pilot_in<'a>(part: &'a Value, lists: [&str; 2]) -> &'a Value {

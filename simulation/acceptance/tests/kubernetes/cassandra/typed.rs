@@ -9,7 +9,7 @@ use std::process::Command;
 use tempfile::TempDir;
 
 /// The pilot's image, as the pages name it.
-pub(crate) const IMAGE: &str = "registry.example/pilot:0.4.0";
+pub(crate) const IMAGE: &str = "registry.example/pilot:0.5.0";
 
 const PAGES: [&str; 20] = [
     include_str!("../../../../../README.md"),
