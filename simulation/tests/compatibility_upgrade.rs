@@ -9,7 +9,7 @@ use bootstrap::pod::{DATABASE, PILOT};
 use libtest_mimic::{Arguments, Completion, Trial};
 use protocol::database::DatabasePhase;
 use protocol::view::Liveness;
-use released::{Release, releases};
+use released::{RELEASES, Release};
 use serde_json::json;
 use simulation::kubernetes::{PatchKind, Request};
 use simulation::sandbox::client::{Protocol, RowWriter, WriterSettings};
@@ -52,7 +52,7 @@ fn main() -> ExitCode {
     };
     // One cluster at a time.
     let arguments = Arguments { test_threads: Some(1), ..Arguments::from_args() };
-    libtest_mimic::run(&arguments, releases().into_iter().map(trial).collect()).exit_code()
+    libtest_mimic::run(&arguments, RELEASES.into_iter().map(trial).collect()).exit_code()
 }
 
 fn upgrade_from(release: Release) -> Completion {

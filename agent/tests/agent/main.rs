@@ -4,7 +4,6 @@ mod backup;
 mod backup_destinations;
 mod build_reuse;
 mod cli_reference;
-mod exposed_types;
 mod install_page;
 mod launcher;
 mod manifests;

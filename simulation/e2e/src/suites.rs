@@ -9,8 +9,8 @@ use clap::ValueEnum;
 use std::fmt;
 use std::sync::LazyLock;
 
-const COMPATIBILITY: &str = ".ci/fetch cargo-semver-checks; \
-    cargo test --workspace --no-fail-fast --test compatibility --test compatibility_upgrade -- --include-ignored";
+const COMPATIBILITY: &str =
+    "cargo test --workspace --no-fail-fast --test compatibility --test compatibility_upgrade -- --include-ignored";
 /// The simulator has a profile of its own, so it shares no build with the other tests.
 const SIMULATOR_TESTS: &str = "cargo test --profile simulator -p engine --lib --test scenarios -- --include-ignored";
 

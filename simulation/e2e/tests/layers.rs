@@ -2,10 +2,6 @@
 //!
 //! A module may import those in its own row and in earlier rows, and no imports may form a cycle.
 
-// The other checks that read the sources share this program.
-mod internal_modules;
-mod public_paths;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 

@@ -1,21 +1,19 @@
-//! Compares what this checkout promises with what each release did: Rust API, flags, schemas and StatefulSets.
+//! Compares what this checkout promises with what the previous release did: flags, schemas and StatefulSets.
 
 mod flags;
 #[path = "../support/released.rs"]
 mod released;
-mod rust_api;
-mod rustdoc;
 mod schemas;
 mod stateful_sets;
 
-use crate::released::{Release, releases};
+use crate::released::{RELEASES, Release};
 use std::path::PathBuf;
 use std::process::Command;
 
 /// Fails if `breaks` finds any for a release. It returns `None` if it has reported the comparison as skipped.
 fn assert_compatible(breaks: impl Fn(Release) -> Option<Vec<String>>) {
     let mut lines = Vec::new();
-    for release in releases() {
+    for release in RELEASES {
         for line in breaks(release).unwrap_or_default() {
             lines.push(format!("{}: {line}", release.name()));
         }

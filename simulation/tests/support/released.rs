@@ -1,40 +1,15 @@
-//! The releases that this checkout must stay compatible with. Each is built once, below `target/tmp`.
+//! The releases from which this checkout can be upgraded. Each is built once, below `target/tmp`.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The newest comes first.
-const RELEASES: [Release; 4] = [
-    Release {
-        commit: "a20046d0920a2efe0453afa97e7061a1cad347af",
-        version: "0.3.0",
-        pilot_variable: "PILOT_E2E_RELEASED_PILOT_0_3_0",
-    },
-    Release {
-        commit: "95f1dcf5c566c04ffbd01598ecfcccd95df45c39",
-        version: "0.2.0",
-        pilot_variable: "PILOT_E2E_RELEASED_PILOT_95F1DCF5",
-    },
-    Release {
-        commit: "f98e953ae52a9339e5ae15186a614384a546895d",
-        version: "0.2.0",
-        pilot_variable: "PILOT_E2E_RELEASED_PILOT_F98E953A",
-    },
-    Release {
-        commit: "8af56bc392b0fd2d5b389b883f60ff995fffc106",
-        version: "0.1.0",
-        pilot_variable: "PILOT_E2E_RELEASED_PILOT",
-    },
-];
-
-/// The releases to compare with: all, or those of the version in `PILOT_E2E_RELEASE`.
-pub(crate) fn releases() -> Vec<Release> {
-    let Ok(version) = std::env::var("PILOT_E2E_RELEASE") else { return RELEASES.to_vec() };
-    let chosen: Vec<Release> = RELEASES.into_iter().filter(|release| release.version == version).collect();
-    assert!(!chosen.is_empty(), "PILOT_E2E_RELEASE is `{version}`, but must be a version such as 0.3.0");
-    chosen
-}
+/// Pilots upgrade from the previous release only. What earlier ones stored is in `simulation/assets/released`.
+pub(crate) const RELEASES: [Release; 1] = [Release {
+    commit: "2715b3d58199207b9cdf41e3604707d5cc9330ec",
+    version: "0.4.0",
+    pilot_variable: "PILOT_E2E_RELEASED_PILOT",
+}];
 
 /// The root of this checkout.
 pub(crate) const CHECKOUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
@@ -55,7 +30,7 @@ impl Release {
     }
 
     /// The directory for everything that is derived from this release.
-    pub(crate) fn cache(self) -> PathBuf {
+    fn cache(self) -> PathBuf {
         cache().join(self.commit)
     }
 
@@ -107,20 +82,20 @@ impl Release {
 }
 
 /// Exclusive use of the target directory that all trees share, so that their dependencies are built once.
-pub(crate) struct Target {
-    pub(crate) path: PathBuf,
+struct Target {
+    path: PathBuf,
     _lock: File,
 }
 
 impl Target {
-    pub(crate) fn lock() -> Self {
+    fn lock() -> Self {
         Self { path: cache().join("target"), _lock: lock("target") }
     }
 
     /// An unoptimized cargo command for `tree`.
     ///
     /// First removes the workspace's own artifacts, because cargo would take those of another tree for up to date.
-    pub(crate) fn cargo(&self, subcommand: &str, tree: &Path) -> Command {
+    fn cargo(&self, subcommand: &str, tree: &Path) -> Command {
         if self.path.exists() {
             run(cargo("clean", tree, &self.path).arg("--workspace"));
         }
@@ -147,8 +122,6 @@ fn cargo(subcommand: &str, tree: &Path, target: &Path) -> Command {
     for package in ["protocol", "policies", "steps", "engine", "election"] {
         cargo.arg("--config").arg(format!("profile.dev.package.{package}.opt-level=0"));
     }
-    // Only rustdoc's JSON needs this, but the procedural macros are rebuilt whenever it changes.
-    cargo.env("RUSTC_BOOTSTRAP", "1");
     // Build scripts watch the variables that cargo sets for this test, and would run again.
     for (name, _) in std::env::vars() {
         if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {
