@@ -184,7 +184,7 @@ fn monitoring_schema() -> Value {
             "dashboard": { "description": "Whether to create a ConfigMap with a Grafana dashboard.", "type": "boolean" },
             "labels": { "description": "Labels for these objects.", "type": "object", "additionalProperties": { "type": "string" } },
             "runbookBaseUrl": { "description": "The URL of the directory docs/troubleshooting/alerts, which has a runbook for each alert.", "type": "string", "pattern": "^https?://[^ #{}?]+$" },
-            "runbookUrl": { "description": "The URL of docs/troubleshooting.md. Ignored if `runbookBaseUrl` is set.", "type": "string", "pattern": "^https?://[^ #{}]+$" },
+            "runbookUrl": { "description": "The URL of docs/troubleshooting/index.md. Ignored if `runbookBaseUrl` is set.", "type": "string", "pattern": "^https?://[^ #{}]+$" },
         },
     })
 }

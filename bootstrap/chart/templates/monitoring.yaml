@@ -32,8 +32,6 @@ spec:
   "PilotmeshNoMetrics" "missing-metrics" "PilotmeshPilotDown" "missing-metrics"
   "PilotmeshNoCoordinator" "lost-quorum" "PilotmeshPilotIsolated" "lost-quorum"
   "PilotmeshMemberMissing" "dead-node"
-  "PilotmeshDiskFilling" "full-disk" "PilotmeshDiskFull" "full-disk"
-  "PilotmeshDataLost" "lost-disk"
   "PilotmeshStalled" "stalled-operation"
   "PilotmeshMaintenanceOverdue" "overdue-backup-or-repair" "PilotmeshBackupOld" "overdue-backup-or-repair"
 }}

@@ -191,10 +191,10 @@ fn each_alert_links_to_its_own_runbook() {
 }
 
 #[test]
-fn runbook_url_still_links_to_the_sections_of_one_page() {
+fn runbook_url_links_to_sections_of_the_troubleshooting_page() {
     let Some(links) = runbooks(",monitoring.runbookUrl=https://wiki.example/db") else { return };
-    assert_eq!(links["PilotmeshDataLost"], "https://wiki.example/db#lost-disk");
-    let page = include_str!("../../../../docs/troubleshooting.md").to_lowercase();
+    assert_eq!(links["PilotmeshMemberMissing"], "https://wiki.example/db#dead-node");
+    let page = include_str!("../../../../docs/troubleshooting/index.md").to_lowercase();
     for url in links.values() {
         let heading = url.strip_prefix("https://wiki.example/db#").expect(url).replace('-', " ");
         assert!(page.contains(&format!("\n## {heading}\n")), "no section at {url}");

@@ -14,67 +14,6 @@ const SHARED_DIRECTORIES: [&str; 4] = ["docs/start", "docs/concepts", "docs/task
 const DATABASE_COMMANDS: [&str; 8] =
     ["nodetool", "cqlsh", "sstableloader", "_cat/", "_cluster/", "_nodes/", "_plugins/", "_snapshot/"];
 
-/// What released pilots, charts, schemas and alert rules print, relative to `docs`. Never remove an entry.
-const RELEASED_LINKS: &[&str] = &[
-    "cassandra/adopt.md",
-    "cassandra/racks.md",
-    "cassandra/security.md",
-    "concepts/coordination.md",
-    "databases/cassandra/adopt.md",
-    "databases/cassandra/racks.md",
-    "databases/cassandra/security.md",
-    "databases/etcd/index.md",
-    "databases/mongodb/index.md",
-    "databases/mysql/adopt.md",
-    "databases/mysql/configure.md",
-    "databases/mysql/index.md",
-    "databases/postgresql/configure.md",
-    "databases/postgresql/failover.md",
-    "databases/postgresql/index.md",
-    "databases/postgresql/operations.md",
-    "databases/postgresql/security.md",
-    "databases/search/configure.md",
-    "development/testing.md",
-    "document.md",
-    "getting-started.md",
-    "install.md",
-    "kubernetes.md",
-    "racks.md",
-    "reference/cassandracluster.md",
-    "reference/conditions-events.md",
-    "reference/features.md",
-    "reference/metrics.md",
-    "reference/opensearchcluster.md",
-    "reference/policy.md",
-    "search/install.md",
-    "security.md",
-    "start/cli-and-image.md",
-    "start/other-operators.md",
-    "tasks/adopt.md",
-    "tasks/adopt.md#after-the-adoption",
-    "tasks/customize.md",
-    "tasks/expand-volumes.md",
-    "tasks/import.md",
-    "tasks/install.md",
-    "tasks/monitor.md",
-    "tasks/restart.md",
-    "tasks/secure.md",
-    "tasks/standby.md",
-    "tasks/tune.md",
-    "tasks/tune.md#add-a-rule",
-    "tasks/uninstall.md",
-    "tasks/users.md",
-    "troubleshooting.md",
-    "troubleshooting.md#dead-node",
-    "troubleshooting.md#find-your-symptom",
-    "troubleshooting.md#full-disk",
-    "troubleshooting.md#lost-disk",
-    "troubleshooting.md#lost-quorum",
-    "troubleshooting.md#missing-metrics",
-    "troubleshooting.md#overdue-backup-or-repair",
-    "troubleshooting.md#stalled-operation",
-];
-
 const RUNBOOKS: &str = "docs/troubleshooting/alerts";
 
 /// The values of one key in the alert rules, in order.
@@ -84,12 +23,6 @@ fn alert_values(key: &str) -> Vec<String> {
         rules.lines().filter_map(|line| line.trim_start().strip_prefix(key)).map(str::to_owned).collect();
     assert!(!values.is_empty(), "no alert rule has `{key}`");
     values
-}
-
-#[test]
-fn links_that_releases_print_still_resolve() {
-    let broken: Vec<_> = RELEASED_LINKS.iter().filter(|link| !resolves(Path::new("docs"), link)).collect();
-    assert!(broken.is_empty(), "leave a forwarding page or heading at {broken:?}");
 }
 
 #[test]

@@ -50,7 +50,7 @@ fn every_relative_link_and_anchor_resolves() {
 fn every_page_can_be_reached_from_the_readme() {
     let real = |path: &Path| Path::new(ROOT).join(path).canonicalize().ok();
     let mut unreached = pages();
-    unreached.retain(|page| page != "README.md" && page != CONTENTS && !read(page).contains("This page has moved."));
+    unreached.retain(|page| page != "README.md" && page != CONTENTS);
     let mut pending = vec!["README.md".to_owned()];
     while let Some(page) = pending.pop() {
         let folder = Path::new(&page).parent().expect("a folder");
@@ -68,7 +68,7 @@ fn every_page_can_be_reached_from_the_readme() {
 fn every_page_is_in_the_table_of_contents() {
     let listed = links(CONTENTS);
     let mut missing = pages();
-    missing.retain(|page| page != CONTENTS && !read(page).contains("This page has moved."));
+    missing.retain(|page| page != CONTENTS);
     missing.retain(|page| {
         let link = page.strip_prefix("docs/").map_or_else(|| format!("../{page}"), str::to_owned);
         !listed.contains(&link)
