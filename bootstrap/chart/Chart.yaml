@@ -1,6 +1,6 @@
 apiVersion: v2
-name: pilotmesh-cassandra
-description: An Apache Cassandra, OpenSearch, Elasticsearch, etcd, MongoDB, MySQL or PostgreSQL cluster managed by pilot sidecars, with no operator and no cluster-scoped objects.
+name: pilotmesh
+description: A PostgreSQL, MySQL, MongoDB, etcd, Apache Cassandra, OpenSearch or Elasticsearch cluster managed by pilot sidecars, with no operator and no cluster-scoped objects.
 type: application
 # The chart version. Raise it with every change to the chart.
 version: 0.5.0

@@ -1,19 +1,20 @@
-# These values are the `spec` of a CassandraCluster, or with `database` that of an OpenSearchCluster,
-# ElasticsearchCluster, EtcdCluster, MongoDBCluster, MySQLCluster or PostgreSQLCluster. The comments here describe
-# Cassandra. The pages in docs/reference list every field of each resource with its limits and default. Unknown fields are
-# rejected.
-#
-# pilot.image is required. Without `secure`, so are storage.size and resources.limits.memory.
+# Only `database` and `pilot.image` are required. Most values are the `spec` of the database's cluster resource, such as
+# PostgreSQLCluster: the pages in docs/reference list every field with its limits and default. Unknown values are rejected.
 
-# Generates the passwords and certificates that `authentication` and `tls` do not name (docs/tasks/secure.md).
+# postgresql, mysql, mongodb, etcd, cassandra, opensearch or elasticsearch. It cannot be changed after the installation.
+# database: postgresql
+
+# The number of members, by default 3. To scale, change it and deploy (docs/tasks/scale.md).
+# members: 3
+# The same under its Kubernetes name.
+# replicas: 3
+# With false, `members` applies only at the installation, and `kubectl scale` or an autoscaler owns the size.
+# followMembers: true
+
+# The passwords and certificates that `authentication` and `tls` do not name are generated (docs/tasks/secure.md). With
+# false nothing is generated, and the database has only the passwords and TLS that those two name.
 # secure: true
 # certificates: { lifetime: 30d, names: [orders.example.com] }
-
-# The number of members. Without `followMembers`, it is used only when the StatefulSet is created, and you scale with
-# `kubectl scale` or an autoscaler.
-members: 3
-# The same under its Kubernetes name. It takes precedence.
-# replicas: 3
 
 # Whether all members are stopped. They keep their data.
 # stopped: true
@@ -26,53 +27,54 @@ pilot: {}
   #   limits: { memory: 128Mi }
   # sidecar: plain          # before Kubernetes 1.33
 
-# Each member's PVC. Only its size can change (docs/tasks/expand-volumes.md).
+# Each member's PVC, by default of 10Gi. Only its size can change (docs/tasks/expand-volumes.md).
 storage: {}
   # size: 100Gi
   # class: fast
 
-# A second PVC for the commit log. Choose it at creation.
+# Cassandra only. A second PVC for the commit log. Choose it at creation.
 # commitLog: { size: 16Gi, class: fast }
 
-# The Cassandra container's resources. The heap size is derived from limits.memory.
+# The database container's resources. Its heap or cache is sized from limits.memory. The defaults suit only a trial.
 resources: {}
   # requests: { cpu: 2, memory: 8Gi }
   # limits: { memory: 8Gi }
 
-# The Cassandra version, 4.1 or 5.0.
-# version: "5.0"
-# The Cassandra image. Default: cassandra:VERSION.
-# image: cassandra:5.0
+# The database's version (docs/reference/compatibility.md).
+# version: "18.6"
+# The database's image. Default: the official one of that version.
+# image: postgres:18.6
 # imagePullPolicy: IfNotPresent
 # imagePullSecrets: [registry]
 
-# The Java heap size. Default: half the memory limit, up to 31 GiB.
+# Cassandra, OpenSearch and Elasticsearch only. The Java heap size. Default: half the memory limit, up to 31 GiB.
 # heap: 2G
 # jvmOptions: [-Dcassandra.available_processors=4]
 
-# Your own cassandra.yaml settings, merged over the image's file and the pilot's defaults.
+# The database's own settings, merged over the pilot's defaults.
 # settings:
-#   concurrent_reads: 32
+#   max_connections: 200
 # Whether unknown and malformed settings are rejected.
 # checkSettings: false
 
-# Password authentication. Create two Secrets with `username` and `password`, one for the pilots' role and one for your
-# superuser. The pilots create both roles (docs/databases/cassandra/security.md).
+# Your own Secrets with `username` and `password`, in place of generated ones: one for the pilots' login, and one for your
+# superuser. The pilots create both logins (docs/tasks/secure.md).
 # authentication:
 #   secret: orders-pilot-role
 #   superuser: orders-superuser
 
-# TLS, from Secrets with `tls.crt`, `tls.key` and `ca.crt`, as cert-manager writes them. On a running cluster, enable
-# `internode` in three steps (docs/databases/cassandra/security.md).
+# Your own Secrets with `tls.crt`, `tls.key` and `ca.crt`, as cert-manager writes them, in place of the generated certificate.
+# Only etcd, Cassandra, OpenSearch and Elasticsearch have `internode`.
 # tls:
 #   client:
 #     secret: orders-tls
-#     requireClientCertificate: true
 #   internode:
 #     secret: orders-tls
 
-# Choose these at creation. Members with data keep their datacenter and rack, and do not start under another cluster name.
+# The database's own name for the cluster. Choose it at creation: members do not start under another.
 # clusterName: Shop
+
+# Cassandra only. Choose these at creation: members with data keep their datacenter and rack.
 # dataCenter: datacenter1
 # rack: rack1
 
@@ -83,7 +85,7 @@ resources: {}
 #   - { name: b, zone: eu-west-1b }
 #   - { name: c, zone: eu-west-1c }
 
-# Makes the cluster one datacenter of a larger ring. With `seeds`, a new cluster joins that ring, and its pods are not ready
+# Cassandra only. Makes the cluster one datacenter of a larger ring. With `seeds`, a new cluster joins that ring, and its pods are not ready
 # until the rebuild has finished, so install it without --wait. A change restarts no member.
 # ring:
 #   clusterName: Shop               # exactly as in the ring
@@ -104,10 +106,11 @@ resources: {}
 # The pods' termination grace period, from 60s to 24h, such as 300s, 10m or 1h.
 # grace: 300s
 
-# How strictly to spread members over nodes and zones (preferred, required or "off"). With `racks: zones`, each zone is
-# a Cassandra rack. Choose that at creation (docs/databases/cassandra/racks.md).
+# How strictly to spread members over nodes and zones (required, preferred or "off"). By default each member needs a node
+# of its own: on kind or minikube, set `nodes: preferred`. With Cassandra's `racks: zones`, each zone is a rack. Choose that
+# at creation (docs/databases/cassandra/racks.md).
 # spread:
-#   nodes: preferred
+#   nodes: required
 #   zones: preferred
 #   racks: one
 
@@ -145,11 +148,12 @@ resources: {}
 # Adds the Secret NAME-binding, in the Service Binding format.
 # binding: { credentialsSecret: orders-application }
 
-# Where backups are stored. The policy sets their schedule and retention.
+# Where backups are stored. The policy sets their schedule and retention. A destination needs `encryptionSecret`, `kmsKey`
+# or `encryption: none` (docs/tasks/backup.md).
 # backup:
 #   destination: s3://backups/shop
 #   credentialsSecret: orders-s3
-#   kmsKey: alias/backups
+#   encryptionSecret: orders-backup-keys
 #   storageClass: STANDARD_IA
 
 # The backup from which a new cluster gets its data. It is in that destination, unless `source` names another.
@@ -192,22 +196,15 @@ resources: {}
 # For the `condition` of a parent chart. This chart ignores it.
 # enabled: true
 
-# The database (cassandra, opensearch, elasticsearch, etcd, mongodb, mysql or postgresql). It cannot be changed after the
-# installation.
-# database: cassandra
-
 # The StatefulSet's name, and the prefix of all other names. Default: the release name. Do not change it, because a
 # different name is a different cluster.
 # name: orders
 
-# Whether to create a CassandraCluster resource (docs/tasks/install.md). It then holds the member count, and `kubectl
-# get cassandraclusters,pilots` shows the status. Install the CRDs first with `pilot crd | kubectl apply -f -`.
+# Whether to create the cluster resource (docs/tasks/install.md). It then holds the member count, and `kubectl
+# get postgresqlclusters,pilots` shows the status. Install the CRDs first with `pilot crd | kubectl apply -f -`.
 document: false
 
-# Whether every upgrade and rollback scales the cluster to `members` (docs/tasks/gitops.md). Recommended.
-# followMembers: true
-
-# How long Helm waits until the database serves with these values. It needs `followMembers`, and a longer --timeout.
+# How long Helm waits until the database serves with these values. Helm's --timeout must be longer.
 # wait: 4m
 
 # Whether the pilots may change the CPU and memory of running pods (docs/reference/resizing.md). Recommended, if you may grant it.

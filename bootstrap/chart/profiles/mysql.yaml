@@ -172,7 +172,7 @@ rules:
   - names: MYSQL_(\w+_)?(TLS|SSL|SECURE_TRANSPORT)(_\w+)?
     unless: (?i)|0|off|no|false|disabled
     needs: tls.client
-  securityRemedy: "set `secure: true` or `tls`"
+  securityRemedy: "remove `secure: false`, or set `tls`"
   harmful:
   - names: default_authentication_plugin
     unless: ""

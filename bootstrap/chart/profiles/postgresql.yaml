@@ -122,7 +122,7 @@ rules:
   - names: POSTGRES(QL)?_(\w+_)?(TLS|SSL)(_\w+)?
     unless: (?i)|0|off|no?|f(alse)?|disabled?
     needs: tls.client
-  securityRemedy: "set `secure: true` or `tls`"
+  securityRemedy: "remove `secure: false`, or set `tls`"
   harmful:
   - names: >-
       checkpoint_segments|db_user_namespace|force_parallel_mode|old_snapshot_threshold|promote_trigger_file|stats_temp_directory|vacuum_defer_cleanup_age|wal_keep_segments

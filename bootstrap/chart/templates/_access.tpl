@@ -1,23 +1,3 @@
-{{/* Fills in what `secure` leaves out of the values. Takes `root` and the profile `db`. */}}
-{{- define "pilotmesh.secureDefaults" -}}
-{{- $values := .root.Values -}}
-{{- $name := include "pilotmesh.name" .root -}}
-{{- $certificate := dict "secret" (print $name "-certificate") -}}
-{{- $tls := dict "client" $certificate -}}
-{{- if .db.security.hasInternodeTls }}{{ $_ := set $tls "internode" (deepCopy $certificate) }}{{ end -}}
-{{- $logins := dict "secret" (print $name "-pilot-login") "superuser" (print $name "-admin-login") -}}
-{{- if .db.security.hasKeyFile }}{{ $_ := set $logins "keyFile" (print $name "-member-key") }}{{ end -}}
-{{- $limits := dict "memory" ((($values.resources).requests).memory | default .db.security.memory) -}}
-{{- $resources := dict "limits" $limits -}}
-{{- if not (($values.resources).limits).cpu }}{{ $_ := set $resources "requests" (dict "cpu" "100m") }}{{ end -}}
-{{- range $field, $defaults := dict "authentication" $logins "tls" $tls "storage" (dict "size" "10Gi") "resources" $resources -}}
-  {{- $_ := set $values $field (merge (get $values $field | default dict) $defaults) -}}
-{{- end -}}
-{{- if and .db.security.hasUsers (not (kindIs "slice" $values.users)) (not $values.authentication.application) -}}
-  {{- $_ := set $values "users" (list (dict "name" "app" "database" "app" "access" "owner")) -}}
-{{- end -}}
-{{- end -}}
-
 {{/* What the setup Job and the pilots know about generated Secrets and declared users, as JSON. Empty if there are none. */}}
 {{- define "pilotmesh.access" -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
@@ -68,10 +48,10 @@
 {{- define "pilotmesh.checkAccess" -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
 {{- if and (hasKey .Values "certificates") (not .Values.secure) -}}
-  {{- fail "certificates must come with `secure: true`: set that, or remove this field" -}}
+  {{- fail "certificates applies only to a generated certificate: remove this field, or `secure: false`" -}}
 {{- end -}}
-{{- if and .Values.users (not .Values.authentication) }}{{ fail "users need passwords: set `secure: true`" }}{{ end -}}
-{{- if and (.Values.follow).server (not .Values.authentication) }}{{ fail "an import needs passwords: set `secure: true`" }}{{ end -}}
+{{- if and .Values.users (not .Values.authentication) }}{{ fail "users need passwords: remove `secure: false`" }}{{ end -}}
+{{- if and (.Values.follow).server (not .Values.authentication) }}{{ fail "an import needs passwords: remove `secure: false`" }}{{ end -}}
 {{- if and .Release.IsUpgrade (not (.Values.follow).server) -}}
   {{- $state := lookup "v1" "ConfigMap" .Release.Namespace (print (include "pilotmesh.name" .) "-follow") -}}
   {{- if eq (toString ($state.data).active) "true" -}}

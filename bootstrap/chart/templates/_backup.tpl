@@ -52,7 +52,7 @@
 {{- end -}}
 metadata:
   annotations:
-    pilotmesh.io/backup: {{ include "pilotmesh.nonEmpty" . | sha256sum | trunc 16 | quote }}
+    pilotmesh.io/backup: {{ include "pilotmesh.nonEmpty" (omit . "encryption") | sha256sum | trunc 16 | quote }}
     {{- with $archive }}
     pilotmesh.io/follow: {{ include "pilotmesh.nonEmpty" . | sha256sum | trunc 16 | quote }}
     {{- end }}
@@ -75,6 +75,9 @@ spec:
 {{- end -}}
 {{- if and (ne ((.Values.restoreFrom).time | default "latest") "latest") (not ($db.rendering).archivesLog) -}}
 {{- fail "restoreFrom.time must be omitted, because this database has no log archive: remove the time, and name a backup" -}}
+{{- end -}}
+{{- if and (.Values.backup).encryption (or .Values.backup.encryptionSecret .Values.backup.kmsKey) -}}
+{{- fail "backup.encryption must be omitted beside a key: remove it, or encryptionSecret and kmsKey" -}}
 {{- end -}}
 {{- include "pilotmesh.checkDestination" (dict "db" $db "field" "backup" "value" .Values.backup) -}}
 {{- $archive := (.Values.follow).archive -}}

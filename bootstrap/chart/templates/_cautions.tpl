@@ -94,9 +94,6 @@ Setting {{ .setting.name }} is {{ .setting.value }}, more than {{ .row.percent }
 {{/* Valid values that will not do what they say. */}}
 {{- define "pilotmesh.intentWarnings" -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml }}
-{{- if not .Values.database }}
-`database` is not set, so this is {{ $db.title }}: set it to {{ $db.name }}, or to the database that you meant.
-{{- end }}
 {{- range $key, $cron := pick ((.Values.policy).backup | default dict) "schedule" "verifySchedule" "drillSchedule" }}
   {{- if and $cron (not $.Values.backup) }}
 policy.backup.{{ $key }} has no effect, because backups have no destination: set backup.destination.
@@ -187,8 +184,8 @@ rule {{ $rule.name }} reads `{{ first $lacking }}`, which this database does not
   {{- end }}
 {{- end }}
 {{- $cpu := ((.Values.resources).requests).cpu | default ((.Values.resources).limits).cpu | default "" | toString }}
-{{- if and $readsCpu (not .Values.pools) (or (not $cpu) (and .Values.secure (eq $cpu "100m"))) }}
-the policy scales by a percentage of the CPU request, but that is missing or the 100m that `secure` sets for a trial: set resources.requests.cpu.
+{{- if and $readsCpu (not .Values.pools) (has $cpu (list "" "100m")) }}
+the policy scales by a percentage of the CPU request, but that is missing or the default of 100m, which is for a trial: set resources.requests.cpu.
 {{- end }}
 {{- if and $targets $db.hasPrimary (eq (int .Values.members) 1) (le (int (($scale.bounds).min | default 1)) 1) }}
 policy.scale.target measures the replicas, and one member has none: set members and policy.scale.bounds.min to 3.

@@ -1,19 +1,20 @@
 {{/*
 The profile of the release's database, as YAML. Templates take what they know about a database from it, and from the templates
-named pilotmesh.FAMILY.*, which are in _FAMILY.tpl. The first call also normalizes the values, so a template makes it before it reads them.
+named pilotmesh.FAMILY.*, which are in _FAMILY.tpl. The first call also applies the defaults and normalizes the values, so a template makes it before it reads them.
 */}}
 {{- define "pilotmesh.profile" -}}
 {{- $profile := include "pilotmesh.profileFile" . -}}
 {{- with .Values.adopted }}{{ $profile = regexReplaceAllLiteral "(?m)^dataDir: .*$" $profile (print "dataDir: " .mountPath) }}{{ end -}}
 {{- if not (hasKey . "IgnoredSettings") -}}
 {{- if .Values.adopted }}{{ include "pilotmesh.checkAdoptedLogins" (list .Values (fromYaml $profile)) }}{{ end -}}
-{{- if .Values.secure }}{{ include "pilotmesh.secureDefaults" (dict "root" . "db" (fromYaml $profile)) }}{{ end -}}
+{{- include "pilotmesh.defaults" (dict "root" . "db" (fromYaml $profile)) -}}
 {{- $_ := set . "SettingsAreText" (kindIs "string" .Values.settings) -}}
 {{- $_ := set . "IgnoredSettings" (include "pilotmesh.normalize" (dict "values" .Values "db" (fromYaml $profile))) -}}
 {{- end -}}
 {{- $profile -}}
 {{- end -}}
 
+{{/* Without `database`, the profile only serves to word the error. */}}
 {{- define "pilotmesh.profileFile" -}}
 {{- if .Values.database -}}
 {{- .Files.Get (printf "profiles/%s.yaml" .Values.database) | required (printf "database %s is not supported: see values.yaml" .Values.database) -}}

@@ -7,8 +7,6 @@ Rewrites the values in place to the spelling of the cluster resource: Kubernetes
 {{- range $of := list $values ($values.pod | default dict) -}}
   {{- range $field, $value := $of }}{{ if kindIs "invalid" $value }}{{ $_ := unset $of $field }}{{ end }}{{ end -}}
 {{- end -}}
-{{- /* `members` has a default, so it is always present. */ -}}
-{{- if hasKey $values "replicas" }}{{ $_ := unset $values "members" }}{{ end -}}
 {{- range concat (list $values) ($values.pools | default list) -}}
   {{- include "pilotmesh.rename" (list . "replicas" "members") -}}
   {{- if .heap }}{{ $_ := set . "heap" (trimSuffix "i" .heap | upper) }}{{ end -}}

@@ -202,7 +202,7 @@ Variable {{ .name }} has no effect: the pilot chooses the data directory, and pa
   {{- else if and (mustRegexMatch (print "^" $remote $address `\s+trust` $ending) $rule) (not (mustRegexMatch (print "^" $remote $loopback `\s+trust` $ending) $rule)) -}}
     {{- fail (printf "hba.%d must not trust other pods, because passwords are always on: give these clients passwords, and use scram-sha-256" $number) -}}
   {{- else if and (hasPrefix "hostssl" $rule) (not $.Values.tls) -}}
-    {{- fail (printf "hba.%d is a request for security (hostssl) but must come with `tls.client`, or the cluster would run without it: set `secure: true` or `tls`" $number) -}}
+    {{- fail (printf "hba.%d is a request for security (hostssl) but must come with `tls.client`, or the cluster would run without it: remove `secure: false`, or set `tls`" $number) -}}
   {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -1,7 +1,7 @@
 {{- /* Makes the deployment fail unless the database serves with these values. Nothing else depends on this hook. */ -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
 {{- with .Values.wait -}}
-{{- if not $.Values.followMembers }}{{ fail "wait must come with `followMembers: true`, which tells it how many members to expect" }}{{ end -}}
+{{- if not $.Values.followMembers }}{{ fail "wait must not come with `followMembers: false`, because it must know how many members to expect: remove one of the two" }}{{ end -}}
 {{- $name := include "pilotmesh.name" $ -}}
 {{- $rules := include "pilotmesh.waitRules" $name | fromYamlArray -}}
 {{- if $.Values.document -}}
