@@ -7,7 +7,7 @@ mod options;
 pub(crate) mod source;
 mod time;
 
-pub(crate) use options::BackupSection;
+pub(crate) use options::{BackupSection, Encryption};
 pub use options::{WriteOptions, is_archive_class};
 pub(crate) use time::{RestoreSection, time_problem};
 

@@ -23,7 +23,7 @@ pub fn values_schema() -> Result<Value, SchemaFault> {
     let mut root = json!({
         "$schema": "http://json-schema.org/draft-07/schema#",
         "$comment": format!("Generated. Regenerate: {REGENERATE}"),
-        "title": format!("Values of the pilotmesh-{} chart", database::DEFAULT.name),
+        "title": "Values of the pilotmesh chart",
         "type": "object",
         "definitions": { "Policy": policy },
     });
@@ -35,16 +35,16 @@ pub fn values_schema() -> Result<Value, SchemaFault> {
             root["properties"][name] = json!({});
         }
         root["definitions"][profile.name] = schema;
-        let required: &[&str] = if profile == database::DEFAULT { &[] } else { &["database"] };
+        // Without `database` no branch applies, so that the templates can refuse that with all lines to add.
         branches.push(json!({
-            "if": { "properties": { "database": { "const": profile.name } }, "required": required },
+            "if": { "properties": { "database": { "const": profile.name } }, "required": ["database"] },
             "then": { "$ref": format!("#/definitions/{}", profile.name) },
         }));
     }
     branches.push(crate::resource::check::kubernetes::schema()["properties"]["spec"].take());
     root["allOf"] = branches.into();
     root["properties"]["database"] = json!({
-        "description": format!("The database. Do not change it. Default: {}.", database::DEFAULT.name),
+        "description": "The database. It is required, and cannot be changed.",
         "enum": database::ALL.iter().map(|profile| profile.name).collect::<Vec<_>>(),
     });
     Ok(root)
@@ -142,8 +142,8 @@ fn database_schema(profile: &Profile) -> Result<Value, SchemaFault> {
     add_spellings(&mut schema);
     let strict = schema.clone();
     crate::resource::secure::relax_schema(&mut schema, &strict);
-    schema["else"]["properties"]["resources"] =
-        json!({ "required": ["limits"], "properties": { "limits": { "required": ["memory"] } } });
+    // With `--reuse-values`, only `--set members=null` takes it away beside `replicas`.
+    schema["properties"]["members"]["type"] = json!(["integer", "null"]);
     nest_references(&mut schema, profile.name);
     schema["properties"]["policy"] = json!({ "$ref": "#/definitions/Policy" });
     Ok(schema)

@@ -1,6 +1,6 @@
-//! The Jobs that write Secrets inside the cluster, so that no key or password is ever rendered.
+//! The Jobs that set up a cluster. Secrets are written inside Kubernetes, so that no key or password is ever rendered.
 //!
-//! Each has its own ServiceAccount: the pilots' cannot create Secrets.
+//! Each Job that writes them has its own ServiceAccount: the pilots' cannot create Secrets.
 
 use crate::access::AccessSpec;
 use crate::access::follow::follow_state_name;
@@ -141,6 +141,17 @@ impl<'a> Setup<'a> {
             .concat()
     }
 
+    /// The Job that runs `pilot first-size` with these arguments. The pilots' Role has the permissions for it.
+    pub(crate) fn first_size(&self, args: Vec<String>) -> Map {
+        let repair = map! { "name": "PILOT_REPAIR_PODS", "value": "true" };
+        let mut pod = self.job_pod(&names::account(self.name), Value::from(args), Vec::new());
+        if let Some(Value::List(containers)) = pod.get_mut("containers") {
+            containers.iter_mut().filter_map(Value::map_mut).for_each(|one| one.append("env", [repair.clone()]));
+        }
+        let job = self.job_of(&format!("{}-sync", self.name), pod.with("automountServiceAccountToken", Some(true)));
+        job.about("Gives a new StatefulSet its first size. It has no `replicas`, because the pilots own that field.")
+    }
+
     /// A Role, and its binding to this ServiceAccount.
     fn role(&self, name: &str, rules: Vec<Map>, account: &str) -> [Map; 2] {
         let rbac = |kind| self.object("rbac.authorization.k8s.io/v1", kind, name);
@@ -155,6 +166,11 @@ impl<'a> Setup<'a> {
     fn job(&self, purpose: &str, rules: Vec<Map>, args: Value, sources: Vec<Map>) -> Vec<Map> {
         let name = format!("{}-{purpose}", self.name);
         let [role, binding] = self.role(&name, rules, &name);
+        let job = self.job_of(&name, self.job_pod(&name, args, sources));
+        vec![self.object("v1", "ServiceAccount", &name), role, binding, job]
+    }
+
+    fn job_of(&self, name: &str, pod: Map) -> Map {
         // A service mesh's proxy would keep the Job from completing.
         let metadata = map! {
             "labels": map! {
@@ -164,18 +180,13 @@ impl<'a> Setup<'a> {
             },
             "annotations": map! { "linkerd.io/inject": "disabled" },
         };
-        let template = map! { "metadata": metadata, "spec": self.job_pod(&name, args, sources) };
+        let template = map! { "metadata": metadata, "spec": pod };
         // A Job's template is immutable, so another template needs another name.
         let mut job = self.object("batch/v1", "Job", &format!("{name}-{:.5}", digest(&json!(template))));
         if let Some(metadata) = job.get_mut("metadata").and_then(Value::map_mut) {
             metadata.set("annotations", map! { "argocd.argoproj.io/hook": "Sync" });
         }
-        vec![
-            self.object("v1", "ServiceAccount", &name),
-            role,
-            binding,
-            job.with("spec", Some(map! { "ttlSecondsAfterFinished": 60, "template": template })),
-        ]
+        job.with("spec", Some(map! { "ttlSecondsAfterFinished": 60, "template": template }))
     }
 
     /// Makes a pod run where and as whom the members do.

@@ -6,6 +6,7 @@ metadata:
   name: cassandra
 spec:
   members: 3
+  followMembers: true
   version: "5.0"
   imagePullPolicy: IfNotPresent
   pilot:

@@ -1,4 +1,4 @@
-# Helm values for an etcd cluster with passwords, TLS and backups. You create the five Secrets.
+# Helm values for an etcd cluster with passwords, TLS and backups. It names Secrets of your own in place of generated ones.
 database: etcd
 members: 3
 pilot:
@@ -16,4 +16,5 @@ policy:
 backup:
   destination: s3://backups/shop
   credentialsSecret: orders-s3
+  encryptionSecret: orders-backup-keys
 binding: { credentialsSecret: orders-application }

@@ -1,4 +1,4 @@
-# A three-member etcd cluster without security. docs/reference/etcdcluster.md and shared-fields.md list every field.
+# A three-member etcd cluster with generated passwords and certificates. docs/reference/etcdcluster.md and shared-fields.md list every field.
 apiVersion: pilotmesh.io/v1alpha1
 kind: EtcdCluster
 metadata:
@@ -7,6 +7,7 @@ metadata:
   namespace: shop
 spec:
   members: 3
+  followMembers: true
   version: "3.6.16"
   pilot:
     image: registry.example/pilot:0.5.0

@@ -1,4 +1,4 @@
-# Helm values for a MongoDB replica set with passwords, TLS and backups. You create the six Secrets.
+# Helm values for a MongoDB replica set with passwords, TLS and backups. It names Secrets of your own in place of generated ones.
 database: mongodb
 members: 3
 pilot:
@@ -15,4 +15,5 @@ policy:
 backup:
   destination: s3://backups/shop
   credentialsSecret: orders-s3
+  encryptionSecret: orders-backup-keys
 binding: { credentialsSecret: orders-application }

@@ -6,8 +6,8 @@ metadata:
   # The namespace is part of the members' host names.
   namespace: shop
 spec:
-  secure: true
   members: 3
+  followMembers: true
   version: "8.0.23"
   pilot:
     image: registry.example/pilot:0.5.0

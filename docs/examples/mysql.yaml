@@ -6,7 +6,6 @@ metadata:
   # The namespace is part of the members' host names.
   namespace: shop
 spec:
-  secure: true
   members: 3
   version: "8.4.10"
   pilot:

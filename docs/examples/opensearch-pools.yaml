@@ -5,6 +5,7 @@ kind: OpenSearchCluster
 metadata:
   name: orders
 spec:
+  followMembers: true
   pilot:
     image: registry.example/pilot:0.5.0
   storage: { size: 100Gi }

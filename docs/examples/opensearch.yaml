@@ -1,4 +1,4 @@
-# A three-member OpenSearch cluster without security. `pilot render` turns this file into opensearch-statefulset.yaml.
+# A three-member OpenSearch cluster with generated Secrets. `pilot render` turns this file into opensearch-statefulset.yaml.
 # docs/reference/opensearchcluster.md and shared-fields.md list every field. An ElasticsearchCluster has the same fields.
 apiVersion: pilotmesh.io/v1alpha1
 kind: OpenSearchCluster
@@ -6,6 +6,7 @@ metadata:
   name: orders
 spec:
   members: 3
+  followMembers: true
   version: "2.19.6"
   imagePullPolicy: IfNotPresent
   pilot:

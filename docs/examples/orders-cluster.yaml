@@ -5,6 +5,7 @@ metadata:
   name: orders
 spec:
   members: 3
+  followMembers: true
   pilot:
     image: registry.example/pilot:0.5.0
   storage:

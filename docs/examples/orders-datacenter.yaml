@@ -5,7 +5,10 @@ kind: CassandraCluster
 metadata:
   name: orders
 spec:
+  # The ring's members would not trust a generated certificate. Name your own below.
+  secure: false
   members: 3
+  followMembers: true
   pilot:
     image: registry.example/pilot:0.5.0
   storage:

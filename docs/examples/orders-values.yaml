@@ -1,4 +1,5 @@
-# Helm values for the manual's example cluster. They are the `spec` of a CassandraCluster.
+# Helm values for the manual's example cluster. Apart from `database`, they are the `spec` of a CassandraCluster.
+database: cassandra
 members: 3
 pilot: { image: registry.example/pilot:0.5.0 }
 storage: { size: 100Gi, class: fast }

@@ -1,4 +1,4 @@
-# Helm values for a PostgreSQL cluster with an application database, TLS and backups. You create the five Secrets.
+# Helm values for a PostgreSQL cluster with an application database, TLS and backups. It names Secrets of your own in place of generated ones.
 database: postgresql
 members: 3
 pilot:
@@ -15,4 +15,5 @@ policy:
 backup:
   destination: s3://backups/shop
   credentialsSecret: orders-s3
+  encryptionSecret: orders-backup-keys
 binding: { credentialsSecret: orders-application }

@@ -2,9 +2,8 @@
 database: postgresql
 # To scale, change this number and run the same Helm command again.
 members: 3
-followMembers: true
-# Generates the passwords and certificates, and the user `app`.
-secure: true
+# Lets members share a node. Without this line, each needs its own.
+spread: { nodes: preferred }
 # Helm returns when the database serves.
 wait: 10m
 pilot:

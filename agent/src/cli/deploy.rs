@@ -269,8 +269,11 @@ pub fn render(text: &str, source: &str, document: Option<Kept>, form: Form) -> R
 }
 
 fn render_objects(text: &str, source: &str, document: Option<Kept>, form: Form, all: bool) -> Result<Told, String> {
-    let Loaded { cluster, document: object, warnings, .. } =
+    let Loaded { cluster, document: object, warnings, omitted, .. } =
         Cluster::load(text, source).map_err(|faults| faults.to_string())?;
+    if let Some(objection) = omitted.objection_to_manifests() {
+        return Err(format!("{source}: {objection}"));
+    }
     let Profile { kind, pools_field: pools, pools_guide: guide, .. } = cluster.profile;
     let rendered = if let Some(kept) = document {
         cluster.render_with_document(object, kept)
@@ -286,7 +289,7 @@ fn render_objects(text: &str, source: &str, document: Option<Kept>, form: Form, 
     if all {
         cluster.add_key_job(&mut rendered);
     }
-    let shared = (cluster.spec.pools.len() > 1).then(|| {
+    let shared = (cluster.spec.pools.len() > 1 && !cluster.spec.features.follows_members()).then(|| {
         format!(
             "this manifest sets StatefulSet {} to its share of the members, {}. If it has more replicas now, \
              applying it terminates the extra pods at once: change `{pools}` and `members` in the {kind} \

@@ -48,7 +48,7 @@
 {{- define "pilotmesh.checkAccess" -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
 {{- if and (hasKey .Values "certificates") (not .Values.secure) -}}
-  {{- fail "certificates applies only to a generated certificate: remove this field, or `secure: false`" -}}
+  {{- fail "certificates must come with a generated certificate: remove this field, or `secure: false`" -}}
 {{- end -}}
 {{- if and .Values.users (not .Values.authentication) }}{{ fail "users need passwords: remove `secure: false`" }}{{ end -}}
 {{- if and (.Values.follow).server (not .Values.authentication) }}{{ fail "an import needs passwords: remove `secure: false`" }}{{ end -}}

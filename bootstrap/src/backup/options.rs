@@ -28,12 +28,22 @@ pub struct WriteOptions {
 /// Where backups are stored.
 #[derive(JsonSchema)]
 #[schemars(rename = "Backup")]
-#[expect(dead_code, reason = "it only gives `backup` the fields of both types in the schema")]
+#[expect(dead_code, reason = "it only gives `backup` all its fields in the schema")]
 pub(crate) struct BackupSection {
     #[schemars(flatten)]
     backup: Backup,
     #[schemars(flatten)]
     options: WriteOptions,
+    /// Required if there is neither `encryptionSecret` nor `kmsKey`, and so always for search servers. It restarts no member.
+    encryption: Option<Encryption>,
+}
+
+/// The choice to store backups without a key.
+#[derive(Debug, Clone, Copy, JsonSchema)]
+#[schemars(rename_all = "camelCase")]
+pub(crate) enum Encryption {
+    /// Anyone who can read the destination can read all data and password hashes.
+    None,
 }
 
 /// Whether objects of this S3 storage class or Azure access tier must be restored before they can be read.
@@ -112,6 +122,10 @@ pub(super) fn validations(profile: &Profile) -> Vec<Value> {
         })];
     }
     vec![
+        json!({
+            "rule": "!has(self.encryption) || !has(self.encryptionSecret) && !has(self.kmsKey)",
+            "message": "encryption must be omitted beside encryptionSecret or kmsKey",
+        }),
         json!({
             "rule": "!has(self.kmsKey) || self.destination.startsWith('s3://') || self.destination.startsWith('gs://')",
             "message": "kmsKey needs an s3:// or gs:// destination",

@@ -2,11 +2,7 @@
 
 use serde_json::{Value, json};
 
-pub(super) fn properties() -> [(&'static str, Value); 5] {
-    let follow_members = json!({
-        "description": "Whether every upgrade and rollback scales the cluster to `members`.",
-        "type": "boolean",
-    });
+pub(super) fn properties() -> [(&'static str, Value); 4] {
     let wait = json!({
         "description": "How long a hook waits until the database serves with these values, such as 4m. Helm's --timeout must be longer.",
         "type": "string",
@@ -21,13 +17,7 @@ pub(super) fn properties() -> [(&'static str, Value); 5] {
         "description": "Whether the pilots may change the CPU and memory of running pods. Granting that takes more than the role `admin`.",
         "type": "boolean",
     });
-    [
-        ("followMembers", follow_members),
-        ("resizeInPlace", resize_in_place),
-        ("wait", wait),
-        ("helperLabels", helper_labels),
-        ("egress", egress()),
-    ]
+    [("resizeInPlace", resize_in_place), ("wait", wait), ("helperLabels", helper_labels), ("egress", egress())]
 }
 
 fn egress() -> Value {

@@ -30,7 +30,7 @@ pub fn schema_for(profile: &Profile) -> Value {
     schema
 }
 
-/// The schema of a resource without the defaults of `secure`.
+/// The schema of a resource without the defaults of sizes and Secrets.
 fn schema_without_defaults(profile: &Profile) -> Value {
     let mut schema = database::of(profile).resource.schema(SchemaSettings::draft2020_12());
     name_database(&mut schema, profile);
@@ -110,7 +110,7 @@ Generated from the Rust types by `bootstrap/src/cluster/schema.rs`. `{file}` des
 JSON Schema 2020-12. `pilot render` turns {a} {kind} into manifests, and the Helm chart takes its `spec` as values:
 see [Install](../tasks/install.md).
 
-Fields in **bold** are required if their parent is present, unless `secure` gives them a default. Unknown fields are rejected. `apiVersion` is
+Fields in **bold** are required if their parent is present, unless they have a default. Unknown fields are rejected. `apiVersion` is
 `pilotmesh.io/v1alpha1` and `kind` is `{kind}`.
 
 | field | description |

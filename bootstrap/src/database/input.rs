@@ -6,6 +6,7 @@ use crate::manifest::node::NodeExt;
 use crate::manifest::read::{self, contents};
 use crate::manifest::{Map, Value};
 use crate::profile::rules::OPERATORS_GUIDE;
+use crate::resource::defaults::{self, Omissions};
 use crate::resource::normalize::normalize;
 use crate::resource::{Cluster, check};
 use policies::fault::{Fault, Faults};
@@ -14,12 +15,13 @@ use policies::policy::nearest;
 use policies::policy::yaml::Dialect;
 
 /// The fields of a spec that are read as kubectl reads them. Elsewhere `no` and `0123` stay strings, as a name or password must.
-const KUBERNETES_VALUES: [&str; 18] = [
+const KUBERNETES_VALUES: [&str; 19] = [
     "authentication.optional",
     "backup.ambientCredentials",
     "checkSettings",
     "env",
     "envFrom",
+    "followMembers",
     "pod.affinity",
     "pod.containers",
     "pod.initContainers",
@@ -45,12 +47,15 @@ pub struct Loaded {
     pub document: Map,
     /// What was ignored, or may not work as the user expects.
     pub warnings: Vec<String>,
+    /// The omitted fields whose defaults would change a cluster from 0.4.0.
+    pub omitted: Omissions,
 }
 
 /// A normalized resource that is not validated yet.
 pub(crate) struct Input {
     pub(crate) profile: &'static Profile,
     pub(crate) root: Node,
+    pub(crate) omitted: Omissions,
     warnings: Vec<String>,
 }
 
@@ -78,10 +83,11 @@ impl Cluster {
 impl Input {
     /// Makes every check. `selector` is the field by which the user chooses the database.
     pub(crate) fn load(self, source: &str, selector: &str) -> Result<Loaded, Faults> {
-        let Self { profile, root, mut warnings } = self;
+        let Self { profile, root, omitted: omissions, mut warnings } = self;
         let cluster = database::of(profile).resource.parse(profile, &root, source);
         let mut errors =
             check::run(profile, database::of(profile).resource, &root, cluster.as_ref().ok(), &mut warnings);
+        errors.extend(defaults::missing(profile, &root, &omissions.fields));
         let (earlier, omitted) = cluster.as_ref().err().map_or((&[][..], 0), |all| (&all.faults, all.omitted));
         errors.retain(|error| earlier.iter().all(|known| known.path != error.path));
         errors.extend_from_slice(earlier);
@@ -89,13 +95,14 @@ impl Input {
         if let Some(all) = Faults::collect(source, errors) {
             return Err(Faults { omitted: all.omitted + omitted, ..all });
         }
-        Ok(Loaded { cluster: cluster?, document: Value::from(&root).map().cloned().unwrap_or_default(), warnings })
+        let document = Value::from(&root).map().cloned().unwrap_or_default();
+        Ok(Loaded { cluster: cluster?, document, warnings, omitted: omissions })
     }
 
     pub(crate) fn of(profile: &'static Profile, mut root: Node, source: &str) -> Result<Self, Faults> {
-        let warnings = normalize(profile, database::of(profile).resource, &mut root)
+        let (warnings, omitted) = normalize(profile, database::of(profile).resource, &mut root)
             .map_err(|fault| read::failure(source, fault))?;
-        Ok(Self { profile, root, warnings })
+        Ok(Self { profile, root, omitted, warnings })
     }
 
     pub(crate) fn read(text: &str, source: &str) -> Result<Self, Faults> {

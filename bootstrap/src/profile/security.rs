@@ -7,7 +7,7 @@ use serde::Serialize;
 #[derive(Clone, Copy, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Security {
-    /// The memory limit that `secure` defaults to.
+    /// The default memory limit.
     pub(crate) memory: &'static str,
     /// Whether the spec has `users` and `databases`, which a primary applies, and `secure` adds a default user.
     pub(crate) has_users: bool,

@@ -53,7 +53,7 @@ impl Reader {
     pub(super) fn certificates(&mut self, spec: &Section<'_>) -> Option<Certificates> {
         let found = spec.get("certificates")?;
         if spec.get("secure").is_none_or(|secure| secure.node.value != Written::Flag(true)) {
-            self.beyond(&found, "come with `secure: true`", "set that, or remove this field");
+            self.beyond(&found, "come with a generated certificate", "remove this field, or `secure: false`");
         }
         let section = self.section(&found, &["lifetime", "names"])?;
         let lifetime = section.get("lifetime").and_then(|found| {
@@ -69,7 +69,7 @@ impl Reader {
 
     pub(super) fn client_fields(&mut self, spec: &Section<'_>, backup: Option<&Backup>) -> ClientFields {
         if spec.get("users").is_some_and(|users| !users.items().is_empty()) {
-            self.needed(spec, "authentication", "users need passwords: set `secure: true`");
+            self.needed(spec, "authentication", "users need passwords: remove `secure: false`");
         }
         ClientFields {
             databases: spec.get("databases").map(|found| self.named_entries(&found, Self::declared_database)),

@@ -33,7 +33,7 @@ impl Authentication {
 
 /// Reads `authentication`, which is required.
 pub(crate) fn read(reader: &mut Reader, spec: &Section<'_>) -> Option<Authentication> {
-    let remedy = "passwords are always on: set `secure: true`, or add the line \"authentication: { secret: orders-pilot, superuser: orders-admin }\", \
+    let remedy = "passwords are always on: remove `secure: false`, or add the line \"authentication: { secret: orders-pilot, superuser: orders-admin }\", \
                   and create these Secrets with `username` and `password`";
     let found = reader.needed(spec, "authentication", remedy)?;
     let s = reader.section(&found, &["secret", "superuser", "application"])?;

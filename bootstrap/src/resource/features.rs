@@ -6,7 +6,9 @@ use super::reader::{Found, Reader, Section};
 use super::transition::Transition;
 use crate::access::Certificates;
 use crate::access::schema::DeclaredSchema;
-use crate::backup::{Backup, BackupSection, Problem, RestoreFrom, RestoreSection, WriteOptions, source, time_problem};
+use crate::backup::{
+    Backup, BackupSection, Encryption, Problem, RestoreFrom, RestoreSection, WriteOptions, source, time_problem,
+};
 use crate::manifest::Map;
 use crate::profile::rules::matches;
 use crate::ring::Ring;
@@ -17,6 +19,7 @@ use schemars::JsonSchema;
 pub(crate) const FIELDS: &[&str] = &[
     "secure",
     "certificates",
+    "followMembers",
     "backup",
     "restoreFrom",
     "clusterName",
@@ -45,10 +48,14 @@ pub(crate) const CLUSTER_NAME: &str = "^[-_. A-Za-z0-9]{1,53}$";
 #[non_exhaustive]
 pub struct Features {
     /// Whether to generate each password and certificate that `authentication` and `tls` do not name (docs/tasks/secure.md).
-    /// `members`, `storage`, `resources` and `authentication` are then optional. Default: `false`.
+    /// With `false`, the database has only those that they name. Default: `true`, unless they name your own Secret for each.
     pub(crate) secure: Option<bool>,
     /// The certificate that `secure` issues. A change needs no restart.
     pub(crate) certificates: Option<Certificates>,
+    /// Whether every deployment scales the cluster to `members` (docs/tasks/scale.md). With `false`, `kubectl scale` or an
+    /// autoscaler owns the size, and `pilot render` writes `replicas`. Default: `true`. `pilot render` requires
+    /// it in a file that has `secure: true` or all sizes, because an older release may have installed that.
+    pub follow_members: Option<bool>,
     /// Only a database that has these fields has them in its schema.
     #[schemars(skip)]
     pub(crate) clients: ClientFields,
@@ -145,6 +152,13 @@ pub struct Binding {
     pub credentials_secret: Option<String>,
 }
 
+impl Features {
+    /// Whether `members` declares the size, and the pilots own `replicas`.
+    pub fn follows_members(&self) -> bool {
+        self.follow_members != Some(false)
+    }
+}
+
 impl Reader {
     /// Reads the [`Features`] of a spec. An invalid field is reported and left out.
     pub(crate) fn features(&mut self, spec: &Section<'_>) -> Features {
@@ -158,6 +172,7 @@ impl Reader {
         Features {
             secure: spec.get("secure").and_then(|found| self.flag(&found)),
             certificates: self.certificates(spec),
+            follow_members: spec.get("followMembers").and_then(|found| self.flag(&found)),
             clients: self.client_fields(spec, backup.as_ref()),
             pooler: Pooler::read(self, spec),
             schema: DeclaredSchema::default(),
@@ -214,10 +229,16 @@ impl Reader {
     }
 
     fn backup(&mut self, found: &Found<'_>) -> Option<(Backup, WriteOptions)> {
-        let fields = [DESTINATION_FIELDS, &["kmsKey", "storageClass"]].concat();
+        let fields = [DESTINATION_FIELDS, &["kmsKey", "storageClass", "encryption"]].concat();
         let s = self.section(found, &fields)?;
         let mut text = |name| s.get(name).and_then(|found| self.text(&found));
         let options = WriteOptions::new(text("kmsKey"), text("storageClass"));
+        if let Some(encryption) = s.get("encryption") {
+            self.one_of(&encryption, &[("none", Encryption::None)]);
+            if s.get("encryptionSecret").is_some() || s.get("kmsKey").is_some() {
+                self.beyond(&encryption, "be omitted beside a key", "remove it, or encryptionSecret and kmsKey");
+            }
+        }
         let backup = self.destination(&s)?;
         self.report(found, &s, backup.problems(self.profile, self.profile.data_dir));
         self.report(found, &s, options.problems(&backup.destination, self.profile.backs_up_itself));

@@ -35,7 +35,7 @@ impl Reader {
     }
 
     fn source_server(&mut self, spec: &Section<'_>, server: &Found<'_>) -> Option<SourceServer> {
-        self.needed(spec, "authentication", "an import needs passwords: set `secure: true`");
+        self.needed(spec, "authentication", "an import needs passwords: remove `secure: false`");
         let section = self.section(server, &["secret", "databases", "offline", "rename"])?;
         let secret = self.secret_of(&section);
         let listed = self.needed(&section, "databases", "list those to import")?;

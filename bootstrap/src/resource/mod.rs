@@ -5,10 +5,12 @@ pub(crate) mod accounts;
 pub(crate) mod check;
 pub(crate) mod cpu_request;
 mod customize;
+pub(crate) mod defaults;
 mod desired;
 pub(crate) mod features;
 pub(crate) mod fields;
 mod follow;
+mod follow_members;
 pub(crate) mod foreign_fields;
 pub(crate) mod normalize;
 pub(crate) mod pool_pod;
@@ -36,8 +38,9 @@ use policies::digests::Digests;
 use serde_json::Value;
 
 /// The digest of each field of a spec, without what the pilots follow by themselves: member counts and additional pools.
+/// `followMembers` is left out too, because the chart does not store it.
 pub(crate) fn digests(registry: &Registry, spec: &Value) -> Digests {
-    let fields = spec.as_object().into_iter().flatten().filter(|(name, _)| *name != "members");
+    let fields = spec.as_object().into_iter().flatten().filter(|(name, _)| *name != "members" && *name != "followMembers");
     let of = |(name, value): (&String, &Value)| {
         let first = value.get(0).filter(|_| registry.all.iter().any(|profile| profile.pools_field == name));
         let mut rendered = first.unwrap_or(value).clone();

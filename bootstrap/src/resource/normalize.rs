@@ -1,6 +1,7 @@
 //! Rewrites a resource to the one spelling that is validated and stored. The chart's `_normalize.tpl` does the same to values.
 
 use super::Resource;
+use super::defaults::{self, Omissions};
 use crate::manifest::node::NodeExt;
 use crate::profile::Profile;
 use crate::profile::rules::matches;
@@ -14,8 +15,12 @@ const SERVER_FIELDS: &str =
 /// The labels and annotations by which a tool tracks one particular object.
 const TRACKING: &str = r"kubectl\.kubernetes\.io/.*|(meta\.)?helm\.sh/.*|argocd\.argoproj\.io/tracking-id|app\.kubernetes\.io/managed-by|request\.pilotmesh\.io/.*";
 
-/// Normalizes a resource, and returns warnings about what it dropped.
-pub(crate) fn normalize(profile: &Profile, resource: &dyn Resource, root: &mut Node) -> Result<Vec<String>, Fault> {
+/// Normalizes a resource. Returns warnings about what it dropped, and the omitted fields.
+pub(crate) fn normalize(
+    profile: &Profile,
+    resource: &dyn Resource,
+    root: &mut Node,
+) -> Result<(Vec<String>, Omissions), Fault> {
     root.retain(|name, _| name != "status");
     for (path, dropped) in
         [("metadata", SERVER_FIELDS), ("metadata.labels", TRACKING), ("metadata.annotations", TRACKING)]
@@ -26,15 +31,15 @@ pub(crate) fn normalize(profile: &Profile, resource: &dyn Resource, root: &mut N
         root.find_mut(path).into_iter().for_each(|node| node.retain(|_, value| value.value != Written::Nothing));
     }
     let name = root.scalar_at("metadata.name").unwrap_or_default();
-    let Some(spec) = root.find_mut("spec") else { return Ok(Vec::new()) };
+    let Some(spec) = root.find_mut("spec") else { return Ok(Default::default()) };
     major_version(profile, spec);
     spellings(spec);
-    super::secure::add_defaults(profile, &name, spec);
+    let omitted = defaults::add(profile, &name, spec);
     let mut ignored = configuration_file(profile, resource, spec)?;
     ignored.extend(resource.drop_stock_settings(spec));
     let warning =
         format!("spec.settings: the pilot sets these itself, and ignores your values: {}", ignored.join(", "));
-    Ok(Vec::from_iter((!ignored.is_empty()).then_some(warning)))
+    Ok((Vec::from_iter((!ignored.is_empty()).then_some(warning)), omitted))
 }
 
 /// Keeps a number such as `18` as it is written, unless it means `18.0`, so that its error shows it.

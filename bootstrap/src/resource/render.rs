@@ -1,6 +1,6 @@
 //! Every object of a cluster, from its document: ready for `kubectl apply`.
 
-use super::{Amounts, Apart, Clients, Cluster, Pool, Quantity, Resources, SharedSpec, Storage, customize};
+use super::{Amounts, Apart, Clients, Cluster, Pool, Quantity, Resources, SharedSpec, Storage, customize, follow_members};
 use crate::access::{ACCESS_FILE, AccessSpec};
 use crate::backup::archive::{self, SourceArchive};
 use crate::backup::source::RESTORE;
@@ -140,7 +140,7 @@ fn objects(cluster: &Cluster, document: Option<Document>) -> Result<Vec<Map>, Pr
         objects.iter_mut().for_each(services::declare_https);
     }
     objects.push(render.network());
-    let set = render.set()?;
+    let mut set = render.set()?;
     let access = render.access();
     objects.extend(access.iter().flat_map(|access| Setup::of(cluster.profile, &set).access(access)));
     if let (Some(pooler), Some(access)) = (&cluster.spec.features.pooler, &access) {
@@ -156,6 +156,9 @@ fn objects(cluster: &Cluster, document: Option<Document>) -> Result<Vec<Map>, Pr
             account.push("database");
         }
         objects.extend(setup.binding(credentials, &account, tls.as_ref(), cluster.spec.members, name));
+    }
+    if cluster.spec.features.follows_members() {
+        follow_members::apply(cluster, subject.document, &mut set, &mut objects);
     }
     objects.push(set);
     objects.iter_mut().for_each(|object| customize::object(object, cluster));

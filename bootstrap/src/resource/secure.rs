@@ -1,44 +1,45 @@
-//! The defaults of `secure: true`. The chart's `_access.tpl` sets the same ones.
+//! The Secrets and the user that `secure` adds to a spec. The chart's `_defaults.tpl` adds the same ones.
 
+use super::defaults::set_default;
 use crate::access::Generated;
 use crate::manifest::node::NodeExt;
 use crate::profile::Profile;
-use policies::file::{Entry, Node, Written};
+use policies::file::{Node, Written};
 use serde_json::{Value, json};
 
 /// The name of the default user, and of its database.
 const APPLICATION: &str = "app";
 /// The fields of a spec that have defaults, or have them below.
-const DEFAULTED: [&str; 5] = ["members", "storage", "resources", "authentication", "tls"];
+const SIZES: [&str; 3] = ["members", "storage", "resources"];
+/// Those that have them unless `secure` is false.
+const SECRETS: [&str; 2] = ["authentication", "tls"];
 
-/// Fills in what a secure spec leaves out, so that the rest of the code sees an ordinary one.
-pub(super) fn add_defaults(profile: &Profile, cluster: &str, spec: &mut Node) {
-    if spec.find("secure").is_none_or(|secure| secure.value != Written::Flag(true)) {
-        return;
-    }
+/// The fields that name this database's Secrets, each with the name of the generated one.
+fn generated_names(profile: &Profile, cluster: &str) -> Vec<(&'static str, String)> {
     let security = &profile.security;
-    if spec.find("pools").is_none() {
-        set_default(spec, "members", Written::Whole(3));
-    }
-    let memory = spec.scalar_at("resources.requests.memory").unwrap_or_else(|| security.memory.to_owned());
-    set_default(spec, "resources.limits.memory", Written::Text(memory));
-    // Without a request, a busy node gives the database a tenth of its pilot's share.
-    if spec.find("resources.limits.cpu").is_none() {
-        set_default(spec, "resources.requests.cpu", Written::Text("100m".to_owned()));
-    }
-    set_default(spec, "storage.size", Written::Text("10Gi".to_owned()));
-    for (path, secret, is_needed) in [
+    let all = [
         ("authentication.secret", Generated::PilotLogin, true),
         ("authentication.superuser", Generated::AdminLogin, true),
         ("authentication.keyFile", Generated::MemberKey, security.has_key_file),
         ("tls.client.secret", Generated::Certificate, true),
         ("tls.internode.secret", Generated::Certificate, security.has_internode_tls),
-    ] {
-        if is_needed {
-            set_default(spec, path, Written::Text(secret.name(cluster)));
-        }
+    ];
+    let needed = all.into_iter().filter(|(_, _, is_needed)| *is_needed);
+    needed.map(|(path, secret, _)| (path, secret.name(cluster))).collect()
+}
+
+/// Whether a password or certificate has no Secret of the user's own.
+pub(super) fn lacks_secrets(profile: &Profile, cluster: &str, spec: &Node) -> bool {
+    let names = generated_names(profile, cluster);
+    names.iter().any(|(path, generated)| spec.scalar_at(path).is_none_or(|named| named == *generated))
+}
+
+/// Names the generated Secrets and the default user.
+pub(super) fn add_defaults(profile: &Profile, cluster: &str, spec: &mut Node) {
+    for (path, name) in generated_names(profile, cluster) {
+        set_default(spec, path, Written::Text(name));
     }
-    if security.has_users && spec.find("authentication.application").is_none() {
+    if profile.security.has_users && spec.find("authentication.application").is_none() {
         let mut user = Node { at: spec.at, value: Written::Map(Vec::new()) };
         for (field, value) in [("name", APPLICATION), ("database", APPLICATION), ("access", "owner")] {
             set_default(&mut user, field, Written::Text(value.to_owned()));
@@ -47,37 +48,23 @@ pub(super) fn add_defaults(profile: &Profile, cluster: &str, spec: &mut Node) {
     }
 }
 
-/// A parent of the wrong type is left for the reader to report.
-fn set_default(node: &mut Node, path: &str, value: Written) {
-    if let Some((parent, rest)) = path.split_once('.') {
-        set_default(node, parent, Written::Map(Vec::new()));
-        if let Some(parent) = node.find_mut(parent) {
-            set_default(parent, rest, value);
-        }
-        return;
-    }
-    let at = node.at;
-    if node.find(path).is_none()
-        && let Written::Map(entries) = &mut node.value
-    {
-        entries.push(Entry { key: Node { at, value: Written::Text(path.to_owned()) }, value: Node { at, value } });
-    }
-}
-
-/// Makes the schema of a spec require the fields with such defaults only without `secure`. `root` has the definitions.
+/// Makes the schema of a spec require no size, and Secrets only with `secure: false`. `root` has the definitions.
 pub(crate) fn relax_schema(spec: &mut Value, root: &Value) {
-    let mut without_secure = json!({ "required": spec["required"] });
+    let mut without_secure = json!({});
     if let Some(required) = spec["required"].as_array_mut() {
-        required.retain(|name| DEFAULTED.iter().all(|field| name != field));
+        required.retain(|name| SIZES.iter().all(|field| name != field));
+        without_secure["required"] = json!(required);
+        required.retain(|name| SECRETS.iter().all(|field| name != field));
     }
-    for field in DEFAULTED {
+    for field in SIZES.into_iter().chain(SECRETS) {
         let Some((reference, mut definition)) = referenced(&mut spec["properties"][field], root) else { continue };
-        if let Some(required) = definition.as_object_mut().and_then(|keywords| keywords.remove("required")) {
+        let Some(required) = definition.as_object_mut().and_then(|keywords| keywords.remove("required")) else { continue };
+        *reference = definition;
+        if SECRETS.contains(&field) {
             without_secure["properties"][field] = json!({ "required": required });
-            *reference = definition;
         }
     }
-    spec["if"] = json!({ "required": ["secure"], "properties": { "secure": { "const": true } } });
+    spec["if"] = json!({ "properties": { "secure": { "const": true } } });
     spec["else"] = without_secure;
 }
 

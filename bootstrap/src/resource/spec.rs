@@ -35,7 +35,7 @@ pub struct Pilot {
 /// A member's PVC.
 #[derive(Debug, Clone, PartialEq, JsonSchema)]
 pub struct Storage {
-    /// The volume size. At least 1Gi.
+    /// The volume size. At least 1Gi. Default for the data: `10Gi`.
     pub size: Quantity,
     /// The StorageClass. Default: the Kubernetes cluster's default class.
     pub class: Option<String>,

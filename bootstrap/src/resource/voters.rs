@@ -69,7 +69,7 @@ pub(crate) struct Common {
 /// How members are spread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, JsonSchema)]
 pub(crate) struct Spread {
-    /// Spreading over nodes. Default: `preferred`.
+    /// Spreading over nodes. With fewer nodes than members, as on kind, use `preferred`. Default: `required`.
     pub(crate) nodes: Option<Apart>,
     /// Spreading over zones. With `required`, a pod whose volume is bound to one zone stays Pending while another zone
     /// has too few members. Default: `preferred`.

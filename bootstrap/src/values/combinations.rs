@@ -16,8 +16,9 @@ pub(super) fn check(reader: &mut Reader, values: &Found<'_>) {
     if !is("document", "true") && values.find(profile.pools_field).is_some_and(|pools| !pools.items().is_empty()) {
         refuse(profile.pools_field, "come with `document: true`", "set that, and install the CRDs with `pilot crd`");
     }
-    if !is("followMembers", "true") {
-        refuse("wait", "come with `followMembers: true`", "set that, so that it knows how many members to expect");
+    if is("followMembers", "false") {
+        let rule = "not come with `followMembers: false`, because it must know how many members to expect";
+        refuse("wait", rule, "remove one of the two");
     }
     if !has("egress.rules") && (is("backup.destination", "(s3|gs|az)://.*") || has("follow") || has("restoreFrom")) {
         let remedy = "admit those in egress.rules, or write `rules: []` if another NetworkPolicy does";

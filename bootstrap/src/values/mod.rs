@@ -11,6 +11,7 @@ use crate::database::{self, Profile, misplaced};
 use crate::manifest::node::NodeExt;
 use crate::manifest::read;
 use crate::names::{MAX_SET_CHARS, is_service};
+use crate::resource::defaults::Omitted;
 use crate::resource::reader::{Found, Reader};
 use policies::fault::{Fault, FaultKind, Faults, Position};
 use policies::file::{Entry, Node, Written};
@@ -21,8 +22,6 @@ use serde_json::Value;
 
 /// Stands for the release's name and namespace, which only Helm knows.
 const RELEASE: &str = "release";
-/// The default in the chart's `values.yaml`.
-const MEMBERS: Written = Written::Whole(3);
 
 /// A file of Helm values that is not checked yet.
 #[derive(Debug)]
@@ -65,7 +64,6 @@ impl ChartValues {
     /// # Errors
     /// With every validation error, each with its position, the rule and the remedy.
     pub fn check(mut self) -> Result<CheckedValues, ValuesError> {
-        let members = self.root.scalar_at("members");
         let written = self.root.clone();
         as_the_chart_reads(&mut self.root);
         let (profile, mut faults) = self.database()?;
@@ -75,18 +73,10 @@ impl ChartValues {
         faults.extend(self.check_chart_only(profile, &schema, &own));
 
         let mut warnings = Vec::new();
-        if self.root.find("database").is_none() {
-            let Profile { name, title, .. } = profile;
-            warnings.push(format!(
-                "`database` is not set, so this is {title}: set it to {name}, or to the database that you meant"
-            ));
+        let mut input = Input::of(profile, self.resource(profile, &own), &self.source);
+        if let (Ok(input), None) = (&mut input, self.root.find("database")) {
+            input.omitted.fields.insert(0, Omitted::Database(profile.name));
         }
-        if let Some((members, replicas)) = members.zip(self.root.scalar_at("replicas"))
-            && members != replicas
-        {
-            warnings.push(format!("`replicas: {replicas}` overrides `members: {members}`: keep only one of them"));
-        }
-        let input = Input::of(profile, self.resource(profile, &own), &self.source);
         let mut omitted = 0;
         match input.and_then(|input| input.load(&self.source, "database")) {
             Ok(loaded) => warnings.extend(loaded.warnings.iter().map(|warning| without_spec(warning))),
@@ -153,29 +143,25 @@ fn chart_only<'s>(profile: &Profile, schema: &'s Value) -> Vec<&'s str> {
     all.map(String::as_str).filter(|name| *name != "replicas" && spec["properties"].get(name).is_none()).collect()
 }
 
-/// In Helm, a field without a value removes the chart's default, and the templates need these.
+/// The chart's schema refuses `monitoring` without a value.
 fn removed_defaults(profile: &'static Profile, values: &Node) -> Vec<Fault> {
     let mut reader = Reader { profile, faults: Vec::new() };
     let Written::Map(entries) = &values.value else { return reader.faults };
-    let has_other_size = values.find("replicas").is_some() || values.find("pools").is_some();
     for entry in entries.iter().filter(|entry| entry.value.value == Written::Nothing) {
         let path = entry.key.scalar().unwrap_or_default();
-        if path == "monitoring" || (path == "members" && !has_other_size) {
+        if path == "monitoring" {
             reader.beyond(&Found { path, node: &entry.value }, "have a value", "give it one, or delete the line");
         }
     }
     reader.faults
 }
 
-/// Applies the chart's default size, and its reading of null and `off`.
+/// Applies the chart's reading of null, `off` and a `members` that says nothing.
 fn as_the_chart_reads(values: &mut Node) {
     drop_nulls(values);
-    if values.find("replicas").is_some() || values.find("pools").is_some() {
+    let is_repeated = values.find("replicas").is_some() && values.scalar_at("replicas") == values.scalar_at("members");
+    if is_repeated || values.find("pools").is_some() {
         values.retain(|name, _| name != "members");
-    } else if values.find("members").is_none()
-        && let Written::Map(entries) = &mut values.value
-    {
-        entries.push(entry("members", MEMBERS));
     }
     for path in ["spread.nodes", "spread.zones"] {
         if let Some(node) = values.find_mut(path).filter(|node| node.value == Written::Flag(false)) {

@@ -24,6 +24,7 @@ mod cautions;
 mod checks;
 mod customize;
 mod declared;
+mod defaults;
 mod deployment;
 mod etcd;
 mod manual;
@@ -43,7 +44,7 @@ use crate::support::pinned;
 
 const EXAMPLE: &str = include_str!("../../../docs/examples/cassandra.yaml");
 const EVERYTHING: &str = include_str!("../golden/everything.yaml");
-const LEAST: &str = "apiVersion: pilotmesh.io/v1alpha1\nkind: CassandraCluster\nmetadata: {name: a}\nspec:\n  members: 1\n  pilot: {image: p}\n  storage: {size: 1Gi}\n  resources: {limits: {memory: 1Gi}}\n";
+const LEAST: &str = "apiVersion: pilotmesh.io/v1alpha1\nkind: CassandraCluster\nmetadata: {name: a}\nspec:\n  secure: false\n  members: 1\n  pilot: {image: p}\n  storage: {size: 1Gi}\n  resources: {limits: {memory: 1Gi}}\n";
 const RACKS: &str = "racks: [{name: a, zone: z1}, {name: b, zone: z2}]";
 const NAMESPACE: &str = "shop";
 
@@ -178,6 +179,12 @@ fn named(objects: impl IntoIterator<Item = Value>) -> BTreeMap<String, Value> {
 /// Helm and `kubectl apply` rerun and remove the setup Jobs by different means.
 fn without_lifecycle(mut object: Value) -> Value {
     let name = object["metadata"]["name"].as_str().unwrap().to_owned();
+    if object["kind"] == "Job" && name.contains("-sync-") {
+        let pod = &object["spec"]["template"]["spec"];
+        let container = &pod["containers"][0];
+        let spec = json!([pod["serviceAccountName"], container["image"], container["args"], container["env"]]);
+        return json!({ "kind": "Job", "metadata": { "name": "sync" }, "spec": spec });
+    }
     let purpose = name.split('-').find(|word| ["keys", "bind"].contains(word));
     if let Some(purpose) = purpose {
         object["metadata"].as_object_mut().unwrap().remove("annotations");
@@ -193,11 +200,14 @@ fn is_hook(object: &Value) -> bool {
     object["metadata"]["annotations"]["helm.sh/hook"].is_string()
 }
 
-/// The values of a document: its `spec`, word for word.
+/// The values of a document: its `spec`, word for word, and its database.
 fn values(document: &str) -> String {
-    let document = bootstrap::manifest::read::objects(document, "document").unwrap().remove(0);
-    match document.object.unwrap().get("spec") {
-        Some(bootstrap::manifest::Value::Map(spec)) => print::document(spec).unwrap(),
+    let document = bootstrap::manifest::read::objects(document, "document").unwrap().remove(0).object.unwrap();
+    let profile = bootstrap::database::of_kind(document.get("kind").unwrap().text().unwrap()).unwrap();
+    match document.get("spec") {
+        Some(bootstrap::manifest::Value::Map(spec)) => {
+            format!("{}database: {}\n", print::document(spec).unwrap(), profile.name)
+        }
         other => panic!("the spec is no mapping: {other:?}"),
     }
 }
@@ -209,18 +219,15 @@ fn same(helm: Command, document: &str) {
     let mut rendered = cluster.render().unwrap();
     cluster.add_key_job(&mut rendered);
     let rendered = named(objects(&print::yaml(&rendered).unwrap()).into_iter().map(without_lifecycle));
-    let mut values = values(document);
-    if cluster.profile != bootstrap::database::DEFAULT {
-        values.push_str(&format!("database: {}\n", cluster.profile.name));
-    }
+    let values = values(document);
     let text = template(helm, &cluster.metadata.name, &values).unwrap_or_else(|e| panic!("{e}\n{document}"));
     let mut made = named(objects(&text).into_iter().map(without_lifecycle).filter(|object| !is_hook(object)));
-    for (name, object) in &mut made {
+    for (name, object) in made.iter_mut().filter(|(name, _)| *name != "Job sync") {
         let labels = object["metadata"]["labels"].as_object_mut().unwrap();
         assert_eq!(labels.remove("app.kubernetes.io/managed-by"), Some(json!("Helm")), "{name}");
-        let chart = concat!("pilotmesh-cassandra-", env!("CARGO_PKG_VERSION"));
+        let chart = concat!("pilotmesh-", env!("CARGO_PKG_VERSION"));
         assert_eq!(labels.remove("helm.sh/chart"), Some(json!(chart)), "{name}");
-        if object["kind"] == "StatefulSet" {
+        if object["kind"] == "StatefulSet" && !cluster.spec.features.follows_members() {
             assert_eq!(object["spec"].get("replicas"), None, "Helm would write it back");
             // It stands in for `replicas`.
             if let Some(annotations) = object["metadata"].get_mut("annotations").and_then(Value::as_object_mut) {
@@ -259,6 +266,9 @@ fn the_chart_makes_what_pilot_render_makes_of_the_same_words() {
     assert!(tried > 15, "{tried}");
     // What the templates reckon themselves.
     for further in [
+        "followMembers: false",
+        "followMembers: false\n  stopped: true",
+        "spread: {nodes: preferred}",
         "grace: 1h30m",
         "grace: 90s",
         "version: \"4.1.10\"",
@@ -314,10 +324,11 @@ fn a_release_with_a_document_leaves_its_size_out_and_tells_the_set_of_what_it_wa
         format!("{}  {RACKS}\n  pod: {{nodeSelector: {{disk: ssd}}}}\n", LEAST.replace("members: 1", "members: 3"));
     for document in [LEAST, EVERYTHING, &fractions, &racks] {
         let cluster = CassandraCluster::parse(document, "document").unwrap();
-        let written = bootstrap::manifest::read::objects(document, "document").unwrap().remove(0).object.unwrap();
+        let written = Cluster::load(document, "document").unwrap().document;
         let rendered = render_with_document(&cluster, written, Kept::Object).unwrap();
         let spec = serde_json::to_value(rendered[0].get("spec").unwrap()).unwrap();
-        let text = template(Command::new(helm.get_program()), "a", &format!("{}document: true\n", values(document)));
+        let values = format!("{}document: true\nfollowMembers: false\n", values(document));
+        let text = template(Command::new(helm.get_program()), "a", &values);
         let text = text.unwrap_or_else(|said| panic!("{said}"));
         let made: Vec<Value> = objects(&text).into_iter().filter(|object| !is_hook(object)).collect();
         let one =
@@ -353,7 +364,8 @@ fn an_upgrade_neither_hides_racks_from_their_pilots_nor_shares_out_another_size_
     ] {
         let document = json!({ "apiVersion": "pilotmesh.io/v1alpha1", "kind": "CassandraCluster", "spec": spec });
         let there = json!({ "/apis/pilotmesh.io/v1alpha1/namespaces/shop/cassandraclusters/a": document });
-        let values = format!("{}document: true\n{racks}\n", values(LEAST).replace("members: 1", "members: 4"));
+        let four = values(LEAST).replace("members: 1", "members: 4");
+        let values = format!("{four}document: true\nfollowMembers: false\n{racks}\n");
         match (template(beside(helm.get_program(), there), "a", &values).err(), told) {
             (Some(said), Some(told)) => assert!(said.contains(told), "{spec}: {said}"),
             (said, told) => assert_eq!(said.as_deref(), told, "{spec}"),
@@ -389,7 +401,7 @@ fn notes_of(mut helm: Command, values: &str, arguments: &[&str]) -> String {
     objects(&String::from_utf8(output.stdout).unwrap())[0]["notes"].as_str().unwrap().to_owned()
 }
 
-/// `members` is only the initial size: any number derived from it could scale a grown cluster in.
+/// Without `followMembers`, `members` is only the initial size: any number derived from it could scale a grown cluster in.
 #[test]
 fn notes_never_suggest_a_replica_count() {
     let Some(helm) = helm() else { return };
@@ -398,7 +410,7 @@ fn notes_never_suggest_a_replica_count() {
         (&["--is-upgrade"], "statefulset"),
         (&["--is-upgrade", "--set", "document=true"], "cassandracluster"),
     ] {
-        let notes = notes(Command::new(helm.get_program()), arguments);
+        let notes = notes(Command::new(helm.get_program()), &[arguments, &["--set=followMembers=false"]].concat());
         assert!(notes.contains(&format!("kubectl -n shop get {kind} orders\n")), "{notes}");
         assert!(notes.contains(&format!("kubectl -n shop scale {kind} orders --replicas=N\n")), "{notes}");
         assert_eq!(notes.matches("--replicas").count(), 1, "{notes}");
@@ -456,8 +468,7 @@ fn what_is_misspelt_or_out_of_bounds_is_refused_by_name() {
         (format!("{least}policy: {{backup: {{drillSchedule: daily}}}}\n"), "policy.backup.drillSchedule is"),
         (format!("{least}policy: {{health: {{failover: auto}}}}\n"), "must be automatic or manual"),
         (least.replace("image: p", "{}"), "/pilot"),
-        (least.replace("size: 1Gi", "class: fast"), "size"),
-        (least.replace("memory: 1Gi", "cpu: 1"), "memory"),
+        (format!("{least}replicas: 3\n"), "members is 1 and replicas is 3"),
         (format!("{least}name: Orders\n"), "/name"),
     ] {
         let said = template(Command::new(helm.get_program()), "a", &values).expect_err(&values);
@@ -467,10 +478,8 @@ fn what_is_misspelt_or_out_of_bounds_is_refused_by_name() {
     let said = template(Command::new(helm.get_program()), &long, &least).expect_err("too long");
     assert!(said.contains(&format!("the name is \"{long}\" but must be 1 to 52")), "{said}");
     // Nothing but what is told to be missing.
-    let said = template(Command::new(helm.get_program()), "a", "").expect_err("no image");
-    for needed in ["image", "size", "limits"] {
-        assert!(said.contains(needed), "{needed}: {said}");
-    }
+    let said = template(Command::new(helm.get_program()), "a", "database: etcd").expect_err("no image");
+    assert!(said.contains("image") && !said.contains("size") && !said.contains("limits"), "{said}");
 }
 
 #[test]
@@ -504,7 +513,7 @@ fn renderings_are_equal_and_only_a_job_creates_the_key() {
 
     assert!(!made(&format!("{least}keys: {{secret: mine}}\n")).contains("a-keys"));
     let there = json!({ "/api/v1/namespaces/shop/secrets/a-mesh-keys": { "apiVersion": "v1", "kind": "Secret" } });
-    assert!(!template(beside(helm.get_program(), there), "a", &least).unwrap().contains("a-keys"));
+    assert!(!template(beside(helm.get_program(), there), "a", &least).unwrap().contains("name: a-keys-"));
 }
 
 #[test]
@@ -559,7 +568,7 @@ fn every_object_is_in_the_namespace_and_every_container_passes_the_restricted_le
             assert_eq!(labels["labels"].get("app.kubernetes.io/instance"), None, "{kind} would count as a member");
         }
     }
-    assert_eq!(containers, 7, "three of a member, the key, the first size, the rollback, the test");
+    assert_eq!(containers, 8, "three of a member, the key, the names, the first size, the rollback, the test");
     for (rule, _) in rules(None, false) {
         for line in rule.why().lines() {
             assert!(text.contains(&format!("  # {line}\n")), "the Role does not tell: {line}");

@@ -62,6 +62,7 @@ fn no_object_is_of_the_whole_cluster() {
         "PodDisruptionBudget",
         "NetworkPolicy",
         "StatefulSet",
+        "Job",
     ];
     for object in rendered(EVERYTHING) {
         let kind = object.get("kind").and_then(Value::text).unwrap_or_default();
@@ -123,7 +124,6 @@ fn a_document_of_the_least_is_enough() {
     assert!(objects.iter().all(|object| object.get("metadata").unwrap().at(&["namespace"]).is_none()));
     for (from, to, told) in [
         ("members: 1", "members: 51", "spec.members is 51 but must be within the policy's scale.bounds (1 to 50)"),
-        ("{memory: 1Gi}", "{cpu: 1}", "spec.resources.limits.memory is missing"),
         (
             "members: 1",
             "members: 1\n  heap: 1G",
@@ -274,7 +274,7 @@ fn what_only_the_settings_tell_changes_the_template_too_so_that_running_members_
 
 #[test]
 fn where_members_must_be_on_nodes_of_their_own_no_two_share_one() {
-    let set = object(&rendered(&format!("{EXAMPLE}  spread: {{ nodes: required }}\n")), "StatefulSet", "cassandra");
+    let set = object(&rendered(EXAMPLE), "StatefulSet", "cassandra");
     let pod = set.at(&["spec", "template", "spec"]).unwrap();
     let apart =
         pod.list_at(&["affinity", "podAntiAffinity", "requiredDuringSchedulingIgnoredDuringExecution"]).to_vec();

@@ -5,7 +5,9 @@ metadata:
   name: orders
   namespace: shop # may be left out
 spec:
+  secure: false
   members: 5
+  followMembers: false # may be left out
   version: "5.0.9" # may be left out
   image: registry.example/cassandra:tuned # may be left out
   imagePullPolicy: Always # may be left out
@@ -29,7 +31,7 @@ spec:
   dataCenter: eu-west # may be left out
   rack: r1 # may be left out
   grace: 10m # may be left out
-  spread: { nodes: required, zones: off } # may be left out
+  spread: { nodes: preferred, zones: off } # may be left out
   policy: { scale: { bounds: { min: 3, max: 9 } }, rollout: { settle: 1m } } # may be left out
   keys: { secret: orders-keys } # may be left out
   network: { clients: labelled } # may be left out

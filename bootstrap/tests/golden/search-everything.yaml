@@ -5,7 +5,9 @@ metadata:
   name: orders
   namespace: shop # may be left out
 spec:
+  secure: false
   members: 5
+  followMembers: false # may be left out
   version: "9.2.4" # may be left out
   image: registry.example/elasticsearch:tuned # may be left out
   imagePullPolicy: Always # may be left out
@@ -31,7 +33,7 @@ spec:
     internode: { secret: orders-members-tls }
     client: { secret: orders-tls } # may be left out
   grace: 30m # may be left out
-  spread: { nodes: required, zones: off } # may be left out
+  spread: { nodes: preferred, zones: off } # may be left out
   policy: { scale: { bounds: { min: 3, max: 9 } }, rollout: { settle: 1m } } # may be left out
   keys: { secret: orders-keys } # may be left out
   network: { clients: labelled } # may be left out

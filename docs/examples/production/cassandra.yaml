@@ -4,15 +4,10 @@ version: "5.0.9"
 pilot:
   image: registry.example/pilot:0.5.0  # CHANGE
 
-# Generates the passwords and certificates.
-secure: true
-
 # Each deployment scales to `members`, and fails unless the database serves within `wait`.
 # Raise `wait` before you scale a cluster with much data.
 members: 3
-followMembers: true
 wait: 20m
-spread: { nodes: required }
 # To survive a zone outage, choose racks before you install (docs/databases/cassandra/racks.md).
 
 # CHANGE: see docs/databases/cassandra/index.md#sizing.

@@ -4,14 +4,9 @@ version: "3.6.16"
 pilot:
   image: registry.example/pilot:0.5.0  # CHANGE
 
-# Generates the passwords and certificates.
-secure: true
-
 # Each deployment scales to `members`, and fails unless the database serves within `wait`.
 members: 3
-followMembers: true
 wait: 20m
-spread: { nodes: required }
 
 # CHANGE: see docs/databases/etcd/index.md#sizing.
 storage: { size: 20Gi }

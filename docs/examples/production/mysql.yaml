@@ -4,8 +4,6 @@ version: "8.4.10"
 pilot:
   image: registry.example/pilot:0.5.0  # CHANGE
 
-# Generates the passwords and certificates.
-secure: true
 databases:
   - { name: shop }
 users:
@@ -14,9 +12,7 @@ users:
 # Each deployment scales to `members`, and fails unless the database serves within `wait`.
 # Raise `wait` before you scale a cluster with much data.
 members: 3
-followMembers: true
 wait: 20m
-spread: { nodes: required }
 
 # CHANGE: see docs/databases/mysql/index.md#sizing.
 storage: { size: 100Gi }

@@ -4,15 +4,10 @@ version: "2.19.6"
 pilot:
   image: registry.example/pilot:0.5.0  # CHANGE
 
-# Generates the passwords and certificates.
-secure: true
-
 # Each deployment scales to `members`, and fails unless the database serves within `wait`.
 # Raise `wait` before you scale a cluster with much data.
 members: 3
-followMembers: true
 wait: 20m
-spread: { nodes: required }
 # For dedicated managers or zone awareness, choose pools before you install (docs/databases/search/configure.md).
 
 # CHANGE: see docs/databases/search/index.md#sizing.
@@ -28,6 +23,8 @@ keystore: [orders-s3-keystore]
 backup:
   destination: s3://backups/shop  # CHANGE
   region: eu-central-1  # CHANGE
+  # The pilots cannot encrypt snapshots: turn on the default encryption of the bucket.
+  encryption: none
 
 policy:
   scale:

@@ -26,7 +26,7 @@ def rendered_arguments(database: str, command: str, name: str = "orders", **pool
         {"name": "generated", "database": "shop", "access": "owner"},
         {"name": "punctuated", "database": "shop", "access": "readWrite", "passwordSecret": "password"},
     ]
-    spec = {"secure": True, "pilot": {"image": "pilot"}, "users": users}
+    spec = {"pilot": {"image": "pilot"}, "users": users}
     if database == "postgresql":
         spec["pooler"] = {"image": "pgbouncer", **pooler}
     metadata = {"name": name, "namespace": NAMESPACE}

@@ -30,11 +30,12 @@ class Cluster:
         self.values: dict[str, Any] = {
             **self.database.values,
             "database": database,
-            "secure": True,
             "members": members,
             "image": self.image,
             "pilot": {"image": os.environ["PILOT_E2E_PILOT_IMAGE"]},
             "policy": {"scale": {"settle": "1s"}, "rollout": {"settle": "2s"}},
+            # Some scenarios put all members on one node, or have more members than nodes.
+            "spread": {"nodes": "preferred"},
             # After an uninstall, the members use up their grace period.
             "grace": "90s",
             # The certificates are inspected from outside the namespace.

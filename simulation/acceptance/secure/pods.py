@@ -58,4 +58,4 @@ def mount_backups(cluster: Cluster, node: str, directory: str) -> None:
     volume = {"name": "backups", "persistentVolumeClaim": {"claimName": "backups"}}
     start_pod(cluster, {"containers": [container], "volumes": [volume]})
     assert not application_output(cluster)
-    cluster.values["backup"] = {"destination": "file:///backups", "claim": "backups"}
+    cluster.values["backup"] = {"destination": "file:///backups", "claim": "backups", "encryption": "none"}

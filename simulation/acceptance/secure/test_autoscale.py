@@ -40,7 +40,7 @@ def fresh(kubernetes: None, database: str, directory: Path, cleans_up: bool) -> 
     name = f"autoscale-{os.urandom(4).hex()}"
     (directory / name).mkdir()
     cluster = Cluster(database, name, 3, directory / name)
-    cluster.values.update(followMembers=True, wait="4m")
+    cluster.values.update(wait="4m")
     cluster.create_namespace()
     yield cluster
     print(cluster.run("pilot why -n shop orders || true"))

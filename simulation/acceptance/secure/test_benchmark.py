@@ -23,10 +23,10 @@ def measure(database: str, is_secure: bool) -> float:
         try:
             del cluster.values["policy"]
             if is_secure:
-                cluster.values.update(followMembers=True, wait="4m")
+                cluster.values.update(wait="4m")
             else:
                 use_handmade_secrets(cluster)
-                cluster.values["users"] = []
+                cluster.values.update(users=[], followMembers=False)
             began = time.monotonic()
             # With `wait`, Helm returns only after its hook has seen the members, and has been removed.
             with ThreadPoolExecutor() as pool:

@@ -19,7 +19,7 @@ def get(cluster: Cluster, name: str) -> Any:
 
 @pytest.fixture(scope="session")
 def cluster(uninstalled: Cluster) -> Cluster:
-    uninstalled.helm(followMembers=True, wait="4m", members=1, resources={"limits": {"memory": "512Mi"}})
+    uninstalled.helm(wait="4m", members=1, resources={"limits": {"memory": "512Mi"}})
     uninstalled.connect("--timeout 1s " + uninstalled.database.create)
     uninstalled.write()
     return uninstalled

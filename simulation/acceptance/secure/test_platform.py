@@ -25,7 +25,7 @@ def fresh(kubernetes: None, database: str, directory: Path, cleans_up: bool) -> 
     name = f"platform-{os.urandom(4).hex()}"
     (directory / name).mkdir()
     cluster = Cluster(database, name, 1, directory / name)
-    cluster.values.update(followMembers=True, wait="4m", resources={"limits": {"memory": "512Mi"}})
+    cluster.values.update(wait="4m", resources={"limits": {"memory": "512Mi"}})
     cluster.create_namespace()
     yield cluster
     if cleans_up:

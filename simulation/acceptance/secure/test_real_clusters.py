@@ -29,7 +29,7 @@ def fresh(kubernetes: None, database: str, directory: Path, cleans_up: bool) -> 
     name = f"real-{os.urandom(4).hex()}"
     (directory / name).mkdir()
     cluster = Cluster(database, name, 3, directory / name)
-    cluster.values.update(followMembers=True, wait="10m")
+    cluster.values.update(wait="10m")
     cluster.create_namespace()
     yield cluster
     print(refusal(cluster.run, "pilot why -n shop orders"))

@@ -44,7 +44,7 @@ def resources(request: int, limit: int | None, memory: str = "512Mi") -> dict[st
 def sized(uninstalled: Cluster, database: str) -> Cluster:
     uninstalled.allow_resizing()
     first = resources(50, 300) if database == "postgresql" else resources(50, None, "2Gi")
-    uninstalled.helm(followMembers=True, wait="4m", resizeInPlace=True, resources=first)
+    uninstalled.helm(wait="4m", resizeInPlace=True, resources=first)
     uninstalled.await_healthy()
     return uninstalled
 

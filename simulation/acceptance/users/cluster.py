@@ -76,7 +76,7 @@ class Cluster:
             "apiVersion": "pilotmesh.io/v1alpha1",
             "kind": KINDS[self.name],
             "metadata": {"name": self.name, "namespace": "default"},
-            "spec": {"secure": True, "members": self.members, "pilot": {"image": "pilot"}, **self.spec},
+            "spec": {"members": self.members, "pilot": {"image": "pilot"}, **self.spec},
         }
         file = self.directory / "cluster.yaml"
         file.write_text(yaml.safe_dump(json.loads(json.dumps(resource))))

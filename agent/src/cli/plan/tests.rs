@@ -24,7 +24,8 @@ use serde_json::{Value, json};
 fn resource(spec: &str) -> String {
     format!(
         "{{apiVersion: pilotmesh.io/v1alpha1, kind: CassandraCluster, metadata: {{name: c}}, \
-         spec: {{pilot: {{image: 'pilot:1'}}, storage: {{size: 10Gi}}, resources: {{limits: {{memory: 8Gi}}}}, {spec}}}}}"
+         spec: {{secure: false, followMembers: false, spread: {{nodes: preferred}}, \
+         pilot: {{image: 'pilot:1'}}, storage: {{size: 10Gi}}, resources: {{limits: {{memory: 8Gi}}}}, {spec}}}}}"
     )
 }
 

@@ -19,9 +19,8 @@ pub struct CassandraCluster {
 #[derive(Debug, Clone, PartialEq, JsonSchema)]
 #[schemars(rename_all = "camelCase")]
 pub struct Spec {
-    /// The number of members, 1 to 1000 and within the policy's `scale.bounds`. To scale, change it in the cluster
-    /// resource, or in Helm values that have `followMembers`. With neither, use `kubectl scale` on the StatefulSet, and
-    /// keep this current: applying a rendered manifest again resets the replica count to it.
+    /// The number of members, 1 to 1000 and within the policy's `scale.bounds`. To scale, change it and deploy
+    /// (docs/tasks/scale.md). Default: `3`.
     #[schemars(range(min = 1, max = 1000))]
     pub members: u32,
     /// The Cassandra version: `4.1`, `5.0`, or a patch release such as `5.0.9`. Default: `5.0`.
@@ -97,7 +96,7 @@ pub enum Racks {
 /// How members are spread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, JsonSchema)]
 pub struct Spread {
-    /// Spreading over nodes. Default: `preferred`.
+    /// Spreading over nodes. With fewer nodes than members, as on kind, use `preferred`. Default: `required`.
     pub nodes: Option<Apart>,
     /// Spreading over zones. With `required`, a pod whose volume is bound to one zone stays Pending while another zone,
     /// such as a new one, has too few members. Default: `preferred`.

@@ -21,9 +21,8 @@ pub(super) struct EtcdCluster {
 #[schemars(rename_all = "camelCase")]
 pub(super) struct Spec {
     /// The number of members, within the policy's `scale.bounds`. Three tolerate the loss of one, and five of two. An
-    /// even number, or more than seven, gets a warning. To scale, change it in the cluster resource, or in Helm values
-    /// that have `followMembers`. With neither, use `kubectl scale` on the StatefulSet, and keep this current: applying
-    /// a rendered manifest again resets the replica count to it.
+    /// even number, or more than seven, gets a warning. To scale, change it and deploy (docs/tasks/scale.md). Default:
+    /// `3`.
     #[schemars(range(min = 1, max = 1000))]
     pub(super) members: u32,
     /// The etcd version: {versions}. 3.4 is accepted only so that it can be upgraded. Default: `{version}`.

@@ -24,9 +24,8 @@ pub(super) struct MongoDbCluster {
 #[schemars(rename_all = "camelCase")]
 pub(super) struct Spec {
     /// The number of members, within the policy's `scale.bounds`. Three tolerate the loss of one, and five of two. At
-    /// most seven vote, and an even number of voters gets a warning. To scale, change it in the cluster resource, or in
-    /// Helm values that have `followMembers`. With neither, use `kubectl scale` on the StatefulSet, and keep this
-    /// current: applying a rendered manifest again resets the replica count to it.
+    /// most seven vote, and an even number of voters gets a warning. To scale, change it and deploy
+    /// (docs/tasks/scale.md). Default: `3`.
     #[schemars(range(min = 1, max = 50))]
     pub(super) members: u32,
     /// The MongoDB version: {versions}. Default: `{version}`.

@@ -107,7 +107,7 @@ pub(super) const RULES: Rules = Rules {
     invalid_settings: r"(binlog|character|collation|default|group_replication|innodb|log|max|performance_schema|relay|replica|slow|sql|table)_\w+|mysql_native_password",
     fixed_heap: false,
     requests: REQUESTS,
-    security_remedy: "set `secure: true` or `tls`",
+    security_remedy: "remove `secure: false`, or set `tls`",
     harmful: HARMFUL,
     cautions: CAUTIONS,
     written_paths: None,

@@ -25,9 +25,7 @@ pub(super) struct MySqlCluster {
 #[allow(dead_code, reason = "only its schema is used")]
 pub(super) struct Spec {
     /// The number of members, within the policy's `scale.bounds`: 1, 3, 5, 7 or 9. Three tolerate the loss of one, and
-    /// five of two. An even number gets a warning. To scale, change it in the cluster resource, or in Helm values that
-    /// have `followMembers`. With neither, use `kubectl scale` on the StatefulSet, and keep this current: applying a
-    /// rendered manifest again resets the replica count to it.
+    /// five of two. An even number gets a warning. To scale, change it and deploy (docs/tasks/scale.md). Default: `3`.
     #[schemars(range(min = 1, max = 9))]
     members: u32,
     /// The MySQL version: {versions}. Default: `{version}`.

@@ -115,7 +115,7 @@ pub(super) const RULES: Rules = Rules {
     invalid_settings: "[^.]+",
     fixed_heap: false,
     requests: REQUESTS,
-    security_remedy: "set `secure: true` or `tls`",
+    security_remedy: "remove `secure: false`, or set `tls`",
     harmful: HARMFUL,
     cautions: CAUTIONS,
     written_paths: None,

@@ -26,9 +26,8 @@ pub(super) struct PostgreSqlCluster {
 #[allow(dead_code, reason = "only its schema is used")]
 pub(super) struct Spec {
     /// The number of members, within the policy's `scale.bounds`. Automatic failover needs three, and five tolerate the
-    /// loss of two. With two, the loss of either stops writes. An even number gets a warning. To scale, change it in
-    /// the cluster resource, or in Helm values that have `followMembers`. With neither, use `kubectl scale` on the
-    /// StatefulSet, and keep this current: applying a rendered manifest again resets the replica count to it.
+    /// loss of two. With two, the loss of either stops writes. An even number gets a warning. To scale, change it and
+    /// deploy (docs/tasks/scale.md). Default: `3`.
     #[schemars(range(min = 1, max = 9))]
     members: u32,
     /// The PostgreSQL version: {versions}. Put it in quotes, because YAML reads `17.10` as `17.1`. A change of the major

@@ -22,9 +22,8 @@ pub(super) struct SearchCluster {
 #[schemars(rename_all = "camelCase")]
 pub(super) struct Spec {
     /// The number of members, 1 to 1000 and within the policy's `scale.bounds`. Every member has all roles, so it takes
-    /// three to tolerate the loss of one. To scale, change it in the cluster resource, or in Helm values that have
-    /// `followMembers`. With neither, use `kubectl scale` on the StatefulSet, and keep this current: applying a
-    /// rendered manifest again resets the replica count to it. Set either this or `pools`.
+    /// three to tolerate the loss of one. To scale, change it and deploy (docs/tasks/scale.md). Default: `3`. Set
+    /// either this or `pools`.
     #[schemars(range(min = 1, max = 1000))]
     pub(super) members: Option<u32>,
     /// One StatefulSet per pool, at most 16. The first has the cluster's name, must be eligible as the manager, and cannot
@@ -94,7 +93,7 @@ pub(super) struct Spec {
 /// How members are spread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, JsonSchema)]
 pub(super) struct Spread {
-    /// Spreading over nodes. Default: `preferred`.
+    /// Spreading over nodes. With fewer nodes than members, as on kind, use `preferred`. Default: `required`.
     pub(super) nodes: Option<Apart>,
     /// Spreading over zones. It places pods only: a shard's copies may still share a zone. With `required`, a pod whose
     /// volume is bound to one zone stays Pending while another zone has too few members. Default: `preferred`.

@@ -9,7 +9,7 @@ use policies::file::Node;
 use policies::internal::{Measure, most_members, rule_objection, scale_rules};
 use policies::policy::Policy;
 
-const NO_CPU_REQUEST: &str = "the policy scales by a percentage of the CPU request, but that is missing or the 100m that `secure` sets for a trial: set resources.requests.cpu";
+const NO_CPU_REQUEST: &str = "the policy scales by a percentage of the CPU request, but that is missing or the default of 100m, which is for a trial: set resources.requests.cpu";
 const NO_REPLICA: &str =
     "policy.scale.target measures the replicas, and one member has none: set members and policy.scale.bounds.min to 3";
 const NO_ROOM_TO_GROW: &str =
@@ -24,7 +24,7 @@ pub(super) fn warnings(profile: &Profile, spec: &Node) -> Vec<String> {
     let mut warnings: Vec<String> = own.filter_map(|rule| rule_objection(traits, rule)).collect();
 
     let cpu = spec.scalar_at("resources.requests.cpu").or_else(|| spec.scalar_at("resources.limits.cpu"));
-    let is_for_trials = spec.scalar_at("secure").as_deref() == Some("true") && cpu.as_deref() == Some("100m");
+    let is_for_trials = cpu.as_deref() == Some("100m");
     let has_request = spec.find("pools").is_some() || (cpu.is_some() && !is_for_trials);
     if !has_request && rules.iter().any(|rule| rule.measures().contains(&Measure::CpuPercent)) {
         warnings.push(NO_CPU_REQUEST.to_owned());

@@ -9,6 +9,7 @@ const POD: &str = "/api/v1/namespaces/shop/pods/orders-0";
 fn values() -> Value {
     json!({
         "database": "postgresql",
+        "secure": false,
         "members": 1,
         "pilot": { "image": "p" },
         "storage": { "size": "1Gi" },

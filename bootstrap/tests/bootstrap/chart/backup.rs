@@ -35,7 +35,7 @@ fn backup_fields_reach_only_the_pilot_container() {
 #[test]
 fn claim_is_mounted_in_the_container_that_writes_backups() {
     for profile in ALL {
-        let fields = "backup: {destination: 'file:///backups/', claim: shared}\npilot: {image: p, sidecar: plain}";
+        let fields = "backup: {encryption: none, destination: 'file:///backups/', claim: shared}\npilot: {image: p, sidecar: plain}";
         let containers = &pod_template(profile, fields)["spec"]["containers"];
         let mounts = |name| item(&item(containers, name)["volumeMounts"], "pilot-backup")["mountPath"] == "/backups";
         assert_eq!((mounts("pilot"), mounts("database")), (!profile.backs_up_itself, profile.backs_up_itself));
@@ -58,13 +58,13 @@ fn kms_key_and_storage_class_reach_the_pilot_and_roll_the_pods() {
     let variables = &item(&pod["spec"]["initContainers"], "pilot")["env"];
     assert_eq!(item(variables, "PILOT_BACKUP_KMS_KEY")["value"], "projects/p/cryptoKeys/k");
     assert_eq!(item(variables, "PILOT_BACKUP_STORAGE_CLASS")["value"], "ARCHIVE");
-    assert_ne!(pod["metadata"], with("")["metadata"]);
+    assert_ne!(pod["metadata"], with(", encryption: none")["metadata"]);
 }
 
 #[test]
 fn restore_from_names_the_size_and_sets_it_before_the_pods_are_ready() {
     let Some(helm) = helm() else { return };
-    let values = values(&resource(CASSANDRA, &format!("{S3}\nmembers: 6\nrestoreFrom: {{cluster: old}}")));
+    let values = values(&resource(CASSANDRA, &format!("{S3}\nmembers: 6\nfollowMembers: false\nrestoreFrom: {{cluster: old}}")));
     let all = named(objects(&template(helm, "orders", &values).unwrap()));
     assert_eq!(all["StatefulSet orders"]["metadata"]["annotations"]["request.pilotmesh.io/restore-members"], "6");
     assert_eq!(all["Job orders-first-size"]["metadata"]["annotations"]["argocd.argoproj.io/hook"], "Sync");
@@ -90,7 +90,9 @@ fn invalid_backup_fields_are_refused_by_name() {
         (&OPENSEARCH, "destination: s3://b, encryptionSecret: s", "backup.encryptionSecret"),
         (&OPENSEARCH, "destination: s3://b, endpoint: 'https://me:hunter2@store'", "endpoint"),
     ] {
-        assert!(!refused(profile, &format!("backup: {{{fields}}}"), expected).contains("hunter2"));
+        let has_key = fields.contains("kmsKey") || fields.contains("encryptionSecret");
+        let encryption = if has_key { "" } else { ", encryption: none" };
+        assert!(!refused(profile, &format!("backup: {{{fields}{encryption}}}"), expected).contains("hunter2"));
     }
     refused(CASSANDRA, "restoreFrom: {cluster: old}", "backup.destination");
 }
@@ -126,7 +128,7 @@ fn restore_source_is_mounted_read_only_in_the_pilot_container() {
 #[test]
 fn restore_source_that_the_pod_cannot_read_is_refused() {
     let spec = |source: &str| {
-        format!("backup: {{destination: 'file:///b', claim: c}}\nrestoreFrom: {{cluster: old, source: {{{source}}}}}")
+        format!("backup: {{encryption: none, destination: 'file:///b', claim: c}}\nrestoreFrom: {{cluster: old, source: {{{source}}}}}")
     };
     refused(CASSANDRA, &spec("destination: 'file:///b/old', claim: old"), "overlap");
     refused(&OPENSEARCH, &spec("destination: s3://old"), "same object store");

@@ -13,7 +13,7 @@ const ACCOUNTS: &str = "authentication: {secret: pilot, superuser: admin}\n";
 fn warnings(profile: &Profile, fields: &str) -> Vec<String> {
     let text = resource(profile, fields);
     let loaded = Cluster::load(&text, "orders.yaml").unwrap_or_else(|errors| panic!("{errors}"));
-    let values = format!("{}database: {}\n", values(&text), profile.name);
+    let values = values(&text);
     let mut all = vec![loaded.warnings.join("\n")];
     all.extend(helm().map(|helm| notes_of(helm, &values, &[])));
     all
@@ -143,8 +143,8 @@ fn chart_warns_if_the_image_changes_the_c_library() {
 #[test]
 fn azure_identity_needs_the_label_and_the_account() {
     let parts = ["azure.workload.identity/use", "AZURE_STORAGE_ACCOUNT_NAME"];
-    assert_warnings(&etcd::PROFILE, "backup: {destination: 'az://backups', ambientCredentials: true}", &parts, &[]);
-    let complete = "backup: {destination: 'az://backups', ambientCredentials: true, credentialsSecret: account}\n\
+    assert_warnings(&etcd::PROFILE, "backup: {encryption: none, destination: 'az://backups', ambientCredentials: true}", &parts, &[]);
+    let complete = "backup: {encryption: none, destination: 'az://backups', ambientCredentials: true, credentialsSecret: account}\n\
                     pod: {labels: {azure.workload.identity/use: 'true'}}";
     assert_warnings(&etcd::PROFILE, complete, &[], &parts);
 }

@@ -3,7 +3,7 @@
 use super::{NAMESPACE, beside, helm, is_hook, named, objects, template};
 use serde_json::json;
 
-const BASE: &str = "database: postgresql\nsecure: true\npilot: { image: pilot:1 }\n";
+const BASE: &str = "database: postgresql\npilot: { image: pilot:1 }\n";
 const POOLER: &str = "users: [{ name: shop, database: shop, access: owner }]\npooler: { image: bouncer:1 }\n";
 
 #[test]
@@ -100,7 +100,7 @@ fn every_pod_has_an_egress_policy_and_helpers_have_their_labels() {
 #[test]
 fn egress_that_would_stop_backups_is_refused() {
     let Some(helm) = helm() else { return };
-    let backup = "backup: { destination: s3://backups/shop, credentialsSecret: s3 }";
+    let backup = "backup: { encryption: none, destination: s3://backups/shop, credentialsSecret: s3 }";
     let error =
         template(helm, "orders", &format!("{BASE}{backup}\negress: {{ apiServer: [10.0.0.1/32] }}")).unwrap_err();
     assert!(error.contains("admit those in egress.rules"), "{error}");
@@ -116,7 +116,7 @@ fn jobs_expire_only_if_no_release_keeps_them() {
         let jobs = made.iter().filter(|object| object["kind"] == "Job");
         jobs.map(|job| job["spec"]["ttlSecondsAfterFinished"].as_u64()).collect()
     };
-    for values in ["followMembers: true", ""] {
+    for values in ["", "followMembers: false"] {
         let rendered = expiries(std::process::Command::new(helm.get_program()), values);
         assert!(rendered.len() >= 3 && rendered.iter().all(|seconds| *seconds == Some(60)), "{rendered:?}");
         let mut installing = std::process::Command::new(helm.get_program());

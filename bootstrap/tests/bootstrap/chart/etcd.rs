@@ -140,7 +140,7 @@ fn upgrade_cannot_add_peer_tls() {
         "data": { "driver.yaml": "volume: /var/lib/etcd" },
     });
     let helm = beside(helm.get_program(), json!({ "/api/v1/namespaces/shop/configmaps/orders-settings": settings }));
-    let values = format!("{}database: etcd\n", values(&resource(&ETCD, TLS)));
+    let values = values(&resource(&ETCD, TLS));
     assert!(template(helm, "orders", &values).unwrap_err().contains("tls.internode cannot be added"));
 }
 

@@ -50,7 +50,6 @@ fn database_of(page: &Path) -> &str {
 fn completed(mut values: Value, database: &str) -> Value {
     let fields = values.as_object_mut().unwrap();
     fields.entry("database").or_insert(json!(database));
-    fields.entry("secure").or_insert(json!(true));
     fields.entry("document").or_insert(json!(true));
     fields.entry("pilot").or_insert(json!({ "image": "pilot" }));
     fields.entry("resources").or_insert(json!({ "limits": { "memory": "16Gi" } }));
@@ -58,6 +57,9 @@ fn completed(mut values: Value, database: &str) -> Value {
         fields.entry("backup").or_insert(json!({}));
     }
     if let Some(Value::Object(backup)) = fields.get_mut("backup") {
+        if !backup.contains_key("encryptionSecret") && !backup.contains_key("kmsKey") {
+            backup.entry("encryption").or_insert(json!("none"));
+        }
         let destination = backup.entry("destination").or_insert(json!("s3://other/shop"));
         if destination.as_str().unwrap().starts_with("s3:") && database != "opensearch" {
             backup.entry("credentialsSecret").or_insert(json!("orders-s3"));
@@ -134,7 +136,7 @@ fn every_database_has_production_values_that_render() {
         assert_eq!(check_values(&text), Ok(Vec::new()), "{file}");
         let values: Value = serde_saphyr::from_str(&text).unwrap();
         assert_eq!(values["database"], profile.name);
-        for field in ["/secure", "/policy/replace/after", "/policy/backup/schedule", "/policy/backup/drillSchedule"] {
+        for field in ["/policy/replace/after", "/policy/backup/schedule", "/policy/backup/drillSchedule"] {
             assert!(values.pointer(field).is_some(), "{file} lacks {field}");
         }
         let Some(helm) = helm() else { continue };

@@ -125,7 +125,7 @@ fn upgrade_cannot_skip_a_step_of_security_or_change_the_name() {
             "metadata": { "name": "orders-settings", "namespace": "shop" },
             "data": { "driver.yaml": format!("replica_set: {name}") },
         });
-        let values = format!("{}database: mongodb\n", values(&resource(&MONGODB, fields)));
+        let values = values(&resource(&MONGODB, fields));
         let mut pod = pod_template(&MONGODB, "");
         pod["spec"]["volumes"] = json!([{ "name": volume }]);
         let set = json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "spec": { "replicas": 1, "template": pod } });

@@ -115,7 +115,7 @@ fn cluster_without_passwords_is_refused() {
     let open = Vec::from_iter(text.lines().filter(|line| !line.contains("authentication"))).join("\n");
     assert!(Cluster::load(&open, "orders.yaml").unwrap_err().to_string().contains("passwords are always on"));
     let Some(helm) = helm() else { return };
-    let errors = template(helm, "orders", &format!("{}\ndatabase: mysql\n", values(&open))).unwrap_err();
+    let errors = template(helm, "orders", &values(&open)).unwrap_err();
     assert!(errors.contains("authentication"), "{errors}");
 }
 

@@ -6,21 +6,24 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 const HEADER: &str = "| With | Role | Resource | Names | Verbs |\n| --- | --- | --- | --- | --- |\n";
-const REQUIRED: &str = "pilot: {image: p}\nstorage: {size: 1Gi}\nresources: {limits: {memory: 2Gi}}";
+const REQUIRED: &str = "pilot: {image: p}";
 
 /// Each feature, and values that enable it. Its rows have what the earlier features do not grant.
 const FEATURES: [(&str, &str); 7] = [
-    ("Any cluster", ""),
-    ("A cluster resource", "document: true"),
-    ("Named racks or pools", "document: true\nracks: [{name: a, zone: a}, {name: b, zone: b}]"),
-    ("A certificate that `secure` generates", "secure: true"),
+    ("Any cluster", "database: cassandra\nsecure: false"),
+    ("A cluster resource", "database: cassandra\nsecure: false\ndocument: true"),
+    (
+        "Named racks or pools",
+        "database: cassandra\nsecure: false\ndocument: true\nracks: [{name: a, zone: a}, {name: b, zone: b}]",
+    ),
+    ("A certificate that `secure` generates", "database: cassandra"),
     (
         "`users`, or the default user of `secure`",
-        "database: postgresql\nsecure: true\n\
+        "database: postgresql\n\
          users: [{name: app, database: app, access: owner, passwordSecret: app-password}]",
     ),
-    ("`pooler`", "database: postgresql\nsecure: true\npooler: {image: b}"),
-    ("An import", "database: postgresql\nsecure: true\nfollow: {server: {secret: old-orders, databases: [app]}}"),
+    ("`pooler`", "database: postgresql\npooler: {image: b}"),
+    ("An import", "database: postgresql\nfollow: {server: {secret: old-orders, databases: [app]}}"),
 ];
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -103,8 +106,8 @@ fn committed_table_has_the_rendered_permissions() {
 
 #[test]
 fn following_members_or_a_source_adds_no_permission() {
-    let plain = "database: postgresql\nsecure: true";
-    let more = "followMembers: true\nwait: 4m\nbackup: {destination: 's3://west/a', credentialsSecret: a}\n\
+    let plain = "database: postgresql";
+    let more = "wait: 4m\nbackup: {encryption: none, destination: 's3://west/a', credentialsSecret: a}\n\
                 follow: {archive: {cluster: orders, destination: 's3://east/a', credentialsSecret: b}}";
-    assert_eq!(granted(&format!("{plain}\n{more}")), granted(plain));
+    assert_eq!(granted(&format!("{plain}\n{more}")), granted(&format!("{plain}\nfollowMembers: false")));
 }

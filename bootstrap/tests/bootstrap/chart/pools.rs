@@ -13,7 +13,7 @@ fn check(pool: &str, fields: &str, error: Option<&str>) -> String {
     let pools = format!("pools: [{{name: a, members: 3, roles: [cluster_manager]}}, {{name: b, members: 2, {pool}}}]");
     let text = resource(&OPENSEARCH, &format!("{pools}\n{fields}")).replace("  members: 3\n", "");
     let loaded = Cluster::load(&text, "").map(|loaded| loaded.warnings.concat()).map_err(|errors| errors.to_string());
-    let values = format!("{}database: opensearch\ndocument: true\n", values(&text));
+    let values = format!("{}document: true\n", values(&text));
     for result in [Some(loaded.clone()), helm().map(|helm| template(helm, "orders", &values))].into_iter().flatten() {
         match (result, error) {
             (Ok(_), None) => {}

@@ -103,12 +103,12 @@ fn pod_changes_that_stop_the_server_are_reported_together() {
 #[test]
 fn object_store_needs_its_plugin_in_the_official_opensearch_image() {
     for (scheme, plugin) in [("s3", "repository-s3"), ("gs", "repository-gcs"), ("az", "repository-azure")] {
-        let backup = format!("backup: {{destination: '{scheme}://b'}}");
+        let backup = format!("backup: {{encryption: none, destination: '{scheme}://b'}}");
         refused(&OPENSEARCH, &backup, &format!("add {plugin} to `plugins`"));
         accepted(&OPENSEARCH, &format!("{backup}\nplugins: [{plugin}]"));
     }
-    accepted(&OPENSEARCH, "backup: {destination: 's3://b'}\nimage: shop.example/opensearch:2.19.6");
-    accepted(&ELASTICSEARCH, "backup: {destination: 's3://b'}");
+    accepted(&OPENSEARCH, "backup: {encryption: none, destination: 's3://b'}\nimage: shop.example/opensearch:2.19.6");
+    accepted(&ELASTICSEARCH, "backup: {encryption: none, destination: 's3://b'}");
 }
 
 #[test]
@@ -122,7 +122,7 @@ fn setting_names_can_have_capitals() {
 
 #[test]
 fn shared_cloud_identity_is_pointed_out() {
-    let backup = "backup: {destination: 's3://b', ambientCredentials: true}";
+    let backup = "backup: {encryption: none, destination: 's3://b', ambientCredentials: true}";
     let warnings = |profile, fields: &str| Cluster::load(&resource(profile, fields), "").unwrap().warnings.concat();
     assert!(warnings(CASSANDRA, backup).contains("`eks.amazonaws.com/skip-containers: database`"));
     let skipped = format!("{backup}\npod: {{annotations: {{eks.amazonaws.com/skip-containers: database}}}}");

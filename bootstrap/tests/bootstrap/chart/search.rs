@@ -34,7 +34,7 @@ fn resource_has_the_databases_kind_and_no_chart_values() {
     let Some(helm) = helm() else { return };
     let written = read::objects(EXAMPLE, "").unwrap().remove(0).object.unwrap();
     let rendered = json!(Cluster::parse(EXAMPLE, "").unwrap().render_with_document(written, Kept::Object).unwrap());
-    let text = template(helm, "orders", &format!("{}database: opensearch\ndocument: true\n", values(EXAMPLE))).unwrap();
+    let text = template(helm, "orders", &format!("{}document: true\n", values(EXAMPLE))).unwrap();
     let of = |all: &[Value], kind: &str| all.iter().find(|object| object["kind"] == kind).unwrap().clone();
     let (rendered, installed) = (rendered.as_array().unwrap(), objects(&text));
     let mut spec = of(rendered, "OpenSearchCluster")["spec"].clone();
@@ -58,7 +58,7 @@ fn chart_matches_pilot_render_with_pools() {
         let rendered = Cluster::parse(&text, "").unwrap().render_with_document(written, Kept::Object).unwrap();
         let mut rendered = named(rendered.iter().map(|object| json!(object)));
         rendered.get_mut("StatefulSet orders").unwrap()["spec"].as_object_mut().unwrap().remove("replicas");
-        let values = format!("{}database: opensearch\ndocument: true\n", values(&text));
+        let values = format!("{}document: true\n", values(&text));
         let (hooks, installed): (Vec<_>, Vec<_>) =
             objects(&template(Command::new(helm.get_program()), "orders", &values).unwrap())
                 .into_iter()

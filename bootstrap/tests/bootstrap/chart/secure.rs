@@ -1,7 +1,7 @@
 //! `secure`, declared users and the steps of TLS, in `pilot render` and the chart.
 
 use super::spec::{accepted, driver, find, item, pod_template, refused};
-use super::{beside, helm, same, template};
+use super::{beside, helm, template};
 use bootstrap::cluster::Cluster;
 use bootstrap::database::mongodb::PROFILE as MONGODB;
 use bootstrap::database::postgresql::PROFILE as POSTGRESQL;
@@ -12,25 +12,6 @@ const USERS: &str = "users: [{name: Shop_1, database: shop, access: owner}, \
 
 fn access(objects: &[Value]) -> Value {
     serde_json::from_str(find(objects, "ConfigMap", "orders-policy")["data"]["access.json"].as_str().unwrap()).unwrap()
-}
-
-#[test]
-fn image_alone_gives_passwords_and_tls_on_every_database() {
-    for profile in bootstrap::database::ALL {
-        let text = format!(
-            "{{apiVersion: pilotmesh.io/v1alpha1, kind: {}, metadata: {{name: orders, namespace: shop}}, \
-             spec: {{secure: true, pilot: {{image: p}}}}}}",
-            profile.kind
-        );
-        let set = json!(Cluster::load(&text, "orders.yaml").unwrap().cluster.render().unwrap().last());
-        let volumes = &set["spec"]["template"]["spec"]["volumes"];
-        assert_eq!(item(volumes, "pilot-client-tls")["secret"]["secretName"], "orders-certificate");
-        assert_eq!(item(volumes, "pilot-superuser")["secret"]["secretName"], "orders-admin-login");
-        assert!(!set.to_string().contains("orders-authority"), "no pod may mount the CA's key");
-        if let Some(helm) = helm() {
-            same(helm, &text);
-        }
-    }
 }
 
 #[test]
@@ -94,7 +75,7 @@ fn ambiguous_or_unusable_entries_are_refused() {
     refused(&POSTGRESQL, "databases: [{name: a}, {name: a}]", "listed only once");
     refused(&POSTGRESQL, "users: [{name: a b, database: a, access: owner}]", "Secret of its own");
     refused(&POSTGRESQL, "secure: true\ncertificates: {lifetime: 1m}", "lifetime");
-    refused(&POSTGRESQL, "certificates: {lifetime: 1d}", "secure: true");
+    refused(&POSTGRESQL, "certificates: {lifetime: 1d}", "must come with a generated certificate");
     refused(&MONGODB, USERS, "users need passwords");
     refused(&MONGODB, "databases: [{name: a, extensions: [b]}]", "extensions");
 }

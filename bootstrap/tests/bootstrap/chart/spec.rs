@@ -5,10 +5,15 @@ use bootstrap::cluster::Cluster;
 use bootstrap::database::Profile;
 use serde_json::{Value, json};
 
-/// The smallest resource of a database, with these lines of YAML added to its spec or replacing its fields.
+/// A small resource of a database that generates no Secrets, with these lines of YAML added to its spec or replacing its fields.
 pub(super) fn resource(profile: &Profile, fields: &str) -> String {
-    let mut least =
-        vec!["members: 3", "pilot: {image: p}", "storage: {size: 1Gi}", "resources: {limits: {memory: 4Gi}}"];
+    let mut least = vec![
+        "members: 3",
+        "pilot: {image: p}",
+        "storage: {size: 1Gi}",
+        "resources: {limits: {memory: 4Gi}}",
+        "secure: false",
+    ];
     if ["mysql", "postgresql"].contains(&profile.name) {
         least.push("authentication: {secret: pilot, superuser: admin}");
     }
@@ -41,7 +46,7 @@ pub(super) fn refused(profile: &Profile, fields: &str, expected: &str) -> String
     let errors = Cluster::load(&text, "orders.yaml").expect_err(fields).to_string();
     assert!(errors.contains(expected), "{fields}\n{errors}");
     if let Some(helm) = helm() {
-        let values = format!("{}database: {}\n", values(&text), profile.name);
+        let values = values(&text);
         let errors = template(helm, "orders", &values).err().unwrap_or_else(|| panic!("the chart accepts {fields}"));
         assert!(errors.contains(expected), "{fields}\n{errors}");
     }

@@ -6,7 +6,7 @@ use bootstrap::database::mongodb::PROFILE as MONGODB;
 use bootstrap::database::postgresql::PROFILE as POSTGRESQL;
 use serde_json::json;
 
-const BACKUP: &str = "backup: {destination: 'file:///backups', claim: own}";
+const BACKUP: &str = "backup: {encryption: none, destination: 'file:///backups', claim: own}";
 const SOURCE: &str = "cluster: orders, destination: s3://east/shop, credentialsSecret: reader";
 
 fn standby(archive: &str) -> String {

@@ -57,14 +57,15 @@ fn all_errors_are_reported_with_their_lines() {
 fn check_and_helm_agree() {
     let pools = "members: 3\npools: [{name: all, members: 3}]";
     for (database, fields, is_valid) in [
-        ("postgresql", "members: 1\nreplicas: 3\nspread: {zones: off}\nstorage: {class: null}\nbackup: null", true),
+        ("postgresql", "members: 3\nreplicas: 3\nspread: {zones: off}\nstorage: {class: null}\nbackup: null", true),
         ("postgresql", "global: {a: b}\nenabled: yes\nsettings: {jit: off}\nmonitoring: {labels: {a: b}}", true),
         ("postgresql", "monitoring: {labels: {a: 1}}", false),
         ("postgresql", "clusterName: no", false),
-        ("postgresql", "members:", false),
+        ("postgresql", "members: 5\nreplicas: 3", false),
+        ("postgresql", "members:\nreplicas: 5", true),
         ("postgresql", "monitoring:", false),
-        ("postgresql", "wait: 4m", false),
-        ("postgresql", "wait: 4m\nfollowMembers: true\negress: {apiServer: [10.0.0.1/32]}", true),
+        ("postgresql", "wait: 4m\nfollowMembers: false", false),
+        ("postgresql", "wait: 4m\negress: {apiServer: [10.0.0.1/32]}", true),
         ("postgresql", "egress: {apiServer: []}", false),
         ("mysql", "egress: {apiServer: [10.0.0.1/32]}\nfollow: {server: {secret: a, databases: [a]}}", false),
         ("oracle", "", false),
@@ -112,7 +113,6 @@ fn misplaced_field_is_told_where_it_belongs() {
 
 #[test]
 fn forgotten_database_is_pointed_out() {
-    assert_warnings("secure: true\npilot: {image: p}", &["`database` is not set, so this is"], &[]);
     let errors = check("databases: []\nsecure: true\npilot: {image: p}").unwrap_err();
     assert!(errors.contains("only for MongoDB, MySQL, PostgreSQL. Set `database`"), "{errors}");
 }
@@ -130,7 +130,7 @@ fn values_that_will_not_work_as_meant_get_warnings() {
         "200 connections (replicas x poolSize x databases), but the server has 90",
     ];
     assert_warnings(&values("postgresql", &[schedule, pooler, users].join("\n")), &expected, &["is not set"]);
-    let remedies = "settings: {max_connections: 210}\nbackup: {destination: 's3://backups/a', credentialsSecret: c}";
+    let remedies = "settings: {max_connections: 210}\nbackup: {encryption: none, destination: 's3://backups/a', credentialsSecret: c}";
     let text = values("postgresql", &[schedule, pooler, remedies].join("\n"));
     assert_warnings(&text, &[], &["no effect", "be applied", "can open"]);
     let text = values("mysql", &format!("{}\nauthentication: {{superuser: own}}", users.replace("postgres", "root")));
@@ -143,8 +143,8 @@ fn nested_chart_value_and_second_count_are_named() {
     assert!(errors.contains("move it to the top level"), "{errors}");
     let errors = check(&values("postgresql", "policy: {spec: {replace: {after: 10m}}}")).unwrap_err();
     assert!(errors.contains("put its fields directly under policy"), "{errors}");
-    let warnings = check(&values("postgresql", "members: 3\nreplicas: 5")).unwrap();
-    assert!(warnings.contains("`replicas: 5` overrides `members: 3`"), "{warnings}");
+    let errors = check(&values("postgresql", "members: 3\nreplicas: 5")).unwrap_err();
+    assert!(errors.contains("members is set again"), "{errors}");
 }
 
 #[test]

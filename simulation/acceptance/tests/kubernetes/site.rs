@@ -93,6 +93,10 @@ impl Site {
         spec["version"] = json!(self.image.rsplit(':').next());
         spec["storage"] = json!({ "size": "1Gi" });
         spec["resources"] = json!({ "requests": { "cpu": "10m", "memory": "256Mi" }, "limits": { "memory": "1Gi" } });
+        // The scenarios bring their own Secrets or none, use `kubectl scale`, and have more members than nodes.
+        spec["secure"] = json!(false);
+        spec["followMembers"] = json!(false);
+        spec["spread"] = json!({ "nodes": "preferred" });
         spec["heap"] = json!("300M");
         spec["jvmOptions"] = json!(JVM_OPTIONS);
         // The volumes share a disk with everything else on the machine.

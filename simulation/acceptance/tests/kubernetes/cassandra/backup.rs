@@ -58,6 +58,10 @@ fn install(members: u32, restore_from: Option<Value>) {
         "storage": { "size": "1Gi" },
         "resources": { "requests": { "cpu": "100m", "memory": "512Mi" }, "limits": { "memory": "1Gi" } },
         "pod": { "nodeSelector": { "kubernetes.io/hostname": node } },
+        "database": "cassandra",
+        "secure": false,
+        "followMembers": false,
+        "spread": { "nodes": "preferred" },
         "authentication": { "secret": "pilot", "superuser": "admin" },
         "backup": { "destination": "file:///backups", "claim": "backups", "encryptionSecret": "orders-backup-keys" },
     });

@@ -150,6 +150,7 @@ impl Story {
 
     fn put_datacenter_values(&self, datacenter: &str, ring: Option<Value>) -> Result<(), String> {
         let mut values = small(&self.images, 1);
+        values["database"] = json!("cassandra");
         values["dataCenter"] = json!(datacenter);
         values["authentication"] = authentication();
         values["tls"] = json!({ "internode": { "secret": TLS } });

@@ -43,7 +43,7 @@ impl Story {
     fn document(&self, name: &str, members: usize) -> String {
         let mut spec = small(&self.images, members);
         if self.zones().is_ok_and(|zones| !zones.is_empty()) {
-            spec["spread"] = json!({ "racks": "zones" });
+            spec["spread"]["racks"] = json!("zones");
         }
         spec["policy"]["scale"] = json!({ "bounds": { "min": members.min(3) } });
         let metadata = json!({ "name": name });

@@ -71,6 +71,7 @@ impl Story {
     /// As a person would, with little memory and short waits of the database.
     fn values(&self) -> String {
         let mut values = small(&self.images, 3);
+        values["database"] = json!("cassandra");
         values["storage"]["size"] = json!("10Gi");
         values["imagePullPolicy"] = json!("IfNotPresent");
         values["document"] = json!(true);

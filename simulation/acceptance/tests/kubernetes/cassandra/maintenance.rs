@@ -135,6 +135,10 @@ impl Site {
         (class["metadata"], class["allowVolumeExpansion"]) = (json!({ "name": name }), json!(false));
         kubectl(&["create", "-f", "-"], Some(&class.to_string()))?;
         let values = json!({
+            "database": "cassandra",
+            "secure": false,
+            "followMembers": false,
+            "spread": { "nodes": "preferred" },
             "members": MEMBERS,
             "version": "4.1",
             "grace": "15m",

@@ -1,9 +1,13 @@
 //! The very manifest that the documentation offers, made small and quick for a test.
 
+use bootstrap::cluster::Cluster;
+use bootstrap::manifest::print;
 use serde_json::{Value, json};
 
 /// As it is offered.
-const OFFERED: &str = include_str!("../../../../../docs/examples/cassandra-statefulset.yaml");
+const OFFERED: &str = include_str!("../../../../../docs/examples/cassandra.yaml");
+/// The stories have an anonymous client, use `kubectl scale`, and have more members than nodes.
+const OPT_OUTS: &str = "  secure: false\n  spread: { nodes: preferred }\n";
 
 /// The pause between two restarts of a rollout. The default is 30 s.
 pub(crate) const ROLLOUT_SETTLE: &str = "5s";
@@ -24,7 +28,10 @@ pub(crate) struct Images {
 /// The objects in one list, with these images, little memory and short waits of the database.
 pub(crate) fn objects(images: &Images) -> Result<Value, String> {
     let mut objects = Vec::new();
-    for text in OFFERED.split("\n---\n") {
+    let resource = OFFERED.replace("followMembers: true", "followMembers: false") + OPT_OUTS;
+    let cluster = Cluster::parse(&resource, "the example").map_err(|error| error.to_string())?;
+    let manifest = cluster.render().and_then(|objects| print::yaml(&objects)).map_err(|error| error.to_string())?;
+    for text in manifest.split("\n---\n") {
         let mut object: Value = serde_saphyr::from_str(text).map_err(|error| format!("the manifest: {error}"))?;
         match object["kind"].as_str() {
             Some("StatefulSet") => shrink(&mut object, images)?,
@@ -86,6 +93,9 @@ fn hurry(map: &mut Value) -> Result<(), String> {
 pub(crate) fn small(images: &Images, members: usize) -> Value {
     json!({
         "members": members,
+        "secure": false,
+        "followMembers": false,
+        "spread": { "nodes": "preferred" },
         "image": images.cassandra,
         "pilot": { "image": images.pilot },
         "storage": { "size": "1Gi" },

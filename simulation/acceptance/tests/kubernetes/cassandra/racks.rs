@@ -71,6 +71,7 @@ impl Story {
             &[(" apply", " apply --dry-run=server")],
         )?;
         values["document"] = json!(true);
+        values["database"] = json!("cassandra");
         self.desk.put(VALUES, &values.to_string())?;
         let begun = Instant::now();
         self.types("helm install orders bootstrap/chart -n shop -f ", &[])?;

@@ -9,11 +9,15 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 impl Story {
-    /// Only the images are those of the cluster at hand.
+    /// With the images of the cluster at hand, an anonymous client and room for a fourth member.
     pub(crate) async fn install_as_it_stands(&mut self) -> Outcome {
         let (pilot, cassandra) = (&self.images.pilot, &self.images.cassandra);
         // The same once more, for the upgrade.
         let values = json!({
+            "database": "cassandra",
+            "secure": false,
+            "followMembers": false,
+            "spread": { "nodes": "preferred" },
             "members": 3,
             "storage": { "size": "10Gi" },
             "resources": { "limits": { "memory": "2Gi" } },
@@ -24,7 +28,7 @@ impl Story {
         let begun = Instant::now();
         self.types(
             "helm install orders bootstrap/chart -n shop --create-namespace --set members=",
-            &[(IMAGE, &format!("{pilot},image={cassandra}"))],
+            &[(IMAGE, &format!("{pilot},image={cassandra},secure=false,followMembers=false,spread.nodes=preferred"))],
         )?;
         self.formed("helm install, as the front page has it", begun).await
     }

@@ -23,6 +23,7 @@ impl Story {
             "--from-literal=password=p",
         ])?;
         let mut values = small(&self.images, 1);
+        values["database"] = json!("cassandra");
         values["document"] = json!(true);
         values["commitLog"] = json!({ "size": "1Gi" });
         values["binding"] = json!({ "credentialsSecret": "app" });

@@ -23,6 +23,8 @@ pub(super) async fn with_render(site: &Site) -> Outcome {
     let mut resource: Value = serde_saphyr::from_str(RESOURCE).map_err(|error| error.to_string())?;
     resource["metadata"]["namespace"] = json!(site.cluster.namespace);
     shrink(site, &mut resource["spec"]);
+    // These scenarios have an anonymous client.
+    resource["spec"]["secure"] = json!(false);
     site.shell.write("docs/examples/etcd.yaml", &resource.to_string())?;
     site.types("pilot render -f docs/examples/etcd.yaml ")?;
     etcdctl::await_clean(site, 3).await?;

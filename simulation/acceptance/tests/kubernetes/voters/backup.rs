@@ -26,7 +26,7 @@ pub(crate) fn create_claim(site: &Site) -> Result<impl FnOnce(&mut Value) + use<
     }))?;
     Ok(move |values: &mut Value| {
         values["pod"] = json!({ "nodeSelector": { "kubernetes.io/hostname": node } });
-        values["backup"] = json!({ "destination": "file:///backups", "claim": "backups" });
+        values["backup"] = json!({ "destination": "file:///backups", "claim": "backups", "encryption": "none" });
     })
 }
 

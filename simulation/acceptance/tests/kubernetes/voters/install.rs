@@ -17,8 +17,10 @@ pub(crate) fn shrink(site: &Site, spec: &mut Value) {
     spec["policy"] = json!({ "scale": { "settle": "1s" }, "rollout": { "settle": "2s" } });
     // The client runs outside the namespace.
     spec["network"] = json!({ "clients": "anybody" });
-    // Uneven zones could put two members on one node.
-    spec["spread"] = json!({ "zones": "off" });
+    // Some scenarios have more members than nodes. Uneven zones could put two members on one node.
+    spec["spread"] = json!({ "nodes": "preferred", "zones": "off" });
+    // The scenarios use `kubectl scale`.
+    spec["followMembers"] = json!(false);
 }
 
 /// Installs an example's Helm values without their backups, on three members with 1 GiB of memory each.
