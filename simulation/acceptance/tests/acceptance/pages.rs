@@ -283,7 +283,6 @@ const TYPED: &[(&str, &[&str])] = &[
             "kubectl -n shop scale statefulset orders --replicas=0",
         ],
     ),
-    ("simulation/acceptance/tests/kubernetes/site.rs", &["kubectl -n shop scale statefulset/orders "]),
     ("simulation/acceptance/tests/kubernetes/search/single.rs", &["pilot render -f docs/examples/opensearch.yaml "]),
     (
         "simulation/acceptance/tests/kubernetes/search/pools.rs",

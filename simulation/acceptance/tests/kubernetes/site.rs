@@ -202,8 +202,7 @@ impl Target for Site {
         if !self.values.is_null() {
             return self.scale_data_pool(replicas);
         }
-        let line = self.command("kubectl -n shop scale statefulset/orders ")?;
-        self.shell.run(&line.replace("/orders ", &format!("/{} ", self.set)).replace("=4", &format!("={replicas}")))?;
+        self.cluster.kubectl(&["scale", "statefulset", &self.set, &format!("--replicas={replicas}")])?;
         Ok(())
     }
 

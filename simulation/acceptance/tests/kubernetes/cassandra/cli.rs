@@ -30,21 +30,24 @@ pub(super) fn quick_start_cluster_is_inspected_and_its_dead_node_replaced() {
     replace_dead_node(&laptop);
 }
 
-/// Follows the README with a small heap and short ring delays. Only the fourth member lands on the node that will die.
+/// Follows the installation page with a small heap and short ring delays. Only the fourth member lands on the node that will die.
 fn quick_start(laptop: &Laptop) {
     let options = "-XX:-UseG1GC -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-AlwaysPreTouch -Dstore.password=hunter2 \
         -Dcassandra.ring_delay_ms=6000 -Dcassandra.skip_wait_for_gossip_to_settle=0 -Dcassandra.broadcast_interval_ms=1000";
     let values = json!({
+        "secure": false,
+        "followMembers": false,
+        "spread": { "nodes": "preferred" },
         "heap": "256M",
         "jvmOptions": options.split(' ').collect::<Vec<_>>(),
         "settings": { "num_tokens": 1 },
-        "resources": { "requests": { "cpu": "100m", "memory": "512Mi" } },
+        "resources": { "requests": { "cpu": "100m", "memory": "512Mi" }, "limits": { "memory": "2Gi" } },
     });
-    let install = include_str!("../../../../../README.md")
+    let install = include_str!("../../../../../docs/databases/cassandra/install.md")
         .lines()
         .find(|line| line.starts_with("helm install orders ") && line.contains("members="));
     let images = "$PILOT_E2E_PILOT_IMAGE,image=$PILOT_E2E_CASSANDRA_IMAGE";
-    let install = install.expect("the README installs the chart").replace("registry.example/pilot:0.5.0", images);
+    let install = install.expect("the page installs the chart").replace("registry.example/pilot:0.5.0", images);
     laptop.run("kubectl version; kubectl get nodes; kubectl cordon $VICTIM");
     laptop.run(&format!("echo '{values}' | {install} -f -"));
     laptop.await_serving(3);
