@@ -5,6 +5,7 @@ mod flags;
 mod released;
 mod schemas;
 mod stateful_sets;
+mod upgrade_steps;
 
 use crate::released::{RELEASES, Release};
 use std::path::PathBuf;

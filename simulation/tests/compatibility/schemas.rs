@@ -180,6 +180,17 @@ impl<'a> Comparison<'a> {
             keywords.retain(|keyword| !["if", "else"].contains(&keyword.as_str()));
             found.extend(self.new_demands(path, &self.old_parts(old), &new["else"]));
         }
+        // A condition may hold for more documents if it only lifts `else`, and for fewer if it only adds `then`.
+        let requires_all_of = |one: &Value, other: &Value| missing(&one["required"], &other["required"]).next().is_none();
+        let (old_if, new_if) = (&old["if"], &new["if"]);
+        if self.direction == Direction::Input && old_if.is_object() && old_if["properties"] == new_if["properties"] {
+            if new["then"].is_null() && requires_all_of(old_if, new_if) {
+                keywords.retain(|keyword| !["if", "else"].contains(&keyword.as_str()));
+                found.extend(self.new_demands(path, &[old, &old["else"]], &new["else"]));
+            } else if new["else"].is_null() && requires_all_of(new_if, old_if) {
+                keywords.retain(|keyword| *keyword != "if");
+            }
+        }
         for keyword in keywords {
             if keyword == RULES {
                 found.extend(new_rules(path, old, new));
@@ -381,6 +392,19 @@ fn new_field_may_lift_requirements_but_its_absence_adds_none() {
     let new = |field| json!({ "if": { "required": ["added"] }, "else": { "required": [field] } });
     assert_eq!(breaks("x", Direction::Input, &old, &new("size")), [""; 0]);
     assert_eq!(breaks("x", Direction::Input, &old, &new("name")), [r#"x:  now requires "name""#]);
+}
+
+#[test]
+fn condition_may_change_only_in_favour_of_the_input() {
+    let schema = |required: &[&str], branch: &str| {
+        let condition = json!({ "properties": { "a": { "const": true } }, "required": required });
+        json!({ "if": condition, branch: { "required": ["size"] } })
+    };
+    let is_compatible = |old: &Value, new: &Value| breaks("x", Direction::Input, old, new).is_empty();
+    for (branch, strict, lenient) in [("else", &["a"][..], &[][..]), ("then", &[], &["a"])] {
+        assert!(is_compatible(&schema(strict, branch), &schema(lenient, branch)), "{branch}");
+        assert!(!is_compatible(&schema(lenient, branch), &schema(strict, branch)), "{branch}");
+    }
 }
 
 #[test]

@@ -1,9 +1,9 @@
-//! The same input renders the same StatefulSet as in the release, because a changed pod template restarts databases.
+//! The same input, after the upgrade steps, renders the same StatefulSet as in the release, because a changed pod template restarts databases.
 //!
 //! The suite `chart` checks that the chart renders what `pilot render` does.
 
 use crate::released::{Release, run};
-use crate::{Pilot, assert_compatible};
+use crate::{Pilot, assert_compatible, upgrade_steps};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -41,7 +41,13 @@ fn rendering_breaks(release: Release) -> Option<Vec<String>> {
             let input = source.join(input);
             let Ok(old) = stateful_sets(&released, words, &input) else { continue };
             compared += 1;
-            compare(&case, &old, stateful_sets(&Pilot::Current, words, &input), &mut differences);
+            let mut upgraded = input.clone();
+            if words.starts_with("render") {
+                let text = upgrade_steps::apply(&std::fs::read_to_string(&input).expect("a file"));
+                upgraded = scratch.path().join("upgraded.yaml");
+                std::fs::write(&upgraded, text.expect("a resource or values")).expect("a file");
+            }
+            compare(&case, &old, stateful_sets(&Pilot::Current, words, &upgraded), &mut differences);
             if words.starts_with("inject") {
                 // An upgrade runs `pilot inject` on the release's output.
                 let injected = scratch.path().join("injected.yaml");
