@@ -129,6 +129,8 @@ mod tests {
                 intent: None,
                 next_operation: 1,
                 behind: None,
+                defaults: Default::default(),
+                size_declared_on: None,
                 conditions: Vec::new(),
                 jobs: Default::default(),
                 later: Default::default(),

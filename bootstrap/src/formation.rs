@@ -85,6 +85,8 @@ pub fn found_with(world: &World, traits: &DatabaseTraits, mint: &ClusterId) -> P
         }),
         next_operation: 2,
         behind: None,
+        defaults: world.selected_defaults(),
+        size_declared_on: None,
         conditions: Vec::new(),
         jobs: Default::default(),
         later: BTreeMap::new(),

@@ -49,8 +49,7 @@ spec:
     timeToDrain: 30s
   scale:
     bounds:
-      # Allows a single-member test cluster. Scaling in never goes below the replication factor.
-      min: 1
+      # Without `min`, a cluster of three or more members does not fall below three.
       # Protects against a typo or a runaway autoscaler.
       max: 50
     # Five rounds of Cassandra gossip, in addition to the 30s of ring_delay_ms within each operation.

@@ -48,8 +48,7 @@ spec:
     timeToDrain: 10s
   scale:
     bounds:
-      # Allows a single-member test cluster.
-      min: 1
+      # Without `min`, a cluster of three or more members does not fall below three.
       # Protects against a typo or a runaway autoscaler.
       max: 100
     # No extra wait. All members must still see each other up before each operation.

@@ -17,9 +17,9 @@ use crate::operation::{
 use crate::plan::condition::{PAUSED, STATE_UNREADABLE};
 use crate::plan::{Act, Decision, Plan, Rule};
 use crate::reconcile::{
-    absence, conditions, datacenters, diverged, document, drift, expansion, group_size, marks, members, memory, pilots,
-    pods, replicas, resize, routing, sets, sidecar, stale, stop, storage_mode, stuck_scale_out, upgrade_pause,
-    versions, volumes,
+    absence, conditions, datacenters, deployment, diverged, document, drift, expansion, group_size, marks, members,
+    memory, pilots, pods, replicas, resize, routing, sets, sidecar, stale, stop, storage_mode, stuck_scale_out,
+    upgrade_pause, versions, volumes,
 };
 use crate::world::{Context, DatabaseFacts, Observed, Outranked, RecordFacts, World};
 use crate::{automation, database, job};
@@ -42,6 +42,7 @@ const ALWAYS: &[Step] = &[
     |cx, plan| job::backup::standby::adopt(cx, plan),
     |cx, plan| report_pause(cx, plan),
     |cx, plan| job::import_claim::follow(cx, plan),
+    |cx, plan| deployment::record(cx, plan),
     |cx, plan| sets::follow(plan, cx.world),
     |cx, plan| Ok(wait_for_missing_stateful_set(cx, plan)),
     versions::tell,
@@ -322,12 +323,18 @@ fn after_removal(cx: &Context<'_>) -> Decision {
 }
 
 fn wait_for_resume(world: &World) -> Plan {
+    if let Err(would_change) = world.check_defaults() {
+        return Plan::default().wait(&world.set.object.name, Rule::DefaultsKept, would_change.to_string());
+    }
     Plan::default().wait(&world.set.object.name, Rule::Paused, "the cluster is paused: run `pilot resume`")
 }
 
 fn report_pause(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
-    let reason = cx.world.set.requests.get(request::PAUSE).filter(|_| cx.world.is_paused());
-    let message = reason.map(|reason| {
+    if let Err(would_change) = cx.world.check_defaults() {
+        let message = format!("operations and jobs wait, because {would_change}");
+        return cx.update_condition(plan, PAUSED.because(Rule::DefaultsKept), Some(message), None);
+    }
+    let message = cx.world.set.pause_reason().map(|reason| {
         format!(
             "operations and jobs wait for `pilot resume`; reason: {:?}",
             &reason[..reason.floor_char_boundary(request::MAX_BYTES)]

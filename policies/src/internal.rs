@@ -27,7 +27,7 @@ pub use crate::policy::scaling::{
 };
 pub use crate::reconcile::conditions::{
     CERTIFICATE_NOT_RENEWED, DATABASE_CRASHING, IMPORT_BLOCKED, IMPORT_CONDITIONS, IMPORTED, IMPORTING,
-    MESSAGE_TOO_LONG, PASSWORD_NOT_APPLIED, SOURCE_WRITTEN, USERS_NOT_APPLIED,
+    MESSAGE_TOO_LONG, PASSWORD_NOT_APPLIED, SOURCE_WRITTEN, USERS_NOT_APPLIED, USERS_NOT_LOCKED,
 };
 pub use crate::reconcile::restarted_pilot::RestartedPilot;
 pub use crate::reconcile::sidecar::{PILOT_OF_REVISION, has_pilot_image, runs_pilot_image};

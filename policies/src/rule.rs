@@ -111,11 +111,13 @@ pub enum Rule {
     SettingsApplied,
     /// A rule in the policy's `scale.rules` changes the size, grows the volumes or sets a condition.
     PolicyRule,
+    /// A field that the values omit, or a size that they declare for the first time, does not change an existing cluster.
+    DefaultsKept,
 }
 
 impl Rule {
     /// All of them.
-    pub const ALL: [Self; 49] = [
+    pub const ALL: [Self; 50] = [
         Self::FoundOnce,
         Self::AdoptWhole,
         Self::OneAtATime,
@@ -165,6 +167,7 @@ impl Rule {
         Self::ReplaceFromCopies,
         Self::SettingsApplied,
         Self::PolicyRule,
+        Self::DefaultsKept,
     ];
 
     /// The reason word of conditions and events, in PascalCase.
@@ -219,6 +222,7 @@ impl Rule {
             Self::ReplaceFromCopies => "ReplaceFromCopies",
             Self::SettingsApplied => "SettingsApplied",
             Self::PolicyRule => "PolicyRule",
+            Self::DefaultsKept => "DefaultsKept",
         }
     }
 }

@@ -11,6 +11,7 @@ pub mod codec;
 pub mod coverage;
 pub mod database;
 pub mod datacenter;
+pub mod defaults;
 pub mod epoch;
 pub mod handled;
 mod health;

@@ -13,7 +13,7 @@ use crate::job::JobsRecord;
 use crate::order::OldData;
 use crate::time::Millis;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 /// The durable record of one cluster. It exists from the moment its founding was decided, and is never made twice.
@@ -54,6 +54,12 @@ pub struct ClusterRecord {
     /// versions have no rules.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub behind: Option<String>,
+    /// The paths of the [fields](crate::defaults::Field) whose defaults the cluster runs with.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub defaults: BTreeSet<String>,
+    /// The StatefulSet whose declared size has covered all members once. Only a later, lower one removes members.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub size_declared_on: Option<Uid>,
     /// What holds now, for people and tools.
     #[serde(default)]
     pub conditions: Vec<Condition>,
@@ -253,6 +259,8 @@ impl ClusterRecord {
             intent: None,
             next_operation: 1,
             behind: None,
+            defaults: BTreeSet::new(),
+            size_declared_on: None,
             conditions: Vec::new(),
             jobs: JobsRecord::default(),
             later: BTreeMap::new(),

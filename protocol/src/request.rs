@@ -10,6 +10,15 @@ pub const PREFIX: &str = "request.pilotmesh.io/";
 /// Pauses the coordinator and all jobs. The value is the reason; `false` is the same as no annotation.
 pub const PAUSE: &str = "pause";
 
+/// Takes the place of [`PAUSE`] while a manifest has a [hold](crate::defaults::hold) there, which every apply would write back.
+pub const PAUSED: &str = "paused";
+
+/// The [fields](crate::defaults::Field) that the values omit.
+pub const OMITTED: &str = "omitted";
+
+/// The [fields](crate::defaults::Field) that have their default value, whether it is written or omitted.
+pub const DEFAULTS: &str = "defaults";
+
 /// The size that the data PVCs should have at least. A pool with its own storage has this on its own StatefulSet.
 pub const STORAGE_SIZE: &str = "storage-size";
 
@@ -31,6 +40,12 @@ pub const JOBS: [(&str, JobKind); 3] =
 
 /// The longest value of a request, in bytes.
 pub const MAX_BYTES: usize = 200;
+
+/// The reason for which a user has paused the cluster, from the values of [`PAUSE`] and [`PAUSED`].
+pub fn pause_reason<'a>(value_of: impl Fn(&str) -> Option<&'a str>) -> Option<&'a str> {
+    let mut reasons = [PAUSE, PAUSED].into_iter().filter_map(value_of);
+    reasons.find(|reason| *reason != "false" && !crate::defaults::is_hold(reason))
+}
 
 /// `ID [cancel] [now] [only=KEYSPACE[.TABLE]]`. Each value is acted on once, however often it is written.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -9,6 +9,7 @@ pub(crate) mod certificate;
 pub(crate) mod expiry;
 pub(crate) mod import;
 pub(crate) mod issue_time;
+pub(crate) mod removed_users;
 pub(crate) mod schema;
 pub(crate) mod secrets;
 pub(crate) mod users;

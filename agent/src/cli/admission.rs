@@ -4,7 +4,7 @@ use super::cluster::Cluster;
 use crate::access::import::{ImportStore, StateError};
 use policies::internal::{Activity, Conflict, Running};
 use protocol::internal::entry;
-use protocol::request::{PAUSE, PREFIX};
+use protocol::request::{PREFIX, pause_reason};
 use std::time::{Duration, Instant};
 
 /// How long the coordinator may take to release the claim of an import that has just ended.
@@ -55,6 +55,6 @@ fn is_import(conflict: &Conflict) -> bool {
 }
 
 fn is_paused(cluster: &Cluster) -> bool {
-    let key = format!("{PREFIX}{PAUSE}");
-    cluster.sets.iter().any(|set| set["metadata"]["annotations"][&key].as_str().is_some_and(|reason| reason != "false"))
+    let mut annotations = cluster.sets.iter().map(|set| &set["metadata"]["annotations"]);
+    annotations.any(|annotations| pause_reason(|name| annotations[format!("{PREFIX}{name}")].as_str()).is_some())
 }

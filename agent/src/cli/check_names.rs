@@ -1,6 +1,7 @@
-//! `pilot check-names`: the chart's refusal of another server's objects, for a tool that renders without a cluster.
+//! `pilot check-names`: the chart's refusal of another server's objects and of omitted values, for a tool that renders without a cluster.
 
 use super::objects::{name_of, read};
+use super::omitted::OmittedArgs;
 use super::{Done, say};
 use crate::runtime::api;
 use anyhow::anyhow;
@@ -25,6 +26,8 @@ pub(super) struct CheckNamesArgs {
     /// A further Service, such as the pooler's.
     #[arg(long)]
     other_service: Vec<String>,
+    #[command(flatten)]
+    omitted: OmittedArgs,
     #[arg(short, long, env = "POD_NAMESPACE")]
     namespace: String,
 }
@@ -40,6 +43,7 @@ enum Foreign {
 pub(super) async fn run(args: CheckNamesArgs) -> Done {
     let client = api::client(None).await?;
     let namespace = &args.namespace;
+    args.omitted.check(&client, namespace, &args.set).await?;
     let set = read(&client, &format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{}", args.set)).await?;
     let mut services = Vec::new();
     for name in args.other_service.iter().chain([&args.client_service, &args.headless_service]) {
@@ -86,6 +90,7 @@ mod tests {
             headless_service: "orders-members".to_owned(),
             client_service: "orders".to_owned(),
             other_service: vec!["orders-read".to_owned()],
+            omitted: OmittedArgs::default(),
             namespace: "shop".to_owned(),
         };
         let set = |app, name| json!({ "spec": { "selector": { "matchLabels": { "app": app } }, "serviceName": name } });

@@ -1,6 +1,7 @@
 //! `pilot create-secrets`, which the setup Job runs. It changes no password that exists.
 
 use super::objects::{self, name_of};
+use super::omitted::OmittedArgs;
 use crate::access::secrets::{Entries, IfMissing, Secrets, new_password};
 use crate::access::users::{UserSecret, update_pooler};
 use crate::access::{AccessError, certificate};
@@ -16,6 +17,8 @@ use std::time::SystemTime;
 pub(super) struct CreateSecretsArgs {
     /// What to create, as JSON.
     spec: String,
+    #[command(flatten)]
+    omitted: OmittedArgs,
     /// The cluster's namespace.
     #[arg(long, env = "POD_NAMESPACE")]
     namespace: String,
@@ -27,7 +30,8 @@ pub(super) struct CreateSecretsArgs {
 #[derive(Debug, thiserror::Error)]
 #[error(
     "Secret {secret} is missing, but PVC {claim} has data that a new one would not open. Restore the Secret, or create it with a \
-     login that works. To start without that data, delete the cluster's PVCs and its state (docs/tasks/uninstall.md)"
+     login that works. If that data had no passwords, set `secure: false`. \
+     To start without that data, delete the cluster's PVCs and its state (docs/tasks/uninstall.md)"
 )]
 struct LockedOut {
     secret: String,
@@ -38,6 +42,8 @@ pub(super) async fn run(args: CreateSecretsArgs) -> anyhow::Result<u8> {
     super::logs(false)?;
     let spec: AccessSpec = serde_json::from_str(&args.spec)?;
     let client = api::client(args.kubeconfig.as_deref()).await?;
+    // Without its Secrets, a recreated pod cannot start with passwords or TLS that the cluster does not have.
+    args.omitted.check(&client, &args.namespace, &spec.cluster).await?;
     let secrets = Secrets::new(&client, &args.namespace, spec, IfMissing::Create)?;
     create_logins(&client, &secrets).await?;
     if secrets.spec.generates(Generated::Certificate) {

@@ -43,6 +43,7 @@ mod name_service;
 mod objects;
 mod obstacles;
 mod old_data;
+mod omitted;
 mod paint;
 mod patch_stream;
 mod pause;

@@ -10,7 +10,6 @@ use anyhow::{Context, Error};
 use bootstrap::pod::PILOT;
 use policies::internal::has_pilot_image;
 use policies::world::{PodFacts, World};
-use protocol::request::PAUSE;
 use serde_json::{Value, json};
 use std::time::{Duration, SystemTime};
 use steps::internal::pod_facts;
@@ -35,8 +34,7 @@ enum Repair<'a> {
 
 fn repair_for<'a>(world: &'a World, pod: &PodFacts) -> Option<Repair<'a>> {
     let set = &world.set;
-    let is_paused = set.requests.get(PAUSE).is_some_and(|reason| reason != "false");
-    if is_paused || pod.terminating || set.rolls_itself {
+    if world.is_paused() || pod.terminating || set.rolls_itself {
         return None;
     }
     if pod.untouched && pod.revision.as_ref()? != set.revision.as_ref()? {
@@ -171,7 +169,7 @@ mod tests {
         let rebooted = json!({ "phase": "Pending", "containerStatuses": [{ "restartCount": 1 }] });
         assert_eq!(repair_for(&world(), &pod("old", &rebooted)), None);
         let mut paused = world();
-        paused.set.requests.insert(PAUSE.to_owned(), "incident".to_owned());
+        paused.set.requests.insert(protocol::request::PAUSE.to_owned(), "incident".to_owned());
         assert_eq!(repair_for(&paused, &pod("old", &pending)), None);
     }
 

@@ -291,6 +291,7 @@ fn meaning(rule: Rule) -> &'static str {
         Rule::ClusterHealth => "red indices, a missing cluster manager and full disks are reported as conditions",
         Rule::RolesKept => "a quorum of managers and a member for each role that writes need always remain",
         Rule::ReplaceFromCopies => "a lost member is replaced without approval if every shard has another copy",
+        Rule::DefaultsKept => "an omitted value, or a first declared size, does not change an existing cluster",
         Rule::SettingsApplied => "dynamic cluster settings are applied without a restart",
     }
 }

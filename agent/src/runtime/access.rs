@@ -3,9 +3,11 @@
 mod declared;
 mod import;
 mod origin;
+mod removed;
 mod reverted;
 
 use super::member::ThroughLauncher;
+use super::protection::ProtectionGuard;
 use super::settings::AgentSettings;
 use super::vitals::Recorder;
 use crate::access::admin_password::AdminPassword;
@@ -23,6 +25,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Patch, PatchParams};
 use policies::internal::{
     CERTIFICATE_NOT_RENEWED, IMPORT_BLOCKED, IMPORTED, IMPORTING, PASSWORD_NOT_APPLIED, USERS_NOT_APPLIED,
+    USERS_NOT_LOCKED,
 };
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
@@ -62,7 +65,7 @@ struct Member {
 /// The tasks end when this is dropped.
 pub(super) struct AccessTasks {
     shared: Arc<Shared>,
-    _tasks: JoinSet<()>,
+    tasks: JoinSet<()>,
 }
 
 struct Shared {
@@ -81,6 +84,7 @@ struct Shared {
     copies_import: watch::Sender<bool>,
     /// Two passes at once would conflict.
     users_turn: tokio::sync::Mutex<()>,
+    removed: removed::RemovedUsers,
 }
 
 impl AccessTasks {
@@ -107,6 +111,7 @@ impl AccessTasks {
             imported: watch::Sender::default(),
             copies_import: watch::Sender::default(),
             users_turn: tokio::sync::Mutex::default(),
+            removed: removed::RemovedUsers::new(&settings.state_dir),
         });
         let mut tasks = JoinSet::new();
         let profile = database::named(settings.driver.name()).unwrap_or(database::DEFAULT);
@@ -121,7 +126,12 @@ impl AccessTasks {
             tasks.spawn_on(declared::take_turns(shared.clone(), edits), runtime);
         }
         tasks.spawn_on(keep_password(shared.clone(), AdminPassword::new(&settings.state_dir), keys), runtime);
-        Self { shared, _tasks: tasks }
+        Self { shared, tasks }
+    }
+
+    /// Notes the server's passwords and TLS each time it begins to serve.
+    pub(super) fn keep_protection_note(&mut self, guard: ProtectionGuard, runtime: &Handle) {
+        self.tasks.spawn_on(keep_protection_note(self.shared.member.subscribe(), guard), runtime);
     }
 
     /// Whether this pod copies or compares an import's data.
@@ -337,12 +347,25 @@ async fn keep_users(shared: Arc<Shared>, are_settled: watch::Sender<bool>) {
             Some(failures) => shared.report_pass(&failures, &mut failures_in_a_row),
             None => PASS_EVERY,
         };
+        removed::lock(&shared).await;
         // The first failure is tried again at once.
         are_settled.send_replace(failures_in_a_row != 1);
         if timeout(pause, member.wait_for(|member| !member.is_primary)).await.is_ok() {
             are_settled.send_replace(false);
             failures_in_a_row = 0;
             shared.report(USERS_NOT_APPLIED, None);
+            shared.report(USERS_NOT_LOCKED, None);
+        }
+    }
+}
+
+async fn keep_protection_note(mut member: watch::Receiver<Member>, guard: ProtectionGuard) {
+    while member.wait_for(|member| member.serves).await.is_ok() {
+        if let Err(error) = guard.note_serving().await {
+            tracing::warn!("{error}");
+            sleep(PASS_EVERY).await;
+        } else if member.wait_for(|member| !member.serves).await.is_err() {
+            return;
         }
     }
 }

@@ -63,6 +63,7 @@ spec:
                 step: milliseconds(1700),
                 limits: Limits {
                     min: 4,
+                    keeps_three: false,
                     max: 17,
                     settle: seconds(41),
                     rollout: Roll { max_unavailable: 1, settle: seconds(43), stop_after: 2 },

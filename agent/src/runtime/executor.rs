@@ -61,6 +61,7 @@ pub(super) struct Executor<M> {
     /// Whether this member, as the primary, has applied the declared users.
     pub(super) users_are_settled: watch::Receiver<bool>,
     pub(super) start_gate: member::StartGate,
+    pub(super) protection: super::protection::ProtectionGuard,
 }
 
 /// Where the peers are, according to the newest gossip view.
@@ -240,10 +241,15 @@ impl<M: Machine> Executor<M> {
         let (machine, events) = (self.machine.clone(), self.events.clone());
         let seeds = self.seeds(&act);
         let gate = self.start_gate.clone();
+        let protection = matches!(act, LocalAct::Start { .. }).then(|| self.protection.clone());
         let action = log_text::action(&act);
         tracing::info!(act = action, "running a database action");
         self.driver_runtime.spawn(async move {
-            let acted = caught(member::act_with_gate(&machine, act, &place, seeds, driver, &launcher, &gate)).await;
+            let acting = member::act_with_gate(&machine, act, &place, seeds, driver, &launcher, &gate);
+            let acted = match protection {
+                Some(protection) => caught(protection.start(acting)).await,
+                None => caught(acting).await,
+            };
             let result = acted.unwrap_or_else(|panicked| Err(panicked.into()));
             let result = result.map_err(|error| format!("{error:#}"));
             if let Err(error) = &result {

@@ -25,6 +25,7 @@ pub mod mesh_view;
 mod named_call;
 mod policy_file;
 mod policy_sharing;
+mod protection;
 mod restore_pin;
 mod rights;
 mod rule_news;

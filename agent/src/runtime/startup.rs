@@ -15,6 +15,7 @@ use super::member::{self, Place, Watched};
 use super::mesh_view::Reports;
 use super::policy_file::PolicyFile;
 use super::policy_sharing;
+use super::protection::ProtectionGuard;
 use super::rights::Account;
 use super::seeds::Seeds;
 use super::settings::AgentSettings;
@@ -116,6 +117,7 @@ pub(super) async fn start<M: Machine>(
     let pod = settings.pod_uid.clone();
     let driver_mesh = DriverMesh::start(&settings.driver, settings.address, pod, &streams, &driver_runtime);
     let users_are_settled = tokio::sync::watch::Sender::default();
+    let protection = ProtectionGuard::new(settings, account.client.clone());
     let executor = Executor {
         machine: machine.clone(),
         streams,
@@ -134,12 +136,13 @@ pub(super) async fn start<M: Machine>(
         stored_state: Arc::new(ImportStore::new(&account.client, &settings.namespace, &settings.set)),
         users_are_settled: users_are_settled.subscribe(),
         start_gate: super::member::StartGate::default(),
+        protection: protection.clone(),
     };
     let transfers_data =
         super::consolidation::protect(account.client.clone(), &settings.namespace, settings.pod.to_string());
     let tools = member::ThroughLauncher(executor.launcher.clone());
     let mut vitals = Vitals::new(clock.clone());
-    let access = AccessTasks::start(
+    let mut access = AccessTasks::start(
         settings,
         account.client.clone(),
         keys.ring(),
@@ -148,6 +151,7 @@ pub(super) async fn start<M: Machine>(
         users_are_settled,
         &executor.driver_runtime,
     );
+    access.keep_protection_note(protection, &executor.driver_runtime);
     let tools = member::ThroughLauncher(executor.launcher.clone());
     let standby = super::standby::Standby::start(settings, account.client.clone(), tools);
     if let Some(file) = &policy_file {

@@ -37,6 +37,7 @@ that cluster as it is, and the `error` if the field is required.
 {{- end -}}
 {{- $_ := set .root "Omitted" $omitted -}}
 {{- include "pilotmesh.checkRequired" .root -}}
+{{- include "pilotmesh.checkOmitted" .root -}}
 {{- include "pilotmesh.defaultSizes" . -}}
 {{- if $values.secure }}{{ include "pilotmesh.secureDefaults" . }}{{ end -}}
 {{- end -}}

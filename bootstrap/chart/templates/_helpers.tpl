@@ -227,7 +227,7 @@ pilotmesh.io/egress: limited
 {{- end -}}
 {{- include (printf "pilotmesh.%s.check" $db.family) . -}}
 {{- include "pilotmesh.checkAccess" . -}}
-{{- if not $db.security.hasInternodeTls }}{{ include "pilotmesh.checkTransition" . }}{{ end -}}
+{{- include (empty $db.security.hasInternodeTls | ternary "pilotmesh.checkTransition" "pilotmesh.checkProtection") . -}}
 {{- include "pilotmesh.checkHeap" . -}}
 {{- include "pilotmesh.checkBackup" . -}}
 {{- include "pilotmesh.checkStart" . -}}

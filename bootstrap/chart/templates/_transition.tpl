@@ -45,3 +45,28 @@
   {{- end -}}
 {{- end -}}
 {{- end -}}
+
+{{/*
+For the databases without those steps. Fails if the values remove passwords or TLS that the installed pods require, unless the first
+PVC has the approval. The pilots would hold the first restarted member (agent/src/runtime/protection.rs).
+*/}}
+{{- define "pilotmesh.checkProtection" -}}
+{{- $name := include "pilotmesh.name" . -}}
+{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-settings") | dig "data" "driver.yaml" "" | fromYaml -}}
+{{- $lost := list -}}
+{{- if and $installed.credentials (not .Values.authentication) }}{{ $lost = append $lost "authentication" }}{{ end -}}
+{{- with ($installed.tls).client -}}
+  {{- if not (or .optional ($.Values.tls).client) }}{{ $lost = append $lost "tls.client" }}{{ end -}}
+{{- end -}}
+{{- with ($installed.tls).internode -}}
+  {{- if not (or (eq (toString .plain_text) "spoken") ($.Values.tls).internode) }}{{ $lost = append $lost "tls.internode" }}{{ end -}}
+{{- end -}}
+{{- if $lost -}}
+  {{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "%s-%s-0" (include "pilotmesh.claimTemplate" .) $name) -}}
+  {{- $state := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-pilots") -}}
+  {{- $hasServed := (dig "data" "record" "{}" $state | fromJson).members -}}
+  {{- if and $hasServed (ne (dig "metadata" "annotations" "pilotmesh.io/approve" "" $claim) "less-protection") -}}
+    {{- fail (printf "the values would leave the data of %s without `%s`: restore that, or remove `secure: false`. If you intend it, first run `kubectl -n %s annotate --overwrite pvc -l app.kubernetes.io/instance=%[1]s pilotmesh.io/approve=less-protection` (docs/tasks/secure.md)" $name (join "`, `" $lost) .Release.Namespace) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}

@@ -33,6 +33,7 @@ existing cluster the Job is a hook, so that a refusal stops the upgrade before a
   {{- if ne . "users" }}{{ $argument = omit $argument . }}{{ end -}}
 {{- end -}}
 {{- $job := dict "root" . "purpose" "keys" "rules" $jobRules "args" (list "create-secrets" (replace "$" "$$" (toRawJson $argument))) -}}
+{{- include "pilotmesh.addOmittedCheck" (list . $job) -}}
 {{- if and .Release.IsUpgrade (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
   {{- /* Helm 3 cannot roll back to an object that the failed revision lacks, and the first revision has these. */ -}}
   {{- if .Values.followMembers }}{{ include "pilotmesh.job" (dict "root" . "purpose" "keys" "rules" list) }}{{ end -}}

@@ -36,8 +36,12 @@ metadata:
   labels:
     {{- include "pilotmesh.labels" . | nindent 4 }}
     app.kubernetes.io/version: {{ $version | quote }}
-  {{- if or .Values.document .Values.stopped .Values.restoreFrom .Values.followMembers }}
+  {{- $guard := include "pilotmesh.guardAnnotations" . | fromJson }}
+  {{- if or $guard .Values.document .Values.stopped .Values.restoreFrom }}
   annotations:
+  {{- end }}
+  {{- range $key, $value := $guard }}
+    {{ $key }}: {{ quote $value }}
   {{- end }}
   {{- if .Values.stopped }}
     pilotmesh.io/stopped: "true"

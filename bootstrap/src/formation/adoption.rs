@@ -85,7 +85,9 @@ fn decide(world: &World, traits: &DatabaseTraits, database: Option<&DatabaseFact
     }
     let fact = format!("adopting the cluster: all {} members are serving and see exactly each other", members.len());
     note(&mut plan, Verdict::Act, set, fact);
-    plan.act = Some(Act::CreateRecord(Box::new(ClusterRecord::of_members(mint.clone(), world.epoch, members))));
+    let mut record = ClusterRecord::of_members(mint.clone(), world.epoch, members);
+    record.defaults = world.selected_defaults();
+    plan.act = Some(Act::CreateRecord(Box::new(record)));
     plan
 }
 

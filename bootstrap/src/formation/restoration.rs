@@ -135,6 +135,7 @@ pub fn restore_with_facts(
         retired,
         missed: members.iter().filter_map(|(name, member)| held_back(world, name, member)).collect(),
         next_operation: next_operation(world),
+        defaults: world.selected_defaults(),
         ..ClusterRecord::of_members(cluster.clone(), world.epoch, members)
     })));
     Ok(Some(plan))

@@ -29,8 +29,8 @@ pub(crate) struct ClientFields {
     /// Up to 64 databases to create, without a restart (docs/tasks/users.md). Removing an entry drops nothing.
     #[schemars(length(max = MOST_ENTRIES))]
     pub(crate) databases: Option<Vec<DeclaredDatabase>>,
-    /// Up to 64 users, each with a Secret for an application (docs/tasks/users.md). Removing an entry neither drops nor locks
-    /// the user. Default with `secure`, unless `authentication.application` is set: `app`, which owns the database `app`.
+    /// Up to 64 users, each with a Secret for an application (docs/tasks/users.md). Removing an entry locks the user,
+    /// and drops nothing. Default with `secure`, unless `authentication.application` is set: `app`, which owns the database `app`.
     #[schemars(length(max = MOST_ENTRIES))]
     pub(crate) users: Option<Vec<DeclaredUser>>,
     /// The Service `NAME-read`.

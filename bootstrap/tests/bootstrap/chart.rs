@@ -27,6 +27,7 @@ mod declared;
 mod defaults;
 mod deployment;
 mod etcd;
+mod guard;
 mod manual;
 mod mongodb;
 mod mysql;

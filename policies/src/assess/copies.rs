@@ -164,6 +164,7 @@ pub fn accept(
         missed: original.missed.clone(),
         next_operation: original.next_operation,
         behind: original.behind.clone(),
+        defaults: original.defaults.clone(),
         jobs: original.jobs.clone(),
         later: original.later.clone(),
         ..ClusterRecord::of_members(new_id(&original.cluster, claims), original.epoch, members)

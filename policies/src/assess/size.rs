@@ -3,6 +3,7 @@
 use crate::assess::peers::replication;
 use crate::assess::removal;
 use crate::plan::Rule;
+use crate::world::declared_size::MEMBERS;
 use crate::world::traits::Quorum;
 use crate::world::{Context, SetFacts, World, spares};
 use protocol::id::PilotName;
@@ -43,6 +44,52 @@ fn moves_members(world: &World, record: &ClusterRecord, size: u32) -> bool {
     [Ordering::Less, Ordering::Greater].into_iter().all(|so| world.sets().any(|set| compared_to_desired(set) == so))
 }
 
+/// Whether the StatefulSet declares a size, and that may remove members.
+///
+/// Its first one may not: `members` may be stale, because it had no effect before, or the cluster was scaled since its last installation.
+pub(crate) fn is_declared_size_accepted(world: &World, record: &ClusterRecord) -> bool {
+    let Some(declared) = world.set.requests.get(MEMBERS) else { return false };
+    if record.size_declared_on.as_ref() == Some(&world.set.object.uid) {
+        return true;
+    }
+    let Ok(declared) = declared.parse::<u32>() else { return false };
+    let after_rules = world.set.automation.scaled.filter(|scaled| scaled.overrides(declared));
+    // Each pool has its own size, and a rack only its share.
+    let present = match (world.racks.fixed_total(), world.set.noted) {
+        (Some(_), _) => held_by(record, &world.set),
+        // A scale-in is under way.
+        (None, Some(_)) if !world.racks.are_in_use() => of_members(world, record).min(world.set.wanted()),
+        (None, _) => of_members(world, record),
+    };
+    after_rules.map_or(declared, |scaled| scaled.to) >= present
+}
+
+/// The refusal of a first declared size that would remove members.
+fn stale_declaration(cx: &Context<'_>, size: u32) -> Option<Refused> {
+    let Context { world, record, .. } = *cx;
+    let members = of_members(world, record);
+    let is_declared = world.set.requests.contains_key(MEMBERS) && world.requested_size().is_some();
+    if size >= members || !is_declared || is_declared_size_accepted(world, record) {
+        return None;
+    }
+    let why = format!(
+        "the cluster has {members} members, and the first size that its values declare removes none: deploy `members: \
+         {members}`, and lower that in a later deployment"
+    );
+    Some(Refused { rule: Rule::DefaultsKept, why, instead: members })
+}
+
+/// The fewest members that survive the loss of one.
+const REDUNDANT_SIZE: u32 = 3;
+
+/// The least size that the policy allows. Unless it has a minimum, a cluster that survives the loss of a member stays one.
+pub(crate) fn minimum(cx: &Context<'_>) -> u32 {
+    if cx.limits.keeps_three && of_members(cx.world, cx.record) >= REDUNDANT_SIZE {
+        return cx.limits.min.max(REDUNDANT_SIZE);
+    }
+    cx.limits.min
+}
+
 /// Why the cluster never has this size; `None` where it may have it.
 pub(crate) fn never(cx: &Context<'_>, size: u32) -> Option<Refused> {
     let Context { world, record, limits, .. } = *cx;
@@ -74,7 +121,17 @@ pub(crate) fn never(cx: &Context<'_>, size: u32) -> Option<Refused> {
     if let Some((rule, why)) = world.database_rules().shortfall(world, record, &of_set) {
         return Some(Refused { rule, why, instead: members });
     }
+    if let Some(refused) = stale_declaration(cx, size) {
+        return Some(refused);
+    }
     let (rule, least) = least(cx).filter(|(_, least)| size < *least && size < members)?;
+    if rule == Rule::Bounds && least > limits.min {
+        let why = format!(
+            "with fewer than {least} members, one failure stops the cluster or loses data: to accept that, set \
+             `scale.bounds.min` to {size} in the policy"
+        );
+        return Some(Refused { rule, why, instead: members });
+    }
     let limit = if rule == Rule::Bounds { "`scale.bounds.min`" } else { "the replication factor" };
     let note = if rule == Rule::Bounds { "" } else { super::replicas::own_data_note(world.traits(), least) };
     // It may be a slip, as of who applies a set without a size: nobody leaves by it.
@@ -170,16 +227,17 @@ pub(crate) fn allowed(cx: &Context<'_>) -> Option<u32> {
 
 /// The least size allowed, and why. Nothing is said where replication is not known.
 pub(crate) fn least(cx: &Context<'_>) -> Option<(Rule, u32)> {
-    let Context { world, record, limits, .. } = *cx;
+    let Context { world, record, .. } = *cx;
+    let minimum = minimum(cx);
     if world.traits().quorum == Quorum::Voters {
-        return Some((Rule::Bounds, limits.min));
+        return Some((Rule::Bounds, minimum));
     }
     let factor = replication(world, record)?;
     // With roles, only some members count against the copies: see `DatabaseRules::shortfall`.
-    Some(if factor > limits.min && !world.traits().has_roles {
+    Some(if factor > cx.limits.min && factor >= minimum && !world.traits().has_roles {
         (Rule::ReplicasKeepHomes, factor)
     } else {
-        (Rule::Bounds, limits.min)
+        (Rule::Bounds, minimum)
     })
 }
 

@@ -63,8 +63,9 @@ fn other_racks_have_grown(cx: &Context<'_>) -> Check {
 
 fn enough_members_remain(cx: &Context<'_>) -> Check {
     let left = u32::try_from(cx.record.members.len()).unwrap_or(u32::MAX).saturating_sub(1);
-    if left < cx.limits.min {
-        let why = format!("{left} members would remain, but `scale.bounds.min` is {}", cx.limits.min);
+    let minimum = size::minimum(cx);
+    if left < minimum {
+        let why = format!("{left} members would remain, but `scale.bounds.min` is {minimum}");
         return Err(Blocked::defer(Rule::Bounds, why));
     }
     let traits = cx.world.traits();

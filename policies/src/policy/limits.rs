@@ -8,6 +8,8 @@ use std::time::Duration;
 pub struct Limits {
     /// Fewest members.
     pub min: u32,
+    /// Whether a cluster of three or more stays at three, because the policy sets no minimum.
+    pub keeps_three: bool,
     /// Most members.
     pub max: u32,
     /// The pause after an operation before a member may join or leave.
@@ -20,6 +22,7 @@ impl From<&Policy> for Limits {
     fn from(policy: &Policy) -> Self {
         Self {
             min: policy.scale.bounds.min,
+            keeps_three: !policy.has_written_minimum(),
             max: policy.scale.bounds.max,
             settle: policy.scale.settle,
             rollout: Roll {

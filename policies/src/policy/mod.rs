@@ -126,7 +126,7 @@ impl Default for Policy {
     }
 }
 
-/// Equal in name and meaning, whether a value was written or is the default.
+/// Equal in name and meaning. Only for `scale.bounds.min` does it matter whether the default was written.
 impl PartialEq for Policy {
     fn eq(&self, other: &Self) -> bool {
         let Self {
@@ -166,7 +166,7 @@ impl PartialEq for Policy {
             && *rollout_unit == other.rollout_unit
             && *scaling == other.scaling
             && *rules == other.rules
-            && (!automation::has_rules(self) || self.has_written_minimum() == other.has_written_minimum())
+            && self.has_written_minimum() == other.has_written_minimum()
     }
 }
 
@@ -253,7 +253,7 @@ impl Policy {
             .collect()
     }
 
-    /// Whether the user has chosen `scale.bounds.min`. Rules then go down to it, even if that gives up the failover.
+    /// Whether the user has chosen `scale.bounds.min`. The cluster then goes down to it, even if that gives up the failover.
     pub(crate) fn has_written_minimum(&self) -> bool {
         self.written.contains(MINIMUM) || self.scale.bounds.min != SCALE_MIN.default
     }
@@ -262,10 +262,9 @@ impl Policy {
     pub fn to_yaml(&self) -> String {
         let mut yaml =
             format!("apiVersion: {API_VERSION}\nkind: {KIND}\nmetadata:\n  name: \"{}\"\nspec:\n", self.name);
-        // Written out, the default would let rules go further.
-        let omits_minimum = automation::has_rules(self) && !self.has_written_minimum();
         let is_printed = |setting: &setting::Setting| match setting.path {
-            MINIMUM => !omits_minimum,
+            // Written out, the default would let the cluster fall below three members.
+            MINIMUM => self.has_written_minimum(),
             // Even if it is empty, because the section's other settings need it.
             VOLUMES_MAX => self.scaling.volumes != scaling::Volumes::default(),
             CPU_MAX => self.scaling.cpu != scaling::Cpu::default(),

@@ -257,9 +257,9 @@ section! {
 
     /// The minimum number of members.
     ///
-    /// Raising it limits scaling in. Whatever the value, the cluster is never scaled in below its highest replication factor. If you leave it out, rules keep three voters, and [the requested size](autoscaling.md#sizes).
+    /// Raising it limits scaling in. Whatever the value, the cluster is never scaled in below its highest replication factor. If you leave it out, a cluster of three or more members does not fall below three, and rules keep [the requested size](autoscaling.md#sizes). Write `1` or `2` to allow that.
     ///
-    /// Source: one allows a single-member test cluster. Use three if the cluster must keep its quorum when a member fails.
+    /// Source: one allows a single-member test cluster. It takes three to keep the quorum when a member fails.
     "min" min: Count = SCALE_MIN,
 
     /// The maximum number of members.

@@ -10,6 +10,8 @@ use protocol::record::{ClusterRecord, Condition};
 pub const CERTIFICATE_NOT_RENEWED: &str = "CertificateNotRenewed";
 /// The condition of a cluster with a declared user, database or extension that cannot be applied.
 pub const USERS_NOT_APPLIED: &str = "UsersNotApplied";
+/// The condition of a cluster with a user that is no longer declared, and can still log in.
+pub const USERS_NOT_LOCKED: &str = "UsersNotLocked";
 /// The condition of a cluster that refuses the changed password in its administrator's Secret.
 pub const PASSWORD_NOT_APPLIED: &str = "PasswordNotApplied";
 /// The condition of a cluster in which a member cannot send a message that its database's election needs.
@@ -27,7 +29,8 @@ pub const SOURCE_WRITTEN: &str = "SourceWritten";
 /// An import raises one of these.
 pub const IMPORT_CONDITIONS: [&str; 4] = [IMPORTING, IMPORT_BLOCKED, IMPORTED, SOURCE_WRITTEN];
 /// Any pilot raises these, whatever its database.
-const OF_PILOTS: [&str; 4] = [CERTIFICATE_NOT_RENEWED, USERS_NOT_APPLIED, PASSWORD_NOT_APPLIED, MESSAGE_TOO_LONG];
+const OF_PILOTS: [&str; 5] =
+    [CERTIFICATE_NOT_RENEWED, USERS_NOT_APPLIED, USERS_NOT_LOCKED, PASSWORD_NOT_APPLIED, MESSAGE_TOO_LONG];
 
 /// Sets, updates or removes one condition, if the plan has nothing else to do.
 pub(crate) fn report<L>(cx: &Context<'_, L>, plan: Plan) -> Decision {

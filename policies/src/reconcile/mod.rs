@@ -3,6 +3,7 @@
 pub(crate) mod absence;
 pub(crate) mod conditions;
 pub(crate) mod datacenters;
+pub(crate) mod deployment;
 pub(crate) mod diverged;
 pub(crate) mod document;
 pub(crate) mod drift;

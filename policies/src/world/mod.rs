@@ -10,6 +10,7 @@ mod capabilities;
 mod context;
 mod database;
 pub(crate) mod declared_size;
+mod defaults;
 pub mod digests;
 mod document;
 mod drift;
@@ -185,6 +186,11 @@ pub struct SetFacts {
 }
 
 impl SetFacts {
+    /// The reason for which a user has paused the cluster.
+    pub fn pause_reason(&self) -> Option<&str> {
+        request::pause_reason(|name| self.requests.get(name).map(String::as_str))
+    }
+
     /// The pods it is told to have.
     pub fn declared(&self) -> Vec<PilotName> {
         (self.start..self.start.saturating_add(self.replicas))
@@ -493,9 +499,9 @@ impl World {
         }
     }
 
-    /// Whether a user has paused the coordinator and all jobs.
+    /// Whether a user has paused the coordinator and all jobs, or has deployed values that they must not act on.
     pub fn is_paused(&self) -> bool {
-        self.set.requests.get(request::PAUSE).is_some_and(|reason| reason != "false")
+        self.set.pause_reason().is_some() || self.check_defaults().is_err()
     }
 
     /// Whether every reachable pilot runs the coordinator's version. Work that is new in a release starts only then.

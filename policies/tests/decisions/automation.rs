@@ -188,6 +188,7 @@ fn rule_adds_members_after_the_cooldown_and_within_the_bounds() {
 fn rule_overrides_a_declared_count_without_changing_it() {
     let mut world = cluster(ADD);
     world.set.requests.insert("members".into(), "4".into());
+    record(&mut world).size_declared_on = Some(world.set.object.uid.clone());
     world.apply_rule_sizes();
     assert_eq!(patch(&world), json!({ "metadata": { "annotations": { SCALED_BY_RULE: "4 to 6" } } }));
     world.set.automation.scaled = Some(Scaled { from: 4, to: 6 });
@@ -201,6 +202,7 @@ fn declared_count_removes_members_before_their_pods() {
     let next = |members: &str| {
         let mut world = healthy(&[0, 1, 2, 3, 4], 5);
         world.set.requests.insert("members".into(), members.into());
+        record(&mut world).size_declared_on = Some(world.set.object.uid.clone());
         match after(0, &world).act {
             Some(Act::Scale(_, size)) => Some((size.now, size.wanted)),
             _ => None,
@@ -286,6 +288,7 @@ fn lower_maximum_takes_back_what_has_not_joined() {
 fn refusal_does_not_blame_members_for_a_rules_size() {
     let mut world = cluster(ADD);
     world.set.requests.insert("members".to_owned(), "4".to_owned());
+    record(&mut world).size_declared_on = Some(world.set.object.uid.clone());
     world.set.automation.scaled = Some(Scaled { from: 4, to: 6 });
     Arc::make_mut(&mut world.policy).scale.bounds.max = 5;
     let reasons = after(30, &world).reasons;

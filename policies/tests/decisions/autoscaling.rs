@@ -248,6 +248,7 @@ fn rule_keeps_three_voters_and_the_requested_size_unless_a_minimum_is_written() 
     assert_eq!(Cluster::postgresql(3, &format!("bounds: {{min: 1}}, {rules}")).after(30).size(), Some(1));
     let mut declared = Cluster::postgresql(5, &rules);
     declared.world.set.requests.insert("members".into(), "5".into());
+    crate::world::record(&mut declared.world).size_declared_on = Some(declared.world.set.object.uid.clone());
     assert_eq!(declared.after(30).size(), None);
 }
 

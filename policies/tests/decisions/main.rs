@@ -10,6 +10,7 @@ mod candidates;
 mod capabilities;
 mod cleanups;
 mod datacenters;
+mod deployments;
 mod documents;
 mod downtimes;
 mod etcd;

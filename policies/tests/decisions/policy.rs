@@ -38,6 +38,8 @@ fn every_preset_is_valid_sets_everything_and_bears_its_name() {
             .into_iter()
             .zip(all())
             .filter(|(s, of)| !s.written && !of.is_extension())
+            // Only its absence keeps both three members and a single one.
+            .filter(|(s, _)| s.path != "spec.scale.bounds.min")
             .map(|(s, _)| s.path)
             .collect();
         assert!(unset.is_empty(), "{} leaves {unset:?} out", preset.name());

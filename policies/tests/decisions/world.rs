@@ -23,6 +23,7 @@ use std::time::Duration;
 
 pub(crate) const LIMITS: Limits = Limits {
     min: 1,
+    keeps_three: false,
     max: 100,
     settle: Duration::from_secs(5),
     rollout: Roll { max_unavailable: 1, settle: Duration::from_secs(30), stop_after: 1 },
@@ -150,6 +151,8 @@ pub(crate) fn healthy(members: &[u32], replicas: u32) -> World {
         intent: None,
         next_operation: 9,
         behind: None,
+        defaults: Default::default(),
+        size_declared_on: None,
         conditions: vec![],
         jobs: Default::default(),
         later: BTreeMap::new(),

@@ -142,6 +142,15 @@ class Namespace:
         assert kills > 5, kills
         print(f"  killed {kills} times")
 
+    def allow_one_member(self) -> None:
+        """Lets the cluster of three fall below that size."""
+        head = {"apiVersion": "pilotmesh.io/v1alpha1", "kind": "ClusterPolicy", "metadata": {"name": "orders"}}
+        policy = json.dumps({**head, "spec": {"scale": {"bounds": {"min": 1}}}})
+        patch = shlex.quote(json.dumps({"data": {"policy.yaml": policy}}))
+        self.run(f"kubectl -n shop patch configmap orders-policy --patch {patch}")
+        logs = [f"kubectl -n shop logs orders-{ordinal} -c pilot" for ordinal in range(3)]
+        eventually("the policy", lambda: all("policy changed" in self.run(command) for command in logs))
+
     def scale(self, members: int) -> None:
         def is_settled() -> bool:
             [row] = json.loads(self.run("pilot list -n shop -o json"))

@@ -151,6 +151,7 @@ def test_deployment_is_interrupted_undone_and_grown(shop: Namespace) -> None:
     shop.run("pilot switchover -n shop orders-1")
     shop.check_data()
     shop.refused(f"{UNDO} --yes", "--replicas=1")
+    shop.allow_one_member()
     shop.scale(1)
     shop.run(f"{UNDO} --yes")
     shop.check_restored()

@@ -100,7 +100,8 @@ def test_users_get_their_access(cluster: Cluster) -> None:
     cluster.helm(users=[users[0], {**users[2], "access": "readOnly"}], databases=[])
     eventually("the revocation", lambda: refusal(lambda: cluster.write("--secret odd")))
     assert "Pm1-changed" in cluster.secret("orders-user-app", "uri")
-    for kept in ["odd", "orders-user-reader", "orders-user-app"]:
+    eventually("the removed user's lock", lambda: refusal(lambda: cluster.connect(cluster.database.read, "-u reader")))
+    for kept in ["odd", "orders-user-app"]:
         assert cluster.written[-1] in cluster.connect(cluster.database.read, f"--secret {kept}")
     cluster.await_healthy()
     assert cluster.pod_ids() == pods

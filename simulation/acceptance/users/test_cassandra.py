@@ -153,6 +153,11 @@ def test_users_get_their_access_and_passwords_beside_failing_entries(cluster: Cl
     eventually("the old password's end", lambda: not accepts(cluster, "writer", old_password))
     eventually("the end of the creator's permissions", lambda: allowed("owner") == ["SELECT"])
     eventually("the condition's end", lambda: not cluster.problem())
+
+    reader_password = cluster.secret("reader")["password"]
+    eventually("the removed user's lock", lambda: not accepts(cluster, "reader", reader_password), pause=5)
+    cluster.declare(users=[writer, entry("reader", "shop", "readOnly")])
+    eventually("the end of that lock", lambda: accepts(cluster, "reader", reader_password), pause=5)
     with user(cluster, "reader") as session:
         assert count(session, "shop") == ROWS
 

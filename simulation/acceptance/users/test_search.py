@@ -245,6 +245,9 @@ def test_template_does_not_switch_to_a_rejected_pipeline(cluster: Cluster) -> No
 def test_removed_entries_drop_nothing(cluster: Cluster) -> None:
     cluster.declare(users=[user("only")], ingestPipelines=[], componentTemplates=[], indexTemplates=[])
     cluster.await_users("only")
+    eventually("the lock", lambda: not as_user(cluster, "reader").ping(), pause=2)
+    cluster.declare(users=USERS)
+    eventually("the end of the lock", lambda: all(as_user(cluster, one["name"]).ping() for one in USERS), pause=2)
     assert as_user(cluster, "reader").count(index="shop")["count"] == 1
     assert_new_index_is_shaped(cluster, "shop-c", "keyword")
 

@@ -197,6 +197,8 @@ fn record() -> ClusterRecord {
         intent: None,
         next_operation: 2,
         behind: None,
+        defaults: Default::default(),
+        size_declared_on: None,
         conditions: vec![],
         jobs: Default::default(),
         later: Default::default(),

@@ -69,6 +69,7 @@ use datacenters::Datacenters;
 use driver_core::backup::BackupSettings;
 use driver_core::internal::accounts::{PasswordDriver, UsersDriver};
 use driver_core::internal::{HealthDriver, VolumeReading};
+use driver_core::protection::{Level, Protection};
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, Figure, JobDriver, Look, MovedAside, RenderError, RingDriver,
     RingError, StartContext, ToolError, ToolRunner, UpgradeDriver, UpgradeError, VolumeError,
@@ -301,6 +302,16 @@ impl Driver for Cassandra {
             program.run = tools::noting_skipped_paxos_repair(&settings, program.run);
         }
         Ok(program)
+    }
+
+    fn protection(&self) -> Option<Protection> {
+        let passwords = self.settings.credentials.as_deref().is_some_and(Path::exists);
+        let tls = &self.settings.tls;
+        Some(Protection {
+            passwords: Level::required_if(passwords),
+            client_tls: tls.client_level(),
+            member_tls: tls.member_level(),
+        })
     }
 
     fn note_isolated_approval(&self, approved: bool) {

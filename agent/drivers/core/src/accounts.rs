@@ -22,6 +22,15 @@ pub struct Grant {
     pub access: AccessLevel,
 }
 
+/// An account that the pilots have marked as declared, and that can log in.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OpenAccount {
+    /// Its name.
+    pub name: String,
+    /// Whether an entry has given it access. An import or `access: keep` leaves the mark without that.
+    pub has_grant: bool,
+}
+
 /// How an object has come to be as declared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Applied {
@@ -103,10 +112,17 @@ pub trait UsersDriver: Send + Sync {
         Box::pin(async { Err(Refusal::Unsupported.into()) })
     }
 
-    /// Creates a user or sets its password, and replaces its last grant with this one.
+    /// Creates a user or sets its password, and replaces its last grant with this one. It undoes [`Self::lock_user`].
     fn apply_user<'a>(&'a self, address: IpAddr, user: &'a Credentials, grant: &'a Grant) -> AccountCall<'a>;
 
-    /// Sets the password of an existing user, and changes none of its privileges.
+    /// The marked accounts that no Secret in `authentication` manages. One that [`Self::lock_user`] has locked is left out, even if
+    /// an administrator has unlocked it since.
+    fn open_accounts(&self, address: IpAddr) -> AccountCall<'_, Vec<OpenAccount>>;
+
+    /// Ends the logins of one of those, and marks it as locked. It keeps its objects and privileges.
+    fn lock_user<'a>(&'a self, address: IpAddr, name: &'a str) -> AccountCall<'a>;
+
+    /// Sets the password of an existing user, and changes none of its privileges. It undoes [`Self::lock_user`].
     fn apply_password<'a>(&'a self, _address: IpAddr, _user: &'a Credentials) -> AccountCall<'a> {
         Box::pin(async { Err(Refusal::Unsupported.into()) })
     }
@@ -135,4 +151,24 @@ pub fn refuse_own_account(name: &str, secrets: &[Option<&Path>]) -> Result<(), A
         }
     }
     Ok(())
+}
+
+/// Leaves out the accounts that these mounted Secrets name.
+///
+/// # Errors
+/// If one of them cannot be read.
+pub fn without_own_accounts(
+    mut accounts: Vec<OpenAccount>,
+    secrets: &[Option<&Path>],
+) -> Result<Vec<OpenAccount>, AccountError> {
+    for secret in secrets.iter().flatten() {
+        let own = Credentials::read(secret)?.username;
+        accounts.retain(|account| account.name != own);
+    }
+    Ok(accounts)
+}
+
+/// A password that locks an account in a server without locks. The prefix has the characters that password policies demand.
+pub fn unknown_password() -> String {
+    format!("Pm1-{}", hex::encode(rand::random::<[u8; 24]>()))
 }

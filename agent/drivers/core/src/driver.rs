@@ -1,6 +1,7 @@
 //! The [`Driver`] trait, and the types in its signatures.
 
 use crate::mesh::MeshDriver;
+use crate::protection::Protection;
 use crate::{AdminDriver, AdminError, BackupDriver, Figure, JobDriver, RingDriver, UpgradeDriver};
 use policies::database::DatabaseTraits;
 use policies::version::VersionRules;
@@ -110,6 +111,12 @@ pub trait Driver: Send + Sync {
         _tools: &'a Arc<dyn ToolRunner>,
     ) -> BoxFuture<'a, Result<StartContext, String>> {
         self.prepare(context)
+    }
+
+    /// What the server would ask of clients and members with these settings and the mounted Secrets. The pilot starts it with no less
+    /// than it last served with. `None` if [`Self::prepare`] makes that check itself.
+    fn protection(&self) -> Option<Protection> {
+        None
     }
 
     /// The command that gives the running server the members' current addresses, which are `context.seeds`.

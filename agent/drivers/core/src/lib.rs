@@ -23,6 +23,7 @@ pub mod member;
 pub mod memory;
 pub mod mesh;
 pub mod notes;
+pub mod protection;
 pub mod proxy;
 pub mod requests;
 mod ring;

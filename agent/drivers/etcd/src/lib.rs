@@ -43,6 +43,7 @@ use bootstrap::database::etcd::{CLIENT_PORT, METRICS_PORT};
 use driver_core::internal::HealthDriver;
 use driver_core::internal::accounts::PasswordDriver;
 use driver_core::layout::Layout;
+use driver_core::protection::Protection;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
     StartKind, UpgradeDriver, VolumeError, member, task,
@@ -188,6 +189,13 @@ impl Driver for Etcd {
             self.get_ready(&context).await.map_err(|error| error.to_string())?;
             Ok(context)
         })
+    }
+
+    fn protection(&self) -> Option<Protection> {
+        let Settings { credentials, tls, .. } = &self.settings;
+        let client = tls.client.as_ref().map(|certificate| certificate.secret.as_path());
+        let internode = tls.internode.as_ref().map(|certificate| certificate.secret.as_path());
+        Some(Protection::of_secrets(credentials.as_deref(), client, internode))
     }
 
     fn volume(&self, known: Option<&DatabaseIdentity>) -> VolumeState {

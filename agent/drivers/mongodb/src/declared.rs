@@ -6,13 +6,18 @@ use crate::{Mongo, endpoint};
 use bootstrap::internal::{AccessLevel, DeclaredUser};
 use bson::{Document, doc};
 use driver_core::credentials::Credentials;
-use driver_core::internal::accounts::{AccountCall, Grant, PasswordDriver, Refusal, UsersDriver, refuse_own_account};
+use driver_core::internal::accounts::{
+    AccountCall, Grant, OpenAccount, PasswordDriver, Refusal, UsersDriver, refuse_own_account, unknown_password,
+    without_own_accounts,
+};
 use std::net::IpAddr;
 use std::path::Path;
 
 pub(crate) const MARK: &str = "pilotmesh";
 /// The mark of a user that has had only its password declared. It is no grant, so nothing is ever revoked for it.
 pub(crate) const PASSWORD_ONLY: &str = "password";
+/// The field of a removed user's custom data. The server has no locks, so that user has a password that is stored nowhere.
+const LOCKED: &str = "pilotmeshLocked";
 /// A role in one of these reaches beyond its database.
 const SYSTEM_DATABASES: [&str; 3] = ["admin", "config", "local"];
 
@@ -38,6 +43,7 @@ impl UsersDriver for Mongo {
                 return Ok(write(&mut client, create).await?);
             };
             let mut custom = found.get_document("customData").cloned().unwrap_or_default();
+            forget_lock(&mut client, name, &mut custom).await?;
             let last = recorded_grant(&custom);
             let has_password = self.accepts(address, user).await?;
             if !has_password && !is_declared(&custom) {
@@ -59,6 +65,33 @@ impl UsersDriver for Mongo {
         })
     }
 
+    fn open_accounts(&self, address: IpAddr) -> AccountCall<'_, Vec<OpenAccount>> {
+        Box::pin(async move {
+            let mut client = self.access.connect_as_member(&endpoint(address)).await?;
+            let reply = client.admin(doc! { "usersInfo": 1 }).await?;
+            let mut accounts = Vec::new();
+            for user in documents(&reply, "users") {
+                let Ok(custom) = user.get_document("customData") else { continue };
+                if is_declared(custom) && !custom.contains_key(LOCKED) {
+                    let name = user.get_str("user")?.to_owned();
+                    accounts.push(OpenAccount { name, has_grant: recorded_grant(custom).is_some() });
+                }
+            }
+            without_own_accounts(accounts, &[self.access.credentials.as_deref(), self.settings.superuser.as_deref()])
+        })
+    }
+
+    fn lock_user<'a>(&'a self, address: IpAddr, name: &'a str) -> AccountCall<'a> {
+        Box::pin(async move {
+            let mut client = self.access.connect_as_member(&endpoint(address)).await?;
+            let reply = client.admin(doc! { "usersInfo": name }).await?;
+            let Some(found) = documents(&reply, "users").next() else { return Ok(()) };
+            let mut custom = found.get_document("customData").cloned().unwrap_or_default();
+            custom.insert(LOCKED, true);
+            Ok(write(&mut client, doc! { "updateUser": name, "pwd": unknown_password(), "customData": custom }).await?)
+        })
+    }
+
     fn apply_password<'a>(&'a self, address: IpAddr, user: &'a Credentials) -> AccountCall<'a> {
         Box::pin(async move {
             let name = user.username.as_str();
@@ -67,6 +100,7 @@ impl UsersDriver for Mongo {
             let reply = client.admin(doc! { "usersInfo": name }).await?;
             let found = documents(&reply, "users").next().ok_or(Refusal::Missing)?;
             let mut custom = found.get_document("customData").cloned().unwrap_or_default();
+            forget_lock(&mut client, name, &mut custom).await?;
             match (is_declared(&custom), self.accepts(address, user).await?) {
                 (true, true) => {}
                 (true, false) => write(&mut client, doc! { "updateUser": name, "pwd": &user.password }).await?,
@@ -79,6 +113,14 @@ impl UsersDriver for Mongo {
             Ok(())
         })
     }
+}
+
+/// The caller then sets the user's password, as for any that differs from its Secret's.
+async fn forget_lock(client: &mut Client, name: &str, custom: &mut Document) -> Result<(), WireError> {
+    if custom.remove(LOCKED).is_none() {
+        return Ok(());
+    }
+    write(client, doc! { "updateUser": name, "customData": custom.clone() }).await
 }
 
 /// Whether a user's custom data has the pilots' mark.

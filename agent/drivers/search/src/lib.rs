@@ -50,6 +50,7 @@ use cluster::Reader;
 use driver_core::backup::BackupSettings;
 use driver_core::internal::accounts::{PasswordDriver, UsersDriver};
 use driver_core::internal::{HealthDriver, VolumeReading};
+use driver_core::protection::Protection;
 use driver_core::{
     AdminDriver, AdminError, BackupDriver, BoxFuture, Driver, Figure, JobContext, Look, MovedAside, RenderError,
     StartContext, ToolError, ToolRunner, UpgradeDriver, VolumeError, notes,
@@ -305,6 +306,13 @@ impl Driver for Search {
             self.check_cluster(&context.seeds).await.map_err(shown)?;
             Ok(context)
         })
+    }
+
+    fn protection(&self) -> Option<Protection> {
+        let Settings { credentials, tls, .. } = &self.settings;
+        let client = tls.client.as_ref().map(|certificate| certificate.secret.as_path());
+        let internode = tls.internode.as_ref().map(|certificate| certificate.secret.as_path());
+        Some(Protection::of_secrets(credentials.as_deref(), client, internode))
     }
 
     fn volume(&self, known: Option<&DatabaseIdentity>) -> VolumeState {

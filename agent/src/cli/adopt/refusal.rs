@@ -69,7 +69,8 @@ pub(super) enum Refusal {
     Reapplied(Key),
     #[error(
         "the cluster has other members than it was adopted with, or an open operation: run `kubectl scale \
-         statefulset {0} --replicas={1}` in its namespace, and wait until `pilot status` shows no operation"
+         statefulset {0} --replicas={1}` in its namespace, and wait until `pilot status` shows no operation. To go \
+         below three members, first set `scale.bounds.min` to 1 in the policy"
     )]
     Resized(String, u64),
     #[error(transparent)]

@@ -197,6 +197,7 @@ fn of_notice(state: &StateDocument, notice: &Notice, terms: &Terms, namespace: &
         _ if notice.refused && notice.rule != "UnknownHolds" => Level::Attention,
         // `SizeRefused` stays after the replica count was put back.
         Some("SizeRefused" | "RepairDelegated" | "EvenSize" | "Imported" | "Standby" | "Demoted") => Level::Healthy,
+        Some("Paused") if notice.rule == Rule::DefaultsKept.word() => Level::Attention,
         Some("PolicyRuleUnsupported" | "MemoryLimitRaised" | "OOMKilled") => Level::Healthy,
         // A rule may wait for hours, while the cluster has all that was requested.
         None if notice.rule == Rule::PolicyRule.word() => Level::Healthy,
@@ -263,6 +264,7 @@ fn remedy(notice: &Notice, terms: &Terms, level: Level) -> String {
             "repair its node or volume when you can"
         }
         "Paused" => "run `pilot resume`",
+        "DefaultsKept" => "change the values as the message says, and deploy again",
         "MaintenanceWindow" => "wait for the window, or change it in the policy",
         "PolicyRule" if notice.condition.is_none() => {
             "`pilot why` shows each rule, and docs/reference/autoscaling.md what holds one"

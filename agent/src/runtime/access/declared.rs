@@ -1,11 +1,11 @@
 //! The background tasks that give the driver the declared entries, and apply those of a database without a primary.
 
-use super::{PASS_EVERY, READ_FILES_EVERY, Shared, reverted};
+use super::{PASS_EVERY, READ_FILES_EVERY, Shared, removed, reverted};
 use crate::access::schema;
 use bootstrap::internal::AccessSpec;
 use driver_core::internal::accounts::UsersDriver;
 use k8s_openapi::api::core::v1::ConfigMap;
-use policies::internal::{Running, USERS_NOT_APPLIED};
+use policies::internal::{Running, USERS_NOT_APPLIED, USERS_NOT_LOCKED};
 use protocol::internal::entry;
 use protocol::record::ClusterRecord;
 use std::sync::Arc;
@@ -30,6 +30,7 @@ pub(super) async fn follow_file(shared: Arc<Shared>, edited: watch::Sender<()>) 
             if let Ok(spec) = serde_json::from_str::<AccessSpec>(text.as_deref().unwrap_or("{}")) {
                 driver.declare(&spec.schema);
                 driver.declare_users(&spec.users);
+                shared.removed.remember(&spec.users).await;
             }
             known = Some(text);
             edited.send_replace(());
@@ -45,7 +46,10 @@ pub(super) async fn take_turns(shared: Arc<Shared>, mut edits: watch::Receiver<(
         let ended = async { turn.wait_for(Option::is_none).await.is_ok() };
         tokio::select! {
             () = repeat_passes(&shared, driver, &mut edits) => {}
-            _ = ended => shared.report(USERS_NOT_APPLIED, None),
+            _ = ended => {
+                shared.report(USERS_NOT_APPLIED, None);
+                shared.report(USERS_NOT_LOCKED, None);
+            }
         }
     }
 }
@@ -55,7 +59,10 @@ async fn repeat_passes(shared: &Shared, driver: &dyn UsersDriver, edits: &mut wa
     loop {
         edits.mark_unchanged();
         let pause = match pass(shared, driver).await {
-            Some(failures) => shared.report_pass(&failures, &mut failures_in_a_row),
+            Some(failures) => {
+                removed::lock(shared).await;
+                shared.report_pass(&failures, &mut failures_in_a_row)
+            }
             None => READ_FILES_EVERY,
         };
         // An edit only brings the next pass forward.
@@ -65,6 +72,10 @@ async fn repeat_passes(shared: &Shared, driver: &dyn UsersDriver, edits: &mut wa
 
 /// Describes the entries that have failed. `None` if none could be tried.
 async fn pass(shared: &Shared, driver: &dyn UsersDriver) -> Option<Vec<String>> {
+    // The file goes with the last entry, whose user is still to be locked.
+    if matches!(shared.spec_text(), Ok(None)) {
+        return Some(Vec::new());
+    }
     let spec = shared.secrets(USERS_NOT_APPLIED)?.spec;
     if spec.users.is_empty() && spec.schema.objects().is_empty() {
         return Some(Vec::new());

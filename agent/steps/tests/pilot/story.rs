@@ -29,6 +29,7 @@ pub(crate) const SECOND: u64 = 1_000;
 /// No pause between operations: the tests are about other things.
 pub(crate) const LIMITS: Limits = Limits {
     min: 1,
+    keeps_three: false,
     max: 9,
     settle: Duration::ZERO,
     rollout: Roll { max_unavailable: 1, settle: Duration::ZERO, stop_after: 1 },
@@ -257,6 +258,8 @@ impl Story {
             gone: false,
             listed: 7,
             behind: None,
+            defaults: Default::default(),
+            size_declared_on: None,
             size: None,
             image: None,
             revision: None,

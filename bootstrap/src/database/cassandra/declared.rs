@@ -22,7 +22,7 @@ pub(super) const DECLARATIONS: Declarations = Declarations {
 #[allow(dead_code, reason = "only its schema is used")]
 pub(super) struct DeclaredFields {
     /// Up to 64 roles, each with a Secret for an application (docs/tasks/users.md). A user's `database` is a keyspace.
-    /// Removing an entry neither drops nor locks the role. Default: none.
+    /// Removing an entry locks the role, and drops nothing. Default: none.
     #[schemars(length(max = MOST_ENTRIES))]
     users: Option<Vec<DeclaredUser>>,
     /// Up to 64 keyspaces to create, without a restart (docs/databases/cassandra/keyspaces.md). Removing an entry drops nothing.

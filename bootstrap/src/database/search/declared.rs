@@ -27,7 +27,7 @@ pub(super) const DECLARATIONS: Declarations = Declarations {
 #[allow(dead_code, reason = "only its schema is used")]
 pub(super) struct FeaturesSection {
     /// Up to 64 users, each with a Secret for an application (docs/tasks/users.md). The `database` `shop` stands for the
-    /// indices, aliases and data streams `shop` and `shop-*`. Removing an entry neither drops nor locks the user. Default: none.
+    /// indices, aliases and data streams `shop` and `shop-*`. Removing an entry locks the user, and drops nothing. Default: none.
     #[schemars(length(max = MOST_ENTRIES))]
     users: Option<Vec<DeclaredUser>>,
     /// Up to 64 ingest pipelines, which the pilots apply without a restart. Removing an entry deletes nothing.

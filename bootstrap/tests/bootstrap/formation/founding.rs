@@ -57,6 +57,8 @@ fn a_cluster_with_a_record_is_never_founded_again_even_if_all_volumes_are_empty(
         intent: None,
         next_operation: 2,
         behind: None,
+        defaults: Default::default(),
+        size_declared_on: None,
         conditions: vec![],
         jobs: Default::default(),
         later: BTreeMap::new(),

@@ -101,7 +101,7 @@ impl Site {
         spec["jvmOptions"] = json!(JVM_OPTIONS);
         // The volumes share a disk with everything else on the machine.
         spec["settings"] = json!({ "cluster.routing.allocation.disk.threshold_enabled": false });
-        spec["policy"] = json!({ "scale": { "settle": "1s" }, "rollout": { "settle": "2s" } });
+        spec["policy"] = json!({ "scale": { "bounds": { "min": 1 }, "settle": "1s" }, "rollout": { "settle": "2s" } });
     }
 
     pub(crate) fn view(&self) -> View {
@@ -155,6 +155,26 @@ impl Site {
     pub(crate) async fn scale(&self, members: usize) -> Outcome {
         steps::scale(self, members, || self.set_replicas(members), |_| {}).await?;
         self.await_green(members).await
+    }
+
+    /// Gives an injected cluster a policy that lets it fall below three members, and waits until every pilot has read it.
+    pub(crate) async fn allow_one_member(&self) -> Outcome {
+        let policy = json!({
+            "apiVersion": "pilotmesh.io/v1alpha1",
+            "kind": "ClusterPolicy",
+            "metadata": { "name": "orders" },
+            "spec": { "scale": { "bounds": { "min": 1 } } },
+        });
+        let patch = json!({ "data": { "policy.yaml": policy.to_string() } }).to_string();
+        self.cluster.kubectl(&["patch", "configmap", "orders-policy", "--patch", &patch])?;
+        let begun = Instant::now();
+        for pod in self.view().pods.keys() {
+            while !self.cluster.kubectl(&["logs", pod, "-c", "pilot"])?.contains("policy changed") {
+                must(begun.elapsed() < Self::TIMEOUT, format!("{pod} has not read the policy"))?;
+                tokio::time::sleep(Duration::from_secs(2)).await;
+            }
+        }
+        Ok(())
     }
 
     pub(crate) async fn start_client(&mut self) -> Outcome {

@@ -128,7 +128,7 @@ const DEFAULT: &[(&str, &[&str])] = &[
 ];
 
 /// The policy of the gate: quick to drain, short pauses, everything else balanced.
-const POLICY: &str = "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: { name: gate }\nspec:\n  restart: { timeToDrain: 10s, stopTimeout: 30s }\n  scale: { settle: 1s }\n  rollout: { settle: 2s }\n";
+const POLICY: &str = "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: { name: gate }\nspec:\n  restart: { timeToDrain: 10s, stopTimeout: 30s }\n  scale: { bounds: { min: 1 }, settle: 1s }\n  rollout: { settle: 2s }\n";
 
 /// Seconds of grace in which a leave is over before its pod ends, as the stories of the first mesh demand. Cassandra's own waits in a
 /// leave are a minute, and with them a busy machine has needed more than 90 seconds.

@@ -6,7 +6,8 @@ use policies::plan::Rule;
 use std::collections::BTreeMap;
 
 /// Paths that runs of the swarm never take, each with the reason.
-pub const NEVER: [(&str, &str); 3] = [
+pub const NEVER: [(&str, &str); 4] = [
+    ("rule DefaultsKept", "the simulated user deploys no values: the decision tests hold it"),
     ("rule Bounds", "the policy's bounds are wider than any size that is drawn: the decision tests hold it"),
     ("rule RetiredStaysOut", "few runs have a retired member to remove: the decision tests hold it"),
     ("rule SettingsApplied", "the model has no dynamic settings: the decision tests hold it"),

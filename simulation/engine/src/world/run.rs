@@ -104,7 +104,8 @@ impl Options {
                 renew_every: Duration::from_secs(2),
                 margin: Duration::from_secs(1),
                 step: Duration::from_secs(1),
-                limits: Limits::from(&Policy::default()),
+                // As with `scale.bounds.min: 1`: the simulated user scales to any size.
+                limits: Limits { keeps_three: false, ..Limits::from(&Policy::default()) },
                 hash: "model".to_owned(),
                 policy: Default::default(),
             },

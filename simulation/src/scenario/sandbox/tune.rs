@@ -197,6 +197,7 @@ fn policy_with(stage: &Stage, rules: &str) -> String {
     let options = stage.sandbox.options();
     let policy = options
         .policy
+        .replace("bounds: { min: 1 }, ", "")
         .replace("scale: {", &format!("scale: {{ cooldown: 10s, bounds: {{ max: 4 }}, rules: [{rules}],"));
     policy + "  jobs: { maxDiskPercent: 100 }\n"
 }

@@ -4,6 +4,7 @@ mod access_role;
 mod caches;
 mod factor;
 mod keyspaces;
+mod locked_users;
 mod users;
 
 pub(crate) use access_role::AccessRole;
@@ -15,7 +16,8 @@ use crate::{Cassandra, access};
 use bootstrap::internal::{DeclaredSchema, DeclaredUser, SchemaObject};
 use driver_core::credentials::Credentials;
 use driver_core::internal::accounts::{
-    AccountCall, AccountError, Applied, Grant, Need, Refusal, Unmet, UsersDriver, refuse_own_account,
+    AccountCall, AccountError, Applied, Grant, Need, OpenAccount, Refusal, Unmet, UsersDriver, refuse_own_account,
+    without_own_accounts,
 };
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -112,6 +114,18 @@ impl UsersDriver for Cassandra {
 
     fn create_database<'a>(&'a self, name: &'a str) -> AccountCall<'a> {
         Box::pin(async move { Ok(factor::check_name(name)?) })
+    }
+
+    fn open_accounts(&self, address: IpAddr) -> AccountCall<'_, Vec<OpenAccount>> {
+        Box::pin(async move {
+            let Some(superuser) = self.superuser() else { return Ok(Vec::new()) };
+            let accounts = locked_users::open_accounts(&mut self.administer(address).await?).await?;
+            without_own_accounts(accounts, &[self.settings.credentials.as_deref(), Some(&superuser)])
+        })
+    }
+
+    fn lock_user<'a>(&'a self, address: IpAddr, name: &'a str) -> AccountCall<'a> {
+        Box::pin(async move { Ok(locked_users::lock(&mut self.administer(address).await?, name).await?) })
     }
 
     fn apply_user<'a>(&'a self, address: IpAddr, user: &'a Credentials, grant: &'a Grant) -> AccountCall<'a> {

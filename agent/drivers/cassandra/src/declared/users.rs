@@ -2,7 +2,7 @@
 
 use super::access_role::{self, AccessRole};
 use super::factor::check_name;
-use super::{DeclaredError, caches, locked};
+use super::{DeclaredError, caches, locked, locked_users};
 use crate::Cassandra;
 use crate::cql::{self, rows_at};
 use crate::job::topology::Topology;
@@ -53,6 +53,13 @@ impl Cassandra {
             return Err(Refusal::Superuser.into());
         }
         let held: Vec<AccessRole<'_>> = role.member_of.iter().filter_map(|name| AccessRole::parse(name)).collect();
+        if locked_users::is_locked(&role.member_of) {
+            // The datacenter that managed it has removed it, so this one takes it over. The lock goes last.
+            set_password(session, "ALTER", user, "").await?;
+            replace_access(session, name, &held, wanted).await?;
+            locked_users::unlock(session, name).await?;
+            return Ok(caches::await_expiry(session).await?);
+        }
         let has_password = self.has_password(address, user, &role).await?;
         let others = topology.others();
         if let Some(foreign) = held.iter().find(|held| others.contains(held.datacenter)) {

@@ -13,6 +13,7 @@ pub(super) use driver_core::tls::connect::{ConnectError, Connected, connect, lac
 pub(super) use mounted::{Mounted, TlsError};
 pub(super) use stores::{HandedOver, Stores, hand_over};
 
+use driver_core::protection::Level;
 use driver_core::tls::{key, mounted};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
@@ -35,6 +36,27 @@ pub struct Tls {
     /// Between members.
     #[serde(default)]
     pub internode: Option<InternodeTls>,
+}
+
+impl Tls {
+    /// New settings reach a pilot before its pod has their Secret, and its server runs without them until then.
+    pub(super) fn client_level(&self) -> Level {
+        match self.client.as_ref().filter(|client| client.secret.exists()) {
+            None => Level::Off,
+            Some(client) if client.optional => Level::Offered,
+            Some(_) => Level::Required,
+        }
+    }
+
+    pub(super) fn member_level(&self) -> Level {
+        let mounted = self.internode.as_ref().filter(|internode| internode.secret.exists());
+        match mounted.map(|internode| internode.plain_text) {
+            None => Level::Off,
+            Some(PlainText::Spoken) => Level::Offered,
+            Some(PlainText::Accepted) => Level::Used,
+            Some(PlainText::Refused) => Level::Required,
+        }
+    }
 }
 
 /// TLS with clients.

@@ -20,6 +20,7 @@ mod figures;
 mod hand_over;
 mod links;
 pub(crate) mod local_account;
+mod locked_users;
 mod login;
 mod majority_timeout;
 mod marks;

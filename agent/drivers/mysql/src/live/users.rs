@@ -1,15 +1,18 @@
 //! Declared databases and accounts. An account's attribute records its grant, so that privileges are written only on a change.
 
 use super::application::without_wildcards;
-use super::local_account;
 use super::password::has_password;
+use super::{local_account, locked_users};
 use crate::Mysql;
 use crate::prepare::is_usable;
 use crate::sql::{Connection, SqlError, account, identifier, literal};
 use bootstrap::internal::{AccessLevel, DeclaredUser};
 use driver_core::credentials::Credentials;
-use driver_core::internal::accounts::{AccountCall, AccountError, Grant, Refusal, UsersDriver, refuse_own_account};
+use driver_core::internal::accounts::{
+    AccountCall, AccountError, Grant, OpenAccount, Refusal, UsersDriver, refuse_own_account, without_own_accounts,
+};
 use std::net::IpAddr;
+use std::path::Path;
 
 /// The expression for an account's mark: its [`Grant`], [`IMPORTED`], or an empty text if only its password is declared.
 pub(crate) const MARK_OF_ACCOUNT: &str = "User_attributes->>'$.metadata.pilotmesh'";
@@ -45,6 +48,7 @@ impl UsersDriver for Mysql {
         Box::pin(async move {
             self.require_declarable(user)?;
             let mut admin = self.open_for_accounts().await?;
+            locked_users::unlock(&mut admin, &user.username).await?;
             let mut accounts = find(&mut admin, &user.username).await?;
             // An administrator may have restricted a declared account's host. One without a mark may be a definer.
             if !accounts.iter().any(Found::is_declarable) {
@@ -74,10 +78,29 @@ impl UsersDriver for Mysql {
         })
     }
 
+    fn open_accounts(&self, _address: IpAddr) -> AccountCall<'_, Vec<OpenAccount>> {
+        Box::pin(async move {
+            let mut admin = self.open_for_accounts().await?;
+            let accounts = locked_users::open_accounts(&mut admin).await?;
+            admin.close().await;
+            without_own_accounts(accounts, &self.own_secrets())
+        })
+    }
+
+    fn lock_user<'a>(&'a self, _address: IpAddr, name: &'a str) -> AccountCall<'a> {
+        Box::pin(async move {
+            let mut admin = self.open_for_accounts().await?;
+            locked_users::lock(&mut admin, name).await?;
+            admin.close().await;
+            Ok(())
+        })
+    }
+
     fn apply_password<'a>(&'a self, _address: IpAddr, user: &'a Credentials) -> AccountCall<'a> {
         Box::pin(async move {
             self.require_declarable(user)?;
             let mut admin = self.open_for_accounts().await?;
+            locked_users::unlock(&mut admin, &user.username).await?;
             let accounts = find(&mut admin, &user.username).await?;
             if self.needs_password(&mut admin, user, &accounts).await? {
                 write_password(&mut admin, user, &accounts).await?;
@@ -128,10 +151,13 @@ pub(crate) async fn find(admin: &mut Connection, user: &str) -> Result<Vec<Found
 }
 
 impl Mysql {
-    fn require_declarable(&self, user: &Credentials) -> Result<(), AccountError> {
+    fn own_secrets(&self) -> [Option<&Path>; 3] {
         let settings = &self.settings;
-        let own = [&settings.credentials, &settings.superuser, &settings.application];
-        refuse_own_account(&user.username, &own.map(Option::as_deref))?;
+        [&settings.credentials, &settings.superuser, &settings.application].map(Option::as_deref)
+    }
+
+    fn require_declarable(&self, user: &Credentials) -> Result<(), AccountError> {
+        refuse_own_account(&user.username, &self.own_secrets())?;
         if !is_usable(&user.username) || user.username == "root" {
             return Err(Refusal::Name.into());
         }

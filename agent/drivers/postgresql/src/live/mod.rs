@@ -11,6 +11,7 @@ mod departure;
 mod figures;
 mod health;
 mod link_client;
+mod locked_users;
 mod login;
 mod probe;
 mod recall;

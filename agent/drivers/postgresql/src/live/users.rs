@@ -1,14 +1,18 @@
 //! Declared databases, extensions and roles. A role's comment records its grant, so that privileges are written only on a change.
 
+use super::locked_users;
 use crate::Postgresql;
 use crate::access::DATABASE;
 use crate::container::accounts::{changed_verifier, check_name};
 use crate::sql::{Connection, Row, SqlError, identifier, literal};
 use bootstrap::internal::{AccessLevel, DeclaredUser};
 use driver_core::credentials::Credentials;
-use driver_core::internal::accounts::{AccountCall, AccountError, Grant, Refusal, UsersDriver, refuse_own_account};
+use driver_core::internal::accounts::{
+    AccountCall, AccountError, Grant, OpenAccount, Refusal, UsersDriver, refuse_own_account, without_own_accounts,
+};
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
+use std::path::Path;
 use std::time::Duration;
 
 /// New objects belong to the role that `initdb` created, and not to the supervisor's. A user's transaction may hold any lock.
@@ -90,6 +94,7 @@ impl UsersDriver for Postgresql {
                 return Err(Refusal::Name.into());
             }
             let session = self.session(DATABASE).await?;
+            locked_users::unlock(&session, &user.username).await?;
             let role = find_or_create_role(&session, user).await?;
             if role.becomes_reader_by_restore(grant) && owns_objects(&session, &user.username, grant).await? {
                 return Err(OwnerError::RestoredObjects(grant.database.clone()).into());
@@ -108,10 +113,22 @@ impl UsersDriver for Postgresql {
         })
     }
 
+    fn open_accounts(&self, _address: IpAddr) -> AccountCall<'_, Vec<OpenAccount>> {
+        Box::pin(async move {
+            let accounts = locked_users::open_accounts(&self.session(DATABASE).await?).await?;
+            without_own_accounts(accounts, &self.own_secrets())
+        })
+    }
+
+    fn lock_user<'a>(&'a self, _address: IpAddr, name: &'a str) -> AccountCall<'a> {
+        Box::pin(async move { Ok(locked_users::lock(&self.session(DATABASE).await?, name).await?) })
+    }
+
     fn apply_password<'a>(&'a self, _address: IpAddr, user: &'a Credentials) -> AccountCall<'a> {
         Box::pin(async move {
             self.require_users_name(&user.username)?;
             let session = self.session(DATABASE).await?;
+            locked_users::unlock(&session, &user.username).await?;
             let row = find_role(&session, &user.username).await?.ok_or(Refusal::Missing)?;
             let is_marked = row.text(1).starts_with(COMMENT);
             let mut statements = Vec::new();
@@ -130,10 +147,13 @@ impl UsersDriver for Postgresql {
 }
 
 impl Postgresql {
-    fn require_users_name(&self, name: &str) -> Result<(), AccountError> {
+    fn own_secrets(&self) -> [Option<&Path>; 3] {
         let settings = &self.settings;
-        let own = [&settings.credentials, &settings.superuser, &settings.application];
-        refuse_own_account(name, &own.map(Option::as_deref))?;
+        [&settings.credentials, &settings.superuser, &settings.application].map(Option::as_deref)
+    }
+
+    fn require_users_name(&self, name: &str) -> Result<(), AccountError> {
+        refuse_own_account(name, &self.own_secrets())?;
         check_name(name, "role").map_err(|_| Refusal::Name)?;
         Ok(())
     }

@@ -10,7 +10,9 @@ use crate::Search;
 use crate::client::Endpoint;
 use bootstrap::internal::{DeclaredSchema, JsonKind, SchemaObject};
 use driver_core::credentials::Credentials;
-use driver_core::internal::accounts::{AccountCall, Applied, Grant, Refusal, UsersDriver, refuse_own_account};
+use driver_core::internal::accounts::{
+    AccountCall, Applied, Grant, OpenAccount, Refusal, UsersDriver, refuse_own_account, without_own_accounts,
+};
 use std::net::IpAddr;
 use tokio::sync::{MappedMutexGuard, MutexGuard};
 
@@ -32,6 +34,24 @@ impl UsersDriver for Search {
             refuse_own_account(&user.username, &own)?;
             let mut session = self.declaring_session(address).await;
             users::apply(self.product, &mut session, &self.endpoint(address), user, grant).await
+        })
+    }
+
+    fn open_accounts(&self, address: IpAddr) -> AccountCall<'_, Vec<OpenAccount>> {
+        Box::pin(async move {
+            if self.settings.superuser.is_none() {
+                return Ok(Vec::new());
+            }
+            let mut session = self.declaring_session(address).await;
+            let accounts = users::open_accounts(self.product, &mut session).await?;
+            without_own_accounts(accounts, &[self.settings.credentials.as_deref(), self.settings.superuser.as_deref()])
+        })
+    }
+
+    fn lock_user<'a>(&'a self, address: IpAddr, name: &'a str) -> AccountCall<'a> {
+        Box::pin(async move {
+            let mut session = self.declaring_session(address).await;
+            users::lock(self.product, &mut session, name).await
         })
     }
 

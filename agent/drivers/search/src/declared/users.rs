@@ -4,7 +4,7 @@ use super::{Session, roles};
 use crate::Product;
 use crate::client::{ApiError, Client, Endpoint};
 use driver_core::credentials::Credentials;
-use driver_core::internal::accounts::{AccountError, Grant, Refusal};
+use driver_core::internal::accounts::{AccountError, Grant, OpenAccount, Refusal, unknown_password};
 use serde_json::{Value, json};
 
 /// What the two security APIs call the same things.
@@ -18,6 +18,8 @@ struct Api {
     roles_field: &'static str,
     /// Its other fields, which an update would otherwise reset.
     kept_fields: &'static [&'static str],
+    /// The one of those that takes any data.
+    data_field: &'static str,
     /// Points to the flag of a built-in user.
     reserved: &'static str,
 }
@@ -29,6 +31,7 @@ const OPENSEARCH: Api = Api {
     superuser_role: "all_access",
     roles_field: "opendistro_security_roles",
     kept_fields: &["backend_roles", "attributes", "description"],
+    data_field: "attributes",
     reserved: "/reserved",
 };
 
@@ -39,8 +42,23 @@ const ELASTICSEARCH: Api = Api {
     superuser_role: "superuser",
     roles_field: "roles",
     kept_fields: &["full_name", "email", "metadata"],
+    data_field: "metadata",
     reserved: "/metadata/_reserved",
 };
+
+/// The entry in a removed user's data. OpenSearch cannot disable a user, so it gets a password that is stored nowhere.
+const LOCKED: &str = "pilotmesh_locked";
+
+fn api(product: Product) -> &'static Api {
+    match product {
+        Product::OpenSearch => &OPENSEARCH,
+        Product::Elasticsearch => &ELASTICSEARCH,
+    }
+}
+
+fn role_of(user: &str) -> String {
+    format!("pilotmesh-user-{user}")
+}
 
 #[derive(Debug, thiserror::Error)]
 enum LoginError {
@@ -57,10 +75,7 @@ pub(super) async fn apply(
     user: &Credentials,
     grant: &Grant,
 ) -> Result<(), AccountError> {
-    let api = match product {
-        Product::OpenSearch => &OPENSEARCH,
-        Product::Elasticsearch => &ELASTICSEARCH,
-    };
+    let api = api(product);
     let name = &user.username;
     if !roles::is_literal(name) {
         return Err(Refusal::Name.into());
@@ -74,22 +89,50 @@ pub(super) async fn apply(
     if found["enabled"] == false {
         return Err(LoginError::Disabled.into());
     }
-    let role = format!("pilotmesh-user-{name}");
+    let role = role_of(name);
     let is_declared = contains(&found[api.roles_field], &role);
     let has_password = !found.is_null() && logs_in(api, endpoint, user).await?;
     if !found.is_null() && !is_declared && !has_password {
         return Err(Refusal::Taken.into());
     }
     session.keep(&format!("{}/{role}", api.roles), &roles::body(product, grant)).await?;
-    if is_declared && has_password {
+    let mut body = with_role(api, found, &role);
+    let data = body.get_mut(api.data_field).and_then(Value::as_object_mut);
+    let was_locked = data.and_then(|data| data.remove(LOCKED)).is_some();
+    if is_declared && has_password && !was_locked {
         return Ok(());
     }
-    let mut body = with_role(api, found, &role);
     if !has_password {
         body["password"] = json!(user.password);
     }
     session.put(&path, &body).await?;
     if logs_in(api, endpoint, user).await? { Ok(()) } else { Err(LoginError::Refused.into()) }
+}
+
+pub(super) async fn open_accounts(product: Product, session: &mut Session) -> Result<Vec<OpenAccount>, AccountError> {
+    let api = api(product);
+    let all = session.find(api.users).await?;
+    let mut accounts = Vec::new();
+    for (name, user) in all.as_object().into_iter().flatten() {
+        let is_open = user["enabled"] != false && user[api.data_field][LOCKED].is_null();
+        if is_open && contains(&user[api.roles_field], &role_of(name)) {
+            accounts.push(OpenAccount { name: name.clone(), has_grant: true });
+        }
+    }
+    Ok(accounts)
+}
+
+pub(super) async fn lock(product: Product, session: &mut Session, name: &str) -> Result<(), AccountError> {
+    let api = api(product);
+    let path = format!("{}/{name}", api.users);
+    let answer = session.find(&path).await?;
+    if answer[name].is_null() {
+        return Ok(());
+    }
+    let mut body = with_role(api, &answer[name], &role_of(name));
+    body[api.data_field][LOCKED] = json!("true");
+    body["password"] = json!(unknown_password());
+    Ok(session.put(&path, &body).await?)
 }
 
 /// A superuser is an error.

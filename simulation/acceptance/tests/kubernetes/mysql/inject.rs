@@ -73,6 +73,7 @@ pub(super) async fn grow(site: &Site) -> Outcome {
 }
 
 pub(super) async fn remove_pilots(site: &Site) -> Outcome {
+    site.allow_one_member().await?;
     steps::resize(site, 1).await?;
     await_clean::<MySql>(site, 1).await?;
     let id = client::run(site, FIRST, "SELECT @@server_uuid")?;

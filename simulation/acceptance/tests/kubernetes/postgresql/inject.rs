@@ -62,6 +62,7 @@ pub(super) async fn grow(site: &Site) -> Outcome {
 }
 
 pub(super) async fn remove_pilots(site: &Site) -> Outcome {
+    site.allow_one_member().await?;
     steps::resize(site, 1).await?;
     await_clean::<Postgres>(site, 1).await?;
     let system = client::run(site, FIRST, SYSTEM)?;
