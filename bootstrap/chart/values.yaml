@@ -128,7 +128,7 @@ resources: {}
 # pilotmesh.io/client-of=NAME.
 # network:
 #   clients: namespace
-#   stateNamespaces: [monitoring]     # who may read port 7300; by default any client
+#   stateNamespaces: [monitoring]     # other namespaces that may read port 7300; metrics are open on 7303
 
 # Additions to the pods and Services (docs/tasks/customize.md).
 # pod:

@@ -16,11 +16,6 @@ pub fn set_source_archive(extras: &mut Extras, cluster: String, delay: Option<St
     extras.follow = Some(crate::backup::archive::SourceArchive { cluster, delay, storage });
 }
 
-/// Makes an injection generate the Secrets that its options do not name.
-pub fn set_secure(extras: &mut Extras, secure: bool) {
-    extras.secure = secure;
-}
-
 /// Leaves out the notes on how to apply an injection, because `pilot adopt` does that.
 pub fn set_applied(extras: &mut Extras) {
     extras.is_applied = true;

@@ -9,7 +9,7 @@
 //! | [`image`], [`first_size`], [`formation`] | The pilot image, and the rules for a new cluster. |
 //! | `access` | Generated Secrets, declared users and clients, as data. |
 //! | `profile` | What shared code knows about a database, as data. |
-//! | [`pod`], [`backup`], [`ring`], `identity`, [`rights`], `permissions`, `setup`, `services` | Parts of the rendered objects. |
+//! | [`pod`], [`backup`], [`ring`], `identity`, [`rights`], `permissions`, `setup`, `services`, `network` | Parts of the rendered objects. |
 //! | `resource` | Reading and rendering a cluster resource, and the traits `Resource` and `DatabaseSpec`. |
 //! | `injection` | Adding pilots to one StatefulSet, and the trait `Injection`. |
 //! | [`database`] | Each database's implementation of those traits, and their registry. |
@@ -35,6 +35,7 @@ pub mod jvm;
 pub mod labels;
 pub mod manifest;
 pub mod names;
+mod network;
 pub mod owned;
 mod permissions;
 pub mod pod;

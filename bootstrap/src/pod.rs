@@ -75,6 +75,8 @@ pub const HTTP_PORT: u16 = 7300;
 pub const STREAM_PORT: u16 = 7301;
 /// Gossip between pilots (UDP).
 pub const GOSSIP_PORT: u16 = 7302;
+/// Only the metrics and the probes, for other namespaces (TCP). No container declares it, because that would restart pods.
+pub const METRICS_PORT: u16 = 7303;
 
 /// The agent's argument that lets it take over data which no pilot has recorded.
 pub const ADOPT: &str = "--adopt";

@@ -120,6 +120,9 @@ pub struct AdminReport {
     /// The conditions that the member raises, by type, with their messages.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub conditions: BTreeMap<String, String>,
+    /// The members whose data this one has found to differ from the majority's.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub inconsistent_members: Vec<String>,
     /// The database's own checks for `pilot doctor`, by name. Each has a warning with its remedy, or null if it has passed.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub checks: BTreeMap<String, Option<String>>,

@@ -11,6 +11,7 @@ pub(crate) mod retention;
 pub(crate) mod scope;
 pub(crate) mod task;
 
+use crate::cause::{Cause, Damage};
 use crate::epoch::Epoch;
 use crate::id::{ClusterId, DatabaseIdentity, OperationId, PilotName};
 use schemars::JsonSchema;
@@ -195,6 +196,17 @@ pub struct Outcome {
     pub ended: u64,
     /// Why it failed, if it did.
     pub error: Option<String>,
+    /// The kind of that error. Older pilots leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<Cause>,
+}
+
+impl Outcome {
+    /// The damage that the task has failed on.
+    pub fn damage(&self) -> Option<Damage> {
+        let error = self.error.as_deref()?;
+        self.cause.unwrap_or_else(|| Cause::of_older_release(error)).damage()
+    }
 }
 
 /// The `jobs.backups` field of the cluster state.
@@ -310,17 +322,39 @@ pub struct Failure {
     pub message: String,
     /// True if another attempt cannot succeed until you change something.
     pub permanent: bool,
+    /// Its kind. Older pilots leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<Cause>,
+    /// The server's own words, for the driver to tell its errors apart. They never leave the member.
+    #[serde(skip)]
+    pub server_text: String,
 }
 
 impl Failure {
     /// A failure that another attempt may not have.
     pub fn transient(message: impl fmt::Display) -> Self {
-        Self { message: message.to_string(), permanent: false }
+        Self { permanent: false, ..Self::permanent(message) }
     }
 
     /// A failure that needs the user.
     pub fn permanent(message: impl fmt::Display) -> Self {
-        Self { message: message.to_string(), permanent: true }
+        Self { message: message.to_string(), permanent: true, cause: Some(Cause::Other), server_text: String::new() }
+    }
+
+    /// The same failure, with its subject before the message.
+    #[must_use]
+    pub fn about(self, subject: impl fmt::Display) -> Self {
+        Self { message: format!("{subject}: {self}"), ..self }
+    }
+
+    /// Its kind.
+    pub fn cause(&self) -> Cause {
+        self.cause.unwrap_or_else(|| Cause::of_older_release(&self.message))
+    }
+
+    /// What it says about the backup.
+    pub fn damage(&self) -> Option<Damage> {
+        self.cause().damage()
     }
 }
 

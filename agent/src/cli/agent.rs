@@ -220,6 +220,7 @@ pub(super) fn run(args: AgentArgs, matches: &ArgMatches) -> ExitCode {
 
 fn start(mut args: CheckedArgs, entry: &dyn DriverEntry, backups: Option<BackupSettings>) -> anyhow::Result<()> {
     super::logs(args.json_logs)?;
+    driver_core::server_text::start_withholding(&args.launcher_socket, args.pod.as_str());
     let destination = backups.as_ref().and_then(|backups| backups.storage.destination.as_ref());
     let has_write_options = destination.is_some_and(|destination| destination.has_options());
     let driver = entry.build(driver_args(&args, backups)).map_err(Error::msg)?;

@@ -4,7 +4,11 @@ use super::{Done, blocking, logs};
 use crate::driver::registry;
 use anyhow::{Context, anyhow};
 use clap::{ArgMatches, Command};
+use driver_core::server_text::{SOCKET_VARIABLE, last_withheld_from, start_withholding};
+use driver_core::task_failure::print_cause;
 use driver_core::{ContainerCommand, DriverEntry};
+use protocol::internal::cause::Cause;
+use std::path::Path;
 
 /// Adds each driver's subcommand to `pilot`, unless it already has one of that name.
 pub(super) fn add_commands(mut pilot: Command, entries: &[&dyn DriverEntry]) -> Command {
@@ -31,9 +35,20 @@ pub(super) fn selected<'a>(
 pub(super) fn run(matches: &ArgMatches) -> Done {
     let (command, matches) = selected(matches, registry::ALL).context("no driver has this command")?;
     logs(false)?;
+    if let Some(socket) = std::env::var_os(SOCKET_VARIABLE) {
+        // Kubernetes sets it to the pod's name.
+        let pod = std::env::var("HOSTNAME").unwrap_or_else(|_| "POD".to_owned());
+        start_withholding(Path::new(&socket), &pod);
+    }
     blocking(async {
-        command.run(matches).await.map_err(|error| anyhow!("{error}"))?;
-        Ok(0)
+        let Err(error) = command.run(matches).await else { return Ok(0) };
+        let message = error.to_string();
+        print_cause(Cause::Other);
+        // The database's own log may have the text, and the diagnosis of a failed start needs it there.
+        if let Some(text) = last_withheld_from(&message) {
+            eprintln!("pilot: {text}");
+        }
+        Err(anyhow!(message))
     })
 }
 

@@ -4,15 +4,17 @@
 mod backup;
 pub(super) mod kustomize;
 pub(super) mod ring;
+mod safeguards;
 mod standby;
 
 pub use backup::BackupFlags;
+pub use safeguards::SafeguardFlags;
 
 use super::{Done, USAGE, say};
 use anyhow::{Error, anyhow, bail};
 use bootstrap::cluster::{self, Cluster, Loaded};
 use bootstrap::database::{self, Profile};
-use bootstrap::inject::{Companions, Extras, Options, derives_settings, inject_file_with, remove_file};
+use bootstrap::inject::{Companions, Extras, Options, Safeguards, derives_settings, inject_file_with, remove_file};
 use bootstrap::internal::{ChartValues, CheckedValues, checked_component, way_to_all};
 use bootstrap::manifest::read::MAX_FILE_BYTES;
 use bootstrap::manifest::{Map, Value, print};
@@ -169,6 +171,9 @@ pub struct InjectArgs {
     /// --adopt or --settings-configmap, unless the database's `driver.yaml` is derived from its container.
     #[arg(long, value_name = "NAME")]
     pub tls_secret: Option<String>,
+    /// The safe defaults.
+    #[command(flatten)]
+    pub safeguards: SafeguardFlags,
     /// Backups.
     #[command(flatten)]
     pub backup: BackupFlags,
@@ -390,6 +395,11 @@ fn inject_with(
             Form::Yaml if args.plain_container => Companions::Required,
             Form::Yaml => Companions::Discovery,
         };
+        extras.safeguards = Some(Safeguards {
+            allows_plain_backups: args.backup.allows_plain_backups(),
+            adds_objects: args.all || (args.output == Form::Yaml && extras.companions != Companions::None),
+            ..args.safeguards.choices()
+        });
         inject_file_with(text, source, &options(args), &extras)
     };
     let done = done.map_err(|faults| faults.to_string())?;
@@ -459,21 +469,16 @@ pub(super) fn pool_flag() -> clap::Arg {
     )
 }
 
-const SECURE: &str = "secure";
-
-/// Another such flag.
-pub(super) fn secure_flag() -> clap::Arg {
-    let flag = clap::Arg::new(SECURE).long(SECURE).action(clap::ArgAction::SetTrue);
-    let help = "Generate the passwords and the certificate that no other flag names, for a new cluster. It needs --all";
-    flag.requires("all").conflicts_with("adopt").help(help)
-}
-
 /// `matches` are those of `pilot`.
 pub(super) fn run_inject(args: &InjectArgs, matches: &clap::ArgMatches) -> Done {
     let flags = matches.subcommand_matches("inject");
     let pools = flags.and_then(|inject| inject.get_many::<String>(POOL));
     let (text, source) = read(&args.file)?;
-    let is_secure = flags.is_some_and(|inject| inject.get_flag(SECURE));
+    let is_secure = args.safeguards.secure == Some(true);
+    if is_secure && (args.adopt || !args.all) {
+        eprintln!("pilot: --secure needs --all, and cannot be used with --adopt: it is for a new cluster");
+        return Ok(USAGE);
+    }
     if !is_secure && let Some(error) = missing_settings(args, &text, &source) {
         eprintln!("pilot: {error}");
         return Ok(USAGE);
@@ -481,7 +486,6 @@ pub(super) fn run_inject(args: &InjectArgs, matches: &clap::ArgMatches) -> Done 
     let mut extras = Extras::default();
     extras.pools = pools.into_iter().flatten().cloned().collect();
     extras.ring = flags.and_then(ring::read);
-    bootstrap::internal::set_secure(&mut extras, is_secure);
     tell(inject_with(args, extras, flags.and_then(kustomize::directory), &text, &source).map_err(Error::msg))
 }
 

@@ -39,6 +39,8 @@ pub(super) enum Added {
     List(list::ListArgs),
     /// Print the logs of all members, merged by time.
     Logs(pod_logs::LogsArgs),
+    /// Print the text of the server's errors that messages withhold. It runs in a member's pod.
+    Errors(super::errors::ErrorsArgs),
     /// Wait until the database serves with what was last deployed.
     Wait(super::wait::WaitArgs),
     /// Show a generated certificate, or rotate its CA.
@@ -150,6 +152,7 @@ impl Invocation {
             Self::Added(Added::List(args)) => blocking(list::run(args)),
             Self::Added(Added::CheckNames(args)) => blocking(super::check_names::run(args)),
             Self::Added(Added::Wait(args)) => blocking(super::wait::run(args)),
+            Self::Added(Added::Errors(args)) => super::errors::run(&args),
             Self::Added(Added::Logs(args)) => blocking(pod_logs::run(args)),
             Self::Added(Added::Certificate(command)) => blocking(certificate::run(command)),
             Self::Added(Added::CreateSecrets(args)) => blocking(create_secrets::run(args)),

@@ -22,6 +22,7 @@ mod datacenter;
 pub mod deploy;
 mod dispatch;
 mod doctor;
+mod errors;
 mod expand;
 mod fetch;
 pub mod first_size;
@@ -162,12 +163,7 @@ pub enum Command {
     /// Print the Kubernetes manifests for a cluster resource in a file, ready for `kubectl apply`, or check Helm values.
     Render(deploy::RenderArgs),
     /// Add pilots to an existing StatefulSet manifest, or remove them.
-    #[command(
-        arg(deploy::pool_flag()),
-        arg(deploy::secure_flag()),
-        arg(deploy::kustomize::flag()),
-        args(deploy::ring::flags())
-    )]
+    #[command(arg(deploy::pool_flag()), arg(deploy::kustomize::flag()), args(deploy::ring::flags()))]
     Inject(Box<deploy::InjectArgs>),
     /// Print the ServiceAccount, Role and RoleBinding for a StatefulSet's pilots.
     Rbac(deploy::RbacArgs),

@@ -205,7 +205,7 @@ async fn a_served_state_is_fetched_whole_and_a_missing_pilot_is_told_with_the_re
 fn pilots_are_injected_with_an_image_that_can_be_one_and_taken_out_without() {
     const ORDERS: &str = include_str!("../../../docs/examples/orders.yaml");
     let inject = |more: &[&str]| {
-        let words = ["pilot", "inject", "-f", "orders.yaml"];
+        let words = ["pilot", "inject", "-f", "orders.yaml", "--follow-members", "--secure=false"];
         let Command::Inject(args) = Cli::try_parse_from(words.iter().chain(more)).unwrap().command else {
             panic!("it is the command to inject")
         };
@@ -222,7 +222,7 @@ fn pilots_are_injected_with_an_image_that_can_be_one_and_taken_out_without() {
 #[test]
 fn what_is_told_to_be_needed_gives_the_rights_to_the_account_that_the_pods_have() {
     const ORDERS: &str = include_str!("../../../docs/examples/orders.yaml");
-    let line = ["pilot", "inject", "-f", "orders.yaml", "--image", "registry.example/pilot:0.5.0"];
+    let line = ["pilot", "inject", "-f", "orders.yaml", "--image", "pilot:1", "--follow-members", "--secure=false"];
     let Command::Inject(args) = Cli::try_parse_from(line).unwrap().command else { panic!("the command to inject") };
     let told = |text: &str| super::deploy::inject(&args, text, "orders.yaml").unwrap().remarks.join("\n");
     assert!(told(ORDERS).contains("`pilot rbac orders | kubectl apply -f -`"), "{}", told(ORDERS));

@@ -313,7 +313,7 @@ impl Board {
     /// Sets the policy that the status page shows.
     pub fn set_policy(&self, policy: &Policy) {
         let mut rest = lock(&self.0.rest);
-        rest.policy = Some(Arc::new(policy.clone()));
+        rest.policy = Some(Arc::new(policy.without_queries()));
         rest.rules = scale_rules(policy);
     }
 

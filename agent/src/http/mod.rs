@@ -32,7 +32,7 @@ pub use board::{Board, Health};
 pub use counters::Task;
 pub use routes::answer;
 pub use server::{Handle, MOST_CONNECTIONS, ServeError, serve};
-pub(crate) use server::{listen, serve_on, serve_probes};
+pub(crate) use server::{listen, serve_metrics, serve_on, serve_probes};
 pub use stall::STALL;
 pub use watch::{HEARTBEAT, MOST_WATCHERS};
 

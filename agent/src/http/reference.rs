@@ -17,7 +17,7 @@ const INTRODUCTION: &str = "\
 Generated from the Rust types by `agent/src/http/reference.rs`. `state.schema.json` describes the same data as JSON Schema 2020-12.
 
 Every pilot serves these endpoints on its HTTP port (7300 by default) from memory, even while the Kubernetes API is down. They are
-read-only and accept only `GET` and `HEAD`. To change anything, edit Kubernetes objects.
+read-only and accept only `GET` and `HEAD`. To change anything, edit Kubernetes objects. Port 7303 has only `/metrics` and the probes.
 
 | endpoint | response |
 | --- | --- |
@@ -30,7 +30,7 @@ read-only and accept only `GET` and `HEAD`. To change anything, edit Kubernetes 
 | `/vitals` | the last hour of this member's [vital signs](../troubleshooting/slow.md#vital-signs), for the status page. It is internal and may change |
 | `/facts` | the same as [facts](policy.md#facts), for `pilot policy test`. It is internal and may change |
 | `/schema` | the content of `state.schema.json` for this pilot's release |
-| `/policy` | the policy in effect, as a [policy file](policy.md) |
+| `/policy` | the policy in effect, as a [policy file](policy.md), with `(withheld)` for each drill query |
 | `/decisions` | one [DecisionsDocument](#decisionsdocument); `?pretty` indents it |
 | `/metrics` | OpenMetrics: [metrics.md](metrics.md) |
 | `/livez` | 200 while the pilot process is responsive, whatever the state of peers, the Kubernetes API and the database. `?verbose`, `?exclude=<check>` |

@@ -57,6 +57,16 @@ pub fn answer<B>(board: &Board, request: &Request<B>) -> Response<Body> {
     Routes::new(board.clone(), HEARTBEAT).answer(request)
 }
 
+/// Which endpoints a listener has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Offer {
+    All,
+    /// Those that the watchdog answers while the agent cannot.
+    Probes,
+    /// Those that other namespaces may reach.
+    ProbesAndMetrics,
+}
+
 /// The answers, all of them from the board.
 pub(super) struct Routes {
     board: Board,
@@ -65,7 +75,7 @@ pub(super) struct Routes {
     state_samples: Sampler,
     page_samples: Sampler,
     heartbeat: Duration,
-    has_only_probes: bool,
+    offer: Offer,
 }
 
 impl Routes {
@@ -78,12 +88,12 @@ impl Routes {
             state_samples: Sampler::new(state_line),
             page_samples: Sampler::new(page_line),
             heartbeat,
-            has_only_probes: false,
+            offer: Offer::All,
         }
     }
 
-    pub(super) fn only_probes(self) -> Self {
-        Self { has_only_probes: true, ..self }
+    pub(super) fn limited_to(self, offer: Offer) -> Self {
+        Self { offer, ..self }
     }
 
     pub(super) fn answer<B>(&self, request: &Request<B>) -> Response<Body> {
@@ -95,9 +105,14 @@ impl Routes {
             "/livez" => self.probe(Probe::Live, query),
             "/readyz" => self.probe(Probe::Ready, query),
             "/startupz" => self.probe(Probe::Started, query),
-            _ if self.has_only_probes => reply::text(
+            _ if self.offer == Offer::Probes => reply::text(
                 StatusCode::SERVICE_UNAVAILABLE,
                 "the pilot is starting, has crashed or hangs: read its log",
+            ),
+            "/metrics" => reply::full(StatusCode::OK, reply::METRICS, metrics::render(&self.board)),
+            _ if self.offer == Offer::ProbesAndMetrics => reply::text(
+                StatusCode::NOT_FOUND,
+                "this port has only /metrics, /livez, /readyz and /startupz: the others are on the pilot's state port",
             ),
             "/" => page::answer(),
             "/page.json" => self.page_data(gzip::is_accepted(request.headers())),
@@ -113,7 +128,6 @@ impl Routes {
                 .board
                 .policy()
                 .map_or_else(starting, |policy| reply::text(StatusCode::OK, policy.to_yaml().trim_end())),
-            "/metrics" => reply::full(StatusCode::OK, reply::METRICS, metrics::render(&self.board)),
             _ => reply::text(StatusCode::NOT_FOUND, &format!("no such endpoint; the endpoints are\n{ROUTES}")),
         }
     }

@@ -1,7 +1,7 @@
 //! Accepts connections, within bounds.
 
 use super::board::Board;
-use super::routes::Routes;
+use super::routes::{Offer, Routes};
 use super::stall::{STALL, Stalling};
 use super::watch::HEARTBEAT;
 use hyper::server::conn::http1;
@@ -115,7 +115,15 @@ pub(crate) fn serve_on(listener: std::net::TcpListener, board: Board) -> io::Res
 
 /// As [`serve_on`], but everything except the probes is unavailable.
 pub(crate) fn serve_probes(listener: std::net::TcpListener, board: Board) -> io::Result<Handle> {
-    start(TcpListener::from_std(listener)?, Routes::new(board, HEARTBEAT).only_probes(), Waits::default())
+    start(TcpListener::from_std(listener)?, Routes::new(board, HEARTBEAT).limited_to(Offer::Probes), Waits::default())
+}
+
+/// Serves only the metrics and the probes, for other namespaces.
+pub(crate) fn serve_metrics(listen: SocketAddr, board: Board) -> Result<Handle, ServeError> {
+    let routes = Routes::new(board, HEARTBEAT).limited_to(Offer::ProbesAndMetrics);
+    bind(listen)
+        .and_then(|listener| start(listener, routes, Waits::default()))
+        .map_err(|source| ServeError { listen, source })
 }
 
 fn start(listener: TcpListener, routes: Routes, waits: Waits) -> io::Result<Handle> {

@@ -3,11 +3,13 @@
 
 use super::last_output::LastOutput;
 use super::machine::{End, Job, Signal};
+use driver_core::server_text::SOCKET_VARIABLE;
 use protocol::launcher::Program;
 use rustix::process::{Pid, WaitId, WaitIdOptions, WaitOptions, WaitStatus};
 use std::collections::BTreeMap;
 use std::io;
 use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -25,6 +27,8 @@ pub(super) struct Children {
     /// Waits for any child, not only for its own.
     adopts: bool,
     last_output: LastOutput,
+    /// The launcher's socket, beside which tasks keep the text of the server's errors.
+    socket: PathBuf,
 }
 
 struct Child {
@@ -54,8 +58,8 @@ struct Tail {
 }
 
 impl Children {
-    pub(super) fn new(adopts: bool, last_output: LastOutput) -> Self {
-        Self { running: BTreeMap::new(), adopts, last_output }
+    pub(super) fn new(adopts: bool, socket: &Path) -> Self {
+        Self { running: BTreeMap::new(), adopts, last_output: LastOutput::new(socket), socket: socket.to_owned() }
     }
 
     /// Whether all that the database has printed is in the container's log.
@@ -71,6 +75,7 @@ impl Children {
         let mut child = Command::new(name)
             .args(arguments)
             .envs(&program.env)
+            .env(SOCKET_VARIABLE, &self.socket)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())

@@ -4,7 +4,6 @@ use super::children::{Children, Reaped, group_lives, signal_group};
 use super::connection::{Connection, FromClient};
 use super::facts;
 use super::kill_socket;
-use super::last_output::LastOutput;
 use super::machine::{Client, Effect, End, Event, Job, Machine, MachineSettings, Purpose, Signal};
 use super::open_files;
 use super::store::{Found, Store};
@@ -125,8 +124,7 @@ pub async fn run_to_code(settings: LaunchSettings) -> Result<u8, LaunchError> {
     // The files are locked: from here on no other launcher uses this volume, nor this socket.
     let (store, found) = Store::open(&settings.state_dir)?;
     if settings.adopt_orphans {
-        driver_core::internal::adopt_orphans()
-            .map_err(|error| attempt("become the child subreaper")(error.into()))?;
+        driver_core::internal::adopt_orphans().map_err(|error| attempt("become the child subreaper")(error.into()))?;
     }
     let mut child = signal(SignalKind::child()).map_err(attempt("install the SIGCHLD handler"))?;
     let survivor = end_survivor(&settings).await;
@@ -226,7 +224,7 @@ impl Launcher {
         let launcher = Self {
             machine,
             store,
-            children: Children::new(settings.adopt_orphans, LastOutput::new(&settings.socket)),
+            children: Children::new(settings.adopt_orphans, &settings.socket),
             kill_target: kill_socket::Target::default(),
             connections: BTreeMap::new(),
             next_client: 1,

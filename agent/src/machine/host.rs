@@ -33,7 +33,8 @@ impl Machine for Host {
     type Network = Sockets;
     type Launcher = UnixStream;
     type Disk = StateFile;
-    type Endpoints = Handle;
+    /// The state port, and the metrics port if it was free.
+    type Endpoints = (Handle, Option<Handle>);
     type Signals = UnixSignals;
 
     fn clock(&self) -> SharedClock {
@@ -76,14 +77,19 @@ impl Machine for Host {
         kube_client::client(kubeconfig).await
     }
 
-    async fn serve(&self, listen: SocketAddr, board: Board) -> Result<(SocketAddr, Handle), ServeError> {
+    async fn serve(&self, listen: SocketAddr, board: Board) -> Result<(SocketAddr, Self::Endpoints), ServeError> {
+        // No flag names this port, so that the pods of earlier releases get it with the new image.
+        let metrics =
+            crate::http::serve_metrics(SocketAddr::new(listen.ip(), bootstrap::pod::METRICS_PORT), board.clone())
+                .inspect_err(|error| tracing::warn!(%error, "the metrics are served only on the state port"))
+                .ok();
         let handle = match crate::pulse::listener() {
             Some(shared) => shared
                 .and_then(|listener| crate::http::serve_on(listener, board))
                 .map_err(|source| ServeError { listen, source })?,
             None => crate::http::serve(listen, board).await?,
         };
-        Ok((handle.address(), handle))
+        Ok((handle.address(), (handle, metrics)))
     }
 
     fn signals(&self) -> io::Result<UnixSignals> {

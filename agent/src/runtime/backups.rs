@@ -125,7 +125,7 @@ impl Worker {
                 Box::pin(deletion::delete(driver, backs_up_itself, run, context, &meter, &self.state))
             }
             TaskKind::Backup | TaskKind::Verification => driver.run(run, context, &meter),
-            TaskKind::Drill { queries } => Box::pin(drill_step(driver, run, queries, context, &meter)),
+            TaskKind::Drill { queries } => Box::pin(drill_step(driver, run, queries, context, &meter, &self.state)),
             TaskKind::Restore | TaskKind::Replace | TaskKind::Promotion { .. } => match RestoreStep::of(&run.task) {
                 Some(RestoreStep::Pin) => {
                     Box::pin(restore_pin::pin(driver, backs_up_itself, run, context, &meter, &self.state))
@@ -177,14 +177,26 @@ async fn drill_step(
     queries: &[String],
     context: JobContext<'_>,
     meter: &Meter,
+    state: &ImportStore,
 ) -> Result<Summary> {
     let mut plain = run.clone();
     plain.task.work = Work { action: Action::Verify, backup: run.task.work.backup.clone(), ..Work::default() };
     if run.task.step == drill::STEP {
-        driver.drill(&plain, queries, context, meter).await
+        let queries = if queries == [drill::WITHHELD] { recorded_queries(run, state).await? } else { queries.to_vec() };
+        driver.drill(&plain, &queries, context, meter).await
     } else {
         driver.run(&plain, context, meter).await
     }
+}
+
+/// The queries of a requested drill, which the coordinator does not gossip.
+async fn recorded_queries(run: &StepRun, state: &ImportStore) -> Result<Vec<String>> {
+    let record = state.cluster_state().await.map_err(Failure::transient)?;
+    let task = record.jobs.backups.and_then(|backups| backups.task).filter(|task| task.id == run.task.id);
+    let Some(TaskKind::Drill { queries }) = task.as_ref().map(|task| TaskKind::decode(&task.work)) else {
+        return Err(Failure::transient("the cluster state no longer lists this drill"));
+    };
+    Ok(queries.to_vec())
 }
 
 fn describe(run: &StepRun) -> String {

@@ -2,6 +2,7 @@
 
 use crate::launch::last_output;
 use driver_core::internal::crashes::{CrashSigns, Diagnosis};
+use driver_core::server_text::withhold;
 use policies::internal::DATABASE_CRASHING;
 use protocol::admin::AdminReport;
 use protocol::database::DatabasePhase;
@@ -64,7 +65,7 @@ impl Crashes {
             });
             let message = describe(&member, &end, &signs.diagnose(&end, output.as_deref().unwrap_or_default()));
             known.send_modify(|known| {
-                if known.as_ref().is_none_or(|known| output.is_some() && !is_same_cause(known, &message)) {
+                if known.as_ref().is_none_or(|known| output.is_some() && *known != message) {
                     tracing::error!("{message}");
                     *known = Some(message);
                 }
@@ -85,23 +86,6 @@ fn describe(member: &PilotName, end: &ProcessEnd, diagnosis: &Diagnosis) -> Stri
         (None, Some(signal)) => format!(" on signal {signal}"),
         (None, None) => String::new(),
     };
-    let error = diagnosis.error.as_ref().map(|error| format!(": \"{error}\"")).unwrap_or_default();
+    let error = diagnosis.error.as_ref().map(|error| format!(": {}", withhold(error))).unwrap_or_default();
     format!("the database of {member} keeps exiting{how}{error}. {}", diagnosis.remedy)
-}
-
-/// Times and process IDs differ with each crash, and each new message is a write of the cluster state and an Event.
-fn is_same_cause(one: &str, other: &str) -> bool {
-    let is_text = |letter: &char| !letter.is_ascii_hexdigit();
-    one.chars().filter(is_text).eq(other.chars().filter(is_text))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn error_with_another_time_is_the_same_cause() {
-        assert!(is_same_cause("09:59 [0x7f1a] bad page", "10:00 [0x8c] bad page"));
-        assert!(!is_same_cause("09:59 bad page", "09:59 no space"));
-    }
 }

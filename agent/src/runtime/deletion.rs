@@ -48,7 +48,7 @@ pub(super) async fn delete(
     thin(&repository, &home, &thinned).await?;
     match driver.run(run, context, meter).await {
         // A backup that is marked as damaged stops the pruning of chunks. Retention must go on, or it never reaches that one.
-        Err(error) if Damage::decode(&error.message) == Some(Damage::Object) => {
+        Err(error) if error.damage() == Some(Damage::Object) => {
             tracing::warn!(%error, "the backup is deleted, but its chunks stay until a later deletion");
             Ok(Summary::default())
         }

@@ -88,13 +88,13 @@ fn every_command_of_the_page_is_run_and_does_what_the_page_says() {
 
     // The diff and the remarks, the rights named beforehand, and back again.
     let inject = "pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.5.0";
-    let diff = of(&ran, &format!("{inject} --diff"));
+    let diff = of(&ran, &format!("{inject} --all --follow-members --diff"));
     assert!(
         diff.out.contains("\n-    type: RollingUpdate\n") && diff.out.contains("\n+    type: OnDelete\n"),
         "{}",
         diff.out
     );
-    let with = of(&ran, &format!("{inject} > "));
+    let with = of(&ran, &format!("{inject} --follow-members=false --secure=false > "));
     for what in [
         "args of container cassandra",
         "CASSANDRA_SEEDS has no effect",

@@ -17,6 +17,12 @@ spec:
   podMetricsEndpoints:
     - port: pilot
       relabelings:
+        # Only port 7303 is open to other namespaces. No container declares it, because that would restart running pods.
+        - action: replace
+          sourceLabels: [__address__]
+          regex: (.+):7300
+          targetLabel: __address__
+          replacement: ${1}:7303
         - action: replace
           targetLabel: job
           replacement: {{ $job | quote }}

@@ -46,24 +46,23 @@ spec:
             matchLabels:
               pilotmesh.io/client-of: {{ include "pilotmesh.name" . | quote }}
       {{- end }}
-    # Probes, metrics and the pilots' read-only state endpoints.
-    - ports:
+    # The pilots' read-only state, which has no login. The kubelet's probes come from the node, which no policy restricts.
+    - from:
+        - podSelector: {}
+        {{- range (.Values.network).stateNamespaces }}
+        - namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: {{ quote . }} } }
+        {{- end }}
+      ports:
         - port: 7300
+          protocol: TCP
+    # Metrics and probes.
+    - ports:
+        - port: 7303
           protocol: TCP
         {{- with ($db.rendering).metricsPort }}
         - port: {{ .number }}
           protocol: TCP
         {{- end }}
-      {{- if kindIs "slice" (.Values.network).stateNamespaces }}
-      from:
-        - podSelector:
-            matchLabels:
-              {{- include "pilotmesh.selector" . | nindent 14 }}
-        - podSelector: { matchLabels: { pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }} } }
-        {{- range .Values.network.stateNamespaces }}
-        - namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: {{ quote . }} } }
-        {{- end }}
-      {{- end }}
     {{- with (.Values.ring).peerCidrs }}
     # Other datacenters: their nodes, and their pilots' checks before they join.
     - from:

@@ -112,6 +112,9 @@ pub(super) fn inject_one(text: &str, source: &str, options: &Options, extras: &E
             (None, "ConfigMap") if companion.get("data").is_some_and(|data| data.at(&["driver.yaml"]).is_none()) => done.notes.push(format!(
                 "applying this sets ConfigMap {name} to the default policy: to keep your own, add it to the input or pass --policy-configmap"
             )),
+            (None, "PodDisruptionBudget" | "NetworkPolicy") => {
+                done.notes.push(format!("{kind} {name} is added: if the pods have one of yours, add that to the input"));
+            }
             (_, _) => {}
         }
         let document = Document { line: 0, text: String::new(), object: Some(companion) };

@@ -10,7 +10,9 @@ pub(crate) mod kustomize;
 mod pools;
 pub(crate) mod survey;
 
-pub use crate::injection::{Companions, Extras, GRACE, INJECTED, Injected, Options, Removed, edit, remove};
+pub use crate::injection::{
+    Admit, Companions, Extras, GRACE, INJECTED, Injected, Options, Removed, Safeguards, edit, remove,
+};
 pub use component::component;
 pub use file::{Done, derives_settings, inject_file, inject_file_for, inject_file_with, remove_file};
 

@@ -332,7 +332,7 @@ impl Judge<'_> {
             for container in self.set.list_at(&["spec", "template", "spec", kind]) {
                 for port in container.list_at(&["ports"]) {
                     let number = port.at(&["containerPort"]).and_then(Value::whole);
-                    let ours = [pod::HTTP_PORT, pod::STREAM_PORT, pod::GOSSIP_PORT];
+                    let ours = [pod::HTTP_PORT, pod::STREAM_PORT, pod::GOSSIP_PORT, pod::METRICS_PORT];
                     if let Some(number) = number.filter(|number| ours.iter().any(|port| i128::from(*port) == *number)) {
                         let mut at = in_pod(&[kind]);
                         at.push(Step::named(container.name().unwrap_or_default()));

@@ -18,10 +18,13 @@ pub(crate) mod facts;
 pub(crate) mod member_service;
 pub(crate) mod mounted;
 pub(crate) mod pools;
+mod protection;
 mod requests;
 mod ring;
+mod safeguards;
 mod secure;
 pub(crate) mod shell;
+mod size;
 mod standby;
 pub(crate) mod start;
 mod traits;
@@ -30,6 +33,7 @@ pub(crate) mod voters;
 pub(crate) mod warnings;
 
 pub use companions::Companions;
+pub use safeguards::{Admit, Safeguards};
 pub use traits::AdoptionNeeds;
 pub(crate) use traits::Injection;
 
@@ -105,8 +109,10 @@ pub struct Extras {
     pub(crate) restore_source: Option<Backup>,
     /// The archive that a standby follows.
     pub(crate) follow: Option<crate::backup::archive::SourceArchive>,
-    /// Whether to generate the Secrets that are not named.
-    pub(crate) secure: bool,
+    /// Whether to generate the Secrets that are not named. With `safeguards`, those decide.
+    pub secure: bool,
+    /// The choices about the safe defaults. Without them, the injection adds only the pilots.
+    pub safeguards: Option<Safeguards>,
     /// Whether `pilot adopt` applies the result, and restarts the pods.
     pub(crate) is_applied: bool,
     /// Which objects to add to a file beside the StatefulSet.
@@ -162,9 +168,14 @@ pub(crate) fn inject_with(
     let options = &Options { adopt: options.adopt || adopted, ..options.clone() };
     let dropped = backup::dropped(object, extras);
     let before = Value::Map(object.clone());
-    let Removed { object, mut notes } = remove(object, place)?;
+    let Removed { object: plain, mut notes } = remove(object, place)?;
     notes.extend(dropped);
-    let mut root = Value::Map(object);
+    let mut root = Value::Map(plain);
+    let mut decided = safeguards::Input { given: object, plain: &root, others, options, extras }.decide();
+    if decided.follows_members && size::wanted(object).is_none() {
+        notes.push(size::note(&root, options.adopt || had_pilots));
+    }
+    let extras = &Extras { secure: decided.secure, ..extras.clone() };
     let (profile, injection) = select(&root, options, extras);
     let (options, extras) = &secure::with_defaults(injection, &root, options, extras);
     let repair = member_service::repair((profile, injection), &mut root, others, options, extras);
@@ -181,7 +192,7 @@ pub(crate) fn inject_with(
         set: &root,
         others: &others,
         place,
-        faults: Vec::new(),
+        faults: std::mem::take(&mut decided.faults),
         had_pilots,
         earlier: &brought,
         earlier_driver: earlier_driver.as_ref(),
@@ -212,6 +223,7 @@ pub(crate) fn inject_with(
         access: secure::access(&judge, &facts, options),
     };
     let parts = work.bring(&facts, options, extras, had_pilots);
+    decided.apply(&mut work.editor, extras);
     notes.append(&mut judge.notes);
     notes.extend(work.notes);
     let (mut object, log) = work.editor.finish();
@@ -234,13 +246,14 @@ pub(crate) fn inject_with(
     }
     let mut companions = companions::objects(&judge, &facts, &object, options);
     companions.extend(repaired.clone());
+    companions.extend(protection::objects(&judge, &facts, &object, options, &decided, &mut notes));
     if facts.translation.is_none() {
         companions.extend(companions::driver_settings(&judge, &parts, &object, &mut notes));
     }
     if let (Some(flags), Some(settings)) = (&extras.ring, &ring_settings) {
         ring::store(&judge, settings, options, &mut companions, &mut notes)
             .map_err(|error| vec![unwritable(&error)])?;
-        companions.extend(ring::network_policy(&judge, flags, &object, &mut notes));
+        companions.extend(ring::network_policy(&judge, flags, &object, decided.clients, &mut notes));
     }
     Ok((Injected { object, notes }, companions))
 }
@@ -264,6 +277,7 @@ pub fn remove(object: &Map, place: &dyn Fn(&[Step]) -> Position) -> Result<Remov
             remedy: "restore it from version control; it records what the injection replaced".into(),
         }]);
     };
+    let members = size::wanted(object);
     let mut object = object.clone();
     if let Some(annotations) = object
         .get_mut("metadata")
@@ -273,7 +287,10 @@ pub fn remove(object: &Map, place: &dyn Fn(&[Step]) -> Position) -> Result<Remov
     {
         annotations.remove(INJECTED);
     }
-    let (object, lost) = undo(object, &log);
+    let (mut object, lost) = undo(object, &log);
+    if let Some(members) = members {
+        size::take_back(&mut object, members);
+    }
     let notes = lost
         .into_iter()
         .map(|path| format!("{path} no longer exists, so its original value was not restored"))

@@ -3,6 +3,7 @@
 use super::companions::{identity, is_generated_for, mark, selector, selects};
 use super::edit::keys;
 use super::facts::{Facts, Judge};
+use super::safeguards::Admit;
 use super::{Companions, Options};
 use crate::manifest::print::{self, PrintError};
 use crate::manifest::tree::{Map, Value, map};
@@ -116,9 +117,16 @@ pub(super) fn store(
 /// The NetworkPolicy that admits the other datacenters, in the directions that a policy of the input restricts.
 ///
 /// In any other direction it would block all remaining traffic, because a pod is open until a policy selects it.
-pub(super) fn network_policy(judge: &Judge<'_>, ring: &Ring, injected: &Map, notes: &mut Vec<String>) -> Option<Map> {
+pub(super) fn network_policy(
+    judge: &Judge<'_>,
+    ring: &Ring,
+    injected: &Map,
+    clients: Option<Admit>,
+    notes: &mut Vec<String>,
+) -> Option<Map> {
     let set = judge.own_name();
     let name = format!("{set}-datacenters");
+    let adds_restriction = matches!(clients, Some(Admit::Namespace | Admit::Labelled));
     let ports = [judge.profile.peer_port.number, judge.profile.client_port.number];
     let existing = judge.other("NetworkPolicy", &name);
     if existing.is_some_and(|policy| !is_generated_for(policy, set)) {
@@ -127,7 +135,8 @@ pub(super) fn network_policy(judge: &Judge<'_>, ring: &Ring, injected: &Map, not
     }
     let mut spec = map! { "podSelector": map! { "matchLabels": selector(judge.set)?.clone() } };
     for (kind, field, direction) in [("Ingress", "ingress", "from"), ("Egress", "egress", "to")] {
-        let is_restricted = judge.others.iter().any(|policy| restricts(judge, policy, kind));
+        let is_restricted =
+            (kind == "Ingress" && adds_restriction) || judge.others.iter().any(|policy| restricts(judge, policy, kind));
         if is_restricted && let Some(rule) = ring.network_rule(direction, ports) {
             spec.append("policyTypes", [kind]);
             spec.append(field, [rule]);
@@ -139,6 +148,8 @@ pub(super) fn network_policy(judge: &Judge<'_>, ring: &Ring, injected: &Map, not
             notes.push(format!(
                 "NetworkPolicy {name} is left from an earlier injection: repeat --ring-peer-cidr, or delete it"
             ));
+        } else if adds_restriction && !ring.datacenters.is_empty() {
+            notes.push(format!("warning: NetworkPolicy {set} keeps the other datacenters out: pass --ring-peer-cidr"));
         } else if !ring.datacenters.is_empty() || !ring.peer_cidrs.is_empty() {
             notes.push(format!(
                 "no NetworkPolicy is added. If one restricts the pods, add it to the input and pass --ring-peer-cidr, \

@@ -198,6 +198,11 @@ pub struct Versions {
 }
 
 impl Profile {
+    /// Whether the pilots run this database only with passwords.
+    pub fn always_has_passwords(&self) -> bool {
+        self.security.has_users && !self.security.has_key_file
+    }
+
     /// What decisions know about its family.
     pub(crate) fn traits(&self) -> Option<&'static policies::database::DatabaseTraits> {
         policies::internal::FAMILIES.into_iter().find(|traits| traits.name == self.family)

@@ -1,11 +1,12 @@
 //! The connection pooler's objects. The comments on the fields are the reference that people read.
 
 use super::reader::{Reader, Section};
-use super::render::{CLIENT_OF, resources};
+use super::render::resources;
 use super::{Cluster, Resources};
 use crate::access::{AccessSpec, pooler_name};
 use crate::manifest::tree::{Map, Value, list, map};
 use crate::names;
+use crate::network::CLIENT_OF;
 use crate::pod::{self, PilotParts};
 use crate::setup::Setup;
 use schemars::JsonSchema;

@@ -9,8 +9,9 @@ use crate::labels::Labels;
 use crate::manifest::merge::merge;
 use crate::manifest::print::{self, PrintError};
 use crate::manifest::tree::{Map, Value, list, map};
+use crate::network::{self, CLIENT_OF, tcp};
 use crate::permissions::{self, Subject};
-use crate::pod::{self, DATABASE, GOSSIP_PORT, HTTP_PORT, PilotParts, STREAM_PORT, Sidecar, ZONE};
+use crate::pod::{self, DATABASE, PilotParts, Sidecar, ZONE};
 use crate::profile::image::Image;
 use crate::profile::rules::ImageKind;
 use crate::setup::Setup;
@@ -21,8 +22,6 @@ use policies::document::Kept;
 const DATA: &str = "data";
 /// The label in which a node's name is told.
 const NODE: &str = "kubernetes.io/hostname";
-/// The label that pods carry which may connect under `clients: labelled`.
-pub(super) const CLIENT_OF: &str = "pilotmesh.io/client-of";
 
 impl Cluster {
     /// The objects, in the order in which they are applied.
@@ -277,23 +276,12 @@ impl Render<'_> {
     fn network(&self) -> Map {
         let profile = self.cluster.profile;
         let client_port = profile.client_port.number;
-        let own = map! { "podSelector": map! { "matchLabels": self.labels.selector() } };
-        let mut member_ports = Vec::from_iter(profile.separate_peer_port().map(|port| tcp(port.number)));
-        member_ports.extend([
-            tcp(client_port),
-            tcp(STREAM_PORT),
-            map! { "port": GOSSIP_PORT, "protocol": "UDP" },
-            tcp(GOSSIP_PORT),
-        ]);
-        let mut read_only_ports = vec![tcp(HTTP_PORT)];
-        read_only_ports.extend(profile.rendering.metrics_port.map(|port| tcp(port.number)));
+        let readers = self.spec().network.as_ref().and_then(|network| network.state_namespaces.as_deref());
         let mut ingress = vec![
-            map! { "from": list![own], "ports": member_ports }
-                .about(&format!("Between members: {}, and the pilots' control connections and gossip.", profile.title)),
+            network::between_members(profile, self.labels.selector()),
             self.client_rule().about(&format!("{} clients.", profile.client_protocol)),
-            map! { "ports": read_only_ports }
-                .with("from", self.state_readers())
-                .about("Probes, metrics and status. These endpoints are read-only."),
+            network::state(readers.unwrap_or_default()),
+            network::metrics(profile),
         ];
         if let Some(ring) = &self.spec().features.ring {
             ingress.extend(ring.network_rule("from", [profile.peer_port.number, client_port]));
@@ -306,16 +294,6 @@ impl Render<'_> {
                 "ingress": ingress,
             }),
         )
-    }
-
-    /// Who may reach the pilots' HTTP port, if that is limited: the members, their Jobs and tests, and the listed namespaces.
-    fn state_readers(&self) -> Option<Vec<Map>> {
-        let namespaces = self.spec().network.as_ref()?.state_namespaces.as_ref()?;
-        let pods = |labels| map! { "podSelector": map! { "matchLabels": labels } };
-        let namespace =
-            |name| map! { "namespaceSelector": map! { "matchLabels": map! { "kubernetes.io/metadata.name": name } } };
-        let own = [self.labels.selector(), map! { "pilotmesh.io/set": self.name() }];
-        Some(own.into_iter().map(pods).chain(namespaces.iter().map(namespace)).collect())
     }
 
     fn parts(&self) -> PilotParts {
@@ -557,10 +535,6 @@ impl Render<'_> {
                  No probes: they would kill a waiting or bootstrapping member, and the launcher restarts a crashed one.",
             )
     }
-}
-
-fn tcp(port: u16) -> Map {
-    map! { "port": port, "protocol": "TCP" }
 }
 
 /// The volumeClaimTemplate of the data.

@@ -96,8 +96,8 @@ pub struct Network {
         with = "Option<Clients>"
     )]
     pub clients: Clients,
-    /// The namespaces whose pods may read the pilots' state and metrics on port 7300. The cluster's own pods always may.
-    /// Default: any client.
+    /// Other namespaces whose pods may read the pilots' state on port 7300. The cluster's own namespace always may.
+    /// The metrics on port 7303 are open to all.
     #[schemars(rename = "stateNamespaces")]
     pub state_namespaces: Option<Vec<String>>,
 }

@@ -28,6 +28,7 @@ mod defaults;
 mod deployment;
 mod etcd;
 mod guard;
+mod kinds;
 mod manual;
 mod mongodb;
 mod mysql;

@@ -129,6 +129,16 @@ pub fn drill_schedule(policy: &Policy) -> Option<Schedule> {
     Some(policy.protection.drill_schedule.as_ref()?.in_zone(&policy.backup.time_zone))
 }
 
+impl Policy {
+    /// The policy as it is shown without a login. A drill's query may quote data.
+    #[must_use]
+    pub fn without_queries(&self) -> Self {
+        let mut shown = self.clone();
+        shown.protection.drill_queries.fill(protocol::internal::drill::WITHHELD.to_owned());
+        shown
+    }
+}
+
 /// `backup.drillQueries`.
 pub fn drill_queries(policy: &Policy) -> &[String] {
     &policy.protection.drill_queries

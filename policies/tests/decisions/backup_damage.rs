@@ -66,8 +66,18 @@ fn backup_is_told_of_rows_that_a_factor_change_leaves_without_a_majority() {
 }
 
 #[test]
+fn words_in_an_error_mark_no_backup() {
+    for words in ["the attachment is corrupt (again)", "[BadData]", "[BadObject]", "cannot read backup `first`"] {
+        let cluster = &mut cluster(&[0, 1, 2], "");
+        check(cluster, "drill", "first", Some(Failure::permanent(words)));
+        assert_eq!(damaged(cluster), [false], "{words}");
+    }
+}
+
+#[test]
 fn corrupt_data_is_disproved_only_by_a_drill() {
-    let of_older_launcher = Failure::permanent("table `a`.`b`: it has a corrupt row: take a new backup");
+    let of_older_launcher =
+        Failure { cause: None, ..Failure::permanent("table `a`.`b`: it has a corrupt row: take a new backup") };
     for failure in [bad_data("a wrong page"), of_older_launcher] {
         let cluster = &mut cluster(&[0, 1, 2], "");
         check(cluster, "drill", "first", Some(failure));

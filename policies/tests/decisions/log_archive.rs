@@ -55,7 +55,7 @@ fn backup_ends(cluster: &mut Cluster, error: Option<&str>) {
     if error.is_none() {
         state.complete.push(Summary { name: work.backup.clone(), ..Summary::default() });
     }
-    state.outcomes.push(Outcome { request: None, work, ended: NOW, error: error.map(str::to_owned) });
+    state.outcomes.push(Outcome { request: None, work, ended: NOW, error: error.map(str::to_owned), cause: None });
 }
 
 pub(crate) fn has_condition(cluster: &mut Cluster, kind: &str) -> bool {

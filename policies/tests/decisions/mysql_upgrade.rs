@@ -60,7 +60,13 @@ fn queued() -> Task {
 fn backup_ends(cluster: &mut Cluster, error: Option<&str>) {
     let state = backups(cluster);
     state.task = None;
-    state.outcomes.push(Outcome { request: None, work: work(), ended: NOW, error: error.map(str::to_owned) });
+    state.outcomes.push(Outcome {
+        request: None,
+        work: work(),
+        ended: NOW,
+        error: error.map(str::to_owned),
+        cause: None,
+    });
 }
 
 #[test]

@@ -124,7 +124,10 @@ fn backup_that_a_drill_cannot_read_is_verified_once() {
     for expected in [Action::Unknown, Action::Verify] {
         assert_eq!(action(cluster), Some(expected));
         step_ends(cluster, Ok(named("first")));
-        step_ends(cluster, Err(Failure::permanent(format!("a chunk {}", drill::BAD_OBJECT))));
+        step_ends(
+            cluster,
+            Err(Failure { cause: None, ..Failure::permanent(format!("a chunk {}", drill::BAD_OBJECT)) }),
+        );
     }
     assert_eq!(action(cluster), None);
     assert!(backups(cluster).complete[0].damaged);

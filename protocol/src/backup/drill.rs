@@ -15,6 +15,9 @@ pub const STEP: Step = Step::Download;
 /// The words by which an older coordinator knows a [`crate::cause::bad_object`].
 pub const BAD_OBJECT: &str = "is missing or corrupt";
 
+/// Stands for a user's query wherever that would be readable without a login. No database accepts it as a query.
+pub const WITHHELD: &str = "(withheld)";
+
 /// A drill of this backup. Without queries, the member runs those of its policy.
 pub fn work(backup: &str, queries: &[String]) -> Work {
     let mut only = vec![NAME.to_owned()];

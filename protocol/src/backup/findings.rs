@@ -1,6 +1,7 @@
 //! The notes of a backup task's step that have consequences. Their prefixes are wire format, and must not be reworded.
 
 use crate::backup::Failure;
+use crate::cause::{Cause, member_error};
 use std::fmt::Display;
 
 const PARTIAL: &str = "partial: ";
@@ -43,12 +44,13 @@ pub fn other_backup_is_damaged(name: &str) -> String {
 /// The failure of a deletion by retention that has found this problem in a backup that it keeps.
 pub fn nothing_deleted(kept: &str, problem: impl Display) -> Failure {
     let finding = other_backup_is_damaged(kept);
-    Failure::permanent(format!("{finding}, so nothing was deleted: take a new backup. The cause: {problem}"))
+    let message = format!("{finding}, so nothing was deleted: take a new backup. The cause: {problem}");
+    Failure { cause: Some(Cause::BadObject), ..Failure::permanent(message) }
 }
 
-/// The backup that an [`other_backup_is_damaged`] in this text names.
+/// The backup that an [`other_backup_is_damaged`] at the start of this note or recorded error names.
 pub fn other_damaged_backup(text: &str) -> Option<&str> {
-    let (_, rest) = text.split_once(OTHER_BACKUP)?;
+    let rest = member_error(text).unwrap_or(text).strip_prefix(OTHER_BACKUP)?;
     let (name, _) = rest.split_once('`')?;
     Some(name)
 }

@@ -25,10 +25,15 @@ impl Holdings {
         !self.0.iter().any(|(first, last)| first.as_str() <= name && name <= last.as_str())
     }
 
-    /// What a note or an error reports. `None` also if that part was cut short.
+    /// What a note reports that says nothing else. Another note may have these words in a table's name.
+    pub fn of_note(note: &str) -> Option<Self> {
+        if note.starts_with(START) { Self::decode(note) } else { None }
+    }
+
+    /// What an error reports at its end. `None` also if that part was cut short.
     pub fn decode(text: &str) -> Option<Self> {
-        let (_, rest) = text.split_once(START)?;
-        let (ranges, _) = rest.split_once(END)?;
+        let (_, rest) = text.rsplit_once(START)?;
+        let ranges = rest.strip_suffix(END)?;
         if ranges == NOTHING {
             return Some(Self::default());
         }

@@ -23,6 +23,9 @@ const COMMANDS: [&str; 7] = [
     "inject --image=pilot --all --adopt",
 ];
 
+/// The flags with which the changelog keeps an injected cluster as it is.
+const AS_BEFORE: &str = "--follow-members=false --secure=false --separate-nodes=false --network-clients unmanaged";
+
 #[test]
 #[ignore = "builds the releases: `cargo e2e --shard compatibility`"]
 fn released_inputs_render_the_same_stateful_sets() {
@@ -47,12 +50,13 @@ fn rendering_breaks(release: Release) -> Option<Vec<String>> {
                 upgraded = scratch.path().join("upgraded.yaml");
                 std::fs::write(&upgraded, text.expect("a resource or values")).expect("a file");
             }
-            compare(&case, &old, stateful_sets(&Pilot::Current, words, &upgraded), &mut differences);
+            let words = if words.starts_with("inject") { format!("{words} {AS_BEFORE}") } else { words.to_owned() };
+            compare(&case, &old, stateful_sets(&Pilot::Current, &words, &upgraded), &mut differences);
             if words.starts_with("inject") {
                 // An upgrade runs `pilot inject` on the release's output.
                 let injected = scratch.path().join("injected.yaml");
                 std::fs::write(&injected, run(&mut command(&released, words, &input))).expect("a file");
-                let new = stateful_sets(&Pilot::Current, words, &injected);
+                let new = stateful_sets(&Pilot::Current, &format!("{words} --network-clients unmanaged"), &injected);
                 compare(&format!("{case}, repeated"), &old, new, &mut differences);
             }
         }

@@ -115,7 +115,7 @@ impl Cassandra {
                 return Ok(());
             }
             let created = connection.run(&creation(id, &view.own)).await;
-            if created.as_ref().is_err_and(|error| !matches!(error, CqlError::Refused(_))) {
+            if created.as_ref().is_err_and(|error| !matches!(error, CqlError::Server { .. })) {
                 return created;
             }
             let before = version(&mut connection).await?;

@@ -11,6 +11,7 @@ use super::wire::{Connection, CqlError};
 use super::{Cassandra, access, notes, tools};
 use driver_core::ToolRunner;
 use driver_core::credentials::Credentials;
+use driver_core::server_text::withhold;
 use protocol::database::{RingMember, RingStatus};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -293,7 +294,7 @@ impl Keeper {
                 if outcome.code != Some(0) {
                     let status =
                         outcome.code.map_or_else(|| "no exit code".to_owned(), |code| format!("exit code {code}"));
-                    return Err(format!("`nodetool repair` failed ({status}): {}", outcome.stderr.trim()));
+                    return Err(format!("`nodetool repair` failed ({status}): {}", withhold(outcome.stderr.trim())));
                 }
                 notes::write(&self.settings.volume, notes::ROLES, &copies.to_string())
                     .map_err(|error| error.to_string())

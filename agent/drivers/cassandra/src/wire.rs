@@ -5,7 +5,7 @@
 
 use super::tls::{self, Connected, Mounted, TlsError};
 use driver_core::credentials::{Credentials, CredentialsError};
-use scylla_cql::frame::types::Consistency;
+use driver_core::server_text::withhold;
 use scylla_cql::frame::frame_errors::{
     CqlRequestSerializationError, CqlResponseParseError, FrameBodyExtensionsParseError,
 };
@@ -16,6 +16,7 @@ use scylla_cql::frame::request::{SerializableRequest, Startup};
 use scylla_cql::frame::response::error::DbError;
 use scylla_cql::frame::response::result::{DeserializedMetadataAndRawRows, Result as Answer};
 use scylla_cql::frame::response::{Response, ResponseOpcode};
+use scylla_cql::frame::types::Consistency;
 use scylla_cql::frame::{SerializedRequest, parse_response_body_extensions};
 use std::collections::HashMap;
 use std::io;
@@ -57,7 +58,7 @@ pub(super) enum CqlError {
     Connection(#[from] io::Error),
     #[error("Cassandra requires a password: set `credentials` to a directory with the files `username` and `password`")]
     NoRole,
-    #[error("Cassandra denied access to this role: {0}")]
+    #[error("Cassandra denied access to this role: {}", withhold(.0))]
     NotLetIn(String),
     #[error(
         "the pilots' role {role} cannot log in or read system_views, and this cluster does not change a role that it has not \
@@ -66,6 +67,9 @@ pub(super) enum CqlError {
     ForeignRole { role: String, grant: String },
     #[error("Cassandra rejected the request: {0}")]
     Refused(String),
+    /// The server's answer, which ends with the kind of error in parentheses.
+    #[error("Cassandra rejected the request with error {code:#06x}: {}", withhold(.answer))]
+    Server { code: i32, answer: String },
     #[error("unexpected response from Cassandra: {0}")]
     Unexpected(&'static str),
     #[error("a response of {0} bytes exceeds the limit of {LONGEST}")]
@@ -91,6 +95,7 @@ impl CqlError {
             // One side refuses the other's certificate, say because it has expired.
             Self::Connection(error) => error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>()),
             Self::Refused(_)
+            | Self::Server { .. }
             | Self::ForeignRole { .. }
             | Self::Unexpected(_)
             | Self::Long(_)
@@ -192,7 +197,8 @@ impl Connection {
         if let Response::Error(error) = answer {
             let said = format!("{} ({})", error.reason, error.error);
             let locked = matches!(error.error, DbError::AuthenticationError | DbError::Unauthorized);
-            return Err(if locked { CqlError::NotLetIn(said) } else { CqlError::Refused(said) });
+            let code = error.error.code(&ProtocolFeatures::default());
+            return Err(if locked { CqlError::NotLetIn(said) } else { CqlError::Server { code, answer: said } });
         }
         Ok(answer)
     }

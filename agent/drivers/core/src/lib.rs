@@ -27,11 +27,13 @@ pub mod protection;
 pub mod proxy;
 pub mod requests;
 mod ring;
+pub mod server_text;
 pub mod socket;
 pub mod staging;
 mod standby;
 mod system;
 pub mod task;
+pub mod task_failure;
 mod tcp_table;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;

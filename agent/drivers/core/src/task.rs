@@ -1,5 +1,6 @@
 //! Tasks that a driver runs in the database's container, as subcommands of `pilot`.
 
+use crate::task_failure::last_error;
 use crate::{RenderError, ToolError, ToolRunner};
 use protocol::launcher::{DatabaseProgram, Program};
 use serde::Serialize;
@@ -67,7 +68,7 @@ pub async fn run(tools: &dyn ToolRunner, program: &Program) -> Result<String, Ta
     let outcome = tools.run(program, TASK_WITHIN).await?;
     match outcome.code {
         Some(0) => Ok(outcome.stdout),
-        Some(_) => Err(TaskFailure::Failed(outcome.stderr.trim().lines().last().unwrap_or("no output").to_owned())),
+        Some(_) => Err(TaskFailure::Failed(last_error(&outcome).unwrap_or_else(|| "no output".to_owned()))),
         None => Err(TaskFailure::Killed),
     }
 }

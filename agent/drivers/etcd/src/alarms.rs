@@ -40,7 +40,7 @@ pub(crate) async fn disarm(gateway: &mut Gateway, kinds: &[&str]) -> Result<(), 
     Ok(())
 }
 
-/// The condition's message for the CORRUPT alarm. It includes the pilots' own finding, whose names `pilot replace` accepts.
+/// The condition's message for the CORRUPT alarm. It includes the pilots' own finding.
 pub(crate) fn describe_corrupt(difference: Option<String>) -> String {
     let finding = difference.unwrap_or_else(|| "the pilots have found no difference yet".to_owned());
     format!("etcd has raised its CORRUPT alarm and refuses writes until `etcdctl alarm disarm`; {finding}")

@@ -3,6 +3,7 @@
 use crate::grpc;
 use crate::http::{ApiError, Connection, resolve};
 use driver_core::credentials::Credentials;
+use driver_core::server_text::withhold;
 use hyper::Method;
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -202,7 +203,7 @@ pub(crate) fn refusal(body: &[u8]) -> ApiError {
     let text = message.map_or_else(|| String::from_utf8_lossy(body), Into::into);
     let text: String = text.trim().trim_start_matches("etcdserver: ").chars().take(300).collect();
     if ["authentication failed", "permission denied", "CommonName"].iter().any(|words| text.contains(words)) {
-        return ApiError::Denied(text);
+        return ApiError::Denied(withhold(text));
     }
     ApiError::Refused(text)
 }

@@ -1,6 +1,7 @@
 //! HTTP/1 to one port of a member.
 
 use driver_core::internal::http1;
+use driver_core::server_text::withhold;
 use driver_core::tls::connect::{Connected, connect};
 use driver_core::tls::mounted::Mounted;
 use hyper::body::Bytes;
@@ -23,7 +24,7 @@ pub(crate) enum ApiError {
     /// The pilot's Secrets are unusable, or etcd does not accept them.
     #[error("{0}")]
     Denied(String),
-    #[error("etcd answered: {0}")]
+    #[error("etcd answered: {}", withhold(.0))]
     Refused(String),
     #[error("cannot parse etcd's answer to {0}")]
     Unreadable(&'static str),

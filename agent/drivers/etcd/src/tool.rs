@@ -1,5 +1,6 @@
 //! Runs a staging task of `pilot etcd` through the launcher.
 
+use driver_core::task_failure::last_error;
 use driver_core::{ToolError, ToolRunner};
 use protocol::launcher::Program;
 use std::time::Duration;
@@ -23,7 +24,7 @@ pub(crate) async fn run(tools: &dyn ToolRunner, program: &Program) -> Result<(),
     let outcome = tools.run(program, STAGE_WITHIN).await?;
     match outcome.code {
         Some(0) => Ok(()),
-        Some(_) => Err(TaskFailure::Failed(outcome.stderr.trim().lines().last().unwrap_or("no output").to_owned())),
+        Some(_) => Err(TaskFailure::Failed(last_error(&outcome).unwrap_or_else(|| "no output".to_owned()))),
         None => Err(TaskFailure::Killed),
     }
 }

@@ -51,6 +51,8 @@ pub(crate) struct HashCheck {
     has_run: bool,
     is_running: bool,
     difference: Option<String>,
+    /// The members that it singles out.
+    minority: Vec<String>,
 }
 
 impl Etcd {
@@ -137,6 +139,7 @@ impl Etcd {
             let level = report.health.as_ref().map_or(level, |health| health.level.max(level));
             report.health = Some(ClusterHealth::new(level, "the members' data differs", "see the condition"));
             report.conditions.insert(DATA_INCONSISTENT.to_owned(), message);
+            report.inconsistent_members.clone_from(&shared.hashes.minority);
         }
         // A copy is of no use once the member has applied more.
         shared.staged.take_if(|(_, position)| probe.seen.applied != *position);
@@ -191,6 +194,7 @@ impl Etcd {
             let check = &mut lock(&shared).hashes;
             if comparison != Comparison::Incomplete {
                 check.difference = hashes::describe(&comparison);
+                check.minority = if let Comparison::Minority(names) = comparison { names } else { Vec::new() };
                 check.has_run = true;
             }
             check.last = Some(Instant::now());

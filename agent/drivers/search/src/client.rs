@@ -3,6 +3,7 @@
 use base64::prelude::{BASE64_STANDARD, Engine};
 use driver_core::credentials::Credentials;
 use driver_core::internal::http1;
+use driver_core::server_text::withhold;
 use driver_core::tls::connect::{Connected, connect};
 use driver_core::tls::mounted::Mounted;
 use hyper::body::Bytes;
@@ -39,9 +40,9 @@ pub(super) enum ApiError {
     TimedOut,
     #[error("the pilot cannot log in: {0}")]
     Denied(String),
-    #[error("the server answered {status}: {reason}")]
+    #[error("the server answered {status}: {}", withhold(.reason))]
     Status { status: StatusCode, reason: String },
-    #[error("cannot parse the server's response to {path}: {error}")]
+    #[error("cannot parse the server's response to {path}: {}", withhold(.error))]
     Unreadable { path: String, error: serde_json::Error },
 }
 
@@ -135,7 +136,7 @@ impl Client {
 
 fn refusal(status: StatusCode, reason: String) -> ApiError {
     if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) && !reason.contains(NO_LICENSE) {
-        return denied(format!("{status}: {reason}; check the pilot's credentials Secret"));
+        return denied(format!("{status}: {}; check the pilot's credentials Secret", withhold(reason)));
     }
     ApiError::Status { status, reason }
 }

@@ -51,6 +51,7 @@ use driver_core::backup::BackupSettings;
 use driver_core::internal::accounts::{PasswordDriver, UsersDriver};
 use driver_core::internal::{HealthDriver, VolumeReading};
 use driver_core::protection::Protection;
+use driver_core::server_text::withhold;
 use driver_core::{
     AdminDriver, AdminError, BackupDriver, BoxFuture, Driver, Figure, JobContext, Look, MovedAside, RenderError,
     StartContext, ToolError, ToolRunner, UpgradeDriver, VolumeError, notes,
@@ -263,6 +264,7 @@ impl Search {
         }
         match (calls::make(&mut client, self.product, &call, &seen).await, &call) {
             (Err(ApiError::Status { status: StatusCode::BAD_REQUEST, reason }), AdminCall::Configure { .. }) => {
+                let reason = withhold(reason);
                 tracing::warn!(%reason, "the server rejects the cluster settings");
                 self.shared().history.rejected = Some((Instant::now(), reason));
                 Ok(())

@@ -104,7 +104,7 @@ fn secret(name: &str, entries: &Value) -> Value {
 
 /// The objects that an injection may look up.
 fn referable(seen: &Objects) -> Objects {
-    let kinds = [SERVICE, CONFIG_MAP, SECRET, "NetworkPolicy"];
+    let kinds = [SERVICE, CONFIG_MAP, SECRET, "NetworkPolicy", "PodDisruptionBudget"];
     Objects(kinds.into_iter().flat_map(|kind| seen.all(kind)).map(manifest).collect())
 }
 

@@ -20,7 +20,7 @@ const REFERENCES: [(&str, &str); 4] =
 
 pub(super) async fn of_namespace(api: &Api, name: &str) -> Result<Objects, ApiError> {
     let mut seen = Objects::default();
-    for kind in [SET, DEPLOYMENT, POD, CLAIM, SERVICE, "CronJob", "NetworkPolicy"] {
+    for kind in [SET, DEPLOYMENT, POD, CLAIM, SERVICE, "CronJob", "NetworkPolicy", "PodDisruptionBudget"] {
         api.list(kind, &mut seen).await?;
     }
     let workload = plan::workload(name, &seen).cloned().unwrap_or_default();

@@ -32,7 +32,7 @@ use super::text::quiet;
 use crate::access::secrets::new_password;
 use anyhow::{Error, bail, ensure};
 use api::Api;
-use bootstrap::inject::{Extras, Options};
+use bootstrap::inject::{Extras, Options, Safeguards};
 use bootstrap::names;
 use bootstrap::pod::Sidecar;
 use clap::Args;
@@ -140,6 +140,7 @@ impl AdoptArgs {
         extras.profile = self.database.as_deref().and_then(bootstrap::database::named);
         extras.superuser = self.superuser_secret.clone();
         extras.platform_ids = self.platform_ids;
+        extras.safeguards = Some(Safeguards { adds_objects: true, ..Safeguards::default() });
         Ok(Request { options, extras, password: new_password(), member_key: hex::encode(rand::random::<[u8; 32]>()) })
     }
 

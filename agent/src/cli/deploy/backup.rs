@@ -21,6 +21,10 @@ pub struct BackupFlags {
     /// The Secret with the keys that encrypt backups. Not for search servers.
     #[arg(long, value_name = "NAME", requires = "backup_destination")]
     backup_encryption_secret: Option<String>,
+    /// Store backups without a key of the pilots'. A destination needs this, --backup-encryption-secret or --backup-kms-key.
+    #[arg(long, value_name = "HOW", value_parser = ["none"], requires = "backup_destination")]
+    #[arg(conflicts_with_all = ["backup_encryption_secret", "backup_kms_key"])]
+    backup_encryption: Option<String>,
     /// Take credentials from the cloud's workload identity or metadata service.
     #[arg(long, requires = "backup_destination")]
     backup_ambient_credentials: bool,
@@ -73,6 +77,10 @@ impl BackupFlags {
             ambient_credentials: Some(self.backup_ambient_credentials),
             claim: self.backup_claim.clone(),
         })
+    }
+
+    pub(super) fn allows_plain_backups(&self) -> bool {
+        self.backup_encryption.is_some()
     }
 
     pub(super) fn restore_source(&self) -> Option<Backup> {

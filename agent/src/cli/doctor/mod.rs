@@ -6,6 +6,7 @@ mod database;
 pub(super) mod datacenters;
 mod deployment;
 mod load;
+mod safeguards;
 mod sizing;
 mod spares;
 #[cfg(test)]
@@ -134,6 +135,8 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> anyhow::Result<Vec<Che
         ("health", Ok(health)),
         ("permissions", deployment::permissions(cluster, template).await),
         ("discovery", deployment::discovery(cluster, template).await),
+        ("budget", safeguards::budget(cluster, template).await),
+        ("login", Ok(safeguards::login(template))),
         ("placement", cluster.pods().await.map(|pods| sizing::placement(&pods))),
         ("replication", state().map(sizing::replication)),
         ("grace-period", state().map(|state| sizing::grace_period(state, template))),

@@ -11,7 +11,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 pub(in crate::cli) const GROUPS: [(&str, &[&str]); 7] = [
-    ("Inspect", &["list", "status", "why", "top", "dashboard", "doctor", "logs", "connect"]),
+    ("Inspect", &["list", "status", "why", "top", "dashboard", "doctor", "logs", "errors", "connect"]),
     (
         "Operate",
         &[

@@ -189,10 +189,11 @@ fn member_of_a_group_is_given_up_beside_a_shrunken_group_or_a_survivor() {
 }
 
 #[test]
-fn serving_voter_is_replaced_only_if_a_condition_names_it() {
+fn serving_voter_is_replaced_only_if_its_data_differs() {
     let is_up: fn(&mut Observed) = |observed| observed.state.members[2].liveness = Liveness::Live;
     let naming = |member: &str| {
-        let report = json!({ "available": true, "conditions": { "Damaged": format!("the data of {member} differs") } });
+        let conditions = json!({ "UnsupportedTables": "these lack a key: orders-2" });
+        let report = json!({ "available": true, "inconsistentMembers": [member], "conditions": conditions });
         [(0, report), (1, json!({ "available": true }))]
     };
     assert_eq!(risk(&naming("orders-2"), is_up), Ok(Risk::Redundancy));

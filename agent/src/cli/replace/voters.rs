@@ -2,6 +2,8 @@
 
 use super::plan::{Observed, live_report};
 use anyhow::bail;
+use policies::internal::DATABASE_CRASHING;
+use policies::internal::down::DATA_DAMAGED;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
@@ -35,12 +37,15 @@ impl Risk {
     }
 }
 
-/// Whether a member's condition names this one, which may then be replaced although it runs.
+/// Whether the member's data is known to be wrong, so that it may be replaced although it runs.
 pub(super) fn is_reported_as_damaged(observed: &Observed) -> bool {
+    let member = &observed.member;
+    let has_fault =
+        |own: &AdminReport| [DATA_DAMAGED, DATABASE_CRASHING].iter().any(|kind| own.conditions.contains_key(*kind));
     let reports = observed.record.members.keys().filter_map(|name| report(observed, name));
-    let messages = reports.flat_map(|report| report.conditions.values());
-    let mut words = messages.flat_map(|message| message.split([' ', ',', ':']));
-    observed.can_recover && words.any(|word| word == observed.member.as_str())
+    let mut inconsistent = reports.flat_map(|report| &report.inconsistent_members);
+    observed.can_recover
+        && (report(observed, member).is_some_and(has_fault) || inconsistent.any(|name| name == member.as_str()))
 }
 
 /// Refuses if the member is needed for the majority, or for a recovery.

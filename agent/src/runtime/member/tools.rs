@@ -3,6 +3,7 @@
 use crate::driver::{BoxFuture, ToolError, ToolRunner};
 use crate::launch_client::LauncherClient;
 use crate::runtime::log_text;
+use driver_core::server_text::withhold;
 use protocol::launcher::{Ask, Program, Reply, ToolOutcome};
 use protocol::time::Millis;
 use std::time::Duration;
@@ -47,6 +48,6 @@ pub(super) async fn run(launcher: LauncherClient, program: &Program, timeout: Du
         return Ok(());
     }
     let output = if outcome.stderr.trim().is_empty() { &outcome.stdout } else { &outcome.stderr };
-    let last_line = output.trim().lines().last().unwrap_or("no output").to_owned();
+    let last_line = output.trim().lines().last().map_or_else(|| "no output".to_owned(), withhold);
     Err(RunError::Failed { exit: log_text::exit(&outcome), last_line })
 }

@@ -7,6 +7,7 @@ mod bitnami;
 mod companions;
 mod files;
 mod kustomize;
+mod safeguards;
 mod template;
 mod volumes;
 
@@ -44,8 +45,24 @@ impl Output {
     }
 }
 
-/// Runs `pilot` on a file with this content. The error is what it printed to standard error.
+/// As [`run_as_typed`], but an injection adds only the pilots. [`safeguards`] tests the rest.
 fn run(arguments: &str, content: impl AsRef<[u8]>) -> Result<Output, String> {
+    let mut arguments = arguments.to_owned();
+    if arguments.starts_with("inject --image") {
+        arguments.push_str(" --follow-members=false --separate-nodes=false --network-clients unmanaged");
+        if !arguments.contains("--secure") {
+            arguments.push_str(" --secure=false");
+        }
+        let has_key = arguments.contains("--backup-encryption") || arguments.contains("--backup-kms-key");
+        if arguments.contains("--backup-destination") && !has_key {
+            arguments.push_str(" --backup-encryption none");
+        }
+    }
+    run_as_typed(&arguments, content)
+}
+
+/// Runs `pilot` on a file with this content. The error is what it printed to standard error.
+fn run_as_typed(arguments: &str, content: impl AsRef<[u8]>) -> Result<Output, String> {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, content).unwrap();
     let mut pilot = Command::new(env!("CARGO_BIN_EXE_pilot"));

@@ -92,12 +92,12 @@ fn services_and_account_get_their_own_settings() {
 }
 
 #[test]
-fn state_port_is_open_unless_namespaces_are_listed() {
+fn state_port_admits_its_own_and_the_listed_namespaces() {
     let readers =
         |fields| named(accepted(CASSANDRA, fields))["NetworkPolicy orders"]["spec"]["ingress"][2]["from"].clone();
-    assert_eq!(readers(""), Value::Null);
-    assert_eq!(readers("network: {stateNamespaces: []}").as_array().unwrap().len(), 2);
-    let selector = &readers("network: {stateNamespaces: [monitoring]}")[2]["namespaceSelector"];
+    assert_eq!(readers(""), json!([{ "podSelector": {} }]));
+    assert_eq!(readers("network: {stateNamespaces: []}").as_array().unwrap().len(), 1);
+    let selector = &readers("network: {stateNamespaces: [monitoring]}")[1]["namespaceSelector"];
     assert_eq!(selector["matchLabels"], json!({ "kubernetes.io/metadata.name": "monitoring" }));
 }
 

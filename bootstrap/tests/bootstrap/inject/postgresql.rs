@@ -46,7 +46,7 @@ fn secure_after_an_adoption_is_refused_under_its_own_name() {
     let adopted = inject_file(SINGLE, "file", &running()).unwrap();
     let text = bootstrap::manifest::print::yaml(&adopted.objects).unwrap();
     let mut extras = Extras::default();
-    bootstrap::internal::set_secure(&mut extras, true);
+    extras.secure = true;
     let refusal = inject_file_with(&text, "file", &running(), &extras).unwrap_err().to_string();
     assert!(refusal.contains("--secure") && refusal.contains("pilot adopt --values"), "{refusal}");
     assert!(!refusal.contains("--tls-secret"), "{refusal}");

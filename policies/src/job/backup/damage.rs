@@ -26,10 +26,13 @@ pub(super) fn record(
         next.protection.suspects.remove(&work.backup);
     }
     let error = result.as_ref().err().map(ToString::to_string);
-    if let Some(holdings) = error.as_deref().filter(|text| Damage::decode(text).is_some()).and_then(Holdings::decode) {
+    let damage = result.as_ref().err().and_then(|error| error.cause().damage());
+    if let Some(holdings) = error.as_deref().filter(|_| damage == Some(Damage::Object)).and_then(Holdings::decode) {
         record_holdings(next, &holdings);
     }
-    if let Some(name) = error.as_deref().and_then(findings::other_damaged_backup) {
+    if kind == TaskKind::Deletion
+        && let Some(name) = error.as_deref().and_then(findings::other_damaged_backup)
+    {
         record_other(next, name);
     }
     let Some(index) = position_of_read_backup(backups, &next.state, current) else { return };
@@ -42,8 +45,9 @@ pub(super) fn record(
 
     let notes = next.details.restore.iter().filter(|it| it.task == current.task.id).flat_map(|it| &it.notes);
     let mut has_bad_object = false;
-    for text in error.iter().chain(notes) {
-        match Damage::decode(text) {
+    let of_notes = notes.map(|note| (note, Damage::of_note(note)));
+    for (text, damage) in error.iter().map(|error| (error, damage)).chain(of_notes) {
+        match damage {
             Some(Damage::Object) => has_bad_object = true,
             Some(Damage::Data) if warnings.iter().any(|known| is_bad_data(known)) => {}
             Some(Damage::Data) => warnings.push(text.clone()),
@@ -116,8 +120,8 @@ fn position_of_read_backup(backups: &Backups<'_>, state: &BackupsRecord, current
     state.complete.iter().rposition(|backup| is_newest || backup.name == work.backup)
 }
 
-fn is_bad_data(text: &str) -> bool {
-    Damage::decode(text) == Some(Damage::Data)
+pub(super) fn is_bad_data(warning: &str) -> bool {
+    Damage::of_warning(warning) == Some(Damage::Data)
 }
 
 /// The warning that keeps a backup from counting, even if all its objects can be read.
@@ -146,9 +150,8 @@ pub(super) fn needs_fresh_backup(state: &BackupsRecord, details: &BackupDetails)
     let Some(newest) = state.complete.last() else { return false };
     let is_partial = details.warnings.get(&newest.name).is_some_and(|warnings| findings::is_partial(warnings));
     let took_newest = |outcome: &Outcome| outcome.work.action == Action::Create && outcome.work.backup == newest.name;
-    let since = state.outcomes.iter().rev().take_while(|outcome| !took_newest(outcome));
-    let mut errors = since.filter_map(|outcome| outcome.error.as_deref());
-    (newest.damaged && !is_partial) || errors.any(|error| Damage::decode(error).is_some())
+    let mut since = state.outcomes.iter().rev().take_while(|outcome| !took_newest(outcome));
+    (newest.damaged && !is_partial) || since.any(|outcome| outcome.damage().is_some())
 }
 
 /// The most urgent suspect: one that is known to have bad objects, or else the newest.

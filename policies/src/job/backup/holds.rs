@@ -3,6 +3,7 @@
 use super::{Backups, Next, automatic, outcome, schedule};
 use crate::plan::{Decision, Plan};
 use protocol::backup::{Action, LATEST, Outcome, Summary, Work};
+use protocol::internal::cause::Cause;
 use protocol::internal::retention::{Hold, Tier, keeping};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -122,7 +123,8 @@ pub(super) fn keep(backups: &Backups<'_>, plan: Plan, mut next: Next, id: String
         None if keeps => format!("backup {name} is kept until it is released"),
         None => format!("backup {name} is released"),
     };
-    let ended = Outcome { request: Some(id), work: keeping(name, keeps), ended: backups.now, error };
+    let cause = error.is_some().then_some(Cause::Other);
+    let ended = Outcome { request: Some(id), work: keeping(name, keeps), ended: backups.now, error, cause };
     outcome::add(&mut next.state, ended);
     backups.write(plan, next, Action::Delete, fact)
 }

@@ -5,6 +5,7 @@ use super::{Backups, Next, Origin, describe, holds, outcome};
 use crate::assess::activity::{Activity, RestorePhase, Running};
 use crate::plan::{Decision, Plan};
 use protocol::backup::{Action, LATEST, Outcome, Work};
+use protocol::internal::cause::Cause;
 use protocol::internal::retention::{keeps, refusal_to_delete};
 
 /// How many restore requests are remembered, and how many others.
@@ -86,7 +87,13 @@ pub(super) fn take(backups: &Backups<'_>, plan: Plan, text: &str) -> Decision {
             let work = Work { action: Action::Unknown, ..Work::default() };
             outcome::add(
                 &mut next.state,
-                Outcome { request: None, work, ended: backups.now, error: Some(error.clone()) },
+                Outcome {
+                    request: None,
+                    work,
+                    ended: backups.now,
+                    error: Some(error.clone()),
+                    cause: Some(Cause::Other),
+                },
             );
             return backups.write(plan, next, Action::Unknown, error);
         }
@@ -103,7 +110,10 @@ pub(super) fn take(backups: &Backups<'_>, plan: Plan, text: &str) -> Decision {
     if let Some(error) = refusal {
         let work = if action == Action::Create { Work { backup: "request".to_owned(), ..work } } else { work };
         let fact = format!("{} is refused: {error}", describe(&work));
-        outcome::add(&mut next.state, Outcome { request: Some(id), work, ended: backups.now, error: Some(error) });
+        outcome::add(
+            &mut next.state,
+            Outcome { request: Some(id), work, ended: backups.now, error: Some(error), cause: Some(Cause::Other) },
+        );
         return Ok(backups.write(plan, next, action, fact)?.into_warning());
     }
     backups.open(plan, next, work, Origin::Request { id, dry_run: request.dry_run })

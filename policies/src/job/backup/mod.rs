@@ -112,6 +112,10 @@ pub fn overview(world: &World, record: &ClusterRecord) -> Option<Overview> {
 fn assignment(world: &World, record: &ClusterRecord, current: Current<'_>, fresh: bool) -> Assignment {
     let task = current.task;
     let mut work = task.work.clone();
+    // Gossip is shown without a login, so the member reads the queries from the cluster state. An older one cannot.
+    if matches!(TaskKind::decode(&work), TaskKind::Drill { queries: [_, ..] }) && world.pilots_have_one_version() {
+        work = drill::work(&work.backup, &[drill::WITHHELD.to_owned()]);
+    }
     let unrepaired = Replicas::count(record, []).without_majority;
     Scope { fresh, exclude: Vec::new(), unrepaired }.store(&mut work);
     if let Some(id) = current.restore.and_then(|restore| restore.cluster_id.as_ref()) {

@@ -7,7 +7,7 @@ use crate::plan::{Decision, Plan};
 use crate::world::Observed;
 use humantime::format_duration;
 use protocol::backup::{Action, BackupsRecord, Failure, Outcome, Step, Summary};
-use protocol::internal::cause::TaskError;
+use protocol::internal::cause::{Cause, TaskError};
 use protocol::internal::findings;
 use protocol::internal::protection::{BackupCause, DueBackup};
 use protocol::internal::retention::thinned_by;
@@ -34,9 +34,11 @@ pub(super) fn end(
     let was_fenced = next.protection.closing.take().is_some_and(|closing| closing.task == task.id);
     let kind = TaskKind::decode(work);
     let result = match (kind, result, damage::lasting_fault(&next.details, &work.backup)) {
-        (TaskKind::Verification, Ok(_), Some(fault)) => Err(TaskError::Failed(Failure::permanent(format!(
-            "it can be read, but an earlier finding stands: {fault}"
-        )))),
+        (TaskKind::Verification, Ok(_), Some(fault)) => {
+            let cause = if damage::is_bad_data(fault) { Cause::BadData } else { Cause::Other };
+            let failure = Failure::permanent(format!("it can be read, but an earlier finding stands: {fault}"));
+            Err(TaskError::Failed(Failure { cause: Some(cause), ..failure }))
+        }
         (TaskKind::Backup, Ok(summary), Some(_)) => Ok(Summary { damaged: true, ..summary }),
         (_, result, _) => result,
     };
@@ -74,6 +76,7 @@ pub(super) fn end(
     {
         restore.notes.push(AFTER_FENCE.to_owned());
     }
+    let cause = result.as_ref().err().map_or(Cause::Other, TaskError::cause);
     let error = match result {
         Ok(_) => damage::shortfall(details, current),
         Err(failure) => Some(format!("{failure}{partly}")),
@@ -89,7 +92,8 @@ pub(super) fn end(
         (None, Some(warnings)) => format!("{} is complete, but {}", describe(work), warnings.join("; ")),
         (None, None) => format!("{} is complete{}", describe(work), left_out(details, task)),
     };
-    add(state, Outcome { request: task.request.clone(), work: work.clone(), ended: now, error });
+    let cause = error.is_some().then_some(cause);
+    add(state, Outcome { request: task.request.clone(), work: work.clone(), ended: now, error, cause });
     let change = |record: &mut ClusterRecord| {
         next.store(record);
         // Restored files can hold rows that their member does not own.

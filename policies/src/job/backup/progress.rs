@@ -71,7 +71,7 @@ pub(super) fn reported_stage(backups: &Backups<'_>, current: Current<'_>) -> Sta
     for (name, status) in &workers {
         let Some(StepStatus { error: Some(error), failures, .. }) = status else { continue };
         if error.permanent || *failures >= MOST_FAILURES && !current.has_changed_data() {
-            return Stage::Failed(Failure { message: format!("{name}: {error}"), permanent: error.permanent });
+            return Stage::Failed(error.clone().about(name));
         }
         retried.get_or_insert_with(|| format!("retrying on {name}: {error}"));
     }

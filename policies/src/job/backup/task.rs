@@ -408,7 +408,7 @@ fn record_warnings(next: &mut Next, backup: &str, results: &[Summary]) {
         };
         if warning == findings::NO_EARLIER_BACKUP {
             damage::record_holdings(next, &Holdings::default());
-        } else if let Some(holdings) = Holdings::decode(warning) {
+        } else if let Some(holdings) = Holdings::of_note(warning) {
             damage::record_holdings(next, &holdings);
         } else {
             add_note(next.details.warnings.entry(backup.to_owned()).or_default(), warning, MOST_WARNINGS);
@@ -418,7 +418,7 @@ fn record_warnings(next: &mut Next, backup: &str, results: &[Summary]) {
 
 /// Adds a new note. The first that reports missing data or a kind of damage has consequences, so it exceeds any limit.
 fn add_note(notes: &mut Vec<String>, note: &str, most: usize) {
-    let meaning = |note: &str| (findings::missing(note).is_some(), Damage::decode(note));
+    let meaning = |note: &str| (findings::missing(note).is_some(), Damage::of_note(note));
     let is_first_of_its_kind = notes.iter().all(|known| meaning(known) != meaning(note));
     if (notes.len() < most || is_first_of_its_kind) && notes.iter().all(|known| known != note) {
         notes.push(note.to_owned());

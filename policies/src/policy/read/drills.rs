@@ -13,7 +13,7 @@ impl Reader {
                 node.at,
                 QUERIES,
                 FaultKind::WrongType,
-                node.value.describe(),
+                describe(&node.value),
                 "be a list".into(),
                 remedy,
             );
@@ -32,8 +32,16 @@ impl Reader {
                 let path = format!("{QUERIES}[{index}]");
                 let rule = format!("be text of 1 to {MAX_QUERY_BYTES} bytes");
                 let remedy = "write one query, in quotes".into();
-                self.push(item.at, &path, FaultKind::WrongType, item.value.describe(), rule, remedy);
+                self.push(item.at, &path, FaultKind::WrongType, describe(&item.value), rule, remedy);
             }
         }
     }
+}
+
+/// The error of an invalid policy is published, so it quotes no query.
+fn describe(value: &Written) -> String {
+    if let Written::Text(text) = value {
+        return format!("text of {} bytes", text.trim().len());
+    }
+    value.describe()
 }

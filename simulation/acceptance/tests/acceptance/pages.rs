@@ -158,7 +158,7 @@ const TYPED: &[(&str, &[&str])] = &[
     ),
     (
         "simulation/acceptance/tests/kubernetes/cassandra/platform.rs",
-        &["pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.5.0 --all | "],
+        &["pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.5.0 --all --follow-members | "],
     ),
     (
         "simulation/acceptance/tests/kubernetes/cassandra/readme.rs",

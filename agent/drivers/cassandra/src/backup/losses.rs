@@ -6,7 +6,7 @@ use driver_core::backup::offline::Detail;
 use driver_core::backup::{Backup, Repository, Result};
 use driver_core::internal::backup::Integrity;
 use protocol::backup::Failure;
-use protocol::internal::cause::{Damage, bad_object};
+use protocol::internal::cause::bad_object;
 use protocol::internal::findings;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -140,7 +140,7 @@ pub(super) fn partial_note(tables: &[&String]) -> Option<String> {
 
 /// Whether a failure is the backup's, and not that of the network or this member.
 pub(super) fn is_damage(error: &Failure) -> bool {
-    Damage::decode(&error.message).is_some()
+    error.damage().is_some()
 }
 
 /// The tables that a backup has only in part and the keyspaces that it leaves out, if there are any.

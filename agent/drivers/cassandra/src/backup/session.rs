@@ -68,12 +68,10 @@ async fn limited<T>(query: impl Future<Output = std::result::Result<T, CqlError>
 
 /// A statement that Cassandra finds invalid stays so.
 fn failure(error: CqlError) -> Failure {
-    let CqlError::Refused(answer) = &error else { return Failure::transient(error) };
+    let CqlError::Server { answer, .. } = &error else { return Failure::transient(error) };
     let invalid = [DbError::SyntaxError, DbError::Invalid, DbError::ConfigError];
-    match invalid.iter().find_map(|kind| answer.strip_suffix(&format!(" ({kind})"))) {
-        Some(reason) => Failure::permanent(format!("Cassandra answers: {reason}")),
-        None => Failure::transient(error),
-    }
+    let permanent = invalid.iter().any(|kind| answer.ends_with(&format!(" ({kind})")));
+    Failure { permanent, server_text: answer.clone(), ..Failure::permanent(&error) }
 }
 
 impl Session {
@@ -100,7 +98,7 @@ impl Session {
     /// Runs a statement, and takes an error that holds one of these texts for success.
     pub(super) async fn run_unless(&mut self, statement: &str, harmless: &[&str]) -> Result<()> {
         match self.run(statement).await {
-            Err(error) if harmless.iter().any(|text| error.message.contains(text)) => Ok(()),
+            Err(error) if harmless.iter().any(|text| error.server_text.contains(text)) => Ok(()),
             result => result,
         }
     }

@@ -7,6 +7,7 @@ use crate::cql;
 use crate::datacenters::system_keyspaces::set_factor;
 use crate::wire::CqlError;
 use driver_core::AdminError;
+use driver_core::server_text::withhold;
 use protocol::internal::replication::FactorStep;
 use protocol::named_call::NamedCall;
 use scylla_cql::frame::response::error::DbError;
@@ -98,7 +99,7 @@ impl Cassandra {
         }
         let result = set_factor(session, &step.unit, &view.own, Some(step.to)).await;
         if let Some(why) = result.as_ref().err().and_then(rejection) {
-            locked(&self.declared.keyspaces).rejections.insert(step.unit.clone(), (Instant::now(), why.to_owned()));
+            locked(&self.declared.keyspaces).rejections.insert(step.unit.clone(), (Instant::now(), withhold(why)));
         }
         Ok(result?)
     }
@@ -106,7 +107,7 @@ impl Cassandra {
 
 /// Cassandra's reason, if it would reject the same statement again.
 fn rejection(error: &CqlError) -> Option<&str> {
-    let (CqlError::Refused(answer) | CqlError::NotLetIn(answer)) = error else { return None };
+    let (CqlError::Server { answer, .. } | CqlError::NotLetIn(answer)) = error else { return None };
     let lasting = [DbError::Invalid, DbError::ConfigError, DbError::Unauthorized];
     let reason = lasting.iter().find_map(|kind| answer.strip_suffix(&format!(" ({kind})")))?;
     // A member has begun to join or restart since the command.

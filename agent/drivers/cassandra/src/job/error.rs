@@ -5,6 +5,7 @@ use super::rebuild::{RANGES, STALLED_AFTER_HOURS};
 use super::segments::DivisionError;
 use crate::wire::CqlError;
 use driver_core::ToolError;
+use driver_core::server_text::withhold;
 use protocol::id::OperationId;
 use std::io;
 use std::net::IpAddr;
@@ -17,7 +18,7 @@ pub(crate) enum ToolFailure {
     #[error("timed out")]
     TimedOut,
     /// The line of its output that gives the reason.
-    #[error("{0}")]
+    #[error("{}", withhold(.0))]
     Reported(String),
     #[error("exit code {0}")]
     Exited(i32),

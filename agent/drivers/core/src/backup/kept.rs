@@ -8,7 +8,7 @@ use super::keys::Keys;
 use super::pages::{Page, Part};
 use super::reuse::Stored;
 use super::{Backup, Repository, Result, StorageArgs};
-use protocol::internal::cause::{Damage, bad_object};
+use protocol::internal::cause::bad_object;
 use protocol::internal::drill::BAD_OBJECT;
 use protocol::internal::retention::MissingKey;
 use std::collections::BTreeSet;
@@ -47,7 +47,7 @@ pub async fn find_unreadable(repository: &Repository, home: &str, names: &[&str]
         let mut folder = Folder { name, stored, read: ChunkTable::default() };
         for backup in &backups {
             match folder.check(repository, backup).await {
-                Err(error) if Damage::decode(&error.message).is_some() => return unreadable(backup, error.message),
+                Err(error) if error.damage().is_some() => return unreadable(backup, error.message),
                 result => result?,
             }
         }

@@ -17,7 +17,6 @@ use super::store::Listed;
 use super::upload::Target;
 use super::{Backup, Meter, Repository, Result};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use protocol::internal::cause::Damage;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Smaller files are always read, because a database may rewrite some of them in place.
@@ -137,7 +136,7 @@ impl Repository {
             let was_listed = |previous: &Previous| previous.folder == folder && layout != Layout::Format1;
             let is_damaged = match &added {
                 Ok(previous) => previous.has_bad_list || (previous.lacks_chunk && was_listed(previous)),
-                Err(error) => Damage::decode(&error.message).is_some(),
+                Err(error) => error.damage().is_some(),
             };
             if is_damaged {
                 meter.damaged_backup.set(Some(newest.marker.name.clone()));

@@ -130,7 +130,7 @@ pub fn with_finding(workspace: Workspace<'_>, staged: Result<Vec<String>>) -> Re
             notes.insert(0, bad_object(format!("{problem}, but this restore does not need it")).message);
             Ok(notes)
         }
-        Err(Failure { message, permanent: true }) => {
+        Err(Failure { message, permanent: true, .. }) => {
             Err(bad_object(format!("{problem}: {remedy}. The attempt without it failed: {message}")))
         }
         Err(passing) => Err(passing),

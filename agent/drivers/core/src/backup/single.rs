@@ -13,9 +13,6 @@ use protocol::restore::{pinned, with_notes};
 use std::path::Path;
 use steps::backup::StepRun;
 
-/// Starts the line that a task in the database's container prints, instead of failing, if another attempt would end alike.
-pub const REFUSED: &str = "refused: ";
-
 /// A step that this member has been assigned, with the database's own `driver`.
 #[non_exhaustive]
 pub struct Task<'a, D> {
@@ -51,13 +48,10 @@ pub fn only_member(marker: &Marker) -> Result<(&str, &MemberSummary)> {
     }
 }
 
-/// Runs a task in the database's container, and returns what it has printed. Only a [`REFUSED`] line is a permanent failure.
+/// Runs a task in the database's container, and returns what it has printed. Only a refusal is a permanent failure.
 pub async fn in_container(context: JobContext<'_>, program: &Program) -> Result<String> {
     let output = crate::task::run(context.tools, program).await.map_err(Failure::transient)?;
-    if let Some(refusal) = output.lines().find_map(|line| line.strip_prefix(REFUSED)) {
-        return Err(Failure::permanent(refusal));
-    }
-    Ok(output)
+    crate::task_failure::refusal(&output).map_or(Ok(output), Err)
 }
 
 /// Exports the one member's files into `target`, which is `folder` or a directory in it.

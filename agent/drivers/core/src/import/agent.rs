@@ -6,6 +6,7 @@ use super::{
 };
 use crate::accounts::AccountCall;
 use crate::backup::staging::lock_file;
+use crate::task_failure::last_error;
 use crate::volume::{Volume, if_found};
 use crate::{RenderError, ToolRunner};
 use protocol::launcher::Program;
@@ -61,7 +62,7 @@ pub async fn call(
     if ended.timed_out {
         return Err(transient("the source or this cluster did not answer in time"));
     }
-    Err(transient(ended.stderr.trim().lines().last().unwrap_or("the import's task was killed")))
+    Err(transient(last_error(&ended).as_deref().unwrap_or("the import's task was killed")))
 }
 
 /// How far the current call is.

@@ -3,9 +3,9 @@
 use super::container::{AWAITED, DONE, POLL_EVERY, REQUEST, Request};
 use super::{NEXT, StandbyDriver};
 use crate::JobContext;
-use crate::backup::single::REFUSED;
 use crate::backup::staging::{PROOF, Staging, lock_file};
 use crate::backup::{Result, io_failure};
+use crate::task_failure::{last_error, refusal};
 use futures_util::future::LocalBoxFuture;
 use protocol::backup::Failure;
 use protocol::launcher::ToolOutcome;
@@ -68,14 +68,14 @@ impl<'a> Applier<'a> {
 }
 
 fn cause(outcome: &ToolOutcome) -> Failure {
-    if let Some(refusal) = outcome.stdout.lines().find_map(|line| line.strip_prefix(REFUSED)) {
-        return Failure::permanent(refusal);
+    if let Some(refusal) = refusal(&outcome.stdout) {
+        return refusal;
     }
     if outcome.stderr.contains("unrecognized subcommand") {
         return Failure::transient(
             "the launcher is too old for a standby: recreate the pods with `kubectl rollout restart`",
         );
     }
-    let last_line = outcome.code.and(outcome.stderr.trim().lines().last());
-    Failure::transient(last_line.unwrap_or("the task that applies the log was killed"))
+    let last_line = outcome.code.and_then(|_| last_error(outcome));
+    Failure::transient(last_line.as_deref().unwrap_or("the task that applies the log was killed"))
 }

@@ -1,10 +1,10 @@
 //! The task that applies the batches, in the database's container. It runs the launcher's binary, which may be older than the agent.
 
 use crate::backup::drill::{released, while_space_lasts};
-use crate::backup::single::REFUSED;
 use crate::backup::staging::Staging;
 use crate::backup::{Result, io_failure};
 use crate::headroom::memory_shortage;
+use crate::task_failure::print_refusal;
 use protocol::backup::Failure;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -73,7 +73,7 @@ fn shorten_log(staging: &Staging<'_>) {
 /// Prints a permanent failure as a refusal, and returns any other.
 pub fn conclude(result: Result<()>) -> std::result::Result<(), String> {
     match result {
-        Err(error) if error.permanent => println!("{REFUSED}{}", error.message.replace('\n', " ")),
+        Err(error) if error.permanent => print_refusal(&error),
         Err(error) => return Err(error.message),
         Ok(()) => {}
     }

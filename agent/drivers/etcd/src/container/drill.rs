@@ -8,11 +8,11 @@ use crate::gateway::{Gateway, Range};
 use crate::http::ApiError;
 use crate::launch::Launch;
 use base64::prelude::{BASE64_STANDARD, Engine};
-use driver_core::backup::single::REFUSED;
 use driver_core::backup::staging::Staging;
 use driver_core::internal::drill::{self, Query, Verdict};
+use driver_core::task_failure::print_refusal;
 use protocol::backup::Failure;
-use protocol::internal::cause::BAD_DATA_CODE;
+use protocol::internal::cause::bad_data;
 use serde_json::json;
 
 /// What a private server with few keys takes, with a margin.
@@ -31,7 +31,7 @@ pub(super) async fn run(launch: &Launch) -> Result<(), Failure> {
 pub(super) fn report(result: Result<(), Failure>) -> Result<(), TaskError> {
     match result {
         Err(failure) if failure.permanent => {
-            println!("{REFUSED}{}", failure.message.replace('\n', " "));
+            print_refusal(&failure);
             Ok(())
         }
         result => result.map_err(refused),
@@ -40,10 +40,11 @@ pub(super) fn report(result: Result<(), Failure>) -> Result<(), TaskError> {
 
 async fn rehearse(launch: &Launch, staging: &Staging<'_>, queries: &[Query]) -> Result<Vec<String>, TaskError> {
     if let Err(error) = Database::open(&staging.path(SNAPSHOT_FILE)).and_then(|snapshot| snapshot.check_pages()) {
-        return Err(refused(format!(
-            "{BAD_DATA_CODE} the snapshot has a corrupt page ({error}): replace the member that took it, and \
+        return Err(bad_data(format!(
+            "the snapshot has a corrupt page ({error}): replace the member that took it, and \
              take a new backup"
-        )));
+        ))
+        .into());
     }
     let (server, staged) = stage::rehearse(launch, &staging.directory()).await?;
     let mut root = server.as_root();
@@ -57,7 +58,7 @@ async fn rehearse(launch: &Launch, staging: &Staging<'_>, queries: &[Query]) -> 
 
 /// Looks for `KEY` or `PREFIX*` at a fixed revision, because leases go on expiring in the copy.
 async fn ask(gateway: &mut Gateway, query: &Query, revision: u64) -> Result<Verdict, ApiError> {
-    let (key, end) = range(&query.0);
+    let (key, end) = range(&query.text);
     let body = json!({
         "key": BASE64_STANDARD.encode(key),
         "range_end": BASE64_STANDARD.encode(end),

@@ -9,7 +9,6 @@ use super::server::Seniority;
 use driver_core::backup::log::Point;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use driver_core::backup::single::REFUSED;
 pub(crate) use driver_core::backup::staging::{OPENED, PROOF};
 
 /// The [`Moment`] of a backup's copy.

@@ -137,8 +137,8 @@ impl BackupDriver for Backups {
         meter: &'a Meter,
     ) -> LocalBoxFuture<'a, Result<Summary>> {
         Box::pin(async move {
-            for text in queries {
-                query::Search::parse(&drill::Query(text.clone())).map_err(Failure::permanent)?;
+            for query in drill::Query::all(queries) {
+                query::Search::parse(&query).map_err(Failure::permanent)?;
             }
             drill::run(&Task::new(self, &self.settings, run, context, meter), queries).await
         })

@@ -1,6 +1,7 @@
 //! The error of all tasks.
 
 use crate::wire::WireError;
+use protocol::backup::Failure;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -14,6 +15,15 @@ pub(crate) enum TaskError {
     /// The message names the problem and its remedy.
     #[error("{0}")]
     Refused(String),
+    /// A failure whose cause the agent needs.
+    #[error(transparent)]
+    Backup(#[from] Failure),
+}
+
+impl From<TaskError> for Failure {
+    fn from(error: TaskError) -> Self {
+        if let TaskError::Backup(failure) = error { failure } else { Self::permanent(error) }
+    }
 }
 
 pub(super) fn failed(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> TaskError + use<> {

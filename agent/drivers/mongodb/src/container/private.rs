@@ -11,7 +11,7 @@ use crate::launch::Launch;
 use crate::settings::{Overrides, oplog_megabytes};
 use crate::wire::{Client, Endpoint, WireError};
 use bson::doc;
-use protocol::internal::cause::BAD_DATA_CODE;
+use protocol::internal::cause::bad_data;
 use serde_json::Value;
 use std::fs::{self, DirBuilder, File};
 use std::io::{BufRead, BufReader};
@@ -210,21 +210,20 @@ impl Process {
     }
 
     fn ended(&self, status: ExitStatus) -> TaskError {
-        let corrupt = format!("{BAD_DATA_CODE} a page is corrupt, so use another backup or member");
+        let is_corrupt = status.code() != Some(WRONG_VERSION) && self.has_logged("checksum error");
         let remedy = if status.code() == Some(WRONG_VERSION) {
             "use the version of MongoDB that wrote the data"
-        } else if self.has_logged("checksum error") {
-            corrupt.as_str()
+        } else if is_corrupt {
+            "a page is corrupt, so use another backup or member"
         } else if status.signal() == Some(KILLED) {
             "check that the container has 512 MiB of memory to spare"
         } else {
             "check the free space, and that `directoryPerDB`, `directoryForIndexes` and `journalCompressor` are as when the \
              data was written"
         };
-        TaskError::Refused(format!(
-            "MongoDB ended with {status} on the staged data: {remedy}. Its log is {}",
-            self.log.display()
-        ))
+        let message =
+            format!("MongoDB ended with {status} on the staged data: {remedy}. Its log is {}", self.log.display());
+        if is_corrupt { bad_data(message).into() } else { TaskError::Refused(message) }
     }
 }
 

@@ -1,5 +1,7 @@
 //! How a command fails.
 
+use driver_core::server_text::withhold;
+
 /// The server's error codes that callers tell apart.
 pub mod code {
     /// The user lacks a privilege, or the client is not logged in.
@@ -38,7 +40,7 @@ pub enum WireError {
     #[error("cannot log in to MongoDB: {0}")]
     Denied(String),
     /// The server refused the command, one of its writes, or its write concern.
-    #[error("MongoDB answered: {message} (code {code})")]
+    #[error("MongoDB answered: {} (code {code})", withhold(.message))]
     Server {
         /// See [`code`].
         code: i32,

@@ -17,6 +17,7 @@ use crate::launch::{Launch, Progress, VARIABLE};
 use crate::sql::SqlError;
 use driver_core::volume::Volume;
 use policies::version::Version;
+use protocol::backup::Failure;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -31,6 +32,15 @@ pub(crate) enum TaskError {
     /// The message names the problem and its remedy.
     #[error("{0}")]
     Refused(String),
+    /// A failure whose cause the agent needs.
+    #[error(transparent)]
+    Backup(#[from] Failure),
+}
+
+impl From<TaskError> for Failure {
+    fn from(error: TaskError) -> Self {
+        if let TaskError::Backup(failure) = error { failure } else { Self::permanent(error) }
+    }
 }
 
 pub(crate) fn failed(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> TaskError + use<> {

@@ -12,7 +12,7 @@ use crate::sql::{Connection, Endpoint, Security, SqlError, UNLIMITED};
 use driver_core::credentials::Credentials;
 use driver_core::socket::SocketPath;
 use driver_core::volume::if_found;
-use protocol::internal::cause::BAD_DATA_CODE;
+use protocol::internal::cause::bad_data;
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{self, DirBuilder, OpenOptions};
 use std::os::unix::fs::DirBuilderExt;
@@ -165,14 +165,15 @@ impl Home {
         for line in log.lines().filter(|line| line.contains("[ERROR]")).take(10) {
             tracing::error!("{line}");
         }
-        let corrupt = format!("{BAD_DATA_CODE} a page is corrupt, so use another backup or member");
+        let is_corrupt = log.contains("page corruption");
         let remedy = match status.signal() {
-            _ if log.contains("page corruption") => corrupt.as_str(),
+            _ if is_corrupt => "a page is corrupt, so use another backup or member",
             Some(_) => "check that the container has 384 MiB of memory to spare",
             None => "check the free space, the version and the server's settings",
         };
         let log = self.log.display();
-        TaskError::Refused(format!("MySQL ended with {status} on the staged data: {remedy}. Its log is {log}"))
+        let message = format!("MySQL ended with {status} on the staged data: {remedy}. Its log is {log}");
+        if is_corrupt { bad_data(message).into() } else { TaskError::Refused(message) }
     }
 }
 

@@ -89,6 +89,7 @@ impl From<TaskError> for Failure {
             TaskError::Sql(error) => error.into(),
             TaskError::Io { .. } => Self::Transient(error.to_string()),
             TaskError::Refused(why) => Self::Refused(why),
+            TaskError::Backup(failure) => Self::Refused(failure.message),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Why a statement has no result.
 
+use driver_core::server_text::withhold;
 use mysql_async::DriverError;
 use std::time::Duration;
 
@@ -23,7 +24,7 @@ pub enum SqlError {
     #[error("cannot log in to MySQL: {0}")]
     Denied(String),
     /// The server refused the statement.
-    #[error("MySQL error {code}: {message}")]
+    #[error("MySQL error {code}: {}", withhold(.message))]
     Server {
         /// The server's error number.
         code: u16,
@@ -57,7 +58,7 @@ impl From<mysql_async::Error> for SqlError {
         }
         let mysql_async::Error::Server(refusal) = error else { return Self::Unreachable(error.to_string()) };
         if DENIED.contains(&refusal.code) {
-            return Self::Denied(refusal.message);
+            return Self::Denied(format!("{} (error {})", withhold(refusal.message), refusal.code));
         }
         Self::Server { code: refusal.code, message: refusal.message }
     }

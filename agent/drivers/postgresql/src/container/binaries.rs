@@ -6,7 +6,9 @@ use super::user::NO_NAME;
 use super::{TaskError, failed};
 use crate::launch::{Launch, VARIABLE};
 use crate::upgrade;
+use driver_core::server_text::withhold;
 use policies::version::Version;
+use protocol::backup::Failure;
 use std::env;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -156,7 +158,8 @@ pub(super) fn printed(program: &Path, output: &Output) -> Result<String, TaskErr
     let name = program.file_name().unwrap_or_default().display();
     let (complaint, remedy) = NO_NAME;
     let remedy = if last.contains(complaint) { format!(": {remedy}") } else { String::new() };
-    Err(TaskError::Refused(format!("{name} ended with {}: {last}{remedy}", output.status)))
+    let failure = Failure::permanent(format!("{name} ended with {}: {}{remedy}", output.status, withhold(&last)));
+    Err(Failure { server_text: last, ..failure }.into())
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ pub(crate) mod statements;
 mod user;
 
 use crate::sql::SqlError;
+use protocol::backup::Failure;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -29,6 +30,15 @@ pub(crate) enum TaskError {
     Io { doing: &'static str, path: PathBuf, source: io::Error },
     #[error(transparent)]
     Sql(#[from] SqlError),
+    /// A failure whose cause the agent needs.
+    #[error(transparent)]
+    Backup(#[from] Failure),
+}
+
+impl From<TaskError> for Failure {
+    fn from(error: TaskError) -> Self {
+        if let TaskError::Backup(failure) = error { failure } else { Self::permanent(error) }
+    }
 }
 
 /// For `map_err`: names what was done, and to which path.

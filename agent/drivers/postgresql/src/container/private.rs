@@ -12,6 +12,7 @@ use crate::dialect;
 use crate::launch::Launch;
 use crate::sql::{Connection, Endpoint, Login, SqlError, UNLIMITED};
 use bootstrap::database::postgresql::PORT;
+use driver_core::server_text::withhold;
 use driver_core::socket::SocketPath;
 use driver_core::volume::if_found;
 use rustix::process::{Pid, Signal, kill_process};
@@ -246,6 +247,7 @@ impl Process {
         let cause = cause(&String::from_utf8_lossy(&tail)).unwrap_or_else(|| status.to_string());
         let log = self.log.display();
         let remedy = if cause.contains("resource manager") { LACKS_LIBRARY } else { "" };
+        let cause = withhold(cause);
         TaskError::Refused(format!(
             "PostgreSQL has stopped on the data that is being prepared ({cause}): {remedy}see {log}"
         ))

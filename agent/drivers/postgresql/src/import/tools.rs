@@ -9,6 +9,7 @@ use crate::dialect::{OLDEST, login_options};
 use crate::sql::session_options;
 use bootstrap::database::postgresql::PORT;
 use driver_core::internal::import::{Failure, Outcome};
+use driver_core::server_text::withhold;
 use std::io;
 use std::process::Stdio;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
@@ -36,9 +37,9 @@ fn cannot_run(error: io::Error) -> Failure {
 
 fn failure(error: String) -> Failure {
     if error.contains("ERROR: ") && !PASSING.iter().any(|word| error.contains(word)) {
-        return Failure::Refused(error);
+        return Failure::Refused(format!("pg_dump, pg_restore or psql has failed: {}", withhold(error)));
     }
-    Failure::Transient(format!("a read was interrupted ({error})"))
+    Failure::Transient(format!("a read was interrupted ({})", withhold(error)))
 }
 
 pub(super) async fn output(mut command: Command) -> Outcome<Vec<u8>> {
@@ -129,7 +130,7 @@ impl<'a> Tools<'a> {
         if let [_, lsn, name, _] = line.split('|').collect::<Vec<_>>()[..] {
             return Ok(Snapshot { name: name.to_owned(), lsn: lsn.to_owned(), _holder: child });
         }
-        let error = first_error(&child.wait_with_output().await.map_err(cannot_run)?);
+        let error = withhold(first_error(&child.wait_with_output().await.map_err(cannot_run)?));
         Err(Failure::Transient(format!(
             "cannot create a slot on the source ({error}): end its long or prepared transactions"
         )))

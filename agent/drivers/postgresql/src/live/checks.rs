@@ -2,6 +2,7 @@
 
 use super::subscriptions::Subscriptions;
 use crate::sql::{Connection, SqlError};
+use driver_core::server_text::withhold;
 use std::collections::BTreeMap;
 
 /// How many characters of a name a warning has, because the whole report must fit into 1 kB.
@@ -106,7 +107,9 @@ pub(super) async fn read(
 fn outcome(problem: &str, remedy: &str, names: Result<Vec<String>, SqlError>) -> Result<Option<String>, SqlError> {
     match names {
         Ok(names) => Ok(warning(problem, remedy, &names)),
-        Err(SqlError::Failed { message, .. }) => Ok(Some(format!("not checked: {}", shortened(&message)))),
+        Err(SqlError::Failed { code, message }) => {
+            Ok(Some(format!("not checked: {} (SQLSTATE {code})", withhold(shortened(&message)))))
+        }
         Err(error) => Err(error),
     }
 }

@@ -68,7 +68,7 @@ async fn log_in(driver: &Postgresql, address: IpAddr) -> Result<LoginProbe, SqlE
     let session = match connect(driver, address).await {
         Ok(session) => session,
         // In any language, the message names a database whose own limit is reached. That says nothing about the others.
-        Err(error) if error.is_server_full() && error.to_string().contains(DATABASE) => return Ok(LoginProbe::Unknown),
+        Err(error) if error.is_server_full() && error.says(DATABASE) => return Ok(LoginProbe::Unknown),
         Err(error) if error.is_server_full() => return Ok(server_is_full("max_connections")),
         Err(SqlError::NotAccepting(why)) => return Ok(LoginProbe::Failed(why)),
         Err(error) => return Err(error),

@@ -2,6 +2,7 @@
 
 use super::{Row, SqlError, within};
 use driver_core::internal::import;
+use driver_core::server_text::withhold;
 use driver_core::socket::SocketPath;
 use driver_core::tls::connect;
 use driver_core::tls::mounted::Mounted;
@@ -237,7 +238,9 @@ impl Connection {
         self.take_warnings();
         let row = self.row(sql).await?;
         match self.take_warnings().into_iter().find(|text| !text.contains(WRAPAROUND_WARNING)) {
-            Some(warning) => Err(SqlError::Unexpected(format!("a commit ended with the warning: {warning}"))),
+            Some(warning) => {
+                Err(SqlError::Unexpected(format!("a commit ended with the warning: {}", withhold(warning))))
+            }
             None => Ok(row),
         }
     }

@@ -1,5 +1,6 @@
 //! Why a connection or a statement failed.
 
+use driver_core::server_text::withhold;
 use std::error::Error;
 use std::time::Duration;
 
@@ -24,7 +25,7 @@ pub(crate) enum SqlError {
     /// The statement may still be running, so the connection is of no more use.
     #[error("PostgreSQL did not answer in time")]
     TimedOut,
-    #[error("{message} (SQLSTATE {code})")]
+    #[error("{} (SQLSTATE {code})", withhold(.message))]
     Failed { code: String, message: String },
     #[error("unexpected answer from PostgreSQL: {0}")]
     Unexpected(String),
@@ -34,6 +35,11 @@ impl SqlError {
     /// The SQLSTATE of a failed statement.
     pub(crate) fn code(&self) -> Option<&str> {
         if let Self::Failed { code, .. } = self { Some(code) } else { None }
+    }
+
+    /// Whether the server's text for a failed statement has these words.
+    pub(crate) fn says(&self, words: &str) -> bool {
+        matches!(self, Self::Failed { message, .. } if message.contains(words))
     }
 
     /// Whether the server has no connection left for this role.
@@ -54,10 +60,11 @@ impl From<tokio_postgres::Error> for SqlError {
             return Self::Unreachable(format!("{error}{cause}"));
         };
         let message = reported.message().to_owned();
+        let shown = || format!("{} (SQLSTATE {})", withhold(&message), reported.code().code());
         match reported.code().code() {
-            CANNOT_CONNECT_NOW => Self::NotAccepting(message),
-            code if code.starts_with(INVALID_AUTHORIZATION) => Self::Denied(message),
-            code if SHUTDOWN.contains(&code) => Self::Unreachable(message),
+            CANNOT_CONNECT_NOW => Self::NotAccepting(shown()),
+            code if code.starts_with(INVALID_AUTHORIZATION) => Self::Denied(shown()),
+            code if SHUTDOWN.contains(&code) => Self::Unreachable(shown()),
             code => Self::Failed { code: code.to_owned(), message },
         }
     }

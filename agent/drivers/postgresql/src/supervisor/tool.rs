@@ -4,6 +4,7 @@ use super::refused;
 use super::server::Server;
 use super::waiting::Interrupt;
 use crate::container::{TaskError, failed};
+use driver_core::server_text::withhold;
 use std::collections::VecDeque;
 use std::path::Path;
 use std::process::Stdio;
@@ -59,7 +60,7 @@ pub(super) async fn run(
         return Ok(());
     }
     let last = Vec::from(output.last).join("; ");
-    Err(killed_for.unwrap_or_else(|| refused(format!("{name} ended with {status}: {last}"))))
+    Err(killed_for.unwrap_or_else(|| refused(format!("{name} ended with {status}: {}", withhold(last)))))
 }
 
 struct Output {

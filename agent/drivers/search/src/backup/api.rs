@@ -3,6 +3,7 @@
 use super::catalog;
 use crate::client::{ApiError, Client, Endpoint};
 use driver_core::backup::Result;
+use driver_core::server_text::withhold;
 use hyper::{Method, StatusCode};
 use protocol::backup::Failure;
 use serde::Deserialize;
@@ -83,8 +84,10 @@ fn failure(error: ApiError) -> Failure {
     // of an interrupted attempt, which the next attempt will find.
     let passes = |reason: &str| reason.contains("being snapshotted") || reason.contains("already exists");
     let permanent = matches!(&error, ApiError::Status { status, reason } if is_final(status) && !passes(reason));
-    if shard_shortage(&error.to_string()).is_some() {
-        return Failure { message: format!("{error} To make room, {SHARD_REMEDY}"), permanent };
+    let server_text = if let ApiError::Status { reason, .. } = &error { reason.clone() } else { String::new() };
+    if shard_shortage(&server_text).is_some() {
+        let message = format!("{error} The cluster has reached its shard limit. To make room, {SHARD_REMEDY}");
+        return Failure { permanent, server_text, ..Failure::permanent(message) };
     }
     let hint = if matches!(error, ApiError::Denied(_)) {
         ". Backups log in with the superuser Secret, if there is one"
@@ -95,7 +98,7 @@ fn failure(error: ApiError) -> Failure {
     } else {
         ""
     };
-    Failure { message: format!("{error}{hint}"), permanent }
+    Failure { permanent, server_text, ..Failure::permanent(format!("{error}{hint}")) }
 }
 
 impl Api {
@@ -171,6 +174,7 @@ impl Api {
         let shard = snapshot.fatal_failure().or(snapshot.failures.first());
         let shard = shard.map(|failure| format!("index {}: {}", failure["index"], failure["reason"]));
         let why = shard.or(snapshot.reason).unwrap_or_default();
-        Err(Failure::permanent(format!("snapshot {name} is {}, so it cannot be used: {why}", snapshot.state)))
+        let message = format!("snapshot {name} is {}, so it cannot be used: {}", snapshot.state, withhold(&why));
+        Err(Failure { server_text: why, ..Failure::permanent(message) })
     }
 }

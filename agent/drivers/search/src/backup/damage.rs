@@ -30,8 +30,8 @@ const SIGNS: [&str; 11] = [
 
 pub(super) fn is_damage(failure: &Failure) -> bool {
     // For the lost metadata of an index, the server's reason is only the name of the file.
-    let is_lost_metadata = failure.message.contains("/meta-") && failure.message.trim_end().ends_with(".dat");
-    failure.permanent && (is_lost_metadata || SIGNS.iter().any(|sign| failure.message.contains(sign)))
+    let is_lost_metadata = failure.server_text.contains("/meta-") && failure.server_text.trim_end().ends_with(".dat");
+    failure.permanent && (is_lost_metadata || SIGNS.iter().any(|sign| failure.server_text.contains(sign)))
 }
 
 /// The indices with damage in this repository. `None` if the repository is not marked as damaged.

@@ -105,7 +105,7 @@ impl Kind {
             Self::Pipeline | Self::LegacyTemplate => api.read(self.path()).await,
             Self::SearchPipeline => match api.read(self.path()).await {
                 // OpenSearch has them from 2.9 on.
-                Err(error) if error.message.contains("no handler found") => Ok(ByName::new()),
+                Err(error) if error.server_text.contains("no handler found") => Ok(ByName::new()),
                 result => result,
             },
             Self::ComponentTemplate | Self::IndexTemplate => {

@@ -103,7 +103,7 @@ impl Backups {
         }
         match api.send(Method::PUT, &repository.path(), Some(wanted)).await {
             // Elasticsearch registers it before it reads its list of snapshots. A corrupt one must not hide the others.
-            Err(error) if error.permanent && error.message.contains("repository data") => Ok(()),
+            Err(error) if error.permanent && error.server_text.contains("repository data") => Ok(()),
             result => result.map(drop),
         }
     }

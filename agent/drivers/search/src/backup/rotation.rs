@@ -108,7 +108,7 @@ impl Backups {
         let is_folder = definition["type"] == "fs";
         match stored_names(api, definition).await? {
             Ok(names) => Ok(!names.is_empty()),
-            Err(error) if error.message.contains("Could not determine repository generation") => {
+            Err(error) if error.server_text.contains("Could not determine repository generation") => {
                 // OpenSearch cannot list a folder that does not exist.
                 if is_folder { Ok(false) } else { Err(error) }
             }

@@ -49,7 +49,7 @@ impl Backups {
         let mut request = self.prepare(run, api).await?;
         match api.send(Method::PUT, &path, Some(request.clone())).await {
             // Only `partial: false` keeps clients from deleting an index during the snapshot, so that is tried first.
-            Err(error) if error.message.contains("primary shards") => {
+            Err(error) if error.server_text.contains("primary shards") => {
                 request["partial"] = json!(true);
                 api.send(Method::PUT, &path, Some(request)).await?;
             }

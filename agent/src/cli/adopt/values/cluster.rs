@@ -54,6 +54,7 @@ pub(in crate::cli::adopt) fn values(set: &Value, superuser: Option<&str>, seen: 
         "database": bootstrap::database::of_stateful_set(set).name,
         "name": name_of(set),
         "members": 1,
+        "followMembers": true,
         "adopted": layout(set, seen),
         "image": server["image"],
         "imagePullPolicy": pilot["imagePullPolicy"],
@@ -82,6 +83,9 @@ pub(in crate::cli::adopt) fn values(set: &Value, superuser: Option<&str>, seen: 
         "hba": Vec::from_iter(text(&driver["hba"]).lines()),
         "policy": policy(set, seen)?,
         "backup": backup(set),
+        // The server keeps its logins and its node.
+        "secure": false,
+        "spread": { "nodes": "preferred" },
         "serviceAccount": seen.find(&account(name_of(set))).map(account_metadata),
         // A new one would lock out the clients in other namespaces.
         "networkPolicy": false,
@@ -132,6 +136,9 @@ fn backup(set: &Value) -> Value {
     });
     for (variable, field) in BACKUP_FIELDS {
         backup[field] = named(variables, variable)["value"].clone();
+    }
+    if backup["destination"].is_string() && backup["encryptionSecret"].is_null() && backup["kmsKey"].is_null() {
+        backup["encryption"] = json!("none");
     }
     compact(backup)
 }

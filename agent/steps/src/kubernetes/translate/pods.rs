@@ -90,7 +90,11 @@ pub(super) fn stuck(status: &Value) -> Option<String> {
             "CreateContainerConfigError" | "CreateContainerError" | "RunContainerError" => {
                 Some(format!("cannot create container {name}: {}", short(&waiting["message"])))
             }
-            "CrashLoopBackOff" => Some(format!("container {name} is in CrashLoopBackOff{}", last_words(container))),
+            "CrashLoopBackOff" if name == PILOT => {
+                Some(format!("container {name} is in CrashLoopBackOff{}", last_words(container)))
+            }
+            // Another container's termination message can be the end of a server's log.
+            "CrashLoopBackOff" => Some(format!("container {name} is in CrashLoopBackOff")),
             _ => None,
         }
     })

@@ -220,8 +220,8 @@ impl Pilot {
             (Err(failure), false) => {
                 attempts.not_before = now.plus(doubled(RETRY_FROM, attempts.failures, RETRY_TO));
                 attempts.failures = attempts.failures.saturating_add(1);
-                attempts.error =
-                    Some(Failure { message: failure.message.chars().take(LONGEST_ERROR).collect(), ..failure });
+                let message = failure.message.chars().take(LONGEST_ERROR).collect();
+                attempts.error = Some(Failure { message, server_text: String::new(), ..failure });
             }
         }
         self.poke(now);

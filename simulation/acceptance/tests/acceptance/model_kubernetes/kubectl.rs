@@ -117,7 +117,8 @@ fn kustomize_makes_with_the_component_what_inject_makes() {
     let Some(program) = program_for("the component for kustomize") else { return };
     let inject = |more: &[&str]| {
         let words = ["pilot", "inject", "-f", "orders.yaml", "--image", "registry.example/pilot:0.5.0"];
-        let Command::Inject(arguments) = Cli::parse_from(words.iter().chain(more)).command else {
+        let choices = ["--follow-members", "--secure=false", "--network-clients=unmanaged"];
+        let Command::Inject(arguments) = Cli::parse_from(words.iter().chain(&choices).chain(more)).command else {
             panic!("it is the command to inject");
         };
         deploy::inject(&arguments, ORDERS, "orders.yaml").expect("injected").out

@@ -199,7 +199,7 @@ impl Story {
         let before = self.hosts().await?;
         let begun = Instant::now();
         self.take_live("docs/examples/orders.yaml")?;
-        let inject = "pilot inject -f docs/examples/orders.yaml --adopt --image registry.example/pilot:0.5.0 --all > ";
+        let inject = "pilot inject -f docs/examples/orders.yaml --adopt --image registry.example/pilot:0.5.0 --all --network-clients anybody > ";
         // The other objects are created by hand below.
         let only_set = ("--all", "--statefulset-only");
         self.types(inject, &[(IMAGE, &format!("{} --image-pull-policy IfNotPresent", self.images.pilot)), only_set])?;

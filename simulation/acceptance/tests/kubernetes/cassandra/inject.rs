@@ -6,7 +6,7 @@ use super::typed::IMAGE;
 use super::watch::{SET, Seen};
 use std::time::Instant;
 
-const INJECT: &str = "pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.5.0 > ";
+const INJECT: &str = "pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.5.0 --follow-members=false --secure=false > ";
 const APPLY: &str = "kubectl -n shop apply -f orders-with-pilots.yaml";
 
 impl Story {
@@ -18,7 +18,7 @@ impl Story {
         let objects = self.plain().map(|object| object.to_string().replace("JVM_EXTRA_OPTS", "JVM_OPTS"));
         self.desk.put("docs/examples/orders.yaml", &objects.join("\n---\n"))?;
         let begun = Instant::now();
-        self.types(INJECT, &[(IMAGE, &format!("{} --plain-container", self.images.pilot))])?;
+        self.types(INJECT, &[(IMAGE, &format!("{} --plain-container --separate-nodes=false", self.images.pilot))])?;
         self.provide_for_pilots()?;
         self.types(APPLY, &[])?;
         self.formed("pilot inject --plain-container, kubectl apply", begun).await?;

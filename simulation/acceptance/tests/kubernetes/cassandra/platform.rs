@@ -7,7 +7,10 @@ use crate::cluster::kubectl;
 use serde_json::{Value, json};
 
 const FILE: &str = "docs/examples/orders.yaml";
-const INJECT: &str = "pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.5.0 --all | ";
+const INJECT: &str =
+    "pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.5.0 --all --follow-members | ";
+/// The suite scales with kubectl, on few nodes, and its client has no login.
+const AS_WRITTEN: &str = "--follow-members=false --secure=false --separate-nodes=false --network-clients anybody";
 const UID: &str = "1000680000";
 const COMMIT_LOG: &str = "/var/lib/cassandra/commitlog";
 
@@ -74,7 +77,7 @@ impl Story {
     }
 
     fn inject_all(&self, flags: &str) -> Result<String, String> {
-        self.types(INJECT, &[(IMAGE, &format!("{} {flags}", self.images.pilot))])
+        self.types(INJECT, &[(IMAGE, &format!("{} {flags}", self.images.pilot)), ("--follow-members", AS_WRITTEN)])
     }
 
     pub(crate) async fn inject_with_one_command(&mut self) -> Outcome {

@@ -58,7 +58,10 @@ async fn initiate(site: &Site) -> Outcome {
 
 pub(super) async fn add_pilots(site: &Site) -> Outcome {
     let members = Pymongo::await_agreement(site).await?;
-    let flags = format!("--adopt --all --credentials-secret orders-pilot-user --image {}", site.pilot_image);
+    let flags = format!(
+        "--adopt --all --network-clients anybody --credentials-secret orders-pilot-user --image {}",
+        site.pilot_image
+    );
     site.shell.run(&format!("pilot inject -f mongodb.yaml {flags} > adopted.yaml"))?;
     site.types("kubectl -n shop apply -f adopted.yaml")?;
     await_pods(site, "pods with pilots", has_pilot).await?;

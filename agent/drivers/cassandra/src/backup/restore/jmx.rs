@@ -61,7 +61,8 @@ pub(super) async fn run(task: &Task<'_>, calls: &[Call<'_>]) -> Result<()> {
         let is_rejected = outcome.code == Some(REJECTED) || (streams && outcome.stderr.contains(CORRUPT));
         // A Cassandra that is shutting down rejects every import.
         let permanent = is_rejected && task.server.session().await.is_ok();
-        job::output(outcome).map_err(|why| Failure { message: format!("{why}: see the database's log"), permanent })?;
+        job::output(outcome)
+            .map_err(|why| Failure { permanent, ..Failure::permanent(format!("{why}: see the database's log")) })?;
     }
     Ok(())
 }

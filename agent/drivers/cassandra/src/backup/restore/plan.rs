@@ -140,7 +140,7 @@ pub(super) fn load(task: &Task<'_>) -> Result<RestorePlan> {
     // A coordinator of that release would end the task and make the pods ready, whatever it has dropped.
     let permanent = !unstaged::is_running(task.workspace)?;
     let message = "this member has no plan for the restore: upgrade all pilots, then run the restore again".to_owned();
-    Err(Failure { message, permanent })
+    Err(Failure { permanent, ..Failure::permanent(message) })
 }
 
 /// Saves the plan, and returns what the user should know about it.

@@ -15,7 +15,7 @@ use driver_core::backup::format::Schema;
 use driver_core::internal::backup::Integrity;
 use driver_core::volume::Volume;
 use protocol::backup::Failure;
-use protocol::internal::cause::bad_data;
+use protocol::internal::cause::{Damage, bad_data, bad_object};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::slice;
@@ -179,9 +179,13 @@ pub(super) async fn check(task: &Task<'_>, plan: &RestorePlan) -> Result<Option<
 pub(super) fn spare_live_tables(task: &Task<'_>, live: &Schema) -> Result<()> {
     let partial: Salvaged = task.workspace.load(PARTIAL)?.unwrap_or_default();
     match partial.iter().find(|(name, _)| excluded::is_in_use(live, name)) {
-        Some((name, damage)) => Err(Failure::permanent(format!(
-            "too few replicas of {name} are intact, so leave it out with --only, or restore it with --as: {damage}"
-        ))),
+        Some((name, damage)) => {
+            let message = format!(
+                "too few replicas of {name} are intact, so leave it out with --only, or restore it with --as: {damage}"
+            );
+            let is_bad_data = Damage::of_note(damage) == Some(Damage::Data);
+            Err(if is_bad_data { bad_data(message) } else { bad_object(message) })
+        }
         None => Ok(()),
     }
 }

@@ -12,6 +12,7 @@ use crate::roles::literal;
 use crate::wire::{Access, Connection, CqlError};
 use crate::{Cassandra, access, cql};
 use driver_core::JobContext;
+use driver_core::server_text::withhold;
 use protocol::job::{Job, Piece};
 use std::net::SocketAddr;
 use std::time::{Duration, SystemTime};
@@ -203,7 +204,7 @@ impl Rebuild<'_> {
 async fn limited<T>(query: impl Future<Output = Result<T, CqlError>>) -> Result<T, JobError> {
     match timeout(QUERY_TIMEOUT, query).await {
         Ok(Ok(answer)) => Ok(answer),
-        Ok(Err(CqlError::NotLetIn(why))) => Err(JobError::RangesDenied(why)),
+        Ok(Err(CqlError::NotLetIn(why))) => Err(JobError::RangesDenied(withhold(why))),
         Ok(Err(error)) => Err(JobError::Cql(error)),
         Err(_) => Err(JobError::Unanswered),
     }

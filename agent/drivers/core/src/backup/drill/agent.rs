@@ -3,9 +3,10 @@
 use super::query::ON_THE_COPY;
 use super::{AWAITED, NOTE, QUERIES, require_space, while_space_lasts};
 use crate::backup::extensions::archive_end;
-use crate::backup::single::{REFUSED, Task};
+use crate::backup::single::Task;
 use crate::backup::staging::{Staging, lock_file};
 use crate::backup::{Backup, Repository, Result, io_failure};
+use crate::task_failure::{USAGE_ERROR, last_error, refusal};
 use crate::volume::Volume;
 use policies::job::backup::time;
 use protocol::archive::with_target_time;
@@ -15,8 +16,6 @@ use protocol::restore::with_notes;
 use std::time::Duration;
 
 const TASK_WITHIN: Duration = Duration::from_secs(24 * 3600);
-/// The exit code of a `pilot` that does not know a subcommand.
-const USAGE_ERROR: i32 = 2;
 
 /// A database's part of a drill. The task that these functions get names the backup and the target as a restore does.
 pub trait Drills: Sized {
@@ -122,8 +121,8 @@ async fn in_container<D: Drills>(task: &Task<'_, D>, name: &str) -> Result<Vec<S
 
 fn notes_of(outcome: &ToolOutcome, pod: &str) -> Result<Vec<String>> {
     let lines = |start: &'static str| outcome.stdout.lines().filter_map(move |line| line.strip_prefix(start));
-    if let Some(refusal) = lines(REFUSED).next() {
-        return Err(Failure::permanent(refusal));
+    if let Some(refusal) = refusal(&outcome.stdout) {
+        return Err(refusal);
     }
     match outcome.code {
         Some(0) => Ok(lines(NOTE).map(str::to_owned).collect()),
@@ -131,7 +130,7 @@ fn notes_of(outcome: &ToolOutcome, pod: &str) -> Result<Vec<String>> {
             "the database container of {pod} still runs a launcher without drills: recreate the pods with `kubectl \
              rollout restart`, and use `pilot backup verify` until then"
         ))),
-        Some(_) => Err(Failure::transient(outcome.stderr.trim().lines().last().unwrap_or("the drill's task failed"))),
+        Some(_) => Err(Failure::transient(last_error(outcome).as_deref().unwrap_or("the drill's task failed"))),
         None if outcome.timed_out => {
             Err(Failure::permanent("the drill took more than a day: check the volume's speed"))
         }

@@ -6,7 +6,6 @@ use crate::backup::{Result, io_failure};
 use crate::headroom::memory_shortage;
 use crate::headroom::spare_memory;
 use protocol::backup::Failure;
-use std::fmt::Display;
 use std::fs::{File, TryLockError};
 use std::time::Duration;
 
@@ -28,15 +27,15 @@ pub fn require_memory(needed: u64) -> Result<()> {
 /// Runs `check` while the agent waits for it and there is room, prints its notes, and removes the copy.
 ///
 /// Dropping the future of `check` must stop its server.
-pub async fn supervise<E: Display>(
+pub async fn supervise<E: Into<Failure>>(
     staging: &Staging<'_>,
     check: impl AsyncFnOnce(Vec<Query>) -> std::result::Result<Vec<String>, E>,
 ) -> Result<()> {
     let directory = staging.directory();
     let _turn = staging.take_turn().await.map_err(io_failure("lock", &directory))?;
     let awaited = File::open(staging.path(AWAITED)).map_err(io_failure("read", &directory))?;
-    let queries = staging.load(QUERIES).map_err(io_failure("read the queries in", &directory))?;
-    let checked = async { check(queries).await.map_err(Failure::permanent) };
+    let texts: Vec<String> = staging.load(QUERIES).map_err(io_failure("read the queries in", &directory))?;
+    let checked = async { check(Query::all(&texts)).await.map_err(Into::into) };
     let notes = tokio::select! {
         notes = while_space_lasts(&directory, checked) => notes,
         shortage = memory_shortage() => Err(Failure::permanent(shortage)),

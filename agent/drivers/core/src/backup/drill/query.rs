@@ -1,18 +1,20 @@
 //! The user's queries, and when one passes.
 
-use serde::{Deserialize, Serialize};
 use std::fmt::Display;
 use std::time::Duration;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(3600);
-/// A message quotes this many bytes of a query.
-const QUOTED: usize = 80;
 /// These words are in the message of a query that has run and failed.
 pub(super) const ON_THE_COPY: &str = "on the restored copy";
 
 /// A query, as the user wrote it.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Query(pub String);
+#[derive(Debug, Clone)]
+pub struct Query {
+    /// Its place in the list, from 1. Messages name it by that, because its text may quote data.
+    pub number: usize,
+    /// Its text.
+    pub text: String,
+}
 
 /// What a query has returned.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,9 +29,9 @@ pub enum Verdict {
 
 /// A query that fails the drill.
 #[derive(Debug, thiserror::Error)]
-#[error("the query `{query}` {problem}")]
+#[error("query {number} {problem}")]
 pub struct QueryError {
-    query: String,
+    number: usize,
     problem: String,
 }
 
@@ -50,11 +52,16 @@ impl Verdict {
 }
 
 impl Query {
+    /// The queries with these texts.
+    pub fn all(texts: &[String]) -> Vec<Self> {
+        (1..).zip(texts).map(|(number, text)| Self { number, text: text.clone() }).collect()
+    }
+
     /// The parts of `TARGET: TEXT`. A query whose first word does not end with a colon has no target.
     ///
     /// A target with white space is written in double quotes.
     pub fn split(&self) -> (Option<&str>, &str) {
-        let whole = self.0.trim();
+        let whole = self.text.trim();
         if let Some((target, text)) = whole.strip_prefix('"').and_then(|rest| rest.split_once("\":")) {
             return (Some(target), text.trim_start());
         }
@@ -65,14 +72,9 @@ impl Query {
         }
     }
 
-    /// An error that quotes the query. `problem` starts with a verb.
+    /// An error that names the query. `problem` starts with a verb.
     pub fn error(&self, problem: impl Display) -> QueryError {
-        let mut query = self.0.replace(char::is_control, " ");
-        if query.len() > QUOTED {
-            query.truncate(query.floor_char_boundary(QUOTED));
-            query.push_str("...");
-        }
-        QueryError { query, problem: problem.to_string() }
+        QueryError { number: self.number, problem: problem.to_string() }
     }
 
     /// Fails unless the query has passed.
@@ -99,11 +101,15 @@ impl Query {
 mod tests {
     use super::*;
 
+    fn query(text: &str) -> Query {
+        Query { number: 1, text: text.to_owned() }
+    }
+
     #[test]
     fn only_a_first_word_with_a_colon_is_a_target() {
-        assert_eq!(Query(" shop:\n SELECT 1".into()).split(), (Some("shop"), "SELECT 1"));
-        assert_eq!(Query(r#""my shop": SELECT 1"#.into()).split(), (Some("my shop"), "SELECT 1"));
-        assert_eq!(Query("SELECT 'a: b'::text".into()).split(), (None, "SELECT 'a: b'::text"));
+        assert_eq!(query(" shop:\n SELECT 1").split(), (Some("shop"), "SELECT 1"));
+        assert_eq!(query(r#""my shop": SELECT 1"#).split(), (Some("my shop"), "SELECT 1"));
+        assert_eq!(query("SELECT 'a: b'::text").split(), (None, "SELECT 'a: b'::text"));
     }
 
     #[test]
@@ -117,8 +123,8 @@ mod tests {
     }
 
     #[test]
-    fn long_query_is_quoted_on_one_short_line() {
-        let message = Query("日本\n".repeat(100)).error("failed").to_string();
-        assert!(message.len() < 120 && !message.contains('\n'), "{message}");
+    fn error_names_the_query_by_its_number() {
+        let queries = Query::all(&["SELECT 1".to_owned(), "SELECT 'Ada'".to_owned()]);
+        assert_eq!(queries[1].error("failed").to_string(), "query 2 failed");
     }
 }

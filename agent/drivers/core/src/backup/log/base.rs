@@ -7,7 +7,6 @@ use crate::backup::{Backup, Repository, Result};
 use futures_util::future::try_join_all;
 use policies::job::backup::request::check_name;
 use protocol::backup::Failure;
-use protocol::internal::cause::Damage;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -102,7 +101,7 @@ impl Repository {
         let files = self.store.names(&folder).await?;
         match result {
             Ok(()) if files.contains(&mark) => self.store.delete(folder, vec![mark]).await,
-            Err(error) if !files.is_empty() && Damage::decode(&error.message).is_some() => {
+            Err(error) if !files.is_empty() && error.damage().is_some() => {
                 self.store.put(&format!("{folder}/{mark}"), Vec::new()).await
             }
             Ok(()) | Err(_) => Ok(()),

@@ -109,7 +109,7 @@ fn refusal(inventory: &Inventory, name: &str, target: u64, ambiguous: Option<Amb
             return Failure::permanent(message(&problem));
         }
         let message = message("no log is archived after it. Restore the backup without a time");
-        return Failure { message, permanent: !may_arrive };
+        return Failure { permanent: !may_arrive, ..Failure::permanent(message) };
     };
     let later = inventory.spans.all().filter(|span| span.first.time >= end && span.last.time > end);
     let resumed = later.map(|span| span.first.time).min();
@@ -122,5 +122,5 @@ fn refusal(inventory: &Inventory, name: &str, target: u64, ambiguous: Option<Amb
         )));
     }
     let message = message(&format!("the log archive ends at {end}. Choose that time or an earlier one"));
-    Failure { message, permanent: !may_arrive }
+    Failure { permanent: !may_arrive, ..Failure::permanent(message) }
 }

@@ -6,7 +6,6 @@ use crate::backup::fetch::Fetched;
 use crate::backup::pages::Page;
 use crate::backup::single::only_member;
 use crate::backup::{Backup, Repository, Result};
-use protocol::internal::cause::Damage;
 
 /// The name and base of the backup to replay instead of this one. `None` if this one seems intact, or no other will do.
 ///
@@ -57,7 +56,7 @@ pub(in crate::backup) async fn earlier_base(
 async fn seems_intact(repository: &Repository, backup: &Backup, corrupt: &[Chunk]) -> Result<bool> {
     let (host, _) = only_member(&backup.marker)?;
     let list = match repository.file_list(backup, host).await {
-        Err(error) if Damage::decode(&error.message).is_some() => return Ok(false),
+        Err(error) if error.damage().is_some() => return Ok(false),
         result => result?,
     };
     let folder = list.folder(host);

@@ -242,7 +242,7 @@ impl Pass<'_> {
             Err(failure) => Err(failure),
         };
         match read {
-            Err(Failure { message, permanent: true }) => {
+            Err(Failure { message, permanent: true, .. }) => {
                 (self.report)(Finding::NoNames(format!("cannot read the names in backup {name}: {message}")))
             }
             result => result,

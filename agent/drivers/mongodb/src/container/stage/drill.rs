@@ -11,7 +11,9 @@ use crate::volume::new_member_id;
 use crate::wire::{Client, WireError};
 use bson::{Bson, doc};
 use driver_core::internal::drill::{self, KIND, Query};
-use protocol::internal::cause::BAD_DATA_CODE;
+use driver_core::server_text::withhold;
+use protocol::backup::Failure;
+use protocol::internal::cause::bad_data;
 
 /// What a private server with a full cache takes.
 const MEMORY: u64 = 512 << 20;
@@ -22,7 +24,9 @@ pub(super) fn plan() -> Result<(), TaskError> {
 
 pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
     let staging = launch.files.staging(KIND);
-    drill::supervise(&staging, async |queries| rehearse(launch, &staging, &queries).await).await.map_err(refused)
+    drill::supervise(&staging, async |queries| rehearse(launch, &staging, &queries).await)
+        .await
+        .map_err(TaskError::Backup)
 }
 
 async fn rehearse(launch: &Launch, staging: &Staging<'_>, queries: &[Query]) -> Result<Vec<String>, TaskError> {
@@ -37,7 +41,7 @@ async fn rehearse(launch: &Launch, staging: &Staging<'_>, queries: &[Query]) -> 
     for at in &collections {
         let validated = validate(&mut server.client, at).await;
         let name = at.to_string();
-        server.checked(validated).await.map_err(|error| refused(format!("collection {name:?}: {error}")))?;
+        server.checked(validated).await.map_err(|error| Failure::from(error).about(format!("collection {name:?}")))?;
     }
     for query in queries {
         let search = Search::parse(query).map_err(refused)?;
@@ -66,11 +70,12 @@ async fn validate(client: &mut Client, at: &Namespace) -> Result<(), TaskError> 
         return Ok(());
     }
     let fault = report.get_array("errors").ok().and_then(|errors| errors.first()).and_then(Bson::as_str);
-    Err(refused(format!(
-        "{BAD_DATA_CODE} it is corrupt: check the member that took the backup, repair or replace it, and \
+    Err(bad_data(format!(
+        "it is corrupt: check the member that took the backup, repair or replace it, and \
          take a new backup ({})",
-        fault.unwrap_or("`validate` gives no reason")
-    )))
+        fault.map_or_else(|| "`validate` gives no reason".to_owned(), withhold)
+    ))
+    .into())
 }
 
 fn refused(error: impl ToString) -> TaskError {

@@ -14,7 +14,7 @@ use super::private::{HOST, Mode, PrivateServer};
 use super::program::installed_version;
 use crate::backup::catalog;
 use crate::backup::files::RESERVE;
-use crate::backup::handover::{MOMENT, OPENED, ORDER, Order, PROOF, Proof, REFUSED};
+use crate::backup::handover::{MOMENT, OPENED, ORDER, Order, PROOF, Proof};
 use crate::backup::server::{self, Seniority};
 use crate::backup::staging::{BACKUP, Staging};
 use crate::launch::Launch;
@@ -25,6 +25,7 @@ use crate::wire::{Client, WireError, integer};
 use bson::doc;
 use driver_core::internal::standby::{self, container::serve};
 use driver_core::internal::{disk_shortage, memory_shortage};
+use driver_core::task_failure::print_refusal;
 use protocol::reseed::Reseed;
 use std::fs::File;
 use std::time::Duration;
@@ -82,7 +83,7 @@ impl BackupTask {
         };
         match result {
             Err(error) if !may_pass(&error) => {
-                println!("{REFUSED}{}", error.to_string().replace('\n', " "));
+                print_refusal(&error.into());
                 Ok(())
             }
             result => result,

@@ -17,7 +17,7 @@ use crate::wire::{Client, WireError, integer, join};
 use bson::oid::ObjectId;
 use bson::{Document, RawDocument, RawDocumentBuf, Timestamp, doc, rawdoc};
 use driver_core::backup::log::Point;
-use protocol::internal::cause::BAD_DATA_CODE;
+use protocol::internal::cause::bad_data;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, ErrorKind};
@@ -79,7 +79,7 @@ async fn require_end(client: &mut Client, end: Point, problem: &str) -> Result<(
     if server::last_entry(client).await? == end {
         return Ok(());
     }
-    Err(TaskError::Refused(format!("{BAD_DATA_CODE} {problem}: use another backup or member")))
+    Err(bad_data(format!("{problem}: use another backup or member")).into())
 }
 
 async fn append(client: &mut Client, path: &Path) -> Result<(), TaskError> {

@@ -12,7 +12,9 @@ use crate::sql::{Connection, SqlError, identifier};
 use driver_core::backup::staging::Staging;
 use driver_core::credentials::Credentials;
 use driver_core::internal::drill::{self, KIND, Query, Verdict};
-use protocol::internal::cause::BAD_DATA_CODE;
+use driver_core::server_text::withhold;
+use protocol::backup::Failure;
+use protocol::internal::cause::bad_data;
 
 /// The account that runs the queries. It exists only in the copy.
 const READER: &str = "pilotmesh_drill";
@@ -31,7 +33,9 @@ pub(super) async fn plan(launch: &Launch) -> Result<(), TaskError> {
 
 pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
     let staging = launch.files.staging(KIND);
-    drill::supervise(&staging, async |queries| rehearse(launch, &staging, &queries).await).await.map_err(refused)
+    drill::supervise(&staging, async |queries| rehearse(launch, &staging, &queries).await)
+        .await
+        .map_err(TaskError::Backup)
 }
 
 async fn rehearse(launch: &Launch, staging: &Staging<'_>, queries: &[Query]) -> Result<Vec<String>, TaskError> {
@@ -45,7 +49,7 @@ async fn rehearse(launch: &Launch, staging: &Staging<'_>, queries: &[Query]) -> 
     let mut tables = 0;
     for table in catalog.of_kind(Kind::Table).filter(|table| table.other_engine.is_none()) {
         let checked = check_table(&mut server.client, &table.at).await;
-        server.checked(checked).await.map_err(|error| refused(format!("table {}: {error}", table.at)))?;
+        server.checked(checked).await.map_err(|error| Failure::from(error).about(format!("table {}", table.at)))?;
         tables += 1;
     }
 
@@ -82,13 +86,13 @@ async fn check_table(client: &mut Connection, table: &Name) -> Result<(), TaskEr
     let unreadable = |error| explain(error, "cannot read it", REPAIR);
     let report = client.rows(&format!("CHECK TABLE {}", table.quoted())).await.map_err(unreadable)?;
     if report.last().is_none_or(|status| status.text(3) != "OK") {
-        let fault = report.first().map_or("no result", |row| row.text(3));
-        return Err(refused(format!("{BAD_DATA_CODE} it is corrupt ({fault}): {REPAIR}")));
+        let fault = withhold(report.first().map_or("no result", |row| row.text(3)));
+        return Err(bad_data(format!("it is corrupt ({fault}): {REPAIR}")).into());
     }
     // CHECK TABLE does not read the pages of long values.
     let sum = client.row(&format!("CHECKSUM TABLE {}", table.quoted())).await.map_err(unreadable)?;
     if sum.is_none_or(|row| row.get(1).is_none()) {
-        return Err(refused(format!("{BAD_DATA_CODE} it has a corrupt row: {REPAIR}")));
+        return Err(bad_data(format!("it has a corrupt row: {REPAIR}")).into());
     }
     Ok(())
 }

@@ -23,10 +23,10 @@ use crate::backup::{notes, server};
 use crate::launch::Launch;
 use crate::sql::{Connection, SqlError, identifier};
 use crate::volume::{Staged, new_member_id};
-use driver_core::backup::single::REFUSED;
 use driver_core::backup::staging::{OPENED, PROOF, Staging};
 use driver_core::internal::disk_shortage;
 use driver_core::internal::standby::{container::conclude, kind};
+use driver_core::task_failure::print_refusal;
 use policies::job::backup::time;
 use protocol::reseed::Reseed;
 
@@ -84,7 +84,7 @@ impl BackupTask {
         if may_pass(&error) {
             return Err(error);
         }
-        println!("{REFUSED}{}", error.to_string().replace('\n', " "));
+        print_refusal(&error.into());
         Ok(())
     }
 }

@@ -40,7 +40,8 @@ pub(super) async fn run(launch: &Launch, kind: &'static str) -> Result<(), Failu
 
 #[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
 fn failure(error: TaskError) -> Failure {
-    Failure { message: error.to_string(), permanent: !may_pass(&error) }
+    let permanent = !may_pass(&error);
+    Failure { permanent, ..error.into() }
 }
 
 /// The server skips the transactions that it has, so a batch can be repeated.

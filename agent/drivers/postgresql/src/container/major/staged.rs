@@ -12,6 +12,7 @@ use crate::settings::UserFiles;
 use crate::sql::Connection;
 use bootstrap::database::postgresql::{PORT, Setting};
 use driver_core::member::unblocked;
+use driver_core::server_text::withhold;
 use driver_core::socket::SocketPath;
 use driver_core::volume::if_found;
 use std::fs;
@@ -212,6 +213,6 @@ impl Staged {
         if findings.is_empty() {
             return Err(TaskError::Refused(format!("pg_upgrade ended with {status}")));
         }
-        Err(TaskError::Refused(format!("pg_upgrade reports: {findings}")))
+        Err(TaskError::Refused(format!("pg_upgrade reports: {}", withhold(findings))))
     }
 }

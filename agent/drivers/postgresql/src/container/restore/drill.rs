@@ -23,7 +23,9 @@ pub(super) fn plan() -> Result<(), TaskError> {
 
 pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
     let staging = drill_staging(&launch.files);
-    drill::supervise(&staging, async |queries| rehearse(launch, &staging, &queries).await).await.map_err(refused)
+    drill::supervise(&staging, async |queries| rehearse(launch, &staging, &queries).await)
+        .await
+        .map_err(TaskError::Backup)
 }
 
 async fn rehearse(launch: &Launch, staging: &Staging<'_>, queries: &[Query]) -> Result<Vec<String>, TaskError> {

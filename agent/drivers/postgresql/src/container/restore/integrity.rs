@@ -1,5 +1,6 @@
 //! Has PostgreSQL check the extensions, tables, indexes and pages of a drill's copy.
 
+use super::corrupt;
 use super::whole::DATABASES;
 use super::{explained, refused};
 use crate::backup::files;
@@ -8,7 +9,8 @@ use crate::container::private::PrivateServer;
 use crate::container::{TaskError, failed};
 use crate::launch::Launch;
 use crate::sql::{Connection, literal};
-use protocol::internal::cause::BAD_DATA_CODE;
+use driver_core::server_text::withhold;
+use protocol::internal::cause::bad_data;
 use std::path::Path;
 
 const MISSING_EXTENSIONS: &str = "SELECT extname FROM pg_extension EXCEPT SELECT name FROM pg_available_extensions";
@@ -68,11 +70,10 @@ async fn check_relations(session: &Connection, database: &str) -> Result<usize, 
         } else {
             format!("SELECT format('block %s: %s', blkno, msg) FROM verify_heapam({oid}::oid::regclass, true)")
         };
-        let problem =
-            format!("{BAD_DATA_CODE} {} in the database {database:?} is corrupt", relation.text(1).escape_debug());
-        let faults = session.rows(&check).await.map_err(|error| explained(error, &problem, REPAIR))?;
+        let problem = format!("{} in the database {database:?} is corrupt", relation.text(1).escape_debug());
+        let faults = session.rows(&check).await.map_err(|error| corrupt(error, &problem, REPAIR))?;
         if let Some(fault) = faults.first().and_then(|row| row.get(0)) {
-            return Err(refused(format!("{problem} ({fault}): {REPAIR}")));
+            return Err(bad_data(format!("{problem} ({}): {REPAIR}", withhold(fault))).into());
         }
     }
     Ok(relations.len())
@@ -91,10 +92,10 @@ pub(super) async fn check_pages(launch: &Launch, binaries: &Binaries, data: &Pat
         }
     }
     let checked = binaries.output("pg_checksums", [Path::new("--check"), data]).await;
-    match checked.map_err(|error| error.to_string()) {
+    match checked {
         Ok(_) => Ok("all page checksums match".to_owned()),
-        Err(error) if error.contains("checksum verification failed") => {
-            Err(refused(format!("{BAD_DATA_CODE} the copy has corrupt pages: {REPAIR} ({error})")))
+        Err(TaskError::Backup(error)) if error.server_text.contains("checksum verification failed") => {
+            Err(bad_data(format!("the copy has corrupt pages: {REPAIR} ({error})")).into())
         }
         Err(error) => Err(refused(format!("the copy may have corrupt pages: {REPAIR} ({error})"))),
     }

@@ -14,6 +14,7 @@ use crate::sql::{Connection, SqlError, identifier, literal, session_options};
 use driver_core::backup::notes::about;
 use driver_core::backup::require_space;
 use driver_core::backup::staging::Staging;
+use driver_core::server_text::withhold;
 use std::path::Path;
 use std::process::{Output, Stdio};
 use std::time::Instant;
@@ -101,13 +102,14 @@ async fn load(
         pinned = search_path::pin(&server.connect(staged).await?).await?;
     }
     if !pinned.is_empty() {
-        tracing::info!(from, ?failure, "loading the database again, with a search_path for its functions");
+        tracing::info!(from, "loading the database again, with a search_path for its functions");
         session.execute(&format!("DROP DATABASE IF EXISTS {} WITH (FORCE)", identifier(staged))).await?;
         failure = pipe(server, primary, staged).await?;
     }
     if let Some(error) = failure {
         // After a failover, another attempt may succeed.
         session.execute("SELECT 1").await?;
+        let error = withhold(error);
         return Err(refused(format!(
             "cannot load the database {from:?} ({error}): if it lacks a role or an extension, create that. Otherwise \
              restore the whole backup into a new cluster"

@@ -19,12 +19,13 @@ use crate::backup::files::RESERVE;
 use crate::backup::handover::{NOTE, ORDER, Order, Proof, staging};
 use crate::launch::Launch;
 use crate::sql::SqlError;
-use driver_core::backup::single::REFUSED;
 use driver_core::backup::staging::{OPENED, PROOF, Staging};
 use driver_core::internal::standby::{container::conclude, kind};
 use driver_core::internal::{disk_shortage, memory_shortage};
+use driver_core::task_failure::print_refusal;
 use election::{Lsn, Position, Term};
 use policies::job::backup::time;
+use protocol::internal::cause::bad_data;
 use protocol::reseed::Reseed;
 
 /// The SQLSTATEs of a read-only server, a conflict with recovery, a deadlock, too many connections, a database in use, a held
@@ -89,7 +90,7 @@ impl BackupTask {
                 }
             }
             Err(error) if may_pass(&error) => return Err(error),
-            Err(error) => println!("{REFUSED}{}", error.to_string().replace('\n', " ")),
+            Err(error) => print_refusal(&error.into()),
         }
         Ok(())
     }
@@ -133,6 +134,12 @@ fn explained(error: SqlError, problem: &str, remedy: &str) -> TaskError {
         return error.into();
     }
     refused(format!("{problem} ({error}): {remedy}"))
+}
+
+/// As [`explained`], for a statement that the server refuses only if the backup's data is corrupt.
+fn corrupt(error: SqlError, problem: &str, remedy: &str) -> TaskError {
+    let error = explained(error, problem, remedy);
+    if may_pass(&error) { error } else { bad_data(error).into() }
 }
 
 async fn stage(launch: &Launch, staging: &Staging<'_>) -> Result<Vec<String>, TaskError> {

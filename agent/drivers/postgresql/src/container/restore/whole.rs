@@ -1,5 +1,6 @@
 //! A restore of everything: what it would replace, and what the recovered data needs before a cluster runs on it.
 
+use super::corrupt;
 use super::{explained, refused, switch};
 use crate::container::TaskError;
 use crate::container::accounts::{self, Attributes};
@@ -8,7 +9,6 @@ use crate::launch::Launch;
 use crate::live::versions::OUTDATED_COLLATIONS;
 use crate::sql::{Connection, Row, SqlError, UNLIMITED, literal};
 use driver_core::backup::notes::{about, listed};
-use protocol::internal::cause::BAD_DATA_CODE;
 
 /// Each database, and whether it takes connections. A limit of -2 marks one whose `DROP DATABASE` was interrupted.
 pub(super) const DATABASES: &str =
@@ -93,14 +93,13 @@ pub(super) async fn prepare(launch: &Launch, server: &PrivateServer) -> Result<V
     let mut collations = Vec::new();
     for database in client.rows(DATABASES).await?.into_iter().filter(|database| database.flag(1)) {
         let name = database.text(0);
-        let mut problem = format!("cannot read the database {name:?} of the backup");
+        let problem = format!("cannot read the database {name:?} of the backup");
         let connection = server.connect(name).await?;
         let counted = connection.row(TABLES).await;
         // These are `data_corrupted` and `index_corrupted`.
-        if counted.as_ref().is_err_and(|error| matches!(error.code(), Some("XX001" | "XX002"))) {
-            problem = format!("{BAD_DATA_CODE} {problem}");
-        }
-        let counted = counted.map_err(|error| explained(error, &problem, "use another backup"))?;
+        let is_corrupt = counted.as_ref().is_err_and(|error| matches!(error.code(), Some("XX001" | "XX002")));
+        let explain = if is_corrupt { corrupt } else { explained };
+        let counted = counted.map_err(|error| explain(error, &problem, "use another backup"))?;
         tables += counted.number::<u64>(0).unwrap_or_default();
         match connection.rows(OUTDATED_COLLATIONS).await {
             Ok(rows) => collations.extend(rows),

@@ -128,7 +128,7 @@ impl Restore<'_> {
                     saved.by_index.extend(found);
                     continue;
                 }
-                Err(error) if error.permanent && !renames => error.message,
+                Err(error) if error.permanent && !renames => error.server_text,
                 Err(error) => return Err(error),
             };
             // One alias that conflicts with a live name fails the whole request.

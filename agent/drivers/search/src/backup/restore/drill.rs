@@ -14,6 +14,7 @@ use crate::backup::{DRILL_PREFIX, DRILL_PREFIXES, damage};
 use crate::watermark;
 use driver_core::backup::{Meter, Result, Workspace, name_matches};
 use driver_core::internal::drill::{Query, Verdict};
+use driver_core::server_text::withhold;
 use hyper::Method;
 use protocol::backup::{Assignment, Failure, Work};
 use protocol::restore::Selection;
@@ -37,8 +38,7 @@ struct Search {
 }
 
 impl Search {
-    fn parse(text: &str, plan: &Plan) -> Result<Self> {
-        let query = Query(text.to_owned());
+    fn parse(query: Query, plan: &Plan) -> Result<Self> {
         let invalid = |problem: String| Failure::permanent(query.error(problem));
         let (Some(pattern), condition) = query.split() else { return Err(invalid(format!("names no index: {FORM}"))) };
         let condition: Value = if condition.starts_with('{') {
@@ -59,10 +59,11 @@ impl Search {
         let path = format!("{}/_count?terminate_after=1", indices::path(staged));
         let answer = api.send(Method::POST, &path, Some(self.body.clone())).await.map_err(|error| {
             let message = self.query.error(format!("failed on the restored copy: {error}")).to_string();
-            Failure { message, ..error }
+            // The answer quotes the query, whose words must not be taken for signs of damage.
+            Failure { message, server_text: String::new(), ..error }
         })?;
         if number(&answer["_shards"]["failed"]) > 0 {
-            let reason = &answer["_shards"]["failures"][0]["reason"]["reason"];
+            let reason = withhold(&answer["_shards"]["failures"][0]["reason"]["reason"]);
             return Err(Failure::permanent(self.query.error(format!("failed on a restored shard: {reason}"))));
         }
         self.has_match |= number(&answer["count"]) > 0;
@@ -81,7 +82,7 @@ struct Unchecked {
 impl Unchecked {
     /// Returns the failure if it has another cause.
     fn add(&mut self, name: &str, failure: Failure) -> Result<()> {
-        let Some(shortage) = shard_shortage(&failure.message) else { return Err(failure) };
+        let Some(shortage) = shard_shortage(&failure.server_text) else { return Err(failure) };
         self.shortage.get_or_insert_with(|| shortage.to_owned());
         self.names.push(name.to_owned());
         Ok(())
@@ -119,7 +120,8 @@ pub(in crate::backup) async fn run(
     meter: &Meter,
 ) -> Result<Vec<String>> {
     let plan = &plan(api, stored, task, Vec::new()).await?;
-    let mut searches = queries.iter().map(|text| Search::parse(text, plan)).collect::<Result<Vec<_>>>()?;
+    let mut searches =
+        Query::all(queries).into_iter().map(|query| Search::parse(query, plan)).collect::<Result<Vec<_>>>()?;
     let notes = Restore { api, workspace, plan }.rehearse_all(&mut searches, meter).await?;
     for search in searches {
         search.query.require(Verdict::of_match(search.has_match)).map_err(Failure::permanent)?;

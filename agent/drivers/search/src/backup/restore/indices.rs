@@ -3,6 +3,7 @@
 use super::live::Live;
 use crate::backup::api::{Api, POLL_EVERY, number, rows, text};
 use driver_core::backup::Result;
+use driver_core::server_text::withhold;
 use hyper::Method;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use protocol::backup::Failure;
@@ -52,7 +53,9 @@ async fn require_allocation(api: &mut Api, index: &str, shard: u64) -> Result<()
     let answer = api.send(Method::POST, "/_cluster/allocation/explain", Some(body)).await?;
     match answer["can_allocate"].as_str() {
         Some("no") => {
-            Err(Failure::permanent(format!("shard {shard} of {index} {CANNOT_START}: {}", obstacle(&answer))))
+            let server_text = obstacle(&answer);
+            let message = format!("shard {shard} of {index} {CANNOT_START}: {}", withhold(&server_text));
+            Err(Failure { server_text, ..Failure::permanent(message) })
         }
         Some("no_valid_shard_copy") => {
             Err(Failure::transient(format!("shard {shard} of {index} is on a member that is down: bring it back")))

@@ -91,7 +91,7 @@ impl Restore<'_> {
     async fn delete_failed(&mut self, index: &Index) -> Result<()> {
         let path = indices::path(&index.target);
         match (self.api.delete(&path).await, &index.stream) {
-            (Err(error), Some(stream)) if error.message.contains("write index") => {
+            (Err(error), Some(stream)) if error.server_text.contains("write index") => {
                 let rollover = format!("{}/_rollover", indices::path(self.plan.target(stream)));
                 self.api.send(Method::POST, &rollover, None).await?;
                 self.api.delete(&path).await
