@@ -2,6 +2,7 @@
 
 use super::subscriptions::Subscriptions;
 use super::{checks, figures, waits};
+use crate::container::statements;
 use crate::sql::{Connection, SqlError};
 use crate::{Postgresql, dialect};
 use driver_core::Figure;
@@ -117,6 +118,9 @@ async fn read(driver: &Postgresql, session: Option<Session>) -> Result<Session, 
     driver.live.shared().statistics.figures = figures;
     let slots = session.connection.rows(FAILOVER_SLOTS).await?;
     driver.live.shared().statistics.failover_slots = Some(slots.iter().map(|row| row.text(0).to_owned()).collect());
+    if let Err(error) = complete_function(driver, &session.connection).await {
+        tracing::warn!(%error, "cannot declare the result columns of {}", statements::FUNCTION);
+    }
     if driver.live.opened_term().is_none() {
         driver.live.shared().statistics.checks.clear();
         session.checked = None;
@@ -126,4 +130,16 @@ async fn read(driver: &Postgresql, session: Option<Session>) -> Result<Session, 
         session.checked = Some(Instant::now());
     }
     Ok(session)
+}
+
+/// The supervisor keeps its release until the pod is recreated, and that of 0.4.0 creates a function that can crash the server.
+async fn complete_function(driver: &Postgresql, connection: &Connection) -> Result<(), SqlError> {
+    // A fenced site has no clients, and must write nothing.
+    if driver.live.opened_term().is_none() || driver.access.fence_marker().exists() {
+        return Ok(());
+    }
+    if !statements::lacks_columns(connection).await? {
+        return Ok(());
+    }
+    statements::declare_columns(&driver.access.supervisor().await?).await
 }

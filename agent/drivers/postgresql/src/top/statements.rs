@@ -1,7 +1,7 @@
 //! Reads `pg_stat_statements`, through the pilots' function or else the user's extension.
 
 use super::rows;
-use crate::container::statements::{COLUMNS, FUNCTION, LIBRARY};
+use crate::container::statements::{FUNCTION, IS_FUNCTION, LIBRARY};
 use crate::sql::{Connection, Row, SqlError};
 use driver_core::internal::top::totals::{MOST_ROWS, Ranking, Total, Totals};
 use driver_core::internal::top::{LONGEST_STATEMENT, RANKED, Table, TopResult};
@@ -23,6 +23,12 @@ const EXTENSION: &str = "(SELECT quote_ident(nspname) FROM pg_extension JOIN pg_
      JOIN pg_roles r ON r.oid = CASE nspowner WHEN 'pg_database_owner'::regrole THEN datdba ELSE nspowner END \
      WHERE extname = 'pg_stat_statements' AND rolsuper)";
 
+/// To return any text, the server loads all of them, twice, and then spills them to a temporary file.
+const MOST_TEXT_BYTES: u64 = 32 << 20;
+const TEXT_BYTES: &str = "coalesce((pg_stat_file('pg_stat_tmp/pgss_query_texts.stat', true)).size, 0)";
+/// Stands for a statement whose text is not read.
+const STATEMENT: &str = "coalesce(query, 'queryid ' || queryid)";
+
 #[derive(Debug, thiserror::Error)]
 enum Unavailable {
     #[error("{LIBRARY} is loaded at the member's next restart, if the image has it and its `track` is not `none`")]
@@ -32,29 +38,36 @@ enum Unavailable {
 }
 
 /// The `FROM` and `WHERE` clauses for the users' statements.
-async fn source(connection: &Connection, own_roles: &str) -> Result<Result<String, Unavailable>, SqlError> {
+async fn source(
+    connection: &Connection,
+    own_roles: &str,
+    wants_text: bool,
+) -> Result<Result<String, Unavailable>, SqlError> {
     let query = format!(
-        "SELECT current_setting('shared_preload_libraries') ~ '{LIBRARY}', to_regproc('{FUNCTION}') IS NOT NULL, {EXTENSION}"
+        "SELECT current_setting('shared_preload_libraries') ~ '{LIBRARY}', \
+         EXISTS (SELECT FROM pg_proc WHERE {IS_FUNCTION} AND proallargtypes IS NOT NULL), {EXTENSION}, \
+         {TEXT_BYTES} <= {MOST_TEXT_BYTES}"
     );
     let found = rows(connection, &query).await?.pop().unwrap_or_default();
+    let reads_text = wants_text && found.flag(3);
     let function = match (found.flag(0), found.flag(1), found.get(2)) {
         (false, ..) => return Ok(Err(Unavailable::Library)),
-        (true, true, _) => format!("{FUNCTION}(true) AS s ({COLUMNS})"),
-        (true, false, Some(schema)) => format!("{schema}.{LIBRARY}(true)"),
+        (true, true, _) => format!("{FUNCTION}({reads_text})"),
+        (true, false, Some(schema)) => format!("{schema}.{LIBRARY}({reads_text})"),
         (true, false, None) => return Ok(Err(Unavailable::Function)),
     };
     // The supervisor polls the catalogs as the first superuser. Statements about accounts may hold passwords.
     Ok(Ok(format!(
         "FROM {function} LEFT JOIN pg_database d ON d.oid = dbid WHERE pg_get_userbyid(userid) NOT IN {own_roles} \
-         AND query !~* '^\\s*(create|alter)\\s+(role|user|subscription)' \
-         AND NOT (userid = 10 AND datname = current_database() AND query ~ '\\mpg_')"
+         AND (query IS NULL OR query !~* '^\\s*(create|alter)\\s+(role|user|subscription)' \
+         AND NOT (userid = 10 AND datname = current_database() AND query ~ '\\mpg_'))"
     )))
 }
 
 pub(super) async fn since_reset(connection: &Connection, own_roles: &str) -> TopResult<Table> {
-    let source = source(connection, own_roles).await??;
+    let source = source(connection, own_roles, true).await??;
     let query = format!(
-        "SELECT total_exec_time / 1000, calls, mean_exec_time, rows, datname, left(query, {LONGEST_STATEMENT}) \
+        "SELECT total_exec_time / 1000, calls, mean_exec_time, rows, datname, left({STATEMENT}, {LONGEST_STATEMENT}) \
          {source} ORDER BY total_exec_time DESC LIMIT {RANKED}"
     );
     let cells = |row: &Row| {
@@ -67,14 +80,14 @@ pub(super) async fn since_reset(connection: &Connection, own_roles: &str) -> Top
 
 /// `None` if statements are not counted. [`since_reset`] says why.
 pub(super) async fn totals(connection: &Connection, own_roles: &str, with_text: bool) -> TopResult<Option<Totals>> {
-    let Ok(source) = source(connection, own_roles).await? else { return Ok(None) };
+    let Ok(source) = source(connection, own_roles, with_text).await? else { return Ok(None) };
     let length = if with_text { LONGEST_STATEMENT } else { 0 };
     let mib = |blocks: &str| format!("sum({blocks})::float8 * current_setting('block_size')::int / 1048576");
     let blocks =
         ["shared_blks_hit", "shared_blks_read", "shared_blks_dirtied", "temp_blks_written"].map(mib).join(", ");
     let query = format!(
         "SELECT sum(total_exec_time) / 1000, sum(calls), sum(rows), {blocks}, queryid, datname, \
-         min(left(query, {length})) {source} GROUP BY queryid, datname ORDER BY 1 DESC LIMIT {MOST_ROWS}"
+         min(left({STATEMENT}, {length})) {source} GROUP BY queryid, datname ORDER BY 1 DESC LIMIT {MOST_ROWS}"
     );
     let total = |row: &Row| {
         Total::new((row.text(7), row.text(8)), (0..7).map(|column| row.number(column)), &[row.text(8), row.text(9)])
