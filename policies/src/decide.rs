@@ -18,7 +18,7 @@ use crate::plan::condition::{PAUSED, STATE_UNREADABLE};
 use crate::plan::{Act, Decision, Plan, Rule};
 use crate::reconcile::{
     absence, conditions, datacenters, deployment, diverged, document, drift, expansion, group_size, marks, members,
-    memory, pilots, pods, replicas, resize, routing, sets, sidecar, stale, stop, storage_mode, stuck_scale_out,
+    memory, pilots, pods, replicas, resize, routing, rows_at_risk, sets, sidecar, stale, stop, storage_mode, stuck_scale_out,
     upgrade_pause, versions, volumes,
 };
 use crate::world::{Context, DatabaseFacts, Observed, Outranked, RecordFacts, World};
@@ -63,6 +63,7 @@ const ALWAYS: &[Step] = &[
     regroup::advance,
     |cx, plan| reseed::recover(cx, plan),
     |cx, plan| group_size::report(cx, plan),
+    |cx, plan| rows_at_risk::report(cx, plan),
     |cx, plan| job::removal::handle(cx, plan),
     removal::advance,
     resize::advance,
@@ -131,6 +132,7 @@ const WHILE_PAUSED: &[Step] = &[
     |cx, plan| Ok(termination::drain_for_restart(cx, plan)),
     |cx, plan| topology_lock::follow(cx, plan),
     |cx, plan| datacenters::report(cx, plan),
+    |cx, plan| rows_at_risk::report(cx, plan),
     switchover::handle,
     |cx, plan| job::request::handle(cx, plan),
     |cx, plan| job::removal::handle(cx, plan),

@@ -14,6 +14,7 @@ use crate::primary::HandOverStatus;
 use crate::rebuild::RebuildStage;
 use crate::regroup::GroupReport;
 use crate::removal::RemovalReport;
+use crate::unreplicated::{TableScan, TablesAtRisk};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -71,6 +72,12 @@ pub struct AdminReport {
     /// What would be lost if this member became the primary, and the remedy. A switchover to it is refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unfit_successor: Option<String>,
+    /// The tables with rows that the database does not replicate. The driver fills this in, and it is never sent.
+    #[serde(skip)]
+    pub unreplicated: TableScan,
+    /// The primary's tables whose rows a planned step would lose. Absent if this member does not know.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tables_at_risk: Option<TablesAtRisk>,
     /// The switchover that this member was last commanded to make. Its pilot fills this in, not its driver.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hand_over: Option<HandOverStatus>,

@@ -45,5 +45,6 @@ pub mod stale;
 mod standby;
 pub mod time;
 pub mod traffic;
+pub mod unreplicated;
 pub mod upgrade_pause;
 pub mod view;

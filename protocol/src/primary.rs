@@ -97,12 +97,14 @@ pub struct Successor {
     /// Whether the primary stops even if the hand-over is refused. Unstable, like all of [`crate::internal`].
     #[doc(hidden)]
     pub is_urgent: bool,
+    /// The tables whose rows may be lost, each a name or a prefix with `*`. `None` if the hand-over cannot wait for any.
+    pub given_up: Option<Vec<String>>,
 }
 
 impl Successor {
     /// The member with this pod name, ID and address.
     pub fn new(name: PilotName, identity: DatabaseIdentity, address: IpAddr) -> Self {
-        Self { name, identity, address, is_urgent: false }
+        Self { name, identity, address, is_urgent: false, given_up: None }
     }
 }
 

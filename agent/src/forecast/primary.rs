@@ -18,6 +18,10 @@ impl Snapshot {
 
     /// Swaps the roles of the primary and its successor.
     pub(super) fn hand_over(&mut self, primary: &PilotName, successor: &PilotName) {
+        // Those rows are gone afterwards.
+        for report in self.database.admin.values_mut().filter(|report| report.tables_at_risk.is_some()) {
+            Arc::make_mut(report).tables_at_risk = None;
+        }
         if let Some(report) = self.database.admin.get_mut(primary).map(Arc::make_mut) {
             report.role = Some(MemberRole::Secondary);
             report.lag = Some(Lag::new(0, true));

@@ -3,18 +3,24 @@
 use crate::caught::caught;
 use crate::driver::Driver;
 use anyhow::{Error, anyhow, bail};
+use driver_core::AdminDriver;
+use policies::tables_at_risk;
 use protocol::primary::Successor;
 use std::net::IpAddr;
 use std::time::Duration;
 
 /// Restarts, removals and switchovers wait for a hand-over, so it must end even if the database never answers.
 const TIMEOUT: Duration = Duration::from_secs(30);
+const SCAN_WITHIN: Duration = Duration::from_secs(10);
 
 /// Makes the call through the member at `address`. The pilot reports the error with its causes.
 pub(super) async fn run(driver: &dyn Driver, address: IpAddr, successor: &Successor) -> anyhow::Result<()> {
     let Some(admin) = driver.admin() else {
         bail!("the {} driver cannot switch over", driver.name());
     };
+    if let Some(given_up) = &successor.given_up {
+        require_no_new_rows(admin, given_up).await?;
+    }
     tracing::info!(successor = %successor.name, "switching over");
     let result = match tokio::time::timeout(TIMEOUT, caught(admin.hand_over(successor, address))).await {
         Ok(Ok(result)) => result.map_err(Error::msg),
@@ -25,4 +31,18 @@ pub(super) async fn run(driver: &dyn Driver, address: IpAddr, successor: &Succes
         tracing::warn!(successor = %successor.name, error = %format_args!("{error:#}"), "the switchover failed");
     }
     result
+}
+
+/// Fails if a table has got rows since the report on which the coordinator has decided.
+async fn require_no_new_rows(admin: &dyn AdminDriver, given_up: &[String]) -> anyhow::Result<()> {
+    let Ok(Ok(Ok(tables))) = tokio::time::timeout(SCAN_WITHIN, caught(admin.unreplicated_tables())).await else {
+        // A switchover may be the remedy for a server that is full.
+        tracing::warn!("cannot look for rows that are not replicated, so the last report counts");
+        return Ok(());
+    };
+    let at_risk = tables_at_risk(&tables, given_up);
+    if at_risk.count > 0 {
+        bail!("it would lose the rows of {at_risk}, which are not replicated: see `pilot status`");
+    }
+    Ok(())
 }

@@ -33,13 +33,13 @@ pub fn drift_for(
     owned: &Owned,
     found: Option<&(ObjectRead, Value)>,
 ) -> Option<Drift> {
-    compare(profile, first, owned, found, 0)
+    compare(profile, first, owned, found, 1)
 }
 
 /// Items that only pilotmesh's own crates use. **Unstable:** any release may change them.
 #[doc(hidden)]
 pub mod internal {
-    pub use super::budget::{allow_for_vacant_pods, drift};
+    pub use super::budget::{allow_unavailable, drift};
 }
 
 fn compare(
@@ -47,12 +47,19 @@ fn compare(
     first: &ObjectRead,
     owned: &Owned,
     found: Option<&(ObjectRead, Value)>,
-    vacant_pods: usize,
+    unavailable: u64,
 ) -> Option<Drift> {
     let (_, meant) = all_objects(profile, &first.name, None).into_iter().find(|(one, _)| one == owned)?;
     let mut meant = json!(meant);
-    if let Some(most) = meant["spec"]["maxUnavailable"].as_u64() {
-        meant["spec"]["maxUnavailable"] = json!(most.saturating_add(vacant_pods as u64));
+    if meant["spec"]["maxUnavailable"].is_u64() {
+        meant["spec"]["maxUnavailable"] = json!(unavailable.max(1));
+    }
+    // A limit of 0 needs its annotation, or it would count as the user's below.
+    if matches!(owned, Owned::Budget(_))
+        && let Some(found) = found.filter(|(_, budget)| unavailable == 0 || budget::is_closed_by_pilots(budget))
+        && let Some(change) = budget::allow_unavailable(found, unavailable)
+    {
+        return Some(change);
     }
     let Some((object, found)) = found else {
         meant["metadata"]["ownerReferences"] = owner(first);
@@ -83,6 +90,30 @@ mod tests {
         let services = services.filter(|(owned, _)| matches!(owned, Owned::Service(_)));
         let role = |service: Map| json!(service)["spec"]["selector"][ROLE_LABEL].clone();
         services.map(|(owned, service)| (owned.name().to_owned(), role(service))).collect()
+    }
+
+    #[test]
+    fn pilots_reopen_only_a_budget_that_they_have_closed() {
+        let object = ObjectRead {
+            name: "orders".to_owned(),
+            uid: protocol::id::Uid::new("u"),
+            version: policies::world::ResourceVersion("1".to_owned()),
+            stamp: protocol::epoch::Epoch(1),
+        };
+        let owned = Owned::Budget("orders".to_owned());
+        let limit_after = |limit: u64, note: Value, unavailable: u64| {
+            let (_, rendered) = all_objects(DEFAULT, "orders", None).into_iter().find(|(one, _)| *one == owned).unwrap();
+            let mut found = json!(rendered);
+            found["spec"]["maxUnavailable"] = json!(limit);
+            found["metadata"]["annotations"] = json!({ "pilotmesh.io/raised-to": note });
+            let drift = compare(DEFAULT, &object, &owned, Some(&(object.clone(), found)), unavailable)?;
+            let Drift::Changed { patch, .. } = drift else { return None };
+            patch["spec"]["maxUnavailable"].as_u64()
+        };
+        assert_eq!(limit_after(1, Value::Null, 0), Some(0));
+        assert_eq!(limit_after(0, json!("0"), 0), None);
+        assert_eq!(limit_after(0, json!("0"), 1), Some(1));
+        assert_eq!(limit_after(0, Value::Null, 1), None);
     }
 
     #[test]

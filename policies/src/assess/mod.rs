@@ -16,6 +16,7 @@ pub(crate) mod finalization;
 pub(crate) mod jobs;
 pub(crate) mod loss;
 pub(crate) mod peers;
+pub(crate) mod planned_loss;
 pub(crate) mod primary;
 pub(crate) mod rack_restart;
 pub(crate) mod racks;

@@ -1,5 +1,6 @@
 //! Which member is the primary, and which could follow it.
 
+use super::planned_loss::{self, Step};
 use super::size;
 use crate::world::Context;
 use protocol::admin::{AdminReport, MemberRole};
@@ -84,6 +85,9 @@ pub(crate) fn why_ineligible(cx: &Context<'_>, name: &PilotName) -> Option<&'sta
 
 /// What a hand-over to this member would lose, as a sentence. A terminating primary hands over all the same.
 pub(crate) fn loss(cx: &Context<'_>, name: &PilotName) -> Option<String> {
+    if let Some(why) = planned_loss::of_step(cx, Step::Switchover) {
+        return Some(format!("a switchover {why}"));
+    }
     let why = cx.world.admin(name)?.unfit_successor.as_ref()?;
     if current(cx).is_some_and(|primary| is_terminating(cx, primary)) {
         return None;

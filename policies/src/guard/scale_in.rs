@@ -3,8 +3,9 @@
 
 use super::{Blocked, Check, defer_if};
 use crate::assess::activity::{Activity, Running};
+use crate::assess::planned_loss::{self, Step};
 use crate::assess::replicas::Replicas;
-use crate::assess::{cleanup, down, loss, racks, removal, size, voters};
+use crate::assess::{cleanup, down, loss, primary, racks, removal, size, voters};
 use crate::database::Quorum;
 use crate::guard;
 use crate::plan::Rule;
@@ -27,6 +28,7 @@ const BEFORE_GRANT: &[ClusterGuard] = &[
     is_rebuilt,
     cleanup_finished,
     replication_is_settled,
+    rows_are_kept,
 ];
 
 /// Checked from the grant until the member begins to decommission.
@@ -138,6 +140,13 @@ fn is_rebuilt(cx: &Context<'_>) -> Check {
 fn replication_is_settled(cx: &Context<'_>) -> Check {
     let changes = Running::of(cx.record).only(&[Activity::ReplicationChange]);
     defer_if(Rule::AllServing, changes.wait_reason(Activity::Decommission))
+}
+
+/// An open decommission that waits for its switchover would block every other operation.
+fn rows_are_kept(cx: &Context<'_>) -> Check {
+    let Some(loss) = planned_loss::of_step(cx, Step::Switchover) else { return Ok(()) };
+    let leaver = size::next_leaver(cx).filter(|name| primary::current(cx) == Some(*name));
+    defer_if(Rule::ClusterHealth, leaver.map(|name| format!("{name} is the primary, and a switchover {loss}")))
 }
 
 fn cleanup_finished(cx: &Context<'_>) -> Check {

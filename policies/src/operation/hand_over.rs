@@ -3,7 +3,7 @@
 //! Nothing is recorded. The primary's pilot reports its last hand-over for a while, and a new coordinator goes on from there.
 
 use crate::assess::activity::{Activity, Running};
-use crate::assess::primary;
+use crate::assess::{planned_loss, primary};
 use crate::guard::{Blocked, Check};
 use crate::plan::{Plan, Rule};
 use crate::reconcile::sidecar::BeforeUpdate;
@@ -142,6 +142,9 @@ pub(super) fn command(
         return None;
     }
     let report = cx.world.live_report(name)?;
-    let fact = format!("handing the primary role over to {}", hand_over.successor);
+    let mut fact = format!("handing the primary role over to {}", hand_over.successor);
+    if let Some(risk) = planned_loss::risk(cx) {
+        fact = format!("{fact}, without the rows of {}", risk.tables);
+    }
     Some(plan.clone().order((name, report), &hand_over.operation, hand_over.order(), rule, fact))
 }

@@ -4,7 +4,7 @@
 
 use super::file::Node;
 use super::read::Reader;
-use super::{Policy, backup_exclusions, exclusions, protection, scaling};
+use super::{Policy, backup_exclusions, disposable_tables, exclusions, protection, scaling};
 use serde_json::Value;
 
 /// Every such setting, in the order in which they are hashed.
@@ -14,6 +14,7 @@ pub(super) const ALL: &[JsonSetting] = &[
     protection::DRILL_QUERIES,
     backup_exclusions::SETTING,
     scaling::SCHEDULE,
+    disposable_tables::SETTING,
 ];
 
 /// The declaration of a list or flag.

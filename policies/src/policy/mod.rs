@@ -6,6 +6,7 @@
 pub mod automation;
 mod backup;
 pub(crate) mod backup_exclusions;
+mod disposable_tables;
 mod exclusions;
 pub mod fault;
 pub mod file;
@@ -92,6 +93,8 @@ pub struct Policy {
     pub(crate) replace: replace::ReplacePolicy,
     /// What a rollout restarts at once.
     pub(crate) rollout_unit: rollout_unit::RolloutUnit,
+    /// The tables whose rows a planned step may lose. A name may end with `*`.
+    pub disposable_tables: Vec<String>,
     /// The targets, the schedule and the growth of volumes.
     pub(crate) scaling: scaling::Scaling,
     /// The rules in `scale.rules`, in order of priority, without those that use `atLeast`, `amount` or `toLast`.
@@ -119,6 +122,7 @@ impl Default for Policy {
             health: health::HealthPolicy::default(),
             replace: replace::ReplacePolicy::default(),
             rollout_unit: rollout_unit::RolloutUnit::default(),
+            disposable_tables: Vec::new(),
             scaling: scaling::Scaling::default(),
             rules: Vec::new(),
             written: BTreeSet::new(),
@@ -145,6 +149,7 @@ impl PartialEq for Policy {
             health,
             replace,
             rollout_unit,
+            disposable_tables,
             scaling,
             rules,
             written: _,
@@ -164,6 +169,7 @@ impl PartialEq for Policy {
             && *health == other.health
             && *replace == other.replace
             && *rollout_unit == other.rollout_unit
+            && *disposable_tables == other.disposable_tables
             && *scaling == other.scaling
             && *rules == other.rules
             && self.has_written_minimum() == other.has_written_minimum()

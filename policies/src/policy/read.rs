@@ -2,6 +2,7 @@
 
 mod automation;
 mod backup_exclusions;
+mod disposable_tables;
 mod drills;
 mod exclusions;
 mod schedule;

@@ -19,6 +19,7 @@ pub(crate) mod replicas;
 pub(crate) mod resize;
 pub(crate) mod restarted_pilot;
 pub(crate) mod routing;
+pub(crate) mod rows_at_risk;
 pub(crate) mod sets;
 pub(crate) mod sidecar;
 pub(crate) mod stale;

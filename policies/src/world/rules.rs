@@ -87,6 +87,11 @@ pub(crate) trait DatabaseRules: Sync {
         true
     }
 
+    /// Whether members can have the rows of a table that is not replicated, and a new member's copy lacks them.
+    fn joins_skip_tables(&self) -> bool {
+        false
+    }
+
     /// Whether a secondary acknowledges no write while it takes a backup.
     fn backup_stops_acknowledging(&self) -> bool {
         false

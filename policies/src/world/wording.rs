@@ -59,6 +59,10 @@ pub(crate) struct Wording {
     pub(crate) rewriting_files: &'static str,
     /// How to return to the old version from the pause of an upgrade.
     pub(crate) going_back: &'static str,
+    /// The tables that the database does not replicate.
+    pub(crate) unreplicated_tables: &'static str,
+    /// How to make it replicate them, as an instruction.
+    pub(crate) replicate_tables: &'static str,
 }
 
 impl Wording {
@@ -91,5 +95,7 @@ impl Wording {
         leaving_old_storage_mode: "it restarts every member twice, and rewrites the data files",
         rewriting_files: "all members run in the new storage mode: rewriting the data files",
         going_back: "To go back, revert the image",
+        unreplicated_tables: "tables",
+        replicate_tables: "move the rows into replicated tables",
     };
 }

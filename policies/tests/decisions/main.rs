@@ -29,6 +29,7 @@ mod peers;
 mod pilots;
 mod policy;
 mod postgresql;
+mod planned_loss;
 mod primary;
 mod protection;
 mod rack_rollouts;

@@ -29,14 +29,14 @@ static TRAITS: DatabaseTraits = {
     traits
 };
 
-struct Cluster {
-    world: World,
+pub(crate) struct Cluster {
+    pub(crate) world: World,
     facts: DatabaseFacts,
 }
 
 impl Cluster {
     /// Healthy members in term 1, all with the right label.
-    fn of(members: &[u32], primary: u32) -> Self {
+    pub(crate) fn of(members: &[u32], primary: u32) -> Self {
         let mut cluster = Self { world: healthy(members, members.len() as u32), facts: DatabaseFacts::new(&TRAITS) };
         for &member in members {
             cluster.reports(member, if member == primary { MemberRole::Primary } else { MemberRole::Secondary }, 1);
@@ -55,7 +55,7 @@ impl Cluster {
         self.facts.admin.insert(name(member), Arc::new(report));
     }
 
-    fn admin(&mut self, member: u32) -> &mut AdminReport {
+    pub(crate) fn admin(&mut self, member: u32) -> &mut AdminReport {
         Arc::make_mut(self.facts.admin.get_mut(&name(member)).expect("a report"))
     }
 
@@ -64,7 +64,7 @@ impl Cluster {
         self.facts.labels.remove(&name(member));
     }
 
-    fn plan(&self) -> Plan {
+    pub(crate) fn plan(&self) -> Plan {
         decide_with(&self.world, &self.facts, LIMITS, self.world.record.as_ref().expect("a record")).expect("a plan")
     }
 
@@ -85,7 +85,7 @@ impl Cluster {
     }
 
     /// The hand-over that the plan commands this member to make.
-    fn hand_over(&self, from: u32) -> HandOver {
+    pub(crate) fn hand_over(&self, from: u32) -> HandOver {
         let plan = self.plan();
         let Some(Act::Order { to, operation, kind, .. }) = &plan.act else { panic!("no command: {plan:?}") };
         let hand_over = AdminCommand::named(operation).into_hand_over().expect("a hand-over");
@@ -118,19 +118,19 @@ impl Cluster {
         assert!(waits_for(&self.plan(), Rule::RollInBudget), "{:?}", self.plan());
     }
 
-    fn requests(&mut self, value: &str) {
+    pub(crate) fn requests(&mut self, value: &str) {
         self.world.set.requests.insert(SWITCHOVER.to_owned(), value.to_owned());
     }
 
     /// Applies the plan's write, and returns what it recorded for the request.
-    fn records(&mut self) -> Result<(), String> {
+    pub(crate) fn records(&mut self) -> Result<(), String> {
         let written = rewritten(&self.plan()).expect("a write").clone();
         *record(&mut self.world) = written.clone();
         outcome(&written.jobs, SWITCHOVER, &self.world.set.requests[SWITCHOVER]).expect("handled")
     }
 
     /// Member 2 is the primary, and its restart is open.
-    fn restarting_primary() -> Self {
+    pub(crate) fn restarting_primary() -> Self {
         let mut cluster = Self::of(&[0, 1, 2], 2);
         outdated(&mut cluster.world, &[2]);
         restarting(&mut cluster.world);

@@ -523,3 +523,19 @@ fn no_approval_is_offered_while_only_a_departed_member_is_unreachable() {
         assert_eq!(cluster.record().condition(GROUP_DOWN.name).is_none(), has_departed);
     }
 }
+
+#[test]
+fn scale_out_waits_for_rows_that_a_clone_skips_but_a_replacement_does_not() {
+    let mut cluster = of(healthy(&[0, 1, 2], 4));
+    for member in 0..3 {
+        cluster.admin(member).tables_at_risk = Some(policies::tables_at_risk(&["shop.old".to_owned()], &[]));
+    }
+    newcomer(&mut cluster.world, 3, VolumeState::Empty);
+    *cluster.record() = rewritten(&cluster.plan()).expect("the condition").clone();
+    let plan = cluster.plan();
+    assert_eq!(plan.act, None);
+    assert!(plan.reasons.iter().any(|reason| reason.fact.contains("would lack the rows")), "{plan:?}");
+
+    retired(&mut cluster.world, 3, "4-replace-c-3");
+    assert!(cluster.plan().reasons.iter().all(|reason| !reason.fact.contains("would lack the rows")));
+}

@@ -101,6 +101,8 @@ fn shorten(report: &mut AdminReport) -> bool {
         texts.extend(&mut group.failure);
     }
     texts.extend(&mut report.diverged);
+    texts.extend(&mut report.unfit_successor);
+    texts.extend(report.tables_at_risk.iter_mut().flat_map(|tables| &mut tables.names));
     if let Some(health) = &mut report.health {
         texts.extend([&mut health.summary, &mut health.problem, &mut health.remedy]);
     }

@@ -70,6 +70,8 @@ def test_restart_runs_no_event_behind_the_fence(pair: Pair) -> None:
     def ticks() -> list[bytes]:
         return eventually("the count", lambda: query(source, "SELECT count(*) FROM ticks", "root"))
 
+    configure(source, "disabled_storage_engines = MyISAM", "disabled_storage_engines", b"MyISAM")
+    source.await_ready()
     query(source, "CREATE TABLE ticks (id serial PRIMARY KEY)")
     query(source, "CREATE TABLE cache (id int PRIMARY KEY) ENGINE = MEMORY")
     query(source, "CREATE EVENT tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO ticks VALUES ()")

@@ -40,6 +40,14 @@ pub trait AdminDriver: Send + Sync {
         Box::pin(async { Err(AdminError::NoHandOver) })
     }
 
+    /// Looks for the tables of [`AdminReport::unreplicated`] now, because the last report may be older than their rows.
+    ///
+    /// # Errors
+    /// If the database does not answer.
+    fn unreplicated_tables(&self) -> BoxFuture<'_, Result<Vec<String>, AdminError>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
     /// Makes a call that has no goal. It must read the cluster's current state first, and end even if the database hangs.
     ///
     /// # Errors

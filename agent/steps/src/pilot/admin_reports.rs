@@ -24,6 +24,8 @@ pub(super) struct Reports {
     peers: AdminReports,
     /// The highest stage of the rebuild that this pilot has read in the cluster state as the coordinator.
     pub(super) recorded_rebuild: Option<RebuildStage>,
+    /// When the driver's list of unreplicated tables last changed.
+    pub(super) tables_changed: Timestamp,
     /// What was gossiped last.
     pub(super) published: Option<AdminReport>,
 }
@@ -103,6 +105,7 @@ impl Pilot {
         report.rebuild = self.rebuild_stage();
         report.busy = self.named_call.is_some();
         report.hand_over = self.hand_over_status();
+        self.narrow_unreplicated(&mut report);
         Some(report)
     }
 
@@ -112,7 +115,10 @@ impl Pilot {
         reachable.filter_map(|(_, report)| Some(report.group.as_ref()?.standing)).collect()
     }
 
-    pub(super) fn take_own_admin_report(&mut self, report: Option<AdminReport>) {
+    pub(super) fn take_own_admin_report(&mut self, now: Timestamp, report: Option<AdminReport>) {
+        if self.admin.own.as_ref().map(|own| &own.unreplicated) != report.as_ref().map(|new| &new.unreplicated) {
+            self.admin.tables_changed = now;
+        }
         if let Some(leadership) = &mut self.leadership {
             leadership.poked |= is_admin_news(self.admin.own.as_ref(), report.as_ref());
             note_preparation(leadership, &self.setup.id.name, self.admin.own.as_ref(), report.as_ref());

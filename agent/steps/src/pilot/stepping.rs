@@ -13,7 +13,7 @@ impl Pilot {
         let event = match input {
             Input::Event(event) => event,
             Input::Probe(state, admin) => {
-                self.take_own_admin_report(admin.map(|report| *report));
+                self.take_own_admin_report(now, admin.map(|report| *report));
                 Event::Database(state)
             }
             Input::View(view, admin) => {

@@ -22,3 +22,4 @@ mod resync;
 mod stalls;
 mod stored_programs;
 mod story;
+mod unreplicated;

@@ -52,6 +52,13 @@ const HARMFUL: &[Harmful] = &[
         remedy: "remove it",
     },
     Harmful {
+        names: "(loose_)?sql_mode",
+        // Every mode but one: of those that start with P, only PIPES_AS_CONCAT.
+        unless: "(?i)(,| |[^p, ][^,]*|pi[^,]*)*",
+        rule: "not have PAD_CHAR_TO_FULL_LENGTH, with which MySQL leaves each new primary read-only",
+        remedy: "set that mode in the sessions that need it",
+    },
+    Harmful {
         names: "(loose_)?tls_version",
         unless: r"(?i).*TLSv1\.[23].*",
         rule: "include TLSv1.2 or TLSv1.3, because members always use TLS with each other",

@@ -10,16 +10,21 @@ use serde_json::{Value, json};
 /// The `maxUnavailable` that the pilots have set in place of 1.
 const RAISED_TO: &str = "pilotmesh.io/raised-to";
 
-/// The change that lets one member be evicted beside these pods. A budget with any other limit is the user's choice, and stays.
-pub fn allow_for_vacant_pods((object, found): &(ObjectRead, Value), vacant_pods: usize) -> Option<Drift> {
+/// Whether the pilots have set this budget's limit to 0.
+pub(super) fn is_closed_by_pilots(budget: &Value) -> bool {
+    budget["metadata"]["annotations"][RAISED_TO] == "0"
+}
+
+/// The change that lets so many pods be unavailable. A budget with any other limit is the user's choice, and stays.
+pub fn allow_unavailable((object, found): &(ObjectRead, Value), unavailable: u64) -> Option<Drift> {
     let annotations = &found["metadata"]["annotations"];
     let given = &found["spec"]["maxUnavailable"];
     let is_missing = given.is_null() && found["spec"]["minAvailable"].is_null();
     let limit = if is_missing { None } else { Some(given.as_u64()?) };
     let raised_to = annotations[RAISED_TO].as_str().and_then(|text| text.parse::<u64>().ok());
     let chosen = limit.filter(|limit| *limit != 1 && raised_to != Some(*limit));
-    let wanted = chosen.unwrap_or(1 + vacant_pods as u64);
-    let note = (chosen.is_none() && vacant_pods > 0).then_some(wanted);
+    let wanted = chosen.unwrap_or(unavailable);
+    let note = (chosen.is_none() && unavailable != 1).then_some(wanted);
     if annotations[DRIFT] == "ignore" || (Some(wanted) == limit && note == raised_to) {
         return None;
     }
@@ -30,13 +35,13 @@ pub fn allow_for_vacant_pods((object, found): &(ObjectRead, Value), vacant_pods:
     Some(Drift::Changed { object: object.clone(), fields: vec!["spec.maxUnavailable".to_owned()], patch })
 }
 
-/// [`drift_for`](super::drift_for) a cluster with pods that count as unavailable, and hold no member.
+/// [`drift_for`](super::drift_for) a cluster whose budget must let so many pods be unavailable.
 pub fn drift(
     profile: &Profile,
     first: &ObjectRead,
     owned: &Owned,
     found: Option<&(ObjectRead, Value)>,
-    vacant_pods: usize,
+    unavailable: u64,
 ) -> Option<Drift> {
-    super::compare(profile, first, owned, found, vacant_pods)
+    super::compare(profile, first, owned, found, unavailable)
 }

@@ -92,6 +92,7 @@ fn specs_that_cannot_work_are_refused() {
         ("settings: {myisam-repair-threads: 2}", "do not start with it"),
         ("settings: {avoid_temporal_upgrade: true}", "do not start with it"),
         ("settings: {tmpdir: '/tmp:/srv/tmp'}", "root file system is read-only"),
+        ("settings: {sql_mode: 'ANSI, pad_char_to_full_length'}", "not have PAD_CHAR_TO_FULL_LENGTH"),
         ("settings: {default_storage_engine: MyISAM}", "be InnoDB"),
         ("settings: '!include /etc/other.cnf'", "an include"),
         ("env: [{name: MYSQL_SSL_CERT, value: /c}]", "`tls.client`"),

@@ -61,6 +61,8 @@ static WORDING: Wording = Wording {
     applied: |position| format!("executed {position} transactions"),
     going_back: "Do not revert the image: the upgraded members cannot start on the old one. To go back, restore a backup \
                  of the old version into a new cluster of that version",
+    unreplicated_tables: "non-InnoDB tables",
+    replicate_tables: "copy the rows into new InnoDB tables and drop the old ones",
     ..Wording::NEUTRAL
 };
 
@@ -78,6 +80,11 @@ impl DatabaseRules for MysqlRules {
             Measure::LagBehind,
             Measure::LagMillis,
         ]
+    }
+
+    /// A clone has only InnoDB's data.
+    fn joins_skip_tables(&self) -> bool {
+        true
     }
 
     fn most_members(&self) -> usize {

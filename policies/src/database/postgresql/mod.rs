@@ -73,6 +73,8 @@ static WORDING: Wording = Wording {
     remove_this_member: |identity| format!("run `pilot replace` for the pod whose volume was {identity}"),
     applied: position::describe,
     going_back: "To go back, revert the image and remove `upgradeFrom`",
+    unreplicated_tables: "unlogged tables",
+    replicate_tables: "run `ALTER TABLE ... SET LOGGED`",
     ..Wording::NEUTRAL
 };
 

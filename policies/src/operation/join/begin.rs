@@ -3,6 +3,7 @@
 use super::{down_voter_in_the_way, old_data};
 use crate::assess::activity::Activity;
 use crate::assess::peers::{PeersSay, peers_say, phase_word};
+use crate::assess::planned_loss::{self, Step};
 use crate::assess::size::{self, PoolSizes};
 use crate::assess::stranger::strangers;
 use crate::assess::{down, racks, regroup, rollout, spares, voters};
@@ -32,6 +33,7 @@ const GUARDS: &[fn(&Context<'_>, &Candidate<'_>) -> Check] = &[
     |cx, _| guard::one_release_line(cx),
     |cx, candidate| guard::image_matches_members(cx, candidate.report),
     smaller_racks_have_grown,
+    copy_is_complete,
     |cx, _| guard::old_commands_expired(cx),
     |cx, _| guard::settled(cx, cx.limits.settle),
     |cx, _| enough_serving(cx),
@@ -206,6 +208,11 @@ fn retire_first<'a>(cx: &Context<'a>, down: &'a PilotName) -> Admission<'a> {
     };
     let why = format!("the database accepts no new member while {down} is down: {when}");
     Admission::Skipped(Blocked::defer(Rule::AllServing, why))
+}
+
+fn copy_is_complete(cx: &Context<'_>, candidate: &Candidate<'_>) -> Check {
+    let loss = planned_loss::of_step(cx, Step::Join(candidate.name));
+    defer_if(Rule::ClusterHealth, loss.map(|loss| format!("its copy of the data {loss}")))
 }
 
 /// A spare does not wait for its member, even if only that member has some of the data.

@@ -11,6 +11,7 @@ pub(crate) mod files;
 pub(crate) mod handover;
 pub(crate) mod notes;
 mod offline;
+mod redaction;
 mod restore;
 pub(crate) mod selection;
 pub(crate) mod server;

@@ -2,6 +2,7 @@
 
 use super::catalog::{Catalog, ENABLED, Item, Kind};
 use super::selection::Selected;
+use protocol::internal::findings;
 
 pub(crate) use driver_core::backup::notes::{about, listed};
 
@@ -9,6 +10,12 @@ pub(crate) use driver_core::backup::notes::{about, listed};
 pub(crate) fn other_engines(catalog: &Catalog) -> Option<String> {
     let tables = catalog.items.iter().filter(|item| item.other_engine.is_some()).map(|item| &item.at);
     about("only InnoDB is backed up, so the backup has NO ROWS of", tables)
+}
+
+/// Makes a backup partial if these tables of other engines have rows.
+pub(super) fn lacking_rows(tables: &[String]) -> Option<String> {
+    let names = tables.iter().map(|name| name.escape_debug());
+    about("only InnoDB is backed up, so the backup has NO ROWS of", names).map(findings::partial)
 }
 
 /// Names the InnoDB tables that a group cannot write.
@@ -41,6 +48,12 @@ pub(crate) fn of_part(selected: &Selected, surplus: &[Item]) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::backup::catalog::Name;
+
+    #[test]
+    fn rows_of_another_engine_make_the_backup_partial() {
+        assert_eq!(lacking_rows(&[]), None);
+        assert!(findings::is_partial(&[lacking_rows(&["shop.old".to_owned()]).unwrap()]));
+    }
 
     #[test]
     fn table_of_another_engine_is_named_once() {

@@ -2,7 +2,8 @@
 
 use super::description::{Description, FORMAT};
 use super::files::{self, DICTIONARY, RESERVE};
-use super::{Task, notes, server, unlogged};
+use super::{Task, notes, redaction, server, unlogged};
+use crate::live::other_engines;
 use crate::sql::{Connection, SqlError, UNLIMITED, literal};
 use crate::{Mysql, archive};
 use driver_core::backup::format::{Manifest, Member, Schema};
@@ -52,7 +53,12 @@ pub(super) async fn take(task: &Task<'_>) -> Result<Summary> {
         describe_server(mysql).await.map_err(Failure::transient)?
     };
     let mut warnings = Vec::from_iter(unlogged::warning(&mysql.name, &description.unlogged));
-    warnings.extend(notes::other_engines(&description.catalog));
+    if description.catalog.items.iter().any(|item| item.other_engine.is_some()) {
+        // This member may itself be a clone, without the rows.
+        let primary = server::primary(&mysql.access).await.map_err(Failure::transient)?;
+        let lacking = other_engines::having_rows(primary).await.map_err(Failure::transient)?;
+        warnings.extend(notes::lacking_rows(&lacking).or_else(|| notes::other_engines(&description.catalog)));
+    }
     if description.server.is_encrypted {
         warnings.push(KEYRING_NOTE.to_owned());
     }
@@ -159,6 +165,11 @@ async fn copy(task: &Task<'_>) -> Result<Snapshot> {
         return Err(failure);
     }
     local.close().await;
+    let data = mysql.files.staging(BACKUP).data();
+    let password = mysql.access.replication().map_err(Failure::transient)?.password;
+    let copied = data.clone();
+    let redacted = mysql.on_volume(move |files| redaction::remove_password(files, &copied, &password)).await;
+    redacted.map_err(io_failure("remove the replication password from", &data))?;
     let until = confirm_copy(mysql, &group).await?;
     let base = archive::base(&group, &executed.to_string(), until)?;
     let description = describe_server(mysql).await.map_err(Failure::transient)?;

@@ -35,6 +35,9 @@ const DEFAULTS: &[&str] = &[
     "group_replication_components_stop_timeout=30",
 ];
 
+/// Clones and backups have only InnoDB's rows. The user may change this, and a private server must replay any statement.
+const ONLY_INNODB: &str = "disabled_storage_engines=MyISAM,MRG_MYISAM,MEMORY,CSV,ARCHIVE,BLACKHOLE,FEDERATED";
+
 /// What every server needs.
 const ALWAYS: &[&str] = &[
     "gtid_mode=ON",
@@ -163,6 +166,7 @@ pub(super) fn live(launch: &Launch, member: &str, socket: &str, memory: Option<u
         options.set("innodb_buffer_pool_instances", if pool < 8 * GIB { 1 } else { 8 });
         options.set("temptable_max_ram", temporary_tables(limit));
     }
+    options.add(&[ONLY_INNODB]);
     options.add(&launch.overrides);
     options.add(ALWAYS);
     options.add(LIVE);
@@ -245,6 +249,17 @@ mod tests {
         assert_eq!(value(&live(&launch, "a", "/s", Some(2 * GIB)), "innodb_buffer_pool_size").unwrap(), "9G");
         let private = private(&launch, Path::new("/d"), Path::new("/h"), "/s", Path::new("/l"));
         assert_eq!(value(&private, "innodb_buffer_pool_size").unwrap(), "128M");
+    }
+
+    #[test]
+    fn member_creates_only_innodb_tables_unless_the_user_says_otherwise() {
+        let disabled = |options: &Options| value(options, "disabled_storage_engines");
+        let mut launch = Launch::example();
+        let engines = disabled(&live(&launch, "a", "/s", None)).unwrap();
+        assert!(["MyISAM", "MEMORY", "CSV"].iter().all(|engine| engines.split(',').any(|it| it == *engine)));
+        assert_eq!(disabled(&private(&launch, Path::new("/d"), Path::new("/h"), "/s", Path::new("/l"))), None);
+        launch.overrides = vec!["disabled_storage_engines=MyISAM".to_owned()];
+        assert_eq!(disabled(&live(&launch, "a", "/s", None)).unwrap(), "MyISAM");
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! `pilot mysql`: what the launcher runs in the database's container, which has the server.
 
 pub(crate) mod clone;
+mod clone_fixup;
 pub(crate) mod config;
 mod form;
 mod memory;

@@ -4,7 +4,7 @@
 //! administered whatever accounts its data has.
 
 use super::config::{self, INIT_FILE, OPTION_FILE, Options};
-use super::{TaskError, failed, program, write_private};
+use super::{TaskError, clone_fixup, failed, program, write_private};
 use crate::access::{SOCKET, generated_password};
 use crate::accounts::{self, PRIVATE_USER};
 use crate::launch::Launch;
@@ -60,7 +60,24 @@ pub(super) async fn initialize(launch: &Launch, kind: &str, options: &[String]) 
 impl PrivateServer {
     /// Starts a server on the staged data of this kind, and waits until it answers. Crash recovery may take any time.
     pub(super) async fn start(launch: &Launch, kind: &str, options: &[String]) -> Result<Self, TaskError> {
+        let volume = launch.files.volume();
         let home = Home::create(launch, kind)?;
+        let (data, log) = (home.data.clone(), home.log.clone());
+        let mut server = match Self::start_in(home, launch, options).await {
+            Ok(server) => server,
+            Err(error) => {
+                let log = fs::read(log).unwrap_or_default();
+                if !clone_fixup::take_over(volume, &data, &String::from_utf8_lossy(&log))? {
+                    return Err(error);
+                }
+                Self::start_in(Home::create(launch, kind)?, launch, options).await?
+            }
+        };
+        clone_fixup::finish(volume, &data, &mut server.client).await?;
+        Ok(server)
+    }
+
+    async fn start_in(home: Home, launch: &Launch, options: &[String]) -> Result<Self, TaskError> {
         let password = generated_password(&rand::random::<[u8; 16]>());
         let user = Credentials { username: PRIVATE_USER.to_owned(), password };
         let script = accounts::init_file(&accounts::administrator(&user, "localhost"));

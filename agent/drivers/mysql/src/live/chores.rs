@@ -7,7 +7,7 @@ use super::process::{Duty, Process};
 use super::repair::Repair;
 use super::schema::Findings;
 use super::standing::{self, Fitness};
-use super::{LiveError, Task, channels, figures, local_account, majority_timeout, marks, read, waits};
+use super::{LiveError, Task, channels, figures, local_account, majority_timeout, marks, other_engines, read, waits};
 use crate::Mysql;
 use crate::sql::{Connection, SqlError};
 use driver_core::internal::ScanPace;
@@ -183,6 +183,12 @@ async fn inspect(mysql: &Mysql, process: &Process, connection: &mut Connection) 
         let duty = process.facts().duty;
         // Only the primary reports its findings.
         let findings = if duty == Duty::Reads { None } else { Some(Findings::read(connection).await?) };
+        let unreplicated = match &findings {
+            None => None,
+            Some(findings) if findings.tables.is_empty() => Some(Vec::new()),
+            Some(_) => Some(other_engines::having_rows(mysql.access.local().await?).await?),
+        };
+        process.facts().unreplicated = unreplicated;
         let previous = std::mem::replace(&mut process.facts().findings, findings.clone());
         if let Some(findings) = findings
             && previous.as_ref() != Some(&findings)

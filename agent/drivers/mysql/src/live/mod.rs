@@ -27,6 +27,7 @@ mod marks;
 mod membership;
 mod memory;
 mod notes;
+pub(crate) mod other_engines;
 mod password;
 pub(crate) mod peers;
 mod probe;

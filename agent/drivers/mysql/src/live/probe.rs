@@ -18,6 +18,7 @@ use policies::internal::LOGIN_REFUSED;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::launcher::ProcessState;
+use protocol::unreplicated::TableScan;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -339,6 +340,7 @@ impl Mysql {
             && report.role == Some(MemberRole::Primary)
         {
             report.checks = findings.checks();
+            report.unreplicated = facts.unreplicated.clone().map_or(TableScan::Pending, TableScan::Found);
             figures.push(figures::of_unsupported_tables(findings.tables.len()));
         }
         if let Some(message) = &facts.logs_kept {

@@ -55,6 +55,8 @@ pub(super) struct Facts {
     /// Why the last preparation for a regroup has failed, or the bootstrap after it.
     pub(super) failure: Option<String>,
     pub(super) findings: Option<Findings>,
+    /// The tables of other engines than InnoDB that have rows, on the primary.
+    pub(super) unreplicated: Option<Vec<String>>,
     /// The problems with Secrets, events and channels, by the name of their check in `pilot doctor`.
     pub(super) problems: BTreeMap<&'static str, String>,
     pub(super) figures: Vec<Figure>,

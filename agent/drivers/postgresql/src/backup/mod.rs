@@ -11,7 +11,7 @@ pub(crate) mod handover;
 mod offline;
 mod pages;
 pub(crate) mod part;
-mod primary;
+pub(crate) mod primary;
 mod reseed;
 mod restore;
 mod snapshot;

@@ -1,6 +1,6 @@
 //! The admin calls that the coordinator commands.
 
-use super::{Live, recovery};
+use super::{Live, recovery, unlogged};
 use crate::{NAME, Postgresql};
 use driver_core::{AdminDriver, AdminError, BoxFuture, JobContext};
 use election::{Term, VoterId};
@@ -112,6 +112,10 @@ impl AdminDriver for Postgresql {
             let result = self.live.request_for(&successor.identity, Request::HandOver).await;
             result.map_err(|error| failed(format!("make {} the primary", successor.name), error))
         })
+    }
+
+    fn unreplicated_tables(&self) -> BoxFuture<'_, Result<Vec<String>, AdminError>> {
+        Box::pin(async move { unlogged::scan(self).await.map_err(|error| failed("look for unlogged tables", error)) })
     }
 
     fn call_named<'a>(&'a self, call: &'a NamedCall, context: JobContext<'a>) -> BoxFuture<'a, Result<(), AdminError>> {

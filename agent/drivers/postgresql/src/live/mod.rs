@@ -80,6 +80,8 @@ struct Shared {
     statistics_connection: Weak<Connection>,
     /// The checks that look into the users' databases. Empty unless this member is the primary.
     table_checks: BTreeMap<String, Option<String>>,
+    /// The unlogged tables that have rows on the present primary, once they are known.
+    unlogged: Option<Vec<String>>,
     staged: Option<recovery::Staged>,
 }
 

@@ -1,6 +1,6 @@
 //! The member's reports, from what the voter and the statistics know.
 
-use super::{Shared, figures};
+use super::{Shared, figures, unlogged};
 use crate::Postgresql;
 use driver_core::{Figure, Look};
 use protocol::admin::{AdminReport, ClusterHealth, HealthLevel};
@@ -85,6 +85,7 @@ impl Shared {
             return (state, without_vote("a write to its volume hangs: check the volume and its node"));
         }
         let mut report = voter.report();
+        report.unreplicated = unlogged::reported(self.unlogged.as_ref());
         if voter.opened_term().is_some() {
             for (name, warning) in &self.statistics.checks {
                 // The supervisor's own warning comes first.

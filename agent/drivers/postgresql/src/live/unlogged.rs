@@ -1,66 +1,137 @@
-//! The check of `pilot doctor` that names unlogged tables, which are not replicated.
+//! Finds the unlogged tables, which are not replicated, and those among them that have rows on the primary.
+//!
+//! A standby looks too, because the primary's pilot is the last to be upgraded, and may not report them.
 
 use crate::Postgresql;
 use crate::access::Access;
-use crate::sql::SqlError;
+use crate::backup::primary::upstream;
+use crate::sql::{Connection, SqlError, literal};
 use driver_core::internal::ScanPace;
+use protocol::unreplicated::TableScan;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 const CHECK: &str = "unlogged tables";
 const EVERY: Duration = Duration::from_secs(15);
+const CHECK_ROLE_EVERY: Duration = Duration::from_millis(500);
+const RETRY_AFTER: Duration = Duration::from_secs(2);
 const LISTED_WITHIN: Duration = Duration::from_secs(60);
+/// A database with more unlogged tables stands for them.
+const MOST_TABLES: usize = 5000;
 /// The whole report must fit into 1 kB.
 const MOST_NAMES: usize = 3;
 const LONGEST_NAME: usize = 50;
 
 /// An unlogged relation has an init fork, so the other databases need no connection.
-const DATABASES: &str = "SELECT datname FROM pg_database d WHERE datconnlimit <> -2 AND EXISTS \
-    (SELECT FROM pg_ls_dir('base/' || d.oid, true, false) AS file WHERE right(file, 5) = '_init') ORDER BY 1";
-const TABLES: &str = "SELECT format('%I.%s', current_database(), oid::regclass) FROM pg_class \
-    WHERE relpersistence = 'u' AND relkind = 'r' ORDER BY 1 LIMIT 10";
+const DATABASES: &str = "SELECT datname, quote_ident(datname) FROM pg_database d WHERE datconnlimit <> -2 AND (EXISTS \
+    (SELECT FROM pg_ls_dir('base/' || d.oid, true, false) AS file WHERE right(file, 5) = '_init') \
+    OR datallowconn AND EXISTS (SELECT FROM pg_tablespace WHERE oid >= 16384)) ORDER BY 1";
+const TABLES: &str = "SELECT format('%I.%I.%I', current_database(), nspname, relname), pg_relation_filepath(c.oid) \
+    FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE relpersistence = 'u' AND relkind = 'r' ORDER BY 1";
+
+struct Table {
+    name: String,
+    /// Its first file. `None` if the name stands for all tables of a database.
+    file: Option<String>,
+}
 
 /// Never returns.
 pub(super) async fn watch(driver: &Postgresql) {
     let mut pace = ScanPace::default();
+    let mut due = Instant::now();
+    let mut scanned_primary = None;
     loop {
-        if driver.live.opened_term().is_none() {
-            driver.live.shared().table_checks.clear();
-            sleep(Duration::from_secs(2)).await;
-            continue;
+        let primary = driver.live.read(|voter| {
+            let answers = voter.observation()?.answers;
+            answers.then(|| (voter.primary(), voter.opened_term()))
+        });
+        // A result describes one primary's rows.
+        if primary != scanned_primary {
+            scanned_primary = primary;
+            due = Instant::now();
+            let mut shared = driver.live.shared();
+            shared.table_checks.clear();
+            shared.unlogged = None;
         }
-        let began = Instant::now();
-        match find(&driver.access).await {
-            Ok(names) => {
-                driver.live.shared().table_checks.insert(CHECK.to_owned(), warning(&names));
+        if primary.is_some() && Instant::now() >= due {
+            let began = Instant::now();
+            let pause = match scan(driver).await {
+                Ok(_) => pace.pause(began.elapsed(), EVERY),
+                Err(error) => {
+                    tracing::debug!(%error, "cannot look for unlogged tables");
+                    RETRY_AFTER
+                }
+            };
+            due = Instant::now() + pause;
+        }
+        sleep(CHECK_ROLE_EVERY).await;
+    }
+}
+
+/// The last result, for the member's report.
+pub(super) fn reported(found: Option<&Vec<String>>) -> TableScan {
+    found.cloned().map_or(TableScan::Pending, TableScan::Found)
+}
+
+/// Updates the report, and returns the names of the tables with rows.
+pub(super) async fn scan(driver: &Postgresql) -> Result<Vec<String>, SqlError> {
+    let mut local = driver.access.local().await?;
+    local.set_deadline(LISTED_WITHIN);
+    let tables = find(&driver.access, &local).await?;
+    let names: Vec<String> = tables.iter().map(|table| table.name.clone()).collect();
+    let mut with_rows = Vec::new();
+    if !tables.is_empty() {
+        let primary = match upstream(&local).await? {
+            Some(address) => driver.access.member(address).await?,
+            None => local,
+        };
+        with_rows = having_rows(&primary, &tables).await?;
+    }
+    let is_primary = driver.live.opened_term().is_some();
+    let mut shared = driver.live.shared();
+    if is_primary {
+        shared.table_checks.insert(CHECK.to_owned(), warning(&names));
+    }
+    if shared.unlogged.as_ref() != Some(&with_rows) {
+        shared.unlogged = Some(with_rows.clone());
+        driver.live.changed.notify_one();
+    }
+    Ok(with_rows)
+}
+
+async fn find(access: &Access, local: &Connection) -> Result<Vec<Table>, SqlError> {
+    let mut found = Vec::new();
+    for row in local.rows(DATABASES).await? {
+        match tables(access, row.text(0)).await {
+            Ok(tables) if tables.len() <= MOST_TABLES => found.extend(tables),
+            // The database may allow no connections.
+            Ok(_) | Err(SqlError::Failed { .. }) => {
+                found.push(Table { name: format!("{}.*", row.text(1)), file: None })
             }
-            Err(error) => tracing::debug!(%error, "cannot look for unlogged tables"),
-        }
-        sleep(pace.pause(began.elapsed(), EVERY)).await;
-    }
-}
-
-/// The first unlogged tables. The pilots' role may not be allowed into a database, which then stands for its tables.
-async fn find(access: &Access) -> Result<Vec<String>, SqlError> {
-    let mut connection = access.local().await?;
-    connection.set_deadline(LISTED_WITHIN);
-    let mut names = Vec::new();
-    for row in connection.rows(DATABASES).await? {
-        let database = row.text(0);
-        match tables(access, database).await {
-            Ok(found) => names.extend(found),
-            Err(_) => names.push(format!("some in the database {database}")),
-        }
-        if names.len() > MOST_NAMES {
-            break;
+            Err(error) => return Err(error),
         }
     }
-    Ok(names)
+    Ok(found)
 }
 
-async fn tables(access: &Access, database: &str) -> Result<Vec<String>, SqlError> {
-    let rows = access.local_in(database).await?.rows(TABLES).await?;
-    Ok(rows.iter().map(|row| row.text(0).to_owned()).collect())
+async fn tables(access: &Access, database: &str) -> Result<Vec<Table>, SqlError> {
+    let query = format!("{TABLES} LIMIT {}", MOST_TABLES + 1);
+    let rows = access.supervisor_in(database).await?.rows(&query).await?;
+    Ok(rows.iter().map(|row| Table { name: row.text(0).to_owned(), file: Some(row.text(1).to_owned()) }).collect())
+}
+
+/// The size of a file needs no lock. A table whose rows were deleted counts until vacuum has truncated it.
+async fn having_rows(primary: &Connection, tables: &[Table]) -> Result<Vec<String>, SqlError> {
+    let files: Vec<String> =
+        tables.iter().map(|table| table.file.as_deref().map_or("NULL".to_owned(), literal)).collect();
+    let query = format!(
+        "SELECT file IS NULL OR coalesce((pg_stat_file(file, true)).size, 0) > 0 \
+         FROM unnest(ARRAY[{}]::text[]) WITH ORDINALITY AS files (file, place) ORDER BY place",
+        files.join(", ")
+    );
+    let rows = primary.rows(&query).await?;
+    let filled = tables.iter().zip(&rows).filter(|(_, row)| row.flag(0));
+    Ok(filled.map(|(table, _)| table.name.clone()).collect())
 }
 
 fn warning(names: &[String]) -> Option<String> {

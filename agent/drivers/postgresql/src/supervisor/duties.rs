@@ -3,7 +3,7 @@
 use super::server::Server;
 use super::session::{DEADLINE, Session};
 use super::slots::{self, Alarms, Member, Synchronized};
-use super::{accounts, fence, heartbeat, observe, resignation, upstream};
+use super::{accounts, fence, heartbeat, observe, resignation, upstream, waiting_commits};
 use crate::sql::SqlError;
 use election::Term;
 use election::command::{Role, Status};
@@ -78,6 +78,7 @@ async fn lead(server: Arc<Server>, term: Term) -> Infallible {
         never = heartbeat::beat(&server, term) => never,
         never = resignation::watch(&server, term) => never,
         never = heartbeat::guard_clients(&server) => never,
+        never = waiting_commits::guard(&server) => never,
     }
 }
 

@@ -92,7 +92,7 @@ async fn replicate_message(server: &Server, session: &mut Session<'_>, voters: &
 }
 
 /// The observation has only the senders of this term.
-fn is_on_majority(seen: &Observation, me: VoterId, voters: &Voters, lsn: Lsn) -> bool {
+pub(super) fn is_on_majority(seen: &Observation, me: VoterId, voters: &Voters, lsn: Lsn) -> bool {
     let has_flushed = |voter| seen.senders.iter().any(|sender| sender.standby == voter && sender.flushed >= Some(lsn));
     seen.flushed >= Some(lsn) && voters.majority(|voter| voter == me || has_flushed(voter))
 }

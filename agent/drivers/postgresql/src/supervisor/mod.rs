@@ -35,6 +35,7 @@ mod unlogged;
 mod upgrade;
 mod upstream;
 mod waiting;
+mod waiting_commits;
 
 use crate::container::{TaskError, failed};
 use crate::launch::Launch;

@@ -6,6 +6,7 @@ use crate::kubernetes::call::{Answer, Call, Failure};
 use crate::pilot::{Pilot, Purpose};
 use bootstrap::owned::rendered;
 use policies::drift::{Drift, Owned};
+use policies::holds_evictions;
 use policies::internal::down::{has_had_vacant_pods, vacant_pods};
 use policies::internal::{MEMBERS, further_evictions, may_have_raised_budget};
 use policies::plan::{Reason, Rule, Verdict};
@@ -36,6 +37,8 @@ pub(crate) struct Corrections {
     read_at: Timestamp,
     /// How many pods the budget must allow to be unavailable on top, because their members are retired or restart with their rack.
     vacant_pods: usize,
+    /// Whether it must allow no eviction, because that of the primary would lose rows.
+    is_closed: bool,
     /// The share of a rack among these, and until when the budget is expected to follow it.
     further_evictions: usize,
     raising_until: Timestamp,
@@ -93,7 +96,12 @@ impl Pilot {
             known.read_at = now;
         }
         let vacant_pods = vacant_pods(world) + further_evictions;
-        if std::mem::replace(&mut known.vacant_pods, vacant_pods) != vacant_pods {
+        // A limit that is in the user's manifests would be set back, or fail their next deployment.
+        let owns_limit = world.set.requests.contains_key(MEMBERS) || world.document.is_some();
+        let is_closed = owns_limit && holds_evictions(world);
+        if (known.vacant_pods, known.is_closed) != (vacant_pods, is_closed) {
+            known.vacant_pods = vacant_pods;
+            known.is_closed = is_closed;
             known.read_at = now;
             known.drift.retain(|owned, _| !matches!(owned, Owned::Budget(_)));
             known.tried.retain(|owned, _| !matches!(owned, Owned::Budget(_)));
@@ -125,13 +133,10 @@ impl Pilot {
         known.drift.remove(owned);
         match result {
             Ok(Answer::Owned(found)) => {
+                let unavailable = if known.is_closed { 0 } else { 1 + known.vacant_pods as u64 };
                 let drift = match &known.first {
-                    Some(first) => {
-                        rendered::internal::drift(self.profile, first, owned, found.as_ref(), known.vacant_pods)
-                    }
-                    None => found
-                        .as_ref()
-                        .and_then(|found| rendered::internal::allow_for_vacant_pods(found, known.vacant_pods)),
+                    Some(first) => rendered::internal::drift(self.profile, first, owned, found.as_ref(), unavailable),
+                    None => found.as_ref().and_then(|found| rendered::internal::allow_unavailable(found, unavailable)),
                 };
                 if now < known.raising_until && matches!(owned, Owned::Budget(_)) {
                     let is_observed = found.as_ref().is_none_or(|(_, budget)| {

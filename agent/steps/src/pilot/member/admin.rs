@@ -26,7 +26,7 @@ impl Pilot {
         let mut effects = vec![answer];
         effects.extend(match AdminCommand::decode(goal, operation) {
             AdminCommand::Goal(goal) => self.begin_admin_call(now, goal),
-            AdminCommand::HandOver(hand_over) => self.begin_hand_over(now, hand_over),
+            AdminCommand::HandOver(hand_over) => self.begin_planned_hand_over(now, hand_over),
             AdminCommand::Call(call) => self.begin_named_call(now, call),
             AdminCommand::Unknown => None,
         });

@@ -66,6 +66,18 @@ impl Pilot {
         Some(effect)
     }
 
+    /// The same on the coordinator's command. Unless this pod is terminating, it must lose no rows that were not given up.
+    pub(crate) fn begin_planned_hand_over(&mut self, now: Timestamp, command: HandOver) -> Option<Effect> {
+        let given_up = self.tables_given_up(now);
+        let effect = self.begin_hand_over(now, command)?;
+        if let Some(Attempt { state: State::Calling { successor, .. }, .. }) = &mut self.hand_over_attempt
+            && !successor.is_urgent
+        {
+            successor.given_up = Some(given_up);
+        }
+        Some(effect)
+    }
+
     fn find_successor(&self, command: &HandOver) -> Option<Successor> {
         let report = self.view.peers.get(&command.successor)?.report.as_ref()?;
         let identity = report.database.identity.clone()?;

@@ -19,4 +19,5 @@ pub(super) mod sick_volume;
 mod start_gate;
 mod stay_out;
 mod stop;
+mod unreplicated;
 mod upgrade_pause;

@@ -13,6 +13,8 @@ pub(super) struct Facts {
     pub(super) has_copy: bool,
     pub(super) is_switching: bool,
     pub(super) running: Running,
+    /// What a move to a standby would lose.
+    pub(super) loss: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -39,6 +41,8 @@ pub(super) enum Refusal {
     Promoting,
     #[error("this site was promoted and takes writes: check that you mean it, and if so, run `pilot demote` first")]
     Serving,
+    #[error("a move to the standby {0}")]
+    WouldLose(String),
 }
 
 const LONGEST_TOKEN: usize = 90;
@@ -65,6 +69,9 @@ pub(super) fn apply(site: &Site, change: Change, facts: &Facts) -> Result<Site, 
         (Change::Demote(successor), _) => {
             check_start(facts, Activity::Demotion)?;
             if let Some(new) = &successor {
+                if let Some(loss) = facts.loss.as_ref().filter(|_| site.role == Primary) {
+                    return Err(Refusal::WouldLose(loss.clone()));
+                }
                 let cluster = cluster_of(new).ok_or(Refusal::BadToken)?;
                 if site.successor.as_ref().is_some_and(|old| cluster_of(old) != Some(cluster)) {
                     return Err(Refusal::OtherSuccessor);
@@ -154,6 +161,13 @@ mod tests {
         assert_eq!(apply(&promoted, Change::Follow, &ready()), Err(Refusal::Serving));
         let demoted = Site { role: SiteRole::Demoted, ..promoted };
         assert_eq!(apply(&demoted, Change::Follow, &ready()).unwrap().completed, Some(2));
+    }
+
+    #[test]
+    fn move_that_would_lose_rows_is_refused_but_a_plain_fence_is_not() {
+        let facts = Facts { loss: Some("would lose rows".to_owned()), ..ready() };
+        assert!(matches!(apply(&Site::default(), demote("a.1"), &facts), Err(Refusal::WouldLose(_))));
+        assert!(apply(&Site::default(), Change::Demote(None), &facts).is_ok());
     }
 
     #[test]

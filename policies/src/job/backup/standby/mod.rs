@@ -9,6 +9,7 @@ use super::{Backups, Next, Origin};
 use crate::assess::activity::Running;
 use crate::assess::availability::not_all_serving;
 use crate::assess::down;
+use crate::assess::planned_loss;
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::{Context, Outranked};
 use protocol::backup::{Action, Task};
@@ -149,6 +150,7 @@ fn facts(backups: &Backups<'_>) -> change::Facts {
         has_copy: best_copy(backups).is_some(),
         is_switching: backups.current().is_some_and(Current::has_changed_data),
         running: Running::observed(cx.world, cx.record),
+        loss: planned_loss::of_step(cx, planned_loss::Step::Move),
     }
 }
 
