@@ -2,5 +2,5 @@
 
 pub use driver_core::backup::{
     Backup, BackupSettings, Destination, Meter, Provider, Repository, Result, StorageArgs, WriteArgs, download, format,
-    parse_source, upload,
+    parse_source, upload, with_whole_log,
 };

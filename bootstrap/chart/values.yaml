@@ -157,7 +157,7 @@ resources: {}
 #   storageClass: STANDARD_IA
 
 # The backup from which a new cluster gets its data. It is in that destination, unless `source` names another.
-# restoreFrom: { cluster: orders, time: latest }
+# restoreFrom: { cluster: orders }
 
 # For every database but etcd. Each user gets a Secret for an application (docs/tasks/users.md).
 # users: [{ name: shop, database: shop, access: owner }]

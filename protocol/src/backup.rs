@@ -3,6 +3,7 @@
 //! A [`Task`] is a fixed list of [`Step`]s. The coordinator records each step before it gossips it as an [`Assignment`], and
 //! goes on when the members report it done. A member persists its [`Checkpoint`] before it starts or reports a step.
 
+pub mod defaults;
 pub(crate) mod drill;
 pub(crate) mod findings;
 pub(crate) mod holdings;

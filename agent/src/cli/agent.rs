@@ -17,7 +17,7 @@ mod support_matrix;
 pub use check::{ArgFaults, CheckedArgs};
 pub use kind::DatabaseKind;
 
-use crate::backup::{BackupSettings, StorageArgs, WriteArgs, parse_source};
+use crate::backup::{BackupSettings, StorageArgs, WriteArgs, parse_source, with_whole_log};
 use crate::driver::registry;
 use crate::machine::Host;
 use crate::runtime;
@@ -204,6 +204,8 @@ pub(super) fn run(args: AgentArgs, matches: &ArgMatches) -> ExitCode {
         Ok(_) => {}
         Err(error) => return fail(&format!("cannot reach the watchdog: {error}"), super::FAILED),
     }
+    let archives_log = bootstrap::database::named(entry.name()).is_some_and(|profile| profile.archives_log());
+    let restore_from = restore_from.map(|source| if archives_log { with_whole_log(source) } else { source });
     let backups = storage.destination.is_some().then(|| BackupSettings {
         storage,
         namespace: args.namespace.clone(),

@@ -96,7 +96,7 @@ struct Run {
 pub(crate) fn run(mut cluster: Snapshot, mut policy: Policy, progress: impl Fn(usize)) -> Result<Forecast, Error> {
     let limits = Limits::from(&policy);
     policy.repair.schedule = None;
-    policy.backup.schedule = None;
+    policy.backup.schedule = policies::policy::recurrence::Recurrence::Never;
     policy.backup.verify_schedule = None;
     cluster.world.policy = Arc::new(policy);
     let members_before = cluster.world.member_reports().len();

@@ -146,6 +146,7 @@ impl<M: Machine> Agent<M> {
             if is_view {
                 self.executor.backup_format = member_health::common_backup_format(&self.pilot);
             }
+            self.executor.cluster.clone_from(&self.pilot.durable().cluster);
             let outcome = self.executor.perform(outputs);
             if is_view || outcome.report.is_some() {
                 self.vitals.update_driver(self.executor.driver.as_ref(), &self.pilot, now);

@@ -56,6 +56,8 @@ pub(super) struct Executor<M> {
     pub(super) backup_call: Option<oneshot::Sender<()>>,
     /// The newest backup format that every pilot reads, as of the newest gossip view.
     pub(super) backup_format: u32,
+    /// The cluster's ID, once the member knows it.
+    pub(super) cluster: Option<protocol::id::ClusterId>,
     /// Reads the cluster state for a restore.
     pub(super) stored_state: Arc<ImportStore>,
     /// Whether this member, as the primary, has applied the declared users.
@@ -244,7 +246,11 @@ impl<M: Machine> Executor<M> {
         let protection = matches!(act, LocalAct::Start { .. }).then(|| self.protection.clone());
         let action = log_text::action(&act);
         tracing::info!(act = action, "running a database action");
+        let stopping = if act == LocalAct::DrainAndStop { self.cluster.clone() } else { None };
         self.driver_runtime.spawn(async move {
+            if let Some(cluster) = stopping {
+                super::last_commits::archive(driver.clone(), &launcher, cluster, place.address).await;
+            }
             let acting = member::act_with_gate(&machine, act, &place, seeds, driver, &launcher, &gate);
             let acted = match protection {
                 Some(protection) => caught(protection.start(acting)).await,

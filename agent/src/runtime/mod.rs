@@ -18,6 +18,7 @@ mod executor;
 mod hand_over;
 mod health;
 mod jobs;
+mod last_commits;
 pub(crate) mod late_target;
 mod log_text;
 pub mod member;

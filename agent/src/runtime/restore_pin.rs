@@ -1,5 +1,6 @@
 //! The first step of a restore: what `latest` stands for as its backup and as its time, and which archived commits it leaves out.
 
+mod ambiguous;
 mod damaged;
 mod outdated;
 
@@ -48,7 +49,7 @@ pub(super) async fn pin(
     let open = || Repository::open(storage_for(driver.settings(), requested));
     let mut notes = Vec::new();
     if !backs_up_itself {
-        notes.extend(skip_new_clusters(&open()?, &mut run, replays).await?);
+        ambiguous::choose_cluster(&open()?, &driver.settings().cluster, &mut run.task).await?;
     }
     if replays && requested.backup == LATEST {
         notes.extend(skip_damaged_base(&open()?, &driver.settings().cluster, &mut run.task, state).await?);
@@ -68,7 +69,8 @@ pub(super) async fn pin(
         notes.push(first_backup_note(name, replays)?);
     }
     if !has_log && !backs_up_itself {
-        notes.extend(later_cluster_note(driver.settings(), task, id, result.created.saturating_mul(1000), None).await?);
+        let taken = result.created.saturating_mul(1000);
+        notes.extend(later_cluster_note(driver.settings(), task, id, taken, taken, None).await?);
     }
     let (true, Some(id)) = (has_log, id) else { return Ok(with_notes(result, notes)) };
 
@@ -80,7 +82,8 @@ pub(super) async fn pin(
     let target = if is_to_latest(requested) { reach } else { target_time(requested)? };
     let taken = backup.marker.created.saturating_mul(1000);
     let archived = Some((&repository, &backup));
-    notes.splice(..0, later_cluster_note(driver.settings(), task, Some(id), target.unwrap_or(taken), archived).await?);
+    let restored = target.unwrap_or(taken);
+    notes.splice(..0, later_cluster_note(driver.settings(), task, Some(id), taken, restored, archived).await?);
     let other_site = other_site_note(&repository, &backup, requested, target, reach.unwrap_or(taken)).await?;
     if is_to_latest(requested) {
         result = pin_to_end(&backup, end?)?;
@@ -114,27 +117,6 @@ async fn later_history_note(repository: &Repository, backup: &Backup) -> Result<
         time::format(last),
         newest.marker.name
     )))
-}
-
-/// Of the clusters that have had one name, chooses the only one with more than the backup from its creation. Returns a note then.
-///
-/// Another cluster's log may hold data that its first backup lacks, so a restore that `replays` skips only this cluster.
-async fn skip_new_clusters(repository: &Repository, run: &mut StepRun, replays: bool) -> Result<Option<String>> {
-    let source = Source::of(&run.task.work);
-    let (Some(cluster), None, LATEST) = (source.cluster, source.id, run.task.work.backup.as_str()) else {
-        return Ok(None);
-    };
-    let mut newest = Vec::new();
-    for home in repository.homes(cluster).await? {
-        newest.extend(repository.list(&home).await?.pop());
-    }
-    let is_new = |backup: &Backup| {
-        is_first_backup(&backup.marker.name) && (!replays || backup.cluster_id() == run.task.cluster.as_str())
-    };
-    let (new, others): (Vec<Backup>, Vec<Backup>) = newest.into_iter().partition(is_new);
-    let ([skipped, ..], [chosen]) = (new.as_slice(), others.as_slice()) else { return Ok(None) };
-    run.task.work.from = Some(source.pinned_to(chosen.cluster_id()));
-    Ok(Some(format!("`latest` skips cluster {}, which has only the backup from its creation", skipped.home)))
 }
 
 /// Without its log, a cluster's first backup is restored only by name.

@@ -133,6 +133,7 @@ pub(super) async fn start<M: Machine>(
         peers: Peers::default(),
         backup_call: None,
         backup_format: 2,
+        cluster: None,
         stored_state: Arc::new(ImportStore::new(&account.client, &settings.namespace, &settings.set)),
         users_are_settled: users_are_settled.subscribe(),
         start_gate: super::member::StartGate::default(),

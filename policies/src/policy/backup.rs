@@ -1,6 +1,7 @@
 //! The `backup` section of a policy.
 
 use super::protection::{DRILL_SCHEDULE, KEEP_MONTHLY, KEEP_OLD_DATA_FOR, KEEP_WEEKLY, KEEP_YEARLY};
+use super::recurrence::Recurrence;
 use super::schedule::{Cron, Schedule, Zone};
 use super::setting::{Bounds, Field, Kind, Section, Setting, section};
 use super::text::Bandwidth;
@@ -17,8 +18,9 @@ section! {
     Backup at "spec.backup" in (p => p.backup), with {}
     and [KEEP_WEEKLY, KEEP_MONTHLY, KEEP_YEARLY, DRILL_SCHEDULE, KEEP_OLD_DATA_FOR]
     text {
-        /// When a backup starts. If empty, backups run only on request.
-        "schedule" schedule: Option<Cron>,
+        /// When a backup starts. If empty, that is daily at 02:00, and those backups cause the deletion of none that you
+        /// took. With `never`, backups run only on request.
+        "schedule" schedule: Recurrence,
 
         /// When the newest backup is read back and verified. If empty, verification runs only on request.
         "verifySchedule" verify_schedule: Option<Cron>,
@@ -49,9 +51,9 @@ section! {
 }
 
 impl Backup {
-    /// When backups start.
+    /// When backups start, if the policy names the times.
     pub fn schedule(&self) -> Option<Schedule> {
-        Some(self.schedule.as_ref()?.in_zone(&self.time_zone))
+        self.schedule.written(&self.time_zone)
     }
 
     /// When verifications start.

@@ -16,6 +16,7 @@ mod limits;
 mod maintenance;
 pub(crate) mod protection;
 mod read;
+pub mod recurrence;
 pub mod reference;
 pub(crate) mod replace;
 pub(crate) mod rollout_unit;

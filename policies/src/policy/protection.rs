@@ -3,7 +3,8 @@
 use super::Policy;
 use super::json_settings::JsonSetting;
 use super::read::Reader;
-use super::schedule::{Cron, Schedule};
+use super::recurrence::Recurrence;
+use super::schedule::Schedule;
 use super::setting::{Bounds, Field, Kind, Setting};
 use super::text::{Syntax, TextField};
 use protocol::internal::retention::Tier;
@@ -31,10 +32,13 @@ pub(super) const DRILL_QUERIES: JsonSetting = JsonSetting {
 
 pub(super) const DRILL_SCHEDULE: Setting = Setting {
     path: "spec.backup.drillSchedule",
-    doc: &[" When one member rehearses the restore of the newest backup. If empty, drills run only on request."],
+    doc: &[
+        " When one member rehearses the restore of the newest backup. If empty, that is on Sundays at 04:00, provided that its",
+        " volume has room. With `never`, drills run only on request.",
+    ],
     kind: Kind::Text(TextField {
-        syntax: Cron::NAME,
-        example: Cron::EXAMPLE,
+        syntax: Recurrence::NAME,
+        example: Recurrence::EXAMPLE,
         get: |policy| policy.protection.drill_schedule.write(),
         set: |policy, text| Syntax::read(text).map(|read| policy.protection.drill_schedule = read),
     }),
@@ -105,7 +109,7 @@ pub(super) const KEEP_YEARLY: Setting = Setting {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ProtectionPolicy {
-    drill_schedule: Option<Cron>,
+    pub(crate) drill_schedule: Recurrence,
     pub(super) drill_queries: Vec<String>,
     pub(super) excluded: Vec<String>,
     pub(crate) keep_old_data_for: Option<Duration>,
@@ -124,9 +128,9 @@ impl ProtectionPolicy {
     }
 }
 
-/// When drills start.
+/// When drills start, if the policy names the times.
 pub fn drill_schedule(policy: &Policy) -> Option<Schedule> {
-    Some(policy.protection.drill_schedule.as_ref()?.in_zone(&policy.backup.time_zone))
+    policy.protection.drill_schedule.written(&policy.backup.time_zone)
 }
 
 impl Policy {

@@ -40,6 +40,8 @@ pub struct DatabaseTraits {
     /// Members serve only in a group that the coordinator has had one of them start, and that forgets members that are down. A lost
     /// majority is recovered in the same way, not by a reseed. See [`protocol::regroup`].
     pub regroups: bool,
+    /// The primary learns what is committed only from its standbys, so they stop after it has archived its last commits.
+    pub archives_through_standbys: bool,
     /// No member can go back once all run a new release line, so an upgrade waits for an approval before the last.
     pub last_restart_finalizes: bool,
     /// The family's words in messages.
@@ -66,6 +68,7 @@ impl DatabaseTraits {
             reseeds: false,
             resyncs: false,
             regroups: false,
+            archives_through_standbys: false,
             last_restart_finalizes: false,
             terms: Terms::NEUTRAL,
             rules: &NeutralRules,

@@ -5,6 +5,7 @@ mod activities;
 mod automation;
 mod autoscaling;
 mod backup_damage;
+mod backup_defaults;
 mod backup_take_over;
 mod candidates;
 mod capabilities;

@@ -22,7 +22,10 @@ use protocol::restore::{BackupDetails, pinned};
 const DRILL: &str = r#""action": "drill""#;
 const DRY_RUN: &str = r#""action": "replace", "dryRun": true"#;
 
+/// A policy with this `backup` section, in which only the schedules that it names run.
 pub(crate) fn policy_text(section: &str) -> String {
+    let unnamed = ["schedule", "drillSchedule"].into_iter().filter(|name| !section.contains(name));
+    let section = unnamed.fold(section.to_owned(), |section, name| format!("{name}: never, {section}"));
     format!(
         "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: {{ name: t }}\nspec: {{ backup: {{ {section} }} }}"
     )

@@ -246,7 +246,7 @@ fn time_of_a_stop_counts_after_a_day_of_running_despite_more_stops() {
 fn finds_key_missing(cluster: &mut Cluster, backup: Option<&str>) {
     let missing = backup.map(|backup| MissingKey { id: "0a1b".to_owned(), backup: backup.to_owned() });
     let sequence = backups(cluster).sequence;
-    cluster.facts.health.entry(name(0)).or_default().backup_keys = Some(KeySurvey { sequence, missing });
+    cluster.facts.health.entry(name(0)).or_default().backup_keys = Some(KeySurvey { sequence, missing, empty: false });
 }
 
 #[test]

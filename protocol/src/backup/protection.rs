@@ -22,6 +22,8 @@ pub fn is_first_backup(name: &str) -> bool {
 pub enum BackupCause {
     /// It is new.
     NewCluster,
+    /// Its destination has no backup of it.
+    NoBackup,
     /// A restore or recovery has started it again from staged data.
     Reseed,
     /// A restore has loaded data into it.
@@ -89,6 +91,9 @@ pub struct ProtectionReport {
     /// True if no backup has completed since the cluster was created, restored or recovered.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub backup_due: bool,
+    /// True if the only good backup is the one from the cluster's creation, and no log is archived after it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub only_first_backup: bool,
     /// When `backup.schedule` next calls for a backup, in Unix seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next_backup: Option<u64>,

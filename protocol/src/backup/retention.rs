@@ -55,7 +55,7 @@ pub struct Hold {
 }
 
 impl Hold {
-    /// Whether any reason is left.
+    /// Whether any reason is left. A backup that a user took can also outlast its log without one.
     pub fn applies(&self) -> bool {
         self.kept || !self.tiers.is_empty()
     }
@@ -101,6 +101,9 @@ pub struct KeySurvey {
     /// The key of the newest backup that cannot be decrypted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missing: Option<MissingKey>,
+    /// True if the destination has no backup of this cluster.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub empty: bool,
 }
 
 /// What retention knows beyond the list of backups.
@@ -121,6 +124,11 @@ pub struct Retention {
 }
 
 impl Retention {
+    /// Whether this backup stays beyond `keep` and `keepFor`.
+    pub fn is_held(&self, backup: &str) -> bool {
+        self.holds.get(backup).is_some_and(Hold::applies)
+    }
+
     /// Whether a user keeps this backup.
     pub fn is_kept(&self, backup: &str) -> bool {
         self.holds.get(backup).is_some_and(|hold| hold.kept)
@@ -190,7 +198,7 @@ impl Catalog {
         let mut holds = std::mem::take(&mut retention.holds);
         let mut held = Vec::new();
         for backup in std::mem::take(&mut state.complete) {
-            match holds.remove(&backup.name).filter(Hold::applies) {
+            match holds.remove(&backup.name).filter(|hold| hold.applies() || hold.thinned) {
                 Some(hold) => {
                     let warnings = details.warnings.remove(&backup.name).unwrap_or_default();
                     held.push(HeldBackup { backup, warnings, hold });

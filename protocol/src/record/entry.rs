@@ -3,6 +3,7 @@
 //! Their released accessors cannot fail, and return an empty value for an unreadable entry. So code that acts on a
 //! cluster state calls [`check`] first, or [`Entry::is_readable`] for each entry that it needs.
 
+use crate::backup::defaults::BackupDefaults;
 use crate::backup::protection::Protection;
 use crate::backup::retention;
 use crate::coverage::{self, LeftOut};
@@ -67,6 +68,7 @@ impl Entry {
         Self::new::<GatedMembers>(Place::Top, spares::GATED_KEY),
         Self::new::<AcceptedCopies>(Place::Top, copies::KEY),
         Self::new::<RackRestart>(Place::Top, rack_restart::KEY),
+        Self::new::<BackupDefaults>(Place::Jobs, BackupDefaults::KEY),
         Self::new::<Protection>(Place::Jobs, Protection::KEY),
         Self::new::<retention::Stored>(Place::Jobs, retention::Stored::KEY),
         Self::new::<String>(Place::Jobs, Site::SETBACK),

@@ -78,7 +78,7 @@ def test_reinstalled_site_opens_only_with_its_own_writes(pair: Pair) -> None:
         variables.writelines(f"PILOT_RESTORE_{name}={value}\n" for name, value in old.items())
     lost.start()
     lost.await_condition("RestoreFailed")
-    eventually("the own backups to be named", lambda: "has later data" in lost.pilot("status", lost.database))
+    eventually("the own backups to be named", lambda: "has its own data" in lost.pilot("status", lost.database))
 
     lost.wipe()
     lost.write_variables({})

@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The reason of a backup that only `keep` or `keepFor` covers.
 const RECENT: &str = "recent";
+/// The reason of a user's backup that is older than the daily ones.
+const REQUESTED: &str = "requested";
 const UNTIL_RELEASED: &str = "until released";
 
 /// What is known about the backups beyond their summaries.
@@ -31,6 +33,9 @@ impl Holds {
     /// Why this backup stays.
     pub(super) fn reasons(&self, backup: &str) -> Option<Vec<String>> {
         let Some(hold) = self.reasons.as_ref()?.get(backup) else { return Some(vec![RECENT.to_owned()]) };
+        if !hold.applies() {
+            return Some(vec![REQUESTED.to_owned()]);
+        }
         let by_user = hold.kept.then(|| UNTIL_RELEASED.to_owned());
         Some(by_user.into_iter().chain(hold.tiers.iter().map(ToString::to_string)).collect())
     }

@@ -37,8 +37,8 @@ pub struct BackupFlags {
     /// The shared PVC to mount at the path of a `file://` destination.
     #[arg(long, value_name = "NAME", requires = "backup_destination")]
     backup_claim: Option<String>,
-    /// Fill a new cluster from this cluster's backup. Default backup: `latest`. With a time, the log archive is replayed
-    /// up to it, and with `@latest` to its end.
+    /// Fill a new cluster from this cluster's backup. Default backup: `latest`. The log archive is replayed up to the
+    /// time, or to its end with `@latest` or if you name no backup.
     #[arg(long, value_name = "CLUSTER[/BACKUP][@TIME]", requires = "backup_destination", conflicts_with = "adopt")]
     restore_from: Option<String>,
     /// The destination that --restore-from reads, and never writes. Default: --backup-destination.

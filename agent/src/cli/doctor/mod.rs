@@ -20,6 +20,7 @@ use super::state::ClusterState;
 use super::table::{self, Cell};
 use super::text::{quiet, since_unix};
 use super::{Done, FAILED, Output, document, say};
+use crate::http::summary::protection;
 use crate::http::summary::site;
 use crate::http::summary::writes::Writes;
 use crate::http::summary::{Finding, Level, Summary};
@@ -118,6 +119,9 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> anyhow::Result<Vec<Che
         Ok(state) => health(state, &cluster.namespace),
         Err(error) => Outcome::Failed(format!("{error:#}")),
     };
+    let only_first = state.as_ref().is_ok_and(|state| {
+        protection::report(&state.document, &state.writes).is_some_and(|report| report.only_first_backup)
+    });
     let is_fenced = state.as_ref().is_ok_and(|state| site::is_fenced(&state.document, &state.admin_view()));
     let mut reported = state.as_ref().map(database::checks).unwrap_or_default();
     if let (Ok(source), Ok(state)) = (&source, &state) {
@@ -141,7 +145,7 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> anyhow::Result<Vec<Che
         ("replication", state().map(sizing::replication)),
         ("grace-period", state().map(|state| sizing::grace_period(state, template))),
         ("certificates", certificates::check(cluster, template, SystemTime::now()).await),
-        ("backup", Ok(if is_fenced { skipped_while_fenced() } else { backup(state().ok(), template) })),
+        ("backup", Ok(if is_fenced { skipped_while_fenced() } else { backup(state().ok(), only_first, template) })),
     ];
     let skipped = |error: Error| Outcome::Skipped(format!("{error:#}"));
     let checks = outcomes.map(|(check, outcome)| Check::new(check, outcome.unwrap_or_else(skipped)));
@@ -196,7 +200,7 @@ fn skipped_while_fenced() -> Outcome {
     Outcome::Skipped("the cluster is a standby or demoted, and takes no writes".to_owned())
 }
 
-fn backup(state: Option<&StateDocument>, template: Template<'_>) -> Outcome {
+fn backup(state: Option<&StateDocument>, only_first: bool, template: Template<'_>) -> Outcome {
     // The pilots' report comes first: a destination from `envFrom` or `valueFrom` is not in the template.
     let Some(backups) = state.and_then(|state| state.backups.as_ref()) else {
         if template.flag("--backup-destination", "PILOT_BACKUP_DESTINATION").is_none() {
@@ -204,12 +208,18 @@ fn backup(state: Option<&StateDocument>, template: Template<'_>) -> Outcome {
         }
         return Outcome::Skipped("no coordinator reports on the backups".to_owned());
     };
+    if only_first {
+        let why =
+            "the only backup is from the creation of the cluster, and may hold no data: run `pilot backup create`";
+        return Outcome::Warning(why.to_owned());
+    }
     let week_ago = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().saturating_sub(7 * 86_400);
     match backups.newest.filter(|started| *started >= week_ago) {
         Some(started) => Outcome::Ok(format!("the newest backup was taken {}", since_unix(started))),
-        None => {
-            Outcome::Warning("there is no backup from the last 7 days: set `backup.schedule` in the policy".to_owned())
-        }
+        None => Outcome::Warning(
+            "there is no backup from the last 7 days: run `pilot backup create`, and check `backup.schedule`"
+                .to_owned(),
+        ),
     }
 }
 

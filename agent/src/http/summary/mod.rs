@@ -108,6 +108,9 @@ impl Summary {
             (None, None) if ready != expected || ready == 0 || admin.lacks_leader() => {
                 (Level::Working, format!("is working: {count}"))
             }
+            (None, None) if fenced.is_none() && protection::has_no_backup(state) => {
+                (Level::Healthy, format!("{healthy}: {count}, no backups"))
+            }
             (None, None) => (Level::Healthy, format!("{healthy}: {count}")),
         };
         Self {

@@ -38,6 +38,17 @@ pub(super) fn is_closing_gap(state: &StateDocument, admin: &AdminView) -> bool {
         || archives.any(|archive| archive.surveyed != Some(sequence) && backups.task.is_none())
 }
 
+/// Whether the cluster is known to have no usable backup: it has no destination, or none has completed.
+pub(super) fn has_no_backup(state: &StateDocument) -> bool {
+    match &state.backups {
+        Some(backups) => backups.newest.is_none(),
+        None => {
+            let mut reports = state.members.iter().filter_map(|member| member.report.as_ref());
+            reports.all(|report| report.jobs.backup.is_none())
+        }
+    }
+}
+
 /// `None` without a backup destination, and if clients write elsewhere.
 pub(crate) fn at_risk(state: &StateDocument, admin: &AdminView) -> Option<AtRisk> {
     if site::is_fenced(state, admin) {

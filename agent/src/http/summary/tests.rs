@@ -22,6 +22,8 @@ fn database(state: &mut StateDocument) -> &mut DatabaseReport {
 fn headline_names_the_most_urgent_fact() {
     let check = |expected: &str, change: fn(&mut StateDocument)| assert_eq!(summary(change).headline, expected);
     check("orders is healthy: 3 of 3 members ready", |_| {});
+    check("orders is healthy: 3 of 3 members ready, no backups", |s| s.backups = None);
+    check("orders is healthy: 3 of 3 members ready, no backups", |s| s.backups.as_mut().unwrap().newest = None);
     check("orders is working: 3 of 5 members ready", |s| overview(s).desired = Some(5));
     check("orders is working: 3 members ready, 2 desired", |s| overview(s).desired = Some(2));
     check("orders is waiting: orders-0 is waiting to start", |s| database(s).phase = DatabasePhase::Held);

@@ -48,15 +48,15 @@ fn wanted(requested: &Work, target: Option<u64>) -> Wanted {
     }
 }
 
-/// Refuses a `restoreFrom` that was left in the values, if the cluster that it once made has stored newer data.
+/// Refuses a `restoreFrom` that was left in the values, if the cluster that it once made has stored data of its own.
 ///
-/// The restore has the data of the cluster with the ID `chosen`, at the time `restored`. If that cluster still runs, as
-/// when a test cluster is refreshed from production, its data is the newer, and an earlier installation gets only a
-/// warning. Only a log archive shows that, and `archived` is the backup if it has one.
+/// The restore has the data of the cluster with the ID `chosen`, from a backup of the time `taken` up to the time `restored`.
+/// `archived` is that backup, if it has a log archive.
 pub(super) async fn later_cluster_note(
     settings: &BackupSettings,
     task: &Assignment,
     chosen: Option<&str>,
+    taken: u64,
     restored: u64,
     archived: Option<(&Repository, &Backup)>,
 ) -> Result<Option<String>> {
@@ -82,9 +82,16 @@ pub(super) async fn later_cluster_note(
         Some((repository, backup)) => last_write(repository, &backup.home).await?,
         None => None,
     };
+    // A source that still runs has the newer data, but none of the earlier installation's writes. Only a backup or a time from
+    // after that installation began shows that the values were written since.
+    let named = match (source_index, is_to_latest(&task.work) || Source::of(&task.work).target.is_none()) {
+        (None, true) if task.work.backup == LATEST => 0,
+        (None, true) => taken,
+        (None, false) | (Some(_), _) => restored,
+    };
     for cluster in others.iter().rev() {
         let outlives_source = source_end.is_some_and(|end| cluster.outlives(end));
-        if cluster.may_continue(restored) || outlives_source {
+        if cluster.may_continue(named) || outlives_source {
             return Err(Failure::permanent(refusal(settings, &task.work, chosen, cluster)?));
         }
     }
@@ -115,7 +122,7 @@ fn has_id(cluster: &StoredCluster, id: &str) -> bool {
     cluster.home.rsplit('/').next() == Some(id)
 }
 
-/// Says how to restore the data of `later`, and how to restore the older data anyway.
+/// Says how to restore the data of `later`, and how to restore the source's data anyway.
 fn refusal(settings: &BackupSettings, work: &Work, chosen: &str, later: &StoredCluster) -> Result<String> {
     let to_flag = if is_to_latest(work) {
         format!(" --to {LATEST}")
@@ -130,8 +137,8 @@ fn refusal(settings: &BackupSettings, work: &Work, chosen: &str, later: &StoredC
     let backup = &work.backup;
     let source = Source::of(work).cluster.unwrap_or_default();
     Ok(format!(
-        "an earlier installation has later data in this cluster's destination, up to {later_end}: set `restoreFrom: \
-         {{ cluster: {name}, backup: {later_backup}, time: latest }}`, without `source`. For the older data, run \
+        "an earlier installation has its own data in this cluster's destination, up to {later_end}: set `restoreFrom: \
+         {{ cluster: {name}, backup: {later_backup}, time: latest }}`, without `source`. For the source's data, run \
          `pilot backup restore {name} {backup} --from {source}/{chosen}{to_flag}`"
     ))
 }

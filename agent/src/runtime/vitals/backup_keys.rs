@@ -8,7 +8,7 @@ use crate::pilot::state::StateDocument;
 use driver_core::internal::backup::{key_ids, newest_without_key};
 use protocol::backup::Failure;
 use protocol::id::ClusterId;
-use protocol::internal::retention::{KeySurvey, MissingKey};
+use protocol::internal::retention::KeySurvey;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
 use steps::internal::health::Measurement;
@@ -86,8 +86,7 @@ fn run(settings: &BackupSettings, revisions: &Receiver<Option<Revision>>, record
         let result = key_ids(&settings.storage).and_then(|keys| {
             let inputs = Some((revision.clone(), keys));
             if inputs != surveyed {
-                let missing = survey(settings, &revision.cluster)?;
-                recorder.record(Measurement::BackupKeys(Some(KeySurvey { sequence: revision.sequence, missing })));
+                recorder.record(Measurement::BackupKeys(Some(survey(settings, revision)?)));
                 surveyed = inputs;
             }
             Ok(())
@@ -99,12 +98,16 @@ fn run(settings: &BackupSettings, revisions: &Receiver<Option<Revision>>, record
     }
 }
 
-fn survey(settings: &BackupSettings, cluster: &ClusterId) -> Result<Option<MissingKey>> {
-    let home = format!("{}/{cluster}", settings.cluster);
+fn survey(settings: &BackupSettings, revision: &Revision) -> Result<KeySurvey> {
+    let home = format!("{}/{}", settings.cluster, revision.cluster);
     let runtime = tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).enable_all().build();
     runtime.map_err(Failure::transient)?.block_on(async {
         let repository = Repository::open(&settings.storage)?;
-        let listed = tokio::time::timeout(LIST_WITHIN, newest_without_key(&repository, &home)).await;
-        listed.map_err(Failure::transient)?
+        let list = async {
+            let missing = newest_without_key(&repository, &home).await?;
+            let empty = repository.list(&home).await?.is_empty();
+            Ok(KeySurvey { sequence: revision.sequence, missing, empty })
+        };
+        tokio::time::timeout(LIST_WITHIN, list).await.map_err(Failure::transient)?
     })
 }

@@ -31,6 +31,33 @@ fn a_drain_that_was_refused_is_asked_again_in_the_same_ending_and_not_in_a_later
 }
 
 #[test]
+fn standby_stops_after_a_terminating_primary_has_archived() {
+    for primary_stops in [true, false] {
+        let mut story = Story::beside(member(), running());
+        story.pilot = story.pilot.clone().with_traits(&policies::database::postgresql::TRAITS);
+        story.set = false;
+        let (ordinal, peer) = story.peer(1, |report| {
+            report.database.terminating = true;
+            report.database.phase = protocol::database::DatabasePhase::Serving;
+        });
+        let mut admin = protocol::admin::AdminReport::default();
+        admin.role = Some(protocol::admin::MemberRole::Primary);
+        admin.archive = Some(Default::default());
+        let view = protocol::view::View { peers: [(name(ordinal), peer)].into(), ..Default::default() };
+        let input = steps::step::Input::View(Box::new(view), [(name(ordinal), admin.into())].into());
+        story.pilot.step(at(story.now), input);
+        story.launcher(protocol::launcher::LauncherStatus { terminating: true, ..running() });
+        story.pass(20 * SECOND);
+        assert!(!story.acts_are(Ok(())).contains(&LocalAct::DrainAndStop));
+        if primary_stops {
+            story.sees_peers([]);
+        }
+        story.pass(if primary_stops { SECOND } else { 21 * SECOND });
+        assert!(story.acts_are(Ok(())).contains(&LocalAct::DrainAndStop));
+    }
+}
+
+#[test]
 fn an_ending_member_whose_set_was_deleted_drains_without_anybodys_word() {
     let mut ending = running();
     ending.terminating = true;

@@ -34,7 +34,7 @@ fn text(node: &Node, path: &str) -> String {
 fn idle_schedules(spec: &Node) -> Vec<String> {
     ["policy.backup.schedule", "policy.backup.verifySchedule", "policy.backup.drillSchedule"]
         .into_iter()
-        .filter(|path| spec.find("backup").is_none() && !text(spec, path).is_empty())
+        .filter(|path| spec.find("backup").is_none() && !["", "never"].contains(&text(spec, path).as_str()))
         .map(|path| {
             format!("spec.{path} has no effect, because backups have no destination: set spec.backup.destination")
         })

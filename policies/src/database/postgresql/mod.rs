@@ -49,6 +49,7 @@ pub static TRAITS: DatabaseTraits = DatabaseTraits {
     reseeds: true,
     has_primary: true,
     backs_up_secondary: true,
+    archives_through_standbys: true,
     drains: false,
     terms: Terms {
         drop_dead_member: "start its pod again, or run `pilot replace` for it",

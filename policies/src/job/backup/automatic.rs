@@ -1,18 +1,23 @@
-//! The backups that follow the creation of a cluster, a restore and a recovery.
+//! The backups that follow the creation of a cluster, a new destination, a restore and a recovery.
 //!
 //! They may hold no data yet, or the damage of an accident, so they take the place of no other backup.
 
 use super::schedule::failed_lately;
-use super::{Backups, Origin, archive, describe, intake, task};
+use super::{Backups, Origin, archive, defaults, describe, intake, keys, task};
 use crate::job::old_data;
 use crate::plan::{Decision, Plan};
 use crate::world::World;
+use protocol::backup::defaults::BackupDefaults;
 use protocol::backup::{Action, BackupsRecord, LATEST, Step, Task, Work};
+use protocol::internal::cause::Ending;
 use protocol::internal::entry;
-use protocol::internal::protection::{BackupCause, FIRST_SUFFIX, Protection, ProtectionReport, is_first_backup};
+use protocol::internal::protection::{
+    BackupCause, DueBackup, FIRST_SUFFIX, Protection, ProtectionReport, is_first_backup,
+};
+use protocol::internal::retention::Catalog;
 use protocol::record::ClusterRecord;
 
-/// Ends the name of a backup that follows a restore or recovery, unless it closes a gap in the log archive.
+/// Ends the name of a backup that follows a new destination, a restore or a recovery, unless it closes a gap in the log archive.
 const AUTO_SUFFIX: &str = "-auto";
 /// For how many seconds the backup waits for all members to join.
 const AWAITS_MEMBERS: u64 = 600;
@@ -31,7 +36,7 @@ pub(super) fn suffix(name: &str) -> &'static str {
 /// Starts the backup that is due. It enters the queue only when it can run, so that it holds up no request.
 pub(super) fn start(backups: &Backups<'_>, plan: Plan) -> Decision {
     let Backups { cx, state, details, protection, now, .. } = *backups;
-    let Some(due) = protection.due else { return Ok(plan) };
+    let Some(due) = protection.due else { return require_backup(backups, plan) };
     let wanted = cx.world.requested_size().unwrap_or_else(|| cx.world.wanted());
     let is_short = u32::try_from(cx.record.members.len()).is_ok_and(|members| members < wanted);
     let awaits_members = (is_short || cx.record.intent.is_some()) && now.abs_diff(due.since) < AWAITS_MEMBERS;
@@ -50,12 +55,29 @@ pub(super) fn start(backups: &Backups<'_>, plan: Plan) -> Decision {
     let has_archive = details.archives_log && !state.complete.is_empty();
     let origin = match due.cause {
         BackupCause::NewCluster => Origin::Protection { why: "because the cluster is new", suffix: FIRST_SUFFIX },
+        // The cluster has data, so the name must not be that of a backup that `latest` takes for empty.
+        BackupCause::NoBackup => Origin::Protection { why: "because the destination has none", suffix: AUTO_SUFFIX },
         BackupCause::Reseed if has_archive => Origin::Gap,
         BackupCause::Reseed | BackupCause::Restore => {
             Origin::Protection { why: "after a restore or recovery", suffix: AUTO_SUFFIX }
         }
     };
     backups.open(plan, backups.next(), Work { action: Action::Create, ..Work::default() }, origin)
+}
+
+/// Makes a backup due if the destination has none of this cluster, unless a user has cancelled the last attempt.
+fn require_backup(backups: &Backups<'_>, plan: Plan) -> Decision {
+    let last = backups.last_outcome(&[Action::Create]);
+    let was_cancelled = last.is_some_and(|outcome| Ending::decode(outcome) == Ending::Cancelled);
+    // A changed destination reaches the pods one by one, so the last backup may have gone to the old one.
+    let is_too_soon = last.is_some_and(|outcome| backups.now.abs_diff(outcome.ended) < archive::BACKUP_RETRY);
+    let has_none = backups.state.complete.is_empty() || keys::finds_no_backup(backups) && !is_too_soon;
+    if !has_none || was_cancelled || !backups.cx.world.pilots_have_one_version() {
+        return Ok(plan);
+    }
+    let mut next = backups.next_without_step();
+    next.protection.due = Some(DueBackup { cause: BackupCause::NoBackup, since: backups.now });
+    backups.write(plan, next, Action::Create, "the destination has no backup of this cluster".to_owned())
 }
 
 /// Whether this is a backup that stays due, and that a restore is waiting for.
@@ -94,12 +116,19 @@ pub fn protection_report(world: &World, record: &ClusterRecord) -> Option<Protec
     let Protection { due, drills, removal, .. } = Protection::of(&record.jobs);
     let is_for_joiner = removal.as_ref().is_some_and(|removal| old_data::joiner(record) == Some(&removal.member));
     let may_remove = (record.intent.is_none() || is_for_joiner) && !world.is_paused() && entry::check(record).is_ok();
+    let timetable = defaults::for_backups(world, &BackupDefaults::of(&record.jobs));
     let report = ProtectionReport {
         backup_due: due.is_some(),
-        next_backup: world.clock.and_then(|now| world.policy.backup.schedule()?.next_after(now)),
+        only_first_backup: Catalog::of(&record.jobs).is_some_and(|catalog| has_only_first_backup(&catalog)),
+        next_backup: world.clock.and_then(|now| timetable?.next_after(now)),
         drill_passed: drills.passed,
         drill_failed: drills.failure.is_some(),
         removal: if may_remove { removal } else { None },
     };
     (record.epoch == world.epoch && report != ProtectionReport::default()).then_some(report)
+}
+
+fn has_only_first_backup(catalog: &Catalog) -> bool {
+    let newest = catalog.state.complete.iter().rfind(|backup| !backup.damaged);
+    newest.is_some_and(|backup| is_first_backup(&backup.name)) && !catalog.details.archives_log
 }

@@ -1,10 +1,11 @@
 //! The conditions about backups. Each is derived from the cluster state.
 
 use super::archive::{self, LOG_ARCHIVE_FAILING, LOG_ARCHIVE_GAP};
+use super::destination::{self, BACKUP_DESTINATION_REMOVED};
 use super::keys::{self, BACKUP_KEY_MISSING};
-use super::{Backups, damage, describe, drills, left_out, progress, schedule, standby, task, time};
+use super::{Backups, damage, defaults, describe, drills, left_out, progress, schedule, standby, task, time};
 use crate::plan::{Decision, Plan, Rule};
-use crate::policy::schedule::{Schedule, rfc3339};
+use crate::policy::schedule::rfc3339;
 use protocol::archive::target_time;
 use protocol::backup::{Action, LATEST, Outcome, Step};
 use protocol::internal::cause::Ending;
@@ -31,7 +32,9 @@ const RESTORE_FAILURE_SHOWN: u64 = 86_400;
 pub(super) fn update(backups: &Backups<'_>, plan: Plan) -> Decision {
     let cx = backups.cx;
     let (pending, approval) = pending_approval(backups).unzip();
+    let (removed, giving_up) = destination::condition(backups).unzip();
     let wanted = [
+        (BACKUP_DESTINATION_REMOVED, Rule::Backup, removed, giving_up),
         (RESTORE_PENDING, Rule::Restore, pending, approval),
         (RESTORE_FAILED, Rule::Restore, restore_failure(backups), None),
         (RESTORE_INCOMPLETE, Rule::Restore, incomplete(backups), None),
@@ -44,7 +47,9 @@ pub(super) fn update(backups: &Backups<'_>, plan: Plan) -> Decision {
     ];
     let of_site = standby::conditions::wanted(backups).map(|(kind, message)| (kind, Rule::Restore, message, None));
     for (kind, rule, mut message, approval) in wanted.into_iter().chain(of_site) {
-        if rule == Rule::Backup && backups.site.follows() {
+        // Without a destination, nothing could end the others.
+        let is_moot = kind != BACKUP_DESTINATION_REMOVED && destination::is_removed(backups);
+        if rule == Rule::Backup && (backups.site.follows() || is_moot) {
             message = None;
         }
         if cx.record.condition(kind).map(|condition| &condition.message) == message.as_ref() {
@@ -173,15 +178,16 @@ fn is_superseded(backups: &Backups<'_>, name: &str) -> bool {
 fn overdue(backups: &Backups<'_>) -> Option<String> {
     let Backups { cx, state, details, now, .. } = *backups;
     let policy = &cx.world.policy.backup;
-    let is_overdue = |schedule: Option<Schedule>, last: u64| {
-        let due = schedule.and_then(|schedule| schedule.next_after(last));
-        due.is_some_and(|due| now > due.saturating_add(policy.deadline.as_secs()))
-    };
+    let is_overdue = |due: Option<u64>| due.is_some_and(|due| now > due.saturating_add(policy.deadline.as_secs()));
     let good = state.complete.iter().filter(|backup| !backup.damaged);
     let newest = good.map(|backup| backup.created).rfind(|created| !schedule::is_ahead(*created, now));
-    let (what, setting) = if is_overdue(policy.schedule(), newest.unwrap_or(state.since)) {
+    let timetable = defaults::for_backups(cx.world, backups.defaults);
+    let next_backup = timetable.and_then(|timetable| timetable.next_after(newest.unwrap_or(state.since)));
+    let last_verified = state.last_verified.unwrap_or(state.since);
+    let next_verification = policy.verify_schedule().and_then(|schedule| schedule.next_after(last_verified));
+    let (what, setting) = if is_overdue(next_backup) {
         ("backup", "schedule")
-    } else if newest.is_some() && is_overdue(policy.verify_schedule(), state.last_verified.unwrap_or(state.since)) {
+    } else if newest.is_some() && is_overdue(next_verification) {
         ("verification", "verifySchedule")
     } else {
         return None;

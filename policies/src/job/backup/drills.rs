@@ -2,7 +2,7 @@
 
 use super::task::Stage;
 use super::wait::TaskWait;
-use super::{Backups, archive, describe, intake, schedule};
+use super::{Backups, archive, defaults, describe, intake, schedule};
 use crate::assess::activity::{Activity, Running};
 use crate::assess::{primary, upgrade, upgrade_pause};
 use crate::policy::protection::drill_schedule;
@@ -24,16 +24,19 @@ const DELAYS_BACKUP: u64 = 3600;
 
 /// Whether `backup.drillSchedule` calls for a drill that can start now. A backup that became due no later goes first.
 pub(super) fn should_start(backups: &Backups<'_>) -> bool {
-    let due = schedule::is_due(drill_schedule(&backups.cx.world.policy), last_scheduled(backups), backups.now);
+    let Some(timetable) = defaults::for_drills(backups.cx.world, backups.defaults) else { return false };
+    let due = timetable.is_due(last_scheduled(backups), backups.now);
     if !due || backups.protection.due.is_some() || backups.state.complete.is_empty() {
         return false;
     }
     let backup_is_first = schedule::backup_is_due(backups) && next_backup(backups) <= next_drill(backups);
-    !backup_is_first && !needs_backup(backups) && choose(backups.cx).is_ok()
+    let can_run = choose(backups.cx).is_ok_and(|member| !timetable.is_default || defaults::has_room(backups, member));
+    !backup_is_first && !needs_backup(backups) && can_run
 }
 
-/// Why a scheduled drill has not started within `backup.deadline`.
+/// Why a scheduled drill has not started within `backup.deadline`. The default drill runs when it can, and is never overdue.
 pub(super) fn overdue(backups: &Backups<'_>) -> Option<String> {
+    drill_schedule(&backups.cx.world.policy)?;
     let deadline = next_drill(backups)?.saturating_add(backups.cx.world.policy.backup.deadline.as_secs());
     let is_running =
         backups.state.task.as_ref().is_some_and(|task| matches!(TaskKind::decode(&task.work), TaskKind::Drill { .. }));
@@ -51,11 +54,11 @@ fn last_scheduled(backups: &Backups<'_>) -> u64 {
 }
 
 fn next_drill(backups: &Backups<'_>) -> Option<u64> {
-    drill_schedule(&backups.cx.world.policy)?.next_after(last_scheduled(backups))
+    defaults::for_drills(backups.cx.world, backups.defaults)?.next_after(last_scheduled(backups))
 }
 
 fn next_backup(backups: &Backups<'_>) -> Option<u64> {
-    backups.cx.world.policy.backup.schedule()?.next_after(backups.state.last_scheduled)
+    defaults::for_backups(backups.cx.world, backups.defaults)?.next_after(backups.state.last_scheduled)
 }
 
 fn needs_backup(backups: &Backups<'_>) -> bool {

@@ -6,7 +6,9 @@ use crate::assess::activity::{Activity, RestorePhase, Running};
 use crate::plan::{Decision, Plan};
 use protocol::backup::{Action, LATEST, Outcome, Work};
 use protocol::internal::cause::Cause;
+use protocol::internal::restore_target::to_latest;
 use protocol::internal::retention::{keeps, refusal_to_delete};
+use protocol::restore::Source;
 
 /// How many restore requests are remembered, and how many others.
 const REMEMBERED: usize = 200;
@@ -98,7 +100,7 @@ pub(super) fn take(backups: &Backups<'_>, plan: Plan, text: &str) -> Decision {
             return backups.write(plan, next, Action::Unknown, error);
         }
     };
-    let work = request.work();
+    let work = with_log(backups, request.work());
     let (id, action) = (request.request.id, work.action);
     if let Some(keeps) = keeps(&work) {
         return holds::keep(backups, plan, next, id, work, keeps);
@@ -117,4 +119,16 @@ pub(super) fn take(backups: &Backups<'_>, plan: Plan, text: &str) -> Decision {
         return Ok(backups.write(plan, next, action, fact)?.into_warning());
     }
     backups.open(plan, next, work, Origin::Request { id, dry_run: request.dry_run })
+}
+
+/// A whole restore of another cluster that replaces nothing rebuilds that cluster, so `latest` includes its log.
+///
+/// Any other restore may be meant to undo an accident, which the log would repeat.
+fn with_log(backups: &Backups<'_>, mut work: Work) -> Work {
+    let source = Source::of(&work);
+    let rebuilds = work.action == Action::Restore && work.only.is_empty() && source.cluster.is_some();
+    if rebuilds && work.backup == LATEST && source.target.is_none() && backups.details.archives_log {
+        work.from = Some(to_latest(work.from.as_deref()));
+    }
+    work
 }

@@ -22,6 +22,11 @@ fn survey<'a>(backups: &Backups<'a>) -> Option<&'a KeySurvey> {
     surveys.max_by_key(|survey| survey.sequence)
 }
 
+/// Whether the destination is known to lack all listed backups, as after it was changed. A log archiver reports a gap instead.
+pub(super) fn finds_no_backup(backups: &Backups<'_>) -> bool {
+    survey(backups).is_some_and(|survey| survey.empty && survey.sequence == backups.state.sequence)
+}
+
 /// Records the survey's result, so that it outlasts its coordinator.
 pub(super) fn record(backups: &Backups<'_>, plan: Plan) -> Decision {
     let recorded = backups.retention.missing_key.as_ref();

@@ -7,6 +7,8 @@ pub(crate) mod automatic;
 pub(crate) mod clock;
 mod conditions;
 mod damage;
+mod defaults;
+mod destination;
 mod drills;
 mod holds;
 mod incomplete;
@@ -34,6 +36,7 @@ pub use conditions::{BACKUP_FAILED, BACKUP_OVERDUE, RESTORE_FAILED, RESTORE_INCO
 use crate::assess::replicas::Replicas;
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::{Context, Outranked, World};
+use protocol::backup::defaults::BackupDefaults;
 use protocol::backup::{Action, Assignment, BackupReport, BackupsRecord, Outcome, Overview, Step, Task, Work};
 use protocol::id::{OperationId, PilotName};
 use protocol::internal::backup_scope::Scope;
@@ -58,6 +61,7 @@ struct Backups<'a> {
     details: &'a BackupDetails,
     retention: &'a Retention,
     protection: &'a Protection,
+    defaults: &'a BackupDefaults,
     site: &'a Site,
     /// The wall clock, in Unix seconds.
     now: u64,
@@ -69,6 +73,7 @@ struct Next {
     details: BackupDetails,
     retention: Retention,
     protection: Protection,
+    defaults: BackupDefaults,
     /// A changed site, and its setback.
     site: Option<(Site, Option<String>)>,
 }
@@ -79,7 +84,11 @@ impl Next {
         Self { site: Some((site, setback)), ..self }
     }
 
-    fn store(self, record: &mut ClusterRecord) {
+    fn store(mut self, record: &mut ClusterRecord) {
+        let state = &self.state;
+        let is_running = |name: &String| state.task.as_ref().is_some_and(|task| task.work.backup == *name);
+        self.defaults.daily.retain(|name| is_running(name) || state.complete.iter().any(|backup| backup.name == *name));
+        self.defaults.store(&mut record.jobs);
         Catalog { state: self.state, details: self.details, retention: self.retention }.store(&mut record.jobs);
         self.protection.store(&mut record.jobs);
         if let Some((site, setback)) = self.site {
@@ -155,6 +164,7 @@ pub(crate) fn enable(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
         details: BackupDetails::default(),
         retention: Retention::default(),
         protection: Protection::of(&cx.record.jobs),
+        defaults: BackupDefaults { since: Some(now), ..BackupDefaults::default() },
         site: None,
     };
     if !cx.record.is_formed() {
@@ -182,10 +192,15 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan) -> Decision {
         details: &catalog.details,
         retention: &catalog.retention,
         protection: &Protection::of(&cx.record.jobs),
+        defaults: &BackupDefaults::of(&cx.record.jobs),
         site: &Site::of(&cx.record.jobs),
         now,
     };
     let plan = standby::advance(&backups, plan)?;
+    if plan.act.is_some() {
+        return Ok(plan);
+    }
+    let plan = destination::record(&backups, plan)?;
     if plan.act.is_some() {
         return Ok(plan);
     }
@@ -285,6 +300,8 @@ fn left_out(details: &BackupDetails, task: &Task) -> String {
 enum Origin<'a> {
     /// The pilots start it themselves, for this reason.
     Automatic(&'a str),
+    /// The default schedule takes a backup.
+    Daily,
     /// The pilots take a backup to close a gap in the log archive.
     Gap,
     /// The pilots take a backup of a new, restored or recovered cluster.
@@ -312,6 +329,7 @@ impl Backups<'_> {
             details: self.details.clone(),
             retention: self.retention.clone(),
             protection: self.protection.clone(),
+            defaults: self.defaults.clone(),
             site: None,
         }
     }
@@ -326,7 +344,7 @@ impl Backups<'_> {
         let suffix = match origin {
             Origin::Gap => archive::GAP_SUFFIX,
             Origin::Protection { suffix, .. } => suffix,
-            Origin::Automatic(_) | Origin::Request { .. } => "",
+            Origin::Automatic(_) | Origin::Daily | Origin::Request { .. } => "",
         };
         self.name_with_suffix(next, suffix)
     }
@@ -349,6 +367,10 @@ impl Backups<'_> {
         }
         let (why, request, dry_run) = match origin {
             Origin::Automatic(why) | Origin::Protection { why, .. } => (why, None, false),
+            Origin::Daily => {
+                next.defaults.daily.insert(work.backup.clone());
+                ("by the daily schedule", None, false)
+            }
             Origin::Gap => ("because the log archive has a gap", None, false),
             Origin::Request { id, dry_run } => ("on request", Some(id), dry_run),
         };

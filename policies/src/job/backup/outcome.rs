@@ -53,8 +53,8 @@ pub(super) fn end(
             end_restore(backups.cx.world, &mut next, current, &result);
         }
     }
-    if let (Ok(_), Some(hold)) = (&result, thinned_by(work).and_then(|name| next.retention.holds.get_mut(name))) {
-        hold.thinned = true;
+    if let (Ok(_), Some(name)) = (&result, thinned_by(work)) {
+        next.retention.holds.entry(name.to_owned()).or_default().thinned = true;
     }
     damage::record(backups, &mut next, current, &result);
     next.protection.due = due_backup(next.protection.due, current, &result, now);

@@ -1,6 +1,6 @@
 //! The tasks that the pilots start by themselves: `restoreFrom`, the schedules and retention.
 
-use super::{Backups, Origin, archive, automatic, damage, drills, keys, reports, retention};
+use super::{Backups, Origin, archive, automatic, damage, defaults, destination, drills, keys, reports, retention};
 use crate::assess::activity::{Activity, Conflict, Running};
 use crate::assess::{removal, upgrade_pause};
 use crate::plan::{Decision, Plan, Rule, Verdict};
@@ -22,7 +22,11 @@ pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
     if state.awaits_restore {
         return restore_new_cluster(backups, plan);
     }
-    if removal::ends_backups(cx.record) {
+    if removal::ends_backups(cx.record) || destination::is_removed(backups) {
+        return Ok(plan);
+    }
+    let plan = defaults::begin(backups, plan)?;
+    if plan.act.is_some() {
         return Ok(plan);
     }
     if let Some(conflict) = conflict(backups) {
@@ -73,7 +77,9 @@ pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
         backups.open(plan, next, drill::work(LATEST, &[]), Origin::Automatic("by `backup.drillSchedule`"))
     } else if backup_is_due {
         next.state.last_scheduled = now;
-        backups.open(plan, next, work(Action::Create, ""), Origin::Automatic("by `backup.schedule`"))
+        let origin =
+            if policy.schedule().is_some() { Origin::Automatic("by `backup.schedule`") } else { Origin::Daily };
+        backups.open(plan, next, work(Action::Create, ""), origin)
     } else {
         Ok(plan)
     }
@@ -98,15 +104,16 @@ pub(super) fn is_ahead(time: u64, now: u64) -> bool {
     time > now.saturating_add(CLOCK_SKEW)
 }
 
-pub(super) fn is_due(schedule: Option<Schedule>, last: u64, now: u64) -> bool {
+fn is_due(schedule: Option<Schedule>, last: u64, now: u64) -> bool {
     let next = schedule.and_then(|schedule| schedule.next_after(last));
     next.is_some_and(|next| next <= now || is_ahead(last, now))
 }
 
 /// Whether `backup.schedule` calls for a backup. None is taken of partly restored data.
 pub(super) fn backup_is_due(backups: &Backups<'_>) -> bool {
-    let schedule = backups.cx.world.policy.backup.schedule();
-    backups.details.incomplete.is_none() && is_due(schedule, backups.state.last_scheduled, backups.now)
+    let timetable = defaults::for_backups(backups.cx.world, backups.defaults);
+    let is_due = timetable.is_some_and(|timetable| timetable.is_due(backups.state.last_scheduled, backups.now));
+    is_due && backups.details.incomplete.is_none() && !destination::is_removed(backups)
 }
 
 fn restore_new_cluster(backups: &Backups<'_>, plan: Plan) -> Decision {

@@ -8,6 +8,7 @@ use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
 use policies::job::backup::{BACKUP_FAILED, BACKUP_OVERDUE, RESTORE_FAILED, RESTORE_INCOMPLETE};
 use policies::policy::Policy;
+use policies::policy::recurrence::Recurrence;
 use policies::policy::schedule::Cron;
 use protocol::backup::{BackupsRecord, Failure, Step};
 use protocol::internal::drill;
@@ -20,8 +21,9 @@ const MINUTE: u64 = 60_000;
 
 fn with_backups(mut options: Options, schedule: Option<&str>) -> World {
     let mut policy = Policy::default();
-    policy.backup.schedule = schedule.map(|cron| Cron::parse(cron).expect("a schedule"));
-    policy.backup.verify_schedule.clone_from(&policy.backup.schedule);
+    let cron = schedule.map(|cron| Cron::parse(cron).expect("a schedule"));
+    policy.backup.schedule = cron.clone().map_or(Recurrence::Never, |cron| Recurrence::At(cron.into()));
+    policy.backup.verify_schedule = cron;
     (policy.backup.keep, policy.backup.deadline) = (2, Duration::from_secs(300));
     options.rules.policy = policy.into();
     let mut world = world(options);

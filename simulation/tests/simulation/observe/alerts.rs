@@ -60,7 +60,7 @@ const HEALTHY: [(&str, &str); 48] = [
 ];
 
 /// A series, its value for 40 minutes, and the alerts that then fire.
-const CASES: [(&str, &str, &[&str]); 78] = [
+const CASES: [(&str, &str, &[&str]); 79] = [
     ("up", "1", &[]),
     ("up", "_", &["NoMetrics"]),
     ("up", "0", &["PilotDown"]),
@@ -83,6 +83,7 @@ const CASES: [(&str, &str, &[&str]); 78] = [
     ("pilot_condition condition='DataLost'", "1", &["DataLost"]),
     ("pilot_condition condition='Stalled'", "1", &["Stalled"]),
     ("pilot_condition condition='BackupOverdue'", "1", &["MaintenanceOverdue"]),
+    ("pilot_condition condition='BackupDestinationRemoved'", "1", &["MaintenanceOverdue"]),
     ("pilot_condition condition='RepairOverdue'", "1", &["MaintenanceOverdue"]),
     ("pilot_backup_age_seconds", "700000", &["BackupOld"]),
     ("pilot_backup_drill_failed", "1", &["DrillFailed"]),

@@ -54,7 +54,7 @@ mod workspace;
 
 pub use meter::Meter;
 pub use repository::{Backup, Repository};
-pub use settings::{BackupSettings, Destination, Provider, StorageArgs, WriteArgs, parse_source};
+pub use settings::{BackupSettings, Destination, Provider, StorageArgs, WriteArgs, parse_source, with_whole_log};
 pub use workspace::Workspace;
 
 use protocol::backup::Failure;

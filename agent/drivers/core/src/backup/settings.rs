@@ -89,6 +89,14 @@ pub fn parse_source(text: &str) -> Result<String, String> {
     Ok(format!("{from}/{backup}"))
 }
 
+/// Makes a result of [`parse_source`] that names neither a backup nor a time mean the end of the log archive.
+pub fn with_whole_log(source: String) -> String {
+    match source.split_once('/') {
+        Some((cluster, LATEST)) if !cluster.contains(AT) => format!("{}/{LATEST}", to_latest(Some(cluster))),
+        Some(_) | None => source,
+    }
+}
+
 /// A kind of storage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Provider {

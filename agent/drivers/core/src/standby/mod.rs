@@ -99,6 +99,13 @@ pub trait StandbyDriver {
         Ok(())
     }
 
+    /// Whether the local server takes writes.
+    async fn is_primary(&self, address: IpAddr) -> Result<bool>;
+
+    /// Keeps a server that is about to stop from committing any more for its clients. Its log must stay readable. Unlike the
+    /// fence, this ends with the server's process. The caller limits the time.
+    async fn end_writes(&self, address: IpAddr) -> Result<()>;
+
     /// Commits on a majority, after all of the clients' commits.
     async fn seal(&self, address: IpAddr) -> Result<Seal>;
 

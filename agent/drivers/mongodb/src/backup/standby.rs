@@ -27,6 +27,8 @@ use std::net::IpAddr;
 
 /// The fence waits for open transactions, and all other writers wait behind it.
 const SET_WITHIN_MILLIS: i32 = 5000;
+/// How long a primary that is about to stop does not stand again.
+const STEPS_DOWN_SECONDS: i32 = 120;
 /// Entries can become visible out of order, so the last minute of the oplog is read again.
 const OVERLAP: u64 = 60 << 32;
 
@@ -145,6 +147,23 @@ impl StandbyDriver for Backups {
 
     async fn lift_fence(&self, address: IpAddr) -> Result<()> {
         self.block_writes(address, false).await
+    }
+
+    async fn is_primary(&self, address: IpAddr) -> Result<bool> {
+        let hello = ask(self.as_member(address).await?.admin(doc! { "hello": 1 })).await?;
+        Ok(hello.get_bool("isWritablePrimary").unwrap_or_default())
+    }
+
+    /// Only a step-down without `force` hands the role over at once, as the shutdown would. It fails if no secondary can take it.
+    async fn end_writes(&self, address: IpAddr) -> Result<()> {
+        let mut local = self.as_member(address).await?;
+        let step_down = |force: bool| {
+            doc! { "replSetStepDown": STEPS_DOWN_SECONDS, "secondaryCatchUpPeriodSecs": 1, "force": force }
+        };
+        if local.admin(step_down(false)).await.is_ok() || !self.is_primary(address).await? {
+            return Ok(());
+        }
+        ask(local.admin(step_down(true))).await.map(drop)
     }
 
     async fn seal(&self, address: IpAddr) -> Result<Seal> {

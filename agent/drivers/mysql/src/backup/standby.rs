@@ -2,7 +2,7 @@
 
 use super::handover::{Order, RELAY};
 use super::{description, restore, server};
-use crate::live::{events, fence};
+use crate::live::{events, fence, shutdown};
 use crate::{Mysql, archive};
 use driver_core::backup::log::{Point, Replay};
 use driver_core::backup::staging::Staging;
@@ -71,6 +71,17 @@ impl StandbyDriver for Mysql {
 
     async fn lift_fence(&self, _address: IpAddr) -> Result<()> {
         fence::lift(self).await.map_err(Failure::transient)
+    }
+
+    async fn is_primary(&self, _address: IpAddr) -> Result<bool> {
+        let mut local = self.access.local().await.map_err(Failure::transient)?;
+        let is_read_only = local.value("SELECT @@super_read_only").await.map_err(Failure::transient)?;
+        local.close().await;
+        Ok(is_read_only.as_deref() == Some("0"))
+    }
+
+    async fn end_writes(&self, _address: IpAddr) -> Result<()> {
+        shutdown::drain(&self.access).await.map_err(Failure::transient)
     }
 
     async fn seal(&self, _address: IpAddr) -> Result<Seal> {

@@ -7,6 +7,7 @@ use super::restore::{self, DOWNLOADED};
 use crate::container::config::admits_no_client;
 use crate::sql::{Connection, UNLIMITED};
 use crate::supervisor::fence::clients;
+use crate::supervisor::last_commits;
 use crate::{Postgresql, archive};
 use driver_core::backup::log::{Point, Replay};
 use driver_core::backup::staging::Staging;
@@ -98,6 +99,14 @@ impl StandbyDriver for Postgresql {
             Some(pid) => Err(Failure::transient(format!("the session with the process ID {pid} does not end"))),
             None => Ok(()),
         }
+    }
+
+    async fn is_primary(&self, _address: IpAddr) -> Result<bool> {
+        Ok(self.live.opened_term().is_some())
+    }
+
+    async fn end_writes(&self, _address: IpAddr) -> Result<()> {
+        last_commits::end_writes(&self.access).await
     }
 
     /// The promoted copy starts again from this checkpoint.

@@ -88,7 +88,14 @@ async fn keep_settings(server: &Server) -> Infallible {
     let mut session = Session::lasting(&server.launch.access, DEADLINE);
     loop {
         let is_fenced = fence::is_set(&server.launch);
+        let is_stopping = super::last_commits::is_requested(&server.launch.access);
         let configured = server.configure(|_| {}).await;
+        if is_stopping
+            && configured.is_ok()
+            && let Err(error) = super::last_commits::disconnect(server).await
+        {
+            tracing::debug!(%error, "cannot disconnect the clients before the stop");
+        }
         let problem = match &configured {
             Ok(()) => server.settings_problem().await,
             Err(error) => Some(error.to_string()),

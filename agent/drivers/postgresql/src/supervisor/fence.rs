@@ -46,7 +46,7 @@ pub(super) async fn disconnect(server: &Server, session: &mut Session<'_>) -> Re
 }
 
 /// A login in progress has the old `pg_hba.conf`. The pilots' own logins end too, so this runs only once.
-async fn end_earlier_processes(server: &Server, pilot: &str) -> Result<(), TaskError> {
+pub(super) async fn end_earlier_processes(server: &Server, pilot: &str) -> Result<(), TaskError> {
     let postmaster = server.running()?;
     // The postmaster reloads before it accepts this connection.
     Session::new(&server.launch.access).connection().await?;

@@ -13,6 +13,7 @@ mod failures;
 pub(crate) mod fence;
 mod heartbeat;
 mod identify;
+pub(crate) mod last_commits;
 mod listener;
 mod observe;
 mod postmaster;
@@ -108,6 +109,7 @@ pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
     let memory = files.gate_memory().map_err(failed("read the gate's state in", &files.root))?;
     tracing::info!(voter = %format!("{:016x}", member.id.0), ?memory, "supervising the server");
 
+    last_commits::reset(&launch.access)?;
     let (sender, inputs) = mpsc::unbounded_channel();
     let gate = Gate::new(memory);
     let server = Arc::new(Server::new(launch, member.id, gate.status(), sender)?);

@@ -259,6 +259,7 @@ impl Server {
         wanted.is_fenced = super::fence::is_set(&self.launch);
         let is_held = self.observation.borrow().upgrade.holds_clients;
         wanted.admits_clients = intent.admitted && !intent.stalled && !is_held && !wanted.is_fenced;
+        wanted.admits_clients &= !super::last_commits::is_requested(&self.launch.access);
         wanted.syncs_slots = intent.admitted;
         wanted.synchronized_standby_slots.clone_from(&intent.synchronized_standby_slots);
         wanted

@@ -618,7 +618,8 @@ impl Pilot {
             true => self.local.set_says == Some(SetSays::Gone),
             false => held || (returns && !leaves) || self.ends_unasked(),
         };
-        if alone && !self.local.drained && self.may_try_to_drain(now) {
+        let primary_goes_first = !held && self.local.ending_since.is_some_and(|since| self.awaits_primary(now, since));
+        if alone && !primary_goes_first && !self.local.drained && self.may_try_to_drain(now) {
             self.local.drained = true;
             let effect = self.local_effect(LocalAct::DrainAndStop);
             self.out.push(effect);

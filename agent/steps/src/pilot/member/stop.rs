@@ -4,8 +4,13 @@ use crate::kubernetes::call::{Call, EventContent};
 use crate::pilot::{Pilot, Purpose};
 use policies::plan::{Reason, Rule, Verdict};
 use policies::world::SetFacts;
+use protocol::admin::MemberRole;
+use protocol::database::DatabasePhase;
 use protocol::time::Timestamp;
+use std::time::Duration;
 
+/// How long a terminating standby waits for the primary, which may itself wait for a coordinator, and then archives.
+const PRIMARY_STOPS_WITHIN: Duration = Duration::from_secs(40);
 const STOPPING: &str =
     "the replica count is 0: every member drains and keeps its data. Scale back to start the cluster";
 
@@ -40,6 +45,19 @@ impl Pilot {
             self.call(now, Purpose::Tell, Call::PostEvent(event));
         }
         true
+    }
+
+    /// Whether a terminating primary needs this member to archive its last commits. This one has been terminating `since` then.
+    pub(super) fn awaits_primary(&self, now: Timestamp, since: Timestamp) -> bool {
+        if !self.traits.archives_through_standbys || now.since(since) >= PRIMARY_STOPS_WITHIN {
+            return false;
+        }
+        self.admin_reports(now).iter().any(|(name, admin)| {
+            let archives = admin.role == Some(MemberRole::Primary) && admin.archive.is_some();
+            let database = self.view.live_report(name).map(|report| &report.database);
+            let is_ending = database.is_some_and(|it| it.terminating && it.phase == DatabasePhase::Serving);
+            name != self.own() && archives && is_ending
+        })
     }
 
     /// Forgets the stop once a majority is back. Peers that are still terminating do not count.

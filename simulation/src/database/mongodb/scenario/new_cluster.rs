@@ -14,7 +14,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(10);
 /// A client without a password writes as soon as there is a primary.
 pub(super) async fn first_write_is_refused(stage: &mut Stage) -> Result<(), StoryError> {
     let saved = Saved::take::<Mongo>(stage).await?;
-    install_cluster_from(stage, "new", "PILOT_BACKUP_DESTINATION", "").await?;
+    install_cluster_from(stage, "new", "PILOT_BACKUP_DESTINATION", &saved.suffix()).await?;
     stage.until("the first pod", WITHIN, |seen| !seen.pods.is_empty()).await?;
     let begun = Instant::now();
     loop {

@@ -18,6 +18,8 @@ pub(crate) struct Saved {
     pub(crate) written: Written,
     /// A marker that was written after it.
     later: String,
+    /// The backup's name.
+    name: String,
 }
 
 impl Saved {
@@ -33,10 +35,17 @@ impl Saved {
         steps::first_rows(stage).await?;
         let later = format!("after-{directory}");
         let written = Written::so_far(stage, directory);
-        backup(stage, "create").await?;
+        let created = backup(stage, "create").await?;
+        let name = created["backup"].as_str().ok_or_else(|| failed(format!("no name in {created}")))?;
+        let name = name.to_owned();
         writer::stop(stage).await?;
         D::mark(stage, &later).await?;
-        Ok(Self { written, later })
+        Ok(Self { written, later, name })
+    }
+
+    /// The end of a `PILOT_RESTORE_FROM` that restores this backup without the log after it.
+    pub(crate) fn suffix(&self) -> String {
+        format!("/{}", self.name)
     }
 
     pub(crate) async fn check_untouched<D: Inspector>(
@@ -155,7 +164,7 @@ pub(crate) async fn restore_survives_killed_pilots<D: Inspector>(stage: &mut Sta
 pub(crate) async fn restore_into_new_cluster<D: Inspector>(stage: &mut Stage) -> Result<(), StoryError> {
     let saved = Saved::take::<D>(stage).await?;
     let begun = Instant::now();
-    start_restored_cluster(stage, "").await?;
+    start_restored_cluster(stage, &saved.suffix()).await?;
     saved.check_restored::<D>(stage).await?;
     stage.evidence.step("restore into a new cluster", begun.elapsed(), None, "read with the new cluster's Secrets");
     writer::write(stage).await

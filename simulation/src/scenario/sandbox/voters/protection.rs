@@ -62,20 +62,23 @@ pub(crate) async fn recreated_cluster_hides_no_backup(stage: &mut Stage) -> Resu
     fs::copy(&marker, home.join("complete").join(marker.file_name().unwrap_or_default())).map_err(failed)?;
 
     let command = format!("restore latest --replace --dry-run --from {}", stage.sandbox.set_name());
-    let chosen = backup(stage, &command).await?;
+    // The other cluster may be the one that is meant.
+    for command in [command.clone(), format!("{command} --to latest")] {
+        let message = refusal(stage, &command).await?;
+        must(message.contains("ambiguous"), message)?;
+    }
+    let id = stage.seen().record.map(|record| record.cluster.to_string()).unwrap_or_default();
+    let chosen = backup(stage, &format!("{command}/{id}")).await?;
     must(chosen["backup"] == created["backup"], format!("another backup was chosen: {chosen}"))?;
-    // The other cluster's log could hold data.
-    let message = refusal(stage, &format!("{command} --to latest")).await?;
-    must(message.contains("ambiguous"), message)?;
     fs::remove_dir_all(home).map_err(failed)
 }
 
-/// A new cluster replays the whole archive of another destination, and backs itself up to its own.
+/// A new cluster replays the whole archive of another destination unasked, and backs itself up to its own.
 pub(crate) async fn restore_from_another_destination<D: Inspector>(stage: &mut Stage) -> Result<(), StoryError> {
     writer::stop(stage).await?;
     archive_marker::<D>(stage, "before-the-loss").await?;
     let source = clusters_folder(stage);
-    start_cluster_from(stage, "elsewhere", "PILOT_RESTORE_DESTINATION", "@latest").await?;
+    start_cluster_from(stage, "elsewhere", "PILOT_RESTORE_DESTINATION", "").await?;
     check_restored::<D>(stage, "before-the-loss", 1).await?;
     must(fs::read_dir(source).map_err(failed)?.count() == 1, "the new cluster has written to its source")?;
     await_status(stage, "since the end of the log archive").await?;

@@ -23,6 +23,7 @@ mod clock;
 pub(crate) mod cursor;
 pub(crate) mod end;
 pub(crate) mod fallback;
+mod finish;
 mod inventory;
 mod pieces;
 mod prune;
@@ -43,6 +44,7 @@ pub use archiver::{Archiver, Tasks};
 pub(crate) use archiver::{HURRY, TIMELINE_CHANGED};
 pub use base::Base;
 pub(crate) use clock::DISORDER;
+pub use finish::archive_last_commits;
 pub use replay::Replay;
 
 use super::Result;

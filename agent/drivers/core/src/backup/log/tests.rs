@@ -3,6 +3,7 @@
 mod clock;
 mod delayed;
 mod drops;
+mod finish;
 mod following;
 mod long;
 mod sites;
@@ -13,7 +14,7 @@ use super::writer::{Progress, SEGMENT_BYTES};
 use super::{Archiver, Base, Entry, LogSource, Point, Tasks, now};
 use crate::backup::format::{Manifest, Member};
 use crate::backup::upload::Target;
-use crate::backup::{Backup, Meter, Repository, Result, StorageArgs, parse_source};
+use crate::backup::{Backup, Meter, Repository, Result, StorageArgs, parse_source, with_whole_log};
 use futures_util::future::LocalBoxFuture;
 use protocol::archive::{ArchiveStatus, TimeRange, with_target_time};
 use protocol::backup::{Action, Assignment, Failure, LATEST, Step, Work};
@@ -221,6 +222,15 @@ fn source_of_a_new_cluster_carries_its_time() {
     assert_eq!(parse_source("old@1970-01-01T00:00:02.5Z").as_deref(), Ok("old@2500/latest"));
     assert_eq!(parse_source("old/b1@1970-01-01T00:00:02Z").as_deref(), Ok("old@2000/b1"));
     assert!(parse_source("old@yesterday").is_err());
+}
+
+#[test]
+fn source_without_a_backup_or_time_means_the_whole_log() {
+    let resolved = |text| with_whole_log(parse_source(text).unwrap());
+    assert_eq!(resolved("old"), "old@latest/latest");
+    assert_eq!(resolved("old/latest"), "old@latest/latest");
+    assert_eq!(resolved("old/b1"), "old/b1");
+    assert_eq!(resolved("old@1970-01-01T00:00:02Z"), "old@2000/latest");
 }
 
 #[tokio::test]
