@@ -1,6 +1,7 @@
 //! The parts of a view that the cluster state does not record.
 
 use super::cluster::Snapshot;
+use super::partial_results::NodeSettings;
 use super::settings::Flat;
 use protocol::id::DatabaseIdentity;
 use std::collections::BTreeMap;
@@ -16,10 +17,11 @@ pub(super) struct History {
     absent_since: BTreeMap<DatabaseIdentity, Instant>,
     /// When failed allocations were last retried.
     pub(super) retried: Option<Instant>,
-    /// The user's `cluster_settings`. `None` if the pilot has no settings file, or the file is invalid.
+    /// The user's `cluster_settings`. `None` until the settings file has been read, or if it is invalid.
     wanted: Option<Flat>,
     /// When and why the server rejected them.
     pub(super) rejected: Option<(Instant, String)>,
+    pub(super) node_settings: NodeSettings,
 }
 
 impl History {
@@ -38,7 +40,11 @@ impl History {
         }
         view.retry_due = snapshot.has_failed_allocations && self.retried.is_none_or(|at| at.elapsed() >= RETRY_EVERY);
         self.rejected.take_if(|(at, _)| at.elapsed() >= RETRY_EVERY);
-        view.settings.wanted.clone_from(&self.wanted);
+        let mut wanted = self.wanted.clone();
+        if let Some(wanted) = &mut wanted {
+            self.node_settings.add_default(wanted, &view.settings);
+        }
+        view.settings.wanted = wanted;
         view.settings.rejected = self.rejected.as_ref().map(|(_, why)| why.clone());
     }
 }

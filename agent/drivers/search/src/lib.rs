@@ -25,6 +25,7 @@ mod history;
 pub mod internal;
 mod launch;
 mod load;
+mod partial_results;
 mod password;
 mod placement;
 mod probe;
@@ -185,6 +186,8 @@ impl Search {
         let contact = prober.contact(look.deadline, disk).await;
         let mut shared = self.shared();
         self.repair_account(&mut shared.repair, contact, look.address);
+        let is_manager = contact == Contact::InCluster && prober.is_manager();
+        self.follow_node_settings(&mut shared.history.node_settings, is_manager, look.address);
         let mut state = DatabaseState { disk, ..prober.state(contact, &mut shared.history, decommissioned) };
         let report = state.search.get_or_insert_default();
         report.roles.clone_from(&self.member.roles);

@@ -186,6 +186,12 @@ impl Prober {
         snapshot.view.shards.iter().any(|shard| shard.started.len() == 1 && shard.started.contains(&reader.node))
     }
 
+    /// Whether this node is the elected manager, by the last cluster state that it has read.
+    pub(super) fn is_manager(&self) -> bool {
+        let (Some(reader), Some(snapshot)) = (&self.reader, &self.snapshot) else { return false };
+        snapshot.view.manager.as_ref() == Some(&reader.node)
+    }
+
     /// This node's zone, by the last cluster state that it has read.
     pub(super) fn placement(&self) -> Option<Placement> {
         let (reader, snapshot) = (self.reader.as_ref()?, self.snapshot.as_ref()?);

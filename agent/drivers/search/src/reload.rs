@@ -41,7 +41,7 @@ impl Search {
     }
 
     fn reload_cluster_settings(&self) {
-        let Some(path) = &self.member.settings_file else { return };
+        let Some(path) = &self.member.settings_file else { return self.shared().history.want(Some(Flat::new())) };
         let Ok(text) = std::fs::read_to_string(path) else { return };
         let mut shared = self.shared();
         if shared.files.settings.as_ref() == Some(&text) {

@@ -77,6 +77,13 @@ pub(super) fn shard_shortage(message: &str) -> Option<&str> {
     Some(&rest[..rest.find(END)? + END.len()])
 }
 
+pub(super) fn no_such_backup(name: &str) -> Failure {
+    Failure::permanent(format!(
+        "the destination has no complete backup `{name}` of that cluster: check both names. A backup of an earlier cluster \
+         needs --from"
+    ))
+}
+
 fn failure(error: ApiError) -> Failure {
     // The servers answer 500 for an unusable repository or snapshot, and 503 while they have no manager.
     let is_final = |status: &StatusCode| [400, 404, 500].contains(&status.as_u16());
@@ -162,12 +169,7 @@ impl Api {
     /// A snapshot that can be restored.
     pub(super) async fn usable_snapshot(&mut self, path: &str) -> Result<Snapshot> {
         let name = path.rsplit('/').next().unwrap_or_default();
-        let missing = || {
-            Failure::permanent(format!(
-                "the destination has no complete backup `{name}` of that cluster: check both names"
-            ))
-        };
-        let snapshot = self.snapshot(path).await?.ok_or_else(missing)?;
+        let snapshot = self.snapshot(path).await?.ok_or_else(|| no_such_backup(name))?;
         if snapshot.is_usable() {
             return Ok(snapshot);
         }

@@ -86,9 +86,9 @@ pub(super) struct Listing {
     pub(super) unreadable: Vec<String>,
 }
 
-pub(super) async fn list(api: &mut Api, repository: Repository) -> Result<Listing> {
-    let path = repository.path();
-    let mut unreadable = rotation::names(api, &path).await?;
+/// Lists the repository at this path of the API.
+pub(super) async fn list(api: &mut Api, path: &str) -> Result<Listing> {
+    let mut unreadable = rotation::names(api, path).await?;
     let fields = ["snapshot", "state", "metadata", "start_time_in_millis", "failures.reason"];
     let fields = fields.map(|field| format!("snapshots.{field}")).join(",");
     let snapshots = api.snapshots(&format!("{path}/_all?ignore_unavailable=true&filter_path={fields}")).await?;
@@ -96,28 +96,22 @@ pub(super) async fn list(api: &mut Api, repository: Repository) -> Result<Listin
     Ok(Listing { snapshots, unreadable })
 }
 
-/// What `latest` stands for in a restore. A repository that cannot be listed may have it, so then the user must choose.
-pub(super) async fn find_latest(api: &mut Api, repositories: &[Repository], cluster: Option<&str>) -> Result<String> {
-    let failure = match Catalog::read(api, repositories).await {
-        Ok(catalog) => return catalog.latest(cluster).map(str::to_owned),
-        Err(failure) if failure.permanent => failure,
-        Err(failure) => return Err(failure),
-    };
-    let mut readable = Catalog::default();
-    for &repository in repositories {
-        match list(api, repository).await {
-            Ok(listing) => readable.add(repository, listing),
-            Err(error) if error.permanent => {}
-            Err(error) => return Err(error),
+/// What `latest` stands for among a cluster's own backups.
+pub(super) async fn find_own_latest(api: &mut Api, source: Option<&str>, own: &str) -> Result<String> {
+    let mut catalog = Catalog::default();
+    let mut failure = None;
+    for repository in rotation::registered(api, Repository::OWN).await? {
+        match list(api, &repository.path()).await {
+            Ok(listing) => catalog.add(repository, listing),
+            Err(error) if !error.permanent => return Err(error),
+            // The backups that followed the damage are in another repository.
+            Err(_) if damage::marked(api, repository).await?.is_some() => {}
+            Err(error) => failure = Some(error),
         }
     }
-    if readable.backups.is_empty() {
-        return Err(failure);
-    }
-    Err(Failure::permanent(format!(
-        "one snapshot repository cannot be read: to restore the newest backup in the others, name {} ({failure})",
-        readable.latest(cluster)?
-    )))
+    // The oldest backups have no cluster ID.
+    let source = source.or(catalog.last_writer().map(|_| own));
+    catalog.latest_unless_unreadable(source, own, failure)
 }
 
 /// The contents of a cluster's repositories.
@@ -136,7 +130,7 @@ impl Catalog {
     pub(super) async fn read(api: &mut Api, repositories: &[Repository]) -> Result<Self> {
         let mut catalog = Self::default();
         for &repository in repositories {
-            match list(api, repository).await {
+            match list(api, &repository.path()).await {
                 Ok(listing) => catalog.add(repository, listing),
                 Err(error) if error.permanent && damage::marked(api, repository).await?.is_some() => {
                     tracing::warn!(%error, "cannot list the damaged snapshot repository {}", repository.name());
@@ -148,15 +142,45 @@ impl Catalog {
         Ok(catalog)
     }
 
-    fn add(&mut self, repository: Repository, listing: Listing) {
+    pub(super) fn add(&mut self, repository: Repository, listing: Listing) {
         self.unreadable.extend(listing.unreadable);
         for snapshot in listing.snapshots {
-            self.places.insert(snapshot.snapshot.clone(), repository);
+            // Another cluster's backup in an earlier repository can have the name of one of ours.
+            self.places.entry(snapshot.snapshot.clone()).or_insert(repository);
             if snapshot.is_usable() && is_by_pilots(&snapshot) {
                 self.backups.push(snapshot);
             }
         }
         self.backups.sort_by_key(|snapshot| snapshot.start_time_in_millis);
+    }
+
+    /// Adds the contents of another folder.
+    pub(super) fn merge(&mut self, other: Self) {
+        self.unreadable.extend(other.unreadable);
+        self.places.extend(other.places);
+        self.backups.extend(other.backups);
+        self.backups.sort_by_key(|snapshot| snapshot.start_time_in_millis);
+    }
+
+    /// The names of all snapshots, also of those that cannot be read.
+    pub(super) fn names(&self) -> BTreeSet<String> {
+        self.places.keys().chain(&self.unreadable).cloned().collect()
+    }
+
+    /// The ID of the cluster that took the newest backup.
+    pub(super) fn last_writer(&self) -> Option<&str> {
+        self.backups.iter().rev().find_map(cluster_id)
+    }
+
+    /// Whether the repository with this number has a backup of that cluster.
+    pub(super) fn has_backup_of(&self, cluster: &str, number: u8) -> bool {
+        let own = self.backups.iter().filter(|backup| cluster_id(backup) == Some(cluster));
+        own.filter_map(|backup| self.places.get(&backup.snapshot)).any(|place| place.number == number)
+    }
+
+    /// Whether a repository that this cluster writes to has a snapshot of this name.
+    pub(super) fn has_started(&self, name: &str) -> bool {
+        self.places.get(name).is_some_and(|place| !place.is_earlier)
     }
 
     /// Whether every repository and every backup's description could be read.
@@ -197,36 +221,39 @@ impl Catalog {
         Some(&newest.snapshot)
     }
 
-    /// A recreated cluster goes on where the lost one stopped, because the earlier repositories are damaged.
+    /// Where this cluster has written last, unless it has left that folder.
     pub(super) fn repository_of_newest(&self, cluster: &str) -> Option<Repository> {
-        let newest = self.of(cluster).first().copied().or(self.backups.last())?;
-        self.places.get(&newest.snapshot).copied()
+        let newest = self.of(cluster).first().copied()?;
+        self.places.get(&newest.snapshot).copied().filter(|place| !place.is_earlier)
     }
 
-    /// Fails if the newest backup is that of a cluster which may still run, because two writers can corrupt a repository.
-    ///
-    /// One that had this name in this namespace is taken to be gone.
-    pub(super) fn require_sole_writer(&self, cluster: &str, namespace: &str) -> Result<()> {
-        let Some(newest) = self.backups.last() else { return Ok(()) };
-        if cluster_id(newest) == Some(cluster) || newest.metadata[NAMESPACE] == namespace {
-            return Ok(());
+    /// As [`Self::latest`]. A repository that cannot be listed may have a newer backup, so then the user must choose.
+    pub(super) fn latest_unless_unreadable(
+        &self,
+        cluster: Option<&str>,
+        own: &str,
+        failure: Option<Failure>,
+    ) -> Result<String> {
+        let Some(failure) = failure else { return self.latest(cluster, own).map(str::to_owned) };
+        if self.backups.is_empty() {
+            return Err(failure);
         }
         Err(Failure::permanent(format!(
-            "backup {} may be that of another cluster of this name, and two writers can corrupt the repository: if no \
-             such cluster runs, run `pilot backup create`. Otherwise give this one another destination",
-            newest.snapshot
+            "one snapshot repository cannot be read: to restore the newest backup in the others, name {} ({failure})",
+            self.latest(cluster, own)?
         )))
     }
 
-    /// What `latest` stands for in a restore, which may name the cluster's ID.
-    pub(super) fn latest(&self, cluster: Option<&str>) -> Result<&str> {
+    /// What `latest` stands for in a restore into the cluster `own`. The restore may name the ID of its source.
+    fn latest(&self, cluster: Option<&str>, own: &str) -> Result<&str> {
         let mut candidates = self.newest_of_each_cluster();
         if let Some(cluster) = cluster {
             candidates.retain(|snapshot| cluster_id(snapshot) == Some(cluster));
         }
-        // A cluster that was recreated without its data must not hide the backups of the lost one.
-        if candidates.iter().any(|snapshot| !is_first_backup(&snapshot.snapshot)) {
-            candidates.retain(|snapshot| !is_first_backup(&snapshot.snapshot));
+        // A cluster that was recreated without its data must not hide the backups of the lost one. Any other cluster counts even
+        // with only its first backup, because it may be that lost one.
+        if candidates.len() > 1 {
+            candidates.retain(|snapshot| cluster_id(snapshot) != Some(own) || !is_first_backup(&snapshot.snapshot));
         }
         match candidates[..] {
             [only] => match self.unreadable.last().filter(|name| **name > only.snapshot) {
@@ -238,7 +265,7 @@ impl Catalog {
             },
             [] => Err(Failure::permanent(
                 "the destination has no complete backup that the pilots of that cluster took: check the cluster's \
-                 name, or name a snapshot",
+                 name, name a snapshot, or use --from for an earlier cluster",
             )),
             _ => {
                 let describe = |snapshot: &&Snapshot| match cluster_id(snapshot) {
@@ -281,14 +308,18 @@ mod tests {
     }
 
     #[test]
-    fn copy_in_another_namespace_is_not_the_sole_writer() {
-        assert_eq!(catalog(&[]).require_sole_writer("b", "test"), Ok(()));
-        let known = catalog(&[("20260101-030000-4", metadata("a"))]);
-        assert_eq!(known.require_sole_writer("b", "shop"), Ok(()));
-        assert!(known.require_sole_writer("b", "test").is_err());
-        let without_namespace = catalog(&[("20260101-030000-4", json!({ CLUSTER_ID: "a" }))]);
-        assert_eq!(without_namespace.require_sole_writer("a", "shop"), Ok(()));
-        assert!(without_namespace.require_sole_writer("b", "shop").is_err());
+    fn shared_folder_belongs_to_the_cluster_with_the_newest_backup() {
+        assert_eq!(catalog(&[("20260101-030000-4", Value::Null)]).last_writer(), None);
+        let shared = catalog(&[("20260101-030000-4", metadata("a")), ("20260102-030000-1", metadata("b"))]);
+        assert_eq!(shared.last_writer(), Some("b"));
+        assert!(shared.has_backup_of("a", 1) && !shared.has_backup_of("a", 2) && !shared.has_backup_of("c", 1));
+    }
+
+    #[test]
+    fn other_cluster_with_only_its_first_backup_makes_latest_ambiguous() {
+        let mut all = catalog(&[("20260101-030000-1-first", metadata("production"))]);
+        all.merge(catalog(&[("20260102-030000-9", metadata("staging"))]));
+        assert!(all.latest(None, "new").is_err());
     }
 
     fn catalog(snapshots: &[(&str, Value)]) -> Catalog {
@@ -308,31 +339,31 @@ mod tests {
             ("20260102-030000-9", json!({ "policy": "nightly" })),
             ("logs-2026.01.03-03:00:00.000", Value::Null),
         ]);
-        assert_eq!(catalog.latest(None), Ok("20260101-030000-4"));
+        assert_eq!(catalog.latest(None, "b"), Ok("20260101-030000-4"));
         assert_eq!(catalog.newest_of("a"), Some("20260101-030000-4"));
     }
 
     #[test]
     fn backups_from_before_an_upgrade_belong_to_the_same_cluster() {
         let catalog = catalog(&[("20260101-030000-4", Value::Null), ("20260102-030000-9", metadata("a"))]);
-        assert_eq!(catalog.latest(None), Ok("20260102-030000-9"));
+        assert_eq!(catalog.latest(None, "b"), Ok("20260102-030000-9"));
     }
 
     #[test]
     fn first_backup_of_a_recreated_cluster_does_not_hide_the_lost_one() {
         let catalog = catalog(&[("20260101-030000-40", metadata("a")), ("20260102-030000-1-first", metadata("b"))]);
-        assert_eq!(catalog.latest(None), Ok("20260101-030000-40"));
+        assert_eq!(catalog.latest(None, "b"), Ok("20260101-030000-40"));
     }
 
     #[test]
     fn latest_does_not_choose_between_clusters() {
         for first in [metadata("a"), Value::Null] {
             let catalog = catalog(&[("20260101-030000-40", first), ("20260102-030000-1", metadata("b"))]);
-            let refusal = catalog.latest(None).unwrap_err().message;
+            let refusal = catalog.latest(None, "b").unwrap_err().message;
             assert!(refusal.contains("20260102-030000-1 (cluster ID b), 20260101-030000-40"), "{refusal}");
-            assert_eq!(catalog.latest(Some("b")), Ok("20260102-030000-1"));
+            assert_eq!(catalog.latest(Some("b"), "b"), Ok("20260102-030000-1"));
             assert_eq!(catalog.newest_of("a"), Some("20260101-030000-40"));
-            assert!(catalog.latest(Some("c")).is_err());
+            assert!(catalog.latest(Some("c"), "b").is_err());
         }
     }
 }

@@ -4,9 +4,11 @@ mod api;
 mod catalog;
 mod damage;
 mod definitions;
+mod folders;
 mod repository;
 mod restore;
 mod rotation;
+mod source;
 mod take;
 
 use super::Product;
@@ -15,7 +17,6 @@ use super::settings::Settings;
 use api::Api;
 use bootstrap::database::search::HTTP_PORT;
 use bootstrap::internal::DeclaredSchema;
-use catalog::Catalog;
 use driver_core::backup::{BackupSettings, Meter, Result, Workspace};
 use driver_core::{BackupDriver, JobContext};
 use futures_util::future::LocalBoxFuture;
@@ -26,6 +27,7 @@ use protocol::internal::findings::nothing_deleted;
 use protocol::restore::{RestoreStep, Selection, Source, pinned, with_notes};
 use repository::Repository;
 use restore::{Declared, Stored};
+use rotation::Own;
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -73,7 +75,11 @@ impl Backups {
         match run.task.step {
             Step::Snapshot => self.start_snapshot(run, api).await,
             Step::Upload => take::await_upload(&work.backup, api, meter).await,
-            Step::Commit => take::commit(run, api, workspace).await,
+            Step::Commit => {
+                // A cluster that entered itself at the same moment may have overwritten this one's entry.
+                self.enter_in_directory(api, run).await?;
+                take::commit(run, api, workspace).await
+            }
             Step::Check => Ok(Summary { name: self.own_backup(run, api).await?, ..Summary::default() }),
             Step::Verify => self.verify(run, api, meter).await.map(|()| Summary::default()),
             Step::Delete => self.delete(run, api).await.map(|()| Summary::default()),
@@ -90,9 +96,9 @@ impl Backups {
 
     /// The name of the backup of this cluster that the task asks for.
     async fn own_backup(&self, run: &StepRun, api: &mut Api) -> Result<String> {
-        let catalog = self.own_catalog(api, run).await?;
+        let own = self.own(api, run).await?;
         let name = match run.task.work.backup.as_str() {
-            LATEST => catalog.newest_of(run.task.cluster.as_str()).unwrap_or(LATEST),
+            LATEST => own.catalog.newest_of(run.task.cluster.as_str()).unwrap_or(LATEST),
             name => name,
         };
         // The coordinator knows which backup should be there. The next step then finds it lost.
@@ -102,8 +108,8 @@ impl Backups {
         let path = rotation::locate(api, Repository::OWN, name).await?.snapshot(name);
         match api.usable_snapshot(&path).await {
             // If the cluster state lists it, it must stop counting as protection.
-            Err(error) if error.permanent && catalog.has_lost(name) => {
-                self.require_listed(api, &catalog, name, run).await?;
+            Err(error) if error.permanent && own.catalog.has_lost(name) => {
+                self.require_listed(api, &own, name, run).await?;
                 Err(bad_object(error))
             }
             result => Ok(result?.snapshot),
@@ -114,13 +120,15 @@ impl Backups {
     async fn find(&self, first: Repository, run: &StepRun, api: &mut Api) -> Result<(Repository, Stored)> {
         let name = &run.task.work.backup;
         let repository = rotation::locate(api, first, name).await?;
-        Ok((repository, Stored { path: repository.snapshot(name), own_repository: self.as_own(repository, run) }))
+        let own_repository = repository.as_own(api).await?;
+        Ok((repository, Stored { path: repository.snapshot(name), own_repository }))
     }
 
     /// As [`Self::find`], for a backup of this cluster that a new cluster must find too.
     async fn find_listed(&self, run: &StepRun, api: &mut Api) -> Result<(Repository, Stored)> {
-        let catalog = self.own_catalog(api, run).await?;
-        self.require_listed(api, &catalog, &run.task.work.backup, run).await?;
+        let own = self.own(api, run).await?;
+        self.enter_in_directory(api, run).await?;
+        self.require_listed(api, &own, &run.task.work.backup, run).await?;
         self.find(Repository::OWN, run, api).await
     }
 
@@ -137,14 +145,14 @@ impl Backups {
     /// Fails if one of the backups in the work's `only`, which retention counts on, has lost any of its descriptions.
     ///
     /// The servers have no call that looks for a snapshot's data files without downloading them.
-    async fn check_kept(&self, catalog: &Catalog, run: &StepRun, api: &mut Api) -> Result<()> {
+    async fn check_kept(&self, own: &Own, run: &StepRun, api: &mut Api) -> Result<()> {
         let kept = &run.task.work.only;
         if kept.is_empty() {
             return Ok(());
         }
-        let listed = self.stored_lists(api, catalog, run).await?.concat();
+        let listed = self.stored_lists(api, own, run).await?.concat();
         for name in kept.iter().rev() {
-            if !listed.contains(name) || !catalog.has(name) {
+            if !listed.contains(name) || !own.catalog.has(name) {
                 return Err(nothing_deleted(name, "the repository does not list it, or has lost its description"));
             }
             let repository = rotation::locate(api, Repository::OWN, name).await?;
@@ -161,16 +169,19 @@ impl Backups {
 
     async fn delete(&self, run: &StepRun, api: &mut Api) -> Result<()> {
         let name = &run.task.work.backup;
-        let catalog = self.own_catalog(api, run).await?;
-        if catalog.newest_of(run.task.cluster.as_str()) == Some(name) {
+        let own = self.own(api, run).await?;
+        if own.catalog.newest_of(run.task.cluster.as_str()) == Some(name) {
             let why = format!("{name} is the newest backup, which is always kept: take another first");
             return Err(Failure::permanent(why));
         }
-        self.check_kept(&catalog, run, api).await?;
-        let (_, stored) = self.find(Repository::OWN, run, api).await?;
+        self.check_kept(&own, run, api).await?;
+        let (repository, stored) = self.find(Repository::OWN, run, api).await?;
+        if repository.is_earlier {
+            return if own.catalog.has(name) { self.delete_earlier(api, repository, run).await } else { Ok(()) };
+        }
         let Err(error) = api.delete(&stored.path).await else { return Ok(()) };
         // The servers notice only now that the list of snapshots is gone, and with it this backup.
-        if error.permanent && !self.own_catalog(api, run).await?.lists(name) { Ok(()) } else { Err(error) }
+        if error.permanent && !self.own(api, run).await?.catalog.lists(name) { Ok(()) } else { Err(error) }
     }
 
     async fn rehearse(&self, run: &StepRun, queries: &[String], api: &mut Api, meter: &Meter) -> Result<Summary> {
@@ -216,10 +227,14 @@ impl Backups {
     async fn pin(&self, first: Repository, run: &StepRun, api: &mut Api) -> Result<Summary> {
         let work = &run.task.work;
         let wanted = Source::of(work).id;
-        let repositories = self.open(api, first, run).await?;
-        let name = match work.backup.as_str() {
-            LATEST => catalog::find_latest(api, &repositories, wanted).await?,
-            name => name.to_owned(),
+        let name = if first.is_source {
+            self.open_source(api, run).await?
+        } else {
+            self.open_own(api, run).await?;
+            match work.backup.as_str() {
+                LATEST => catalog::find_own_latest(api, wanted, run.task.cluster.as_str()).await?,
+                name => name.to_owned(),
+            }
         };
         let path = rotation::locate(api, first, &name).await?.snapshot(&name);
         let snapshot = api.usable_snapshot(&path).await?;

@@ -2,17 +2,19 @@
 
 use super::Backups;
 use super::api::Api;
+use super::folders::Folder;
 use crate::Product;
 use driver_core::backup::{Destination, Provider, Result};
 use driver_core::internal::restore_source::storage_for;
 use hyper::Method;
 use protocol::backup::Failure;
-use protocol::restore::Source;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use steps::backup::StepRun;
 
 const BANDWIDTH: &str = "max_snapshot_bytes_per_sec";
+/// The settings that say where a repository is.
+const PLACE: [&str; 4] = ["location", "bucket", "container", "base_path"];
 /// The most repositories of one cluster. The servers cannot list folders, so a new cluster looks for each.
 const MOST: u8 = 8;
 
@@ -21,12 +23,16 @@ const MOST: u8 = 8;
 pub(super) struct Repository {
     /// Whether it is the read-only repository of a restore that names its cluster.
     pub(super) is_source: bool,
+    /// Whether it is a read-only repository in the shared folder, where this cluster has left backups.
+    #[serde(default)]
+    pub(super) is_earlier: bool,
     pub(super) number: u8,
 }
 
 impl Repository {
-    pub(super) const OWN: Self = Self { is_source: false, number: 1 };
-    pub(super) const SOURCE: Self = Self { is_source: true, number: 1 };
+    pub(super) const OWN: Self = Self { is_source: false, is_earlier: false, number: 1 };
+    pub(super) const SOURCE: Self = Self { is_source: true, ..Self::OWN };
+    pub(super) const EARLIER: Self = Self { is_earlier: true, ..Self::OWN };
 
     /// All that its cluster can have.
     pub(super) fn series(self) -> impl Iterator<Item = Self> {
@@ -34,7 +40,13 @@ impl Repository {
     }
 
     pub(super) fn name(self) -> String {
-        let name = if self.is_source { "pilotmesh-source" } else { "pilotmesh" };
+        let name = if self.is_source {
+            "pilotmesh-source"
+        } else if self.is_earlier {
+            "pilotmesh-earlier"
+        } else {
+            "pilotmesh"
+        };
         if self.number == 1 { name.to_owned() } else { format!("{name}-{}", self.number) }
     }
 
@@ -49,8 +61,19 @@ impl Repository {
     }
 
     /// Credentials may be limited to the cluster's folder, so the further repositories are inside it.
-    fn folder(self, cluster: &str) -> String {
-        if self.number == 1 { cluster.to_owned() } else { format!("{cluster}/repository-{}", self.number) }
+    fn folder(self, cluster: &Folder) -> Folder {
+        if self.number == 1 { cluster.clone() } else { cluster.below(&format!("repository-{}", self.number)) }
+    }
+
+    /// The repository that this cluster writes to in the same place, if any.
+    pub(super) async fn as_own(self, api: &mut Api) -> Result<Option<Self>> {
+        if !self.is_source {
+            return Ok(Some(self));
+        }
+        let own = Self { is_source: false, ..self };
+        let (read, written) = (self.read(api).await?, own.read(api).await?);
+        let is_same = |name: &&str| read["settings"][name] == written["settings"][name];
+        Ok((read["type"] == written["type"] && PLACE.iter().all(is_same)).then_some(own))
     }
 
     /// Its type and settings. Null if it is not registered.
@@ -94,9 +117,15 @@ impl Backups {
         Some(suffix.to_owned())
     }
 
-    pub(super) async fn register(&self, api: &mut Api, repository: Repository, run: &StepRun) -> Result<()> {
+    pub(super) async fn register(
+        &self,
+        api: &mut Api,
+        repository: Repository,
+        folder: &Folder,
+        run: &StepRun,
+    ) -> Result<()> {
         let known = repository.read(api).await?;
-        let wanted = self.definition(api, repository, run).await?;
+        let wanted = self.definition(api, repository, folder, run).await?;
         // The server refuses to register a repository that is in use, even with the same settings.
         if known["type"] == wanted["type"] && known["settings"] == wanted["settings"] {
             return Ok(());
@@ -108,39 +137,44 @@ impl Backups {
         }
     }
 
-    /// Whether the servers know it at the current destination.
-    pub(super) async fn is_registered(&self, api: &mut Api, repository: Repository, run: &StepRun) -> Result<bool> {
+    /// Whether the servers know it in this folder of the current destination.
+    pub(super) async fn is_registered(
+        &self,
+        api: &mut Api,
+        repository: Repository,
+        folder: &Folder,
+        run: &StepRun,
+    ) -> Result<bool> {
         let known = repository.read(api).await?;
-        let (kind, place) = self.place(repository, run)?;
+        let (kind, place) = self.place(repository, folder, run)?;
         let mut settings = place.as_object().into_iter().flatten();
         Ok(known["type"] == kind && settings.all(|(name, value)| known["settings"][name] == *value))
     }
 
     /// The request that registers it. What a user has added to the first repository applies to all.
-    pub(super) async fn definition(&self, api: &mut Api, repository: Repository, run: &StepRun) -> Result<Value> {
-        let (kind, mut own) = self.place(repository, run)?;
-        own["readonly"] = json!(repository.is_source.to_string());
+    pub(super) async fn definition(
+        &self,
+        api: &mut Api,
+        repository: Repository,
+        folder: &Folder,
+        run: &StepRun,
+    ) -> Result<Value> {
+        let (kind, mut own) = self.place(repository, folder, run)?;
+        own["readonly"] = json!((repository.is_source || repository.is_earlier).to_string());
         own[BANDWIDTH] = json!(run.bandwidth.map(|bandwidth| format!("{bandwidth}b")));
-        let first = Repository { number: 1, ..repository }.read(api).await?;
+        let first = Repository { number: 1, is_earlier: false, ..repository }.read(api).await?;
         let known = if first["type"] == kind { &first["settings"] } else { &Value::Null };
         Ok(json!({ "type": kind, "settings": merged(self.product, kind, known, &own) }))
     }
 
-    /// The repository that this cluster writes to in the same place, if any.
-    pub(super) fn as_own(&self, repository: Repository, run: &StepRun) -> Option<Repository> {
-        let own = location(self.settings.storage.destination.as_ref()?, &repository.folder(&self.settings.cluster));
-        (self.place(repository, run).ok()? == own).then_some(Repository { is_source: false, ..repository })
-    }
-
-    fn place(&self, repository: Repository, run: &StepRun) -> Result<(&'static str, Value)> {
+    fn place(&self, repository: Repository, folder: &Folder, run: &StepRun) -> Result<(&'static str, Value)> {
         let storage = storage_for(&self.settings, &run.task.work);
         let destination = storage.destination.as_ref().ok_or_else(|| Failure::permanent("no destination is set"))?;
         if destination.provider == Provider::Azure && storage.endpoint.is_some() && self.azure_suffix().is_none() {
             let why = "the server cannot use this Azure endpoint: give one like https://ACCOUNT.blob.core.windows.net";
             return Err(Failure::permanent(why));
         }
-        let cluster = Source::of(&run.task.work).cluster.unwrap_or(&self.settings.cluster);
-        Ok(location(destination, &repository.folder(cluster)))
+        Ok(location(destination, repository.folder(folder).as_str()))
     }
 }
 

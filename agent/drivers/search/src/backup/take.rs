@@ -9,7 +9,6 @@ use super::restore::{drill, indices, some_of};
 use super::{Backups, bytes, damage, rotation, status};
 use driver_core::backup::{Meter, Result, Workspace, name_matches};
 use hyper::Method;
-use policies::internal::is_automatic_backup;
 use protocol::backup::Summary;
 use protocol::internal::backup_scope::Scope;
 use protocol::internal::findings;
@@ -31,17 +30,15 @@ impl Backups {
     pub(super) async fn start_snapshot(&self, run: &StepRun, api: &mut Api) -> Result<Summary> {
         let workspace = Workspace(&self.settings.workspace);
         let name = &run.task.work.backup;
-        let catalog = self.own_catalog(api, run).await?;
-        if is_automatic_backup(name) {
-            catalog.require_sole_writer(run.task.cluster.as_str(), &self.settings.namespace)?;
-        }
+        let own = self.own(api, run).await?;
+        self.enter_in_directory(api, run).await?;
         workspace.save(STARTED, name)?;
-        let holdings = catalog::holdings(&self.stored_lists(api, &catalog, run).await?);
+        let holdings = catalog::holdings(&self.stored_lists(api, &own, run).await?);
         let result = with_notes(Summary::default(), [holdings.to_string()]);
-        if catalog.has(name) {
+        if own.catalog.has_started(name) {
             return Ok(result);
         }
-        let path = self.choose(api, &catalog, run).await?.snapshot(name);
+        let path = self.choose(api, &own, run).await?.snapshot(name);
         workspace.save(PROVISIONAL, &true)?;
         // A member that was lost during a drill or a backup has not cleaned up.
         drill::discard(api).await?;

@@ -95,7 +95,8 @@ async fn await_no_leftovers(stage: &Stage) -> Outcome {
 /// The folder with the indices of all snapshots.
 pub(super) fn stored_indices(stage: &Stage) -> PathBuf {
     let options = stage.sandbox.options();
-    folder(&options.layout).join(options.database.set()).join("indices")
+    let id = stage.seen().record.as_ref().map(|record| record.cluster.to_string()).unwrap_or_default();
+    folder(&options.layout).join(options.database.set()).join(id).join("indices")
 }
 
 /// Inverts a byte in the middle of every data file. A second call undoes that.
@@ -351,13 +352,6 @@ async fn latest_is_a_backup_of_the_pilots(stage: &mut Stage) -> Outcome {
     snapshot_by_hand(stage, "20200101-000000-1", json!({ "partial": false })).await?;
     backup(stage, "restore 20200101-000000-1 --only items --as items-then").await?;
     expect_documents(stage, "items-then", count(stage, "items").await?).await?;
-    // That snapshot may be another cluster's, so only a user may take the next one.
-    let is_refused = |seen: &Snapshot| {
-        let failed = seen.record.as_ref().and_then(|record| record.condition("BackupFailed"));
-        failed.is_some_and(|condition| condition.message.contains("two writers"))
-    };
-    stage.until("the refusal of the automatic backup", PATIENCE, is_refused).await?;
-    backup(stage, "create").await?;
     await_due_backup(stage).await?;
     ask(stage, Method::DELETE, "/_snapshot/pilotmesh/nightly,20200101-000000-1", Value::Null).await.map(drop)
 }

@@ -82,6 +82,7 @@ impl Restore<'_> {
         let is_direct = |index: &&Index| index.stream.is_some() || names.contains(&index.name);
         let mut wanted: Vec<&Index> = plan.indices.iter().filter(is_direct).collect();
         self.workspace.once(REQUESTED, self.request_directly(&names, &wanted)).await?;
+        self.suspend_retention().await?;
         let live = Live::read(self.api).await?;
         wanted.retain(|index| live.has(&index.target));
         self.put_back_allocation(&wanted).await?;
@@ -90,6 +91,26 @@ impl Restore<'_> {
             let Some(&documents) = counts.get(&index.name) else { continue };
             let restored = Restored { uuid: live.indices[&index.target].uuid.clone(), documents };
             self.workspace.once(&index.entry("restored"), async { Ok(restored) }).await?;
+        }
+        Ok(())
+    }
+
+    /// Elasticsearch would delete the backing indices that have expired since the backup, and no restore request can prevent that.
+    async fn suspend_retention(&mut self) -> Result<()> {
+        for stream in self.plan.stream_targets() {
+            let path = format!("/_data_stream{}", indices::path(stream));
+            let found = self.api.get(&path).await?;
+            let lifecycle = &found["data_streams"][0]["lifecycle"];
+            if lifecycle["data_retention"].is_null() {
+                continue;
+            }
+            let mut disabled = json!({ "enabled": false, "data_retention": lifecycle["data_retention"] });
+            if !lifecycle["downsampling"].is_null() {
+                disabled["downsampling"] = lifecycle["downsampling"].clone();
+            }
+            if let Some(reason) = self.api.try_put(&format!("{path}/_lifecycle"), disabled).await? {
+                tracing::warn!(reason, "cannot disable the lifecycle of data stream {stream}");
+            }
         }
         Ok(())
     }

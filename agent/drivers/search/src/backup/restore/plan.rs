@@ -261,7 +261,7 @@ impl Plan {
         }
         notes.push("restored indices have no ILM or ISM policy, which could delete them: attach it again".to_owned());
         if !self.streams.is_empty() {
-            notes.push("a data stream keeps its own `data_retention`".to_owned());
+            notes.push("a data stream with a `data_retention` is restored with its lifecycle disabled".to_owned());
         }
         if !live.named(TEMPORARY).is_empty() {
             notes.push(format!("an earlier restore has left hidden indices `{TEMPORARY}*`"));
