@@ -48,6 +48,7 @@ const ALWAYS: &[Step] = &[
     versions::tell,
     |cx, plan| upgrade_pause::follow(cx, plan),
     |cx, plan| failures::report(cx, plan),
+    |cx, plan| job::factors::follow(cx, plan),
     |cx, plan| sidecar::upgrade(cx, plan, hand_over::before_pilot_update),
     |cx, plan| retired::record(cx, plan),
     |cx, plan| spare::takeover::record_gates(cx, plan),
@@ -107,6 +108,7 @@ const MAINTENANCE: &[Step] = &[
     automation::advance,
     // Before anything that starts a repair, which would overwrite the result of the last.
     replication::advance,
+    |cx, plan| job::factors::repair(cx, plan),
     |cx, plan| job::request::handle(cx, plan),
     |cx, plan| storage_mode::advance(cx, plan),
     |cx, plan| job::run::finish_upgrade(cx, plan),
@@ -134,6 +136,7 @@ const WHILE_PAUSED: &[Step] = &[
     |cx, plan| datacenters::report(cx, plan),
     |cx, plan| rows_at_risk::report(cx, plan),
     switchover::handle,
+    |cx, plan| job::factors::follow(cx, plan),
     |cx, plan| job::request::handle(cx, plan),
     |cx, plan| job::removal::handle(cx, plan),
     |cx, plan| job::schedule::report(cx, plan),

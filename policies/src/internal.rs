@@ -3,6 +3,7 @@
 pub use crate::assess::activity::{Activity, Admission, Conflict, Explanation, RestorePhase, Running, admit};
 pub use crate::assess::clients::OutOfService;
 pub use crate::assess::departures::member_token;
+pub use crate::assess::only_copies::OnlyCopies;
 pub use crate::assess::rack_restart::{further_evictions, may_have_raised_budget, set_budget_raised_for};
 pub use crate::assess::regroup::LOGIN_REFUSED;
 pub use crate::assess::replicas::{Replicas, SingleCopies, own_data_note};

@@ -63,6 +63,11 @@ impl TableSet {
         self.0.contains(table) || self.0.contains(keyspace_of(table))
     }
 
+    /// Whether it includes this keyspace, or any of its tables.
+    pub fn has_part_of(&self, keyspace: &str) -> bool {
+        self.names().any(|name| keyspace_of(name) == keyspace)
+    }
+
     /// Adds keyspaces and tables.
     pub fn add(&mut self, names: &[&str]) {
         for name in names {

@@ -1,5 +1,6 @@
 //! What a driver sees of its own database process and, through it, of the others.
 
+use crate::factors::Factors;
 use crate::id::{DatabaseIdentity, OperationId};
 use crate::maintenance::{MaintenanceFacts, Tables};
 use crate::search::SearchReport;
@@ -170,6 +171,9 @@ pub struct DatabaseState {
     /// What maintenance depends on, if the database has such jobs.
     #[serde(skip)]
     pub maintenance: Option<(MaintenanceFacts, Tables)>,
+    /// The replication factor of each keyspace, if the member serves and the database has such factors.
+    #[serde(skip)]
+    pub factors: Option<Factors>,
 }
 
 impl DatabaseState {
@@ -191,6 +195,7 @@ impl DatabaseState {
             disk: None,
             search: None,
             maintenance: None,
+            factors: None,
         }
     }
 }

@@ -408,6 +408,16 @@ pub struct KeyspaceDetails {
     pub unbuilt: bool,
 }
 
+impl KeyspaceDetails {
+    /// Its replication factor in this datacenter, unless it has no replica there. An unknown strategy counts as one replica.
+    pub fn factor_in(&self, datacenter: &str) -> Option<u32> {
+        if self.replicas.is_empty() {
+            return Some(self.simple_factor.unwrap_or(1)).filter(|factor| *factor > 0);
+        }
+        self.replicas.get(datacenter).copied()
+    }
+}
+
 /// A statement for the user to run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]

@@ -13,6 +13,7 @@ pub mod database;
 pub mod datacenter;
 pub mod defaults;
 pub mod epoch;
+pub mod factors;
 pub mod handled;
 mod health;
 pub mod id;

@@ -54,6 +54,9 @@ pub struct MaintenanceFacts {
     pub auto_repair: bool,
     /// Tasks in the queue of its compaction thread pool.
     pub queued_compactions: u32,
+    /// For how long it keeps the writes that a member has missed while it is down. Absent if that is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hint_window_seconds: Option<u64>,
 }
 
 /// The cluster's maintenance at a glance, as the coordinator reports it.
@@ -122,7 +125,7 @@ pub enum Trigger {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RepairHistory {
-    /// When the schedule was switched on.
+    /// When the pilots began to watch for overdue repairs.
     pub since: Option<u64>,
     /// Scheduled times up to this one have been dealt with.
     pub scheduled_until: Option<u64>,

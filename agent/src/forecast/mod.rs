@@ -95,7 +95,7 @@ struct Run {
 /// Decides and acts until nothing is left to do. In a long run, `progress` is called periodically with the number of steps so far.
 pub(crate) fn run(mut cluster: Snapshot, mut policy: Policy, progress: impl Fn(usize)) -> Result<Forecast, Error> {
     let limits = Limits::from(&policy);
-    policy.repair.schedule = None;
+    policy.repair.schedule = policies::policy::recurrence::Recurrence::Never;
     policy.backup.schedule = policies::policy::recurrence::Recurrence::Never;
     policy.backup.verify_schedule = None;
     cluster.world.policy = Arc::new(policy);

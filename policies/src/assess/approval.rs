@@ -2,7 +2,7 @@
 
 use super::{cleanup, fence, loss, regroup, spares, survivors, voters};
 use crate::assess::loss::{Lost, all_lost, names};
-use crate::assess::replicas::Replicas;
+use crate::assess::only_copies::OnlyCopies;
 use crate::world::traits::Replacement;
 use crate::world::{DatabaseFacts, Observed, World};
 use protocol::id::{OperationId, PilotName, Voter};
@@ -60,7 +60,7 @@ pub(crate) fn approval(world: &Observed<'_>, record: &ClusterRecord, lost: &[Los
     let is_for_these = |word: OperationId| word == operation(record, lost) || word == repairing;
     let given = first.claim.approved.as_ref().filter(|word| is_for_these(without_isolation(word)));
     // A taint proves that the old process is gone. It does not accept the loss of rows that only this member had.
-    let has_other_copies = || Replicas::of(world, record).unrepaired().is_none();
+    let has_other_copies = || OnlyCopies::of(record).is_empty();
     let fenced = || lost.len() == 1 && is_fenced(world, record, first) == Some(true) && has_other_copies();
     given.cloned().or_else(|| fenced().then_some(repairing)).filter(|_| may_be_given_up(world, lost))
 }

@@ -15,6 +15,7 @@ pub(crate) mod fence;
 pub(crate) mod finalization;
 pub(crate) mod jobs;
 pub(crate) mod loss;
+pub(crate) mod only_copies;
 pub(crate) mod peers;
 pub(crate) mod planned_loss;
 pub(crate) mod primary;

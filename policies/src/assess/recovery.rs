@@ -23,6 +23,21 @@ pub(crate) fn repair_after_rebuild(world: &World, record: &mut ClusterRecord) {
     owe(world, record, "the rebuild read one replica of each range".to_owned());
 }
 
+pub(crate) fn repair_after_absence(world: &World, record: &mut ClusterRecord, name: &PilotName) {
+    owe_beside_join(world, record, format!("{name} was down for longer than hints are kept"));
+}
+
+pub(crate) fn repair_unknown_factors(world: &World, record: &mut ClusterRecord) {
+    owe_beside_join(world, record, "earlier changes of replication factors went unrecorded".to_owned());
+}
+
+/// This ends no operation, so what has gone wrong in the open join stays recorded.
+fn owe_beside_join(world: &World, record: &mut ClusterRecord, reason: String) {
+    if is_supported(world, JobKind::FullRepair) {
+        record.jobs.change_recovery(|recovery| recovery.owed = Some(reason));
+    }
+}
+
 fn owe(world: &World, record: &mut ClusterRecord, reason: String) {
     if is_supported(world, JobKind::FullRepair) {
         record.jobs.change_recovery(|recovery| {

@@ -1,6 +1,7 @@
 //! How many copies of the data exist. The schema can promise more: a new replica is empty until it is repaired.
 
 use crate::world::{DatabaseTraits, Observed};
+use protocol::factors::RecordedFactors;
 use protocol::id::PilotName;
 use protocol::internal::health::MemberHealth;
 use protocol::internal::replication::{FactorStep, ReplicationChange};
@@ -41,7 +42,14 @@ impl Replicas {
         record: &ClusterRecord,
         members: impl IntoIterator<Item = (Option<&'a DatabaseReport>, Option<&'a MemberHealth>)>,
     ) -> Self {
-        Self::during(ReplicationChange::unrepaired(&record.jobs), members)
+        Self::during(Self::unrepaired_step(record), members)
+    }
+
+    /// Of the changes of a factor that are not repaired yet, the one that may have left the fewest copies.
+    pub fn unrepaired_step(record: &ClusterRecord) -> Option<FactorStep> {
+        let recorded = RecordedFactors::of(record).unwrap_or_default();
+        let steps = ReplicationChange::unrepaired(&record.jobs).into_iter().chain(recorded.changes().cloned());
+        steps.min_by_key(|step| (!step.may_leave_one_copy(), step.from.min(step.to)))
     }
 
     /// Whether this member may hold the only copy of some data. Its pilot learns of an unrepaired step through gossip.
@@ -72,12 +80,12 @@ impl Replicas {
             promised = factor.map(|factor| factor.max(step.to));
             filled = factor.map(|factor| factor.min(step.from).min(step.to));
         }
-        // A step to an odd factor keeps every majority.
-        let without_majority =
-            unrepaired.as_ref().filter(|step| step.to.is_multiple_of(2)).map(|step| step.unit.clone());
+        // A step of one replica to an odd factor keeps every majority.
+        let loses_majority = |step: &&FactorStep| step.to.is_multiple_of(2) || step.to.abs_diff(step.from) > 1;
+        let without_majority = unrepaired.as_ref().filter(loses_majority).map(|step| step.unit.clone());
         let single = if is_unreplicated {
             SingleCopies::All
-        } else if let Some(step) = unrepaired.filter(|step| step.to <= 2) {
+        } else if let Some(step) = unrepaired.filter(FactorStep::may_leave_one_copy) {
             SingleCopies::Unrepaired(step)
         } else if has_single {
             SingleCopies::Some
@@ -103,14 +111,6 @@ impl Replicas {
         let database = |name: &PilotName| world.live_report(name).map(|report| &report.database);
         Self::count(record, members.map(|name| (database(name), world.health(name))))
     }
-
-    /// The step that may have left rows on one member only.
-    pub(crate) fn unrepaired(&self) -> Option<&FactorStep> {
-        match &self.single {
-            SingleCopies::Unrepaired(step) => Some(step),
-            SingleCopies::All | SingleCopies::Some | SingleCopies::Unknown | SingleCopies::None => None,
-        }
-    }
 }
 
 /// What to add to a message about this factor, if the database's own data may be what has it.
@@ -129,6 +129,7 @@ mod tests {
     fn member_may_have_the_only_copy_until_a_step_to_two_is_repaired() {
         let step = |from, to| Some(FactorStep::new("shop", from, to));
         assert!(Replicas::has_only_copy(step(1, 2), false));
+        assert!(Replicas::has_only_copy(step(1, 3), false));
         assert!(Replicas::has_only_copy(None, true));
         assert!(!Replicas::has_only_copy(step(2, 3), false));
         assert!(!Replicas::has_only_copy(None, false));

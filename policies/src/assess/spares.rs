@@ -4,6 +4,7 @@ use super::activity::{Activity, Running};
 use super::availability::not_all_serving;
 use super::down::{self, Cause};
 use super::loss::Lost;
+use super::only_copies::OnlyCopies;
 use super::replicas::{Replicas, SingleCopies};
 use super::upgrade;
 use crate::world::spares::spare_takes_over;
@@ -64,6 +65,10 @@ fn objection_in_ring(world: &Observed<'_>, record: &ClusterRecord, name: &PilotN
         Some("another member is not serving")
     } else if Replicas::reported_by(world, record, others).single != SingleCopies::None {
         Some("some data has no other replica: bring it back, or give that data up with `pilot replace`")
+    } else if !OnlyCopies::of(record).is_empty() {
+        Some(
+            "some data may have no other copy until it is repaired: bring it back, or give that data up with `pilot replace`",
+        )
     } else if Running::observed(world, record).admit(Activity::Takeover).is_err() {
         Some("a restore waits for it, which a takeover would end half done: bring it back, or run `pilot replace`")
     } else if upgrade::blocks_streaming(world, record).is_some() {

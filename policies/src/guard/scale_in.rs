@@ -10,6 +10,7 @@ use crate::database::Quorum;
 use crate::guard;
 use crate::plan::Rule;
 use crate::world::{Context, World};
+use protocol::factors::RecordedFactors;
 use protocol::id::Voter;
 use protocol::record::{ClusterRecord, IntentKind};
 use std::cell::LazyCell;
@@ -139,7 +140,13 @@ fn is_rebuilt(cx: &Context<'_>) -> Check {
 /// A factor may be about to rise, or may have fallen without its cleanup being recorded yet.
 fn replication_is_settled(cx: &Context<'_>) -> Check {
     let changes = Running::of(cx.record).only(&[Activity::ReplicationChange]);
-    defer_if(Rule::AllServing, changes.wait_reason(Activity::Decommission))
+    defer_if(Rule::AllServing, changes.wait_reason(Activity::Decommission))?;
+    let recorded = RecordedFactors::of(cx.record).unwrap_or_default();
+    let unrepaired = recorded.changes().next();
+    defer_if(
+        Rule::RepairInTime,
+        unrepaired.map(|step| format!("the repair after {step} has not finished: see `pilot job list`")),
+    )
 }
 
 /// An open decommission that waits for its switchover would block every other operation.

@@ -7,6 +7,7 @@ pub mod backup;
 pub mod cleanup;
 pub(crate) mod coverage;
 mod extent;
+pub(crate) mod factors;
 pub(crate) mod import_claim;
 pub(crate) mod old_data;
 pub(crate) mod rebuild;

@@ -6,6 +6,7 @@ use crate::assess::datacenters;
 use crate::assess::jobs::is_supported;
 use crate::plan::condition::{REPAIR_DELEGATED, REPAIR_OVERDUE};
 use crate::plan::{Plan, Rule, Verdict};
+use crate::policy::recurrence::Recurrence;
 use crate::policy::schedule::{Schedule, rfc3339};
 use crate::world::{Context, Observed, Outranked, World};
 use protocol::coverage::{SCHEDULED_PREFIX, TableFacts};
@@ -19,7 +20,7 @@ const CLOCK_SKEW: u64 = 3_600;
 const SHORTEST_GRACE: u64 = 86_400;
 
 fn schedule(world: &World) -> Option<Schedule> {
-    world.policy.repair.schedule().filter(|_| is_supported(world, JobKind::FullRepair))
+    if is_supported(world, JobKind::FullRepair) { world.policy.repair.schedule() } else { None }
 }
 
 /// When the next repair is due. All times that were missed count as one.
@@ -38,17 +39,22 @@ pub(super) fn delegated(world: &Observed<'_>, record: &ClusterRecord) -> Option<
 pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
     let Some(now) = world.clock else { return Ok(None) };
+    // An older coordinator has no default schedule, and would erase the times that are recorded for it.
+    let is_written = matches!(world.policy.repair.schedule, Recurrence::At(_));
+    if !is_supported(world, JobKind::FullRepair) || !(is_written || world.pilots_have_one_version()) {
+        return Ok(None);
+    }
     let history = &record.jobs.repaired;
     let count_from = |time: Option<u64>, fact: String| {
         let change = |record: &mut ClusterRecord| {
-            record.jobs.repaired.since = history.since.or(time).min(time);
+            record.jobs.repaired.since = Some(history.since.map_or(now, |since| since.min(now)));
             record.jobs.repaired.scheduled_until = time;
         };
         cx.write(plan.clone(), change, Rule::RepairInTime, fact).map(Some)
     };
     match (schedule(world), history.scheduled_until) {
-        (None, None) => return Ok(None),
-        (None, Some(_)) => return count_from(None, "the policy has no repair schedule any more".to_owned()),
+        (None, None) if history.since.is_some_and(|since| is_plausible(since, now)) => return Ok(None),
+        (None, _) => return count_from(None, "the policy has turned scheduled repairs off".to_owned()),
         (Some(_), Some(until)) if is_plausible(until, now) => {}
         (Some(schedule), _) => {
             let next = schedule.next_after(now).map_or_else(|| "no time".to_owned(), rfc3339);
@@ -79,15 +85,15 @@ fn is_plausible(time: u64, now: u64) -> bool {
     time <= now.saturating_add(CLOCK_SKEW)
 }
 
-/// Keeps `RepairDelegated` and `RepairOverdue` up to date. Without a schedule, another tool may be repairing.
+/// Keeps `RepairDelegated` and `RepairOverdue` up to date.
 pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
     let (Some(now), Some(tables)) = (world.clock, &world.tables) else { return Ok(None) };
     let is_scheduled = schedule(world).is_some();
-    let delegated = delegated(world, record).filter(|_| is_scheduled);
+    let delegated = delegated(world, record);
     let has_replicas = record.members.len() > 1 || datacenters::has_others(world);
-    let is_watched = is_scheduled && delegated.is_none() && has_replicas;
-    match cx.update_condition(plan, REPAIR_DELEGATED, delegated, None)? {
+    let is_watched = delegated.is_none() && has_replicas;
+    match cx.update_condition(plan, REPAIR_DELEGATED, delegated.filter(|_| is_scheduled), None)? {
         Some(plan) => Ok(Some(plan)),
         None => cx.update_condition(plan, REPAIR_OVERDUE, is_watched.then(|| overdue(cx, tables, now)).flatten(), None),
     }
@@ -103,7 +109,9 @@ fn overdue(cx: &Context<'_>, tables: &Tables, now: u64) -> Option<String> {
         if grace < SHORTEST_GRACE || exclusions.leaves_out(table, facts) {
             return None;
         }
-        let last = left_out.last_repair(history, table).filter(|last| is_plausible(*last, now)).or(history.since)?;
+        let last = left_out.last_repair(history, table).filter(|last| is_plausible(*last, now));
+        // What a repair before that has missed is beyond help, and must raise no alert at an upgrade.
+        let last = last.unwrap_or(0).max(history.since?);
         (now.saturating_sub(last) >= grace / 100 * percent).then(|| (last.saturating_add(grace), table))
     });
     let (deadline, table) = late.clone().min()?;

@@ -1,6 +1,7 @@
 //! Plans the write or the command that a change of a replication factor needs, and keeps its condition up to date.
 
 use super::named_calls;
+use crate::job::factors::{self, Pending};
 use crate::job::replication::{self, Next, RULE};
 use crate::plan::condition::REPLICATION_CHANGING;
 use crate::plan::{Plan, Rule};
@@ -15,9 +16,16 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
     if let Some(updated) = void_approval(cx, plan, approval.as_ref())? {
         return Ok(Some(updated));
     }
-    let message = next.as_ref().map(|(step, next)| message(step, next, approval.as_ref()));
+    let (message, is_cancelled) = match (&next, factors::pending(cx.record)) {
+        (Some((step, next)), _) => {
+            let is_cancelled = matches!(next, Next::RepairByUser);
+            (Some(message(step, is_cancelled, approval.as_ref())), is_cancelled)
+        }
+        (None, Some(Pending { step, is_cancelled })) => (Some(message(&step, is_cancelled, None)), is_cancelled),
+        (None, None) => (None, false),
+    };
     // The reason tells `pilot status` whether the next move is the user's.
-    let reason = if matches!(next, Some((_, Next::RepairByUser))) { Rule::JobRequested } else { RULE };
+    let reason = if is_cancelled { Rule::JobRequested } else { RULE };
     if let Some(updated) = cx.update_condition(plan, REPLICATION_CHANGING.because(reason), message, approval)? {
         return Ok(Some(updated));
     }
@@ -51,7 +59,7 @@ fn void_approval(cx: &Context<'_>, plan: &Plan, wanted: Option<&Approval>) -> Re
 }
 
 /// It leaves out what the step waits for, because each new text costs a write.
-fn message(step: &FactorStep, next: &Next<'_>, approval: Option<&Approval>) -> String {
+fn message(step: &FactorStep, is_cancelled: bool, approval: Option<&Approval>) -> String {
     if let Some(Approval { operation, .. }) = approval {
         return format!(
             "{step} needs an approval, because an increment before its repair has finished can reset a counter. Stop all \
@@ -60,9 +68,10 @@ fn message(step: &FactorStep, next: &Next<'_>, approval: Option<&Approval>) -> S
             step.unit, REPLICATION_CHANGING.name
         );
     }
-    let advice = match next {
-        Next::RepairByUser => "Its repair was cancelled: run `pilot job start repair`",
-        Next::Record(..) | Next::Alter(_) | Next::Wait(_) => "`pilot why` shows what it waits for",
+    let advice = if is_cancelled {
+        "Its repair was cancelled: run `pilot job start repair`"
+    } else {
+        "`pilot why` shows what it waits for"
     };
     let counters = if step.counters { " Keep all writes to its counter tables stopped." } else { "" };
     format!("{step}: reads below a quorum can miss rows until it is repaired.{counters} {advice}")

@@ -1,5 +1,6 @@
 //! The sections of a policy that schedule maintenance.
 
+use super::recurrence::Recurrence;
 use super::schedule::{Cron, Schedule, Zone};
 use super::setting::{Bounds, Field, Kind, Section, Setting, section};
 use std::time::Duration;
@@ -34,6 +35,9 @@ impl Windows {
     }
 }
 
+/// A week leaves three of the default ten days of `gc_grace_seconds` for the repair itself.
+const WEEKLY_REPAIR: &str = "0 3 * * SAT";
+
 /// Bounds of [`Repair::segment_mebibytes`].
 pub const REPAIR_SEGMENT_MEBIBYTES: Bounds<u32> = Bounds { min: 1, default: 1_024, max: 1_048_576 };
 /// Bounds of [`Repair::segment_timeout`].
@@ -46,8 +50,8 @@ section! {
     /// Scheduled repair of a Cassandra cluster. Other databases need none, and ignore this section.
     Repair at "spec.repair" in (p => p.repair), with {}
     text {
-        /// When a full repair starts. If empty, repairs run only on request, and `RepairOverdue` is never set.
-        "schedule" schedule: Option<Cron>,
+        /// When a full repair starts. If empty, that is every Saturday at 03:00. With `never`, the pilots repair only on request and after a member has missed writes.
+        "schedule" schedule: Recurrence,
 
         /// The time zone of `schedule`.
         "timeZone" time_zone: Zone,
@@ -78,7 +82,10 @@ section! {
 impl Repair {
     /// When repairs start.
     pub fn schedule(&self) -> Option<Schedule> {
-        Some(self.schedule.as_ref()?.in_zone(&self.time_zone))
+        if self.schedule == Recurrence::Default {
+            return Some(Cron::parse(WEEKLY_REPAIR).ok()?.in_zone(&self.time_zone));
+        }
+        self.schedule.written(&self.time_zone)
     }
 }
 

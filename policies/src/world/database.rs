@@ -4,6 +4,7 @@ use super::resize::ResizeRefusal;
 use super::wording::Wording;
 use super::{DatabaseRules, DatabaseTraits, World};
 use protocol::admin::{AdminReport, MemberRole};
+use protocol::factors::Factors;
 use protocol::id::{PilotName, Uid};
 use protocol::internal::health::{HealthReports, MemberHealth, VolumeCondition};
 use protocol::primary::RoleLabel;
@@ -31,6 +32,8 @@ pub struct DatabaseFacts {
     /// For how long each member that is down has been so. Unstable too.
     #[doc(hidden)]
     pub down_for: BTreeMap<PilotName, Duration>,
+    /// The replication factor of each keyspace, if the coordinator's own database serves.
+    pub factors: Option<Factors>,
     /// For how long each pod that terminates or is being decommissioned has been out of the Services.
     pub(crate) out_of_service_for: BTreeMap<PilotName, Duration>,
     /// The pods that are not ready, and so in no Service.
@@ -53,6 +56,7 @@ impl DatabaseFacts {
             labels_refused: BTreeMap::new(),
             health: HealthReports::new(),
             down_for: BTreeMap::new(),
+            factors: None,
             out_of_service_for: BTreeMap::new(),
             unready: BTreeSet::new(),
             returning_to_service: None,

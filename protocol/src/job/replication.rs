@@ -44,6 +44,12 @@ impl FactorStep {
         self.to > self.from
     }
 
+    /// Whether an acknowledged row may be on one member only until the repair.
+    pub fn may_leave_one_copy(&self) -> bool {
+        // A lower factor can drop all but one of the replicas that have acknowledged a write.
+        self.from <= 1 || self.to <= 2 || self.from > self.to + 1
+    }
+
     /// The call that takes it. A pilot compares this with its own due steps, and never parses it.
     pub fn call(&self) -> NamedCall {
         // An older coordinator asks for no approval. It does not know this prefix, so its call has no effect.

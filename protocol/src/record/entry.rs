@@ -8,6 +8,7 @@ use crate::backup::protection::Protection;
 use crate::backup::retention;
 use crate::coverage::{self, LeftOut};
 use crate::datacenter::{LOCK_KEY, LockRecord};
+use crate::factors::{self, RecordedFactors};
 use crate::handled::{self, Handled};
 use crate::id::DatabaseIdentity;
 use crate::job::replication::{self, ReplicationChange};
@@ -67,6 +68,7 @@ impl Entry {
         Self::TOPOLOGY_LOCK,
         Self::new::<GatedMembers>(Place::Top, spares::GATED_KEY),
         Self::new::<AcceptedCopies>(Place::Top, copies::KEY),
+        Self::new::<RecordedFactors>(Place::Top, factors::KEY),
         Self::new::<RackRestart>(Place::Top, rack_restart::KEY),
         Self::new::<BackupDefaults>(Place::Jobs, BackupDefaults::KEY),
         Self::new::<Protection>(Place::Jobs, Protection::KEY),

@@ -25,6 +25,8 @@ const AUTO_REPAIR: [&str; 2] = [
     "SELECT value FROM system_views.settings WHERE name = 'auto_repair.enabled'",
     "SELECT value FROM system_views.system_properties WHERE name = 'cassandra.autorepair.enable'",
 ];
+const HINTS_ENABLED: &str = "SELECT value FROM system_views.settings WHERE name = 'hinted_handoff_enabled'";
+const HINT_WINDOW: &str = "SELECT value FROM system_views.settings WHERE name = 'max_hint_window'";
 const COMPACTIONS: &str = "SELECT pending_tasks FROM system_views.thread_pools WHERE name = 'CompactionExecutor'";
 const TABLES: &str = "SELECT keyspace_name, table_name, gc_grace_seconds, compaction FROM system_schema.tables";
 
@@ -77,6 +79,7 @@ async fn query(settings: &Settings, address: SocketAddr) -> Result<(MaintenanceF
         pinned_mode: None,
         auto_repair,
         queued_compactions: queued.map_or(0, |(tasks,)| tasks.unsigned_abs()),
+        hint_window_seconds: hint_window(connection).await?.map(|window| window.as_secs()),
     };
     type Row = (String, String, Option<i32>, Option<BTreeMap<String, String>>);
     // No repair of this datacenter covers these, so they must count neither as repaired nor as overdue.
@@ -96,6 +99,16 @@ async fn query(settings: &Settings, address: SocketAddr) -> Result<(MaintenanceF
         }
     }
     Ok((facts, Arc::new(tables)))
+}
+
+/// For how long this member keeps hints for one that is down.
+async fn hint_window(connection: &mut Connection) -> Result<Option<Duration>, CqlError> {
+    let enabled = rows::<(Option<String>,)>(connection, HINTS_ENABLED).await?.pop().and_then(|(value,)| value);
+    if enabled.is_some_and(|value| value.eq_ignore_ascii_case("false")) {
+        return Ok(Some(Duration::ZERO));
+    }
+    let window = rows::<(Option<String>,)>(connection, HINT_WINDOW).await?.pop().and_then(|(value,)| value);
+    Ok(window.and_then(|text| humantime::parse_duration(&text).ok()))
 }
 
 /// Reads the result of [`STORAGE_MODE`]. The default is null, and Cassandra 4 has no such row.

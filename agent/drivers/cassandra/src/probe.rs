@@ -10,7 +10,7 @@ use crate::modes::Modes;
 use crate::roles::Found;
 use crate::rows::Rows;
 use crate::wire::{Access, Connection};
-use crate::{Cassandra, Memory, access, disk_failure, figures, placement, yaml};
+use crate::{Cassandra, Memory, access, disk_failure, figures, placement, replication, yaml};
 use driver_core::Look;
 use protocol::database::{DatabasePhase, DatabaseState, Disk};
 use protocol::id::DatabaseIdentity;
@@ -123,6 +123,7 @@ impl Cassandra {
             disk_failure::restart(look.tools.as_ref(), *pid).await;
         }
         if state.phase == DatabasePhase::Serving {
+            state.factors = rows.as_ref().and_then(|rows| replication::factors(rows, has_passwords));
             state.maintenance = memory.maintenance.latest(&self.settings, address);
             state.traffic =
                 memory.meter.lock().unwrap_or_else(PoisonError::into_inner).traffic(tokio::time::Instant::now());

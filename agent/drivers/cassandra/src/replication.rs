@@ -3,9 +3,11 @@
 //! Such a statement replaces the whole replication map, so each one repeats every other entry as it was read.
 
 use crate::facts::{SHARED_OF_ITS_OWN, factor};
+use crate::job::needs_repair;
 use crate::roles::{literal, name};
-use crate::rows::Keyspace;
+use crate::rows::{Keyspace, Rows};
 use protocol::datacenter::{Statement, is_lock_keyspace};
+use protocol::factors::Factors;
 use std::collections::BTreeMap;
 
 /// Cassandra's own replicated keyspaces.
@@ -66,6 +68,23 @@ impl Replication {
             Self::Unknown => None,
         }
     }
+}
+
+/// The factor of each user keyspace with replicas in this member's datacenter. An unknown strategy counts as one replica.
+///
+/// The pilots raise and repair `system_auth` by themselves, so it is listed only while the roles have a single replica.
+pub(crate) fn factors(rows: &Rows, has_passwords: bool) -> Option<Factors> {
+    let datacenter = rows.local.data_center.as_deref()?;
+    let mut factors = Factors::new();
+    for keyspace in &rows.keyspaces {
+        let name = keyspace.name.as_str();
+        let factor = Replication::of(keyspace).factor_in(datacenter).unwrap_or(1);
+        let matters = if name == AUTH { has_passwords && factor == 1 } else { !is_system(name) && needs_repair(name) };
+        if matters && factor > 0 {
+            factors.insert(name.to_owned(), factor);
+        }
+    }
+    Some(factors)
 }
 
 /// The replication map without its class.
@@ -199,6 +218,21 @@ mod tests {
         );
         assert_eq!(without(&shop, "it's"), None, "no replica would be left");
         assert_eq!(with_factor(&simple("shop", 3), "dc2", 2), None);
+    }
+
+    #[test]
+    fn factors_are_those_of_user_keyspaces_in_this_datacenter() {
+        let local = crate::rows::Local { data_center: Some("dc2".to_owned()), ..Default::default() };
+        let keyspaces = vec![
+            keyspace("shop", &[("dc1", "3"), ("dc2", "2")]),
+            keyspace("elsewhere", &[("dc1", "3")]),
+            simple("pilotmesh_restore_1", 1),
+            simple("system_traces", 2),
+            simple(AUTH, 1),
+        ];
+        let rows = Rows { local, keyspaces, ..Rows::default() };
+        assert_eq!(factors(&rows, false), Some([("shop".to_owned(), 2)].into()));
+        assert_eq!(factors(&rows, true), Some([("shop".to_owned(), 2), (AUTH.to_owned(), 1)].into()));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 //! The pilots may not delete PVCs, so this runs with the user's credentials. Every step is derived from the cluster's current
 //! state, so an interrupted run can be repeated.
 
+mod only_copies;
 mod plan;
 #[cfg(test)]
 mod tests;
@@ -34,7 +35,7 @@ Example:
   pilot replace -n shop orders-2
 
 Shows what it will delete and asks first. It refuses if the member is still up, if another member is down,
-or if the members report that the data has no other replica. If it is interrupted, run it again.
+or if it may have the only copy of data that you have not given up. If it is interrupted, run it again.
 
 For a database that the pilots can recover from one survivor, it also replaces a running member that a condition
 names as damaged. If that database has lost its majority, it gives the member up and leaves the recovery to you.")]
@@ -53,6 +54,9 @@ pub struct ReplaceArgs {
     /// Force-delete the pod although you may not read its node. A node that you may read is checked instead.
     #[arg(long)]
     pub node_is_down: bool,
+    /// Accept the loss of rows in these keyspaces, of which the member may have the only copy.
+    #[arg(long, value_name = "KEYSPACE", value_delimiter = ',')]
+    pub give_up: Vec<String>,
     /// How long to wait for the new pod.
     #[arg(long, default_value = "15m", value_parser = humantime::parse_duration)]
     pub timeout: Duration,
@@ -62,7 +66,7 @@ pub(super) async fn run(args: ReplaceArgs) -> Done {
     let member = PilotName::parse(&args.member)?;
     let cluster = Cluster::connect(&args.kube, Some(&args.member)).await?;
     let follow = format!("Follow it with `pilot status -n {} {}`.\n", cluster.namespace, cluster.name);
-    let Some(plan) = plan::plan(&observe(&cluster, &member, args.node_is_down).await?)? else {
+    let Some(plan) = plan::plan(&observe(&cluster, &member, &args).await?)? else {
         return say(&format!("{member} is already being replaced. {follow}"));
     };
     say(&plan.describe(&cluster.namespace))?;
@@ -79,7 +83,7 @@ pub(super) async fn run(args: ReplaceArgs) -> Done {
     }
     if !args.yes {
         confirm(member.as_str()).await?;
-        if plan::plan(&observe(&cluster, &member, args.node_is_down).await?)?.as_ref() != Some(&plan) {
+        if plan::plan(&observe(&cluster, &member, &args).await?)?.as_ref() != Some(&plan) {
             bail!("the cluster has changed meanwhile, so nothing was deleted: run the command again");
         }
     }
@@ -102,9 +106,12 @@ pub(super) async fn run(args: ReplaceArgs) -> Done {
     say(&format!("The pilots now replace {member}. {follow}"))
 }
 
-async fn observe(cluster: &Cluster, member: &PilotName, node_is_down: bool) -> anyhow::Result<Observed> {
+async fn observe(cluster: &Cluster, member: &PilotName, args: &ReplaceArgs) -> anyhow::Result<Observed> {
     let record = cluster.record().await?.with_context(|| format!("cluster {} has no members yet", cluster.name))?;
-    let ClusterState { document: state, admin, .. } = Source::best(cluster, PILOT_TIMEOUT).await?.get("/state").await?;
+    let source = Source::best(cluster, PILOT_TIMEOUT).await?;
+    let ClusterState { document: state, admin, .. } = source.get("/state").await?;
+    // Most databases have no ring. The plan refuses if it needs these details.
+    let ring = source.ring_details().await.ok();
     let pod = cluster.read(&format!("pods/{member}")).await?;
     let mut claims = Vec::new();
     for name in claim_names(cluster, member) {
@@ -114,12 +121,13 @@ async fn observe(cluster: &Cluster, member: &PilotName, node_is_down: bool) -> a
         Some(node) => match objects::read(&cluster.client, &format!("/api/v1/nodes/{node}")).await {
             Ok(node) => !node.as_ref().is_some_and(cluster::is_ready),
             // A namespace's administrator may not read nodes.
-            Err(_) => node_is_down,
+            Err(_) => args.node_is_down,
         },
         None => false,
     };
     let can_recover = cluster.sets.iter().any(can_recover);
-    Ok(Observed { member: member.clone(), record, state, admin, pod, claims, node_is_down, can_recover })
+    let give_up = args.give_up.clone();
+    Ok(Observed { member: member.clone(), record, state, admin, ring, pod, claims, node_is_down, can_recover, give_up })
 }
 
 /// Whether the pilots of this StatefulSet can recover their database from one survivor.

@@ -1,5 +1,6 @@
 //! Decides whether a member may be replaced, and what must be deleted for that.
 
+use super::only_copies;
 use super::voters::{self, Risk};
 use crate::cli::objects::name_of;
 use crate::cli::text::quiet;
@@ -14,7 +15,7 @@ use policies::replace::{
 };
 use protocol::admin::AdminReports;
 use protocol::database::{DatabasePhase, RingStatus};
-use protocol::datacenter::DatacenterReport;
+use protocol::datacenter::{DatacenterReport, RingDetails};
 use protocol::id::{DatabaseIdentity, PilotName};
 use protocol::internal::spares::vacancies;
 use protocol::record::{Approval, ClusterRecord};
@@ -30,11 +31,15 @@ pub(super) struct Observed {
     pub(super) record: ClusterRecord,
     pub(super) state: StateDocument,
     pub(super) admin: AdminReports,
+    /// The keyspaces as a serving member has them now.
+    pub(super) ring: Option<RingDetails>,
     pub(super) pod: Option<Value>,
     pub(super) claims: Vec<Value>,
     pub(super) node_is_down: bool,
     /// Whether the pilots can recover this database from one survivor.
     pub(super) can_recover: bool,
+    /// The keyspaces whose rows the user accepts to lose.
+    pub(super) give_up: Vec<String>,
 }
 
 /// What the user confirms.
@@ -46,6 +51,8 @@ pub(super) struct Plan {
     pub(super) is_retired: bool,
     pub(super) deletions: Vec<Deletion>,
     pub(super) risk: Risk,
+    /// The keyspaces that may lose rows.
+    given_up: Vec<String>,
     /// Why the replacement would run without the topology lock, if it would.
     pub(super) isolation: Option<String>,
     /// The coordinator's message, if it is already asking for the approval.
@@ -86,10 +93,12 @@ pub(super) fn plan(observed: &Observed) -> anyhow::Result<Option<Plan>> {
         is_retired: retired.is_some(),
         deletions: Vec::new(),
         risk: Risk::SingleReplicas,
+        given_up: Vec::new(),
         isolation: datacenter_reports(observed).find_map(why_no_lock),
         request: None,
     };
     if pending_approval(record, member)?.is_some() {
+        plan.given_up = only_copies::given_up(observed)?;
         plan.request = record.condition(DATA_LOST).map(|condition| condition.message.clone());
         return Ok(Some(plan));
     }
@@ -97,6 +106,10 @@ pub(super) fn plan(observed: &Observed) -> anyhow::Result<Option<Plan>> {
         plan.risk = voters::risk(observed)?;
     } else {
         check_other_replicas(observed)?;
+        // The tokens of a retired member are with its spare already.
+        if !plan.is_retired {
+            plan.given_up = only_copies::given_up(observed)?;
+        }
     }
     let (data, others): (Vec<&Value>, Vec<&Value>) =
         claims.iter().partition(|claim| claim["metadata"]["uid"] == data_claim.as_str());
@@ -218,11 +231,8 @@ fn check_other_replicas(observed: &Observed) -> anyhow::Result<()> {
     }
     match Replicas::count(record, serving).single {
         SingleCopies::All => refuse(&format!("no {} has a second replica", admin.traits.terms.replicated_unit)),
-        SingleCopies::Unrepaired(step) => {
-            refuse(&format!("the repair after {step} has not finished. Bring the member back first"))
-        }
-        // The plan warns of data that is meant to have a single replica. This command is how a user gives that up.
-        SingleCopies::Some | SingleCopies::Unknown | SingleCopies::None => Ok(()),
+        // The user can give these up by name.
+        SingleCopies::Unrepaired(_) | SingleCopies::Some | SingleCopies::Unknown | SingleCopies::None => Ok(()),
     }
 }
 
@@ -261,7 +271,11 @@ impl Plan {
         let steps = self.deletions.iter().map(|deletion| deletion.description.as_str()).chain([approve]);
         lines.extend(steps.zip(1..).map(|(step, number)| format!("  {number}. {step}")));
         lines.extend(self.request.iter().map(|message| format!("The coordinator reports: {message}")));
-        lines.push(self.risk.warning().to_owned());
+        if self.given_up.is_empty() {
+            lines.push(self.risk.warning().to_owned());
+        } else {
+            lines.push(format!("Rows of {} that only this member has will be lost.", self.given_up.join(", ")));
+        }
         if self.request.is_none() {
             lines.extend(self.isolation.as_deref().map(isolation_warning));
         }

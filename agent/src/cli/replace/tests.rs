@@ -4,6 +4,7 @@ use crate::http::sample::{name, state};
 use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::datacenter::{DatacenterReport, NodeCounts, OtherDatacenter};
+use protocol::factors::RecordedFactors;
 use protocol::id::DatabaseIdentity;
 use protocol::internal::replication::{ChangeStage, FactorStep, ReplicationChange};
 use protocol::report::Report;
@@ -31,6 +32,8 @@ fn dead_node() -> Observed {
         record: serde_json::from_value(record).expect("a record"),
         state,
         admin: Default::default(),
+        ring: None,
+        give_up: Vec::new(),
         pod: Some(object("orders-2", "pod")),
         claims: vec![object("data-orders-2", "claim-2"), object("commitlog-orders-2", "log")],
         node_is_down: true,
@@ -157,6 +160,46 @@ fn nothing_is_deleted_until_a_step_to_two_replicas_is_repaired() {
         assert_eq!(result.as_ref().is_err_and(|error| error.contains(&reason)), is_refused, "{result:?}");
         assert_eq!(result.is_err(), is_refused);
     }
+}
+
+/// The member is dead, and its peers have `shop` with this factor.
+fn with_keyspace(recorded: Option<u32>, present: u32) -> Observed {
+    let mut observed = dead_node();
+    let keyspaces = json!([
+        { "name": "shop", "replicas": { "dc1": present } },
+        { "name": "elsewhere", "replicas": { "dc2": 1 } },
+        { "name": "system_auth", "system": true, "simpleFactor": 1 },
+    ]);
+    observed.ring = serde_json::from_value(json!({ "datacenter": "dc1", "keyspaces": keyspaces })).expect("details");
+    if let Some(factor) = recorded {
+        let factors = [("shop".to_owned(), factor)].into();
+        RecordedFactors { factors, ..RecordedFactors::default() }.store(&mut observed.record);
+    }
+    observed
+}
+
+#[test]
+fn only_copy_is_deleted_only_if_its_keyspace_is_given_up() {
+    for (recorded, present, reason) in [
+        (Some(1), 1, "shop has one replica"),
+        (Some(1), 3, "factor of shop from 1 to 3 has not finished"),
+        (None, 3, "shop has not been repaired since"),
+    ] {
+        let mut observed = with_keyspace(recorded, present);
+        observed.give_up = vec!["other".to_owned()];
+        let refusal = plan(&observed).expect_err(reason).to_string();
+        assert!(refusal.contains(reason) && refusal.ends_with("--give-up shop"), "{refusal}");
+        observed.give_up = vec!["shop".to_owned()];
+        let plan = plan(&observed).expect("given up").expect("not yet running");
+        assert!(plan.describe("shop").contains("Rows of shop that only this member has will be lost"));
+    }
+    assert!(plan(&with_keyspace(Some(3), 3)).is_ok());
+}
+
+#[test]
+fn nothing_is_deleted_while_no_member_lists_its_keyspaces() {
+    let refusal = deletions(|observed| peer(observed).jobs.facts = Some(Default::default())).expect_err("unknown");
+    assert!(refusal.contains("no member has listed its keyspaces"), "{refusal}");
 }
 
 /// The risk of the plan for a database of voters, after each listed member has sent its report.

@@ -3,8 +3,8 @@
 use crate::assess::approval::{self, APPROVE, Repairs, may_be_given_up, operation, repairing_operation, repairs};
 use crate::assess::availability::not_all_serving;
 use crate::assess::loss::{self, Lost};
+use crate::assess::only_copies::OnlyCopies;
 use crate::assess::peers::is_asked_to_leave;
-use crate::assess::replicas::Replicas;
 use crate::assess::survivors::{self, NoRecovery, Recovery};
 use crate::assess::voters::majority_is_lost;
 use crate::assess::{cleanup, datacenters, takeover};
@@ -76,7 +76,7 @@ pub(super) fn report<L>(cx: &Context<'_, L>, plan: Plan, lost: &[Lost<'_>]) -> D
              approve {operation}`, or annotate PVC {claim} with {APPROVE}={operation} yourself.{by_pilots}"
         )
     };
-    message += &unrepaired_warning(world, record);
+    message += &only_copies_warning(record);
     message += &isolation;
     message += &cleanup_hint(world, record, lost);
     message += &blocked_decommission_hint(world, record);
@@ -87,13 +87,15 @@ pub(super) fn report<L>(cx: &Context<'_, L>, plan: Plan, lost: &[Lost<'_>]) -> D
     set(cx, plan, first.name, message, Some(Approval { operation, claim: claim.clone() }))
 }
 
-/// What an approval gives up although the schema shows a second replica.
-fn unrepaired_warning(world: &Observed<'_>, record: &ClusterRecord) -> String {
-    let replicas = Replicas::of(world, record);
-    let Some(step) = replicas.unrepaired() else { return String::new() };
+/// What an approval gives up.
+fn only_copies_warning(record: &ClusterRecord) -> String {
+    let at_risk = OnlyCopies::of(record);
+    if at_risk.is_empty() {
+        return String::new();
+    }
     format!(
-        " The repair after {step} has not finished, so the old volume may have the only copy of acknowledged rows. If it \
-         still exists, attach it again instead."
+        " The approval gives up rows of which the old volume may have the only copy: {at_risk}. If that volume still \
+         exists, attach it again instead."
     )
 }
 

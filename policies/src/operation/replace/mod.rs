@@ -21,6 +21,7 @@ use crate::database::{Quorum, Replacement};
 use crate::guard::{self, Blocked};
 use crate::plan::record::{DATA_LOST, open, without_voter};
 use crate::plan::{Decision, Plan, Rule, Verdict};
+use crate::reconcile::absence;
 use crate::world::{Context, Outranked, World};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid, Voter};
 use protocol::record::{ClusterRecord, IntentKind, Retirement};
@@ -158,7 +159,9 @@ fn approved_for_old_data<'a>(record: &ClusterRecord, lost: &'a [Lost<'a>]) -> Op
 
 fn allow_old_data<L>(cx: &Context<'_, L>, plan: Plan, lost: &Lost<'_>) -> Decision {
     let change = |record: &mut ClusterRecord| {
-        record.missed.remove(&lost.member.identity);
+        if let Some(missed) = record.missed.remove(&lost.member.identity) {
+            absence::repair_if_needed(cx.world, record, lost.name, missed);
+        }
         record.next_operation += 1;
         record.say_no_more(DATA_LOST);
     };

@@ -3,6 +3,7 @@
 mod datacenters;
 mod day_two;
 mod exclusions;
+mod factors;
 mod rebuild;
 mod recovery;
 mod repair;

@@ -6,6 +6,7 @@ use policies::plan::Rule;
 use policies::plan::condition::{REPAIR_DELEGATED, REPAIR_OVERDUE};
 use policies::policy::schedule::Schedule;
 use protocol::database::{DatabasePhase, Disk};
+use protocol::maintenance::RepairHistory;
 use std::time::Duration;
 
 const WEEKLY: &str = "repair: { schedule: '0 3 * * MON' }";
@@ -109,13 +110,69 @@ fn warning_follows_each_tables_grace_and_last_repair() {
 }
 
 #[test]
-fn nothing_runs_or_warns_without_a_schedule_or_with_auto_repair() {
-    for (spec, is_delegated) in [("", false), (WEEKLY, true)] {
+fn default_schedule_repairs_every_saturday() {
+    let mut world = cluster(3, "");
+    at(&mut world, 5 * DAY + 3 * HOUR - 1);
+    assert_eq!(job(&world), None);
+    at(&mut world, 5 * DAY + 3 * HOUR);
+    finish_job(&mut world);
+    assert_eq!(record(&mut world).jobs.repaired.all, Some(MONDAY + 5 * DAY + 3 * HOUR));
+    assert_eq!(summary(LIMITS, &world).and_then(|summary| summary.next_repair), Some(MONDAY + 12 * DAY + 3 * HOUR));
+}
+
+#[test]
+fn default_schedule_counts_from_the_end_of_an_upgrade() {
+    let mut world = cluster(3, "");
+    record(&mut world).jobs.repaired = RepairHistory { all: Some(MONDAY), ..RepairHistory::default() };
+    let version = std::mem::replace(&mut pilot(&mut world, 1).about.version, "0.4.0-older".to_owned());
+    at(&mut world, 70 * DAY);
+    assert_eq!(record(&mut world).jobs.repaired.scheduled_until, None);
+    pilot(&mut world, 1).about.version = version;
+    at(&mut world, 77 * DAY);
+    assert_eq!((job(&world), condition(&world, REPAIR_OVERDUE)), (None, None));
+    at(&mut world, 83 * DAY);
+    assert_eq!(worker(&world), Some(0));
+}
+
+#[test]
+fn never_runs_no_repair_but_still_warns() {
+    let mut world = cluster(3, "repair: { schedule: never }");
+    at(&mut world, 30 * DAY);
+    assert_eq!(job(&world), None);
+    assert!(condition(&world, REPAIR_OVERDUE).is_some());
+}
+
+#[test]
+fn nothing_runs_or_warns_with_auto_repair() {
+    for (spec, is_delegated) in [("", true), (WEEKLY, true), ("repair: { schedule: never }", false)] {
         let mut world = cluster(3, spec);
-        facts(&mut world, 1).auto_repair = is_delegated;
+        facts(&mut world, 1).auto_repair = true;
         at(&mut world, 30 * DAY);
         assert_eq!((job(&world), condition(&world, REPAIR_OVERDUE)), (None, None));
         assert_eq!(condition(&world, REPAIR_DELEGATED).is_some(), is_delegated);
+    }
+}
+
+#[test]
+fn member_that_has_outlived_its_hints_gets_a_repair() {
+    // With tombstones of 100 days, an absence is otherwise first recorded after a day.
+    for (down_for, is_repaired) in [(2 * HOUR, false), (3 * HOUR, true)] {
+        let mut world = cluster(3, "repair: { schedule: never }");
+        for ordinal in 0..3 {
+            facts(&mut world, ordinal).hint_window_seconds = Some(3 * HOUR);
+            pilot(&mut world, ordinal).database.tombstones_kept = Some(100 * DAY);
+        }
+        let mut without = world.clone();
+        without.pilots.remove(&name(2));
+        for other in [0, 1] {
+            sees(&mut without, other, 2, |line| line.up = Some(false));
+        }
+        without.uncounted.insert(identity(2), Duration::from_secs(down_for));
+        record(&mut world).missed = rewritten(&plan(&without)).expect("a write").missed.clone();
+        assert_eq!(record(&mut world).missed.len(), 1);
+        reconcile(&mut world);
+        let step = job(&world).map(|job| job.step);
+        assert_eq!(step.is_some_and(|step| step.contains("c-2 was down for longer than hints")), is_repaired);
     }
 }
 

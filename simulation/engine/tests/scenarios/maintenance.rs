@@ -6,6 +6,7 @@ use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom, draw};
 use engine::world::versions::holding;
 use policies::document::Kept;
+use policies::policy::recurrence::Recurrence;
 use policies::policy::schedule::Cron;
 use protocol::job::JobKind;
 use protocol::maintenance::{RunState, StorageMode};
@@ -48,7 +49,8 @@ fn finishes(world: &mut World, kind: JobKind) {
 fn scheduled_repair_finishes_despite_faults_and_scaling() {
     for seed in seeds(6) {
         let mut options = maintained(seed);
-        Arc::make_mut(&mut options.rules.policy).repair.schedule = Cron::parse("* * * * *").ok();
+        Arc::make_mut(&mut options.rules.policy).repair.schedule =
+            Recurrence::At(Box::new(Cron::parse("* * * * *").expect("a schedule")));
         let mut world = world(options);
         until(&mut world, 10 * MINUTE, "a repair", |world| {
             world.running_jobs().any(|(_, job)| job.kind == JobKind::FullRepair)

@@ -9,7 +9,6 @@ use policies::plan::{Plan, Reason, Rule};
 use policies::world::{DatabaseFacts, Outranked, RecordFacts, World};
 use policies::{decide, fence, job, replace};
 use protocol::id::Voter;
-use protocol::internal::replication::ReplicationChange;
 use protocol::record::ClusterRecord;
 use protocol::time::Timestamp;
 use std::time::Duration;
@@ -147,7 +146,7 @@ impl Leadership {
         let record = cx.world.record.as_ref().map(|facts| &facts.record);
         self.backups = record.and_then(|record| job::backup::overview(cx.world, record));
         self.protection = record.and_then(|record| policies::internal::protection_report(cx.world, record));
-        self.unrepaired_step = record.and_then(|record| ReplicationChange::unrepaired(&record.jobs));
+        self.unrepaired_step = record.and_then(policies::internal::Replicas::unrepaired_step);
         self.repair = record.and_then(|record| replace::repair_wanted_with(cx.world, cx.database, record));
         self.summary = job::summary_with(cx.world, cx.database, cx.setup.rules.limits);
         self.job = record.and_then(|record| job::assignment_with(cx.world, cx.database, cx.setup.rules.limits, record));

@@ -49,7 +49,7 @@ impl Pilot {
                 policy.backup.schedule(),
                 policy.backup.verify_schedule(),
                 policies::internal::drill_schedule(policy),
-                policy.repair.schedule(),
+                policy.repair.schedule.written(&policy.repair.time_zone),
                 policy.windows.schedule(),
             ]
         };

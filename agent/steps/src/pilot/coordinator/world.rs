@@ -36,6 +36,7 @@ impl Pilot {
         let mut database = DatabaseFacts::new(self.traits);
         database.admin = self.admin_reports(now);
         database.health = self.health_reports(now);
+        database.factors.clone_from(&self.member.database.factors);
         let is_token_ring = self.is_token_ring();
         let leadership = self.leadership.as_mut()?;
         if seen.record.as_ref().is_some_and(|facts| facts.record.intent.is_some()) {

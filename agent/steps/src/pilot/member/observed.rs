@@ -44,6 +44,7 @@ impl Pilot {
             leading.poked |= state.phase != old.phase
                 || embedded::has_changed(old, &state)
                 || state.schema_agreed != old.schema_agreed
+                || state.factors != old.factors
                 || state.ring != old.ring;
         }
         // A ring that stays the same stays the very same: it is told again with each report, and compared with each other.
