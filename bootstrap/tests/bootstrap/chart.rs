@@ -390,7 +390,13 @@ fn notes_of(mut helm: Command, values: &str, arguments: &[&str]) -> String {
         assert!(
             Command::new("cp").arg("-R").arg(root().join("bootstrap/chart")).arg(&chart).status().unwrap().success()
         );
-        let manifest = r#"notes: {{ include (print .Template.BasePath "/NOTES.txt") . | toJson }}"#;
+        // Beside a server, Helm 4 accepts only Kubernetes objects.
+        let manifest = r#"
+apiVersion: v1
+kind: ConfigMap
+metadata: { name: notes }
+data:
+  notes: {{ include (print .Template.BasePath "/NOTES.txt") . | toJson }}"#;
         std::fs::write(chart.join("templates/notes.yaml"), manifest).unwrap();
         chart
     });
@@ -400,7 +406,7 @@ fn notes_of(mut helm: Command, values: &str, arguments: &[&str]) -> String {
     child.stdin.take().unwrap().write_all(values.as_bytes()).unwrap();
     let output = child.wait_with_output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    objects(&String::from_utf8(output.stdout).unwrap())[0]["notes"].as_str().unwrap().to_owned()
+    objects(&String::from_utf8(output.stdout).unwrap())[0]["data"]["notes"].as_str().unwrap().to_owned()
 }
 
 /// Without `followMembers`, `members` is only the initial size: any number derived from it could scale a grown cluster in.
