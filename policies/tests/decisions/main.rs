@@ -37,6 +37,7 @@ mod rack_rollouts;
 mod racks;
 mod reference;
 mod regroups;
+mod released;
 mod removal;
 mod replacements;
 mod resizes;

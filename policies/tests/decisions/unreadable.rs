@@ -9,8 +9,10 @@ use protocol::primary::RoleLabel;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-const TOP: [&str; 5] = ["spares", "gatedMembers", "regroup", "stale", "upgradePause"];
-const JOBS: [&str; 10] = [
+const TOP: [&str; 7] = ["spares", "gatedMembers", "regroup", "stale", "upgradePause", "acceptedCopies", "rackRestart"];
+const JOBS: [&str; 12] = [
+    "retention",
+    "replicationChange",
     "backupDetails",
     "protection",
     "site",

@@ -6,6 +6,7 @@ mod life;
 mod model_database;
 mod observe;
 mod release;
+mod released;
 mod sandbox;
 mod sandbox_cli;
 

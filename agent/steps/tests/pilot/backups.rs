@@ -7,6 +7,7 @@ use protocol::id::{ClusterId, OperationId};
 use protocol::report::Role;
 use steps::backup::BackupReply;
 use steps::event::Event;
+use steps::internal::health::{self, Measurement};
 use steps::pilot::Pilot;
 
 /// The member has just published a report, and runs a step of a restore.
@@ -52,4 +53,16 @@ fn progress_of_a_step_waits_for_the_next_publication() {
     assert!(story.published.is_empty());
     story.pass(100);
     assert_eq!(story.published, [story.now]);
+}
+
+/// Without `drills`, a peer of 0.4.0 writes backup format 1. Without `importClaims`, it calls off a cut-over.
+#[test]
+fn report_has_the_capability_flags_that_older_peers_read() {
+    let mut story = running_a_step();
+    health::measure(&mut story.pilot, at(story.now), Measurement::FlushStarted);
+    let reports = health::reports(&story.pilot, at(story.now));
+    let own = serde_json::to_value(&reports[&name(0)]).expect("JSON");
+    assert_eq!(own["drills"], true);
+    assert_eq!(own["backupFormat"], 3);
+    assert_eq!(own["importClaims"], true);
 }
