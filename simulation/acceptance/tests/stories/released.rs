@@ -10,17 +10,14 @@ use simulation::scenario::sandbox::{internal, steps};
 pub(super) const LINES: &[Line] = &[
     Line { name: "cassandra-released", stories: &[FORM_RING, RESTORE], octet: 21, ..SMOKE_LINE },
     line("etcd-released", ETCD, 22, || etcd::Setup::Plain.server(Progress::Shown)),
-    line("mongodb-released", MONGODB, 23, || mongodb::Setup::Plain.server(Progress::Shown)),
-    line("mysql-released", MYSQL, 24, || mysql::Setup::Plain.server(Progress::Shown)),
-    line("postgresql-released", POSTGRESQL, 25, || postgresql::Setup::Plain.server(Progress::Shown)),
+    line("mongodb-released", mongodb::lines::RELEASED, 23, || mongodb::Setup::Plain.server(Progress::Shown)),
+    line("mysql-released", mysql::lines::RELEASED, 24, || mysql::Setup::Plain.server(Progress::Shown)),
+    line("postgresql-released", postgresql::lines::RELEASED, 25, || postgresql::Setup::Plain.server(Progress::Shown)),
 ];
 
 const FORM_RING: Story = (Setup, "three_members_form", |s| Box::pin(steps::form(s, 3)));
 const RESTORE: Story =
     (Members(3), "backups_of_earlier_releases_restore", |s| Box::pin(internal::released_backups_restore(s)));
 
-// The first scenario of each smoke test forms the cluster.
+// The first scenario of the smoke test forms the cluster.
 const ETCD: &[Story] = &[etcd::lines::SMOKE[0], RESTORE];
-const MONGODB: &[Story] = &[mongodb::lines::SMOKE[0], RESTORE];
-const MYSQL: &[Story] = &[mysql::lines::SMOKE[0], RESTORE];
-const POSTGRESQL: &[Story] = &[postgresql::lines::SMOKE[0], RESTORE];

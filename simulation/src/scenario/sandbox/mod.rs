@@ -10,7 +10,7 @@ pub mod deaths;
 pub mod founding;
 pub mod membership;
 pub mod outages;
-mod released;
+pub(crate) mod released;
 pub mod replacement;
 pub mod returns;
 pub mod roll;

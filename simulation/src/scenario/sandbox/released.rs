@@ -25,10 +25,19 @@ const IN_LOG: Range<u64> = 20..40;
 /// # Errors
 /// If the database has no such backup, or one of them fails.
 pub async fn released_backups_restore(stage: &mut Stage) -> Result<(), StoryError> {
+    restore_or_record(stage, async |_| Ok(())).await
+}
+
+/// As [`released_backups_restore`]. `fill` runs before a recording, to create enough files for backup format 3.
+pub(crate) async fn restore_or_record(
+    stage: &mut Stage,
+    fill: impl AsyncFnOnce(&Stage) -> Result<(), StoryError>,
+) -> Result<(), StoryError> {
     let kept = PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/assets/released"))
         .join(stage.sandbox.database().entry().name);
     if let Ok(release) = std::env::var("PILOT_RECORD_RELEASE") {
         fs::create_dir_all(&kept).map_err(failed)?;
+        fill(stage).await?;
         return record(stage, &kept.join(format!("{release}.tar.zst"))).await;
     }
     let archives = files(&kept);

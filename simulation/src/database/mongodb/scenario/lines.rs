@@ -34,6 +34,14 @@ const READ: Story = (Check, "every_acknowledged_document_is_found", |s| Box::pin
 /// Forming, a failover and a replacement.
 pub const SMOKE: &[Story] = &[FORM, WRITE, FAIL_OVER, NO_CRASHES, LOST_VOLUME, READ];
 
+/// The backups that earlier releases took.
+pub const RELEASED: &[Story] = &[
+    FORM,
+    (Members(3), "backups_of_earlier_releases_restore", |s| {
+        Box::pin(crate::scenario::sandbox::released::restore_or_record(s, super::many_files::create))
+    }),
+];
+
 /// The shared scenarios, hand-overs, scaling and stopping.
 pub const OPERATIONS: &[Story] = &[
     (Setup, "interrupted_formation_is_finished", |s| Box::pin(operations::form_with_interruption(s))),

@@ -10,6 +10,7 @@ mod drill;
 mod drops;
 pub(super) mod failover;
 pub mod lines;
+mod many_files;
 mod mistakes;
 mod operations;
 mod outage;

@@ -37,6 +37,14 @@ const RESTORE_FROM: Story =
 /// Forming, a failover and a complete outage.
 pub const SMOKE: &[Story] = &[FORM, WRITE, FAIL_OVER, ALL_SERVERS, READ];
 
+/// The backups that earlier releases took.
+pub const RELEASED: &[Story] = &[
+    FORM,
+    (Members(3), "backups_of_earlier_releases_restore", |s| {
+        Box::pin(crate::scenario::sandbox::released::restore_or_record(s, super::many_files::create))
+    }),
+];
+
 /// The main paths, with `Setup::Seventeen`.
 pub const SEVENTEEN: &[Story] = &[FORM, WRITE, WITHOUT_API, FREEZE, DIVERGE, ALL_SERVERS, RESTORE_FROM, READ];
 

@@ -13,6 +13,7 @@ mod extensions;
 pub(super) mod failover;
 mod jdbc;
 pub mod lines;
+mod many_files;
 mod operations;
 mod outage;
 mod restarts;
