@@ -2,6 +2,8 @@
 //!
 //! The pods run this program as their model database, so it needs its own `main`.
 
+#[path = "compatibility_upgrade/real_servers.rs"]
+mod real_servers;
 #[path = "support/released.rs"]
 mod released;
 
@@ -15,7 +17,7 @@ use simulation::kubernetes::{PatchKind, Request};
 use simulation::sandbox::client::{Protocol, RowWriter, WriterSettings};
 use simulation::sandbox::engine::{Database, Options, Sandbox};
 use simulation::sandbox::home::{Home, Kind, Wish};
-use simulation::sandbox::manifests::{NAMESPACE, SET};
+use simulation::sandbox::manifests::NAMESPACE;
 use simulation::sandbox::multicall;
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::PermissionsExt;
@@ -34,6 +36,12 @@ struct Build {
     prefix: &'static str,
 }
 
+impl Build {
+    fn is_run_by(&self, pid: u32) -> bool {
+        std::fs::read_link(format!("/proc/{pid}/exe")).is_ok_and(|program| program == self.program)
+    }
+}
+
 /// What changes if a member's database restarts.
 #[derive(Debug, PartialEq, Eq)]
 struct Processes {
@@ -46,21 +54,30 @@ fn main() -> ExitCode {
     if let Some(code) = multicall::run_as_pilot() {
         return code;
     }
-    let trial = |release: Release| {
-        let name = format!("upgrade_and_rollback_{}", release.name());
-        Trial::ignorable_test(name, move || Ok(upgrade_from(release))).with_ignored_flag(true)
-    };
+    let mut trials = Vec::new();
+    for release in RELEASES {
+        trials.push(trial(release, "model", upgrade_and_rollback));
+        trials.push(trial(release, "postgresql", real_servers::postgresql_fails_over_in_a_mixed_mesh));
+        trials.push(trial(release, "mysql", real_servers::mysql_ends_an_outage_in_a_mixed_mesh));
+    }
     // One cluster at a time.
     let arguments = Arguments { test_threads: Some(1), ..Arguments::from_args() };
-    libtest_mimic::run(&arguments, RELEASES.into_iter().map(trial).collect()).exit_code()
+    libtest_mimic::run(&arguments, trials).exit_code()
 }
 
-fn upgrade_from(release: Release) -> Completion {
-    let Some(program) = release.pilot() else { return Completion::ignored_with("this clone lacks the release") };
-    let old = Build { image: "pilot:released", program, prefix: "" };
-    let new = Build { image: "pilot:next", program: std::env::current_exe().expect("this program"), prefix: "pilot" };
-    tokio::runtime::Runtime::new().expect("a runtime").block_on(upgrade_and_rollback(&old, &new));
-    Completion::Completed
+/// `test` gets the release's build, and then this checkout's.
+fn trial(release: Release, database: &str, test: impl AsyncFnOnce(&Build, &Build) + Send + 'static) -> Trial {
+    let run = move || {
+        let Some(program) = release.pilot() else {
+            return Ok(Completion::ignored_with("this clone lacks the release"));
+        };
+        let old = Build { image: "pilot:released", program, prefix: "" };
+        let program = std::env::current_exe().expect("this program");
+        let new = Build { image: "pilot:next", program, prefix: "pilot" };
+        tokio::runtime::Runtime::new().expect("a runtime").block_on(test(&old, &new));
+        Ok(Completion::Completed)
+    };
+    Trial::ignorable_test(format!("{database}_upgrades_from_{}_and_back", release.name()), run).with_ignored_flag(true)
 }
 
 async fn upgrade_and_rollback(old: &Build, new: &Build) {
@@ -118,7 +135,7 @@ fn select(script: &Path, build: &Build) {
 
 fn set_image(sandbox: &Sandbox, script: &Path, build: &Build) {
     select(script, build);
-    let path = format!("/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets/{SET}");
+    let path = format!("/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets/{}", sandbox.set_name());
     let pod = json!({ "initContainers": [{ "name": PILOT, "image": build.image }] });
     let patch = json!({ "spec": { "template": { "spec": pod } } });
     sandbox.ask(Request::patch("admin", &path, PatchKind::Strategic, patch)).expect("a patched StatefulSet");
@@ -151,7 +168,7 @@ async fn inspect(sandbox: &Sandbox, members: usize, build: &Build) -> Result<BTr
         let (Some(pilot), Some(&launcher)) = (pod.processes.get(PILOT), pod.processes.get(DATABASE)) else {
             return Err(format!("a container of {name} is not running"));
         };
-        if !std::fs::read_link(format!("/proc/{pilot}/exe")).is_ok_and(|program| program == build.program) {
+        if !build.is_run_by(*pilot) {
             return Err(format!("{name} does not run {}", build.image));
         }
         let state = sandbox.state(&pod).await.ok_or(format!("{name} does not serve /state"))?;
