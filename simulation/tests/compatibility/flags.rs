@@ -1,7 +1,7 @@
 //! Every documented subcommand and flag of the release still exists, with its variable, default and values.
 
 use crate::released::{Release, run};
-use crate::{Pilot, assert_compatible};
+use crate::{Pilot, accepted, assert_compatible};
 use std::collections::BTreeSet;
 
 /// What the help texts say, as one sentence for each fact.
@@ -120,7 +120,7 @@ impl Interface {
 #[test]
 #[ignore = "builds the releases: `cargo e2e --shard compatibility`"]
 fn every_released_command_and_flag_remains() {
-    assert_compatible(interface_breaks);
+    assert_compatible(accepted::FLAGS, interface_breaks);
 }
 
 fn interface_breaks(release: Release) -> Option<Vec<String>> {

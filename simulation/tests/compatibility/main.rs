@@ -1,5 +1,6 @@
 //! Compares what this checkout promises with what the previous release did: flags, schemas and StatefulSets.
 
+mod accepted;
 mod flags;
 #[path = "../support/released.rs"]
 mod released;
@@ -8,18 +9,25 @@ mod stateful_sets;
 mod upgrade_steps;
 
 use crate::released::{RELEASES, Release};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::Command;
 
-/// Fails if `breaks` finds any for a release. It returns `None` if it has reported the comparison as skipped.
-fn assert_compatible(breaks: impl Fn(Release) -> Option<Vec<String>>) {
-    let mut lines = Vec::new();
+/// Fails unless `breaks` finds exactly the accepted ones. It returns `None` if it has reported the comparison as skipped.
+fn assert_compatible(accepted: &[&str], breaks: impl Fn(Release) -> Option<Vec<String>>) {
     for release in RELEASES {
-        for line in breaks(release).unwrap_or_default() {
-            lines.push(format!("{}: {line}", release.name()));
-        }
+        let Some(found) = breaks(release) else { continue };
+        let found: BTreeSet<&str> = found.iter().map(String::as_str).collect();
+        let accepted: BTreeSet<&str> = accepted.iter().copied().collect();
+        let unlisted: Vec<_> = found.difference(&accepted).collect();
+        assert!(
+            unlisted.is_empty(),
+            "these changes break {}: undo them, or give each an upgrade step and list it in accepted.rs: {unlisted:#?}",
+            release.name()
+        );
+        let stale: Vec<_> = accepted.difference(&found).collect();
+        assert!(stale.is_empty(), "these no longer break {}: remove them from accepted.rs: {stale:#?}", release.name());
     }
-    assert!(lines.is_empty(), "undo these changes, which are incompatible with a release:\n{}", lines.join("\n"));
 }
 
 /// A build of `pilot`.

@@ -3,7 +3,7 @@
 //! The comparison is structural. It allows new optional fields and wider bounds, and reports any other change.
 
 use crate::released::{CHECKOUT, Release, run};
-use crate::{Pilot, assert_compatible};
+use crate::{Pilot, accepted, assert_compatible};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -26,7 +26,7 @@ enum Direction {
 #[test]
 #[ignore = "needs the Git history: `cargo e2e --shard compatibility`"]
 fn published_schemas_stay_compatible() {
-    assert_compatible(schema_breaks);
+    assert_compatible(accepted::SCHEMAS, schema_breaks);
 }
 
 fn schema_breaks(release: Release) -> Option<Vec<String>> {
@@ -52,7 +52,7 @@ fn schema_breaks(release: Release) -> Option<Vec<String>> {
 #[test]
 #[ignore = "builds the releases: `cargo e2e --shard compatibility`"]
 fn crds_stay_compatible() {
-    assert_compatible(crd_breaks);
+    assert_compatible(accepted::CRDS, crd_breaks);
 }
 
 fn crd_breaks(release: Release) -> Option<Vec<String>> {

@@ -1,16 +1,14 @@
-//! The same input, after the upgrade steps, renders the same StatefulSet as in the release, because a changed pod template restarts databases.
-//!
-//! The suite `chart` checks that the chart renders what `pilot render` does.
+//! With the changelog's upgrade lines, an input, after the upgrade steps, renders the same StatefulSet as in the release. Another pod template would restart databases.
 
-use crate::released::{Release, run};
-use crate::{Pilot, assert_compatible, upgrade_steps};
+use crate::released::{CHECKOUT, Release, run};
+use crate::{Pilot, accepted, assert_compatible, upgrade_steps};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The release's directories with example manifests.
-const INPUTS: [&str; 2] = ["docs/examples", "bootstrap/tests/golden"];
+const INPUTS: [&str; 3] = ["docs/examples", "docs/examples/production", "bootstrap/tests/golden"];
 
 /// Each is tried on every input, and compared if the release accepts the input.
 const COMMANDS: [&str; 7] = [
@@ -29,7 +27,60 @@ const AS_BEFORE: &str = "--follow-members=false --secure=false --separate-nodes=
 #[test]
 #[ignore = "builds the releases: `cargo e2e --shard compatibility`"]
 fn released_inputs_render_the_same_stateful_sets() {
-    assert_compatible(rendering_breaks);
+    assert_compatible(&[], rendering_breaks);
+}
+
+#[test]
+#[ignore = "needs the Git history: `cargo e2e --shard compatibility`"]
+fn released_values_render_the_same_pod_templates() {
+    assert_compatible(&[], chart_breaks);
+}
+
+fn chart_breaks(release: Release) -> Option<Vec<String>> {
+    let source = release.source()?;
+    let helm = run(&mut Command::new(Path::new(CHECKOUT).join(".ci/helm")));
+    let scratch = tempfile::tempdir().expect("a directory");
+    let mut differences = Vec::new();
+    let mut compared = 0;
+    for input in inputs(&source) {
+        let Some([before, after]) = before_and_after_the_upgrade(&source.join(&input), scratch.path()) else {
+            continue;
+        };
+        let Ok(old) = pod_templates(helm.trim(), &source, &before) else { continue };
+        compared += 1;
+        let new = pod_templates(helm.trim(), Path::new(CHECKOUT), &after);
+        compare(&format!("helm template -f {}", input.display()), &old, new, &mut differences);
+    }
+    assert!(compared > 0, "the release's chart accepts no input");
+    println!("helm template: {compared} inputs");
+    Some(differences)
+}
+
+/// The pod template of each StatefulSet by name, or Helm's error message.
+fn pod_templates(helm: &str, tree: &Path, values: &Path) -> Result<Value, String> {
+    let mut command = Command::new(helm);
+    command.args(["template", "orders", "--namespace=shop", "--kube-version=1.37.0"]);
+    let output = command.arg(tree.join("bootstrap/chart")).arg("--values").arg(values).output().expect("Helm starts");
+    if !output.status.success() {
+        return Err(String::from_utf8_lossy(&output.stderr).into_owned());
+    }
+    let objects: Vec<Value> = serde_saphyr::from_slice_multiple(&output.stdout).expect("YAML");
+    let mut templates = serde_json::Map::new();
+    for set in objects.iter().filter(|object| object["kind"] == "StatefulSet") {
+        templates.insert(set["metadata"]["name"].as_str().expect("a name").to_owned(), set["spec"]["template"].clone());
+    }
+    assert!(!templates.is_empty(), "the chart printed no StatefulSet for {}", values.display());
+    Ok(templates.into())
+}
+
+/// Copies a file without the upgrade lines and with them, so that both have one notation. `None` unless it is one YAML document.
+fn before_and_after_the_upgrade(input: &Path, scratch: &Path) -> Option<[PathBuf; 2]> {
+    let mut document: Value = serde_saphyr::from_slice(&std::fs::read(input).expect("an input")).ok()?;
+    let [before, after] = ["before.yaml", "after.yaml"].map(|name| scratch.join(name));
+    std::fs::write(&before, document.to_string()).expect("a file");
+    accepted::add_upgrade_lines(&mut document);
+    std::fs::write(&after, document.to_string()).expect("a file");
+    Some([before, after])
 }
 
 fn rendering_breaks(release: Release) -> Option<Vec<String>> {
@@ -42,28 +93,34 @@ fn rendering_breaks(release: Release) -> Option<Vec<String>> {
         for input in inputs(&source) {
             let case = format!("pilot {words} -f {}", input.display());
             let input = source.join(input);
-            let Ok(old) = stateful_sets(&released, words, &input) else { continue };
-            compared += 1;
-            let mut upgraded = input.clone();
             if words.starts_with("render") {
-                let text = upgrade_steps::apply(&std::fs::read_to_string(&input).expect("a file"));
-                upgraded = scratch.path().join("upgraded.yaml");
-                std::fs::write(&upgraded, text.expect("a resource or values")).expect("a file");
-            }
-            let words = if words.starts_with("inject") { format!("{words} {AS_BEFORE}") } else { words.to_owned() };
-            compare(&case, &old, stateful_sets(&Pilot::Current, &words, &upgraded), &mut differences);
-            if words.starts_with("inject") {
+                let Some([before, after]) = before_and_after_the_upgrade(&input, scratch.path()) else { continue };
+                let Ok(old) = stateful_sets(&released, words, &before) else { continue };
+                compare(&case, &old, stateful_sets(&Pilot::Current, words, &after), &mut differences);
+            } else {
+                let Ok(old) = stateful_sets(&released, words, &input) else { continue };
+                let later = format!("{words} {}", accepted::LATER_INJECTION);
+                let first = format!("{words} {}", accepted::FIRST_INJECTION);
+                let is_first = !words.ends_with("--adopt") && !has_pilots(&input);
+                let new = stateful_sets(&Pilot::Current, if is_first { &first } else { &later }, &input);
+                compare(&case, &old, new, &mut differences);
+
                 // An upgrade runs `pilot inject` on the release's output.
                 let injected = scratch.path().join("injected.yaml");
                 std::fs::write(&injected, run(&mut command(&released, words, &input))).expect("a file");
-                let new = stateful_sets(&Pilot::Current, &format!("{words} --network-clients unmanaged"), &injected);
+                let new = stateful_sets(&Pilot::Current, &later, &injected);
                 compare(&format!("{case}, repeated"), &old, new, &mut differences);
             }
+            compared += 1;
         }
         assert!(compared > 0, "the release accepts no input for `pilot {words}`");
         println!("pilot {words}: {compared} inputs");
     }
     Some(differences)
+}
+
+fn has_pilots(manifest: &Path) -> bool {
+    std::fs::read_to_string(manifest).expect("an input").contains("name: pilot-install")
 }
 
 /// Relative to `source`.
