@@ -6,20 +6,56 @@ use clap::{Arg, Command};
 const INTRODUCTION: &str = "\
 # The `pilot` command
 
-Generated from the command line definitions by `agent/src/cli/reference.rs`. `pilot COMMAND --help` prints the same text.
+Generated from the command line definitions by `agent/src/cli/reference.rs`. `pilot COMMAND --help` prints the same text,
+also for the commands that only pods run, such as `pilot agent`.
 ";
+
+const ARGUMENTS: &str = "\n| Argument | Environment | Description |\n| --- | --- | --- |\n";
+
+/// Pods and Jobs run these commands, and users do not. Their help has their arguments.
+const RUN_BY_PODS: [&str; 5] = ["agent", "launch", "install", "setup", "first-size"];
+
+/// An argument that at least this many commands have in the same form is described once.
+const SHARED_FROM: usize = 4;
 
 /// The reference page: one section for each command, without hidden flags.
 pub fn markdown() -> String {
     let mut root = super::command().disable_help_subcommand(true);
     root.build();
     let mut page = INTRODUCTION.to_owned();
-    describe(&mut page, &root, "pilot");
+    let shared = shared_rows(&root);
+    describe(&mut page, &root, "pilot", &shared);
     page
 }
 
+/// The table rows that many commands have, in the order of their first use.
+fn shared_rows(root: &Command) -> Vec<String> {
+    let mut all = Vec::new();
+    let mut pending = vec![root];
+    while let Some(command) = pending.pop() {
+        all.extend(arguments(command).filter(|arg| !arg.is_positional()).map(row));
+        pending.extend(command.get_subcommands());
+    }
+    let mut shared = Vec::new();
+    for row in &all {
+        let uses = all.iter().filter(|other| *other == row).count();
+        if uses >= SHARED_FROM && !shared.contains(row) {
+            shared.push(row.clone());
+        }
+    }
+    // Two texts for one flag cannot be told apart by its name, so they stay with their commands.
+    let name = |row: &str| row.split(" | ").next().map(str::to_owned);
+    let candidates = shared.clone();
+    shared.retain(|row| candidates.iter().filter(|other| name(other) == name(row)).count() == 1);
+    shared
+}
+
+fn arguments(command: &Command) -> impl Iterator<Item = &Arg> {
+    command.get_arguments().filter(|arg| !arg.is_hide_set() && !["help", "version"].contains(&arg.get_id().as_str()))
+}
+
 /// Appends a command's description, then a section for each of its subcommands.
-fn describe(page: &mut String, command: &Command, path: &str) {
+fn describe(page: &mut String, command: &Command, path: &str, shared: &[String]) {
     if let Some(about) = command.get_long_about().or(command.get_about()) {
         page.push_str(&format!("\n{}\n", sentence(about)));
     }
@@ -28,6 +64,7 @@ fn describe(page: &mut String, command: &Command, path: &str) {
 
     let mut subcommands: Vec<&Command> = command.get_subcommands().filter(|sub| !sub.is_hide_set()).collect();
     if path == "pilot" {
+        subcommands.retain(|sub| !RUN_BY_PODS.contains(&sub.get_name()));
         let by_task = || super::grammar::help::GROUPS.iter().flat_map(|(_, names)| names.iter());
         subcommands.sort_by_key(|sub| by_task().position(|name| *name == sub.get_name()));
     }
@@ -40,18 +77,26 @@ fn describe(page: &mut String, command: &Command, path: &str) {
         page.push_str(&format!("| [`{name}`](#{}) | {} |\n", name.replace(' ', "-"), cell(&about)));
     }
 
-    let is_listed = |arg: &&Arg| !arg.is_hide_set() && !["help", "version"].contains(&arg.get_id().as_str());
-    let rows: String = command.get_arguments().filter(is_listed).map(row).collect();
-    if !rows.is_empty() {
-        page.push_str(&format!("\n| Argument | Environment | Description |\n| --- | --- | --- |\n{rows}"));
+    let (common, own): (Vec<&Arg>, Vec<&Arg>) = arguments(command).partition(|arg| shared.contains(&row(arg)));
+    if !own.is_empty() {
+        page.push_str(ARGUMENTS);
+        page.extend(own.into_iter().map(row));
+    }
+    if !common.is_empty() {
+        let flags: Vec<String> =
+            common.iter().filter_map(|arg| arg.get_long()).map(|long| format!("`--{long}`")).collect();
+        page.push_str(&format!("\n[Shared flags](#shared-flags): {}.\n", flags.join(", ")));
     }
     if let Some(after) = command.get_after_help() {
         page.push_str(&format!("\n```text\n{after}\n```\n"));
     }
+    if path == "pilot" {
+        page.push_str(&format!("\n## Shared flags\n{ARGUMENTS}{}", shared.concat()));
+    }
     for sub in subcommands {
         let name = format!("{path} {}", sub.get_name());
         page.push_str(&format!("\n## {name}\n"));
-        describe(page, sub, &name);
+        describe(page, sub, &name, shared);
     }
 }
 

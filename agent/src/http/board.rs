@@ -96,7 +96,7 @@ pub(super) struct StateBody<'a> {
     /// The ring's name and datacenters. Absent if the database has no datacenters, or nothing is known about them yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     ring: Option<&'a RingOverview>,
-    /// The state of each reachable member's volume and commits, by pod name. Older pilots report none.
+    /// The state of each reachable member's volume and commits, by pod name.
     #[serde(skip_serializing_if = "Option::is_none")]
     health: Option<&'a HealthReports>,
     /// The primary, and its recent failovers and switchovers. Absent for a database without a primary.
@@ -105,13 +105,13 @@ pub(super) struct StateBody<'a> {
     /// The last restorable time that a primary has reported, in Unix seconds. It stays while there is no primary.
     #[serde(rename = "archiveEnd", skip_serializing_if = "Option::is_none")]
     archive_end: Option<u64>,
-    /// How the cluster is doing. Older pilots do not serve it.
+    /// How the cluster is doing.
     #[serde(skip_serializing_if = "Option::is_none")]
     verdict: Option<ClusterVerdict>,
     /// The state of each of the policy's rules, in order of priority. Absent without rules, or without a coordinator.
     #[serde(skip_serializing_if = "Option::is_none")]
     rules: Option<&'a [RuleStatus]>,
-    /// The wall-clock time at `self.now`, in Unix seconds. Older pilots do not serve it.
+    /// The wall-clock time at `self.now`, in Unix seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     time: Option<u64>,
 }

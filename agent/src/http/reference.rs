@@ -5,7 +5,6 @@ use crate::pilot::state::{DecisionsDocument, StateDocument};
 use protocol::datacenter::RingDetails;
 use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
 use std::fmt::Write;
 
 /// How the committed files are renewed.
@@ -14,7 +13,7 @@ pub const REGENERATE: &str = "REGENERATE=1 cargo test -p agent --test agent refe
 const INTRODUCTION: &str = "\
 # HTTP endpoints and cluster state
 
-Generated from the Rust types by `agent/src/http/reference.rs`. `state.schema.json` describes the same data as JSON Schema 2020-12.
+Generated from the Rust types by `agent/src/http/reference.rs`. [Read the state](../tasks/state.md) has examples.
 
 Every pilot serves these endpoints on its HTTP port (7300 by default) from memory, even while the Kubernetes API is down. They are
 read-only and accept only `GET` and `HEAD`. To change anything, edit Kubernetes objects. Port 7303 has only `/metrics` and the probes.
@@ -24,9 +23,9 @@ read-only and accept only `GET` and `HEAD`. To change anything, edit Kubernetes 
 | `/` | a live status page. It reads `/page.json` and its patches from `/page/watch`, which are internal and may change |
 | `/state` | one [StateDocument](#statedocument); `?pretty` indents it. Without that, `Accept-Encoding: gzip` compresses it. 503 while the pilot is starting |
 | `/state/watch` | a StateDocument immediately and on every change, one per line, with an empty line after 10 s without a change. Changes to only `self.now`, `time`, `phi`, `timeout`, `flushMillis` or `commitAgeSeconds` are not sent. A slow client skips intermediate documents but always gets the latest; a client that reads nothing for 10 s is disconnected. 503 beyond 48 watchers |
-| `/state/watch?patch` | the same, but each line is a [JSON Patch](https://www.rfc-editor.org/rfc/rfc6902) against the result of the lines before. The first replaces the whole document. A pilot before 0.4.0 sends documents, which begin with `{` instead of `[` |
-| `/state/watch?patch&sample` | patches too, but one every second instead of one for each change, and with the clocks. It is `[]` if nothing has changed. [The CLI uses it](watching.md) |
-| `/ring` | one [RingDetails](#ringdetails), as this pilot's member sees the ring; `?pretty` indents it. 503 while its database does not answer, 404 for a database without datacenters |
+| `/state/watch?patch` | the same, but each line is a [JSON Patch](https://www.rfc-editor.org/rfc/rfc6902) against the result of the lines before. The first replaces the whole document |
+| `/state/watch?patch&sample` | patches too, but one every second instead of one for each change, and with the clocks. It is `[]` if nothing has changed |
+| `/ring` | one RingDetails, as this pilot's member sees the ring; `?pretty` indents it. 503 while its database does not answer, 404 for a database without datacenters |
 | `/vitals` | the last hour of this member's [vital signs](../troubleshooting/slow.md#vital-signs), for the status page. It is internal and may change |
 | `/facts` | the same as [facts](policy.md#facts), for `pilot policy test`. It is internal and may change |
 | `/schema` | the content of `state.schema.json` for this pilot's release |
@@ -40,9 +39,32 @@ read-only and accept only `GET` and `HEAD`. To change anything, edit Kubernetes 
 Within `version` 1, fields may be added but are never renamed or removed, so ignore fields that you do not know. `null` means *unknown*
 or *none*, as documented for the field. It never means zero.
 
-Scripts most often use `.self.name`, `.coordinator.pilot`, `.coordinator.epoch`, `.members[].name`, `.members[].liveness`,
-`.members[].database.phase`, `.members[].database.identity`, `.operation`, `.verdict.level`, `.rules[].state` and `.policy.hash`.
+This page has the types that scripts use most. [`state.schema.json`](state.schema.json) describes every type, as JSON Schema 2020-12.
 ";
+
+/// The types that have a section, after the root.
+const DESCRIBED: &[&str] = &[
+    "ClusterVerdict",
+    "Level",
+    "SelfState",
+    "CoordinatorState",
+    "MemberState",
+    "Liveness",
+    "DatabaseReport",
+    "DatabasePhase",
+    "OperationReport",
+    "PrimaryStatus",
+    "PrimaryChange",
+    "ChangeCause",
+    "BackupOverview",
+    "PolicyState",
+    "RuleStatus",
+    "RuleState",
+    "DecisionsDocument",
+    "Entry",
+    "Reason",
+    "Verdict",
+];
 
 /// The schema of `/state`, with that of `/decisions` as `$defs/DecisionsDocument` and that of `/ring` as `$defs/RingDetails`.
 pub fn schema() -> Value {
@@ -65,18 +87,15 @@ pub fn schema() -> Value {
 pub fn markdown() -> String {
     let schema = schema();
     let mut page = INTRODUCTION.to_owned();
-    let mut told = BTreeSet::new();
-    tell(&mut page, &schema, "StateDocument", &schema, &mut told);
-    tell(&mut page, &schema, "DecisionsDocument", &schema["$defs"]["DecisionsDocument"], &mut told);
-    tell(&mut page, &schema, "RingDetails", &schema["$defs"]["RingDetails"], &mut told);
+    describe(&mut page, "StateDocument", &schema);
+    for name in DESCRIBED {
+        describe(&mut page, name, &schema["$defs"][name]);
+    }
     page
 }
 
-/// A type, then those that it names, each once.
-fn tell(page: &mut String, root: &Value, name: &str, schema: &Value, told: &mut BTreeSet<String>) {
-    if !told.insert(name.to_owned()) {
-        return;
-    }
+/// Appends the section of one type.
+fn describe(page: &mut String, name: &str, schema: &Value) {
     // Writing into a text cannot fail.
     let _ = write!(page, "\n## {name}\n\n{}\n", described(schema));
     if let Some(fields) = schema["properties"].as_object() {
@@ -92,39 +111,18 @@ fn tell(page: &mut String, root: &Value, name: &str, schema: &Value, told: &mut 
     } else {
         let _ = write!(page, "\nType: {}.\n", kind(schema));
     }
-    let mut named = Vec::new();
-    references(schema, name == "StateDocument", &mut named);
-    for reference in named {
-        tell(page, root, &reference, &root["$defs"][&reference], told);
-    }
 }
 
 fn described(schema: &Value) -> &str {
     schema["description"].as_str().unwrap_or_default()
 }
 
-/// The names of the types in a schema, in order of appearance.
-fn references(schema: &Value, root: bool, named: &mut Vec<String>) {
-    match schema {
-        Value::Object(fields) => {
-            for (key, value) in fields {
-                match value.as_str() {
-                    Some(text) if key == "$ref" => named.extend(text.rsplit('/').next().map(str::to_owned)),
-                    Some(_) | None if root && key == "$defs" => {}
-                    Some(_) | None => references(value, false, named),
-                }
-            }
-        }
-        Value::Array(items) => items.iter().for_each(|item| references(item, false, named)),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-    }
-}
-
 /// A type in words.
 fn kind(schema: &Value) -> String {
     if let Some(reference) = schema["$ref"].as_str() {
         let name = reference.rsplit('/').next().unwrap_or_default();
-        return format!("[{name}](#{})", name.to_lowercase());
+        let has_section = DESCRIBED.contains(&name);
+        return if has_section { format!("[{name}](#{})", name.to_lowercase()) } else { name.to_owned() };
     }
     if let Some(constant) = schema["const"].as_str() {
         return format!("`\"{constant}\"`");

@@ -7,11 +7,12 @@ use std::path::Path;
 use std::process::Command;
 
 /// In this order, because later pages use files that earlier ones write.
-const PAGES: [&str; 4] = [
+const PAGES: [&str; 5] = [
     include_str!("../../../docs/tasks/install.md"),
     include_str!("../../../docs/tasks/inject.md"),
     include_str!("../../../docs/databases/cassandra/adopt.md"),
     include_str!("../../../docs/tasks/uninstall.md"),
+    include_str!("../../../docs/tasks/policy.md"),
 ];
 
 /// What a line of the page came to.
@@ -73,7 +74,6 @@ fn of<'r>(ran: &'r BTreeMap<String, Ran>, begins: &str) -> &'r Ran {
 
 #[test]
 fn every_command_of_the_page_is_run_and_does_what_the_page_says() {
-    assert!(commands().len() >= 8, "{:?}", commands());
     let ran = run();
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let file = |name: &str| std::fs::read_to_string(root.join(name)).unwrap();

@@ -34,6 +34,12 @@ fn every_type_that_the_page_links_to_is_told_on_it() {
 }
 
 #[test]
+fn every_section_of_the_page_has_a_type() {
+    let page = reference::markdown();
+    assert!(!page.contains("\nType: anything."), "a type in `DESCRIBED` is not in the schema");
+}
+
+#[test]
 fn every_rule_and_every_condition_is_told_in_the_operations_guide() {
     let page = include_str!("../../../docs/reference/conditions-events.md");
     let told = |word: &str| page.lines().any(|line| line.starts_with(&format!("| `{word}` |")));

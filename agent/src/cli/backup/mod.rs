@@ -92,7 +92,7 @@ pub enum BackupCommand {
     Wait(Target),
     /// Cancel the running task.
     Cancel(Target),
-    /// Write a backup as the database's own files, unless the server took it. This needs --backup-destination, and no cluster.
+    /// Write a backup as the database's own files. This needs --backup-destination, and no cluster. Search servers are not supported.
     Export {
         /// The backup.
         #[command(flatten)]
