@@ -21,9 +21,6 @@ const COMMANDS: [&str; 7] = [
     "inject --image=pilot --all --adopt",
 ];
 
-/// The flags with which the changelog keeps an injected cluster as it is.
-const AS_BEFORE: &str = "--follow-members=false --secure=false --separate-nodes=false --network-clients unmanaged";
-
 #[test]
 #[ignore = "builds the releases: `cargo e2e --shard compatibility`"]
 fn released_inputs_render_the_same_stateful_sets() {

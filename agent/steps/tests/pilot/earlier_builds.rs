@@ -129,6 +129,8 @@ fn builds_that_follow_each_other_read_each_others_records() {
     holds(
         "record",
         &ClusterRecord {
+            defaults: Default::default(),
+            size_declared_on: None,
             cluster: cluster(),
             epoch: Epoch(3),
             roster: voters(0..1),

@@ -258,8 +258,6 @@ impl Story {
             gone: false,
             listed: 7,
             behind: None,
-            defaults: Default::default(),
-            size_declared_on: None,
             size: None,
             image: None,
             revision: None,
@@ -297,6 +295,8 @@ impl Story {
             return record.clone();
         }
         ClusterRecord {
+            defaults: Default::default(),
+            size_declared_on: None,
             cluster: ClusterId::new("k"),
             epoch: Epoch(self.record_epoch),
             roster: voters(self.members.clone()),

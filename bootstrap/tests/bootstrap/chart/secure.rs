@@ -1,6 +1,6 @@
 //! `secure`, declared users and the steps of TLS, in `pilot render` and the chart.
 
-use super::spec::{accepted, driver, find, item, pod_template, refused};
+use super::spec::{accepted, driver, find, pod_template, refused};
 use super::{beside, helm, template};
 use bootstrap::cluster::Cluster;
 use bootstrap::database::mongodb::PROFILE as MONGODB;

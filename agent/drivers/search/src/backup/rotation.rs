@@ -202,12 +202,12 @@ pub(super) async fn register_probe(api: &mut Api, mut definition: Value, is_read
 
 /// OpenSearch cannot list a folder that does not exist.
 pub(super) fn is_missing_folder(definition: &Value, error: &Failure) -> bool {
-    definition["type"] == "fs" && error.message.contains(CANNOT_LIST)
+    definition["type"] == "fs" && error.server_text.contains(CANNOT_LIST)
 }
 
 /// Whether the storage answers, and the repository has a list of snapshots that cannot be read.
 pub(super) fn is_unreadable(error: &Failure) -> bool {
-    error.permanent && !error.message.contains(CANNOT_LIST)
+    error.permanent && !error.server_text.contains(CANNOT_LIST)
 }
 
 pub(super) async fn names(api: &mut Api, path: &str) -> Result<Vec<String>> {
