@@ -5,7 +5,7 @@ use super::{Backups, report};
 use crate::assess::jobs::describe_bytes;
 use crate::world::World;
 use humantime::format_duration;
-use protocol::backup::{Failure, Step, StepStatus};
+use protocol::backup::{Step, StepStatus};
 use protocol::id::PilotName;
 use protocol::restore::RestoreStep;
 use std::time::Duration;
