@@ -10,10 +10,11 @@ use super::table::{self, Cell};
 use super::{Done, FAILED, Output, PolicyCommand, document, say};
 use anyhow::{Context, bail};
 use bootstrap::internal::policy_warnings;
+use policies::decide::Limits;
 use policies::fault::Faults;
 use policies::internal::{ScaleRule, changed_json_settings, json_settings, scale_rules, written_rules};
-use policies::policy::{Explained, Policy, Preset, automation};
-use policies::setting::Applies;
+use policies::policy::{Change, Explained, Policy, Preset, automation};
+use policies::setting::{Applies, Value};
 use serde_json::json;
 
 pub(super) fn run(command: PolicyCommand, matches: &clap::ArgMatches) -> Done {
@@ -159,6 +160,16 @@ pub(super) fn explanation(explained: &[Explained], meaning: bool, paint: Paint) 
     out
 }
 
+/// Writing out the default of `scale.bounds.min` changes no value and no hash, but lets a cluster fall below three members.
+fn written_minimum(old: &Policy, new: &Policy) -> Option<Change> {
+    let (old, new) = (Limits::from(old), Limits::from(new));
+    if old.min != new.min || old.keeps_three == new.keeps_three {
+        return None;
+    }
+    let least = |limits: Limits| Value::Count(if limits.keeps_three { 3 } else { limits.min });
+    Some(Change { path: "spec.scale.bounds.min", from: least(old), to: least(new), applies: Applies::AtOnce })
+}
+
 fn diff(from: &str, to: &str, output: Output) -> Done {
     // Both are read before either is judged, so that the faults of both are told.
     let (old, new) = match (valid(from), valid(to)) {
@@ -166,7 +177,8 @@ fn diff(from: &str, to: &str, output: Output) -> Done {
         (Err(one), Err(other)) => bail!("{one:#}\n{other:#}"),
         (Err(faults), Ok(_)) | (Ok(_), Err(faults)) => return Err(faults),
     };
-    let changes = old.diff(&new);
+    let mut changes = old.diff(&new);
+    changes.extend(written_minimum(&old, &new));
     let exclusions = json_settings(&old).into_iter().zip(json_settings(&new));
     let exclusions = exclusions.filter(|(from, to)| from != to);
     match output {
@@ -199,5 +211,23 @@ fn diff(from: &str, to: &str, output: Output) -> Done {
             }
             say(&format!("{lines}policy {} becomes {}\n", old.hash(), new.hash()))
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn with_minimum(min: u32) -> Policy {
+        let head = "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: { name: t }";
+        Policy::parse(&format!("{head}\nspec: {{ scale: {{ bounds: {{ min: {min} }} }} }}"), "test").unwrap()
+    }
+
+    #[test]
+    fn written_default_minimum_is_a_difference() {
+        let change = written_minimum(&Policy::default(), &with_minimum(1)).unwrap();
+        assert!(change.to_string().starts_with("spec.scale.bounds.min from 3 to 1"), "{change}");
+        assert!(written_minimum(&with_minimum(1), &with_minimum(1)).is_none());
+        assert!(written_minimum(&Policy::default(), &with_minimum(2)).is_none(), "the values differ anyway");
     }
 }

@@ -33,7 +33,7 @@ class Cluster:
             "members": members,
             "image": self.image,
             "pilot": {"image": os.environ["PILOT_E2E_PILOT_IMAGE"]},
-            "policy": {"scale": {"settle": "1s"}, "rollout": {"settle": "2s"}},
+            "policy": {"scale": {"bounds": {"min": 1}, "settle": "1s"}, "rollout": {"settle": "2s"}},
             # Some scenarios put all members on one node, or have more members than nodes.
             "spread": {"nodes": "preferred"},
             # After an uninstall, the members use up their grace period.

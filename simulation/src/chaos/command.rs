@@ -40,12 +40,13 @@ metadata: { name: chaos }
 spec:
   health: { cooldown: 10s }
 ";
-/// A life has many rolling restarts, and few backups that count for retention.
+/// A life has many rolling restarts, and few backups that count for retention. A site of two members grows to three, and back.
 const LIFE_POLICY: &str = "\
 apiVersion: pilotmesh.io/v1alpha1
 kind: ClusterPolicy
 metadata: { name: life }
 spec:
+  scale: { bounds: { min: 1 } }
   rollout: { settle: 2s }
   backup: { keep: 3 }
 ";

@@ -286,7 +286,9 @@ async fn database_without_rules_of_its_own_is_drained_before_its_decommission() 
     snapshot.database.traits = &LEDGER;
     snapshot.database.admin = snapshot.world.pilots.keys().map(|name| (name.clone(), report.clone().into())).collect();
     snapshot.scale(2).unwrap();
-    let forecast = forecast::run(snapshot, Policy::default(), show_progress).unwrap();
+    let head = "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: { name: t }";
+    let policy = Policy::parse(&format!("{head}\nspec: {{ scale: {{ bounds: {{ min: 2 }} }} }}"), "test").unwrap();
+    let forecast = forecast::run(snapshot, policy, show_progress).unwrap();
     assert_eq!(summary(&forecast), "Drain c-3, Decommission c-3, Drain c-2, Decommission c-2");
     assert!(render(&forecast).contains("move the data of c-3 to the other members"), "{}", render(&forecast));
 }
