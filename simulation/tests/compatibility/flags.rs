@@ -73,6 +73,10 @@ impl Interface {
         for name in names.split(',') {
             flag = format!("{command} {}", name.trim().trim_end_matches('.'));
             self.offers.insert(format!("{flag} {arity}"));
+            // A value that needs `=` never takes the next word, so the bare flag means what it did.
+            if value.starts_with("[=") {
+                self.offers.insert(format!("{flag} without a value"));
+            }
         }
         flag
     }
@@ -156,4 +160,15 @@ fn removed_and_newly_required_flags_are_found() {
             "now required: pilot crd --file",
         ]
     );
+}
+
+#[test]
+fn switch_may_gain_an_optional_value_after_an_equals_sign() {
+    let read = |entry: &str| {
+        let mut interface = Interface::default();
+        interface.add("pilot crd", &format!("Options:\n      {entry}  Everything\n"));
+        interface
+    };
+    assert_eq!(read("--all[=<BOOL>]").breaks(&read("--all")), [""; 0]);
+    assert_eq!(read("--all [<BOOL>]").breaks(&read("--all")), ["removed: pilot crd --all without a value"]);
 }

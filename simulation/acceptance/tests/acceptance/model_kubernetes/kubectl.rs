@@ -114,19 +114,23 @@ fn in_order(value: &mut Value) {
 #[test]
 fn kustomize_makes_with_the_component_what_inject_makes() {
     const ORDERS: &str = include_str!("../../../../../docs/examples/orders.yaml");
+    // A component adds no object, so the input must lack none that an injection would add.
+    const OWN_POLICY: &str = "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: { name: own }\n\
+                              spec: { podSelector: {}, ingress: [{}] }\n";
     let Some(program) = program_for("the component for kustomize") else { return };
+    let manifest = format!("{ORDERS}---\n{OWN_POLICY}");
     let inject = |more: &[&str]| {
         let words = ["pilot", "inject", "-f", "orders.yaml", "--image", "registry.example/pilot:0.5.0"];
-        let choices = ["--follow-members", "--secure=false", "--network-clients=unmanaged"];
+        let choices = ["--follow-members", "--secure=false"];
         let Command::Inject(arguments) = Cli::parse_from(words.iter().chain(&choices).chain(more)).command else {
             panic!("it is the command to inject");
         };
-        deploy::inject(&arguments, ORDERS, "orders.yaml").expect("injected").out
+        deploy::inject(&arguments, &manifest, "orders.yaml").expect("injected").out
     };
     for more in [&[][..], &["--adopt"], &["--plain-container"]] {
         let folder = tempfile::tempdir().expect("a directory");
         let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).expect("written");
-        write("orders.yaml", ORDERS);
+        write("orders.yaml", &manifest);
         write("kustomization.yaml", "resources: [orders.yaml]\ncomponents: [pilots]\n");
         std::fs::create_dir(folder.path().join("pilots")).expect("made");
         write("pilots/kustomization.yaml", &inject(&[more, &["--component"]].concat()));
