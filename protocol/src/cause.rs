@@ -53,6 +53,8 @@ pub enum Cause {
     BadObject,
     /// The objects are as they were stored, but the database finds their content corrupt.
     BadData,
+    /// The member lacks the memory or the space for a copy of the data.
+    NoRoom,
     /// It says nothing about the backup.
     #[serde(other)]
     Other,
@@ -76,7 +78,7 @@ impl Cause {
         match self {
             Self::BadObject => Some(Damage::Object),
             Self::BadData => Some(Damage::Data),
-            Self::Other => None,
+            Self::NoRoom | Self::Other => None,
         }
     }
 }
@@ -89,6 +91,11 @@ pub fn bad_object(message: impl Display) -> Failure {
 /// The failure of a step that finds a backup's content corrupt, although its objects are as they were stored.
 pub fn bad_data(message: impl Display) -> Failure {
     Failure { cause: Some(Cause::BadData), ..Failure::permanent(format!("{BAD_DATA_CODE} {message}")) }
+}
+
+/// The failure of a step that would take memory or space that the live server needs.
+pub fn no_room(message: impl Display) -> Failure {
+    Failure { cause: Some(Cause::NoRoom), ..Failure::permanent(message) }
 }
 
 /// What is wrong with a backup.

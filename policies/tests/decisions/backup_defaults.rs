@@ -1,13 +1,14 @@
 //! What a destination gives without any setting: a first backup, a daily one, a weekly drill, and a condition if it goes.
 
 use crate::log_archive::{NOW, backups, has_condition, surveys, task};
-use crate::protection::{cluster, request, step_ends};
+use crate::protection::{cluster, named, request, step_ends};
 use crate::voters::Cluster;
 use crate::world::{name, pilot};
 use policies::internal::protection_report;
 use policies::policy::Policy;
-use protocol::backup::{Action, BackupReport, Summary};
+use protocol::backup::{Action, BackupReport, Failure, Summary};
 use protocol::database::Disk;
+use protocol::internal::cause::no_room;
 use protocol::internal::restore_target::is_to_latest;
 use protocol::internal::retention::{Catalog, KeySurvey};
 use protocol::internal::task::TaskKind;
@@ -166,6 +167,24 @@ fn weekly_drill_runs_only_if_the_volume_has_room() {
     pilot(&mut cluster.world, 0).database.disk = Some(Disk { used: 40, total: 200 });
     let work = task(cluster).expect("a drill").work;
     assert!(matches!(TaskKind::decode(&work), TaskKind::Drill { .. }));
+}
+
+#[test]
+fn only_the_default_drill_may_lack_room_without_an_alarm() {
+    for (section, failure, alarms) in [
+        ("drillSchedule: ''", no_room("too little memory"), false),
+        ("drillSchedule: ''", Failure::permanent("the server does not start"), true),
+        ("drillSchedule: '0 4 * * SUN'", no_room("too little memory"), true),
+    ] {
+        let cluster = &mut cluster(&[0], section);
+        pilot(&mut cluster.world, 0).database.disk = Some(Disk { used: 0, total: 100 });
+        cluster.settle();
+        cluster.world.clock = Some(DRILL_TIME);
+        step_ends(cluster, Ok(named("first")));
+        step_ends(cluster, Err(failure));
+        assert_eq!(has_condition(cluster, "DrillFailed"), alarms, "{section}");
+        assert_eq!(action(cluster), None, "the next attempt is in a week");
+    }
 }
 
 #[test]

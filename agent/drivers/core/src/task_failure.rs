@@ -34,7 +34,7 @@ pub(crate) fn refusal(stdout: &str) -> Option<Failure> {
         let marked = match Cause::of_older_release(message) {
             Cause::BadObject => protocol::internal::cause::bad_object(failure),
             Cause::BadData => protocol::internal::cause::bad_data(failure),
-            Cause::Other => failure,
+            Cause::NoRoom | Cause::Other => failure,
         };
         return Some(marked);
     };

@@ -11,7 +11,7 @@ use protocol::admin::MemberRole;
 use protocol::backup::{Action, Failure, Step, Summary, Task};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::internal::cause::TaskError;
+use protocol::internal::cause::{Cause, TaskError};
 use protocol::internal::drill::{self, Drills, PassedDrill};
 use protocol::internal::task::TaskKind;
 use protocol::restore;
@@ -143,8 +143,10 @@ fn interruption(backups: &Backups<'_>, task: &Task) -> Option<String> {
 }
 
 /// Records the result. The cause of a failure need not be the backup: it may be the member, its image or a query.
-pub(super) fn record(drills: &mut Drills, task: &Task, result: &Result<Summary, TaskError>, now: u64) {
+pub(super) fn record(backups: &Backups<'_>, drills: &mut Drills, task: &Task, result: &Result<Summary, TaskError>) {
+    let now = backups.now;
     let is_scheduled = task.request.is_none();
+    let is_default = is_scheduled && drill_schedule(&backups.cx.world.policy).is_none();
     match result {
         Ok(summary) => {
             drills.passed = Some(PassedDrill { ended: now, seconds: now.saturating_sub(task.step_started) });
@@ -155,6 +157,8 @@ pub(super) fn record(drills: &mut Drills, task: &Task, result: &Result<Summary, 
         // A scheduled drill stays due.
         Err(TaskError::Interrupted(_)) => return,
         Err(TaskError::Cancelled) => {}
+        // The user has not sized the member for a drill that they did not ask for.
+        Err(TaskError::Failed(failure)) if is_default && failure.cause() == Cause::NoRoom => {}
         // A mistyped name is reported to the user who typed it.
         Err(TaskError::Failed(_)) if !is_scheduled && task.step <= Step::Check => {}
         Err(TaskError::Failed(failure)) => {

@@ -46,7 +46,7 @@ pub(super) fn end(
         TaskKind::Backup | TaskKind::Verification | TaskKind::Deletion => {
             update_list(&mut next.state, current, &result, now)
         }
-        TaskKind::Drill { .. } => drills::record(&mut next.protection.drills, task, &result, now),
+        TaskKind::Drill { .. } => drills::record(backups, &mut next.protection.drills, task, &result),
         TaskKind::Unreadable if !work.action.restores() => {}
         // A restore that cannot be read may have changed data too.
         TaskKind::Restore | TaskKind::Replace | TaskKind::Promotion { .. } | TaskKind::Unreadable => {

@@ -58,6 +58,7 @@ pub use settings::{BackupSettings, Destination, Provider, StorageArgs, WriteArgs
 pub use workspace::Workspace;
 
 use protocol::backup::Failure;
+use protocol::internal::cause::no_room;
 use std::io;
 use std::path::Path;
 
@@ -85,9 +86,7 @@ pub fn require_space(path: &Path, needed: u64) -> Result<()> {
         return Ok(());
     }
     let (path, free, needed) = (path.display(), free >> 20, needed.div_ceil(1 << 20));
-    Err(Failure::permanent(format!(
-        "{path} has {free} MiB free, but {needed} MiB are needed: free space or expand the volume"
-    )))
+    Err(no_room(format!("{path} has {free} MiB free, but {needed} MiB are needed: free space or expand the volume")))
 }
 
 /// Whether a name is the pattern, or starts with what comes before the pattern's trailing `*`.

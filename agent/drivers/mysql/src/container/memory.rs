@@ -4,6 +4,7 @@ use super::TaskError;
 use crate::backup::files::tablespace_bytes;
 use crate::launch::Launch;
 use driver_core::memory::memory_limit;
+use protocol::internal::cause::no_room;
 use std::fs;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -43,11 +44,11 @@ fn check(left: u64, needed: u64) -> Result<(), TaskError> {
     if left >= needed {
         return Ok(());
     }
-    Err(TaskError::Refused(format!(
+    Err(TaskError::Backup(no_room(format!(
         "a second server needs {} MiB of memory in the database's container, but the running one leaves {} MiB: {REMEDY}",
         needed / MIB,
         left / MIB
-    )))
+    ))))
 }
 
 /// Completes when the container is about to run out of memory.

@@ -6,6 +6,7 @@ use crate::backup::{Result, io_failure};
 use crate::headroom::memory_shortage;
 use crate::headroom::spare_memory;
 use protocol::backup::Failure;
+use protocol::internal::cause::no_room;
 use std::fs::{File, TryLockError};
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ const POLL_EVERY: Duration = Duration::from_millis(200);
 /// Fails unless the container can allocate this many more bytes.
 pub fn require_memory(needed: u64) -> Result<()> {
     match spare_memory() {
-        Some(spare) if spare < needed => Err(Failure::permanent(format!(
+        Some(spare) if spare < needed => Err(no_room(format!(
             "a drill needs {} MiB of memory in the database's container, but the running server leaves {} MiB: raise the \
              memory limit",
             needed >> 20,
@@ -38,7 +39,7 @@ pub async fn supervise<E: Into<Failure>>(
     let checked = async { check(Query::all(&texts)).await.map_err(Into::into) };
     let notes = tokio::select! {
         notes = while_space_lasts(&directory, checked) => notes,
-        shortage = memory_shortage() => Err(Failure::permanent(shortage)),
+        shortage = memory_shortage() => Err(no_room(shortage)),
         () = released(&awaited) => Err(Failure::transient("the drill was cancelled")),
     };
     if let Err(error) = staging.remove() {

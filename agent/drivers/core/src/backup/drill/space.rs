@@ -2,7 +2,7 @@
 
 use crate::backup::{self, Result, disk_space};
 use crate::headroom::disk_shortage;
-use protocol::backup::Failure;
+use protocol::internal::cause::no_room;
 use std::path::Path;
 
 const LEAST_FLOOR: u64 = 128 << 20;
@@ -23,6 +23,6 @@ pub async fn while_space_lasts<T>(volume: &Path, work: impl Future<Output = Resu
     let floor = floor(volume)?;
     tokio::select! {
         result = work => result,
-        shortage = disk_shortage(volume, floor) => Err(Failure::permanent(shortage)),
+        shortage = disk_shortage(volume, floor) => Err(no_room(shortage)),
     }
 }

@@ -19,7 +19,7 @@ use protocol::internal::cause::bad_data;
 const MEMORY: u64 = 512 << 20;
 
 pub(super) fn plan() -> Result<(), TaskError> {
-    drill::require_memory(MEMORY).map_err(refused)
+    drill::require_memory(MEMORY).map_err(TaskError::Backup)
 }
 
 pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {

@@ -18,7 +18,7 @@ const DISCONNECT: &str = "UPDATE pg_foreign_data_wrapper SET fdwhandler = 0; \
 const BEGIN: &str = "SET search_path = public; BEGIN READ ONLY";
 
 pub(super) fn plan() -> Result<(), TaskError> {
-    drill::require_memory(MEMORY).map_err(refused)
+    drill::require_memory(MEMORY).map_err(TaskError::Backup)
 }
 
 pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {

@@ -17,6 +17,7 @@ use driver_core::internal::drill::{Query, Verdict};
 use driver_core::server_text::withhold;
 use hyper::Method;
 use protocol::backup::{Assignment, Failure, Work};
+use protocol::internal::cause::no_room;
 use protocol::restore::Selection;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -90,7 +91,7 @@ impl Unchecked {
 
     fn failure(self) -> Option<Failure> {
         let shortage = self.shortage?;
-        Some(Failure::permanent(format!(
+        Some(no_room(format!(
             "the cluster's shard limit leaves no room to check {}: {SHARD_REMEDY}, and run this again. No damage was found \
              (a copy {shortage})",
             some_of(self.names)
@@ -230,7 +231,7 @@ impl Restore<'_> {
             }
             let now = room(self.api, settings).await?;
             if let Some((node, _)) = before.iter().find(|(node, bytes)| **bytes > 0 && now.get(*node) == Some(&0)) {
-                return Err(Failure::permanent(format!(
+                return Err(no_room(format!(
                     "{node} reached its low disk watermark, so the drill was stopped: add space"
                 )));
             }
@@ -264,7 +265,7 @@ fn require_room(index: &Index, room: &BTreeMap<String, u64>) -> Result<()> {
     if free >= index.bytes {
         return Ok(());
     }
-    Err(Failure::permanent(format!(
+    Err(no_room(format!(
         "the data nodes have {} MiB free below their low disk watermark, but a copy of index {} needs {} MiB: add space",
         free >> 20,
         index.name,
