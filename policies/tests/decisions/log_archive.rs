@@ -209,7 +209,7 @@ fn cluster_without_any_backup_has_no_gap() {
     let mut cluster = backed_up(&[0, 1, 2]);
     backups(&mut cluster).complete.clear();
     surveys(&mut cluster, true);
-    assert_eq!(task(&mut cluster), None);
+    assert!(task(&mut cluster).expect("a first backup").work.backup.ends_with("-auto"));
     assert!(!has_condition(&mut cluster, LOG_ARCHIVE_GAP));
 }
 

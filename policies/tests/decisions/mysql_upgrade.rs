@@ -4,7 +4,7 @@ use crate::voters::Cluster;
 use crate::world::*;
 use policies::database::mysql::{CAPABILITIES, TRAITS, VERSION_RULES};
 use policies::plan::condition::UPGRADE_PAUSED;
-use protocol::backup::{Action, BackupReport, BackupsRecord, Outcome, Step, Task, Work};
+use protocol::backup::{Action, BackupReport, BackupsRecord, Outcome, Step, Summary, Task, Work};
 use protocol::database::DatabasePhase;
 use protocol::id::OperationId;
 use protocol::regroup::{Group, RegroupRecord, Standing};
@@ -29,8 +29,13 @@ fn upgraded_except(last: u32) -> Cluster {
     }
     outdated(&mut cluster.world, &[last]);
     RegroupRecord::change(cluster.record(), |state| state.generation = GROUP.generation);
-    let state =
-        BackupsRecord { since: NOW, last_scheduled: NOW, last_verify_scheduled: NOW, ..BackupsRecord::default() };
+    let state = BackupsRecord {
+        complete: vec![Summary { name: "earlier".to_owned(), ..Summary::default() }],
+        since: NOW,
+        last_scheduled: NOW,
+        last_verify_scheduled: NOW,
+        ..BackupsRecord::default()
+    };
     cluster.record().jobs.backups = Some(Box::new(state));
     cluster
 }

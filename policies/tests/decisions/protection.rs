@@ -196,7 +196,9 @@ fn drill_queries_are_validated_hashed_and_written_back() {
     assert_eq!(drill_queries(&policy), [r#"SELECT "a" # b"#]);
     assert_ne!(policy.hash(), Policy::default().hash());
     assert_eq!(Policy::parse(&policy.to_yaml(), "test").expect("valid"), policy);
-    assert!(!parse("keep: 3").expect("valid").to_yaml().contains("drill"), "older pilots must read it");
+    let mut without_drills = Policy::default();
+    without_drills.backup.keep = 3;
+    assert!(!without_drills.to_yaml().contains("drill"), "older pilots must read it");
     assert!(parse("drillQueries: SELECT").is_err() && parse("drillQueries: ['']").is_err());
 
     let long = format!(r#"{{"id": "1", {DRILL}, "queries": ["{}"]}}"#, "x".repeat(500));

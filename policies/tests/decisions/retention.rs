@@ -33,15 +33,15 @@ pub(crate) fn run_until(cluster: &mut Cluster, now: u64) {
     change(cluster, |catalog| catalog.retention.clock.iter_mut().for_each(|clock| clock.seen = now));
 }
 
-/// A cluster without backups.
+/// A cluster without backups. It takes one by itself, unless the test adds one first.
 fn empty(section: &str, has_log: bool, date: &str) -> Cluster {
     let mut cluster = cluster(&[0], section);
-    backups(&mut cluster).complete.clear();
     if has_log {
         surveys(&mut cluster, false);
     }
     run_until(&mut cluster, at(date));
     cluster.settle();
+    change(&mut cluster, |catalog| catalog.state.complete.clear());
     cluster
 }
 

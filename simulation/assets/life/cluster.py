@@ -65,9 +65,11 @@ class Site:
         return variables
 
 
-def policy_with(spec: dict[str, object]) -> str:
+def policy_with(spec: dict[str, object], backup: dict[str, object] | None = None) -> str:
     head = {"apiVersion": "pilotmesh.io/v1alpha1", "kind": "ClusterPolicy", "metadata": {"name": "step"}}
-    return json.dumps({**head, "spec": spec})
+    # The steps count the backups, and move the clock.
+    backup = {"schedule": "never", "drillSchedule": "never", **(backup or {})}
+    return json.dumps({**head, "spec": {**spec, "backup": backup}})
 
 
 class Cluster:

@@ -155,7 +155,7 @@ def retention(world: World, random: Random) -> None:
     cluster = world.primary
     keep = random.randint(1, 2)
     world.note(f"{cluster.name} keeps {keep} of {len(cluster.backups()['backups'])} backups")
-    with cluster.policy(policy_with({"backup": {"keep": keep}})):
+    with cluster.policy(policy_with({}, backup={"keep": keep})):
         world.under_way.set()
         oldest, *_ = [cluster.backup("create")["backup"] for _ in range(keep)]
 

@@ -48,7 +48,7 @@ metadata: { name: life }
 spec:
   scale: { bounds: { min: 1 } }
   rollout: { settle: 2s }
-  backup: { keep: 3 }
+  backup: { keep: 3, schedule: never, drillSchedule: never }
 ";
 /// Reading the pilots' state more often would take CPU time from the databases.
 const OBSERVE_EVERY: Duration = Duration::from_secs(1);

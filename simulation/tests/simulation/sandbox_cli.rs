@@ -387,7 +387,7 @@ fn six_faults_written_into_the_policy_of_a_running_mesh_are_all_told_and_the_old
     let better = format!("{HEAD}  scale: {{ bounds: {{ min: 2, max: 8 }} }}\n");
     let faulty = format!(
         "{HEAD}  gossip: {{ intervall: 500ms, phi: 99 }}\n  election:\n    lease: 10\n    step: 1s\n    step: 2s\n  \
-         scale: {{ bounds: {{ min: 9, max: 3 }} }}\n  backup: {{ schedule: never }}\n"
+         scale: {{ bounds: {{ min: 9, max: 3 }} }}\n  backup: {{ schedule: often }}\n"
     );
     let names =
         ["gossip.intervall", "gossip.phi", "election.lease", "election.step", "scale.bounds.min", "backup.schedule"];

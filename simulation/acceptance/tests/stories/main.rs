@@ -130,6 +130,9 @@ const DEFAULT: &[(&str, &[&str])] = &[
 /// The policy of the gate: quick to drain, short pauses, everything else balanced.
 const POLICY: &str = "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: { name: gate }\nspec:\n  restart: { timeToDrain: 10s, stopTimeout: 30s }\n  scale: { bounds: { min: 1 }, settle: 1s }\n  rollout: { settle: 2s }\n";
 
+/// Added for the lines of [`DEFAULT`], so that `cargo test` does not depend on the time of day.
+const NO_SCHEDULES: &str = "  backup: { schedule: never, drillSchedule: never }\n  repair: { schedule: never }\n";
+
 /// Seconds of grace in which a leave is over before its pod ends, as the stories of the first mesh demand. Cassandra's own waits in a
 /// leave are a minute, and with them a busy machine has needed more than 90 seconds.
 const AMPLE: u64 = 180;
@@ -408,12 +411,13 @@ impl Line {
             Vec::new()
         };
         let folder = tempfile::tempdir()?;
+        let schedules = if DEFAULT.iter().any(|(name, _)| *name == self.name) { NO_SCHEDULES } else { "" };
         let options = Options {
             layout: Layout::new(folder.path().join("sandbox")),
             replicas: 3,
             database,
             images,
-            policy: POLICY.to_owned(),
+            policy: format!("{POLICY}{schedules}"),
             pilot: std::env::var_os("PILOT_STORIES_BINARY").map(Into::into),
             stock_timing: std::env::var_os("PILOT_STOCK_TIMING").is_some(),
             grace: self.grace,
