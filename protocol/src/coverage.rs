@@ -64,8 +64,8 @@ impl TableSet {
     }
 
     /// Whether it includes this keyspace, or any of its tables.
-    pub fn has_part_of(&self, keyspace: &str) -> bool {
-        self.names().any(|name| keyspace_of(name) == keyspace)
+    pub fn has_part_of(&self, unit: &str) -> bool {
+        self.names().any(|name| keyspace_of(name) == unit)
     }
 
     /// Adds keyspaces and tables.

@@ -136,7 +136,9 @@ impl Client {
 
 fn refusal(status: StatusCode, reason: String) -> ApiError {
     if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) && !reason.contains(NO_LICENSE) {
-        return denied(format!("{status}: {}; check the pilot's credentials Secret", withhold(reason)));
+        // The name of a block quotes no document, and is the only sign that the login is not at fault.
+        let shown = reason.find("blocked by: [").map_or_else(|| withhold(&reason), |start| reason[start..].to_owned());
+        return denied(format!("{status}: {shown}; check the pilot's credentials Secret"));
     }
     ApiError::Status { status, reason }
 }

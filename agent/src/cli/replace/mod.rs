@@ -55,7 +55,7 @@ pub struct ReplaceArgs {
     #[arg(long)]
     pub node_is_down: bool,
     /// Accept the loss of rows in these keyspaces, of which the member may have the only copy.
-    #[arg(long, value_name = "KEYSPACE", value_delimiter = ',')]
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
     pub give_up: Vec<String>,
     /// How long to wait for the new pod.
     #[arg(long, default_value = "15m", value_parser = humantime::parse_duration)]

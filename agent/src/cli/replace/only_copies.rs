@@ -13,9 +13,9 @@ pub(super) fn given_up(observed: &Observed) -> anyhow::Result<Vec<String>> {
     let Observed { member, record, ring, give_up, .. } = observed;
     let at_risk = match ring.as_ref().and_then(|ring| factors(ring, record)) {
         Some(factors) => OnlyCopies::seeing(record, &factors),
-        None if has_keyspaces(observed) => bail!(
-            "no member has listed its keyspaces, so it is unknown what only {member} has, and nothing was changed: run \
-             the command again when another member serves"
+        None if has_factors(observed) => bail!(
+            "no member has listed its replication factors, so it is unknown what only {member} has, and nothing was \
+             changed: run the command again when another member serves"
         ),
         None => OnlyCopies::of(record),
     };
@@ -31,7 +31,7 @@ pub(super) fn given_up(observed: &Observed) -> anyhow::Result<Vec<String>> {
 }
 
 /// Whether a member reports facts for repairs, as only a database with keyspaces does.
-fn has_keyspaces(observed: &Observed) -> bool {
+fn has_factors(observed: &Observed) -> bool {
     let mut reports = observed.record.members.keys().filter_map(|name| live_report(&observed.state, name));
     reports.any(|report| report.jobs.facts.is_some())
 }
@@ -40,11 +40,11 @@ fn has_keyspaces(observed: &Observed) -> bool {
 fn factors(ring: &RingDetails, record: &ClusterRecord) -> Option<Factors> {
     let recorded = RecordedFactors::of(record).unwrap_or_default().factors;
     let mut factors = Factors::new();
-    for keyspace in ring.keyspaces.as_ref()? {
-        let Some(factor) = keyspace.factor_in(&ring.datacenter) else { continue };
-        let matters = !keyspace.system || (factor == 1 && recorded.contains_key(&keyspace.name));
-        if matters && !keyspace.name.starts_with(STAGING_PREFIX) {
-            factors.insert(keyspace.name.clone(), factor);
+    for unit in ring.keyspaces.as_ref()? {
+        let Some(factor) = unit.factor_in(&ring.datacenter) else { continue };
+        let matters = !unit.system || (factor == 1 && recorded.contains_key(&unit.name));
+        if matters && !unit.name.starts_with(STAGING_PREFIX) {
+            factors.insert(unit.name.clone(), factor);
         }
     }
     Some(factors)

@@ -199,7 +199,7 @@ fn only_copy_is_deleted_only_if_its_keyspace_is_given_up() {
 #[test]
 fn nothing_is_deleted_while_no_member_lists_its_keyspaces() {
     let refusal = deletions(|observed| peer(observed).jobs.facts = Some(Default::default())).expect_err("unknown");
-    assert!(refusal.contains("no member has listed its keyspaces"), "{refusal}");
+    assert!(refusal.contains("no member has listed its replication factors"), "{refusal}");
 }
 
 /// The risk of the plan for a database of voters, after each listed member has sent its report.

@@ -89,7 +89,7 @@ fn cancelled_repair_is_left_to_the_user() {
 fn decommission_waits_for_the_repair_of_a_raised_factor() {
     let mut ring = created_with(1);
     alter(&mut ring, 2);
-    ring.world.set.replicas = 3;
+    kept_for(&mut ring.world, 3);
     let plan = ring.settle();
     assert_eq!(ring.record().intent, None);
     assert!(plan.reasons.iter().any(|reason| reason.fact.contains("from 1 to 2 has not finished")), "{plan:?}");

@@ -1,6 +1,6 @@
 //! The steps of a backup.
 
-use super::api::{Api, POLL_EVERY, Snapshot};
+use super::api::{Api, POLL_EVERY, Snapshot, shard_shortage};
 use super::catalog;
 use super::definitions::{self, Definitions, Reading};
 use super::repository::Repository;
@@ -9,7 +9,7 @@ use super::restore::{drill, indices, some_of};
 use super::{Backups, bytes, damage, rotation, status};
 use driver_core::backup::{Meter, Result, Workspace, name_matches};
 use hyper::Method;
-use protocol::backup::Summary;
+use protocol::backup::{Failure, Summary};
 use protocol::internal::backup_scope::Scope;
 use protocol::internal::findings;
 use protocol::restore::with_notes;
@@ -77,7 +77,7 @@ impl Backups {
             }
             Err(error) => {
                 api.delete(&indices::path(&index)).await?;
-                request["metadata"][catalog::NO_DEFINITIONS] = json!(short_reason(&error.message));
+                request["metadata"][catalog::NO_DEFINITIONS] = json!(short_reason(&error));
             }
         }
         Ok(request)
@@ -92,9 +92,12 @@ impl Backups {
     }
 }
 
-fn short_reason(message: &str) -> &str {
+/// It is published with the backup, so of the server's words it has only its shard counts or the name of a block.
+fn short_reason(failure: &Failure) -> &str {
     // The client takes a block's status 403 for a failed login.
-    let reason = message.find("blocked by").map_or(message, |start| &message[start..]);
+    let texts = [&failure.server_text, &failure.message];
+    let block = texts.into_iter().find_map(|text| text.find("blocked by").map(|start| &text[start..]));
+    let reason = block.or_else(|| shard_shortage(&failure.server_text)).unwrap_or(failure.message.as_str());
     let reason = reason.split_once(';').map_or(reason, |(first, _)| first);
     shortened(reason)
 }

@@ -428,7 +428,7 @@ async fn new_cluster_gets_all_but_the_damaged_indices(stage: &mut Stage) -> Outc
     let write_index = add(stage, "events").await?["_index"].take();
     let name = back_up(stage).await?;
     let first = first_repository(stage).await?;
-    lose_cluster(stage, first.parent().ok_or("no destination")?).await?;
+    lose_cluster(stage, first.ancestors().nth(2).ok_or("no destination")?).await?;
     let stored = |index| stored_below(first.clone(), &name, index);
     remove_files(stored(write_index.as_str().ok_or("no write index")?)?.join("0"), "__")?;
     remove_files(stored("invoices")?.join("0"), "snap-")?;
