@@ -384,5 +384,6 @@ async fn destroyed_cluster_is_restored_at_another_size(stage: &mut Stage) -> Out
     ensure(streams["data_streams"] == json!([{ "name": "events" }]), streams.to_string())?;
     check_acknowledged(stage, &admin(stage)?, "restored into a new cluster of 2").await?;
     backup(stage, "create").await?;
-    fails_with(stage, "restore latest --replace", "2 clusters of that name").await
+    let command = format!("restore latest --replace --from {}", stage.sandbox.set_name());
+    fails_with(stage, &command, "2 clusters of that name").await
 }
