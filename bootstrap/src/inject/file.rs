@@ -98,12 +98,11 @@ pub(super) fn inject_one(text: &str, source: &str, options: &Options, extras: &E
     let before = whole(&documents, number, object);
     for companion in companions {
         let (kind, name) = identity(&companion);
-        // A Job's name changes with its content.
         let is_earlier = |old: &Map| {
             // A ConfigMap of the user's comes back with the `ring` section added, and a headless Service completed.
             let is_replaceable = belongs_to(old, &done.object)
                 || (["ConfigMap", "Service"].contains(&kind) && shares_namespace(old, &done.object));
-            is_replaceable && identity(old).0 == kind && (kind == "Job" || identity(old).1 == name)
+            is_replaceable && identity(old).0 == kind && lasting_name(old) == lasting_name(&companion)
         };
         let earlier = documents.iter().position(|document| document.object.as_ref().is_some_and(is_earlier));
         match (earlier, kind) {
@@ -128,6 +127,12 @@ pub(super) fn inject_one(text: &str, source: &str, options: &Options, extras: &E
     }
     finish(before, &documents, number, done.object, done.notes)
         .map_err(|error| faults(source, vec![injection::unwritable(&error)]))
+}
+
+/// An object's name, without the end of a Job's, which changes with its content.
+fn lasting_name(object: &Map) -> &str {
+    let (kind, name) = identity(object);
+    name.rsplit_once('-').filter(|_| kind == "Job").map_or(name, |(start, _)| start)
 }
 
 /// Every reason why the file's Deployment of a database gets no pilots, if it has one.

@@ -247,6 +247,9 @@ pub(crate) fn inject_with(
     let mut companions = companions::objects(&judge, &facts, &object, options);
     companions.extend(repaired.clone());
     companions.extend(protection::objects(&judge, &facts, &object, options, &decided, &mut notes));
+    if extras.companions == Companions::All {
+        companions.extend(size::first_size_job(profile, &object));
+    }
     if facts.translation.is_none() {
         companions.extend(companions::driver_settings(&judge, &parts, &object, &mut notes));
     }

@@ -7,6 +7,7 @@ use super::safeguards::{Admit, Decided};
 use crate::api::POOL_OF;
 use crate::manifest::tree::{Map, Value, list, map};
 use crate::network::{self, CLIENT_OF, tcp};
+use crate::pod::{HTTP_PORT, METRICS_PORT};
 use crate::setup::Setup;
 
 const BUDGET: &str = "PodDisruptionBudget";
@@ -90,7 +91,23 @@ fn client_rules(judge: &Judge<'_>, facts: &Facts, options: &Options, clients: Ad
     if !of_others.is_empty() {
         rules.push(map! { "ports": of_others }.about("The ports that your other containers declare."));
     }
+    if clients == Admit::Anybody {
+        rules.push(undeclared_ports());
+    }
     rules
+}
+
+/// A container may listen on a port that it does not declare, and a running cluster may have clients there.
+///
+/// Some network plugins ignore `endPort`, so the other rules still name the declared ports.
+fn undeclared_ports() -> Map {
+    let mut ports = Vec::new();
+    for protocol in ["TCP", "UDP"] {
+        for (first, last) in [(1, HTTP_PORT - 1), (METRICS_PORT + 1, u16::MAX)] {
+            ports.push(map! { "port": first, "endPort": last, "protocol": protocol });
+        }
+    }
+    map! { "ports": ports }.about("Every port but the pilots'.")
 }
 
 /// Kubernetes refuses to evict a pod that has two budgets.

@@ -125,6 +125,9 @@ impl Input<'_> {
         } else if !decided.secure && flags.secure.is_none() {
             missing.extend(self.dropped_secrets(&given));
         }
+        if decided.follows_members && self.extras.group.is_some() {
+            missing.push("--follow-members=false, because each adopted pool is scaled by its `replicas`".to_owned());
+        }
         if needs_policy && clients.is_none() {
             let own = "if a NetworkPolicy of yours restricts the pods, add it to the input instead";
             missing.push(format!("--network-clients anybody, to lock no client out ({own})"));

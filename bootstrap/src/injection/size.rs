@@ -1,8 +1,11 @@
 //! Moves a manifest's count of members from `replicas`, which the pilots then own, to the annotation that they follow.
 
+use super::companions::{identity, mark};
 use super::edit::{Editor, Step, find, keys};
 use super::log_of;
 use crate::manifest::{Map, Value};
+use crate::profile::Profile;
+use crate::setup::Setup;
 
 const MEMBERS: &str = "request.pilotmesh.io/members";
 const RESTORE_MEMBERS: &str = "request.pilotmesh.io/restore-members";
@@ -30,6 +33,18 @@ pub(super) fn hand_over(editor: &mut Editor, is_restored: bool) {
     if is_restored {
         editor.set(&annotation(RESTORE_MEMBERS), members.to_string());
     }
+}
+
+/// The Job that sizes a StatefulSet which Kubernetes has created with one pod.
+///
+/// Over the volumes of an earlier one, that pod has no majority, so no coordinator could add the others.
+pub(super) fn first_size_job(profile: &Profile, injected: &Map) -> Option<Map> {
+    let members = wanted(injected)?;
+    let (_, set) = identity(injected);
+    let arguments = vec!["first-size".to_owned(), set.to_owned(), format!("--members={members}")];
+    let mut job = Setup::of(profile, injected).first_size(arguments);
+    mark(&mut job, set);
+    Some(job)
 }
 
 /// Puts the count back into a StatefulSet whose other edits are undone.

@@ -50,7 +50,8 @@ fn statefulset_alone_stays_available() {
 fn all_prints_every_object_in_the_namespace_and_no_key() {
     let output = inject(&[stateful_set(CASSANDRA, "imagePullSecrets: [{name: mirror}]", "")], "--all").unwrap();
     let kinds: Vec<&str> = output.objects.iter().map(|object| object["kind"].as_str().unwrap()).collect();
-    let expected = "ServiceAccount Role RoleBinding ConfigMap ServiceAccount Role RoleBinding Job Service StatefulSet";
+    let expected = "ServiceAccount Role RoleBinding ConfigMap ServiceAccount Role RoleBinding Job Service \
+                    PodDisruptionBudget StatefulSet";
     assert_eq!(kinds.join(" "), expected);
     assert!(output.objects.iter().all(|object| object["metadata"]["namespace"] == "shop"));
     let policy = output.object("ConfigMap", "orders-policy")["data"]["policy.yaml"].as_str().unwrap();
@@ -73,7 +74,8 @@ fn all_leaves_out_what_the_user_brings() {
     for account in ["serviceAccountName: own", "serviceAccount: own"] {
         let input = [service("shop", true), stateful_set(CASSANDRA, account, "")];
         let output = inject(&input, "--all --keys-secret k --policy-configmap p").unwrap();
-        assert_eq!(output.objects.len(), 4);
+        let kinds: Vec<&str> = output.objects.iter().map(|object| object["kind"].as_str().unwrap()).collect();
+        assert_eq!(kinds, ["Service", "Role", "RoleBinding", "PodDisruptionBudget", "StatefulSet"]);
         assert_eq!(output.object("RoleBinding", "orders-pilot")["subjects"][0]["name"], "own");
     }
 }

@@ -45,6 +45,19 @@ fn new_cluster_gets_every_safeguard_repeatably_and_reversibly() {
 }
 
 #[test]
+fn job_gives_the_first_size_with_the_pilots_account() {
+    let first = inject(&[three(postgresql(), "serviceAccountName: own")], NEW).unwrap();
+    let upgraded = run_as_typed("inject --image pilot:2 --all", file(&first.objects)).unwrap();
+    let jobs = upgraded.objects.iter().filter(|object| object["kind"] == "Job");
+    let pods: Vec<&Value> = jobs.map(|job| &job["spec"]["template"]["spec"]).collect();
+    let [secrets, size] = pods[..] else { panic!("expected two Jobs: {pods:?}") };
+    assert_eq!(secrets["containers"][0]["args"][0], "create-secrets");
+    assert_eq!(size["containers"][0]["args"], json!(["first-size", "orders", "--members=3"]));
+    assert_eq!(size["containers"][0]["image"], "pilot:2");
+    assert_eq!(size["serviceAccountName"], "own");
+}
+
+#[test]
 fn edited_count_survives_another_injection_and_a_removal() {
     let mut set = inject(&[three(postgresql(), "")], NEW).unwrap().set().clone();
     set["metadata"]["annotations"][MEMBERS] = json!("5");
@@ -86,6 +99,21 @@ fn injected_cluster_keeps_its_template_size_and_clients() {
     assert_eq!(again.set()["spec"]["replicas"], 3);
     assert_eq!(again.object("PodDisruptionBudget", "orders")["spec"]["maxUnavailable"], 1);
     assert_eq!(again.object("NetworkPolicy", "orders")["spec"]["ingress"][1]["from"], Value::Null);
+}
+
+#[test]
+fn policy_for_anybody_closes_only_the_pilots_ports() {
+    let output = inject(&[released(database::DEFAULT, "")], "--network-clients anybody").unwrap();
+    let rules = output.object("NetworkPolicy", "orders")["spec"]["ingress"].as_array().unwrap();
+    let is_open = |number: u64| {
+        let unrestricted = rules.iter().filter(|rule| rule["from"].is_null());
+        unrestricted.flat_map(|rule| rule["ports"].as_array().unwrap()).any(|port| {
+            let first = port["port"].as_u64().unwrap();
+            (first..=port["endPort"].as_u64().unwrap_or(first)).contains(&number)
+        })
+    };
+    let closed: Vec<u64> = (1..=65535).filter(|number| !is_open(*number)).collect();
+    assert_eq!(closed, [7300, 7301, 7302]);
 }
 
 #[test]
