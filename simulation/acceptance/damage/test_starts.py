@@ -63,7 +63,7 @@ def await_serving() -> None:
     run("pilot", "wait", "--timeout=10m")
 
 
-def test_repeated_crash_gets_the_servers_error_and_a_remedy(cluster: SoleSandbox) -> None:
+def test_repeated_crash_gets_a_remedy_and_keeps_the_servers_error(cluster: SoleSandbox) -> None:
     pattern, error = FILES[cluster.name]
     with crashing(cluster) as volumes:
         saved = {file: file.read_bytes() for file in volumes.glob(f"*/**/{pattern}") if "snapshots" not in file.parts}
@@ -72,7 +72,9 @@ def test_repeated_crash_gets_the_servers_error_and_a_remedy(cluster: SoleSandbox
             file.write_bytes(b"\x55" * len(content))
     message = eventually("the condition", lambda: condition(cluster), 600)
     note(message)
-    assert error in message and "Its files are damaged" in message
+    assert error not in message and "Its files are damaged" in message
+    sockets = cluster.directory.glob("pods/*/shared/launcher.sock")
+    assert any(error in run("pilot", "errors", f"--launcher-socket={socket}") for socket in sockets)
 
     for file, content in saved.items():
         file.write_bytes(content)

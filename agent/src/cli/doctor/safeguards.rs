@@ -48,6 +48,8 @@ fn selects(selector: &Value, labels: &Value) -> bool {
 }
 
 /// The pilots use the clients' port, so a server that they reach without a login admits anybody.
+///
+/// It only warns: a user may have chosen that, and a lasting failure would hide the others from a script.
 pub(super) fn login(template: Template<'_>) -> Outcome {
     let is_mounted = items(&template.0["spec"]["volumes"]).any(|volume| volume["name"] == CREDENTIALS);
     let profile = template.flag("--database", "PILOT_DATABASE").and_then(bootstrap::database::named);
@@ -58,9 +60,9 @@ pub(super) fn login(template: Template<'_>) -> Outcome {
     {
         return Outcome::Ok("the database is configured with logins".to_owned());
     }
-    Outcome::Failed(
-        "the database has no login, so any client that reaches it can read and delete all data: turn passwords on \
-         (docs/tasks/secure.md)"
+    Outcome::Warning(
+        "the pilots use no login, so any client that reaches the database can read and delete all data: turn \
+         passwords on (docs/tasks/secure.md)"
             .to_owned(),
     )
 }
@@ -88,8 +90,8 @@ mod tests {
     }
 
     #[test]
-    fn database_without_a_login_fails() {
-        assert!(matches!(login(Template(&json!({ "spec": { "volumes": [] } }))), Outcome::Failed(_)));
+    fn database_without_a_login_gets_a_warning() {
+        assert!(matches!(login(Template(&json!({ "spec": { "volumes": [] } }))), Outcome::Warning(_)));
         let mounted = json!({ "spec": { "volumes": [{ "name": CREDENTIALS }] } });
         assert!(matches!(login(Template(&mounted)), Outcome::Ok(_)));
     }

@@ -38,7 +38,10 @@ fn responses() -> Value {
             "metadata": { "name": name, "labels": { "app": "orders" }, "annotations": { "applied": PASSWORD } },
             "spec": {
                 "nodeName": name, "terminationGracePeriodSeconds": 300, "containers": [pilot, database],
-                "volumes": [{ "name": "pilot-client-tls", "secret": { "secretName": "orders-tls" } }],
+                "volumes": [
+                    { "name": "pilot-client-tls", "secret": { "secretName": "orders-tls" } },
+                    { "name": "pilot-credentials" },
+                ],
             },
             "status": { "podIP": "10.0.0.1", "containerStatuses": [{ "exitCode": 1, "message": PASSWORD }] },
         })
@@ -72,6 +75,7 @@ async fn each_mistake_is_reported_by_its_check_alone() {
         ("/orders-members/spec/clusterIP", json!("10.96.0.9"), "discovery failed"),
         ("/orders-members/spec/publishNotReadyAddresses", json!(null), "discovery failed"),
         ("/orders-members/spec/selector/app", json!("payments"), "discovery failed"),
+        ("/statefulsets/items/0/spec/template/spec/volumes/1/name", json!("other"), "login warning"),
         ("/pods/items/1/spec/nodeName", json!("orders-0"), "placement warning"),
         ("/state/members/0/database/replication", json!(4), "replication failed"),
         ("/state/members/0/database/load", json!(50_u64 << 30), "grace-period warning"),

@@ -63,7 +63,9 @@ fn every_command_on_a_cluster_takes_it_first_and_has_json() {
     while let Some(mut command) = pending.pop() {
         pending.extend(command.get_subcommands().filter(|inner| inner.get_name() != "help").cloned());
         let usage = command.render_usage().to_string();
-        if command.has_subcommands() || ["pilot list", "export", "connect"].iter().any(|name| usage.contains(name)) {
+        // `pilot errors` runs in a member's pod, and reads only that pod's files.
+        let others = ["pilot list", "pilot errors", "export", "connect"];
+        if command.has_subcommands() || others.iter().any(|name| usage.contains(name)) {
             continue;
         }
         assert!(usage.contains("[OPTIONS] [CLUSTER]"), "{usage}");

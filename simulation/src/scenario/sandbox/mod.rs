@@ -22,6 +22,7 @@ mod target;
 pub mod tune;
 mod volumes;
 pub(crate) mod voters;
+pub(crate) mod withheld;
 
 /// Scenarios that only this workspace's tests use. **Unstable:** any release may change them.
 #[doc(hidden)]

@@ -11,6 +11,7 @@ use crate::live::channels::{IMPORT, is_handing_over};
 use crate::sql::{Connection, Row, literal};
 use driver_core::internal::import::container::Call;
 use driver_core::internal::import::{ARRIVES_WITHIN, Failure, Outcome, SslMode};
+use driver_core::server_text::withhold;
 use std::time::{Duration, Instant};
 
 const POLL_EVERY: Duration = Duration::from_millis(20);
@@ -50,15 +51,18 @@ impl Status {
 
     fn require_source(&self) -> Outcome {
         let error = self.field("Last_IO_Error");
-        if LOG_IS_GONE.contains(&self.field("Last_IO_Errno")) {
+        let code = self.field("Last_IO_Errno");
+        let shown = || format!("MySQL error {code}: {}", withhold(error));
+        if LOG_IS_GONE.contains(&code) {
             return Err(Failure::Diverged(format!(
-                "cannot read the source's binary log ({error}): make it keep its logs longer"
+                "cannot read the source's binary log ({}): make it keep its logs longer",
+                shown()
             )));
         }
         if error.is_empty() {
             return Ok(());
         }
-        Err(Failure::Transient(format!("the replication cannot reach the source: {error}")))
+        Err(Failure::Transient(format!("the replication cannot reach the source: {}", shown())))
     }
 }
 

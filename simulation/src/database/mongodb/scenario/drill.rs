@@ -20,7 +20,7 @@ pub(super) async fn queries_read_the_replayed_copy(stage: &mut Stage) -> Result<
     let pipeline = r#"markers.markers: [{"$count": "n"}, {"$match": {"n": {"$gt": 1}}}]"#;
     drill::replays_the_log::<Mongo>(stage, &[&filter, pipeline]).await?;
     drill::fails(stage, &["db.markers.find()"], "names no collection").await?;
-    drill::fails(stage, &[r#"markers.markers: [{"$out": "copy"}]"#], "final stage").await
+    drill::is_refused(stage, r#"markers.markers: [{"$out": "copy"}]"#, "final stage").await
 }
 
 /// Many small updates of large documents are replayed without keeping their old versions.

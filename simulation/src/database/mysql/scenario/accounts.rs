@@ -136,7 +136,8 @@ pub(super) async fn lockout_offers_no_loss(stage: &mut Stage) -> Result<(), Stor
     signal_all(stage, Signal::Kill)?;
     locked?;
     let message = await_condition(stage, LOGIN_REFUSED).await?;
-    must(message.contains("locked"), format!("the condition hides the cause: {message}"))?;
+    // That is MySQL's error for a locked account.
+    must(message.contains("3118"), format!("the condition hides the cause: {message}"))?;
     let server = server_process(&stage.seen(), &restarted)?;
     signal(server, Signal::Kill);
     let message = await_condition(stage, GROUP_DOWN.name).await?;

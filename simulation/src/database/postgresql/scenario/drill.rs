@@ -25,9 +25,9 @@ pub(super) async fn queries_read_the_replayed_copy(stage: &mut Stage) -> Result<
     let advice = "returned false, 0 or NULL on the restored copy: check the data, or correct the query. \
                   The drill had replayed the log up to 2";
     drill::fails(stage, &[&has_marker("never")], advice).await?;
-    drill::fails(stage, &["SELECT 1; DELETE FROM markers"], "multiple commands").await?;
-    drill::fails(stage, &["SELECT pg_read_file('PG_VERSION')"], "permission denied").await?;
-    drill::fails(stage, &["SELECT * FROM outside"], "has no handler").await
+    drill::is_refused(stage, "SELECT 1; DELETE FROM markers", "multiple commands").await?;
+    drill::is_refused(stage, "SELECT pg_read_file('PG_VERSION')", "permission denied").await?;
+    drill::is_refused(stage, "SELECT * FROM outside", "has no handler").await
 }
 
 pub(super) async fn interruptions_leave_nothing(stage: &mut Stage) -> Result<(), StoryError> {

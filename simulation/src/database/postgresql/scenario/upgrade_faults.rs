@@ -7,7 +7,7 @@ use crate::scenario::sandbox::voters::upgrade::UPGRADE_PAUSED;
 use crate::scenario::sandbox::voters::{
     Inspector, WITHIN, approve, await_approval, await_condition, await_no_condition, eventually, faults, writer,
 };
-use crate::scenario::sandbox::{Stage, StoryError, must};
+use crate::scenario::sandbox::{Stage, StoryError, must, withheld};
 use policies::database::postgresql::{UPGRADE_BLOCKED, UPGRADE_FAILED, UPGRADE_NEEDS_REINDEX};
 use std::future::ready;
 
@@ -35,7 +35,7 @@ pub(super) async fn failure_returns_to_the_old_version(stage: &mut Stage) -> Res
     let from = writer::clock(stage);
     stage.sandbox.set_database_version(&newer)?;
     let findings = await_condition(stage, UPGRADE_BLOCKED).await?;
-    must(findings.contains("public.refused.handler"), findings)?;
+    withheld::must_hold(stage, &findings, "public.refused.handler")?;
     primary(stage)?.execute("DROP TABLE public.refused").await?;
     let operation = await_approval(stage, UPGRADE_PAUSED).await?;
     let warning = await_condition(stage, UPGRADE_NEEDS_REINDEX).await?;
@@ -45,7 +45,7 @@ pub(super) async fn failure_returns_to_the_old_version(stage: &mut Stage) -> Res
     writer::with_pause(stage, async |stage: &mut Stage| {
         approve(stage, &operation).await?;
         let failure = await_condition(stage, UPGRADE_FAILED).await?;
-        must(failure.contains("wal_write"), failure)?;
+        withheld::must_hold(stage, &failure, "wal_write")?;
         Postgres::await_clean(stage).await.map(drop)
     })
     .await?;

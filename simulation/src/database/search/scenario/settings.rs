@@ -2,7 +2,7 @@
 
 use super::{SETTINGS, await_clean, await_condition, condition, eventually, get};
 use crate::sandbox::search::set_cluster_settings;
-use crate::scenario::sandbox::{PATIENCE, Stage, StoryError, must};
+use crate::scenario::sandbox::{PATIENCE, Stage, StoryError, must, withheld};
 use policies::search::SETTINGS_REJECTED;
 use serde_json::{Value, json};
 
@@ -20,7 +20,8 @@ pub async fn dynamic(stage: &mut Stage) -> Result<(), StoryError> {
     set(stage, &valid)?;
     await_values(stage, json!(["80mb", ["a", "b"]])).await?;
     set(stage, &format!("{valid}http.max_content_length: 1mb\n"))?;
-    let message = await_condition(stage, SETTINGS_REJECTED, "http.max_content_length").await?;
+    let message = await_condition(stage, SETTINGS_REJECTED, withheld::DIRECTIONS).await?;
+    withheld::must_hold(stage, &message, "http.max_content_length")?;
     set(stage, "")?;
     await_values(stage, json!([null, null])).await?;
     let seen =

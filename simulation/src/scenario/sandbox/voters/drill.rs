@@ -5,7 +5,7 @@ use super::{Inspector, WITHIN, eventually, files};
 use crate::sandbox::home::processes_of;
 use crate::sandbox::process::Signal;
 use crate::scenario::sandbox::backup::{backup, pilot};
-use crate::scenario::sandbox::{Stage, StoryError, failed, must};
+use crate::scenario::sandbox::{Stage, StoryError, failed, must, withheld};
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
@@ -40,6 +40,17 @@ pub(crate) async fn fails(stage: &mut Stage, queries: &[&str], text: &str) -> Re
         Err(error) => error.to_string(),
     };
     must(message.contains(text), format!("the drill's error lacks {text:?}: {message}"))?;
+    stage.evidence.fact("failed drill", message, true);
+    await_discarded(stage).await
+}
+
+/// Runs a drill whose query the server must refuse with these words, which only `pilot errors` may show.
+pub(crate) async fn is_refused(stage: &mut Stage, query: &str, words: &str) -> Result<(), StoryError> {
+    let message = match request(stage, &[query], &[]).await {
+        Ok(result) => return Err(failed(format!("a drill passed instead of failing with {words:?}: {result}"))),
+        Err(error) => error.to_string(),
+    };
+    withheld::must_hold(stage, &message, words)?;
     stage.evidence.fact("failed drill", message, true);
     await_discarded(stage).await
 }
