@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+// None: the upgrade steps change defaults that neither the help nor a schema declares. The lines below cover those.
 pub(crate) const FLAGS: &[&str] = &[];
 pub(crate) const SCHEMAS: &[&str] = &[];
 pub(crate) const CRDS: &[&str] = &[];

@@ -6,7 +6,6 @@ mod flags;
 mod released;
 mod schemas;
 mod stateful_sets;
-mod upgrade_steps;
 
 use crate::released::{RELEASES, Release};
 use std::collections::BTreeSet;

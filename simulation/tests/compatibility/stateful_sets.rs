@@ -1,7 +1,8 @@
-//! With the changelog's upgrade lines, an input, after the upgrade steps, renders the same StatefulSet as in the release. Another pod template would restart databases.
+//! With the changelog's upgrade lines, an input renders the same StatefulSet as in the release.
+//! Another pod template would restart databases.
 
 use crate::released::{CHECKOUT, Release, run};
-use crate::{Pilot, accepted, assert_compatible, upgrade_steps};
+use crate::{Pilot, accepted, assert_compatible};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
