@@ -12,7 +12,8 @@ pub struct Metadata {
     /// and dashes, starting with a letter. Do not change it: a different name is a different cluster.
     #[schemars(length(min = 1, max = 52), regex(pattern = r"^[a-z]([-a-z0-9]*[a-z0-9])?$"))]
     pub name: String,
-    /// The namespace of all objects. Default: none, so `kubectl apply` decides.
+    /// The namespace of all objects. PostgreSQL, MySQL, MongoDB and etcd require it. For the others, `kubectl apply`
+    /// decides if you leave it out.
     #[schemars(length(min = 1, max = 63))]
     pub namespace: Option<String>,
     /// The labels and annotations of every rendered object.

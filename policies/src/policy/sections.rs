@@ -79,7 +79,7 @@ section! {
     ///
     /// Raising it makes gossip messages larger: each pilot restart adds an entry to every digest for half of this time.
     ///
-    /// Source: Quickwit, which also uses chitchat, reached the datagram size limit at 500 entries and lowered this from 2h to 15m (quickwit issue 6653).
+    /// Source: Quickwit, which also uses chitchat, reached the datagram size limit at 500 entries and lowered this from 2h to 15m.
     "deadGrace" dead_grace: Duration = GOSSIP_DEAD_GRACE,
 }
 
@@ -266,7 +266,7 @@ section! {
     ///
     /// Raising it weakens the protection against a typo or a runaway autoscaler. Keep it close to the size that you need.
     ///
-    /// Source: a safeguard, not a technical limit. Gossip was measured with 50 pilots on two cores and calculated for 1,000.
+    /// Source: a safeguard, not a technical limit. Gossip was measured with up to 200 pilots, and calculated for 1,000.
     "max" max: Count = SCALE_MAX,
 }
 

@@ -181,7 +181,8 @@ impl<'a> Comparison<'a> {
             found.extend(self.new_demands(path, &self.old_parts(old), &new["else"]));
         }
         // A condition may hold for more documents if it only lifts `else`, and for fewer if it only adds `then`.
-        let requires_all_of = |one: &Value, other: &Value| missing(&one["required"], &other["required"]).next().is_none();
+        let requires_all_of =
+            |one: &Value, other: &Value| missing(&one["required"], &other["required"]).next().is_none();
         let (old_if, new_if) = (&old["if"], &new["if"]);
         if self.direction == Direction::Input && old_if.is_object() && old_if["properties"] == new_if["properties"] {
             if new["then"].is_null() && requires_all_of(old_if, new_if) {
