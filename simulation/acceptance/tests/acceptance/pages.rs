@@ -426,6 +426,7 @@ const NOT_TYPED: &[(&str, &str)] = &[
     ("kubectl drain ", "the tests drain the node that their member runs on"),
     ("kubectl -n shop patch secret orders-mesh-keys ", "key rotation is tested on the mounted files only"),
     ("kubectl -n shop get secret orders-tls ", "it only reads a certificate"),
+    ("kubectl -n shop get secret orders-certificate ", "it only reads the CA's certificate"),
     ("kubectl -n shop port-forward pod/orders-0 9200", "the tests reach the server at its own address"),
     ("password=$(kubectl -n shop get secret ", "it only reads a Secret"),
     ("etcdctl ", "stock etcdctl"),
