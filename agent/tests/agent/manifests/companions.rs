@@ -35,7 +35,9 @@ fn statefulset_alone_stays_available() {
     let set = stateful_set(CASSANDRA, "", "");
     for flags in ["--statefulset-only", "-o json", "--plain-container"] {
         let output = inject(std::slice::from_ref(&set), flags).unwrap();
-        assert_eq!(output.objects.len(), 1);
+        let has_budget = output.object("PodDisruptionBudget", "orders").is_object();
+        assert_eq!(has_budget, flags == "--plain-container");
+        assert_eq!(output.objects.len(), 1 + usize::from(has_budget));
         assert_contains(&output.notes, "Service orders is not in the input");
         assert_contains(&output.notes, "pilot rbac orders -n shop");
         Policy::parse(output.notes.rsplit('\'').nth(1).unwrap(), "the suggested policy").unwrap();
