@@ -10,6 +10,7 @@ use crate::manifest::tree::{Map, Value, list, map};
 use crate::names;
 use crate::pod::{self, INSTALL};
 use crate::profile::Profile;
+use protocol::defaults::Field;
 use serde_json::json;
 use std::collections::BTreeSet;
 
@@ -51,7 +52,8 @@ impl<'a> Setup<'a> {
     }
 
     /// The Job that creates the generated Secrets, and the pilots' permission to keep them current. It replaces [`Self::keys`].
-    pub(crate) fn access(&self, access: &AccessSpec) -> Vec<Map> {
+    /// It creates none if the default of an `omitted` field would change an existing cluster.
+    pub(crate) fn access(&self, access: &AccessSpec, omitted: &[Field]) -> Vec<Map> {
         let rule = |resource: &str, verbs: Value| map! { "apiGroups": list![""], "resources": list![resource], "verbs": verbs };
         // A rule with an empty list of names would apply to all Secrets.
         let on_secrets = |names: BTreeSet<String>, verbs: Value| {
@@ -61,7 +63,7 @@ impl<'a> Setup<'a> {
         rules.extend(on_secrets(access.password_secrets(), list!["get"]));
         let mut objects = Vec::new();
         if !rules.is_empty() {
-            let account = ["serviceAccountName", "serviceAccount"].iter().find_map(|field| self.pod.text_at(&[field]));
+            let account = self.account();
             let mut own = rules.clone();
             if access.follow.is_some() {
                 let state = vec![follow_state_name(&access.cluster)];
@@ -72,7 +74,12 @@ impl<'a> Setup<'a> {
         rules.extend(on_secrets(access.generated.iter().chain(&access.client_tls).cloned().collect(), list!["get"]));
         rules.push(rule("secrets", list!["create"]));
         rules.push(rule("persistentvolumeclaims", list!["list"]).about("Find data that new passwords would not open."));
-        objects.extend(self.job("keys", rules, list!["create-secrets", access.to_argument()], Vec::new()));
+        let mut args = vec!["create-secrets".to_owned(), access.to_argument()];
+        if !omitted.is_empty() {
+            rules.push(rule("configmaps", list!["get"]).with("resourceNames", Some(vec![names::record(self.name)])));
+            args.push(format!("--omitted={}", Field::list(omitted)));
+        }
+        objects.extend(self.job("keys", rules, Value::from(args), Vec::new()));
         objects
     }
 
@@ -144,12 +151,19 @@ impl<'a> Setup<'a> {
     /// The Job that runs `pilot first-size` with these arguments. The pilots' Role has the permissions for it.
     pub(crate) fn first_size(&self, args: Vec<String>) -> Map {
         let repair = map! { "name": "PILOT_REPAIR_PODS", "value": "true" };
-        let mut pod = self.job_pod(&names::account(self.name), Value::from(args), Vec::new());
+        let account = self.account().map_or_else(|| names::account(self.name), str::to_owned);
+        let mut pod = self.job_pod(&account, Value::from(args), Vec::new());
         if let Some(Value::List(containers)) = pod.get_mut("containers") {
             containers.iter_mut().filter_map(Value::map_mut).for_each(|one| one.append("env", [repair.clone()]));
         }
         let job = self.job_of(&format!("{}-sync", self.name), pod.with("automountServiceAccountToken", Some(true)));
         job.about("Gives a new StatefulSet its first size. It has no `replicas`, because the pilots own that field.")
+    }
+
+    /// The pilots' ServiceAccount.
+    fn account(&self) -> Option<&'a str> {
+        let pod = self.pod;
+        ["serviceAccountName", "serviceAccount"].into_iter().find_map(|field| pod.text_at(&[field]))
     }
 
     /// A Role, and its binding to this ServiceAccount.

@@ -189,6 +189,12 @@ rules:
     unless: (?i)innodb
     rule: be InnoDB, the only engine that Group Replication supports
     remedy: remove it
+  - names: (loose_)?sql_mode
+    unless: (?i)(,| |[^p, ][^,]*|pi[^,]*)*
+    rule: >-
+      not have PAD_CHAR_TO_FULL_LENGTH, with which MySQL leaves each new primary
+      read-only
+    remedy: set that mode in the sessions that need it
   - names: (loose_)?tls_version
     unless: (?i).*TLSv1\.[23].*
     rule: include TLSv1.2 or TLSv1.3, because members always use TLS with each other

@@ -20,8 +20,10 @@ argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
 {{- $name := include "pilotmesh.name" . -}}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
 {{- $annotations := dig "metadata" "annotations" dict $set -}}
-{{- if and $set (not .Values.pools) (not (hasKey $annotations "request.pilotmesh.io/members")) -}}
-  {{- $size := get $annotations "pilotmesh.io/size-before-stop" | default $set.spec.replicas | int -}}
+{{- if and $set .Values.adopted (not (dig "spec" "template" "metadata" "annotations" "pilotmesh.io/adopted-layout" "" $set)) -}}
+  {{- /* pilotmesh.checkAdopted refuses this StatefulSet, with the remedy that fits it. */ -}}
+{{- else if and $set (not .Values.pools) (not (hasKey $annotations "request.pilotmesh.io/members")) -}}
+  {{- $size := get $annotations "pilotmesh.io/size-before-stop" | default ($set.spec).replicas | int -}}
   {{- $noted := get $annotations "pilotmesh.io/wanted-size" | splitList " of " -}}
   {{- if eq (last $noted | int) $size }}{{ $size = first $noted | int }}{{ end -}}
   {{- if .Values.document -}}

@@ -6,7 +6,8 @@
 {{- $written := get (get $policy $section | default dict) $key | default "" | toString -}}
 {{- /* The pilots take any of Unicode's spaces, such as the no-break space in text from a web page. */ -}}
 {{- $cron := regexReplaceAll `[\s\v\x{85}\p{Z}]+` $written " " | trim -}}
-{{- if and $cron (not (and (eq $section "repair") (eq $cron "never"))) (not (regexMatch `^(@[A-Za-z]+|\S+(\s+\S+){4})$` $cron)) -}}
+{{- $hasDefault := has (print $section "." $key) (list "backup.schedule" "backup.drillSchedule" "repair.schedule") -}}
+{{- if and $cron (not (and $hasDefault (eq $cron "never"))) (not (regexMatch `^(@[A-Za-z]+|\S+(\s+\S+){4})$` $cron)) -}}
 {{- fail (printf "policy.%s.%s is %q but must have five fields: write minute, hour, day of month, month and day of week, for example \"0 3 * * SUN\"" $section $key $cron) -}}
 {{- end -}}
 {{- end -}}

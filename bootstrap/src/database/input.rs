@@ -65,8 +65,7 @@ impl Cluster {
     /// # Errors
     /// With every validation error, each with its position, the rule and the remedy.
     pub fn parse(text: &str, source: &str) -> Result<Self, Faults> {
-        let Input { profile, root, .. } = Input::read(text, source)?;
-        database::of(profile).resource.parse(profile, &root, source)
+        Input::read(text, source)?.parse(source)
     }
 
     /// Reads a resource like [`Cluster::parse`], and also rejects what the database or Kubernetes would not start with.
@@ -81,10 +80,16 @@ impl Cluster {
 }
 
 impl Input {
+    fn parse(&self, source: &str) -> Result<Cluster, Faults> {
+        let mut cluster = database::of(self.profile).resource.parse(self.profile, &self.root, source)?;
+        cluster.spec.features.omitted = self.omitted.with_defaults();
+        Ok(cluster)
+    }
+
     /// Makes every check. `selector` is the field by which the user chooses the database.
     pub(crate) fn load(self, source: &str, selector: &str) -> Result<Loaded, Faults> {
+        let cluster = self.parse(source);
         let Self { profile, root, omitted: omissions, mut warnings } = self;
-        let cluster = database::of(profile).resource.parse(profile, &root, source);
         let mut errors =
             check::run(profile, database::of(profile).resource, &root, cluster.as_ref().ok(), &mut warnings);
         errors.extend(defaults::missing(profile, &root, &omissions.fields));

@@ -84,7 +84,7 @@ pub(super) fn objects(judge: &Judge<'_>, facts: &Facts, injected: &Map, options:
             objects.push(policy(&setup, &facts.set));
         }
         if let Some(access) = super::secure::access(judge, facts, options) {
-            objects.extend(setup.access(&access));
+            objects.extend(setup.access(&access, &[]));
         } else if options.keys.is_none() && judge.other("Secret", &names::keys(&facts.set)).is_none() {
             objects.extend(setup.keys());
         }

@@ -6,6 +6,7 @@ use crate::manifest::node::NodeExt;
 use crate::profile::Profile;
 use policies::fault::{Fault, FaultKind, Position};
 use policies::file::{Entry, Node, Written};
+use protocol::defaults::Field;
 
 /// An omitted field that would change a cluster from 0.4.0, or is required since.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,9 +28,9 @@ impl Omitted {
     pub fn line(self) -> String {
         match self {
             Self::Database(name) => format!("database: {name}"),
-            Self::Secure => "secure: false".to_owned(),
-            Self::FollowMembers => "followMembers: false".to_owned(),
-            Self::SpreadNodes => "spread: { nodes: preferred }".to_owned(),
+            Self::Secure => Field::Secure.keeping_line().to_owned(),
+            Self::FollowMembers => Field::FollowMembers.keeping_line().to_owned(),
+            Self::SpreadNodes => Field::SpreadNodes.keeping_line().to_owned(),
             Self::BackupEncryption => "backup: { encryption: none }".to_owned(),
         }
     }
@@ -45,6 +46,17 @@ pub struct Omissions {
 }
 
 impl Omissions {
+    /// Those that have a default, which the pilots and the Jobs check against the cluster.
+    pub(crate) fn with_defaults(&self) -> Vec<Field> {
+        let with_default = |omitted: &Omitted| match omitted {
+            Omitted::Secure => Some(Field::Secure),
+            Omitted::FollowMembers => Some(Field::FollowMembers),
+            Omitted::SpreadNodes => Some(Field::SpreadNodes),
+            Omitted::Database(_) | Omitted::BackupEncryption => None,
+        };
+        self.fields.iter().filter_map(with_default).collect()
+    }
+
     /// Why manifests must not be printed for this spec.
     ///
     /// `kubectl apply` resets `replicas` to 1 if the previous manifest had that field, and no pilot can prevent it. 0.4.0 refused

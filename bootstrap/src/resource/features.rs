@@ -13,6 +13,7 @@ use crate::manifest::Map;
 use crate::profile::rules::matches;
 use crate::ring::Ring;
 use policies::fault::FaultKind;
+use protocol::defaults::Field;
 use schemars::JsonSchema;
 
 /// The names of the fields of [`Features`].
@@ -56,6 +57,9 @@ pub struct Features {
     /// autoscaler owns the size, and `pilot render` writes `replicas`. Default: `true`. `pilot render` requires
     /// it in a file that has `secure: true` or all sizes, because an older release may have installed that.
     pub follow_members: Option<bool>,
+    /// The fields that have their default only because the spec omits them.
+    #[schemars(skip)]
+    pub(crate) omitted: Vec<Field>,
     /// Only a database that has these fields has them in its schema.
     #[schemars(skip)]
     pub(crate) clients: ClientFields,
@@ -173,6 +177,7 @@ impl Reader {
             secure: spec.get("secure").and_then(|found| self.flag(&found)),
             certificates: self.certificates(spec),
             follow_members: spec.get("followMembers").and_then(|found| self.flag(&found)),
+            omitted: Vec::new(),
             clients: self.client_fields(spec, backup.as_ref()),
             pooler: Pooler::read(self, spec),
             schema: DeclaredSchema::default(),

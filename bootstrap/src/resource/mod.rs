@@ -12,6 +12,7 @@ pub(crate) mod fields;
 mod follow;
 mod follow_members;
 pub(crate) mod foreign_fields;
+mod guard;
 pub(crate) mod normalize;
 pub(crate) mod pool_pod;
 pub(crate) mod pooler;

@@ -3,6 +3,7 @@
 use super::Resource;
 use super::defaults::{self, Omissions};
 use crate::manifest::node::NodeExt;
+use crate::names::is_service;
 use crate::profile::Profile;
 use crate::profile::rules::matches;
 use policies::fault::{Fault, Position};
@@ -30,7 +31,8 @@ pub(crate) fn normalize(
     for path in ["metadata", "spec", "spec.pod"] {
         root.find_mut(path).into_iter().for_each(|node| node.retain(|_, value| value.value != Written::Nothing));
     }
-    let name = root.scalar_at("metadata.name").unwrap_or_default();
+    // An invalid name has its own error, which the names of the generated Secrets must not repeat.
+    let name = root.scalar_at("metadata.name").filter(|name| is_service(name)).unwrap_or_else(|| "invalid".to_owned());
     let Some(spec) = root.find_mut("spec") else { return Ok(Default::default()) };
     major_version(profile, spec);
     spellings(spec);

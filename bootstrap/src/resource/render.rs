@@ -1,6 +1,7 @@
 //! Every object of a cluster, from its document: ready for `kubectl apply`.
 
-use super::{Amounts, Apart, Clients, Cluster, Pool, Quantity, Resources, SharedSpec, Storage, customize, follow_members};
+use super::{Amounts, Apart, Clients, Cluster, Pool, Quantity, Resources, SharedSpec, Storage};
+use super::{customize, follow_members, guard};
 use crate::access::{ACCESS_FILE, AccessSpec};
 use crate::backup::archive::{self, SourceArchive};
 use crate::backup::source::RESTORE;
@@ -141,7 +142,8 @@ fn objects(cluster: &Cluster, document: Option<Document>) -> Result<Vec<Map>, Pr
     objects.push(render.network());
     let mut set = render.set()?;
     let access = render.access();
-    objects.extend(access.iter().flat_map(|access| Setup::of(cluster.profile, &set).access(access)));
+    let omitted = &cluster.spec.features.omitted;
+    objects.extend(access.iter().flat_map(|access| Setup::of(cluster.profile, &set).access(access, omitted)));
     if let (Some(pooler), Some(access)) = (&cluster.spec.features.pooler, &access) {
         objects.extend(pooler.objects(cluster, &render.parts(), access, &set, render.client_rule()));
     }
@@ -159,6 +161,7 @@ fn objects(cluster: &Cluster, document: Option<Document>) -> Result<Vec<Map>, Pr
     if cluster.spec.features.follows_members() {
         follow_members::apply(cluster, subject.document, &mut set, &mut objects);
     }
+    guard::annotate(&cluster.spec, &mut set);
     objects.push(set);
     objects.iter_mut().for_each(|object| customize::object(object, cluster));
     if let Some(first) = objects.first_mut() {

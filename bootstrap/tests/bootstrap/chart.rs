@@ -336,7 +336,7 @@ fn a_release_with_a_document_leaves_its_size_out_and_tells_the_set_of_what_it_wa
         let one =
             |kind: &str| made.iter().rfind(|object| object["kind"] == kind).unwrap_or_else(|| panic!("no {kind}"));
         let mut wanted = spec.clone();
-        wanted.as_object_mut().unwrap().remove("members");
+        wanted.as_object_mut().unwrap().retain(|name, _| name != "members" && name != "followMembers");
         assert_eq!(one("CassandraCluster")["spec"], wanted);
         assert_eq!(one("StatefulSet")["metadata"]["annotations"][DOCUMENT], json!(digests(&spec).to_string()));
         if cluster.spec.racks.is_some() {

@@ -98,7 +98,7 @@ fn with_template(set: &Value, template: &Value) -> Value {
 #[test]
 fn a_further_set_is_the_first_in_another_rack_and_zone_and_belongs_to_it() {
     let (first, second) = (first(), second(&first(), None));
-    assert_eq!(first["spec"]["replicas"], 3);
+    assert_eq!(first["metadata"]["annotations"]["request.pilotmesh.io/members"], "5");
     let pod = |set: &Value| set["spec"]["template"]["spec"].to_string();
     assert_eq!(second["spec"]["template"]["spec"]["nodeSelector"][ZONE], "zb");
     assert_eq!(pod(&second), pod(&first).replace("--rack=a", "--rack=b").replace("\"za\"", "\"zb\""));
@@ -289,6 +289,9 @@ fn large(name: &str) -> Pool {
 fn first_pool_is_rendered_with_its_own_size_resources_and_storage() {
     let mut cluster = Cluster::parse(DOCUMENT, "document").unwrap();
     cluster.spec.pools[0] = large("a");
+    let set = json!(cluster.render().unwrap().last());
+    assert_eq!(set["metadata"]["annotations"]["request.pilotmesh.io/members"], "4");
+    cluster.spec.features.follow_members = Some(false);
     let spec = &json!(cluster.render().unwrap().last())["spec"];
     assert_eq!(spec["replicas"], 4);
     assert_eq!(spec["template"]["spec"]["containers"][0]["resources"]["limits"]["memory"], "1.5Gi");

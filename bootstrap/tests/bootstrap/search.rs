@@ -290,7 +290,7 @@ fn incomplete_security_is_rejected() {
         ("authentication: { secret: a }", "spec.authentication.superuser is missing"),
         ("authentication: { secret: a, superuser: a }", "must differ"),
     ] {
-        assert!(errors(&format!("{EXAMPLE}  {security}\n")).contains(error), "{security}");
+        assert!(errors(&format!("{EXAMPLE}  secure: false\n  {security}\n")).contains(error), "{security}");
     }
 }
 

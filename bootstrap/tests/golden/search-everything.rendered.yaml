@@ -317,9 +317,15 @@ spec:
       ports:
         - port: 9200
           protocol: TCP
-    # Probes, metrics and status. These endpoints are read-only.
-    - ports:
+    # The pilots' read-only state, which has no login.
+    - from:
+        - podSelector: {}
+      ports:
         - port: 7300
+          protocol: TCP
+    # Metrics and probes.
+    - ports:
+        - port: 7303
           protocol: TCP
 ---
 apiVersion: apps/v1
@@ -380,14 +386,15 @@ spec:
           operator: Equal
           value: db
           effect: NoSchedule
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  app.kubernetes.io/name: elasticsearch
-                  app.kubernetes.io/instance: orders
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          nodeTaintsPolicy: Honor
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: elasticsearch
+              app.kubernetes.io/instance: orders
       initContainers:
         # Copies the pilot binary to a shared volume, so that the database image needs no changes.
         - name: pilot-install

@@ -46,7 +46,9 @@ fn output_of_kubectl_get_keeps_only_what_the_user_wrote() {
 fn merge_keys_repeated_keys_and_json_streams_work() {
     let merged = format!("{RESOURCE}  pod: {{labels: &all {{a: x, b: x}}, annotations: {{b: z, <<: *all}}}}\n");
     let output = run("render", merged).unwrap();
-    assert_eq!(output.set()["spec"]["template"]["metadata"]["annotations"], json!({ "a": "x", "b": "z" }));
+    let mut annotations = output.set()["spec"]["template"]["metadata"]["annotations"].clone();
+    annotations.as_object_mut().unwrap().remove(bootstrap::cluster::SETTINGS);
+    assert_eq!(annotations, json!({ "a": "x", "b": "z" }));
 
     let output = run(INJECT, MANIFEST.replace("  replicas:", "  replicas: 9\n  replicas:")).unwrap();
     assert_eq!(output.set()["spec"]["replicas"], 3);

@@ -15,7 +15,10 @@ impl CassandraCluster {
     /// # Errors
     /// With every validation error, each with its position, the rule and the remedy.
     pub fn parse(text: &str, source: &str) -> Result<Self, Faults> {
-        Self::from_node(&Input::read(text, source)?.root, source)
+        let input = Input::read(text, source)?;
+        let mut cluster = Self::from_node(&input.root, source)?;
+        cluster.spec.features.omitted = input.omitted.with_defaults();
+        Ok(cluster)
     }
 
     pub(super) fn from_node(root: &Node, source: &str) -> Result<Self, Faults> {

@@ -134,7 +134,7 @@ fn chart_warns_if_the_image_changes_the_c_library() {
     });
     let there = json!({ "/apis/apps/v1/namespaces/shop/statefulsets/orders": set });
     for (image, warns) in [("postgres:18.6", true), ("postgres:18.6-alpine3.22", false)] {
-        let values = format!("database: postgresql\nimage: {image}\n{LEAST}{ACCOUNTS}");
+        let values = format!("database: postgresql\nsecure: false\nimage: {image}\n{LEAST}{ACCOUNTS}");
         let notes = notes_of(beside(helm.get_program(), there.clone()), &values, &[]);
         assert_eq!(notes.contains("another C library"), warns, "{notes}");
     }

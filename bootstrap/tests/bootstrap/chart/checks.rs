@@ -66,7 +66,7 @@ fn unknown_and_malformed_settings_are_refused() {
     ] {
         let errors = refused(profile, &format!("settings: {{{setting}}}"), "number with");
         assert!(
-            errors.contains("orders.yaml:9:") && errors.ends_with(&format!("did you mean {suggestion}?")),
+            errors.contains("orders.yaml:10:") && errors.ends_with(&format!("did you mean {suggestion}?")),
             "{errors}"
         );
     }

@@ -56,8 +56,10 @@ fn empty_additions_and_stopping_restart_no_pod() {
     let fields =
         "stopped: yes\nenv: []\npodTemplate: {}\npod: {affinity: {}, annotations: {}, containers: [], volumes: []}";
     let set = accepted(CASSANDRA, fields).pop().unwrap();
-    assert_eq!(set["spec"]["replicas"], 0);
+    assert_eq!(set["metadata"]["annotations"]["pilotmesh.io/stopped"], "true");
     assert_eq!(set["spec"]["template"], pod_template(CASSANDRA, ""));
+    let with_replicas = accepted(CASSANDRA, &format!("{fields}\nfollowMembers: false")).pop().unwrap();
+    assert_eq!(with_replicas["spec"]["replicas"], 0);
 }
 
 #[test]
@@ -215,9 +217,9 @@ fn chart_works_as_a_conditional_subchart_under_aliases() {
         let condition = format!("{alias}.enabled");
         dependencies
             .push(json!({ "name": "pilotmesh", "version": "*", "alias": alias, "condition": condition }));
-        let own =
-            format!("name: {alias}\ndatabase: {database}\nenabled: {}\ndocument: true\ngrace: 90", alias != "unused");
+        let own = format!("name: {alias}\nenabled: {}\ndocument: true\ngrace: 90", alias != "unused");
         all[alias] = serde_saphyr::from_str(&format!("{}{own}", values(LEAST))).unwrap();
+        all[alias]["database"] = json!(database);
     }
     let chart = json!({ "apiVersion": "v2", "name": "shop", "version": "1.0.0", "dependencies": dependencies });
     std::fs::write(parent.join("Chart.yaml"), chart.to_string()).unwrap();

@@ -137,6 +137,13 @@ fn destination_needs_a_key_or_the_word_none() {
 }
 
 #[test]
+fn policy_can_opt_out_of_the_default_schedules_and_give_up_tables() {
+    let backup = "backup: {schedule: never, drillSchedule: never}";
+    accepted(&cassandra::PROFILE, &format!("policy: {{{backup}, repair: {{schedule: never}}}}"));
+    accepted(&postgresql::PROFILE, "policy: {rollout: {disposableTables: [shop.public.carts, 'shop.cache.*']}}");
+}
+
+#[test]
 fn stored_resource_without_a_key_is_read_and_has_the_same_pods() {
     let backup = |more| format!("backup: {{destination: 'file:///backups', claim: shared{more}}}");
     let stored = Cluster::parse(&minimal(&postgresql::PROFILE, &backup("")), "stored").unwrap();

@@ -51,7 +51,8 @@ fn stale_count_is_refused_only_when_following_begins() {
 fn reinstall_is_refused_below_the_recorded_count() {
     let Some(helm) = helm() else { return };
     let install = |members, spares| {
-        let record = json!({ "members": { "orders-0": {}, "orders-1": {} }, "spares": spares });
+        let defaults = ["secure", "followMembers", "spread.nodes"];
+        let record = json!({ "members": { "orders-0": {}, "orders-1": {} }, "spares": spares, "defaults": defaults });
         let state = json!({ "apiVersion": "v1", "kind": "ConfigMap", "data": { "record": record.to_string() } });
         let there = json!({ format!("/api/v1/namespaces/{NAMESPACE}/configmaps/orders-pilots"): state });
         template(beside(helm.get_program(), there), "orders", &format!("{BASE}followMembers: true\nmembers: {members}"))

@@ -1,6 +1,8 @@
 //! An omitted or removed value changes no existing cluster: under Helm, under Argo CD and with `kubectl apply`.
 
+use super::spec::find;
 use super::{NAMESPACE, beside, helm, named, objects, template};
+use bootstrap::cluster::Cluster;
 use protocol::defaults::{Field, hold};
 use serde_json::{Value, json};
 use std::process::Command;
@@ -63,15 +65,36 @@ fn plain_manifests_hold_older_pilots_and_the_secrets() {
 }
 
 #[test]
+fn rendered_manifests_hold_older_pilots_and_the_secrets() {
+    let render = |fields: &str| {
+        let head = "apiVersion: pilotmesh.io/v1alpha1\nkind: MongoDBCluster\nmetadata: {name: orders, namespace: shop}";
+        let resource = format!("{head}\nspec: {{pilot: {{image: p}}, followMembers: false, {fields}}}");
+        let objects = Cluster::load(&resource, "orders.yaml").unwrap().cluster.render().unwrap();
+        named(objects.iter().map(|object| json!(object)))
+    };
+    let made = render("");
+    let annotations = &made["StatefulSet orders"]["metadata"]["annotations"];
+    assert_eq!(annotations["request.pilotmesh.io/pause"], hold(&[Field::Secure, Field::SpreadNodes]));
+    assert_eq!(annotations["request.pilotmesh.io/omitted"], "secure,spread.nodes");
+    let (_, keys) = made.iter().find(|(name, _)| name.starts_with("Job orders-keys")).unwrap();
+    assert!(arguments(keys).contains(&json!("--omitted=secure,spread.nodes")));
+    assert!(made["Role orders-keys"].to_string().contains("orders-pilots"));
+
+    let stated = render("secure: true, spread: {nodes: preferred}");
+    let annotations = &stated["StatefulSet orders"]["metadata"]["annotations"];
+    assert_eq!(*annotations, json!({ "request.pilotmesh.io/defaults": "secure" }));
+}
+
+#[test]
 fn helm_removes_passwords_only_after_an_approval() {
     let Some(helm) = helm() else { return };
     let values = "database: cassandra\npilot: { image: pilot:1 }\n";
-    let installed = named(objects(&template(Command::new(helm.get_program()), "orders", values).unwrap()));
+    let installed = objects(&template(Command::new(helm.get_program()), "orders", values).unwrap());
+    let settings = find(&installed, "ConfigMap", "orders-settings");
     let open = |approval: &str| {
         let mut there = with_cluster(&ALL.map(Field::path));
         let metadata = json!({ "annotations": { "pilotmesh.io/approve": approval } });
-        there[format!("/api/v1/namespaces/{NAMESPACE}/configmaps/orders-settings")] =
-            installed["ConfigMap orders-settings"].clone();
+        there[format!("/api/v1/namespaces/{NAMESPACE}/configmaps/orders-settings")] = settings.clone();
         there[format!("/api/v1/namespaces/{NAMESPACE}/persistentvolumeclaims/data-orders-0")] =
             json!({ "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata });
         template(beside(helm.get_program(), there), "orders", &format!("{values}secure: false"))

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 const OWN_MANIFEST: &str = include_str!("../../../../docs/examples/postgresql-statefulset.yaml");
-const RESOURCE: &str = "apiVersion: pilotmesh.io/v1alpha1\nkind: PostgreSQLCluster\nmetadata: {name: orders}\n\
-                        spec: {secure: true, pilot: {image: p}}\n";
+const RESOURCE: &str = "apiVersion: pilotmesh.io/v1alpha1\nkind: PostgreSQLCluster\n\
+                        metadata: {name: orders, namespace: shop}\nspec: {pilot: {image: p}}\n";
 
 fn from_chart(values: &str) -> Option<Vec<Value>> {
     let text = template(helm()?, "orders", &format!("database: postgresql\npilot: {{image: p}}\n{values}")).unwrap();

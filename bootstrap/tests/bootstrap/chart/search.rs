@@ -1,8 +1,7 @@
 //! The chart with `database: opensearch` or `database: elasticsearch`.
 
-use super::{LEAST, beside, helm, is_hook, named, objects, same, template, values};
+use super::{LEAST, beside, helm, is_hook, named, objects, same, template, values, without_lifecycle};
 use bootstrap::cluster::{API_VERSION, Cluster, DOCUMENT, digests};
-use bootstrap::manifest::read;
 use policies::document::Kept;
 use serde_json::{Value, json};
 use std::process::Command;
@@ -11,6 +10,16 @@ const EXAMPLE: &str = include_str!("../../../../docs/examples/opensearch.yaml");
 const EVERYTHING: &str = include_str!("../../golden/search-everything.yaml");
 const POOLS: &str = include_str!("../../../../docs/examples/opensearch-pools.yaml");
 const SECURITY: &str = "authentication: {secret: a, superuser: b}\ntls: {internode: {secret: c}}";
+
+/// The objects of `pilot render --document`, without `followMembers` in the resource: the chart does not store that.
+fn with_document(text: &str) -> Vec<Value> {
+    let loaded = Cluster::load(text, "").unwrap();
+    let mut objects = loaded.cluster.render_with_document(loaded.document, Kept::Object).unwrap();
+    loaded.cluster.add_key_job(&mut objects);
+    let mut objects: Vec<Value> = objects.iter().map(|object| json!(object)).collect();
+    objects[0]["spec"].as_object_mut().unwrap().remove("followMembers");
+    objects
+}
 
 #[test]
 fn chart_matches_pilot_render() {
@@ -32,14 +41,11 @@ fn chart_matches_pilot_render() {
 #[test]
 fn resource_has_the_databases_kind_and_no_chart_values() {
     let Some(helm) = helm() else { return };
-    let written = read::objects(EXAMPLE, "").unwrap().remove(0).object.unwrap();
-    let rendered = json!(Cluster::parse(EXAMPLE, "").unwrap().render_with_document(written, Kept::Object).unwrap());
+    let rendered = json!(with_document(EXAMPLE));
     let text = template(helm, "orders", &format!("{}document: true\n", values(EXAMPLE))).unwrap();
     let of = |all: &[Value], kind: &str| all.iter().find(|object| object["kind"] == kind).unwrap().clone();
     let (rendered, installed) = (rendered.as_array().unwrap(), objects(&text));
-    let mut spec = of(rendered, "OpenSearchCluster")["spec"].clone();
-    spec.as_object_mut().unwrap().remove("members");
-    assert_eq!(of(&installed, "OpenSearchCluster")["spec"], spec);
+    assert_eq!(of(&installed, "OpenSearchCluster")["spec"], of(rendered, "OpenSearchCluster")["spec"]);
     let digests = |all: &[Value]| of(all, "StatefulSet")["metadata"]["annotations"][DOCUMENT].clone();
     assert_eq!(digests(&installed), digests(rendered));
     assert!(text.contains("[opensearchclusters/status]") && !text.contains("cassandraclusters"), "{text}");
@@ -54,28 +60,17 @@ fn chart_matches_pilot_render_with_pools() {
     let placed = POOLS.replace("roles: [cluster_manager]", own) + shared;
     for text in [POOLS, &POOLS.replace("roles: [cluster_manager]", "zone: eu-west-1c"), &placed] {
         let text = text.replace("  name: orders\n", "  name: orders\n  namespace: shop\n");
-        let written = read::objects(&text, "").unwrap().remove(0).object.unwrap();
-        let rendered = Cluster::parse(&text, "").unwrap().render_with_document(written, Kept::Object).unwrap();
-        let mut rendered = named(rendered.iter().map(|object| json!(object)));
-        rendered.get_mut("StatefulSet orders").unwrap()["spec"].as_object_mut().unwrap().remove("replicas");
+        let rendered = named(with_document(&text).into_iter().map(without_lifecycle));
         let values = format!("{}document: true\n", values(&text));
-        let (hooks, installed): (Vec<_>, Vec<_>) =
-            objects(&template(Command::new(helm.get_program()), "orders", &values).unwrap())
-                .into_iter()
-                .partition(is_hook);
-        let mut installed = named(installed);
-        installed.retain(|name, _| !name.contains("orders-keys"));
+        let installed = objects(&template(Command::new(helm.get_program()), "orders", &values).unwrap());
+        let installed = named(installed.into_iter().filter(|object| !is_hook(object)).map(without_lifecycle));
         assert_eq!(installed.keys().collect::<Vec<_>>(), rendered.keys().collect::<Vec<_>>());
         for (name, object) in &rendered {
             for part in ["/spec", "/rules", "/data", "/metadata/annotations"] {
                 assert_eq!(installed[name].pointer(part), object.pointer(part), "{name}: {part}");
             }
         }
-        let job = hooks.iter().find(|hook| hook["metadata"]["name"] == "orders-first-size").unwrap();
-        assert_eq!(
-            job["spec"]["template"]["spec"]["containers"][0]["args"],
-            json!(["first-size", "orders", "--members=3"])
-        );
+        assert_eq!(installed["Job sync"]["spec"][2], json!(["first-size", "orders", "--members=3"]));
     }
 }
 

@@ -86,7 +86,7 @@ fn summary(set: &Value) -> Value {
 #[test]
 fn each_pool_gets_its_own_values_or_the_specs_never_the_first_pools() {
     let first = stateful_set(&manifest(POOLS));
-    assert_eq!(first["spec"]["replicas"], 3);
+    assert_eq!(first["metadata"]["annotations"]["request.pilotmesh.io/members"], "3");
     assert_eq!(summary(&first), json!([["--rack=managers", "--roles=cluster_manager"], "2Gi", "5Gi", null]));
     let arguments = ["--rack=data-b", "--roles=data,ingest", "--zone=eu-west-1b"];
     assert_eq!(summary(&created("orders-data-b")), json!([arguments, "8Gi", "100Gi", "eu-west-1b"]));
