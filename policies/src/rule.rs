@@ -60,7 +60,7 @@ pub enum Rule {
     VersionFits,
     /// Joins and decommissions wait while members run different release lines.
     OneVersion,
-    /// A new pilot image is applied in place, one pod at a time, without restarting the database.
+    /// A new pilot image is applied in place, one pod at a time. A primary switches over first.
     PilotsInPlace,
     /// The replica count follows `spec.members` of the `CassandraCluster` resource, if there is one.
     DocumentSize,

@@ -531,7 +531,9 @@ fn scale_out_waits_for_rows_that_a_clone_skips_but_a_replacement_does_not() {
         cluster.admin(member).tables_at_risk = Some(policies::tables_at_risk(&["shop.old".to_owned()], &[]));
     }
     newcomer(&mut cluster.world, 3, VolumeState::Empty);
-    *cluster.record() = rewritten(&cluster.plan()).expect("the condition").clone();
+    for condition in ["RowsAtRisk", "EvenSize"] {
+        *cluster.record() = rewritten(&cluster.plan()).expect(condition).clone();
+    }
     let plan = cluster.plan();
     assert_eq!(plan.act, None);
     assert!(plan.reasons.iter().any(|reason| reason.fact.contains("would lack the rows")), "{plan:?}");

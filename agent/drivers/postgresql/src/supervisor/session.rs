@@ -9,6 +9,8 @@ use std::time::Duration;
 pub(super) const DEADLINE: Duration = Duration::from_secs(5);
 /// The role that `initdb` has created can be neither dropped nor demoted.
 const BECOME_FIRST_SUPERUSER: &str = "SELECT set_config('role', pg_get_userbyid(10), false)";
+/// The pilot reads the counters of statements without their texts, and would take this role's polls for a user's traffic.
+const UNCOUNTED: &str = "SET pg_stat_statements.track = 'none'";
 /// The codes of a login to a database that is missing, and to one that is closed or partly dropped.
 const NO_DATABASE: [&str; 2] = ["3D000", "55000"];
 
@@ -83,7 +85,7 @@ impl<'a> Session<'a> {
     async fn open(&self) -> Result<Connection, SqlError> {
         let connection = self.access.supervisor().await?;
         if self.is_lasting {
-            connection.execute(BECOME_FIRST_SUPERUSER).await?;
+            connection.execute(&format!("{UNCOUNTED}; {BECOME_FIRST_SUPERUSER}")).await?;
         }
         Ok(connection)
     }
