@@ -97,7 +97,9 @@ pub(super) async fn guard(server: &Server) -> Infallible {
             tracing::debug!(%error, "cannot open the session that lists waiting commits");
         }
         for (pid, signal) in waits.0.look(waiting, is_replicated) {
-            if is_backend(pid) {
+            // A backend that has left its wait since the list may hold a lock that every session needs.
+            let is_late = signal == Signal::STOP && !shows_wait(&processes::read(pid, "cmdline"));
+            if is_backend(pid) && !is_late {
                 processes::signal(pid, signal);
             }
         }
@@ -120,6 +122,11 @@ async fn list(session: &mut Session<'_>) -> Result<BTreeMap<Commit, Lsn>, SqlErr
 
 fn is_backend(pid: u32) -> bool {
     processes::read(pid, "comm").trim_end() == "postgres"
+}
+
+/// Whether a title is like `postgres: app shop 10.0.0.7(5555) COMMIT waiting for 0/3000AE0`.
+fn shows_wait(title: &str) -> bool {
+    title.contains(" waiting for ")
 }
 
 /// Whether a process with this `/proc/PID/status` has a pending `SIGTERM` or `SIGQUIT`.
@@ -159,6 +166,13 @@ mod tests {
         let mut waits = Waits::default();
         waits.look(waiting("1", 10), |_| false);
         assert_eq!(waits.look(waiting("2", 20), |_| false), []);
+    }
+
+    #[test]
+    fn only_a_wait_for_standbys_counts() {
+        assert!(shows_wait("postgres: app shop 10.0.0.7(5555) COMMIT waiting for 0/3000AE0\0\0"));
+        assert!(!shows_wait("postgres: app shop 10.0.0.7(5555) UPDATE waiting\0\0"));
+        assert!(!shows_wait("postgres: app shop 10.0.0.7(5555) idle\0\0"));
     }
 
     #[test]
