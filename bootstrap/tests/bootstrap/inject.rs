@@ -114,7 +114,7 @@ fn the_database_and_its_pilot_are_given_the_certificates_and_all_of_it_can_be_ta
 
 #[test]
 fn another_image_and_another_form_of_sidecar_take_the_place_of_the_earlier_ones() {
-    let newer = Options { image: "registry.example/pilot:0.5.0".into(), sidecar: Sidecar::Plain, ..options() };
+    let newer = Options { image: "registry.example/pilot:next".into(), sidecar: Sidecar::Plain, ..options() };
     let again = injected(&injected(BEFORE, &options()), &newer);
     assert_eq!(again, injected(BEFORE, &newer));
     assert!(!again.contains("pilot:0.5.0"));
@@ -166,7 +166,7 @@ fn changed() -> String {
 
 #[test]
 fn what_somebody_changed_in_the_pilots_stays_when_they_are_injected_again() {
-    let newer = Options { image: "registry.example/pilot:0.5.0".into(), sidecar: Sidecar::Plain, ..options() };
+    let newer = Options { image: "registry.example/pilot:next".into(), sidecar: Sidecar::Plain, ..options() };
     for options in [options(), newer] {
         let again = injected(&changed(), &options);
         for (kept, times) in [
