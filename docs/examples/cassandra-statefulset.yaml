@@ -387,6 +387,14 @@ rules:
       - persistentvolumeclaims
     verbs:
       - list
+  - apiGroups:
+      - ""
+    resources:
+      - configmaps
+    verbs:
+      - get
+    resourceNames:
+      - cassandra-pilots
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -407,7 +415,7 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: cassandra-keys-3ea77
+  name: cassandra-keys-788f4
   labels:
     app.kubernetes.io/name: cassandra
     app.kubernetes.io/instance: cassandra
@@ -441,6 +449,7 @@ spec:
           args:
             - create-secrets
             - "{\"certificates\":{},\"clientTls\":\"cassandra-certificate\",\"cluster\":\"cassandra\",\"clusterName\":\"cassandra\",\"database\":\"cassandra\",\"databases\":[],\"generated\":[\"cassandra-admin-login\",\"cassandra-authority\",\"cassandra-certificate\",\"cassandra-pilot-login\"],\"headlessService\":\"cassandra-members\",\"meshKeys\":\"cassandra-mesh-keys\",\"optionalPasswords\":false,\"services\":[\"cassandra\"],\"users\":[]}"
+            - --omitted=secure,spread.nodes
           env:
             - name: POD_NAMESPACE
               valueFrom:
@@ -534,6 +543,9 @@ metadata:
     app.kubernetes.io/version: "5.0"
   annotations:
     request.pilotmesh.io/members: "3"
+    request.pilotmesh.io/defaults: secure,followMembers,spread.nodes
+    request.pilotmesh.io/omitted: secure,spread.nodes
+    request.pilotmesh.io/pause: "Only for pilots before 0.5.0. Do not resume, but add to the values and apply again: `secure: false`, `spread: { nodes: preferred }`"
 spec:
   serviceName: cassandra-members
   # All pods are created at once, and the pilots decide when each database starts.

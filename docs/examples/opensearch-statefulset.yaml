@@ -388,6 +388,14 @@ rules:
       - persistentvolumeclaims
     verbs:
       - list
+  - apiGroups:
+      - ""
+    resources:
+      - configmaps
+    verbs:
+      - get
+    resourceNames:
+      - orders-pilots
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -408,7 +416,7 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: orders-keys-8569b
+  name: orders-keys-9a088
   labels:
     app.kubernetes.io/name: opensearch
     app.kubernetes.io/instance: orders
@@ -442,6 +450,7 @@ spec:
           args:
             - create-secrets
             - "{\"certificates\":{},\"clientTls\":\"orders-certificate\",\"cluster\":\"orders\",\"clusterName\":\"orders\",\"database\":\"opensearch\",\"databases\":[],\"generated\":[\"orders-admin-login\",\"orders-authority\",\"orders-certificate\",\"orders-pilot-login\"],\"headlessService\":\"orders-members\",\"meshKeys\":\"orders-mesh-keys\",\"optionalPasswords\":false,\"services\":[\"orders\"],\"users\":[]}"
+            - --omitted=secure,spread.nodes
           env:
             - name: POD_NAMESPACE
               valueFrom:
@@ -535,6 +544,9 @@ metadata:
     app.kubernetes.io/version: "2.19.6"
   annotations:
     request.pilotmesh.io/members: "3"
+    request.pilotmesh.io/defaults: secure,followMembers,spread.nodes
+    request.pilotmesh.io/omitted: secure,spread.nodes
+    request.pilotmesh.io/pause: "Only for pilots before 0.5.0. Do not resume, but add to the values and apply again: `secure: false`, `spread: { nodes: preferred }`"
 spec:
   serviceName: orders-members
   # All pods are created at once, and the pilots decide when each database starts.
