@@ -49,9 +49,9 @@ pub struct Spec {
     /// Your own `cassandra.yaml` settings, merged over the image's file and the pilot's defaults. It may be a whole file.
     /// Addresses, seeds and directories are ignored, and other ports or another snitch are rejected.
     pub settings: Option<Map>,
-    /// Password authentication. Without it, any client that can connect has full access, as in stock Cassandra.
+    /// Password authentication. With `secure: false` and without it, any client has full access, as in stock Cassandra.
     pub authentication: Option<Authentication>,
-    /// Client and internode TLS. Without it, all Cassandra traffic is unencrypted, as in stock Cassandra.
+    /// Client and internode TLS. With `secure: false` and without it, all Cassandra traffic is unencrypted.
     pub tls: Option<Tls>,
     /// The datacenter of all members. Choose it at creation: members with data keep theirs. Default: `datacenter1`.
     pub data_center: Option<String>,

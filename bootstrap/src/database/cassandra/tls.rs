@@ -11,9 +11,9 @@ use schemars::JsonSchema;
 /// create the Secrets. Renewed certificates are loaded without a restart.
 #[derive(Debug, Clone, PartialEq, JsonSchema)]
 pub struct Tls {
-    /// TLS between Cassandra and its clients, including the pilots. Default: unencrypted.
+    /// TLS between Cassandra and its clients, including the pilots. Default with `secure: false`: unencrypted.
     pub client: Option<ClientTls>,
-    /// Mutual TLS between members. Default: unencrypted. Enable it on a running cluster in three steps
+    /// Mutual TLS between members. Default with `secure: false`: unencrypted. Enable it on a running cluster in three steps
     /// (docs/databases/cassandra/security.md).
     pub internode: Option<InternodeTls>,
 }

@@ -35,9 +35,9 @@ pub(super) struct Spec {
     /// Your own etcd flags without their leading dashes, such as `quota-backend-bytes: 8589934592`. A change starts a
     /// rolling restart. Flags that the pilot manages (names, URLs, directories, certificates) are rejected.
     pub(super) settings: Option<Map>,
-    /// Password authentication. Without it, any client that can connect has full access.
+    /// Password authentication. With `secure: false` and without it, any client has full access.
     pub(super) authentication: Option<Authentication>,
-    /// Client and peer TLS. Without it, all etcd traffic is unencrypted.
+    /// Client and peer TLS. With `secure: false` and without it, all etcd traffic is unencrypted.
     pub(super) tls: Option<Tls>,
     /// The pods' termination grace period, in which a member hands over its leadership, and leaves the cluster if it is
     /// scaled in. 60 s to 24 h, in whole seconds. Default: `60s`.

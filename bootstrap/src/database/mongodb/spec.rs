@@ -39,9 +39,9 @@ pub(super) struct Spec {
     /// pilot manages (addresses, directories, security, sharding) are rejected. `replication.replSetName` is the same as
     /// `clusterName`, which is the replica set's exact name.
     pub(super) settings: Option<Map>,
-    /// Password authentication. Without it, any client that can connect has full access.
+    /// Password authentication. With `secure: false` and without it, any client has full access.
     pub(super) authentication: Option<Authentication>,
-    /// TLS for clients and members. Without it, all MongoDB traffic is unencrypted.
+    /// TLS for clients and members. With `secure: false` and without it, all MongoDB traffic is unencrypted.
     pub(super) tls: Option<Tls>,
     /// The pods' termination grace period, in which a primary steps down, and a member leaves the replica set if it is
     /// scaled in. 60 s to 24 h, in whole seconds. Default: `60s`.

@@ -41,7 +41,7 @@ pub(super) struct Spec {
     settings: Option<Map>,
     /// The accounts. Passwords are always on.
     authentication: Authentication,
-    /// Your certificate, which members verify. Clients must then use TLS. Without it, members
+    /// Your certificate, which members verify. Clients must then use TLS. With `secure: false` and without it, members
     /// encrypt their traffic with self-signed certificates, and clients may connect without TLS.
     tls: Option<Tls>,
     /// The pods' termination grace period, in which a primary switches over, and a member leaves the group and shuts down.

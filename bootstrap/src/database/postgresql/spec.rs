@@ -58,7 +58,7 @@ pub(super) struct Spec {
     /// The roles that the pilots create. Passwords are always on.
     authentication: Authentication,
     /// Your certificate. Clients and members must then use TLS, and members verify it. A renewed
-    /// certificate is reloaded. Default: no TLS.
+    /// certificate is reloaded. Default with `secure: false`: no TLS.
     tls: Option<Tls>,
     /// The pods' termination grace period, in which a primary switches over and the server writes its last checkpoint.
     /// 60 s to 24 h, in whole seconds. Default: `120s`.

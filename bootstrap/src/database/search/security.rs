@@ -26,7 +26,7 @@ pub(super) struct Tls {
     /// Mutual TLS between members. The certificate must have a subject (`commonName` in cert-manager), and be valid for
     /// both server and client authentication.
     pub(super) internode: Certificate,
-    /// HTTPS for clients, including the pilots. It can use the same Secret. Default: plain HTTP, in which passwords are
+    /// HTTPS for clients, including the pilots. It can use the same Secret. Default with `secure: false`: plain HTTP, in which passwords are
     /// sent unencrypted.
     pub(super) client: Option<Certificate>,
 }

@@ -66,7 +66,7 @@ pub(super) struct Spec {
     /// After you change a Secret's content, run `kubectl rollout restart`.
     #[schemars(inner(regex(pattern = r"^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$")))]
     pub(super) keystore: Option<Vec<String>>,
-    /// Password authentication. Requires `tls`. Without both, any client that can connect has full access. Choose at
+    /// Password authentication. Requires `tls`. With `secure: false` and neither, any client that can connect has full access. Choose at
     /// creation: security cannot be enabled or disabled later.
     pub(super) authentication: Option<Authentication>,
     /// Internode and client TLS. Requires `authentication`.
