@@ -400,6 +400,9 @@ fn budget_allows_one_eviction_beside_a_retired_member() {
 #[test]
 fn budget_allows_for_a_retired_member_in_a_cluster_of_one() {
     let mut world = rested("postgresql", 17, 3, REPLACE);
+    // The first size that is declared removes no member.
+    world.request("members", Some("3"));
+    pass(&mut world, 20_000);
     world.act(&Action::Budget(1));
     world.act(&Action::LoseNode(0, FOR_GOOD));
     until(&mut world, 400_000, "the replacement", |world| is_replaced(world, 0));
