@@ -41,7 +41,8 @@ use serde_json::Value;
 /// The digest of each field of a spec, without what the pilots follow by themselves: member counts and additional pools.
 /// `followMembers` is left out too, because the chart does not store it.
 pub(crate) fn digests(registry: &Registry, spec: &Value) -> Digests {
-    let fields = spec.as_object().into_iter().flatten().filter(|(name, _)| *name != "members" && *name != "followMembers");
+    let fields =
+        spec.as_object().into_iter().flatten().filter(|(name, _)| *name != "members" && *name != "followMembers");
     let of = |(name, value): (&String, &Value)| {
         let first = value.get(0).filter(|_| registry.all.iter().any(|profile| profile.pools_field == name));
         let mut rendered = first.unwrap_or(value).clone();

@@ -58,7 +58,9 @@ pub(crate) fn relax_schema(spec: &mut Value, root: &Value) {
     }
     for field in SIZES.into_iter().chain(SECRETS) {
         let Some((reference, mut definition)) = referenced(&mut spec["properties"][field], root) else { continue };
-        let Some(required) = definition.as_object_mut().and_then(|keywords| keywords.remove("required")) else { continue };
+        let Some(required) = definition.as_object_mut().and_then(|keywords| keywords.remove("required")) else {
+            continue;
+        };
         *reference = definition;
         if SECRETS.contains(&field) {
             without_secure["properties"][field] = json!({ "required": required });

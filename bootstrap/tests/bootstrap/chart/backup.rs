@@ -64,7 +64,8 @@ fn kms_key_and_storage_class_reach_the_pilot_and_roll_the_pods() {
 #[test]
 fn restore_from_names_the_size_and_sets_it_before_the_pods_are_ready() {
     let Some(helm) = helm() else { return };
-    let values = values(&resource(CASSANDRA, &format!("{S3}\nmembers: 6\nfollowMembers: false\nrestoreFrom: {{cluster: old}}")));
+    let values =
+        values(&resource(CASSANDRA, &format!("{S3}\nmembers: 6\nfollowMembers: false\nrestoreFrom: {{cluster: old}}")));
     let all = named(objects(&template(helm, "orders", &values).unwrap()));
     assert_eq!(all["StatefulSet orders"]["metadata"]["annotations"]["request.pilotmesh.io/restore-members"], "6");
     assert_eq!(all["Job orders-first-size"]["metadata"]["annotations"]["argocd.argoproj.io/hook"], "Sync");
@@ -128,7 +129,9 @@ fn restore_source_is_mounted_read_only_in_the_pilot_container() {
 #[test]
 fn restore_source_that_the_pod_cannot_read_is_refused() {
     let spec = |source: &str| {
-        format!("backup: {{encryption: none, destination: 'file:///b', claim: c}}\nrestoreFrom: {{cluster: old, source: {{{source}}}}}")
+        format!(
+            "backup: {{encryption: none, destination: 'file:///b', claim: c}}\nrestoreFrom: {{cluster: old, source: {{{source}}}}}"
+        )
     };
     refused(CASSANDRA, &spec("destination: 'file:///b/old', claim: old"), "overlap");
     refused(&OPENSEARCH, &spec("destination: s3://old"), "same object store");

@@ -143,7 +143,12 @@ fn chart_warns_if_the_image_changes_the_c_library() {
 #[test]
 fn azure_identity_needs_the_label_and_the_account() {
     let parts = ["azure.workload.identity/use", "AZURE_STORAGE_ACCOUNT_NAME"];
-    assert_warnings(&etcd::PROFILE, "backup: {encryption: none, destination: 'az://backups', ambientCredentials: true}", &parts, &[]);
+    assert_warnings(
+        &etcd::PROFILE,
+        "backup: {encryption: none, destination: 'az://backups', ambientCredentials: true}",
+        &parts,
+        &[],
+    );
     let complete = "backup: {encryption: none, destination: 'az://backups', ambientCredentials: true, credentialsSecret: account}\n\
                     pod: {labels: {azure.workload.identity/use: 'true'}}";
     assert_warnings(&etcd::PROFILE, complete, &[], &parts);

@@ -215,8 +215,7 @@ fn chart_works_as_a_conditional_subchart_under_aliases() {
     let (mut dependencies, mut all) = (Vec::new(), json!({ "global": { "team": "web" } }));
     for (alias, database) in [("orders", "cassandra"), ("logs", "opensearch"), ("unused", "cassandra")] {
         let condition = format!("{alias}.enabled");
-        dependencies
-            .push(json!({ "name": "pilotmesh", "version": "*", "alias": alias, "condition": condition }));
+        dependencies.push(json!({ "name": "pilotmesh", "version": "*", "alias": alias, "condition": condition }));
         let own = format!("name: {alias}\nenabled: {}\ndocument: true\ngrace: 90", alias != "unused");
         all[alias] = serde_saphyr::from_str(&format!("{}{own}", values(LEAST))).unwrap();
         all[alias]["database"] = json!(database);

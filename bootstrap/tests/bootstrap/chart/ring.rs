@@ -70,7 +70,8 @@ fn only_listed_ranges_reach_the_database_ports() {
 
 #[test]
 fn seeds_are_refused_if_the_join_could_not_succeed() {
-    let restores = "backup: {encryption: none, destination: 's3://b/p', credentialsSecret: s}\nrestoreFrom: {cluster: old}";
+    let restores =
+        "backup: {encryption: none, destination: 's3://b/p', credentialsSecret: s}\nrestoreFrom: {cluster: old}";
     for (fields, expected) in [
         ("ring: {seeds: [vm1], datacenters: [dc1]}".to_owned(), "cluster name of their ring"),
         ("ring: {clusterName: Shop, seeds: [vm1]}".to_owned(), "name of their datacenter"),
