@@ -66,7 +66,6 @@ pub(super) async fn run(launch: &Launch, kind: &'static str) -> Result<(), Failu
     finish(launch, &staging, &order).await.map_err(failure)
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
 fn failure(error: TaskError) -> Failure {
     let permanent = !may_pass(&error);
     Failure { permanent, ..error.into() }
