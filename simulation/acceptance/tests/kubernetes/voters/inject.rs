@@ -21,7 +21,6 @@ pub(crate) fn prepare(site: &Site, example: &str, replacements: &[(&str, &str)])
     site.types("kubectl -n shop create secret generic orders-pilot-user ")?;
 
     let in_namespace = format!("namespace: {namespace}");
-    let choices = "--follow-members=false --secure=false --separate-nodes=false --network-clients anybody";
     let common = [
         ("namespace: shop", in_namespace.as_str()),
         ("limits: { memory: 4Gi }", "{ requests: { cpu: 10m, memory: 256Mi }, limits: { memory: 1Gi } }"),
@@ -43,6 +42,7 @@ pub(crate) fn apply_without_pilots(site: &Site) -> Outcome {
 }
 
 pub(crate) fn add_pilots(site: &Site, flags: &str) -> Outcome {
+    let choices = "--follow-members=false --secure=false --separate-nodes=false --network-clients anybody";
     let common = format!("--all --credentials-secret orders-pilot-user --image {} {choices}", site.pilot_image);
     site.shell.run(&format!("pilot inject -f server.yaml {flags} {common} > adopted.yaml"))?;
     site.types("kubectl -n shop apply -f adopted.yaml")?;
