@@ -222,7 +222,7 @@ impl Target for Site {
         if !self.values.is_null() {
             return self.scale_data_pool(replicas);
         }
-        self.cluster.kubectl(&["scale", "statefulset", &self.set, &format!("--replicas={replicas}")])?;
+        self.cluster.kubectl(&["scale", "statefulset", self.set, &format!("--replicas={replicas}")])?;
         Ok(())
     }
 
