@@ -21,13 +21,25 @@ type Story = Scenario<Stage, Result<(), StoryError>>;
 
 pub(crate) async fn postgresql_fails_over_in_a_mixed_mesh(old: &Build, new: &Build) {
     let server = tokio::task::block_in_place(|| postgresql::Setup::Plain.server(Progress::Shown)).expect("PostgreSQL");
-    let case = Case { server, smoke: postgresql::lines::SMOKE, failure: "killed_primary_is_succeeded", octet: 28 };
+    let case = Case {
+        server,
+        smoke: postgresql::lines::SMOKE,
+        half_upgraded: postgresql::lines::HALF_UPGRADED,
+        failure: "killed_primary_is_succeeded",
+        octet: 28,
+    };
     case.run(old, new).await;
 }
 
 pub(crate) async fn mysql_ends_an_outage_in_a_mixed_mesh(old: &Build, new: &Build) {
     let server = tokio::task::block_in_place(|| mysql::Setup::Plain.server(Progress::Shown)).expect("MySQL");
-    let case = Case { server, smoke: mysql::lines::SMOKE, failure: "group_restarts_without_a_pod_event", octet: 29 };
+    let case = Case {
+        server,
+        smoke: mysql::lines::SMOKE,
+        half_upgraded: &[],
+        failure: "group_restarts_without_a_pod_event",
+        octet: 29,
+    };
     case.run(old, new).await;
 }
 
@@ -35,6 +47,8 @@ struct Case {
     server: Arc<dyn Server>,
     /// Its setup forms the cluster and starts a writer, and its checks read every acknowledged row back.
     smoke: &'static [Story],
+    /// These run while only the primary's pilot is of the earlier release.
+    half_upgraded: &'static [Story],
     /// The name of a scenario in `smoke`.
     failure: &'static str,
     octet: u8,
@@ -66,8 +80,11 @@ impl Case {
         let stage = &mut owned;
         self.play(stage, |(needs, ..)| *needs == Needs::Setup).await;
 
-        for build in [new, old] {
+        for (build, checks) in [(new, self.half_upgraded), (old, &[][..])] {
             replace_all_but_the_primary(stage, &script, build).await;
+            for (_, name, body) in checks {
+                body(stage).await.unwrap_or_else(|error| panic!("{name}: {error}"));
+            }
             self.play(stage, |(_, name, _)| *name == self.failure).await;
             backup(stage, "create").await.expect("a backup in the mixed mesh");
 

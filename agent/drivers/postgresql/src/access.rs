@@ -94,6 +94,20 @@ impl Access {
         Ok(session)
     }
 
+    /// Connects to another member of the same major version as the superuser in this Secret.
+    pub(crate) async fn member_as_superuser(&self, address: IpAddr, secret: &Path) -> Result<Connection, SqlError> {
+        let superuser = Credentials::read(secret).map_err(|error| SqlError::Denied(error.to_string()))?;
+        let login = Login {
+            user: &superuser.username,
+            password: Some(superuser.password.as_str()),
+            database: DATABASE,
+            is_superuser: true,
+            major: dialect::noted_major(&self.socket()),
+        };
+        let endpoint = Endpoint::Tcp { address: SocketAddr::new(address, PORT), tls: self.peer_tls() };
+        Connection::open(endpoint, login).await
+    }
+
     /// As [`Self::member`], but it waits for as long as the login takes.
     pub(crate) async fn member_patiently(&self, address: IpAddr) -> Result<Connection, SqlError> {
         let pilot = self.pilot()?;

@@ -9,6 +9,7 @@ mod checks;
 mod claim;
 mod departure;
 mod figures;
+mod function_repair;
 mod health;
 mod link_client;
 mod locked_users;

@@ -1,8 +1,8 @@
 //! Reads what is only displayed, apart from the probes, so that a slow query or volume delays no report of a new primary.
 
+use super::function_repair::FunctionRepair;
 use super::subscriptions::Subscriptions;
 use super::{checks, figures, waits};
-use crate::container::statements;
 use crate::sql::{Connection, SqlError};
 use crate::{Postgresql, dialect};
 use driver_core::Figure;
@@ -41,6 +41,7 @@ struct Session {
     subscriptions: Subscriptions,
     major: u32,
     waits: WaitClock,
+    repair: FunctionRepair,
 }
 
 /// Never returns.
@@ -107,6 +108,7 @@ async fn read(driver: &Postgresql, session: Option<Session>) -> Result<Session, 
                 subscriptions: Subscriptions::default(),
                 major: dialect::noted_major(&driver.access.socket()),
                 waits: WaitClock::default(),
+                repair: FunctionRepair::default(),
             }
         }
     };
@@ -118,9 +120,7 @@ async fn read(driver: &Postgresql, session: Option<Session>) -> Result<Session, 
     driver.live.shared().statistics.figures = figures;
     let slots = session.connection.rows(FAILOVER_SLOTS).await?;
     driver.live.shared().statistics.failover_slots = Some(slots.iter().map(|row| row.text(0).to_owned()).collect());
-    if let Err(error) = complete_function(driver, &session.connection).await {
-        tracing::warn!(%error, "cannot declare the result columns of {}", statements::FUNCTION);
-    }
+    session.repair.pass(driver, &session.connection).await;
     if driver.live.opened_term().is_none() {
         driver.live.shared().statistics.checks.clear();
         session.checked = None;
@@ -130,16 +130,4 @@ async fn read(driver: &Postgresql, session: Option<Session>) -> Result<Session, 
         session.checked = Some(Instant::now());
     }
     Ok(session)
-}
-
-/// The supervisor keeps its release until the pod is recreated, and that of 0.4.0 creates a function that can crash the server.
-async fn complete_function(driver: &Postgresql, connection: &Connection) -> Result<(), SqlError> {
-    // A fenced site has no clients, and must write nothing.
-    if driver.live.opened_term().is_none() || driver.access.fence_marker().exists() {
-        return Ok(());
-    }
-    if !statements::lacks_columns(connection).await? {
-        return Ok(());
-    }
-    statements::declare_columns(&driver.access.supervisor().await?).await
 }

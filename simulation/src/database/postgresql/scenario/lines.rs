@@ -37,6 +37,11 @@ const RESTORE_FROM: Story =
 /// Forming, a failover and a complete outage.
 pub const SMOKE: &[Story] = &[FORM, WRITE, FAIL_OVER, ALL_SERVERS, READ];
 
+/// What holds as soon as the standbys' pilots are upgraded from the previous release.
+pub const HALF_UPGRADED: &[Story] =
+    &[(Members(3), "statements_function_is_repaired", |s| Box::pin(super::await_on_all(s, HAS_COLUMNS, "t")))];
+const HAS_COLUMNS: &str = "SELECT proallargtypes IS NOT NULL FROM pg_proc WHERE proname = 'pilotmesh_statements'";
+
 /// The backups that earlier releases took.
 pub const RELEASED: &[Story] = &[
     FORM,
