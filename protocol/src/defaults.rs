@@ -95,6 +95,13 @@ pub fn is_hold(reason: &str) -> bool {
     reason.starts_with(HOLD)
 }
 
+/// The refusal that a [`hold`] stands for, if this message of the condition `Paused` quotes one.
+pub fn quoted_hold(message: &str) -> Option<WouldChange> {
+    let (_, listed) = message.split_once(HOLD)?;
+    let is_listed = |field: &Field| listed.contains(field.keeping_line());
+    Some(WouldChange(Field::ALL.into_iter().filter(is_listed).collect()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,7 +3,7 @@
 use super::admin::AdminView;
 use super::site::FencedSite;
 use super::{Level, cluster_name, disk_percent, is_datacenter_removed, is_rebuilding, overview, phase, phase_name};
-use super::{coordinator, protection, rules, writes};
+use super::{coordinator, hold, protection, rules, writes};
 use crate::pilot::state::{MemberState, StateDocument};
 use policies::database::Terms;
 use policies::job::backup::LOG_ARCHIVE_GAP;
@@ -133,6 +133,7 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
         let is_last = is_outage && (finding.is_background() || finding.level == Level::Healthy);
         (is_last && !is_planned, std::cmp::Reverse(finding.level), is_last, finding.is_past())
     });
+    hold::explain(&mut findings);
     if let Some(restored) = super::copies::finding(state, &namespace) {
         // The missing quorum and the stopped members follow from it, and their advice would mislead.
         findings.retain(Finding::awaits_approval);
@@ -264,7 +265,7 @@ fn remedy(notice: &Notice, terms: &Terms, level: Level) -> String {
             "repair its node or volume when you can"
         }
         "Paused" => "run `pilot resume`",
-        "DefaultsKept" => "change the values as the message says, and deploy again",
+        "DefaultsKept" => hold::REMEDY,
         "MaintenanceWindow" => "wait for the window, or change it in the policy",
         "PolicyRule" if notice.condition.is_none() => {
             "`pilot why` shows each rule, and docs/reference/autoscaling.md what holds one"

@@ -8,6 +8,7 @@ mod clients;
 mod coordinator;
 mod copies;
 mod findings;
+mod hold;
 pub(crate) mod peers;
 pub(crate) mod protection;
 pub(crate) mod ring;

@@ -150,6 +150,25 @@ fn unknown_condition_needs_the_user_but_a_past_refusal_does_not() {
 }
 
 #[test]
+fn hold_of_an_older_coordinator_leads_with_the_lines_to_add() {
+    use protocol::defaults::{Field, hold};
+    let paused = |reason: &str| {
+        let message = format!("operations and jobs wait for `pilot resume`; reason: {reason:?}");
+        let notices = [
+            Notice { condition: Some("UsersNotApplied".into()), message: "no ca.crt".into(), ..Notice::default() },
+            Notice { condition: Some("Paused".into()), rule: "Paused".into(), message, ..Notice::default() },
+            Notice { rule: "Paused".into(), message: "run `pilot resume`".into(), ..Notice::default() },
+        ];
+        summary(|state| overview(state).notices.extend(notices))
+    };
+    let held = paused(&hold(&[Field::Secure, Field::SpreadNodes]));
+    let lines = "add `secure: false`, `spread: { nodes: preferred }` and deploy again";
+    assert!(held.headline.ends_with(lines), "{}", held.headline);
+    assert_eq!(held.findings.len(), 1);
+    assert_eq!(paused("maintenance").headline, "orders needs you: no ca.crt");
+}
+
+#[test]
 fn refused_expansion_does_not_hide_a_later_problem() {
     let notice = |kind: &str| Notice { condition: Some(kind.into()), message: kind.into(), ..Notice::default() };
     let both = summary(|s| overview(s).notices.extend([notice("VolumeExpansionRefused"), notice("Stalled")]));
