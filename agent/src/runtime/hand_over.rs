@@ -11,7 +11,7 @@ use std::time::Duration;
 
 /// Restarts, removals and switchovers wait for a hand-over, so it must end even if the database never answers.
 const TIMEOUT: Duration = Duration::from_secs(30);
-const SCAN_WITHIN: Duration = Duration::from_secs(10);
+const SCAN_WITHIN: Duration = Duration::from_secs(20);
 
 /// Makes the call through the member at `address`. The pilot reports the error with its causes.
 pub(super) async fn run(driver: &dyn Driver, address: IpAddr, successor: &Successor) -> anyhow::Result<()> {
@@ -35,7 +35,18 @@ pub(super) async fn run(driver: &dyn Driver, address: IpAddr, successor: &Succes
 
 /// Fails if a table has got rows since the report on which the coordinator has decided.
 async fn require_no_new_rows(admin: &dyn AdminDriver, given_up: &[String]) -> anyhow::Result<()> {
-    let Ok(Ok(Ok(tables))) = tokio::time::timeout(SCAN_WITHIN, caught(admin.unreplicated_tables())).await else {
+    if given_up.iter().any(|pattern| pattern == "*") {
+        return Ok(());
+    }
+    // A busy server is the one whose last report is oldest.
+    let Ok(scan) = tokio::time::timeout(SCAN_WITHIN, caught(admin.unreplicated_tables())).await else {
+        bail!(
+            "the primary did not list its tables that are not replicated within {}: try again when it is less busy, or \
+             list \"*\" in the policy's `rollout.disposableTables`",
+            humantime::format_duration(SCAN_WITHIN)
+        );
+    };
+    let Ok(Ok(tables)) = scan else {
         // A switchover may be the remedy for a server that is full.
         tracing::warn!("cannot look for rows that are not replicated, so the last report counts");
         return Ok(());

@@ -41,7 +41,7 @@ impl AdminDriver for Mysql {
 
     fn unreplicated_tables(&self) -> BoxFuture<'_, Result<Vec<String>, AdminError>> {
         Box::pin(async move {
-            let found = async { super::other_engines::having_rows(self.access.local().await?).await }.await;
+            let found = super::other_engines::refresh(self).await;
             found.map_err(|error| failed("look for rows outside InnoDB", error))
         })
     }

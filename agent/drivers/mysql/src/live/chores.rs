@@ -32,6 +32,9 @@ const UPKEEP_EVERY: Duration = Duration::from_secs(3);
 /// The shortest time between two inspections of the tables.
 const INSPECT_EVERY: Duration = Duration::from_secs(5);
 const INSPECT_WITHIN: Duration = Duration::from_secs(600);
+/// Between two looks at the rows outside InnoDB while any are known, and the least multiple of a look's own time.
+const RECOUNT_EVERY: Duration = Duration::from_secs(3);
+const RECOUNT_SHARE: u32 = 10;
 const PURGE_EVERY: Duration = Duration::from_secs(60);
 const REPAIR_EVERY: Duration = Duration::from_secs(2);
 const MARK_EVERY: Duration = Duration::from_secs(1);
@@ -48,6 +51,7 @@ enum Chore {
 pub(super) fn start(mysql: &Mysql, process: &Arc<Process>) -> Vec<Task> {
     let mut tasks =
         vec![Task::spawn(purge(mysql.clone(), process.clone())), Task::spawn(repair(mysql.clone(), process.clone()))];
+    tasks.push(Task::spawn(recount(mysql.clone(), process.clone())));
     for chore in [Chore::WatchMembers, Chore::Upkeep, Chore::Inspect, Chore::Mark] {
         tasks.push(Task::spawn(repeat(chore, mysql.clone(), process.clone())));
     }
@@ -200,6 +204,18 @@ async fn inspect(mysql: &Mysql, process: &Process, connection: &mut Connection) 
         process.facts().data_size = Some(total);
         process.facts().database_sizes = Some(by_database);
         sleep(pace.pause(began.elapsed(), INSPECT_EVERY)).await;
+    }
+}
+
+/// Lets a step that waits for rows outside InnoDB go on soon after they are gone, because an inspection can be minutes away.
+async fn recount(mysql: Mysql, process: Arc<Process>) {
+    loop {
+        let began = Instant::now();
+        let has_such_rows = process.facts().unreplicated.as_ref().is_some_and(|tables| !tables.is_empty());
+        if has_such_rows && let Err(error) = other_engines::refresh(&mysql).await {
+            tracing::debug!(%error, "cannot look for rows outside InnoDB");
+        }
+        sleep(RECOUNT_EVERY.max(began.elapsed() * RECOUNT_SHARE)).await;
     }
 }
 

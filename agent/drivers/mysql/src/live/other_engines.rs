@@ -1,5 +1,6 @@
 //! Finds the tables with rows that a clone leaves out, and so a new member and a backup: those of other engines than InnoDB.
 
+use crate::Mysql;
 use crate::sql::{Connection, SqlError};
 
 /// These engines count their rows, so the pilot needs no right to read them. By default, the count is cached for a day.
@@ -15,4 +16,17 @@ pub(crate) async fn having_rows(mut connection: Connection) -> Result<Vec<String
     connection.close().await;
     let filled = tables.iter().filter(|table| table.number(2) != Some(0));
     Ok(filled.map(|table| format!("{}.{}", table.text(0), table.text(1))).collect())
+}
+
+/// Looks for them now, and updates the report.
+pub(super) async fn refresh(mysql: &Mysql) -> Result<Vec<String>, SqlError> {
+    let process = mysql.live.shared().process.clone();
+    let tables = having_rows(mysql.access.local().await?).await?;
+    if let Some(process) = process {
+        let previous = process.facts().unreplicated.replace(tables.clone());
+        if previous.as_ref() != Some(&tables) {
+            mysql.live.changed.notify_one();
+        }
+    }
+    Ok(tables)
 }

@@ -13,6 +13,10 @@ use tokio::time::{Instant, sleep};
 
 const CHECK: &str = "unlogged tables";
 const EVERY: Duration = Duration::from_secs(15);
+/// Between two looks at the files of the tables that are known. That needs no catalog, so it does not slow down with the scans.
+const RECHECK_EVERY: Duration = Duration::from_secs(3);
+/// The pause after such a look is also this many times as long as it took, with the scan that it has caused.
+const RECHECK_SHARE: u32 = 10;
 const CHECK_ROLE_EVERY: Duration = Duration::from_millis(500);
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 const LISTED_WITHIN: Duration = Duration::from_secs(60);
@@ -39,6 +43,8 @@ struct Table {
 pub(super) async fn watch(driver: &Postgresql) {
     let mut pace = ScanPace::default();
     let mut due = Instant::now();
+    let mut recheck_due = Instant::now();
+    let mut known = Vec::new();
     let mut scanned_primary = None;
     loop {
         let primary = driver.live.read(|voter| {
@@ -53,10 +59,17 @@ pub(super) async fn watch(driver: &Postgresql) {
             shared.table_checks.clear();
             shared.unlogged = None;
         }
-        if primary.is_some() && Instant::now() >= due {
-            let began = Instant::now();
-            let pause = match scan(driver).await {
-                Ok(_) => pace.pause(began.elapsed(), EVERY),
+        let began = Instant::now();
+        let rechecks = primary.is_some() && !known.is_empty() && began >= recheck_due && began < due;
+        if rechecks && has_changed(driver, &known).await {
+            due = began;
+        }
+        if primary.is_some() && began >= due {
+            let pause = match scan_tables(driver).await {
+                Ok((tables, _)) => {
+                    known = tables;
+                    pace.pause(began.elapsed(), EVERY)
+                }
                 Err(error) => {
                     tracing::debug!(%error, "cannot look for unlogged tables");
                     RETRY_AFTER
@@ -64,7 +77,22 @@ pub(super) async fn watch(driver: &Postgresql) {
             };
             due = Instant::now() + pause;
         }
+        if rechecks {
+            recheck_due = Instant::now() + RECHECK_EVERY.max(began.elapsed() * RECHECK_SHARE);
+        }
         sleep(CHECK_ROLE_EVERY).await;
+    }
+}
+
+/// Whether one of these tables has got or lost its rows. `SET LOGGED` and `DROP` count too, because they empty its file.
+async fn has_changed(driver: &Postgresql, known: &[Table]) -> bool {
+    let look = async { on_primary(driver, driver.access.local().await?, known).await };
+    match look.await {
+        Ok(with_rows) => driver.live.shared().unlogged.as_ref() != Some(&with_rows),
+        Err(error) => {
+            tracing::debug!(%error, "cannot look at the files of the unlogged tables");
+            false
+        }
     }
 }
 
@@ -75,18 +103,17 @@ pub(super) fn reported(found: Option<&Vec<String>>) -> TableScan {
 
 /// Updates the report, and returns the names of the tables with rows.
 pub(super) async fn scan(driver: &Postgresql) -> Result<Vec<String>, SqlError> {
+    let (_, with_rows) = scan_tables(driver).await?;
+    Ok(with_rows)
+}
+
+/// The same, and before those names all unlogged tables.
+async fn scan_tables(driver: &Postgresql) -> Result<(Vec<Table>, Vec<String>), SqlError> {
     let mut local = driver.access.local().await?;
     local.set_deadline(LISTED_WITHIN);
     let tables = find(&driver.access, &local).await?;
     let names: Vec<String> = tables.iter().map(|table| table.name.clone()).collect();
-    let mut with_rows = Vec::new();
-    if !tables.is_empty() {
-        let primary = match upstream(&local).await? {
-            Some(address) => driver.access.member(address).await?,
-            None => local,
-        };
-        with_rows = having_rows(&primary, &tables).await?;
-    }
+    let with_rows = on_primary(driver, local, &tables).await?;
     let is_primary = driver.live.opened_term().is_some();
     let mut shared = driver.live.shared();
     if is_primary {
@@ -96,7 +123,19 @@ pub(super) async fn scan(driver: &Postgresql) -> Result<Vec<String>, SqlError> {
         shared.unlogged = Some(with_rows.clone());
         driver.live.changed.notify_one();
     }
-    Ok(with_rows)
+    Ok((tables, with_rows))
+}
+
+/// The names of those tables that have rows on the primary.
+async fn on_primary(driver: &Postgresql, local: Connection, tables: &[Table]) -> Result<Vec<String>, SqlError> {
+    if tables.is_empty() {
+        return Ok(Vec::new());
+    }
+    let primary = match upstream(&local).await? {
+        Some(address) => driver.access.member(address).await?,
+        None => local,
+    };
+    having_rows(&primary, tables).await
 }
 
 async fn find(access: &Access, local: &Connection) -> Result<Vec<Table>, SqlError> {
