@@ -41,8 +41,9 @@ mod reconcile;
 mod rule;
 pub mod world;
 
+pub use assess::evictions::holds_evictions;
 pub use assess::peers::{line_of, phase_word};
-pub use assess::planned_loss::{holds_evictions, tables_at_risk};
+pub use assess::planned_loss::tables_at_risk;
 pub use paths::{absence, document, drift, fence, pilots, racks, replace, search, sidecar, upgrade};
 pub use policy::{fault, file, reference, setting};
 pub use world::{digests, version};

@@ -11,6 +11,7 @@ pub(crate) mod datacenters;
 pub(crate) mod departures;
 pub(crate) mod down;
 pub(crate) mod downtime;
+pub(crate) mod evictions;
 pub(crate) mod fence;
 pub(crate) mod finalization;
 pub(crate) mod jobs;

@@ -7,6 +7,7 @@ use crate::plan::condition::ROWS_AT_RISK;
 use crate::world::{Context, World};
 use protocol::id::{OperationId, PilotName};
 use protocol::internal::operation::OperationKind;
+use protocol::record::ClusterRecord;
 use protocol::unreplicated::TablesAtRisk;
 use sha2::{Digest, Sha256};
 
@@ -118,11 +119,8 @@ fn restores_redundancy(cx: &Context<'_>, name: &PilotName) -> bool {
         || retirements.any(|retirement| OperationKind::decode(&retirement.operation) != OperationKind::Other)
 }
 
-/// Whether the PodDisruptionBudget must refuse evictions, because a node drain would move the primary and lose rows.
-///
-/// A budget cannot single out one pod, so it stays open while the pilots have other members to restart.
-pub fn holds_evictions(world: &World) -> bool {
-    let Some(record) = world.record.as_ref().map(|facts| &facts.record) else { return false };
+/// Whether a node drain could move the primary and lose rows, and the pilots have no other member to restart.
+pub(crate) fn holds_evictions(world: &World, record: &ClusterRecord) -> bool {
     let Some(approval) = record.condition(ROWS_AT_RISK.name).and_then(|condition| condition.approval.as_ref()) else {
         return false;
     };

@@ -3,6 +3,7 @@
 use crate::voters::{Cluster, serving};
 use crate::world::*;
 use policies::database::etcd::{CAPABILITIES, TRAITS, VERSION_RULES};
+use policies::holds_evictions;
 use policies::plan::{Plan, Rule};
 use policies::replace::DATA_LOST;
 use policies::world::World;
@@ -427,6 +428,22 @@ fn last_member_of_an_upgrade_restarts_only_after_its_approval() {
     assert_eq!(restart_of(&cluster.settle()), Some(name(0)));
     assert!(UpgradePause::approves(cluster.record(), "3.6"));
     assert_eq!(cluster.record().condition(UPGRADE_PAUSED), None);
+}
+
+#[test]
+fn paused_upgrade_holds_evictions_until_approved_or_reverted() {
+    let mut cluster = Cluster::upgrading(&[0]);
+    assert!(!holds_evictions(&cluster.world));
+    let approval = cluster.condition(UPGRADE_PAUSED).approval.expect("an approval");
+    assert!(holds_evictions(&cluster.world));
+
+    let mut reverted = cluster.world.clone();
+    outdated(&mut reverted, &[1, 2]);
+    assert!(!holds_evictions(&reverted));
+
+    cluster.approves(0, approval.operation.as_str());
+    assert_eq!(restart_of(&cluster.settle()), Some(name(0)));
+    assert!(!holds_evictions(&cluster.world));
 }
 
 #[test]

@@ -37,7 +37,7 @@ pub(crate) struct Corrections {
     read_at: Timestamp,
     /// How many pods the budget must allow to be unavailable on top, because their members are retired or restart with their rack.
     vacant_pods: usize,
-    /// Whether it must allow no eviction, because that of the primary would lose rows.
+    /// Whether it must allow no eviction, because one would lose rows, or keep a member down until an upgrade is approved.
     is_closed: bool,
     /// The share of a rack among these, and until when the budget is expected to follow it.
     further_evictions: usize,

@@ -1,0 +1,24 @@
+//! When the PodDisruptionBudget must refuse every eviction.
+
+use super::planned_loss;
+use crate::world::World;
+use protocol::record::ClusterRecord;
+use protocol::upgrade_pause::UpgradePause;
+
+/// Whether the PodDisruptionBudget must refuse evictions, because that of one member would do harm.
+///
+/// A budget cannot single out one pod, so it stays open while the pilots have other members to restart.
+pub fn holds_evictions(world: &World) -> bool {
+    let Some(record) = world.record.as_ref().map(|facts| &facts.record) else { return false };
+    planned_loss::holds_evictions(world, record) || would_stay_down(world, record)
+}
+
+/// Whether the last member of a paused upgrade would get the new image, and so stay down until the approval.
+fn would_stay_down(world: &World, record: &ClusterRecord) -> bool {
+    let Some(pause) = UpgradePause::of(record) else { return false };
+    if pause.approved || pause.maintenance.is_some() || record.members.len() < 2 {
+        return false;
+    }
+    let outdated = world.pods.iter().filter(|(_, pod)| world.is_outdated(pod));
+    outdated.map(|(name, _)| name).eq([&pause.member])
+}
