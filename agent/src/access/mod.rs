@@ -9,6 +9,7 @@ pub(crate) mod certificate;
 pub(crate) mod expiry;
 pub(crate) mod import;
 pub(crate) mod issue_time;
+mod nested_databases;
 pub(crate) mod removed_users;
 pub(crate) mod schema;
 pub(crate) mod secrets;
@@ -35,6 +36,8 @@ pub(crate) enum AccessError {
         "Secret {0} was not generated for this user, and is left as it is: choose another `secret`, and name your own as `passwordSecret`"
     )]
     Foreign(String),
+    #[error(transparent)]
+    Nested(#[from] nested_databases::NestedDatabase),
     #[error("cannot issue a certificate: {0}")]
     Issue(#[from] rcgen::Error),
     #[error(

@@ -1,13 +1,14 @@
 //! Declared databases and users: each user's Secret, and the pass that applies all entries.
 
 use super::secrets::{Entries, Secrets, Stored, new_password};
-use super::{AccessError, within};
+use super::{AccessError, nested_databases, within};
 use bootstrap::internal::{
     DeclaredAccess, DeclaredUser, Login, POOLER_LOGINS, PoolerLogin, PoolerLogins, Target, Urls, security,
 };
 use driver_core::credentials::Credentials;
 use driver_core::internal::accounts::{Grant, Need, UsersDriver};
-use std::collections::BTreeSet;
+use policies::replace::APPROVE;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// The annotation with the cluster for which a user's Secret was generated. No other Secret is overwritten.
@@ -27,6 +28,14 @@ pub(crate) fn is_applied(secret: &mut Stored, user: &DeclaredUser) -> bool {
     let annotations = secret.annotations();
     annotations.contains_key(USER_APPLIED)
         && annotations.get(GRANT_APPLIED).is_none_or(|grant| *grant == grant_of(user))
+}
+
+/// Whether the Secret with these annotations is of a user that has been given access of any kind to this database.
+fn has_access(annotations: &BTreeMap<String, String>, database: &str) -> bool {
+    let is_for_database = |grant: &String| {
+        serde_json::from_str::<serde_json::Value>(grant).is_ok_and(|grant| grant[0].as_str() == Some(database))
+    };
+    annotations.contains_key(USER_APPLIED) && annotations.get(GRANT_APPLIED).is_none_or(is_for_database)
 }
 
 /// [`Entries`] whose names are computed.
@@ -91,6 +100,18 @@ impl<'a> UserSecret<'a> {
             Some(name) => Ok(self.entries(self.secrets.read_provided(name).await?.text("ca.crt"))),
             None => Ok(self.entries("")),
         }
+    }
+
+    /// A user that has its access already keeps it, because an application may rely on it.
+    fn refuse_nested_database(&mut self, driver: &dyn UsersDriver) -> Result<(), AccessError> {
+        let annotations = self.stored.annotations();
+        let is_approved = annotations.get(APPROVE).is_some_and(|word| word == nested_databases::APPROVAL);
+        if is_approved || has_access(annotations, &self.user.database) {
+            return Ok(());
+        }
+        let declared = &self.secrets.spec.users;
+        nested_databases::check(self.user, &self.stored.name(), declared, |outer, inner| driver.includes(outer, inner))?;
+        Ok(())
     }
 
     async fn record_applied(mut self, ca: &str) -> Result<(), AccessError> {
@@ -236,7 +257,8 @@ async fn apply_user(
     user: &DeclaredUser,
     ca: &str,
 ) -> Result<PoolerLogin, AccessError> {
-    let secret = UserSecret::read(secrets, user).await?;
+    let mut secret = UserSecret::read(secrets, user).await?;
+    secret.refuse_nested_database(driver)?;
     match user.access.level().map(|access| Grant { database: user.database.clone(), access }) {
         Some(grant) => within(driver.apply_user(address, &secret.login, &grant)).await?,
         None => within(driver.apply_password(address, &secret.login)).await?,
@@ -250,6 +272,17 @@ async fn apply_user(
 mod tests {
     use super::*;
     use driver_core::internal::accounts::Unmet;
+
+    #[test]
+    fn user_has_access_only_to_the_database_that_was_applied() {
+        let mut annotations = BTreeMap::new();
+        assert!(!has_access(&annotations, "shop"));
+        annotations.insert(USER_APPLIED.to_owned(), "true".to_owned());
+        assert!(has_access(&annotations, "shop"), "an older pilot has applied it");
+        annotations.insert(GRANT_APPLIED.to_owned(), r#"["shop","readOnly"]"#.to_owned());
+        assert!(has_access(&annotations, "shop"));
+        assert!(!has_access(&annotations, "shop-eu"));
+    }
 
     #[test]
     fn user_waits_only_for_a_database_that_is_awaited() {

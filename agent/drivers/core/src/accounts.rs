@@ -96,6 +96,11 @@ pub trait UsersDriver: Send + Sync {
     /// Creates a database if it is missing.
     fn create_database<'a>(&'a self, name: &'a str) -> AccountCall<'a>;
 
+    /// Whether access to the database `outer` is also access to the other database `inner`.
+    fn includes(&self, _outer: &str, _inner: &str) -> bool {
+        false
+    }
+
     /// Creates an extension if it is missing.
     fn create_extension<'a>(&'a self, _database: &'a str, _extension: &'a str) -> AccountCall<'a> {
         Box::pin(async { Err(Refusal::Unsupported.into()) })

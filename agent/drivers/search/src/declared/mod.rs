@@ -22,6 +22,10 @@ impl UsersDriver for Search {
         Box::pin(async move { if roles::is_own_prefix(name) { Ok(()) } else { Err(Refusal::Name.into()) } })
     }
 
+    fn includes(&self, outer: &str, inner: &str) -> bool {
+        roles::includes(outer, inner)
+    }
+
     fn declare(&self, schema: &DeclaredSchema) {
         if let Some(backups) = &self.backups {
             backups.declare(schema);

@@ -57,6 +57,11 @@ pub(super) fn is_own_prefix(name: &str) -> bool {
     is_literal(name) && !SERVER_PREFIXES.iter().any(|own| own.starts_with(&prefix) || prefix.starts_with(own))
 }
 
+/// Whether a role for the database `outer` covers the indices of `inner`.
+pub(super) fn includes(outer: &str, inner: &str) -> bool {
+    inner.strip_prefix(outer).is_some_and(|rest| rest.starts_with('-'))
+}
+
 /// Whether the servers find no pattern or variable in the name, and a URL can have it as it is.
 pub(super) fn is_literal(name: &str) -> bool {
     name.starts_with(|first: char| first.is_ascii_alphanumeric())
@@ -117,6 +122,14 @@ fn opensearch(indices: &[String], access: AccessLevel) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn database_includes_only_those_that_continue_with_a_dash() {
+        assert!(includes("shop", "shop-eu"));
+        for other in ["shop", "shop_eu", "shopping", "sho"] {
+            assert!(!includes("shop", other), "{other}");
+        }
+    }
 
     #[test]
     fn prefix_that_reaches_other_indices_is_refused() {
