@@ -13,8 +13,6 @@ use steps::database::search::{AdminView, Shard};
 pub(super) struct Explanation {
     #[serde(alias = "can_move_to_other_node")]
     can_allocate: String,
-    #[serde(alias = "move_explanation")]
-    allocate_explanation: String,
     node_allocation_decisions: Vec<NodeDecision>,
 }
 
@@ -32,7 +30,6 @@ pub(super) struct NodeDecision {
 struct Decider {
     decider: String,
     decision: String,
-    explanation: String,
 }
 
 impl Explanation {
@@ -83,6 +80,7 @@ pub(super) async fn blocked(
     Ok(None)
 }
 
+/// The server's own explanation quotes settings and errors, so only the decider's name is published.
 fn reason(explanation: &Explanation, drained: &DatabaseIdentity) -> Option<String> {
     if !matches!(explanation.can_allocate.as_str(), "no" | "no_valid_shard_copy") {
         return None;
@@ -91,10 +89,27 @@ fn reason(explanation: &Explanation, drained: &DatabaseIdentity) -> Option<Strin
     let refusals = others.flat_map(|node| node.deciders.iter().map(move |decider| (node, decider)));
     // That a node already has a copy is the least useful reason.
     let refusal = refusals.filter(|(_, d)| d.decision == "NO").min_by_key(|(_, d)| d.decider == "same_shard");
-    Some(refusal.map_or_else(
-        || explanation.allocate_explanation.clone(),
-        |(node, decider)| format!("{} refuses it ({}): {}", node.node_name, decider.decider, decider.explanation),
-    ))
+    let why = match refusal {
+        Some((node, Decider { decider, .. })) => format!("{} refuses it ({decider}): {}", node.node_name, meaning(decider)),
+        None if explanation.can_allocate == "no_valid_shard_copy" => "no member has a valid copy".to_owned(),
+        None => "no other member can take it".to_owned(),
+    };
+    Some(format!("{why}; `_cluster/allocation/explain` has the details"))
+}
+
+fn meaning(decider: &str) -> &'static str {
+    match decider {
+        "disk_threshold" => "its volume would be above a disk watermark",
+        "filter" => "an allocation filter (`require`, `include` or `exclude`) keeps the index off it",
+        "data_tier" => "it is in another data tier",
+        "awareness" => "its zone would have too many copies",
+        "same_shard" => "it has a copy already",
+        "shards_limit" => "it has reached `total_shards_per_node`",
+        "enable" => "allocation is disabled",
+        "max_retry" => "the shard has failed too often",
+        "node_version" => "it runs an older version",
+        _ => "that allocation rule forbids it",
+    }
 }
 
 #[cfg(test)]
@@ -113,7 +128,9 @@ mod tests {
 
     #[test]
     fn reason_is_the_most_useful_refusal_of_another_node() {
-        assert_eq!(explained("no").as_deref(), Some("b refuses it (disk_threshold): because"));
+        let why = explained("no").unwrap();
+        assert!(why.starts_with("b refuses it (disk_threshold): its volume would be above"), "{why}");
+        assert!(!why.contains("because"), "the server's text is published: {why}");
         assert_eq!(explained("throttled"), None);
     }
 }

@@ -121,7 +121,7 @@ fn drain_blocked(world: &World, record: &ClusterRecord) -> Option<String> {
         return recorded(record, DRAIN_BLOCKED);
     };
     let why = search.drain_blocked.as_ref()?;
-    // The disk decider quotes the current free space, which would cost a write at every probe.
+    // A pilot of 0.4.0 quotes the current free space, which would cost a write at every probe.
     let without_figures = |text: &str| text.replace(|c: char| c.is_ascii_digit() || c == '.', "");
     let message = format!("{name} cannot be drained: {why}. Remove the cause, or raise the replica count to cancel");
     let same = recorded(record, DRAIN_BLOCKED)

@@ -98,7 +98,8 @@ async fn blocked_drain(stage: &mut Stage) -> Result<(Snapshot, String), StoryErr
     stage.say("an index is pinned to the last member, so its drain cannot finish");
     stage.sandbox.scale(before.replicas - 1)?;
     let message = await_condition(stage, DRAIN_BLOCKED, PINNED).await?;
-    must(message.contains("require"), format!("the condition lacks the server's reason: {message}"))?;
+    must(message.contains("(filter)"), format!("the condition lacks the allocation rule: {message}"))?;
+    must(!message.contains("index.routing"), format!("the condition quotes the server: {message}"))?;
     let is_ungranted = |seen: &Snapshot| {
         let intent = seen.record.as_ref().and_then(|record| record.intent.as_ref());
         must(matches!(intent.map(|i| &i.kind), Some(IntentKind::Leave { granted: false, .. })), format!("{intent:?}"))
