@@ -147,6 +147,9 @@ pub struct DatabaseState {
     pub schema_agreed: Option<bool>,
     /// The highest replication factor of any keyspace: with fewer members, data loses a replica. `None` is unknown, not zero.
     pub replication: Option<u32>,
+    /// Whether its settings make clients log in. The pilot fills this in. `None` if the driver does not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub requires_login: Option<bool>,
     /// All that its users keep is there once only, whatever the database has of its own: no other member has any of what this one has.
     /// False also where that is not known.
     pub unreplicated: bool,
@@ -186,6 +189,7 @@ impl DatabaseState {
             ring: None,
             schema_agreed: None,
             replication: None,
+            requires_login: None,
             unreplicated: false,
             traffic: None,
             dispensable: None,

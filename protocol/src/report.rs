@@ -112,6 +112,9 @@ pub struct DatabaseReport {
     pub schema_agreed: Option<bool>,
     /// The highest replication factor of any keyspace. Null if unknown.
     pub replication: Option<u32>,
+    /// Whether its settings make clients log in. Absent if that is unknown, or if the database always does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub requires_login: Option<bool>,
     /// True if no user data has a second replica. False if some has, or if that is unknown.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unreplicated: bool,
@@ -406,6 +409,7 @@ pub(crate) mod tests {
                 pid: Some(1),
                 schema_agreed: Some(true),
                 replication: Some(3),
+                requires_login: None,
                 unreplicated: false,
                 traffic: None,
                 dispensable: None,

@@ -77,6 +77,7 @@ fn database(ordinal: usize) -> DatabaseReport {
         pid: Some(4711),
         schema_agreed: Some(true),
         replication: Some(3),
+        requires_login: None,
         unreplicated: false,
         traffic: None,
         dispensable: None,

@@ -210,7 +210,8 @@ impl<M: Machine> Agent<M> {
 
     /// Adds the admin reports that belong to a probe or a view.
     fn with_admin_reports(&mut self, event: Event) -> Input {
-        if let Event::Database(state) = event {
+        if let Event::Database(mut state) = event {
+            state.requires_login = self.executor.driver.requires_login();
             let mut admin = self.executor.driver.admin().and_then(|admin| admin.report());
             if let Some(report) = &mut admin {
                 self.archive.add_status(report);

@@ -81,6 +81,7 @@ pub(crate) fn report(ordinal: u32, ring: Vec<RingMember>) -> Report {
             pid: None,
             schema_agreed: Some(true),
             replication: Some(3),
+            requires_login: None,
             unreplicated: false,
             traffic: None,
             dispensable: None,

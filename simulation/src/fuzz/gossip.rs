@@ -250,6 +250,7 @@ pub(super) fn sample(number: u32) -> Report {
             pid: Some(7),
             schema_agreed: Some(true),
             replication: Some(3),
+            requires_login: None,
             unreplicated: false,
             traffic: None,
             dispensable: None,

@@ -317,6 +317,8 @@ impl Sandbox {
                 faults: true,
             };
             sandbox.create("/api/v1/namespaces/default/services", manifests::service_of(sandbox.set_name()))?;
+            let budget = manifests::budget_of(sandbox.set_name());
+            sandbox.create("/apis/policy/v1/namespaces/default/poddisruptionbudgets", budget)?;
             let mut set = manifests::stateful_set(&template);
             edit(&mut set["spec"]["template"]["spec"]);
             sandbox.database.adapt_stateful_set(&mut set);

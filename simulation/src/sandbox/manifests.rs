@@ -104,6 +104,15 @@ pub fn service_of(name: &str) -> Value {
     service
 }
 
+/// The PodDisruptionBudget of the StatefulSet with this name.
+pub(crate) fn budget_of(name: &str) -> Value {
+    let [.., (_, rendered)] = rendered::objects(name, None);
+    let mut budget = json!(rendered);
+    budget["metadata"] = json!({ "name": name, "namespace": NAMESPACE });
+    budget["spec"]["selector"] = json!({ "matchLabels": selector(name) });
+    budget
+}
+
 fn selector(name: &str) -> Value {
     json!({ "app.kubernetes.io/name": name })
 }

@@ -1,7 +1,7 @@
 //! The [`Driver`] trait, and the types in its signatures.
 
 use crate::mesh::MeshDriver;
-use crate::protection::Protection;
+use crate::protection::{Level, Protection};
 use crate::{AdminDriver, AdminError, BackupDriver, Figure, JobDriver, RingDriver, UpgradeDriver};
 use policies::database::DatabaseTraits;
 use policies::version::VersionRules;
@@ -117,6 +117,11 @@ pub trait Driver: Send + Sync {
     /// than it last served with. `None` if [`Self::prepare`] makes that check itself.
     fn protection(&self) -> Option<Protection> {
         None
+    }
+
+    /// Whether these settings make clients log in, for `pilot doctor`. `None` if the database always does.
+    fn requires_login(&self) -> Option<bool> {
+        self.protection().map(|protection| protection.passwords == Level::Required)
     }
 
     /// The command that gives the running server the members' current addresses, which are `context.seeds`.

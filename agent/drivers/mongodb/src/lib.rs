@@ -213,6 +213,10 @@ impl Driver for Mongo {
         Box::pin(self.look(look))
     }
 
+    fn requires_login(&self) -> Option<bool> {
+        Some(self.settings.credentials.is_some() && !self.settings.optional_passwords)
+    }
+
     fn probe_due(&self) -> BoxFuture<'_, ()> {
         let early = self.shared().early_probe;
         Box::pin(member::next_probe(early, &self.called))

@@ -140,7 +140,7 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> anyhow::Result<Vec<Che
         ("permissions", deployment::permissions(cluster, template).await),
         ("discovery", deployment::discovery(cluster, template).await),
         ("budget", safeguards::budget(cluster, template).await),
-        ("login", Ok(safeguards::login(template))),
+        ("login", Ok(safeguards::login(state().ok(), template))),
         ("placement", cluster.pods().await.map(|pods| sizing::placement(&pods))),
         ("replication", state().map(sizing::replication)),
         ("grace-period", state().map(|state| sizing::grace_period(state, template))),

@@ -1,8 +1,9 @@
 //! Checks the safeguards that a cluster from before the safe defaults, or from your own manifests, may lack.
 
-use super::{Outcome, Template};
+use super::{Outcome, Template, sizing};
 use crate::cli::cluster::Cluster;
 use crate::cli::objects::{self, items, name_of};
+use crate::pilot::state::StateDocument;
 use bootstrap::pod::CREDENTIALS;
 use serde_json::Value;
 
@@ -47,24 +48,34 @@ fn selects(selector: &Value, labels: &Value) -> bool {
         && items(&selector["matchExpressions"]).all(meets)
 }
 
-/// The pilots use the clients' port, so a server that they reach without a login admits anybody.
+/// Checks that every member makes its clients log in.
 ///
 /// It only warns: a user may have chosen that, and a lasting failure would hide the others from a script.
-pub(super) fn login(template: Template<'_>) -> Outcome {
-    let is_mounted = items(&template.0["spec"]["volumes"]).any(|volume| volume["name"] == CREDENTIALS);
-    let profile = template.flag("--database", "PILOT_DATABASE").and_then(bootstrap::database::named);
-    let always_has_logins = profile.is_some_and(|profile| profile.always_has_passwords());
-    if always_has_logins
-        || is_mounted
-        || template.flag("--database-credentials", "PILOT_DATABASE_CREDENTIALS").is_some()
-    {
+pub(super) fn login(state: Option<&StateDocument>, template: Template<'_>) -> Outcome {
+    let databases = state.into_iter().flat_map(sizing::databases);
+    let reported: Vec<bool> = databases.filter_map(|database| database.requires_login).collect();
+    judge_logins(&reported, template)
+}
+
+/// The pod template counts only if no member says, as with older pilots.
+fn judge_logins(reported: &[bool], template: Template<'_>) -> Outcome {
+    let is_required = if reported.is_empty() { has_login(template) } else { !reported.contains(&false) };
+    if is_required {
         return Outcome::Ok("the database is configured with logins".to_owned());
     }
     Outcome::Warning(
-        "the pilots use no login, so any client that reaches the database can read and delete all data: turn \
+        "the database requires no login, so any client that reaches it can read and delete all data: turn \
          passwords on (docs/tasks/secure.md)"
             .to_owned(),
     )
+}
+
+/// The pilots use the clients' port, so a server that they reach without a login admits anybody.
+fn has_login(template: Template<'_>) -> bool {
+    let is_mounted = items(&template.0["spec"]["volumes"]).any(|volume| volume["name"] == CREDENTIALS);
+    let profile = template.flag("--database", "PILOT_DATABASE").and_then(bootstrap::database::named);
+    let always_has_logins = profile.is_some_and(|profile| profile.always_has_passwords());
+    always_has_logins || is_mounted || template.flag("--database-credentials", "PILOT_DATABASE_CREDENTIALS").is_some()
 }
 
 #[cfg(test)]
@@ -91,8 +102,16 @@ mod tests {
 
     #[test]
     fn database_without_a_login_gets_a_warning() {
-        assert!(matches!(login(Template(&json!({ "spec": { "volumes": [] } }))), Outcome::Warning(_)));
+        assert!(matches!(login(None, Template(&json!({ "spec": { "volumes": [] } }))), Outcome::Warning(_)));
         let mounted = json!({ "spec": { "volumes": [{ "name": CREDENTIALS }] } });
-        assert!(matches!(login(Template(&mounted)), Outcome::Ok(_)));
+        assert!(matches!(login(None, Template(&mounted)), Outcome::Ok(_)));
+    }
+
+    #[test]
+    fn reports_of_the_members_outrank_the_template() {
+        let bare = json!({ "spec": { "volumes": [] } });
+        assert!(matches!(judge_logins(&[true, true], Template(&bare)), Outcome::Ok(_)));
+        let mounted = json!({ "spec": { "volumes": [{ "name": CREDENTIALS }] } });
+        assert!(matches!(judge_logins(&[true, false], Template(&mounted)), Outcome::Warning(_)));
     }
 }

@@ -17,7 +17,7 @@ const STREAMING_RATE: u64 = 24 << 20;
 /// Kubernetes' default `terminationGracePeriodSeconds`.
 const DEFAULT_GRACE: u64 = 30;
 
-fn databases(state: &StateDocument) -> impl Iterator<Item = &DatabaseReport> {
+pub(super) fn databases(state: &StateDocument) -> impl Iterator<Item = &DatabaseReport> {
     state
         .members
         .iter()

@@ -181,6 +181,7 @@ fn builds_that_follow_each_other_read_each_others_reports() {
         pid: Some(7),
         schema_agreed: Some(true),
         replication: Some(3),
+        requires_login: None,
         unreplicated: true,
         traffic: None,
         dispensable: Some(true),

@@ -58,6 +58,7 @@ pub(crate) fn report(ordinal: u32) -> Report {
             pid: None,
             schema_agreed: None,
             replication: None,
+            requires_login: None,
             unreplicated: false,
             traffic: None,
             dispensable: None,

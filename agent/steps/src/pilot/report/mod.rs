@@ -106,6 +106,7 @@ impl Pilot {
                 },
                 schema_agreed: self.member.database.schema_agreed,
                 replication: self.member.database.replication,
+                requires_login: self.member.database.requires_login,
                 unreplicated: self.member.database.unreplicated,
                 dispensable: self.member.database.dispensable,
                 tombstones_kept: self.member.database.tombstones_kept,
