@@ -110,8 +110,8 @@ impl<'a> UserSecret<'a> {
             return Ok(());
         }
         let declared = &self.secrets.spec.users;
-        nested_databases::check(self.user, &self.stored.name(), declared, |outer, inner| driver.includes(outer, inner))?;
-        Ok(())
+        let includes = |outer: &str, inner: &str| driver.includes(outer, inner);
+        Ok(nested_databases::check(self.user, &self.stored.name(), declared, includes)?)
     }
 
     async fn record_applied(mut self, ca: &str) -> Result<(), AccessError> {

@@ -90,7 +90,9 @@ fn reason(explanation: &Explanation, drained: &DatabaseIdentity) -> Option<Strin
     // That a node already has a copy is the least useful reason.
     let refusal = refusals.filter(|(_, d)| d.decision == "NO").min_by_key(|(_, d)| d.decider == "same_shard");
     let why = match refusal {
-        Some((node, Decider { decider, .. })) => format!("{} refuses it ({decider}): {}", node.node_name, meaning(decider)),
+        Some((node, Decider { decider, .. })) => {
+            format!("{} refuses it ({decider}): {}", node.node_name, meaning(decider))
+        }
         None if explanation.can_allocate == "no_valid_shard_copy" => "no member has a valid copy".to_owned(),
         None => "no other member can take it".to_owned(),
     };

@@ -60,7 +60,9 @@ pub(super) async fn watch(driver: &Postgresql) {
             shared.unlogged = None;
         }
         let began = Instant::now();
-        let rechecks = primary.is_some() && !known.is_empty() && began >= recheck_due && began < due;
+        // The scan before a switchover may have reported a table that is not known here.
+        let has_tables = !known.is_empty() || driver.live.shared().unlogged.iter().any(|names| !names.is_empty());
+        let rechecks = primary.is_some() && has_tables && began >= recheck_due && began < due;
         if rechecks && has_changed(driver, &known).await {
             due = began;
         }
