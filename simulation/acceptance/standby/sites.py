@@ -24,7 +24,7 @@ KEPT_BACKUPS = 2
 POLICY = f"""apiVersion: pilotmesh.io/v1alpha1
 kind: ClusterPolicy
 metadata: {{ name: sandbox }}
-spec: {{ backup: {{ keep: {KEPT_BACKUPS} }} }}
+spec: {{ backup: {{ keep: {KEPT_BACKUPS}, schedule: never, drillSchedule: never }} }}
 """
 
 

@@ -39,6 +39,7 @@ use simulation::sandbox::layout::Layout;
 use simulation::scenario::ScenarioError;
 use simulation::scenario::runner::Needs::{Check, Members, Nothing, Previous, Setup};
 use simulation::scenario::runner::{self, Scenario, Summary};
+use simulation::scenario::sandbox::policy::without_schedules;
 use simulation::scenario::sandbox::{
     Stage, cleanup, coordinators, deaths, exclusions, founding, maintenance, membership, outages, primary, repair,
     replacement, returns, roll, rows, steps, tune, upgrade,
@@ -129,9 +130,6 @@ const DEFAULT: &[(&str, &[&str])] = &[
 
 /// The policy of the gate: quick to drain, short pauses, everything else balanced.
 const POLICY: &str = "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: { name: gate }\nspec:\n  restart: { timeToDrain: 10s, stopTimeout: 30s }\n  scale: { bounds: { min: 1 }, settle: 1s }\n  rollout: { settle: 2s }\n";
-
-/// Added for the lines of [`DEFAULT`], so that `cargo test` does not depend on the time of day.
-const NO_SCHEDULES: &str = "  backup: { schedule: never, drillSchedule: never }\n  repair: { schedule: never }\n";
 
 /// Seconds of grace in which a leave is over before its pod ends, as the stories of the first mesh demand. Cassandra's own waits in a
 /// leave are a minute, and with them a busy machine has needed more than 90 seconds.
@@ -411,13 +409,15 @@ impl Line {
             Vec::new()
         };
         let folder = tempfile::tempdir()?;
-        let schedules = if DEFAULT.iter().any(|(name, _)| *name == self.name) { NO_SCHEDULES } else { "" };
+        // The pilot whose backups are recorded may be one that rejects `never`.
+        let is_recording = std::env::var_os("PILOT_RECORD_RELEASE").is_some();
+        let policy = if is_recording { POLICY.to_owned() } else { without_schedules(POLICY) };
         let options = Options {
             layout: Layout::new(folder.path().join("sandbox")),
             replicas: 3,
             database,
             images,
-            policy: format!("{POLICY}{schedules}"),
+            policy,
             pilot: std::env::var_os("PILOT_STORIES_BINARY").map(Into::into),
             stock_timing: std::env::var_os("PILOT_STOCK_TIMING").is_some(),
             grace: self.grace,

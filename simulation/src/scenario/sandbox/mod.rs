@@ -10,6 +10,7 @@ pub mod deaths;
 pub mod founding;
 pub mod membership;
 pub mod outages;
+pub mod policy;
 pub(crate) mod released;
 pub mod replacement;
 pub mod returns;

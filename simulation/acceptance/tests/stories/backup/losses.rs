@@ -232,10 +232,8 @@ async fn only_replica_that_is_down_makes_the_backup_partial(stage: &mut Stage) -
     stage.until("a member to be down", PATIENCE, |seen| seen.pods.iter().all(|pod| pod.uid != uid)).await?;
     fails_with(stage, "create", "rows may be missing in: single.items").await?;
     let old: Vec<String> = stage.seen().states.values().map(|state| state.policy.hash.clone()).collect();
-    fs::write(
-        stage.sandbox.options().layout.policy(),
-        format!("{POLICY}  backup: {{ exclude: [scratch, single] }}\n"),
-    )?;
+    let policy = with_backup(&stage.sandbox.options().policy, "exclude: [scratch, single]");
+    fs::write(stage.sandbox.options().layout.policy(), policy)?;
     let is_used = |seen: &Snapshot| seen.states.values().filter(|state| !old.contains(&state.policy.hash)).count() == 2;
     stage.until("the new policy", PATIENCE, is_used).await?;
     prints(stage, "create", &["it has 2 of 3 members", r#""damaged":false"#]).await.map(drop)

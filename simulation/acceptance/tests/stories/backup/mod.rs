@@ -10,7 +10,7 @@ mod search;
 mod search_faults;
 mod spares;
 
-use super::{Line, POLICY, SMOKE_LINE};
+use super::{Line, SMOKE_LINE};
 use protocol::backup::{BackupsRecord, Step};
 use protocol::internal::protection::Protection;
 use protocol::restore::{BackupDetails, Restore, RestoreStep};
@@ -23,6 +23,7 @@ use simulation::sandbox::layout::Layout;
 use simulation::sandbox::process::Signal;
 use simulation::scenario::runner::Needs::Check;
 use simulation::scenario::sandbox::backup::{backup, pilot};
+use simulation::scenario::sandbox::policy::with_backup;
 use simulation::scenario::sandbox::{Stage, rows};
 use simulation::scenario::{ScenarioError, Snapshot, must};
 use std::cell::RefCell;
@@ -163,7 +164,8 @@ async fn await_readiness(stage: &Stage, pod: &str, is_ready: bool) -> Outcome {
 /// Sets the policy's `backup` section, and waits until every pilot uses it.
 async fn set_policy(stage: &Stage, section: &str) -> Outcome {
     let old: Vec<String> = stage.seen().states.values().map(|state| state.policy.hash.clone()).collect();
-    std::fs::write(stage.sandbox.options().layout.policy(), format!("{POLICY}  backup: {{ {section} }}\n"))?;
+    let options = stage.sandbox.options();
+    std::fs::write(options.layout.policy(), with_backup(&options.policy, section))?;
     let is_used = |seen: &Snapshot| {
         seen.states.values().filter(|state| !old.contains(&state.policy.hash)).count() == seen.pods.len()
     };

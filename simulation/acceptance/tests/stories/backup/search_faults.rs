@@ -495,7 +495,8 @@ async fn await_exclusion(stage: &Stage, pod: &str) -> Outcome {
 }
 
 async fn member_with_the_only_copy_gets_a_spare(stage: &mut Stage) -> Outcome {
-    fs::write(stage.sandbox.options().layout.policy(), format!("{POLICY}  replace: {{ after: 30s }}\n"))?;
+    let policy = format!("{}  replace: {{ after: 30s }}\n", stage.sandbox.options().policy);
+    fs::write(stage.sandbox.options().layout.policy(), policy)?;
     stage.until("three members", PATIENCE, |seen| seen.is_settled(3)).await?;
     let dead = pod_name(stage, 2);
     pin(stage, "scratch", &dead).await?;

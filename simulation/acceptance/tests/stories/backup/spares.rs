@@ -23,7 +23,8 @@ async fn cluster_allows_spares(stage: &mut Stage) -> Outcome {
     // A repair starts one JVM for each range.
     start_with_store_and_tokens(stage, 3, 1).await?;
     let servers = stage.until("the cleanups", PATIENCE, |seen| seen.is_settled(3)).await?.pids_but("");
-    std::fs::write(stage.sandbox.options().layout.policy(), format!("{POLICY}  replace: {{ after: 30s }}\n"))?;
+    let policy = format!("{}  replace: {{ after: 30s }}\n", stage.sandbox.options().policy);
+    std::fs::write(stage.sandbox.options().layout.policy(), policy)?;
     await_gates(stage).await?;
     stage.seen().must_run(&servers, "for the start gate")?;
     stage.start_writing(client(stage)?);

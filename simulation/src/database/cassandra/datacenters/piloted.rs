@@ -30,6 +30,8 @@ spec:
   scale: { bounds: { min: 1, max: 9 }, settle: 1s }
   rollout: { settle: 2s }
   jobs: { maxDiskPercent: 100 }
+  backup: { schedule: never, drillSchedule: never }
+  repair: { schedule: never }
 ";
 
 /// A database that has exited more often than this will not recover, so waits end at once.

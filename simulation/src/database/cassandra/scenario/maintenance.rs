@@ -6,6 +6,7 @@ use super::{PATIENCE, Snapshot, Stage, StoryError, failed, must};
 use crate::sandbox::engine::DATABASE_SETTINGS;
 use crate::sandbox::process::{self, Signal};
 use crate::scenario::sandbox::command::pilot;
+use crate::scenario::sandbox::policy::with_repair;
 use crate::scenario::sandbox::steps::stop_and_start;
 use crate::scenario::steps::{check_same_members, settled};
 use policies::plan::condition::REPAIR_DELEGATED;
@@ -184,6 +185,6 @@ fn repair_on<'a>(seen: &'a Snapshot, pod: &str) -> Option<&'a JobStatus> {
 /// Adds a `repair` section to the policy. The volumes share a disk with everything else, so its usage is ignored.
 pub(super) fn set_policy(stage: &Stage, repair: &str) -> Result<(), StoryError> {
     let options = stage.sandbox.options();
-    let policy = format!("{}  repair: {{ {repair} }}\n  jobs: {{ maxDiskPercent: 100 }}\n", options.policy);
+    let policy = with_repair(&options.policy, repair) + "  jobs: { maxDiskPercent: 100 }\n";
     std::fs::write(options.layout.policy(), policy).map_err(failed)
 }

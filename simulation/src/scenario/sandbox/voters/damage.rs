@@ -4,6 +4,7 @@ use super::backup::refusal;
 use super::{Inspector, WITHIN, await_condition, await_no_condition, drill, files};
 use crate::sandbox::backups::folder;
 use crate::scenario::sandbox::backup::backup;
+use crate::scenario::sandbox::policy::with_backup;
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must};
 use policies::job::backup::BACKUP_FAILED;
 use protocol::backup::Summary;
@@ -49,7 +50,7 @@ pub(crate) async fn corrupt_backup_stops_counting<D: Inspector>(stage: &mut Stag
 
     take_corrupt_backup::<D>(stage).await?;
     drill::fails(stage, &[], "missing or corrupt").await?;
-    fs::write(options.layout.policy(), format!("{}  backup: {{ keep: 1 }}\n", options.policy)).map_err(failed)?;
+    fs::write(options.layout.policy(), with_backup(&options.policy, "keep: 1")).map_err(failed)?;
     let relies_on_the_good_one = |seen: &Snapshot| {
         let [good, bad] = listed(seen) else { return false };
         let mut overviews = seen.states.values().map(|state| state.backups.as_ref());

@@ -7,6 +7,7 @@ use crate::sandbox::backups::{folder, variables_file};
 use crate::sandbox::engine::wall;
 use crate::sandbox::process::Signal;
 use crate::scenario::sandbox::backup::{await_due, backup, pilot};
+use crate::scenario::sandbox::policy::with_backup;
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must};
 use policies::job::backup::time;
 use protocol::internal::retention::Catalog;
@@ -18,7 +19,7 @@ const KEY_MISSING: &str = "BackupKeyMissing";
 
 fn set_retention(stage: &Stage, settings: &str) -> Result<(), StoryError> {
     let options = stage.sandbox.options();
-    fs::write(options.layout.policy(), format!("{}  backup: {{ {settings} }}\n", options.policy)).map_err(failed)
+    fs::write(options.layout.policy(), with_backup(&options.policy, settings)).map_err(failed)
 }
 
 /// The backups, unless a task runs.
