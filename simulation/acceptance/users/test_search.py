@@ -242,6 +242,18 @@ def test_template_does_not_switch_to_a_rejected_pipeline(cluster: Cluster) -> No
     eventually("the end of the condition", lambda: not cluster.problem())
 
 
+def test_new_user_of_a_nested_database_needs_an_approval(cluster: Cluster) -> None:
+    cluster.declare(users=[*USERS, user("europe", "owner", "shop-eu")])
+    eventually("the refusal", lambda: '"shop" includes "shop-eu"' in cluster.problem())
+    assert not as_user(cluster, "europe").ping()
+    assert cluster.problem().count("includes") == 1, "the users of shop are not refused"
+    assert as_user(cluster, "reader").count(index="shop")["count"] == 1
+
+    run("kubectl", "annotate", "secret", f"{cluster.name}-user-europe", "pilotmesh.io/approve=nested-database")
+    cluster.await_users("europe")
+    assert as_user(cluster, "europe").ping()
+
+
 def test_removed_entries_drop_nothing(cluster: Cluster) -> None:
     cluster.declare(users=[user("only")], ingestPipelines=[], componentTemplates=[], indexTemplates=[])
     cluster.await_users("only")

@@ -2,7 +2,7 @@
 
 use super::{
     Postgres, adoption, archive, backup, clients, drill, drops, extensions, failover, operations, outage, restarts,
-    roles, security, settings, slots, subscriptions, upgrade, upgrade_faults,
+    roles, security, settings, slots, subscriptions, unlogged, upgrade, upgrade_faults,
 };
 use crate::scenario::ScenarioError;
 use crate::scenario::runner::Needs::{Check, Members, Previous, Setup};
@@ -90,6 +90,7 @@ pub const OUTAGE: &[Story] = &[
 pub const OPERATIONS: &[Story] = &[
     (Setup, "interrupted_initdb_is_repeated", |s| Box::pin(operations::form_with_interruption(s))),
     WRITE,
+    (Members(3), "logged_table_is_noticed_soon", |s| Box::pin(unlogged::logged_table_is_noticed_soon(s))),
     (Members(3), "switchover_restarts_no_standby", |s| Box::pin(operations::switchover(s))),
     (Members(3), "primary_restarts_last", |s| Box::pin(shared::rolling_restart::<Postgres>(s))),
     (Members(3), "paused_rollout_waits", |s| Box::pin(shared::pause_holds_a_rollout::<Postgres>(s))),

@@ -22,6 +22,7 @@ mod security;
 mod settings;
 mod slots;
 mod subscriptions;
+mod unlogged;
 mod upgrade;
 mod upgrade_faults;
 
