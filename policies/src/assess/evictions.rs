@@ -1,9 +1,8 @@
 //! When the PodDisruptionBudget must refuse every eviction.
 
-use super::planned_loss;
+use super::{planned_loss, upgrade_pause};
 use crate::world::World;
 use protocol::record::ClusterRecord;
-use protocol::upgrade_pause::UpgradePause;
 
 /// Whether the PodDisruptionBudget must refuse evictions, because that of one member would do harm.
 ///
@@ -15,10 +14,8 @@ pub fn holds_evictions(world: &World) -> bool {
 
 /// Whether the last member of a paused upgrade would get the new image, and so stay down until the approval.
 fn would_stay_down(world: &World, record: &ClusterRecord) -> bool {
-    let Some(pause) = UpgradePause::of(record) else { return false };
-    if pause.approved || pause.maintenance.is_some() || record.members.len() < 2 {
-        return false;
-    }
+    let Some(last) = upgrade_pause::last_old_member(record) else { return false };
     let outdated = world.pods.iter().filter(|(_, pod)| world.is_outdated(pod));
-    outdated.map(|(name, _)| name).eq([&pause.member])
+    let is_only_outdated = outdated.map(|(name, _)| name).eq([&last]);
+    is_only_outdated && record.members.len() > 1
 }

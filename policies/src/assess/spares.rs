@@ -6,7 +6,7 @@ use super::down::{self, Cause};
 use super::loss::Lost;
 use super::only_copies::OnlyCopies;
 use super::replicas::{Replicas, SingleCopies};
-use super::upgrade;
+use super::{upgrade, upgrade_pause};
 use crate::world::spares::spare_takes_over;
 use crate::world::{Observed, PodFacts};
 use protocol::id::PilotName;
@@ -44,6 +44,8 @@ pub(crate) fn objection(world: &Observed<'_>, record: &ClusterRecord, name: &Pil
         Some("no other member has started with its pod template: fix or revert the template")
     } else if is_member && down::settings_are_unproven(world, name) {
         Some("a setting may be what stops its server: read its log, and run `pilot replace` if its data is damaged")
+    } else if is_member && upgrade_pause::last_old_member(record).as_ref() == Some(name) {
+        Some("an upgrade is paused at it, which a spare would finish: run `pilot approve`, or revert the image")
     } else if policies.len() > 1 {
         Some("the pilots have different policies: see `pilot doctor`")
     } else if take_over(world) {

@@ -44,6 +44,12 @@ pub(crate) fn may_pause(world: &Observed<'_>, record: &ClusterRecord) -> bool {
     world.traits().last_restart_finalizes && super::upgrade::mixed(world, record).is_some()
 }
 
+/// The member that alone keeps the old version while the upgrade awaits its approval.
+pub(crate) fn last_old_member(record: &ClusterRecord) -> Option<PilotName> {
+    let pause = UpgradePause::of(record)?;
+    (!pause.approved && pause.maintenance.is_none()).then_some(pause.member)
+}
+
 /// Why this member is not restarted before an approval.
 pub(crate) fn holds(world: &Observed<'_>, record: &ClusterRecord, name: &PilotName) -> Option<String> {
     let Progress::LastMember(last, line) = progress(world, record) else { return None };

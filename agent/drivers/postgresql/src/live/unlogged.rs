@@ -44,7 +44,7 @@ pub(super) async fn watch(driver: &Postgresql) {
     let mut pace = ScanPace::default();
     let mut due = Instant::now();
     let mut recheck_due = Instant::now();
-    let mut known = Vec::new();
+    let mut known: Vec<Table> = Vec::new();
     let mut scanned_primary = None;
     loop {
         let primary = driver.live.read(|voter| {
