@@ -220,17 +220,18 @@ pub struct ClusterHealth {
     pub level: HealthLevel,
     /// One line for `pilot status`.
     pub summary: String,
-    /// What is wrong, as a sentence. Not shown for a healthy cluster.
+    /// What is wrong, as a sentence. Empty for a healthy cluster.
     pub problem: String,
     /// What the user can do about it.
     pub remedy: String,
 }
 
 impl ClusterHealth {
-    /// A health whose summary also states the problem.
+    /// A health whose summary also states the problem, if there is one.
     pub fn new(level: HealthLevel, summary: impl Into<String>, remedy: impl Into<String>) -> Self {
         let summary = summary.into();
-        Self { level, problem: summary.clone(), summary, remedy: remedy.into() }
+        let problem = if level == HealthLevel::Healthy { String::new() } else { summary.clone() };
+        Self { level, problem, summary, remedy: remedy.into() }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Types that only pilotmesh's own crates use. **Unstable:** any release may change these Rust items. Their JSON stays compatible.
 
-pub use crate::scaling::{Reading, Readings, RuleState, RuleStatus};
+pub use crate::scaling::{Reading, Readings, RuleAction, RuleState, RuleStatus};
 
 pub mod backup_scope {
     pub use crate::backup::scope::*;

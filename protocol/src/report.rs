@@ -61,6 +61,9 @@ pub struct Brief {
     pub number: u64,
     /// The subject, verdict, rule and message in one line.
     pub text: String,
+    /// How old the decision was when the coordinator last decided or saw a pilot arrive, in milliseconds. Absent in `/decisions`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub age: Option<crate::time::Millis>,
 }
 
 impl Brief {
@@ -559,8 +562,8 @@ pub(crate) mod tests {
             subject: "c-3".into(),
             step: "\u{fffd}\"".repeat(900),
         });
-        report.why =
-            (0..4).map(|number| Brief { epoch: Epoch(1), number, text: "\"".repeat(Brief::LONGEST) }).collect();
+        let brief = |number| Brief { epoch: Epoch(1), number, text: "\"".repeat(Brief::LONGEST), age: None };
+        report.why = (0..4).map(brief).collect();
         let values = report.to_values().expect("fits");
         assert!(values.iter().all(|(key, value)| key.len() + value.len() <= keys::LONGEST_VALUE));
         let read = Report::from_values(&values).expect("reads");

@@ -70,6 +70,18 @@ pub struct RuleStatus {
     /// Why it does not act.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    /// What it did last. Absent if it has not acted since the coordinator's pilot started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_action: Option<RuleAction>,
+}
+
+/// A change that a rule has made.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RuleAction {
+    /// When, in Unix seconds.
+    pub time: u64,
+    /// The change, and the values that led to it.
+    pub message: String,
 }
 
 /// How far a rule is from acting.

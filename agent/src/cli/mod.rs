@@ -69,10 +69,8 @@ mod status;
 mod status_health_tests;
 #[cfg(test)]
 mod status_large_tests;
-mod status_protection;
 #[cfg(test)]
 mod status_ring_tests;
-mod status_site;
 #[cfg(test)]
 mod status_site_tests;
 mod stuck_pods;

@@ -4,13 +4,11 @@ use super::paint::{Paint, Tone};
 use super::source::Source;
 use super::state::ClusterState;
 use super::table::{self, Cell};
-use super::text::{ago, bytes, duration, quiet, since_unix};
+use super::text::{bytes, duration, quiet};
 use super::{DEGRADED, Done, Output, StatusArgs, document, fetch, say};
 use crate::http::summary::admin::AdminView;
 use crate::http::summary::ring::RingOverview;
-use crate::http::summary::site::FencedSite;
-use crate::http::summary::writes::silent_primary;
-use crate::http::summary::{self, Level, Summary, peers};
+use crate::http::summary::{self, Level, Line, Summary, peers};
 use crate::pilot::state::{MemberState, StateDocument};
 use protocol::admin::HealthLevel;
 use protocol::database::DatabasePhase;
@@ -110,6 +108,10 @@ pub(super) fn tone(level: Level) -> Tone {
     }
 }
 
+fn line_tone(line: &Line) -> Tone {
+    if line.level == Level::Healthy { Tone::Plain } else { tone(line.level) }
+}
+
 fn progress_bar(estimate: &Estimate) -> String {
     let filled = "#".repeat(usize::from(estimate.percent.min(100) / 5));
     let left = estimate.seconds_left.filter(|seconds| *seconds > 0);
@@ -138,11 +140,14 @@ fn header(
     }
     let desired = summary.desired.map(|desired| format!(", {desired} desired")).unwrap_or_default();
     line("members", Tone::Plain, format!("{} ready{desired}", summary.ready));
-    for (label, tone, text) in write_lines(state, admin, namespace) {
+    for fact in &summary.writes {
+        line(fact.label, line_tone(fact), fact.text.clone());
+    }
+    for (label, tone, text) in problem_lines(state, admin, namespace) {
         line(label, tone, text);
     }
     for fact in admin.ring.iter().flat_map(RingOverview::lines) {
-        line(fact.label, if fact.level == Level::Healthy { Tone::Plain } else { tone(fact.level) }, fact.text);
+        line(fact.label, line_tone(&fact), fact.text);
     }
     match &state.coordinator {
         None => line("coordinator", Tone::Bad, "none known".to_owned()),
@@ -181,11 +186,8 @@ fn header(
             line("", Tone::Busy, progress_bar(estimate));
         }
     }
-    for run in &summary.maintenance {
-        line(run.label, Tone::Plain, run.started.map_or_else(|| "none".to_owned(), since_unix));
-    }
-    for (label, tone, text) in super::status_protection::lines(state, admin) {
-        line(label, tone, text);
+    for fact in &summary.maintenance {
+        line(fact.label, line_tone(fact), fact.text.clone());
     }
     for finding in &summary.findings {
         if let Some(condition) = finding.notice.as_ref().and_then(|notice| notice.condition.as_ref()) {
@@ -230,30 +232,14 @@ fn header(
     out
 }
 
-/// The lines about the primary, commits, sick volumes and bottlenecks.
-fn write_lines(state: &StateDocument, admin: &AdminView, namespace: Option<&str>) -> Vec<(&'static str, Tone, String)> {
+/// The lines about stalled commits, sick volumes and bottlenecks.
+fn problem_lines(
+    state: &StateDocument,
+    admin: &AdminView,
+    namespace: Option<&str>,
+) -> Vec<(&'static str, Tone, String)> {
     let writes = &admin.writes;
-    let silent_primary = silent_primary(state, admin);
     let mut lines = Vec::new();
-    if let Some(name) = writes.primary_name() {
-        let text = match writes.changes().last().filter(|change| change.is_failover() && change.to == *name) {
-            Some(change) => format!("{name}, since a failover {}", ago(state.me.now.since(change.at))),
-            None => name.to_string(),
-        };
-        lines.push(("primary", Tone::Plain, text));
-    } else if let Some(name) = silent_primary {
-        lines.push(("primary", Tone::Bad, format!("unknown: it was {name}, whose pilot is unreachable")));
-    } else if writes.lacks_primary() {
-        lines.push(("primary", Tone::Bad, "none reachable".to_owned()));
-    }
-    if let Some(fenced) = FencedSite::of(state, admin) {
-        lines.extend(super::status_site::lines(&fenced));
-    } else if silent_primary.is_some() {
-        lines.push(("last commit", Tone::Plain, "unknown".to_owned()));
-    } else if let Some(commit) = writes.last_commit() {
-        let bound = if commit.exact { "" } else { "under " };
-        lines.push(("last commit", Tone::Plain, format!("{bound}{} ago", duration(commit.seconds))));
-    }
     let namespace = namespace.map(|name| format!(" -n {name}")).unwrap_or_default();
     let problems = writes.sick_volumes().into_iter().chain(writes.stalled_commits());
     for finding in problems.chain(writes.failed_logins(&namespace)).chain(writes.crashing_pilots()) {
@@ -305,7 +291,7 @@ fn members(state: &StateDocument, admin: &AdminView, paint: Paint, wide: bool) -
         .into_iter()
         .map(|member| {
             let mut row = narrow(state, admin, member, wide);
-            row.extend(columns.iter().map(|heading| known(admin.cell(&member.name, heading), str::to_owned)));
+            row.extend(columns.iter().map(|heading| known(admin.shown_cell(member, heading), |cell| cell)));
             row.push(known(summary::disk_percent(member), |used| format!("{used}%")));
             row.push(Cell::plain(quiet(summary::group(member, admin))));
             if wide {

@@ -275,6 +275,46 @@ async fn log_after_a_damaged_backup_is_at_risk() {
 }
 
 #[tokio::test]
+async fn status_state_metrics_and_page_agree_on_what_is_at_risk() {
+    let mut cluster = Cluster::new();
+    cluster.state.backups.as_mut().unwrap().newest = None;
+    cluster.protection().next_backup = Some(1);
+    cluster.protection().drill_failed = true;
+    let page: serde_json::Value = serde_json::from_str(&cluster.get("/page.json").await).unwrap();
+    let lines = page["summary"]["maintenance"].as_array().unwrap();
+    let status = cluster.status().await;
+    for (label, text) in
+        [("next backup", "due"), ("last drill", "failed"), ("at risk", "all data: there is no usable backup")]
+    {
+        assert_has(&status, &format!("{label:<13}{text}\n"));
+        assert!(lines.iter().any(|line| line["label"] == label && line["text"] == text), "{lines:?}");
+    }
+    assert_has(&cluster.get("/state").await, r#""protection":{"atRisk":"everything","nextBackup":1,"#);
+    assert_has(&cluster.get("/metrics").await, "\npilot_backup_at_risk_seconds +Inf\n");
+    cluster.state.backups = None;
+    assert_has(&cluster.get("/page.json").await, "all data: there is no backup destination");
+}
+
+#[tokio::test]
+async fn role_of_an_unreachable_member_is_marked_as_old() {
+    let mut state = Cluster::new().served().await;
+    state.document.members[2].liveness = Liveness::Silent;
+    for ordinal in [0, 2] {
+        let mut report = AdminReport::default();
+        report.role = Some(MemberRole::Primary);
+        state.admin.insert(name(ordinal), report.into());
+    }
+    let role = |ordinal: usize| state.admin_view().shown_cell(&state.document.members[ordinal], "ROLE").unwrap();
+    assert_eq!([role(0), role(2)], ["primary", "was primary"]);
+}
+
+#[test]
+fn healthy_member_reports_no_problem() {
+    assert_eq!(ClusterHealth::new(HealthLevel::Healthy, "3 of 3 voters are up", "").problem, "");
+    assert_eq!(ClusterHealth::new(HealthLevel::Degraded, "2 of 3 voters are up", "").problem, "2 of 3 voters are up");
+}
+
+#[tokio::test]
 async fn failed_drill_hides_the_one_that_passed_before() {
     let mut cluster = Cluster::new();
     cluster.protection().drill_passed = Some(PassedDrill { ended: 0, seconds: 250 });

@@ -146,7 +146,8 @@ fn answer(finding: &Finding, meaning: fn(Rule) -> &'static str, paint: Paint) ->
 fn of_rule(rule: &RuleLine, paint: Paint) -> String {
     let line = |label: &str, text: &str| format!("{}{}\n", paint.tone(Tone::Dim, &format!("{label:<10}")), quiet(text));
     let mut out = line("policy", &format!("rule {} is {}", rule.name, rule.state.as_str()));
-    for (label, text) in [("  does", &rule.rule), ("  facts", &rule.values), ("  timer", &rule.progress)] {
+    let RuleLine { rule: does, values, progress, last_action, .. } = rule;
+    for (label, text) in [("  does", does), ("  facts", values), ("  timer", progress), ("  acted", last_action)] {
         if !text.is_empty() {
             out += &line(label, text);
         }
@@ -155,7 +156,7 @@ fn of_rule(rule: &RuleLine, paint: Paint) -> String {
 }
 
 fn row(state: &StateDocument, event: &Event) -> Vec<Cell> {
-    let Event { at, verdict, rule, count, .. } = event;
+    let Event { at, earlier, verdict, rule, count, .. } = event;
     let tone = match verdict.as_str() {
         "acts" => Tone::Good,
         "waits" => Tone::Busy,
@@ -163,8 +164,10 @@ fn row(state: &StateDocument, event: &Event) -> Vec<Cell> {
         _ => Tone::Plain,
     };
     let repeats = if *count > 1 { format!(" ({count} times)") } else { String::new() };
+    let bound = if *earlier { "over " } else { "" };
+    let when = at.map(|at| format!("{bound}{}", ago(state.me.now.since(at))));
     vec![
-        Cell::new(Tone::Dim, at.map_or_else(|| "unknown".to_owned(), |at| ago(state.me.now.since(at)))),
+        Cell::new(Tone::Dim, when.unwrap_or_else(|| "unknown".to_owned())),
         Cell::plain(quiet(rule)),
         Cell::new(tone, quiet(verdict)),
         Cell::plain(quiet(&format!("{}{repeats}", event.sentence()))),

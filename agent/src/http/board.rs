@@ -2,6 +2,7 @@
 
 use super::counters::{Counters, Task};
 use super::summary::admin::AdminView;
+use super::summary::backups::ProtectionSummary;
 use super::summary::protection::archive_end;
 use super::summary::ring::RingOverview;
 use super::summary::rules::unix_now;
@@ -38,7 +39,7 @@ use steps::internal::primary::PrimaryStatus;
 use tokio::sync::watch;
 
 /// How many changes of liveness and phase the status page can show.
-const TRANSITIONS: usize = 100;
+const TRANSITIONS: usize = 300;
 
 /// How this process fares. Peers, the Kubernetes API and the database belong into `ready` only, never into `alive`: a
 /// partition must not restart anybody.
@@ -108,6 +109,9 @@ pub(super) struct StateBody<'a> {
     /// How the cluster is doing.
     #[serde(skip_serializing_if = "Option::is_none")]
     verdict: Option<ClusterVerdict>,
+    /// What is at risk, the next backup and the last drill.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    protection: Option<ProtectionSummary>,
     /// The state of each of the policy's rules, in order of priority. Absent without rules, or without a coordinator.
     #[serde(skip_serializing_if = "Option::is_none")]
     rules: Option<&'a [RuleStatus]>,
@@ -122,9 +126,10 @@ impl Published {
         let admin = if self.admin.is_empty() { None } else { Some(&self.admin) };
         let health = if self.writes.members.is_empty() { None } else { Some(&self.writes.members) };
         let primary = self.writes.primary.as_ref();
-        let Summary { level, headline, .. } = Summary::of(&self.document, &self.admin_view(), None);
+        let Summary { level, headline, protection, .. } = Summary::of(&self.document, &self.admin_view(), None);
         StateBody {
             verdict: Some(ClusterVerdict { level, headline }),
+            protection: Some(protection),
             rules: if self.writes.rules.is_empty() { None } else { Some(&self.writes.rules) },
             time: Some(self.time),
             document: &self.document,
@@ -201,7 +206,12 @@ impl Board {
             latest: Mutex::new(None),
             changed: watch::Sender::new(None),
             rest: Mutex::new(Rest {
-                decisions: Arc::new(DecisionsDocument { own: vec![], heard: vec![], heard_at: vec![] }),
+                decisions: Arc::new(DecisionsDocument {
+                    own: vec![],
+                    heard: vec![],
+                    heard_at: vec![],
+                    heard_late: vec![],
+                }),
                 policy: None,
                 rules: Vec::new(),
                 transitions: VecDeque::new(),
@@ -251,6 +261,11 @@ impl Board {
             let mut rest = lock(&self.0.rest);
             if *rest.decisions != decisions {
                 rest.decisions = Arc::new(decisions);
+            }
+            if previous.is_none() {
+                let me = &published.document.me;
+                let message = "its pilot started, and knows little of what happened before".to_owned();
+                rest.transitions.push_front(Event::observed(me.now, me.name.to_string(), message));
             }
             for event in previous.iter().flat_map(|previous| timeline::changes(&previous.document, &published.document))
             {

@@ -22,8 +22,8 @@ pub(super) fn body(decisions: &DecisionsDocument, now: Timestamp, unix: u64) -> 
 
 /// Adds that time to the definitions of a schema.
 pub(super) fn extend_schema(definitions: &mut Value) {
-    for (name, event) in [("Entry", "it was decided"), ("Brief", "it arrived")] {
-        let description = format!("When {event}, in UTC by the answering pilot's clock. Only `/decisions` has it.");
+    let description = "When it was decided, in UTC by the answering pilot's clock. Only `/decisions` has it.";
+    for name in ["Entry", "Brief"] {
         definitions[name]["properties"][TIME] = json!({ "type": "string", "description": description });
     }
 }

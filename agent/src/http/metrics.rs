@@ -15,7 +15,7 @@ mod writes;
 use super::board::Board;
 use super::counters::Counters;
 use super::process::{self, ProcessFacts};
-use super::summary::site;
+use super::summary::{Summary, site};
 use crate::driver::{Figure, FigureKind};
 use crate::gossip::GossipCounters;
 use crate::pilot::state::StateDocument;
@@ -34,9 +34,10 @@ pub(super) fn render(board: &Board) -> String {
     let mut metrics = Metrics::default();
     if let Some(published) = &latest {
         mesh(&mut metrics, &published.document);
-        protection::render(&mut metrics, &published.document, &published.writes);
-        rules::render(&mut metrics, &published.writes.rules);
         let admin = published.admin_view();
+        let summary = Summary::of(&published.document, &admin, None);
+        protection::render(&mut metrics, &published.document, &published.writes, &summary.protection);
+        rules::render(&mut metrics, &published.writes.rules);
         let own = published.admin.get(&published.document.me.name);
         if !site::is_fenced(&published.document, &admin) {
             backups(&mut metrics, &published.document);
@@ -45,7 +46,7 @@ pub(super) fn render(board: &Board) -> String {
         if let Some(report) = own.and_then(|report| report.standby.as_deref()) {
             standby::render(&mut metrics, report);
         }
-        health::render(&mut metrics, &published.document, &admin, own.map(Arc::as_ref));
+        health::render(&mut metrics, &published.document, &admin, &summary, own.map(Arc::as_ref));
         if let Some(health) = published.writes.members.get(&published.document.me.name) {
             writes::member(&mut metrics, health);
         }

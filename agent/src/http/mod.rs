@@ -11,6 +11,7 @@ mod board;
 mod counters;
 mod decisions;
 pub(crate) mod gzip;
+mod marks;
 mod metrics;
 mod page;
 mod patch;

@@ -198,7 +198,7 @@ impl Routes {
 
 fn page_line(board: &Board) -> Option<Bytes> {
     let latest = board.latest()?;
-    let data = page::data(board, &latest.document, &latest.admin_view());
+    let data = page::data(board, &latest.document, &latest.admin_view(), latest.time);
     Some(format!("{data}\n").into())
 }
 

@@ -241,10 +241,12 @@ pub(crate) fn decisions() -> DecisionsDocument {
     DecisionsDocument {
         own: vec![entry(1, 60_000), second],
         heard_at: vec![Timestamp::from_millis(3_000)],
+        heard_late: vec![],
         heard: vec![Brief {
             epoch: Epoch(6),
             number: 9,
             text: "orders-2 done [JoinByGrant] it serves, as 3 of 3 peers see".into(),
+            age: None,
         }],
     }
 }

@@ -1,12 +1,12 @@
 //! Keeps the member's vital signs for `/vitals` and `/metrics`.
 
-use super::summary::backup_task;
+use super::marks::Marks;
 use super::summary::writes::Writes;
 use crate::pilot::state::StateDocument;
 use crate::signs::cgroup::{self, Usage};
 use crate::signs::diagnosis;
 use crate::signs::facts::{self, FactHistory};
-use crate::signs::history::{History, MarkKind};
+use crate::signs::history::History;
 use crate::signs::meter::Meter;
 use driver_core::Figure;
 use driver_core::internal::signs::{Sign, Sources, gauge};
@@ -16,7 +16,6 @@ use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
 use protocol::internal::Readings;
 use protocol::internal::bottleneck::{Bottleneck, BottleneckCause};
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 /// Every driver reads its counters more often. If they have not changed for longer, the server is idle.
@@ -116,81 +115,8 @@ impl VitalSigns {
 
     /// Marks what has happened in the cluster since the last call.
     pub(super) fn mark_events(&mut self, state: &StateDocument, writes: &Writes) {
-        let now = unix_seconds();
-        for change in writes.changes() {
-            if Some(change.at) > self.marks.primary_change {
-                self.marks.primary_change = Some(change.at);
-                let kind = if change.is_failover() { MarkKind::Failover } else { MarkKind::Switchover };
-                self.history.mark(
-                    now.saturating_sub(state.me.now.since(change.at).as_secs()),
-                    kind,
-                    change.to_string(),
-                );
-            }
-        }
-        if let Some(started) = state.backups.as_ref().and_then(|backups| backups.newest)
-            && started > self.marks.backup
-        {
-            self.marks.backup = started;
-            self.history.mark(started, MarkKind::Backup, "a backup started".to_owned());
-        }
-        let operation = state.operation.as_ref().map(|it| format!("operation {} {} began", it.kind, it.subject));
-        if let Some(text) = operation.as_ref().filter(|_| operation != self.marks.operation) {
-            self.history.mark(now, MarkKind::Operation, text.clone());
-        }
-        if operation.is_none() {
-            self.history.end_marks(MarkKind::Operation, now);
-        }
-        self.marks.operation = operation;
-        let task = backup_task(state).map(|task| format!("{} began", task.title));
-        if let Some(text) = task.as_ref().filter(|_| task != self.marks.task) {
-            // A backup would be marked again once it is complete.
-            self.marks.backup = now;
-            self.history.mark(now, MarkKind::Backup, text.clone());
-        }
-        if task.is_none() {
-            self.history.end_marks(MarkKind::Backup, now);
-        }
-        self.marks.task = task;
-        let before = std::mem::take(&mut self.marks.servers);
-        for member in &state.members {
-            let known = before.get(&member.name).copied();
-            let Some(database) = &member.database else {
-                self.marks.servers.extend(known.map(|known| (member.name.clone(), known)));
-                continue;
-            };
-            let mut server = known.unwrap_or_default();
-            let supervised = writes.members.get(&member.name).and_then(|health| health.server_crashes);
-            let crashes = [database.unintended_ends, supervised.map_or(server.crashes[1], u64::from)];
-            let has_crashed = crashes.iter().zip(server.crashes).any(|(now, before)| *now > before);
-            let is_starting = matches!(database.phase, DatabasePhase::Starting | DatabasePhase::Restarting);
-            if server.has_served && (has_crashed || is_starting) {
-                server.has_served = false;
-                self.history.mark(now, MarkKind::Restart, format!("the database of {} restarted", member.name));
-            }
-            server.has_served |= database.phase == DatabasePhase::Serving;
-            server.crashes = crashes;
-            self.marks.servers.insert(member.name.clone(), server);
-        }
+        self.marks.update(&mut self.history, state, writes, unix_seconds());
     }
-}
-
-/// What has been marked already.
-#[derive(Default)]
-struct Marks {
-    primary_change: Option<protocol::time::Timestamp>,
-    backup: u64,
-    operation: Option<String>,
-    task: Option<String>,
-    servers: BTreeMap<protocol::id::PilotName, Server>,
-}
-
-#[derive(Clone, Copy, Default)]
-struct Server {
-    /// Since its last mark.
-    has_served: bool,
-    /// As its launcher and its supervisor count them.
-    crashes: [u64; 2],
 }
 
 fn unix_seconds() -> u64 {

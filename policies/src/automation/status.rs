@@ -44,6 +44,7 @@ pub fn rule_statuses(
             since: if state == RuleState::False { None } else { since },
             due_at: if is_waiting { since.map(|unix| unix + (now.since(timer.since) + wait).as_secs()) } else { None },
             reason,
+            last_action: None,
         }
     };
     tracker.timers.all().iter().map(status).collect()

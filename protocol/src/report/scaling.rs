@@ -34,7 +34,9 @@ pub(super) fn put_rules(values: &mut Values, rules: &[RuleStatus]) -> Result<(),
 }
 
 fn shorten(rule: &mut RuleStatus) -> bool {
-    rule.facts.pop_last().is_some() || rule.reason.as_mut().is_some_and(halve)
+    rule.facts.pop_last().is_some()
+        || rule.reason.as_mut().is_some_and(halve)
+        || rule.last_action.as_mut().is_some_and(|action| halve(&mut action.message))
 }
 
 pub(crate) fn read_facts(values: &Values) -> Readings {
@@ -63,6 +65,7 @@ mod tests {
             since: Some(7),
             due_at: None,
             reason: Some("x".repeat(reason_bytes)),
+            last_action: None,
         };
         MemberHealth {
             facts: Readings::from([("cpu.cores".to_owned(), Reading::rounded(1.5).expect("finite"))]),

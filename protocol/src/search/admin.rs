@@ -84,6 +84,9 @@ fn cluster_health(health: &Health) -> ClusterHealth {
     if !red_indices.is_empty() {
         summary.push_str(&format!("; red indices include {}", red_indices.join(", ")));
     }
+    if level == HealthLevel::Healthy {
+        return ClusterHealth::new(level, summary, "");
+    }
     ClusterHealth {
         level,
         summary,

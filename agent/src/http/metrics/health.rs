@@ -8,8 +8,13 @@ use crate::pilot::state::StateDocument;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
 
-pub(super) fn render(metrics: &mut Metrics, state: &StateDocument, admin: &AdminView, sent: Option<&AdminReport>) {
-    let summary = Summary::of(state, admin, None);
+pub(super) fn render(
+    metrics: &mut Metrics,
+    state: &StateDocument,
+    admin: &AdminView,
+    summary: &Summary,
+    sent: Option<&AdminReport>,
+) {
     let mut gauge = |name, help, value: Option<usize>| {
         let mut family = metrics.family(name, Kind::Gauge, "", help);
         if let Some(value) = value {

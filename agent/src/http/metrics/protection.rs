@@ -1,22 +1,34 @@
-//! The metrics of restore drills and old data.
+//! The metrics of the writes at risk, restore drills and old data.
 
 use super::encode::{Kind, Metrics};
 use super::flag;
-use crate::http::summary::protection;
+use crate::http::summary::backups::ProtectionSummary;
+use crate::http::summary::protection::AtRisk;
 use crate::http::summary::writes::Writes;
 use crate::pilot::state::StateDocument;
 
-pub(super) fn render(metrics: &mut Metrics, state: &StateDocument, writes: &Writes) {
+pub(super) fn render(metrics: &mut Metrics, state: &StateDocument, writes: &Writes, summary: &ProtectionSummary) {
     let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+    let help = "How far back the writes go that only the volumes hold; +Inf if no backup leads to the present data.";
+    let mut family = metrics.family("pilot_backup_at_risk_seconds", Kind::Gauge, "seconds", help);
+    match summary.at_risk {
+        Some(AtRisk::SinceBackup(time) | AtRisk::SinceArchive(time)) => {
+            family.sample("", &[], now.saturating_sub(time));
+        }
+        Some(AtRisk::Everything | AtRisk::SinceRestore) => {
+            family.sample("", &[], "+Inf");
+        }
+        None => {}
+    }
+
     let mut gauge = |name, unit, help, value: Option<u64>| {
         let mut family = metrics.family(name, Kind::Gauge, unit, help);
         if let Some(value) = value {
             family.sample("", &[], value);
         }
     };
-    let report = protection::report(state, writes);
-    let passed = report.and_then(|report| report.drill_passed);
-    let failed = report.is_some_and(|report| report.drill_failed);
+    let passed = summary.drill_passed;
+    let failed = summary.drill_failed;
 
     let help = "1 if the last restore drill failed, and 0 if it passed; absent if none has run.";
     gauge("pilot_backup_drill_failed", "", help, (failed || passed.is_some()).then_some(flag(failed)));

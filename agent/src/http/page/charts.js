@@ -5,6 +5,8 @@ const CHART_WIDTH = 240;
 const CHART_HEIGHT = 56;
 // Samples that are further apart are not connected.
 const GAP_SECONDS = 20;
+// The waits of single samples jump, so their legend has the mean of this time.
+const MEAN_SECONDS = 30;
 
 const amount = value => value.toLocaleString("en", value < 100 ? { maximumSignificantDigits: 2 } : { maximumFractionDigits: 0 });
 const timeSpan = seconds => seconds > 0 && seconds < 1 ? `${amount(seconds * 1000)} ms` : seconds < 10 ? `${amount(seconds)} s` : duration(seconds);
@@ -45,28 +47,40 @@ function drawMarks(vitals, x) {
 function drawWaits(vitals, x, span) {
   const classes = WAITS.filter(name => vitals.signs[`wait${name}`]?.some(value => value != null));
   if (classes.length === 0) return [];
-  let floor = vitals.times.map(() => 0);
+  const { times } = vitals;
+  const measured = [...times.keys()].filter(index => classes.some(name => vitals.signs[`wait${name}`][index] != null));
+  const recent = measured.filter(index => times.at(-1) - times[index] < MEAN_SECONDS);
+  // Unmeasured samples leave a gap between two runs.
+  const runs = [];
+  for (const index of measured) {
+    const continues = runs.at(-1)?.at(-1) === index - 1 && times[index] - times[index - 1] < GAP_SECONDS;
+    if (continues) runs.at(-1).push(index);
+    else runs.push([index]);
+  }
+  let floor = times.map(() => 0);
   const layers = classes.map(name => {
     const values = vitals.signs[`wait${name}`];
     const bottom = floor;
     floor = floor.map((sum, index) => sum + (values[index] ?? 0));
-    const recent = values.slice(-6);
-    return { name: name.toLowerCase(), bottom, top: floor, now: recent.reduce((sum, value) => sum + (value ?? 0), 0) / recent.length };
+    return { name: name.toLowerCase(), bottom, top: floor, mean: recent.reduce((sum, index) => sum + (values[index] ?? 0), 0) / recent.length };
   });
   const peak = Math.max(...floor);
   const y = value => (CHART_HEIGHT - (CHART_HEIGHT - 2) * value / Math.max(peak, 1)).toFixed(2);
-  const edge = values => values.map((value, index) => `${x(vitals.times[index])} ${y(value)}`);
-  const entry = ({ name, now }) => `${name} ${now.toFixed(1)}`;
+  const edge = (run, values) => run.map(index => `${x(times[index])} ${y(values[index])}`);
+  const entry = ({ name, mean }) => recent.length ? `${name} ${mean.toFixed(1)}` : name;
   const chart = svg("svg", {
     viewBox: `0 0 ${CHART_WIDTH} ${CHART_HEIGHT}`, preserveAspectRatio: "none", role: "img", "aria-label": `Active sessions by wait: ${layers.map(entry).join(", ")}`,
   });
   for (const { name, bottom, top } of layers) {
-    chart.append(svg("path", { class: `layer wait-${name}`, d: `M${[...edge(top), ...edge(bottom).reverse()].join("L")}Z` }, svg("title", {}, name)));
+    const d = runs.map(run => `M${[...edge(run, top), ...edge(run, bottom).reverse()].join("L")}Z`).join("");
+    chart.append(svg("path", { class: `layer wait-${name}`, d }, svg("title", {}, name)));
   }
   chart.append(...drawMarks(vitals, x));
-  const now = layers.reduce((sum, layer) => sum + layer.now, 0);
-  const figures = html("p", "", html("b", "", now.toFixed(1)), html("span", "dim", `peak ${peak.toFixed(1)}`));
-  const legend = html("ul", "legend", ...layers.map(layer => html("li", `wait-${layer.name}`, html("span", "dim", entry(layer)))));
+  const total = layers.reduce((sum, layer) => sum + layer.mean, 0);
+  const current = recent.length ? [html("b", "", total.toFixed(1)), ` mean of ${MEAN_SECONDS} s`] : [html("b", "", "not measured")];
+  const figures = html("p", "", html("span", "", ...current), html("span", "dim", `peak ${peak.toFixed(1)}`));
+  const legend = html("ul", "legend", ...recent.length ? [html("li", "caption dim", `Mean of ${MEAN_SECONDS} s:`)] : [],
+    ...layers.map(layer => html("li", `wait-${layer.name}`, html("span", "dim", entry(layer)))));
   const end = vitals.times.at(-1);
   const axis = html("p", "axis", ...[1, 0.5, 0].map(share => html("span", "dim", clock((end - share * span) * 1000))));
   return [html("figure", "wide waits", html("figcaption", "dim", "Active sessions by wait"), figures, chart, axis, legend)];
@@ -116,6 +130,7 @@ async function pollCharts() {
   try {
     if (!document.hidden) {
       const response = await fetch("vitals", { cache: "no-store", signal: AbortSignal.timeout(STALE_MS) });
+      if (!response.ok) throw new Error(`the pilot answers HTTP ${response.status}`);
       showCharts(await response.json());
     }
   } catch (error) {

@@ -2,15 +2,16 @@
 
 use crate::http::board::Board;
 use crate::http::summary::admin::AdminView;
-use crate::http::summary::writes::silent_primary;
-use crate::http::summary::{self, Summary, peers, rules, site, timeline};
+use crate::http::summary::{self, Summary, peers, rules, timeline};
 use crate::pilot::state::{MemberState, StateDocument};
 use policies::policy::Policy;
 use serde_json::{Value, json};
 
-const EVENTS: usize = 100;
+/// More than the page lists, because its filter searches them all.
+const EVENTS: usize = 600;
 
-pub(crate) fn data(board: &Board, state: &StateDocument, admin: &AdminView) -> Value {
+/// `time` is the Unix time of the state.
+pub(crate) fn data(board: &Board, state: &StateDocument, admin: &AdminView, time: u64) -> Value {
     let mut events = timeline::decisions(&board.decisions());
     events.retain(|event| !event.is_internal());
     events.extend(board.transitions());
@@ -21,6 +22,7 @@ pub(crate) fn data(board: &Board, state: &StateDocument, admin: &AdminView) -> V
     let mut data = json!({
         "summary": Summary::of(state, admin, std::env::var("POD_NAMESPACE").ok().as_deref()),
         "self": state.me,
+        "time": time,
         "coordinator": state.coordinator,
         "members": state.members.iter().map(|one| member(state, admin, one)).collect::<Vec<_>>(),
         "events": events,
@@ -31,17 +33,10 @@ pub(crate) fn data(board: &Board, state: &StateDocument, admin: &AdminView) -> V
     if let Some(primary) = &admin.writes.primary {
         data["primary"] = json!({ "name": primary.name });
     }
-    if let Some(name) = silent_primary(state, admin) {
-        data["primary"]["lastKnown"] = json!(name);
-    } else if let Some(commit) = admin.writes.last_commit()
-        && !site::is_fenced(state, admin)
-    {
-        data["lastCommit"] = json!(commit);
-    }
     if admin.has_columns {
         let headings = admin.headings();
         let cells = |member: &MemberState| -> Vec<_> {
-            headings.iter().map(|heading| admin.cell(&member.name, heading)).collect()
+            headings.iter().map(|heading| admin.shown_cell(member, heading)).collect()
         };
         let rows: Vec<_> = state.members.iter().map(cells).collect();
         data["columns"] = json!({ "headings": headings, "rows": rows });

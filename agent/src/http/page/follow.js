@@ -9,6 +9,9 @@ const STREAM_LATE_MS = 3000;
 const STREAM_SILENT_MS = 15000;
 const STREAM_RETRY_MS = 30000;
 
+// The pilot gives its wall-clock time in whole seconds.
+const CLOCK_STEP_MS = 2000;
+
 let freshAt = Date.now();
 let polledAt = -Infinity;
 let streamedAt = -Infinity;
@@ -18,8 +21,9 @@ let stream = null;
 
 function showLink(problem) {
   document.body.classList.toggle("stale", problem !== null);
-  if (problem) document.title = "Stale: pilotmesh";
-  fill("link", problem ? html("span", "attention", `Stale since ${clock(freshAt)}: ${problem}`) : html("span", "healthy", "● Live"));
+  document.title = problem ? "Stale: pilotmesh" : visible(data.summary.headline);
+  const stale = data ? `Stale since ${clock(data.time * 1000)}` : "No data yet";
+  fill("link", problem ? html("span", "attention", `${stale}: ${problem}`) : html("span", "healthy", "● Live"));
 }
 
 let pilotNow = null;
@@ -27,7 +31,8 @@ function receive(next) {
   // The HTTP server keeps answering even if the rest of the pilot hangs.
   if (next.self.now !== pilotNow) freshAt = Date.now();
   pilotNow = next.self.now;
-  if (Math.abs(freshAt - pilotNow - clockOrigin) > STALE_MS) clockOrigin = freshAt - pilotNow;
+  const origin = next.time * 1000 - pilotNow;
+  if (Math.abs(origin - clockOrigin) > CLOCK_STEP_MS) clockOrigin = origin;
   data = next;
   show();
   showLink(Date.now() - freshAt > STALE_MS ? "the pilot has stopped updating" : null);

@@ -3,28 +3,34 @@
 const MOST_LABELED = 30;
 const MOST_ARROWS = 60;
 const MOST_NAMES = 5;
+const MOST_EVENTS = 100;
 const URGENCY = ["attention", "working", "healthy", "dim"];
 const PHASE_TONES = {
   serving: "healthy", unresponsive: "attention", "crash-looping": "attention", "join-failed": "attention", left: "dim", stopped: "dim",
 };
+const ABSENCES = { silent: "unreachable", departed: "shut down" };
 const byId = id => document.getElementById(id);
 let data = null;
 let selected = null;
-// The browser's time at which the pilot's clock was zero.
+// The pilot's wall-clock time at which its own clock was zero. The browser's clock may be wrong, and dates nothing.
 let clockOrigin = 0;
+
+// A directional control in a name would mirror the text after it.
+const visible = text => text.replace(/[\u202a-\u202e\u2066-\u2069]/g, control => `\\u{${control.codePointAt(0).toString(16)}}`);
+const content = child => typeof child === "string" ? visible(child) : child;
 
 // `append` inserts strings as text, so nothing from the mesh is ever parsed as markup.
 function html(tag, className, ...children) {
   const element = document.createElement(tag);
   element.className = className;
-  element.append(...children.map(child => child ?? "–"));
+  element.append(...children.map(child => content(child ?? "–")));
   return element;
 }
 
 function svg(tag, attributes, ...children) {
   const element = document.createElementNS(byId("mesh").namespaceURI, tag);
   for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
-  element.append(...children);
+  element.append(...children.map(content));
   return element;
 }
 
@@ -39,36 +45,35 @@ function duration(seconds) {
   return `${Math.floor(seconds / size)} ${unit}`;
 }
 
+// In UTC, as in the pilots' messages and logs.
 function clock(millis) {
-  const date = new Date(millis);
-  const day = date.toDateString() === new Date().toDateString() ? {} : { dateStyle: "short" };
-  return date.toLocaleString([], { ...day, timeStyle: "medium", hourCycle: "h23" });
+  const [day, time] = new Date(millis).toISOString().split(/[T.]/);
+  const isToday = !data || new Date(data.time * 1000).toISOString().startsWith(day);
+  return `${isToday ? "" : `${day} `}${time} UTC`;
 }
 
 const isLarge = () => data.members.length > MOST_LABELED;
 const someNames = names => names.slice(0, MOST_NAMES).join(", ") + (names.length > MOST_NAMES ? ` and ${names.length - MOST_NAMES} more` : "");
-const withCode = text => text.split("`").map((part, index) => index % 2 ? html("code", "", part) : part);
+// Only the font changes. The backticks stay, because they may belong to a name.
+const withCode = text => text.split(/((?<![\w`])`[^`]+`(?![\w`]))/).map((part, index) => index % 2 ? html("code", "", part) : part);
 const tone = member => member.removed ? "dim" : member.problems.length ? "attention"
   : ({ silent: "attention", departed: "dim" })[member.liveness] ?? PHASE_TONES[member.phase] ?? "working";
 
 function showVerdict() {
-  const { summary, coordinator, self, primary, lastCommit } = data;
-  document.title = summary.headline;
+  const { summary, coordinator, self } = data;
   document.body.classList.toggle("large", isLarge());
   fill("source", `pilotmesh ${self.version}, as seen by ${self.name}`);
   fill("vitals-title", `Vital signs of ${self.name}`);
   fill("headline", html("span", summary.level, summary.headline));
-  const noPrimary = primary?.lastKnown ? `unknown: it was ${primary.lastKnown}, whose pilot is unreachable` : "none reachable";
   const facts = [
-    ["Members", `${summary.ready} ready, ${summary.desired ?? "unknown"} desired`],
-    ...primary ? [["Primary", primary.name ?? noPrimary]] : [],
-    ...lastCommit ? [["Last commit", `${lastCommit.exact ? "" : "under "}${duration(lastCommit.seconds)} ago`]] : [],
-    ["Coordinator", coordinator ? `${coordinator.pilot}, epoch ${coordinator.epoch}` : "none"],
-    ...summary.maintenance.map(({ label, started }) =>
-      [label, started == null ? "none" : `${duration(Math.max(0, Date.now() / 1000 - started))} ago`]),
-    ["Kubernetes API", self.api],
+    { label: "Members", text: `${summary.ready} ready, ${summary.desired ?? "unknown"} desired` },
+    ...summary.writes,
+    { label: "Coordinator", text: coordinator ? `${coordinator.pilot}, epoch ${coordinator.epoch}` : "none" },
+    ...summary.maintenance,
+    { label: "Kubernetes API", text: self.api },
   ];
-  fill("facts", ...facts.map(([name, value]) => html("div", "", html("dt", "", name), html("dd", "", value))));
+  fill("facts", ...facts.map(({ label, level = "healthy", text }) =>
+    html("div", "", html("dt", "", label), html("dd", level === "healthy" ? "" : level, ...withCode(text)))));
   fill("findings", ...summary.findings.map(({ level, message, action, notice }) => {
     const context = [notice?.condition, notice?.rule, notice?.seconds && `for ${duration(notice.seconds)}`].filter(Boolean);
     return html("li", level === "healthy" ? "dim" : level,
@@ -106,7 +111,7 @@ function drawMember(member, [x, y]) {
   const leads = member.name === data.coordinator?.pilot;
   const isPrimary = member.name === data.primary?.name;
   const state = member.removed ? "removed"
-    : { silent: "unreachable", departed: "shut down" }[member.liveness] ?? member.problems[0] ?? member.phase;
+    : ABSENCES[member.liveness] ?? member.problems[0] ?? member.phase;
   const label = `${member.name}, ${state}${isPrimary ? ", primary" : ""}${leads ? ", coordinator" : ""}`;
   const element = svg("g", {
     id: `member-${member.name}`, class: `member ${tone(member)}`, transform: `translate(${x} ${y})${isLarge() ? " scale(.55)" : ""}`,
@@ -132,8 +137,11 @@ function drawMember(member, [x, y]) {
 
 // The arrow bends, so that it passes the members in between and the arrow in the other direction.
 function drawSuspicion([x1, y1], [x2, y2]) {
-  const [x, y] = [(x1 + x2) / 2 + (y2 - y1) / 5, (y1 + y2) / 2 - (x2 - x1) / 5];
-  const gap = 30 / Math.hypot(x2 - x, y2 - y);
+  // Members of a large cluster stand close, so its arrows arrive from above or below, and not across a neighbor.
+  const [x, y] = isLarge() && y1 === y2 ? [x2, y2 + Math.sign(x2 - x1) * 40]
+    : isLarge() ? [x2, y1] : [(x1 + x2) / 2 + (y2 - y1) / 5, (y1 + y2) / 2 - (x2 - x1) / 5];
+  // The head stops at the member's rim, which is smaller in a large cluster.
+  const gap = (isLarge() ? 13 : 30) / Math.hypot(x2 - x, y2 - y);
   const d = `M${x1} ${y1}Q${x} ${y} ${x2 + (x - x2) * gap} ${y2 + (y - y2) * gap}`;
   return svg("path", { class: "suspicion", d, "marker-end": "url(#arrow)" });
 }
@@ -151,7 +159,9 @@ function showMesh() {
   const arrow = svg("marker", { id: "arrow", markerWidth: 6, markerHeight: 6, refX: 5, refY: 3, orient: "auto" },
     svg("path", { d: "M0 0L6 3L0 6z" }));
   byId("mesh").setAttribute("height", height);
-  fill("mesh", arrow, ...boxes, ...votes, ...suspicions, ...data.members.map(member => drawMember(member, places.get(member.name))));
+  const members = data.members.map(member => drawMember(member, places.get(member.name)));
+  // An arrow that vanished behind a member would seem to end there.
+  fill("mesh", arrow, ...boxes, ...votes, ...isLarge() ? [...members, ...suspicions] : [...suspicions, ...members]);
 }
 
 function showTasks() {
@@ -165,31 +175,44 @@ function showTasks() {
   fill("tasks", ...(tasks.length ? tasks : [html("li", "dim", "No operation or job is running.")]));
 }
 
-function showTimeline() {
-  const concerns = event => !selected || `${event.subject} ${event.message}`.split(/[^\w-]/).includes(selected);
-  const events = data.events.filter(concerns).map(({ at, verdict, subject, rule, message, count }) => keyed(`${at} ${subject} ${rule}`, html("li", "",
-    html("span", "dim", at == null ? null : clock(clockOrigin + at)),
-    html("p", rule === "Failover" ? "working" : { refuses: "attention", waits: "dim" }[verdict] ?? "",
+// The cause of a change, among its many steps.
+const isCause = ({ rule, verdict }) => rule === "Failover" || (rule === "PolicyRule" && verdict === "acts");
+
+function drawEvent(event) {
+  const { at, earlier, verdict, subject, rule, message, count } = event;
+  const time = at == null ? null : `${earlier ? "before " : ""}${clock(clockOrigin + at)}`;
+  return keyed(`${at} ${subject} ${rule}`, html("li", "",
+    html("span", "dim", time),
+    html("p", isCause(event) ? "working" : { refuses: "attention", waits: "dim" }[verdict] ?? "",
       html("b", "", verdict === "refuses" ? "Refused: " : "", message.startsWith(subject) ? "" : `${subject}: `), ...withCode(message),
-      html("span", "dim", rule && ` · ${rule}`, count > 1 ? ` · ${count} times` : "")))));
+      html("span", "dim", rule && ` · ${rule}`, count > 1 ? ` · ${count} times` : ""))));
+}
+
+function showTimeline() {
+  // A rule names no member, although it is why one was added or removed.
+  const concerns = event => !selected || (event.rule === "PolicyRule" && isCause(event))
+    || `${event.subject} ${event.message}`.split(/[^\w-]/).includes(selected);
+  const events = data.events.filter(concerns).filter((event, index) => index < MOST_EVENTS || isCause(event)).map(drawEvent);
+  byId("all-events").hidden = !selected;
   fill("timeline", selected ? `Timeline of ${selected}` : "Timeline");
-  fill("events", ...(events.length ? events : [html("li", "dim", "Nothing since this pilot started.")]));
+  fill("events", ...(events.length ? events : [html("li", "dim", "None among the events that this pilot has kept.")]));
 }
 
 function showTables() {
   const row = (...cells) => html("tr", "", ...cells.map(cell => html("td", "", cell)));
   // The database's own columns, such as role and lag, follow the fixed ones.
   const { headings = [], rows = [] } = data.columns ?? {};
-  const titles = ["Pod", "Rack or pool", "Pilot", "Phase", "Disk", "Data", "Version", "Host ID", "Crashes", "Suspects",
+  const titles = ["Pod", "Phase", "Rack or pool", "Pilot", "Disk", "Data", "Version", "Host ID", "Crashes", "Suspects",
     ...headings.map(name => name.slice(0, 1) + name.slice(1).toLowerCase())];
   const hasGroups = data.members.some(member => member.group !== data.summary.name);
   const cells = data.members.map((member, index) => {
     const { load, version, identity, unintendedEnds } = member.database ?? {};
-    const lastPhase = member.liveness === "live" ? [member.phase, ...member.problems].join(", ") : `${member.phase} (last report)`;
+    const lastPhase = member.liveness === "live" ? [member.phase, ...member.problems].join(", ")
+      : `${ABSENCES[member.liveness]}, was ${member.phase}`;
     const phase = html("span", tone(member), member.removed ? "removed" : lastPhase);
     // The tools of a database with a primary know a member by its name.
     const hostId = data.primary ? null : identity?.slice(0, 8);
-    return [member.name, hasGroups ? member.group : null, member.liveness, phase, member.disk == null ? null : `${member.disk}%`,
+    return [member.name, phase, hasGroups ? member.group : null, member.liveness, member.disk == null ? null : `${member.disk}%`,
       bytes(load), version, hostId, unintendedEnds, someNames(member.suspects) || null, ...rows[index] ?? []];
   });
   const used = titles.map((_, column) => cells.some(member => member[column] != null));
@@ -198,7 +221,12 @@ function showTables() {
   const urgency = index => URGENCY.indexOf(tone(data.members[index]));
   if (isLarge()) order.sort((one, other) => urgency(one) - urgency(other));
   fill("members-head", ...titles.filter(isUsed).map(title => html("th", "", title)));
-  fill("members", ...order.map(index => keyed(data.members[index].name, row(...cells[index].filter(isUsed)))));
+  fill("members", ...order.map(index => {
+    const { name, liveness } = data.members[index];
+    const element = row(...cells[index].filter(isUsed));
+    element.classList.toggle("dim", liveness !== "live");
+    return keyed(name, element);
+  }));
   const { hash, differing } = data.policy;
   fill("policy", `Policy in force: ${hash}`, differing.length ? html("span", "working", `, differs on ${someNames(differing)}`) : "");
   fill("settings", ...data.settings.map(({ path, value, changed }) =>
@@ -209,8 +237,9 @@ function showRules() {
   const tones = { due: "working", pending: "working", held: "working", unknown: "attention", "primary-only": "attention" };
   const lines = (first, ...rest) => html("td", "", html("p", "", ...first), html("p", "dim", ...rest));
   byId("rules").hidden = data.rules.length === 0;
-  fill("rule-rows", ...data.rules.map(({ name, state, rule, values, progress }) => html("tr", "",
-    lines([html("b", "", name)], rule), html("td", tones[state] ?? "dim", state), lines([values], ...withCode(progress)))));
+  fill("rule-rows", ...data.rules.map(({ name, state, rule, values, progress, lastAction }) => html("tr", "",
+    lines([html("b", "", name)], rule), html("td", tones[state] ?? "dim", state), lines([values], ...withCode(progress)),
+    html("td", "", lastAction ? html("p", "", html("span", "label dim", "Last action "), lastAction) : ""))));
 }
 
 function showRing() {
@@ -224,7 +253,13 @@ function showRing() {
 }
 
 function show() {
-  if (data) for (const part of [showVerdict, showMesh, showTasks, showTimeline, showTables, showRules, showRing]) part();
+  if (!data) return;
+  if (!data.members.some(member => member.name === selected)) selected = null;
+  for (const part of [showVerdict, showMesh, showTasks, showTimeline, showTables, showRules, showRing]) part();
 }
 
 addEventListener("resize", show);
+byId("all-events").addEventListener("click", () => {
+  selected = null;
+  show();
+});

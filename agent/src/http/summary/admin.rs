@@ -2,7 +2,7 @@
 
 use super::ring::RingOverview;
 use super::writes::Writes;
-use crate::pilot::state::StateDocument;
+use crate::pilot::state::{MemberState, StateDocument};
 use policies::database::DatabaseTraits;
 use protocol::admin::{AdminReport, AdminReports, ClusterHealth, Column, Drain, HealthLevel, Lag, MemberRole};
 use protocol::id::PilotName;
@@ -135,6 +135,13 @@ impl AdminView {
     pub(crate) fn cell(&self, member: &PilotName, heading: &str) -> Option<&str> {
         let column = self.report(member)?.columns.iter().find(|column| column.name == heading)?;
         if column.value.is_empty() { None } else { Some(&column.value) }
+    }
+
+    /// As [`Self::cell`], but marked as old if the member's pilot is gone. Two primaries would look like a split brain.
+    pub(crate) fn shown_cell(&self, member: &MemberState, heading: &str) -> Option<String> {
+        let value = self.cell(&member.name, heading)?;
+        let is_old = member.liveness != Liveness::Live && !matches!(value, "-" | "unknown");
+        Some(if is_old { format!("was {value}") } else { value.to_owned() })
     }
 }
 

@@ -3,7 +3,7 @@
 use super::{Finding, Level, overview};
 use crate::pilot::state::{MemberState, StateDocument};
 use protocol::id::PilotName;
-use protocol::report::ApiReach;
+use protocol::report::{ApiReach, Role};
 use protocol::view::Liveness;
 
 const NEEDS_QUORUM: &str = "make sure that most pilots run, and reach each other and the Kubernetes API";
@@ -20,6 +20,14 @@ pub(super) fn finding(state: &StateDocument) -> Option<Finding> {
     }
     if has_reported(state, pilot) {
         return None;
+    }
+    let report = member(state, pilot).and_then(|member| member.report.as_ref());
+    if state.me.api == ApiReach::Unreachable || report.is_some_and(|report| report.mesh.api == ApiReach::Unreachable) {
+        let message = format!("the coordinator {pilot} does not report, and the Kubernetes API is unreachable");
+        return Some(Finding::new(Level::Attention, message, NEEDS_QUORUM));
+    }
+    if report.is_some_and(|report| report.mesh.role == Role::Follower) {
+        return Some(Finding::new(Level::Working, format!("{pilot} does not report as the coordinator"), WAIT));
     }
     // Until then, its conditions and any unfinished rollout are unknown.
     Some(Finding::new(Level::Working, format!("the new coordinator {pilot} has not reported yet"), WAIT))

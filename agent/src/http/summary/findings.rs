@@ -3,7 +3,7 @@
 use super::admin::AdminView;
 use super::site::FencedSite;
 use super::{Level, cluster_name, disk_percent, is_datacenter_removed, is_rebuilding, overview, phase, phase_name};
-use super::{coordinator, hold, protection, rules, writes};
+use super::{coordinator, headline, hold, protection, rules, writes};
 use crate::pilot::state::{MemberState, StateDocument};
 use policies::database::Terms;
 use policies::job::backup::LOG_ARCHIVE_GAP;
@@ -57,7 +57,7 @@ impl Finding {
     }
 
     pub(crate) fn first_sentence(&self) -> &str {
-        self.message.split(". ").next().unwrap_or_default()
+        headline::first_sentence(&self.message)
     }
 
     fn condition(&self) -> Option<&str> {
@@ -65,7 +65,7 @@ impl Finding {
     }
 
     /// Whether this is a condition that cannot explain an outage, such as a backup that has failed.
-    fn is_background(&self) -> bool {
+    pub(super) fn is_background(&self) -> bool {
         self.condition().is_some_and(|condition| !OUTAGE_CONDITIONS.contains(&condition))
     }
 
@@ -129,9 +129,11 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
     // An open operation may stop all members, and a condition may then be why it does not finish.
     let is_planned = state.operation.is_some() || state.backups.as_ref().is_some_and(|backups| backups.restoring);
     let is_outage = is_outage(state, admin);
+    let is_degraded = headline::is_degraded(state, admin);
     findings.sort_by_key(|finding| {
         let is_last = is_outage && (finding.is_background() || finding.level == Level::Healthy);
-        (is_last && !is_planned, std::cmp::Reverse(finding.level), is_last, finding.is_past())
+        let is_unrelated = is_degraded && headline::is_unrelated(finding);
+        (is_last && !is_planned, std::cmp::Reverse(finding.level), is_last, is_unrelated, finding.is_past())
     });
     hold::explain(&mut findings);
     if let Some(restored) = super::copies::finding(state, &namespace) {

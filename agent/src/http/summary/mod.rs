@@ -1,28 +1,34 @@
 //! Condenses a state document into an answer: is the cluster healthy, what is it doing, and does it need the user?
 //!
-//! `pilot status`, `pilot why`, `pilot doctor`, the status page and the metrics all use it, so they agree.
+//! `pilot status`, `pilot why`, `pilot doctor`, `/state`, the status page and the metrics all use it, so they agree.
 
 pub(crate) mod admin;
+pub(crate) mod backups;
 mod bottlenecks;
 mod clients;
 mod coordinator;
 mod copies;
 mod findings;
 mod hold;
+mod headline;
 pub(crate) mod peers;
 pub(crate) mod protection;
 pub(crate) mod ring;
 pub(crate) mod rules;
 pub(crate) mod site;
+mod site_lines;
 #[cfg(test)]
 mod tests;
 pub(crate) mod timeline;
+pub(crate) mod words;
+mod write_lines;
 pub(crate) mod writes;
 
 pub(crate) use findings::Finding;
 
 use crate::pilot::state::{MemberState, StateDocument};
 use admin::AdminView;
+use backups::ProtectionSummary;
 use policies::plan::condition::DATACENTER_REMOVED;
 use protocol::database::DatabasePhase;
 use protocol::id::{OperationId, PilotName};
@@ -58,15 +64,25 @@ pub(crate) struct Summary {
     /// The most urgent first.
     pub(crate) findings: Vec<Finding>,
     pub(crate) tasks: Vec<Task>,
-    /// The last backup and repair, as far as they are configured.
-    pub(crate) maintenance: Vec<LastRun>,
+    /// The primary and the last commit, or the state of a standby.
+    pub(crate) writes: Vec<Line>,
+    /// Backups, repairs, drills, and what is at risk.
+    pub(crate) maintenance: Vec<Line>,
+    pub(crate) protection: ProtectionSummary,
 }
 
-#[derive(Debug, Serialize)]
-pub(crate) struct LastRun {
+/// One line of `pilot status` and of the status page.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Line {
     pub(crate) label: &'static str,
-    /// When it started, in Unix seconds. `None` if none has completed.
-    pub(crate) started: Option<u64>,
+    pub(crate) level: Level,
+    pub(crate) text: String,
+}
+
+impl Line {
+    fn new(label: &'static str, level: Level, text: impl Into<String>) -> Self {
+        Self { label, level, text: text.into() }
+    }
 }
 
 /// The running operation, or a job.
@@ -101,7 +117,7 @@ impl Summary {
         let worst = findings.first().filter(|finding| finding.level > Level::Healthy);
         let (level, verdict) = match (worst, tasks.first()) {
             (Some(finding), _) if finding.level == Level::Attention => {
-                (Level::Attention, format!("needs you: {}", finding.first_sentence()))
+                (Level::Attention, headline::needs_you(state, admin, finding, &findings, &tasks))
             }
             _ if is_paused => (Level::Working, format!("is paused: {count}")),
             (_, Some(task)) => (Level::Working, format!("is working: {}", task.title)),
@@ -114,6 +130,7 @@ impl Summary {
             }
             (None, None) => (Level::Healthy, format!("{healthy}: {count}")),
         };
+        let protected = ProtectionSummary::of(state, admin);
         Self {
             headline: format!("{name} {verdict}"),
             outage: findings::is_outage(state, admin),
@@ -123,7 +140,9 @@ impl Summary {
             desired,
             findings,
             tasks,
-            maintenance: if fenced.is_some() { Vec::new() } else { maintenance(state) },
+            writes: write_lines::lines(state, admin),
+            maintenance: backups::lines(state, admin, &protected, rules::unix_now()),
+            protection: protected,
         }
     }
 }
@@ -220,11 +239,4 @@ pub(crate) fn backup_task(state: &StateDocument) -> Option<Task> {
         step: protocol::restore::describe_step(task),
         progress: progress(state, &protocol::id::OperationId::new(protocol::restore::task_name(&task.id))).cloned(),
     })
-}
-
-fn maintenance(state: &StateDocument) -> Vec<LastRun> {
-    let backups = state.backups.iter().flat_map(|all| [("last backup", all.newest), ("verified", all.newest_verified)]);
-    let repairs = state.maintenance.iter().filter(|all| all.last_repair.or(all.next_repair).is_some());
-    let runs = backups.chain(repairs.map(|all| ("last repair", all.last_repair)));
-    runs.map(|(label, started)| LastRun { label, started }).collect()
 }

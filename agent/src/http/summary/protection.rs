@@ -9,7 +9,8 @@ use protocol::backup::Action;
 use protocol::internal::protection::ProtectionReport;
 
 /// The writes that only the members' volumes hold.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub(crate) enum AtRisk {
     /// There is no usable backup.
     Everything,

@@ -1,6 +1,6 @@
 //! The datacenters of the ring, prepared for display.
 
-use super::{Level, phase};
+use super::{Level, Line, phase};
 use crate::pilot::state::{MemberState, StateDocument};
 use protocol::admin::AdminReports;
 use protocol::database::DatabasePhase;
@@ -19,20 +19,6 @@ pub(crate) struct RingOverview {
     pub(crate) datacenter: Option<String>,
     /// The other datacenters, as this pilot's member or else a reachable one sees them. Null if no member reports any.
     pub(crate) datacenters: Option<DatacenterReport>,
-}
-
-/// One line of `pilot status` and of the status page.
-#[derive(Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Line {
-    pub(crate) label: &'static str,
-    pub(crate) level: Level,
-    pub(crate) text: String,
-}
-
-impl Line {
-    fn new(label: &'static str, level: Level, text: impl Into<String>) -> Self {
-        Self { label, level, text: text.into() }
-    }
 }
 
 impl RingOverview {

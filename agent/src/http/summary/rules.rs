@@ -2,6 +2,7 @@
 
 use super::{Finding, Level};
 use humantime::format_duration;
+use policies::policy::schedule::rfc3339;
 use protocol::internal::{RuleState, RuleStatus};
 use serde::Serialize;
 use std::time::{Duration, UNIX_EPOCH};
@@ -11,6 +12,7 @@ const NOTABLE_AFTER_SECONDS: u64 = 60;
 
 /// One rule, in words.
 #[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
 pub(crate) struct RuleLine {
     pub(crate) name: String,
     pub(crate) state: RuleState,
@@ -20,6 +22,8 @@ pub(crate) struct RuleLine {
     pub(crate) values: String,
     /// Its timer, and what holds it. Empty for a rule that is false.
     pub(crate) progress: String,
+    /// When it last acted, and why. Empty if the coordinator knows of no action.
+    pub(crate) last_action: String,
 }
 
 pub(crate) fn unix_now() -> u64 {
@@ -33,8 +37,14 @@ pub(crate) fn lines(rules: &[RuleStatus], now: u64) -> Vec<RuleLine> {
         rule: status.rule.clone().unwrap_or_default(),
         values: values(status),
         progress: progress(status, now),
+        last_action: last_action(status),
     };
     rules.iter().map(line).collect()
+}
+
+fn last_action(status: &RuleStatus) -> String {
+    let Some(action) = &status.last_action else { return String::new() };
+    format!("at {}: {}", rfc3339(action.time), action.message)
 }
 
 fn values(status: &RuleStatus) -> String {
@@ -99,7 +109,7 @@ pub(super) fn findings(rules: &[RuleStatus], now: u64) -> Vec<Finding> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::internal::Reading;
+    use protocol::internal::{Reading, RuleAction};
 
     fn status(state: RuleState, reason: &str) -> RuleStatus {
         RuleStatus {
@@ -110,6 +120,7 @@ mod tests {
             since: Some(1_000),
             due_at: (state == RuleState::Held).then_some(1_100),
             reason: Some(reason.to_owned()),
+            last_action: Some(RuleAction { time: 60, message: "scaling orders from 3 to 4 members".to_owned() }),
         }
     }
 
@@ -118,6 +129,7 @@ mod tests {
         let line = lines(&[status(RuleState::Held, "waiting for the cooldown")], 1_090).remove(0);
         assert_eq!(line.values, "cpu.cores.max is 1.5, time.hour is unknown");
         assert_eq!(line.progress, "true for 1m 30s; waiting for the cooldown; may act in 10s");
+        assert_eq!(line.last_action, "at 1970-01-01T00:01:00Z: scaling orders from 3 to 4 members");
     }
 
     #[test]

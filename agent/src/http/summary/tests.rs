@@ -222,6 +222,29 @@ fn alternating_repeats_are_folded_into_the_newest() {
 }
 
 #[test]
+fn step_that_is_started_and_then_awaited_is_listed_once() {
+    let mut decisions = decisions();
+    decisions.own = (1..=2).map(|number| entry(number, 60_000 + number)).collect();
+    for entry in &mut decisions.own {
+        entry.reasons.truncate(1);
+    }
+    decisions.own[1].reasons[0].verdict = policies::plan::Verdict::Wait;
+    decisions.heard_late = vec![0];
+    let folded = timeline::fold(timeline::decisions(&decisions));
+    let lines: Vec<_> = folded.iter().map(|event| (event.verdict.as_str(), event.count, event.earlier)).collect();
+    assert_eq!(lines, [("acts", 1, false), ("done", 1, true)]);
+}
+
+#[test]
+fn coordinator_without_the_api_is_not_called_new() {
+    let cut_off = summary(|state| {
+        overview(state).desired = None;
+        state.me.api = protocol::report::ApiReach::Unreachable;
+    });
+    assert!(cut_off.headline.ends_with("the Kubernetes API is unreachable"), "{}", cut_off.headline);
+}
+
+#[test]
 fn member_is_not_mentioned_by_a_longer_name() {
     assert!(timeline::mentions("waiting for orders-1.", "orders-1"));
     assert!(!timeline::mentions("waiting for orders-10", "orders-1"));
@@ -230,8 +253,7 @@ fn member_is_not_mentioned_by_a_longer_name() {
 #[test]
 fn decision_names_its_subject_once() {
     let sentence = |subject: &str, message: &str| {
-        let (subject, message, none) = (subject.to_owned(), message.to_owned(), String::new());
-        timeline::Event { at: None, verdict: none.clone(), subject, rule: none, message, count: 1 }.sentence()
+        timeline::Event::observed(Default::default(), subject.to_owned(), message.to_owned()).sentence()
     };
     assert_eq!(sentence("orders-1", "orders-1 is serving"), "orders-1 is serving");
     assert_eq!(sentence("orders-1", "restart of orders-1 is complete"), "restart of orders-1 is complete");

@@ -1,8 +1,9 @@
 //! Recent decisions and changes in the mesh, as one list with repeats folded.
 
 use super::{phase, phase_name};
-use crate::pilot::state::{DecisionsDocument, StateDocument};
+use crate::pilot::state::{DecisionsDocument, MemberState, StateDocument};
 use policies::plan::{Rule, Verdict};
+use protocol::database::DatabasePhase;
 use protocol::time::Timestamp;
 use protocol::view::Liveness;
 use serde::Serialize;
@@ -13,6 +14,8 @@ use steps::internal::primary::PrimaryChange;
 pub(crate) struct Event {
     /// On the reporting pilot's clock. Pilots of the first release do not report when a summary arrived.
     pub(crate) at: Option<Timestamp>,
+    /// True if it happened at an unknown time before `at`.
+    pub(crate) earlier: bool,
     /// A verdict such as `waits`, or empty for a change that the pilot observed.
     pub(crate) verdict: String,
     pub(crate) subject: String,
@@ -22,6 +25,11 @@ pub(crate) struct Event {
 }
 
 impl Event {
+    /// A change that the pilot has observed itself.
+    pub(crate) fn observed(at: Timestamp, subject: String, message: String) -> Self {
+        Self { at: Some(at), earlier: false, verdict: String::new(), subject, rule: String::new(), message, count: 1 }
+    }
+
     /// The message, after its subject unless it names that itself before it says "it".
     pub(crate) fn sentence(&self) -> String {
         let Self { subject, message, .. } = self;
@@ -53,6 +61,7 @@ pub(crate) fn mentions(text: &str, name: &str) -> bool {
 pub(crate) fn decisions(decisions: &DecisionsDocument) -> Vec<Event> {
     let event = |at, verdict: &str, subject: &str, rule: &str, message: &str| Event {
         at,
+        earlier: false,
         verdict: verdict.to_owned(),
         // A pilot's process is named `POD/GENERATION`.
         subject: subject
@@ -73,7 +82,8 @@ pub(crate) fn decisions(decisions: &DecisionsDocument) -> Vec<Event> {
     }
     for (index, brief) in decisions.heard.iter().enumerate() {
         let (subject, verdict, rule, message) = split_summary(&brief.text).unwrap_or(("", "", "", &brief.text));
-        let event = event(decisions.heard_at.get(index).copied(), verdict, subject, rule, message);
+        let mut event = event(decisions.heard_at.get(index).copied(), verdict, subject, rule, message);
+        event.earlier = decisions.heard_late.contains(&index);
         events.push(((event.at, brief.epoch, brief.number), event));
     }
     let all_timed = decisions.heard_at.len() == decisions.heard.len();
@@ -86,6 +96,7 @@ pub(crate) fn add_primary_changes(events: &mut Vec<Event>, changes: &[PrimaryCha
     for change in changes {
         let event = Event {
             at: Some(change.at),
+            earlier: false,
             verdict: Verdict::Done.word().to_owned(),
             subject: String::new(),
             rule: change.reason().to_owned(),
@@ -109,6 +120,17 @@ pub(crate) fn fold(newest_first: impl IntoIterator<Item = Event>) -> Vec<Event> 
     const LOOK_BACK: usize = 4;
     let mut folded: Vec<Event> = Vec::new();
     for event in newest_first {
+        // The coordinator starts a step, and then waits for it in the same words.
+        let awaits_it = |newer: &Event| {
+            newer.verdict == Verdict::Wait.word()
+                && (&newer.subject, &newer.rule) == (&event.subject, &event.rule)
+                && event.message.starts_with(&newer.message)
+        };
+        if event.verdict == Verdict::Act.word()
+            && let Some(back) = folded.iter().rev().take(LOOK_BACK).position(awaits_it)
+        {
+            folded.remove(folded.len() - 1 - back);
+        }
         let is_same = |newer: &&mut Event| {
             (&newer.verdict, &newer.subject, &newer.message) == (&event.verdict, &event.subject, &event.message)
         };
@@ -128,15 +150,19 @@ pub(crate) fn changes(old: &StateDocument, new: &StateDocument) -> Vec<Event> {
         let message = match member.liveness {
             Liveness::Live if before.liveness != Liveness::Live => "its pilot became reachable".to_owned(),
             Liveness::Live if before.generation != member.generation => "its pilot restarted".to_owned(),
-            Liveness::Live if phase(before) != phase(member) => {
+            Liveness::Live if phase(before) != phase(member) && !is_first_probe(before, member) => {
                 format!("its database is {}", phase_name(phase(member)))
             }
             Liveness::Silent if before.liveness == Liveness::Live => "its pilot became unreachable".to_owned(),
             Liveness::Departed if before.liveness != Liveness::Departed => "its pilot shut down".to_owned(),
             Liveness::Live | Liveness::Silent | Liveness::Departed => continue,
         };
-        let (at, subject) = (Some(new.me.now), member.name.to_string());
-        events.push(Event { at, verdict: String::new(), subject, rule: String::new(), message, count: 1 });
+        events.push(Event::observed(new.me.now, member.name.to_string(), message));
     }
     events
+}
+
+/// A new pilot calls a running database `starting` until it has probed it.
+fn is_first_probe(before: &MemberState, member: &MemberState) -> bool {
+    phase(before) == DatabasePhase::Unknown && phase(member) == DatabasePhase::Starting
 }

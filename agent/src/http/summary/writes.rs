@@ -11,7 +11,6 @@ use protocol::internal::RuleStatus;
 use protocol::internal::health::{CommitState, HealthReports, MemberHealth, VolumeCondition};
 use protocol::overview::Notice;
 use protocol::view::Liveness;
-use serde::Serialize;
 use std::time::Duration;
 use steps::internal::primary::{PrimaryChange, PrimaryStatus};
 
@@ -34,7 +33,7 @@ pub(crate) struct Writes {
 }
 
 /// The age of the newest commit that a member has seen.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LastCommit {
     pub(crate) seconds: u64,
     /// False if `seconds` is an upper bound.

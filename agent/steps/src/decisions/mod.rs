@@ -1,11 +1,14 @@
 //! The last decisions and their reasons, kept for people.
 
+pub(crate) mod heard;
+mod rule_actions;
 pub(crate) mod waits;
 
-use policies::plan::{Reason, Verdict};
+use policies::plan::{Reason, Rule, Verdict};
 use protocol::epoch::Epoch;
 use protocol::report::Brief;
 use protocol::time::Timestamp;
+use rule_actions::RuleActions;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -29,12 +32,22 @@ impl Entry {
     fn brief(&self) -> Option<Brief> {
         let reason = self.reasons.first()?;
         let Reason { verdict, subject, rule, fact } = reason;
-        let mut text = format!("{subject} {} [{}] {fact}", verdict.word(), rule.word());
-        while text.len() > Brief::LONGEST {
-            text.pop();
-        }
-        Some(Brief { epoch: self.epoch, number: self.number, text })
+        let text = format!("{subject} {} [{}] {fact}", verdict.word(), rule.word());
+        // A rule's decision ends with the values that led to it.
+        let kept_end = if *rule == Rule::PolicyRule { Brief::LONGEST / 2 } else { 0 };
+        Some(Brief { epoch: self.epoch, number: self.number, text: shortened(text, kept_end), age: None })
     }
+}
+
+/// Fits a text into a brief, and keeps so many bytes of its end.
+fn shortened(text: String, kept_end: usize) -> String {
+    const ELLIPSIS: &str = "…";
+    if text.len() <= Brief::LONGEST {
+        return text;
+    }
+    let start = &text[..text.floor_char_boundary(Brief::LONGEST - ELLIPSIS.len() - kept_end)];
+    let end = &text[text.ceil_char_boundary(text.len() - kept_end)..];
+    format!("{start}{ELLIPSIS}{end}")
 }
 
 /// Decisions kept.
@@ -46,9 +59,12 @@ pub struct Log {
     next: u64,
     entries: VecDeque<Entry>,
     /// The last of them in brief. Kept, because they are told with each report.
-    briefs: VecDeque<Brief>,
+    briefs: VecDeque<(Timestamp, Brief)>,
+    /// The moment at which the ages of the briefs are taken. If it were the present, gossip would never rest.
+    aged_at: Timestamp,
     last: Vec<Reason>,
     pub(crate) waits: Waits,
+    pub(crate) rule_actions: RuleActions,
 }
 
 impl Log {
@@ -70,6 +86,7 @@ impl Log {
             Verdict::Wait => 2,
         });
         self.waits.update(at, epoch, &reasons);
+        self.rule_actions.update(at, &reasons);
         let now = shape(&reasons);
         if now == self.last {
             return None;
@@ -80,7 +97,8 @@ impl Log {
         }
         self.next += 1;
         let entry = Entry { number: self.next, at, epoch, reasons };
-        self.briefs.extend(entry.brief());
+        self.briefs.extend(entry.brief().map(|brief| (at, brief)));
+        self.renew_ages(at);
         if self.briefs.len() > Brief::TOLD {
             self.briefs.pop_front();
         }
@@ -98,6 +116,13 @@ impl Log {
 
     /// The last few of them in brief, oldest first.
     pub fn briefs(&self) -> Vec<Brief> {
-        self.briefs.iter().cloned().collect()
+        let aged =
+            |(at, brief): &(Timestamp, Brief)| Brief { age: Some(self.aged_at.since(*at).into()), ..brief.clone() };
+        self.briefs.iter().map(aged).collect()
+    }
+
+    /// Brings the ages of the briefs up to date, for a pilot that has not seen them arrive.
+    pub fn renew_ages(&mut self, now: Timestamp) {
+        self.aged_at = now;
     }
 }

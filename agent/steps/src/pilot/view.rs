@@ -30,7 +30,7 @@ impl Glance {
 impl Pilot {
     pub(super) fn take_view(&mut self, now: Timestamp, view: View) {
         let changed = !same_facts(&self.view, &view);
-        self.reporting.note_decisions_of_peers(now, &view);
+        self.reporting.note_decisions_of_peers(now, &self.view, &view);
         self.glance = Glance::at(self.glance.number + 1, &view);
         if let Some((id, epoch)) = self.glance.coordinator.clone() {
             self.mesh.names(now, id, epoch);

@@ -230,7 +230,7 @@ fn builds_that_follow_each_other_read_each_others_reports() {
                 step: "waits".to_owned(),
             }),
             overview: Default::default(),
-            why: vec![Brief { epoch: Epoch(3), number: 1, text: "c-2 leaves".to_owned() }],
+            why: vec![Brief { epoch: Epoch(3), number: 1, text: "c-2 leaves".to_owned(), age: Some(Millis(5_000)) }],
             jobs: JobsReport {
                 backup: None,
                 facts: None,

@@ -49,12 +49,25 @@ fn a_decision_names_what_was_done_or_refused_before_what_waits_and_nothing_is_no
 #[test]
 fn the_last_hundred_decisions_heard_of_others_are_kept() {
     let mut story = Story::one_of_three();
-    let brief = |number| Brief { epoch: Epoch(2), number, text: String::new() };
+    let brief = |number| Brief { epoch: Epoch(2), number, text: String::new(), age: None };
     for (from, to) in [(0, 60), (60, 100), (100, 160)] {
         let tells = |report: &mut Report| report.why = (from..to).map(brief).collect();
         story.sees_peers([story.peer(1, tells)]);
     }
     assert_eq!(story.pilot.decisions().heard, (60..160).map(brief).collect::<Vec<_>>());
+}
+
+#[test]
+fn long_decision_of_a_rule_keeps_its_values_and_gets_an_age() {
+    let mut log = Log::default();
+    let fact = format!("scaling c from 4 to 3 members, because {} (cpu.cores is 0.1)", "é".repeat(200));
+    log.enter(at(1_000), Epoch(1), vec![Reason { rule: Rule::PolicyRule, ..reason(&fact) }]);
+    log.renew_ages(at(51_000));
+    let brief = log.briefs().remove(0);
+    assert!(brief.text.len() <= Brief::LONGEST);
+    assert!(brief.text.contains("from 4 to 3 members") && brief.text.contains("é…é"), "{}", brief.text);
+    assert!(brief.text.ends_with("(cpu.cores is 0.1)"), "{}", brief.text);
+    assert_eq!(brief.age, Some(at(51_000).since(at(1_000)).into()));
 }
 
 #[test]

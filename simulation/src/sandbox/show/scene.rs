@@ -304,7 +304,12 @@ pub(super) mod tests {
             replicas: u32::from(members),
             api: true,
             decisions: (0..9)
-                .map(|n| Brief { epoch: Epoch(3), number: n, text: format!("decision {n} {}", "because ".repeat(20)) })
+                .map(|n| Brief {
+                    epoch: Epoch(3),
+                    number: n,
+                    text: format!("decision {n} {}", "because ".repeat(20)),
+                    age: None,
+                })
                 .collect(),
             rows: Some(12_345),
             ..Scene::default()

@@ -111,7 +111,7 @@ fn page_keeps_text_as_text_and_works_narrow_dark_and_by_keyboard() {
     }
     assert_eq!(browser.evaluate("document.querySelector('em')"), Value::Null);
     browser.shows("#tasks", "25%, about 3 min left");
-    browser.shows("#facts", "3 h ago");
+    browser.shows("#facts", "last backup3 h ");
     browser.screenshot("racks");
 
     let background = || browser.evaluate("getComputedStyle(document.body).backgroundColor");

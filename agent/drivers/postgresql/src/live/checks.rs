@@ -116,6 +116,8 @@ fn outcome(problem: &str, remedy: &str, names: Result<Vec<String>, SqlError>) ->
 
 pub(super) fn warning(problem: &str, remedy: &str, names: &[String]) -> Option<String> {
     let first = shortened(names.first()?);
+    // Without quotes, the name would seem to end the sentence.
+    let first = if first.contains(". ") { format!("\"{first}\"") } else { first };
     let others = match names.len() - 1 {
         0 => String::new(),
         count => format!(" and {count} more"),

@@ -49,6 +49,7 @@ impl Pilot {
         let cx = Context { world: &world, database: &database, setup: &self.setup, isolated };
         leadership.assign_jobs(&cx);
         leadership.rule_statuses = rule_statuses(&leadership.rules, now, &world, &database, self.setup.rules.limits);
+        self.reporting.log.rule_actions.add_to(&mut leadership.rule_statuses, now, world.clock);
         let plan = leadership
             .plan(&cx)
             .and_then(|plan| if isolated { Ok(plan) } else { self.review(now, &world, &database, plan) });

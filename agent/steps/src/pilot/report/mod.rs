@@ -9,28 +9,24 @@ use super::member::backups::AwaitedSteps;
 use super::pause::Chore;
 use crate::database::embedded;
 use crate::decisions::Log;
+use crate::decisions::heard::Heard;
 use crate::effect::Effect;
 use policies::election::Standing;
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::launcher::ProcessState;
-use protocol::report::{About, Brief, DatabaseReport, MeshReport, Report, Role};
+use protocol::report::{About, DatabaseReport, MeshReport, Report, Role};
 use protocol::time::Timestamp;
 use protocol::view::View;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Shortest time between two publications, unless a step of a backup task has been assigned or finished.
 pub const PUBLISH_AT_MOST: Duration = Duration::from_millis(100);
 
-/// How many decisions of other pilots are remembered.
-const DECISIONS_OF_PEERS: usize = 100;
-
 /// What the pilot keeps for gossip and for `/state`.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Reporting {
     pub(super) log: Log,
-    /// Summaries of other pilots' decisions, and when each arrived.
-    heard: BTreeMap<Brief, Timestamp>,
+    heard: Heard,
     rack: Option<String>,
     pub(super) published: Option<Report>,
     published_at: Timestamp,
@@ -38,14 +34,17 @@ pub(super) struct Reporting {
 }
 
 impl Reporting {
-    pub(super) fn note_decisions_of_peers(&mut self, now: Timestamp, view: &View) {
-        for (_, _, report) in view.live() {
-            for brief in &report.why {
-                self.heard.entry(brief.clone()).or_insert(now);
+    pub(super) fn note_decisions_of_peers(&mut self, now: Timestamp, before: &View, view: &View) {
+        // Both are sorted by name, and a lookup for each of a thousand peers would be too slow for every view.
+        let mut known = before.live().peekable();
+        for (name, peer, report) in view.live() {
+            while known.next_if(|(other, _, _)| *other < name).is_some() {}
+            let was_live =
+                known.peek().is_some_and(|(other, old, _)| *other == name && old.generation == peer.generation);
+            if !was_live {
+                self.log.renew_ages(now);
             }
-        }
-        while self.heard.len() > DECISIONS_OF_PEERS {
-            self.heard.pop_first();
+            self.heard.note(now, &report.why, was_live && !before.woken);
         }
     }
 }

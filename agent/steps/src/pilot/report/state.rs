@@ -141,9 +141,12 @@ pub struct DecisionsDocument {
     pub own: Vec<Entry>,
     /// Summaries of other pilots' decisions, received by gossip, oldest first.
     pub heard: Vec<Brief>,
-    /// When each entry of `heard` arrived, on this pilot's clock.
+    /// When each entry of `heard` was decided, on this pilot's clock.
     #[serde(default)]
     pub heard_at: Vec<Timestamp>,
+    /// The indices in `heard` of the entries that may be older than their time, because this pilot was not listening then.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub heard_late: Vec<usize>,
 }
 
 impl Pilot {
@@ -253,10 +256,15 @@ impl Pilot {
 
     /// What was decided lately, here and elsewhere.
     pub fn decisions(&self) -> DecisionsDocument {
-        DecisionsDocument {
-            own: self.reporting.log.entries().cloned().collect(),
-            heard: self.reporting.heard.keys().cloned().collect(),
-            heard_at: self.reporting.heard.values().copied().collect(),
+        let own = self.reporting.log.entries().cloned().collect();
+        let mut document = DecisionsDocument { own, heard: Vec::new(), heard_at: Vec::new(), heard_late: Vec::new() };
+        for (index, (brief, dating)) in self.reporting.heard.iter().enumerate() {
+            document.heard.push(brief.clone());
+            document.heard_at.push(dating.at);
+            if !dating.is_exact {
+                document.heard_late.push(index);
+            }
         }
+        document
     }
 }
