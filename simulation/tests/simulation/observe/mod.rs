@@ -6,6 +6,7 @@ mod browser;
 mod dashboard;
 mod metrics;
 mod page;
+mod page_history;
 mod watch;
 
 use crate::sandbox::{Sandbox, output};
