@@ -16,6 +16,9 @@ use tokio::time::timeout;
 /// Beside a login that takes longer, the postmaster itself is tried.
 const USUALLY_WITHIN: Duration = Duration::from_secs(1);
 
+const RULES_NOT_LOADED: &str = "the server has not loaded the access rules, so it refuses every client. Correct the rule that the \
+    condition `SettingsRejected` names";
+
 /// This session may have one of the reserved connections.
 const IS_FULL: &str = "SELECT count(*) > current_setting('max_connections')::int \
     - current_setting('superuser_reserved_connections')::int - coalesce(current_setting('reserved_connections', true)::int, 0) \
@@ -83,6 +86,9 @@ async fn examine(driver: &Postgresql, session: &Connection) -> Result<LoginProbe
     session.execute(&format!("SET statement_timeout = {}", LOGIN_WITHIN.as_millis() / 2)).await?;
     if session.row(IS_FULL).await?.flag(0) {
         return Ok(server_is_full("max_connections"));
+    }
+    if super::gate::is_stuck(&driver.access).await {
+        return Ok(LoginProbe::Failed(RULES_NOT_LOADED.to_owned()));
     }
     if driver.live.opened_term().is_none() || driver.access.fence_marker().exists() {
         return Ok(LoginProbe::Accepted);

@@ -10,6 +10,7 @@ mod claim;
 mod departure;
 mod figures;
 mod function_repair;
+mod gate;
 mod health;
 mod link_client;
 mod locked_users;

@@ -9,12 +9,16 @@ use std::io;
 const FILE: &str = "postgresql-accepted";
 /// Twice the size of the largest ConfigMap.
 const LARGEST: u64 = 2 << 20;
+/// A larger `pg_hba.conf` is not stored, because it could make the whole file too large to read.
+pub(super) const LARGEST_RULES: usize = 128 << 10;
 
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Accepted {
     pub(super) settings: Option<Vec<(String, String)>>,
     pub(super) hba: Option<String>,
+    /// The data directory's `pg_hba.conf`.
+    pub(super) data_hba: Option<Vec<u8>>,
 }
 
 impl Accepted {
@@ -42,7 +46,8 @@ mod tests {
         let volume = tempfile::tempdir().unwrap();
         let files = Files::new(volume.path(), "data");
         assert_eq!(Accepted::read(&files), Accepted::default());
-        let accepted = Accepted { settings: Some(Vec::new()), hba: Some("host all app all reject".to_owned()) };
+        let hba = Some("host all app all reject".to_owned());
+        let accepted = Accepted { settings: Some(Vec::new()), hba, data_hba: Some(b"local all all trust".to_vec()) };
         accepted.write(&files);
         assert_eq!(Accepted::read(&files), accepted);
         assert!(files.servers_entries().unwrap().is_empty());

@@ -3,11 +3,12 @@
 mod accepted;
 pub(super) mod altered;
 pub(super) mod extensions;
-mod hba;
-mod hba_15;
+pub(crate) mod hba;
+mod hba_copy;
 pub(super) mod limits;
 mod secrets;
 mod settings;
+mod verdicts;
 
 use super::binaries::{Binaries, direct, printed};
 use super::{TaskError, failed, statements};
@@ -15,7 +16,7 @@ use crate::access::PRIVATE;
 use crate::dialect;
 use crate::launch::Launch;
 use crate::settings::UserFiles;
-use accepted::Accepted;
+use accepted::{Accepted, LARGEST_RULES};
 use bootstrap::database::postgresql::SOCKET_DIR;
 use driver_core::memory::memory_limit;
 use driver_core::socket::SocketPath;
@@ -31,9 +32,9 @@ use std::net::IpAddr;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use tokio::process::Command;
+use verdicts::{Verdicts, Written};
 
 const SETTINGS_FILE: &str = "postgresql.conf";
-const RULES_FILE: &str = "pg_hba.conf";
 /// The file in which settings are tried before the server gets them.
 const TRIAL_FILE: &str = "trial.conf";
 /// A standby's old WAL sender holds its slot until this has passed.
@@ -103,7 +104,7 @@ pub(crate) struct Config {
     stored: Accepted,
     secret_problem: Option<String>,
     rules_problem: Option<String>,
-    verdicts: hba::Verdicts,
+    verdicts: Verdicts,
     started: Option<Started>,
 }
 
@@ -134,7 +135,7 @@ impl Config {
             refused: None,
             secret_problem: None,
             rules_problem: None,
-            verdicts: hba::Verdicts::after(stored.hba.clone()),
+            verdicts: Verdicts::after(stored.hba.clone(), stored.data_hba.clone()),
             stored,
             started: None,
         };
@@ -245,33 +246,55 @@ impl Config {
         }
         let requires_tls = self.launch.access.tls.is_some() && self.launch.access.tls_mode.is_required();
         let mut rules = hba::own_rules(&self.copies.pilot, requires_tls).into_bytes();
-        let mut users_rules = None;
         self.rules_problem = None;
-        if wanted.admits_clients {
-            let usable = self.verdicts.usable(&self.user.hba);
-            rules.extend(super::major::login_rule(&self.launch).bytes());
-            if binaries.major >= 16 {
-                rules.extend(hba::client_rules(&usable, data).bytes());
-            } else {
-                let merged = hba_15::merge(&usable, data);
-                rules.extend(merged.rules);
-                self.rules_problem = merged.problem;
-            }
-            users_rules = Some(usable);
-        }
+        let written = wanted.admits_clients.then(|| self.add_client_rules(binaries.major, &mut rules));
         if !wanted.is_fenced {
             let marker = self.launch.access.fence_marker();
             if_found(fs::remove_file(&marker)).map_err(failed("remove", &marker))?;
         }
-        let has_new_rules = put(&self.directory.join(RULES_FILE), &rules)?;
+        let has_new_rules = put(&self.directory.join(hba::FILE), &rules)?;
         let has_new_settings = put(&self.file(), settings.as_bytes())?;
-        self.verdicts.written(users_rules.as_deref(), &self.launch.access);
-        let accepted = Accepted { settings: self.accepted.clone(), hba: self.verdicts.accepted() };
+        self.verdicts.written(written, &self.launch.access, &self.launch.files.data_dir);
+        let accepted = Accepted {
+            settings: self.accepted.clone(),
+            hba: self.verdicts.accepted_users(),
+            data_hba: self.verdicts.accepted_data().filter(|rules| rules.len() <= LARGEST_RULES),
+        };
         if accepted != self.stored {
             accepted.write(&self.launch.files);
             self.stored = accepted;
         }
         Ok(has_new_rules || has_new_settings || copied.unwrap_or(false))
+    }
+
+    /// Appends the user's rules and then those in the data directory, as far as the server has not refused them.
+    fn add_client_rules(&mut self, major: u32, file: &mut Vec<u8>) -> Written {
+        let data = &self.launch.files.data_dir;
+        let path = data.join(hba::FILE);
+        let present = match if_found(fs::read(&path)) {
+            Ok(rules) => Some(rules.unwrap_or_default()),
+            Err(error) => {
+                let path = path.display();
+                self.rules_problem = Some(format!("cannot read the rules in {path} ({error}): make the file readable"));
+                None
+            }
+        };
+        let of_data = present.clone().or_else(|| self.verdicts.accepted_data()).unwrap_or_default();
+        let rules = self.verdicts.usable(&hba::Rules { users: self.user.hba.clone(), data: of_data });
+        if major < 16 && self.rules_problem.is_none() {
+            self.rules_problem = hba_copy::problem_on_15(&rules.users);
+        }
+        file.extend(hba::GATE_RULE.bytes());
+        file.extend(super::major::login_rule(&self.launch).bytes());
+        // The empty line ends a last rule that has a backslash at its end.
+        file.extend(format!("{}\n\n", rules.users).bytes());
+        let lines_before_data = file.iter().filter(|byte| **byte == b'\n').count();
+        if major >= 16 && present.as_ref() == Some(&rules.data) {
+            file.extend(hba::include(data).bytes());
+        } else {
+            file.extend(hba_copy::copy(&rules.data, data));
+        }
+        Written { rules, lines_before_data }
     }
 
     /// Whether the primary has raised a limit above this server's. Replay then waits for a restart.
@@ -338,7 +361,7 @@ impl Config {
         lines.add_users(data, users);
         lines.add_owned(major);
         lines.set_path("data_directory", data);
-        lines.set_path("hba_file", &self.directory.join(RULES_FILE));
+        lines.set_path("hba_file", &self.directory.join(hba::FILE));
         lines.set("listen_addresses", &launch.peer_address.map_or_else(|| "*".to_owned(), |own| own.to_string()));
         let sockets: Vec<String> = self.socket_directories().iter().map(|path| format!("\"{path}\"")).collect();
         lines.set("unix_socket_directories", &sockets.join(","));
@@ -370,8 +393,16 @@ impl Config {
 pub(crate) fn admits_no_client(access: &crate::access::Access, pilot: &str) -> bool {
     let directory = access.private_directory();
     let rules =
-        driver_core::volume::Volume::around(&directory, 1).read(&directory.join(RULES_FILE), 4096).unwrap_or_default();
+        driver_core::volume::Volume::around(&directory, 1).read(&directory.join(hba::FILE), 4096).unwrap_or_default();
     [false, true].into_iter().any(|requires_tls| rules == hba::own_rules(pilot, requires_tls).as_bytes())
+}
+
+/// Whether `pg_hba.conf` has the clients' rules, and the one that shows if they are loaded. The agent may call this.
+pub(crate) fn has_gate_rule(access: &crate::access::Access) -> bool {
+    let directory = access.private_directory();
+    let volume = driver_core::volume::Volume::around(&directory, 1);
+    let rules = volume.read(&directory.join(hba::FILE), 4 << 20).unwrap_or_default();
+    String::from_utf8_lossy(&rules).contains(hba::GATE_RULE)
 }
 
 fn arguments(data: &Path, file: &Path) -> [String; 3] {
