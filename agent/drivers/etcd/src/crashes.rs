@@ -2,6 +2,9 @@
 
 use driver_core::internal::crashes::{Cause, CrashSigns, DAMAGED, SETTING, VERSION};
 
+const REMOVED: &str = "It was removed through etcd's API, and its data cannot join again. Run `pilot replace` for it, and \
+                       stop any hook or script that removes members";
+
 pub(crate) const SIGNS: CrashSigns = CrashSigns {
     errors: &[
         "\"level\":\"fatal\"",
@@ -10,10 +13,13 @@ pub(crate) const SIGNS: CrashSigns = CrashSigns {
         "fatal error: ",
         "flag provided but",
         "failed to verify flags",
+        // It is only a warning, but the server then exits with code 0.
+        "\"msg\":\"server error\"",
     ],
     noise: &[],
     privileges: &["etcdserver: permission denied", " auth: permission denied"],
     causes: &[
+        Cause { signs: &["permanently removed from the cluster"], remedy: REMOVED },
         Cause { signs: &["invalid downgrade"], remedy: VERSION },
         Cause {
             signs: &[
@@ -41,6 +47,14 @@ mod tests {
     #[test]
     fn servers_errors_get_their_remedies() {
         for (output, remedy) in [
+            (
+                concat!(
+                    r#"{"level":"warn","msg":"server error","error":"the member has been permanently removed from the cluster"}"#,
+                    "\n",
+                    r#"{"level":"info","msg":"successfully notified init daemon"}"#,
+                ),
+                REMOVED,
+            ),
             (
                 "panic: freepages: failed to get all reachable pages (page 9: out of bounds: 3)\n\ngoroutine 1 [running]:",
                 DAMAGED,

@@ -3,7 +3,7 @@
 use driver_core::internal::crashes::{Cause, CrashSigns, DAMAGED, LOCKED, SETTING, VERSION};
 
 const BINARY_LOG: &str = "A binary log or its index is missing or damaged. If the other members serve, use `pilot replace`. \
-                          Never delete those files by hand";
+                          Otherwise create a new cluster with `restoreFrom`. Never delete those files by hand";
 
 pub(crate) const SIGNS: CrashSigns = CrashSigns {
     errors: &["[ERROR]", "mysqld: ", "mysqld got signal"],
@@ -57,6 +57,10 @@ mod tests {
     #[test]
     fn servers_errors_get_their_remedies() {
         for (output, remedy) in [
+            (
+                "1 [ERROR] [MY-013598] [InnoDB] Server was killed when InnoDB redo logging was disabled. Data files could be corrupt.",
+                DAMAGED,
+            ),
             (
                 "0 [ERROR] [MY-000067] [Server] unknown variable 'size=1'.\n0 [ERROR] [MY-010119] [Server] Aborting",
                 SETTING,

@@ -3,6 +3,8 @@
 use driver_core::internal::crashes::{Cause, CrashSigns, DAMAGED, LOCKED, MEMORY, SETTING, VERSION};
 
 const LIBRARY: &str = "The image lacks a library. Use one that has it, or remove it from `shared_preload_libraries`";
+const DIRECTORY: &str = "If the volume was copied without its empty directories, create that one. Otherwise use `pilot replace` \
+                         or, if no other member has the data, create a new cluster with `restoreFrom`";
 
 pub(crate) const SIGNS: CrashSigns = CrashSigns {
     errors: &["FATAL:", "PANIC:"],
@@ -34,10 +36,7 @@ pub(crate) const SIGNS: CrashSigns = CrashSigns {
             remedy: "Run the pod as the user that owns the data, and set `fsGroupChangePolicy: OnRootMismatch`",
         },
         Cause { signs: &["pre-existing shared memory block"], remedy: LOCKED },
-        Cause {
-            signs: &["could not open directory"],
-            remedy: "If the volume was copied without its empty directories, create that one. Otherwise use `pilot replace`",
-        },
+        Cause { signs: &["could not open directory"], remedy: DIRECTORY },
         Cause {
             signs: &[
                 "could not locate a valid checkpoint record",
@@ -48,7 +47,9 @@ pub(crate) const SIGNS: CrashSigns = CrashSigns {
                 "invalid page in block",
                 "references to invalid pages",
                 "could not access status of transaction",
-                "could not read file \"global/pg_control\"",
+                "global/pg_control\": read ",
+                // The supervisor's own findings.
+                " is damaged: ",
             ],
             remedy: DAMAGED,
         },
@@ -67,6 +68,8 @@ mod tests {
     #[test]
     fn servers_errors_get_their_remedies() {
         for (output, remedy) in [
+            ("[7] PANIC:  could not read file \"global/pg_control\": read 0 of 296", DAMAGED),
+            ("pilot: the control file in /data is damaged: run `pilot replace`", DAMAGED),
             (
                 "[7] PANIC:  could not locate a valid checkpoint record\n[9] FATAL:  the database system is starting up",
                 DAMAGED,

@@ -70,6 +70,30 @@ fn all_pvcs_are_deleted_and_the_pod_is_forced_only_on_a_dead_node() {
     }
 }
 
+/// The message of `DatabaseCrashing` advises `pilot replace` if the others serve, and a new cluster otherwise.
+#[test]
+fn crashing_member_is_replaced_only_while_others_have_the_data() {
+    let mut observed = Observed { state: crate::http::sample::healthy(), can_recover: true, ..dead_node() };
+    for (ordinal, member) in observed.state.members.iter_mut().enumerate() {
+        let report = Arc::make_mut(member.report.as_mut().expect("a report"));
+        report.ring = None;
+        let mut admin = AdminReport::default();
+        if ordinal == 2 {
+            report.database.phase = DatabasePhase::Stopped;
+            admin.conditions.insert(policies::internal::DATABASE_CRASHING.to_owned(), "it was removed".to_owned());
+        } else {
+            admin.voter = true;
+            admin.available = Some(true);
+        }
+        observed.admin.insert(member.name.clone(), Arc::new(admin));
+    }
+    assert_eq!(plan(&observed).expect("a plan").expect("not yet running").risk, Risk::Redundancy);
+
+    observed.record.members.retain(|member, _| *member == name(2));
+    let refusal = plan(&observed).expect_err("it has the last copy").to_string();
+    assert!(refusal.contains("new cluster"), "{refusal}");
+}
+
 #[test]
 fn member_that_was_retired_while_down_gets_a_new_volume() {
     let retire = |operation: &'static str| {

@@ -276,13 +276,16 @@ pub(super) fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members
         let chosen = standby::choose(backups)?;
         return Ok(members.filter(|(name, _)| name == chosen).collect());
     }
+    let serves = |name: &PilotName| world.live_report(name).is_some_and(|r| r.database.phase == DatabasePhase::Serving);
+    // A cluster with `restoreFrom` is the new one already.
+    if task.work.action.restores() && !backups.state.awaits_restore && !record.members.keys().any(serves) {
+        return Err(TaskWait::NothingToRestoreInto);
+    }
     if world.traits().backs_up_secondary && task.work.action == Action::Create && record.members.len() > 1 {
         let chosen = secondary::choose(backups.cx)?;
         return Ok(members.filter(|(name, _)| name == chosen).collect());
     }
     if world.traits().backup == BackupBy::OneMember || task.work.action == Action::Delete {
-        let serves =
-            |name: &PilotName| world.live_report(name).is_some_and(|r| r.database.phase == DatabasePhase::Serving);
         let chosen = members.find(|(name, _)| serves(name)).ok_or(TaskWait::NoServingMember)?;
         return Ok(Members::from([chosen]));
     }

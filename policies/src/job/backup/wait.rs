@@ -26,6 +26,11 @@ pub(super) enum TaskWait {
     CannotStage(PilotName),
     #[error("no member is serving")]
     NoServingMember,
+    #[error(
+        "no member is serving, and a restore needs one. If none can start on its data, run `pilot backup cancel`, and create a \
+         new cluster with `restoreFrom`"
+    )]
+    NothingToRestoreInto,
     #[error("no healthy member is serving")]
     NoHealthyMember,
     #[error("no healthy secondary has caught up")]

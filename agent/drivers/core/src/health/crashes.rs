@@ -11,10 +11,15 @@ const ERROR_KEYS: [&str; 6] = ["msg", "message", "error", "error.message", "errm
 /// Starts the last line of the pilot's own task in the database's container.
 const OWN_ERROR: &str = "pilot: ";
 const SIGILL: i32 = 4;
+/// An error that is followed by more lines than these, apart from an indented trace, has not ended the server.
+const LAST_LINES: usize = 20;
 
-/// The remedy for files that the server cannot read.
+/// The remedy for files that the server cannot read. A restore into the same cluster needs a member that serves.
 pub const DAMAGED: &str = "Its files are damaged. If the other members serve, give it a new volume with `pilot replace`. \
-                           Otherwise keep the volume, and restore a backup";
+                           If no other member has the data, keep the volume, and create a new cluster with `restoreFrom`";
+/// The same as the end of an error.
+pub const REPLACE_MEMBER: &str =
+    "run `pilot replace` for this member or, if no other has the data, create a new cluster with `restoreFrom`";
 /// The remedy for a configuration that the server refuses.
 pub const SETTING: &str = "Correct or remove that setting, or revert the last change to the pod template";
 /// The remedy for data that another version has written.
@@ -23,7 +28,7 @@ pub const VERSION: &str = "This version cannot open the data. Go back to the ima
 pub const MEMORY: &str = "Raise the container's memory limit, and the server's heap or cache if you have set its size";
 /// The remedy for a lock that another server holds.
 pub const LOCKED: &str = "Another process uses its files. Check that no other pod mounts this volume";
-const UNKNOWN: &str = "Read the log of its database container";
+const UNKNOWN: &str = "The cause is not a known one. Read the log of its database container";
 const KILLED: &str = "The kernel kills it for lack of memory. Raise the container's memory limit, or lower the server's \
                       heap or cache";
 const OLD_CPU: &str = "The node's CPU lacks an instruction that this image needs. Run the pod on a newer CPU";
@@ -95,10 +100,10 @@ impl CrashSigns {
                 return Diagnosis { error: Some(quote(error)), remedy: cause.remedy };
             }
         }
-        let last_line = output.lines().rfind(|line| !line.trim().is_empty());
-        // A server that is killed did not mean its last line as an explanation.
-        let last_words = last_line.filter(|_| end.code.is_some()).map(readable);
-        let error = errors.into_iter().next().or(last_words);
+        // A server that exits without an error code has got over its errors, and no other line is an explanation.
+        let mut last_lines =
+            output.lines().rev().filter(|line| !line.starts_with(char::is_whitespace)).take(LAST_LINES);
+        let error = last_lines.find_map(|line| self.error_in(line)).filter(|_| end.code != Some(0));
         Diagnosis { error: error.as_deref().map(quote), remedy: UNKNOWN }
     }
 
@@ -191,10 +196,19 @@ mod tests {
     }
 
     #[test]
-    fn unknown_cause_gets_the_last_error_or_the_last_line() {
+    fn unknown_cause_gets_the_last_error() {
         check("INFO bad page\nFATAL one\nFATAL two\nFATAL giving up\nINFO bye\n", "FATAL two", UNKNOWN);
-        check("starting\nno such option\n\n", "no such option", UNKNOWN);
         check("pilot: the volume has no data\nINFO bye\n", "the volume has no data", UNKNOWN);
+    }
+
+    #[test]
+    fn unknown_exit_is_not_explained_by_an_unrelated_line() {
+        let unexplained = Diagnosis { error: None, remedy: UNKNOWN };
+        assert_eq!(diagnose_exit(&SIGNS, "starting\nnotified init daemon\n"), unexplained);
+        assert_eq!(diagnose_exit(&SIGNS, &format!("FATAL old\n{}", "INFO serving\n".repeat(LAST_LINES))), unexplained);
+        check(&format!("FATAL new\n{}", "\tat frame\n".repeat(LAST_LINES)), "FATAL new", UNKNOWN);
+        let clean = ProcessEnd { code: Some(0), signal: None, unintended: true, out_of_memory: false, ran: Millis(0) };
+        assert_eq!(SIGNS.diagnose(&clean, "FATAL one client\n"), unexplained);
     }
 
     #[test]

@@ -10,6 +10,7 @@ use crate::primary::{Primary, refuse_alias};
 use crate::volume::{FORM, SYNCING, identity};
 use bootstrap::database::Protection;
 use bootstrap::database::mongodb::PROFILE;
+use driver_core::internal::crashes::REPLACE_MEMBER;
 use driver_core::requests;
 use driver_core::volume::Volume;
 use std::fs;
@@ -50,7 +51,7 @@ async fn prove_no_vote(launch: &Launch) -> Result<(), TaskError> {
     let inspect = || failed("inspect", &files.data_dir);
     if !files.has_data().map_err(inspect())? && files.has_stray_data().map_err(inspect())? {
         return Err(TaskError::Refused(format!(
-            "the volume has data, but {directory} has no WiredTiger.turtle: correct `data` in driver.yaml, or replace this member"
+            "the volume has data, but {directory} has no WiredTiger.turtle: correct `data` in driver.yaml. Otherwise {REPLACE_MEMBER}"
         )));
     }
     let Some(member) = files.member().map_err(inspect())? else {

@@ -9,6 +9,7 @@ use crate::volume::{FORM, JOIN, TLS};
 use bootstrap::database::Protection;
 use bootstrap::database::mysql::PROFILE;
 use driver_core::credentials::Credentials;
+use driver_core::internal::crashes::REPLACE_MEMBER;
 use driver_core::memory::memory_limit;
 use driver_core::requests;
 use driver_core::socket::SocketPath;
@@ -77,7 +78,7 @@ async fn provide_data(launch: &Launch) -> Result<(), TaskError> {
         return Err(TaskError::Refused(format!("{directory} has no data, so this member must be replaced")));
     }
     Err(TaskError::Refused(format!(
-        "the volume has data, but {directory} has no mysql.ibd: correct `data` in driver.yaml, or replace this member"
+        "the volume has data, but {directory} has no mysql.ibd: correct `data` in driver.yaml. Otherwise {REPLACE_MEMBER}"
     )))
 }
 

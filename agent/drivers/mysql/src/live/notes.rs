@@ -1,6 +1,7 @@
 //! What the volume records about the member's place in its group.
 
 use crate::volume::{Files, GROUP, JOIN, LEFT, MEMBER, ORIGIN, PROMISE};
+use driver_core::internal::crashes::REPLACE_MEMBER;
 use std::io::{self, ErrorKind};
 use steps::database::mysql::regroup::Ledger;
 
@@ -35,7 +36,7 @@ impl Notes {
 
 fn read_ledger(files: &Files) -> io::Result<Ledger> {
     let Some(text) = files.note(PROMISE)? else { return Ok(Ledger::default()) };
-    let damaged = format!("the file {PROMISE} is damaged: replace the member with `pilot replace`");
+    let damaged = format!("the file {PROMISE} is damaged: {REPLACE_MEMBER}");
     serde_json::from_str(&text).map_err(|_| io::Error::new(ErrorKind::InvalidData, damaged))
 }
 

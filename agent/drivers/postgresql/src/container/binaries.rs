@@ -6,6 +6,7 @@ use super::user::NO_NAME;
 use super::{TaskError, failed};
 use crate::launch::{Launch, VARIABLE};
 use crate::upgrade;
+use driver_core::internal::crashes::REPLACE_MEMBER;
 use driver_core::server_text::withhold;
 use policies::version::Version;
 use protocol::backup::Failure;
@@ -108,18 +109,27 @@ impl Binaries {
     /// The control file of a data directory, on which a server may be running.
     pub(crate) async fn control(&self, data: &Path) -> Result<Control, TaskError> {
         let path = self.path("pg_controldata");
+        let damaged =
+            || TaskError::Refused(format!("the control file in {} is damaged: {REPLACE_MEMBER}", data.display()));
         // A read that overlaps a write of the server fails its checksum.
         for _ in 0..3 {
             let mut command = Command::from(direct(&path));
             let output = command.arg("-D").arg(data).output().await.map_err(failed("run", &path))?;
+            let is_cut_off = |file: std::fs::Metadata| file.len() < CONTROL_FILE_BYTES;
+            if !output.status.success() && std::fs::metadata(data.join("global/pg_control")).is_ok_and(is_cut_off) {
+                return Err(damaged());
+            }
             let text = printed(&path, &output)?;
             if !text.contains("CRC checksum") && !String::from_utf8_lossy(&output.stderr).contains("CRC checksum") {
                 return Ok(Control(text));
             }
         }
-        Err(TaskError::Refused(format!("the control file in {} is damaged: replace this member", data.display())))
+        Err(damaged())
     }
 }
+
+/// `PG_CONTROL_FILE_SIZE`, which is the same in every version.
+const CONTROL_FILE_BYTES: u64 = 8192;
 
 /// A program that changes nothing and ends at once, so that it need not be tied to this process.
 pub(super) fn direct(program: &Path) -> std::process::Command {

@@ -5,6 +5,7 @@ use crate::launch::{Launch, MAY_ADOPT, MAY_FORM};
 use crate::volume::{FORM, TLS};
 use bootstrap::database::Protection;
 use bootstrap::database::postgresql::PROFILE;
+use driver_core::internal::crashes::REPLACE_MEMBER;
 use driver_core::requests;
 use driver_core::volume::Volume;
 
@@ -65,7 +66,7 @@ fn check_volume(launch: &Launch) -> Result<(), TaskError> {
         "the volume has lost its identity or its votes, so this member must be replaced".to_owned()
     } else if files.has_any_data().map_err(inspect())? {
         format!(
-            "the volume has data, but {directory} has no PG_VERSION: correct `data` in driver.yaml, or replace this member"
+            "the volume has data, but {directory} has no PG_VERSION: correct `data` in driver.yaml. Otherwise {REPLACE_MEMBER}"
         )
     } else {
         format!("{directory} has no data, so this member must be replaced")

@@ -42,6 +42,7 @@ use crate::container::{TaskError, failed};
 use crate::launch::Launch;
 use crate::link::Request;
 use action::Running;
+use driver_core::internal::crashes::REPLACE_MEMBER;
 use duties::{Duties, Duty};
 use election::Term;
 use election::command::{Order, Role, Status};
@@ -103,7 +104,7 @@ pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
     let interrupt = signal(SignalKind::interrupt()).map_err(refused)?;
     let files = &launch.files;
     let Some(member) = files.member().map_err(failed("read the identity in", &files.root))? else {
-        return Err(refused("the volume has lost its identity: replace this member"));
+        return Err(refused(format!("the volume has lost its identity: {REPLACE_MEMBER}")));
     };
     files.flush_state().map_err(failed("flush the state files in", &files.root))?;
     let memory = files.gate_memory().map_err(failed("read the gate's state in", &files.root))?;

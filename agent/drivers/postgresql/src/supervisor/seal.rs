@@ -11,6 +11,7 @@ use super::{identify, processes, refused};
 use crate::container::TaskError;
 use crate::sql::{Row, SqlError, literal, within};
 use crate::volume::Files;
+use driver_core::internal::crashes::REPLACE_MEMBER;
 use election::gate::Outcome;
 use election::{Lsn, Position, Term};
 use rustix::process::Signal;
@@ -139,7 +140,9 @@ async fn start_sealed(server: &Server, reach: impl Fn() -> Reach) -> Result<Outc
             return Ok(Outcome::Sealed(position));
         }
     }
-    Err(refused("the server does not replay all its WAL: see its log, and replace this member if the WAL is damaged"))
+    Err(refused(format!(
+        "the server does not replay all its WAL: see its log. If the WAL is damaged, {REPLACE_MEMBER}"
+    )))
 }
 
 /// See [`election::gate::Action::Disconnect`].
@@ -306,7 +309,7 @@ async fn consistent_end(server: &Server, postmaster: &Postmaster, timeline: Term
     let history = server.on_volume(move |files| timelines::history(files, timeline)).await?;
     let fork = history.forks.last().map_or(Lsn(0), |fork| fork.lsn);
     if end < needed || end <= redo.max(fork) {
-        return Err(refused("the WAL ends before what the server has already replayed: replace this member"));
+        return Err(refused(format!("the WAL ends before what the server has already replayed: {REPLACE_MEMBER}")));
     }
     Ok(Some(end))
 }

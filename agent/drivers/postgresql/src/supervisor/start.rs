@@ -11,6 +11,7 @@ use crate::container::control::Control;
 use crate::container::{TaskError, failed};
 use crate::sql::parse_lsn;
 use crate::volume::{CLONE, Files, REWOUND};
+use driver_core::internal::crashes::REPLACE_MEMBER;
 use driver_core::volume::if_found;
 use election::gate::Upstream;
 use election::{Lsn, Position, Term};
@@ -37,7 +38,7 @@ impl Label {
         let content = if_found(files.volume().read(&path, 1 << 16)).map_err(failed("read", &path))?;
         let Some(content) = content else { return Ok(None) };
         let label = Self::parse(&String::from_utf8_lossy(&content));
-        label.map(Some).ok_or_else(|| refused(format!("{} is damaged: replace this member", path.display())))
+        label.map(Some).ok_or_else(|| refused(format!("{} is damaged: {REPLACE_MEMBER}", path.display())))
     }
 
     fn parse(text: &str) -> Option<Self> {

@@ -6,6 +6,7 @@ use crate::archive::Wal;
 use crate::container::{TaskError, failed};
 use crate::sql::{lsn_text, parse_lsn};
 use crate::volume::Files;
+use driver_core::internal::crashes::REPLACE_MEMBER;
 use driver_core::volume::{Entry, if_found};
 use election::internal::recent_history;
 use election::{History, Lsn, Position, Term};
@@ -50,7 +51,7 @@ pub(super) fn history(files: &Files, timeline: Term) -> Result<History, TaskErro
     let content = if_found(files.volume().read(&path, LARGEST_HISTORY)).map_err(failed("read", &path))?;
     match parse_forks(&String::from_utf8_lossy(&content.unwrap_or_default())) {
         Some(forks) => Ok(History { timeline, forks }),
-        None => Err(refused(format!("{} is damaged: replace this member", path.display()))),
+        None => Err(refused(format!("{} is damaged: {REPLACE_MEMBER}", path.display()))),
     }
 }
 

@@ -43,7 +43,9 @@ async fn copy_and_prove(launch: &Launch, kind: &str, end: Position, required: Ls
         let started = Instant::now();
         let control = read_control()?;
         let Some(start) = binaries.control(live).await?.lsn("Latest checkpoint's REDO location") else {
-            return Err(refused("pg_controldata shows no checkpoint for this member's data: restore a backup"));
+            return Err(refused(
+                "pg_controldata shows no checkpoint for this member's data: restore a backup into a new cluster",
+            ));
         };
         copy(&launch.files, kind, &control, start, end)?;
         let is_unchanged = read_control()? == control;
