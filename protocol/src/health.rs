@@ -14,6 +14,7 @@ use crate::record::rack_restart::Placement;
 use crate::report::{Identities, Report, ReportError, scaling};
 use crate::restore::old_data::OldDataReport;
 use crate::scaling::{Readings, RuleStatus};
+use crate::tolerance::Tolerance;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -54,6 +55,9 @@ pub struct MemberHealth {
     /// Why a new client cannot use this member, although it serves, with the remedy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub login_error: Option<String>,
+    /// What the server says that it survives, without the risks that the policy accepts. Absent unless it serves and has said so.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tolerance: Option<Tolerance>,
     /// What slows this member's clients down.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub bottlenecks: Vec<Bottleneck>,
@@ -278,6 +282,7 @@ pub fn is_news(old: Option<&MemberHealth>, new: Option<&MemberHealth>) -> bool {
     let memory = |health: &MemberHealth| (health.memory, health.oom_killed_at);
     old.map(facts) != new.map(facts)
         || old.map(memory) != new.map(memory)
+        || old.and_then(|health| health.tolerance.as_ref()) != new.and_then(|health| health.tolerance.as_ref())
         || old.map(is_idle) != new.map(is_idle)
         || old.map(clients) != new.map(clients)
         || old.map(rejects_policy) != new.map(rejects_policy)

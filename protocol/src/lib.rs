@@ -45,6 +45,7 @@ pub mod shared;
 pub mod stale;
 mod standby;
 pub mod time;
+pub mod tolerance;
 pub mod traffic;
 pub mod unreplicated;
 pub mod upgrade_pause;

@@ -34,6 +34,7 @@ pub(crate) mod spares;
 pub(crate) mod stranger;
 pub(crate) mod survivors;
 pub(crate) mod takeover;
+pub(crate) mod tolerance;
 pub(crate) mod upgrade;
 pub(crate) mod upgrade_pause;
 pub(crate) mod voters;

@@ -4,7 +4,7 @@
 
 use super::file::Node;
 use super::read::Reader;
-use super::{Policy, backup_exclusions, disposable_tables, exclusions, protection, scaling};
+use super::{Policy, accepted_risks, backup_exclusions, disposable_tables, exclusions, protection, scaling};
 use serde_json::Value;
 
 /// Every such setting, in the order in which they are hashed.
@@ -15,6 +15,7 @@ pub(super) const ALL: &[JsonSetting] = &[
     backup_exclusions::SETTING,
     scaling::SCHEDULE,
     disposable_tables::SETTING,
+    accepted_risks::SETTING,
 ];
 
 /// The declaration of a list or flag.

@@ -3,6 +3,7 @@
 //! A [`Policy`] comes from [`Policy::parse`], which reports every fault of a file together, from a [`Preset`], or from
 //! [`Policy::default`], which is the balanced preset.
 
+mod accepted_risks;
 pub mod automation;
 mod backup;
 pub(crate) mod backup_exclusions;
@@ -96,6 +97,8 @@ pub struct Policy {
     pub(crate) rollout_unit: rollout_unit::RolloutUnit,
     /// The tables whose rows a planned step may lose. A name may end with `*`.
     pub disposable_tables: Vec<String>,
+    /// The database's settings that the user has weakened on purpose.
+    pub accepted_risks: Vec<String>,
     /// The targets, the schedule and the growth of volumes.
     pub(crate) scaling: scaling::Scaling,
     /// The rules in `scale.rules`, in order of priority, without those that use `atLeast`, `amount` or `toLast`.
@@ -124,6 +127,7 @@ impl Default for Policy {
             replace: replace::ReplacePolicy::default(),
             rollout_unit: rollout_unit::RolloutUnit::default(),
             disposable_tables: Vec::new(),
+            accepted_risks: Vec::new(),
             scaling: scaling::Scaling::default(),
             rules: Vec::new(),
             written: BTreeSet::new(),
@@ -151,6 +155,7 @@ impl PartialEq for Policy {
             replace,
             rollout_unit,
             disposable_tables,
+            accepted_risks,
             scaling,
             rules,
             written: _,
@@ -171,6 +176,7 @@ impl PartialEq for Policy {
             && *replace == other.replace
             && *rollout_unit == other.rollout_unit
             && *disposable_tables == other.disposable_tables
+            && *accepted_risks == other.accepted_risks
             && *scaling == other.scaling
             && *rules == other.rules
             && self.has_written_minimum() == other.has_written_minimum()

@@ -1,5 +1,6 @@
 //! From a file as written to a policy as meant: typed reading that collects every fault.
 
+mod accepted_risks;
 mod automation;
 mod backup_exclusions;
 mod disposable_tables;

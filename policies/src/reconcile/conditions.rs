@@ -42,7 +42,8 @@ pub(crate) fn report<L>(cx: &Context<'_, L>, plan: Plan) -> Decision {
     let reported = rules.reported_conditions().iter().map(|kind| (*kind, Rule::ClusterHealth, raised(cx, kind)));
     let checked =
         rules.conditions().iter().map(|&ConditionCheck { kind, rule, check }| (kind, rule, check(world, record)));
-    let shared = super::health::conditions(cx).map(|(kind, message)| (kind, Rule::ClusterHealth, message));
+    let shared = super::health::conditions(cx).into_iter().chain(super::tolerance::conditions(cx));
+    let shared = shared.map(|(kind, message)| (kind, Rule::ClusterHealth, message));
     let of_pilots = OF_PILOTS.map(|kind| (kind, Rule::ClusterHealth, first_message(cx, kind)));
     let of_import = IMPORT_CONDITIONS.map(|kind| (kind, Rule::ClusterHealth, raised(cx, kind)));
     let crashing = [(DATABASE_CRASHING, Rule::ClusterHealth, crash(cx))];

@@ -26,6 +26,7 @@ pub(crate) mod stale;
 pub(crate) mod stop;
 pub(crate) mod storage_mode;
 pub(crate) mod stuck_scale_out;
+mod tolerance;
 pub(crate) mod upgrade_pause;
 pub(crate) mod versions;
 pub(crate) mod volumes;

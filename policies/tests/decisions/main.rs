@@ -47,6 +47,7 @@ mod search;
 mod self_electing;
 mod standby;
 mod strangers;
+mod tolerance;
 mod unreadable;
 mod versions;
 mod voters;

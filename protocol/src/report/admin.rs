@@ -76,10 +76,20 @@ fn shorten_standby(report: &mut StandbyReport) -> bool {
 }
 
 fn shorten_health(health: &mut MemberHealth) -> bool {
+    // The others are reported once the worst is put right.
+    if let Some(tolerance) = &mut health.tolerance
+        && tolerance.weak_settings.len() > 1
+    {
+        tolerance.weak_settings.pop();
+        return true;
+    }
+    let weak_settings = health.tolerance.iter_mut().flat_map(|tolerance| &mut tolerance.weak_settings);
+    let remedies = weak_settings.map(|setting| &mut setting.remedy);
     let texts = [&mut health.volume_error, &mut health.commit_error, &mut health.response];
     let removal_error = health.old_data.iter_mut().map(|data| &mut data.error);
     let obstacle = health.placement.iter_mut().map(|placement| &mut placement.obstacle);
-    texts.into_iter().chain(removal_error).chain(obstacle).flatten().max_by_key(|text| text.len()).is_some_and(halve)
+    let texts = texts.into_iter().chain(removal_error).chain(obstacle).flatten().chain(remedies);
+    texts.max_by_key(|text| text.len()).is_some_and(halve) || health.tolerance.take().is_some()
 }
 
 /// Texts up to this length are cut only after every note and column is gone.

@@ -11,6 +11,7 @@ use policies::internal::health::FailoverMode;
 use protocol::database::{DatabasePhase, DatabaseState, RingStatus};
 use protocol::internal::health::{CommitProbe, HealthReports, LoginProbe, MemberHealth, VolumeCondition};
 use protocol::internal::rack_restart::Placement;
+use protocol::tolerance::Tolerance;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::{MutexGuard, PoisonError};
@@ -35,6 +36,8 @@ pub(crate) struct Health {
     pub(crate) is_replicated: bool,
     /// `None` if the last probe got no answer.
     pub(crate) placement: Option<Placement>,
+    /// From the last probe that got an answer.
+    pub(crate) tolerance: Option<Tolerance>,
     pub(crate) volume: VolumeCondition,
     pub(crate) failover: FailoverMode,
     /// Whether the last check found that the server finishes no write.
@@ -126,6 +129,10 @@ impl HealthDriver for Cassandra {
 
     fn vital_signs(&self) -> driver_core::internal::signs::Sources {
         crate::figures::SIGNS
+    }
+
+    fn tolerance(&self) -> Option<Tolerance> {
+        self.known_health().tolerance.clone()
     }
 
     fn old_data_directory(&self) -> Option<PathBuf> {

@@ -4,8 +4,8 @@ use super::datacenters::{Label, Labels};
 use super::leftovers::{self, Tokens};
 use super::rows::{Gossip, Keyspace, Local, Peer, Rows, Stream};
 use super::wire::{Access, Connection, CqlError};
-use scylla_cql::frame::types::Consistency;
 use scylla_cql::deserialize::row::DeserializeRow;
+use scylla_cql::frame::types::Consistency;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -43,7 +43,7 @@ pub(super) struct Node {
     tombstones_kept: Option<(Instant, Option<u64>)>,
     leftovers: Leftovers,
     labels: Labels,
-    /// The schema version at which the keyspaces with counters were read.
+    /// The schema version at which the keyspaces' counters and durability were read.
     counters_read_at: Option<String>,
 }
 
@@ -91,6 +91,7 @@ impl Node {
         let (local, peers) = self.members().await?;
         if local.schema.is_none() || local.schema != self.counters_read_at {
             self.labels.with_counters = keyspaces_with_counters(&mut self.connection).await?;
+            self.labels.tolerance = crate::durability::read(&mut self.connection).await?;
             self.counters_read_at.clone_from(&local.schema);
         }
         let gossip = self.gossip().await?;

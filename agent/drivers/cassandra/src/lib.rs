@@ -18,6 +18,7 @@ mod damage;
 mod datacenters;
 mod declared;
 mod disk_failure;
+mod durability;
 mod entry;
 mod facts;
 mod figures;

@@ -56,6 +56,7 @@ impl Cassandra {
         let mut view = None;
         if let (Some(rows), Some(seen), Some((_, node))) = (&rows, &mut seen, &memory.node) {
             view = Some(Arc::new(View::split(rows, node.labels(), self.ring_section().as_ref(), seen)));
+            self.known_health().tolerance = Some(node.labels().tolerance.clone());
         }
         let own = rows.as_ref().and_then(|r| r.local.host_id.as_deref());
         let own_status = seen

@@ -12,6 +12,7 @@ use policies::internal::health::FailoverMode;
 use protocol::id::{ClusterId, DatabaseIdentity};
 use protocol::internal::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth};
 use protocol::internal::rack_restart::Placement;
+use protocol::tolerance::Tolerance;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -97,6 +98,13 @@ pub trait HealthDriver: Send + Sync {
     /// Whether the last probe found data of which only this member has a copy. Must not block.
     fn has_only_copy(&self) -> bool {
         false
+    }
+
+    /// What the server has last said about its voters and its durability settings. Must not block.
+    ///
+    /// A setting that the cluster's values give the server is left out, and so is one that cannot differ from them.
+    fn tolerance(&self) -> Option<Tolerance> {
+        None
     }
 
     /// The member's rack or zone as of the last probe, and whether the data can spare it. Must not block.

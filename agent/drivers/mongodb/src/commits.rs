@@ -7,6 +7,7 @@ use driver_core::internal::crashes::CrashSigns;
 use driver_core::internal::health::{HealthDriver, broken_login, timed_login};
 use driver_core::{AdminError, BoxFuture};
 use protocol::internal::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth};
+use protocol::tolerance::Tolerance;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -47,6 +48,10 @@ impl HealthDriver for Mongo {
 
     fn vital_signs(&self) -> driver_core::internal::signs::Sources {
         crate::details::SIGNS
+    }
+
+    fn tolerance(&self) -> Option<Tolerance> {
+        self.shared().tolerance.clone()
     }
 
     fn old_data_directory(&self) -> Option<PathBuf> {

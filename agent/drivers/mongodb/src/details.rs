@@ -1,5 +1,6 @@
 //! What is read less often than the state: the oplog's extent and the metrics.
 
+use crate::tolerance::Concerns;
 use crate::waits::{self, LONG_STATEMENTS, WAIT_SECONDS};
 use crate::wire::{Client, WireError, integer, within};
 use bson::{Document, doc};
@@ -113,6 +114,7 @@ const EXPORTED: [Exported; 13] = [
 pub(crate) struct Details {
     pub(crate) oplog: Option<Oplog>,
     pub(crate) sample: Option<Sample>,
+    pub(crate) concerns: Option<Concerns>,
     figures: Vec<Figure>,
 }
 
@@ -152,6 +154,7 @@ impl Details {
         sample.log_seconds =
             sum_at(&status, &["wiredTiger/log/log sync time duration (usecs)"]).map(|micros| micros / 1e6);
         self.sample = Some(sample);
+        self.concerns = Some(Concerns::read(client).await?);
         Ok(())
     }
 

@@ -31,6 +31,7 @@ mod settings;
 mod sizes;
 mod steering;
 mod sync_source;
+mod tolerance;
 mod top;
 mod upgrade;
 mod users;
@@ -103,6 +104,8 @@ struct Shared {
     early_probe: Option<Instant>,
     /// The last probe that showed the members. It is taken when the process ends.
     last_seen: Option<Observation>,
+    /// What the last probe says that the set survives.
+    tolerance: Option<protocol::tolerance::Tolerance>,
     /// The version in the image.
     installed: Option<Version>,
     /// The replica set's name, from the last start or probe.

@@ -8,7 +8,7 @@ use crate::sizes::Scanner;
 use crate::volume::{COMPATIBILITY, KNOWN_AS};
 use crate::waits::{LONG_STATEMENTS, WAIT_SECONDS};
 use crate::wire::WireError;
-use crate::{Mongo, election};
+use crate::{Mongo, election, tolerance};
 use driver_core::internal::VolumeReading;
 use driver_core::internal::waits::WaitClock;
 use driver_core::{Driver, Look};
@@ -141,6 +141,7 @@ impl Mongo {
     fn forget_probe(&self) {
         let mut shared = self.shared();
         shared.report = AdminReport::default();
+        shared.tolerance = None;
         shared.figures.clear();
         shared.early_probe = None;
     }
@@ -153,6 +154,7 @@ impl Mongo {
             if let Some(mut details) = watched.prober.details().await {
                 // A slow answer must not lift the hold on a restart.
                 details.oplog = details.oplog.or(watched.details.oplog);
+                details.concerns = details.concerns.or(watched.details.concerns);
                 if let Some(sample) = details.sample {
                     watched.waits.add(sample);
                 }
@@ -177,6 +179,7 @@ impl Mongo {
         shared.staged.take_if(|(_, position)| applied.is_some_and(|applied| applied != *position));
         report.staged = shared.staged.as_ref().map(|(recovery, _)| recovery.clone());
         shared.report = report;
+        shared.tolerance = tolerance::of(&seen, watched.details.concerns);
         shared.figures = watched.details.figures(&seen);
         if watched.details.sample.is_some() {
             shared.figures.extend(watched.waits.figures(WAIT_SECONDS, LONG_STATEMENTS));

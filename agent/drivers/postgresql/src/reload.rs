@@ -102,6 +102,13 @@ impl Postgresql {
         self.reload.state().current.failover_timeout
     }
 
+    /// The value that the cluster's values give this setting.
+    pub(crate) fn declared_setting(&self, name: &str) -> Option<String> {
+        let state = self.reload.state();
+        let declared = state.current.server.settings.iter().rfind(|(declared, _)| declared.eq_ignore_ascii_case(name));
+        declared.map(|(_, value)| value.clone())
+    }
+
     /// Why the last change of `driver.yaml` was not applied.
     pub(crate) fn settings_problem(&self) -> Option<String> {
         self.reload.state().problem.clone()

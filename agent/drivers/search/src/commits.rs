@@ -8,6 +8,7 @@ use driver_core::internal::crashes::CrashSigns;
 use driver_core::internal::health::{HealthDriver, broken_login, timed_login};
 use protocol::internal::health::{CommitProbe, HealthReports, LoginProbe, MemberHealth};
 use protocol::internal::rack_restart::Placement;
+use protocol::tolerance::Tolerance;
 use serde_json::Value;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -82,6 +83,10 @@ impl HealthDriver for Search {
 
     fn vital_signs(&self) -> driver_core::internal::signs::Sources {
         crate::load::SIGNS
+    }
+
+    fn tolerance(&self) -> Option<Tolerance> {
+        self.shared().durability.tolerance()
     }
 
     fn old_data_directory(&self) -> Option<PathBuf> {

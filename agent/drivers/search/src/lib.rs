@@ -15,6 +15,7 @@ mod commits;
 mod container;
 mod crashes;
 mod declared;
+mod durability;
 mod entry;
 mod explain;
 mod figures;
@@ -110,6 +111,7 @@ pub struct Search {
 #[derive(Default)]
 struct Shared {
     history: History,
+    durability: durability::Durability,
     files: reload::Files,
     repair: account::Repair,
     figures: Vec<Figure>,
@@ -188,6 +190,7 @@ impl Search {
         self.repair_account(&mut shared.repair, contact, look.address);
         let is_manager = contact == Contact::InCluster && prober.is_manager();
         self.follow_node_settings(&mut shared.history.node_settings, is_manager, look.address);
+        self.follow_durability(&mut shared.durability, is_manager, look.address);
         let mut state = DatabaseState { disk, ..prober.state(contact, &mut shared.history, decommissioned) };
         let report = state.search.get_or_insert_default();
         report.roles.clone_from(&self.member.roles);

@@ -134,6 +134,7 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> anyhow::Result<Vec<Che
     if source.is_ok() && !obstacles.is_empty() {
         reported.push(Check::new("pods", Outcome::Warning(obstacles.join("; "))));
     }
+    let replication = state.as_ref().ok().map(sizing::replication).context("no pilot answered");
     let state = || state.as_ref().ok().map(|state| &state.document).context("no pilot answered");
     let outcomes = [
         ("health", Ok(health)),
@@ -142,7 +143,7 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> anyhow::Result<Vec<Che
         ("budget", safeguards::budget(cluster, template).await),
         ("login", Ok(safeguards::login(state().ok(), template))),
         ("placement", cluster.pods().await.map(|pods| sizing::placement(&pods))),
-        ("replication", state().map(sizing::replication)),
+        ("replication", replication),
         ("grace-period", state().map(|state| sizing::grace_period(state, template))),
         ("certificates", certificates::check(cluster, template, SystemTime::now()).await),
         ("backup", Ok(if is_fenced { skipped_while_fenced() } else { backup(state().ok(), only_first, template) })),

@@ -2,11 +2,13 @@
 
 use super::{Outcome, Template};
 use crate::cli::objects::name_of;
+use crate::cli::state::ClusterState;
 use crate::cli::text::{bytes, duration};
 use crate::driver::registry;
 use crate::pilot::state::StateDocument;
 use policies::database::DatabaseTraits;
-use policies::internal::own_data_note;
+use policies::internal::{own_data_note, tolerated_failures, too_few_voters};
+use protocol::admin::AdminReport;
 use protocol::report::DatabaseReport;
 use protocol::view::Liveness;
 use serde_json::Value;
@@ -42,7 +44,14 @@ pub(super) fn placement(pods: &[Value]) -> Outcome {
     }
 }
 
-pub(super) fn replication(state: &StateDocument) -> Outcome {
+pub(super) fn replication(cluster: &ClusterState) -> Outcome {
+    let state = &cluster.document;
+    let mut electorates =
+        cluster.writes.members.values().filter_map(|health| health.tolerance.as_ref()?.electorate.as_ref());
+    if let Some(problem) = electorates.find_map(too_few_voters) {
+        return Outcome::Failed(problem);
+    }
+    let voters = voters(cluster);
     let members = u32::try_from(state.roster.len()).unwrap_or(u32::MAX);
     match databases(state).filter_map(|database| database.replication).max() {
         Some(factor) if factor > members => Outcome::Failed(format!(
@@ -55,9 +64,30 @@ pub(super) fn replication(state: &StateDocument) -> Outcome {
         _ if members < 3 => {
             Outcome::Warning("with fewer than 3 members, one failure loses the quorum: scale out".to_owned())
         }
+        _ if (1..3).contains(&voters) => Outcome::Warning(format!(
+            "only {voters} of {members} members can vote now, so one failure loses the quorum: bring back any that is \
+             down, or let three members vote"
+        )),
         Some(factor) => Outcome::Ok(format!("{members} members for at most {factor} replicas")),
-        None => Outcome::Skipped("no member reports its replication".to_owned()),
+        None if voters == 0 => Outcome::Skipped("no member reports its replication".to_owned()),
+        None => Outcome::Ok(format!(
+            "{voters} of {members} members vote, so writes survive the failure of {}",
+            tolerated_failures(voters)
+        )),
     }
+}
+
+/// The reachable members whose servers say that they vote. A token ring has none.
+fn voters(cluster: &ClusterState) -> usize {
+    let mut voters = 0;
+    for member in cluster.document.members.iter().filter(|member| member.liveness == Liveness::Live) {
+        let votes = match member.database.as_ref().and_then(AdminReport::derived_facts) {
+            Some(report) => report.voter,
+            None => cluster.admin.get(&member.name).is_some_and(|report| report.voter),
+        };
+        voters += usize::from(votes);
+    }
+    voters
 }
 
 pub(super) fn grace_period(state: &StateDocument, template: Template<'_>) -> Outcome {

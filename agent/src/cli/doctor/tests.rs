@@ -99,6 +99,26 @@ async fn each_mistake_is_reported_by_its_check_alone() {
 }
 
 #[tokio::test]
+async fn replication_follows_the_votes_that_the_servers_report() {
+    for (voters, configured, expected) in
+        [(3, None, "ok"), (3, Some(3), "ok"), (2, None, "warning"), (1, Some(1), "failed")]
+    {
+        let mut responses = responses();
+        for ordinal in 0..3_usize {
+            responses["state"]["members"][ordinal]["database"]["replication"] = json!(null);
+            responses["state"]["admin"][format!("orders-{ordinal}")] = json!({ "voter": ordinal < voters });
+        }
+        if let Some(count) = configured {
+            let electorate = json!({ "members": 3, "voters": count, "candidates": count });
+            responses["state"]["health"] = json!({ "orders-0": { "tolerance": { "electorate": electorate } } });
+        }
+        let checks = examine(&cluster(responses).await, TIMEOUT).await.expect("checks");
+        let replication = checks.iter().find(|check| check.check == "replication").expect("the check");
+        assert_eq!(json!(replication)["result"], expected, "{replication:?}");
+    }
+}
+
+#[tokio::test]
 async fn cluster_without_a_destination_is_told_to_set_one() {
     let mut responses = responses();
     responses["state"]["backups"] = json!(null);

@@ -28,6 +28,7 @@ pub(super) async fn run(
         let has_only_copy = driver.health().is_some_and(|health| health.has_only_copy());
         recorder.record(Measurement::OnlyCopy(has_only_copy));
         recorder.record(Measurement::ServerCrashes(driver.health().and_then(|health| health.server_crashes())));
+        recorder.record(Measurement::Tolerance(driver.health().and_then(|health| health.tolerance())));
         if !recorder.record(Measurement::Commit(result)) {
             return;
         }

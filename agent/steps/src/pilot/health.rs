@@ -19,6 +19,7 @@ use protocol::internal::operation::OperationKind;
 use protocol::internal::rack_restart::Placement;
 use protocol::internal::retention::KeySurvey;
 use protocol::time::{Millis, Timestamp};
+use protocol::tolerance::Tolerance;
 
 /// The newest backup format that this release reads.
 const BACKUP_FORMAT: u32 = 3;
@@ -36,6 +37,8 @@ pub enum Measurement {
     Commit(CommitProbe),
     /// A new connection has been tried.
     Login(LoginProbe),
+    /// What the server has last said that it survives.
+    Tolerance(Option<Tolerance>),
     /// The clients' running transactions have been counted, or are unknown. A pilot that cannot count them never sends this.
     Transactions(Option<u32>),
     /// The vital signs have been sampled.
@@ -90,6 +93,7 @@ pub(super) struct Health {
     counts_transactions: bool,
     running_transactions: Option<u32>,
     server_crashes: Option<u32>,
+    tolerance: Option<Tolerance>,
     memory: Option<MemoryReport>,
     oom_killed_at: Option<u64>,
     bottlenecks: Vec<Bottleneck>,
@@ -130,6 +134,7 @@ impl Pilot {
             }
             Measurement::Commit(result) => self.health.commits.record(at, result),
             Measurement::Login(result) => self.health.logins.record(at, result),
+            Measurement::Tolerance(tolerance) => self.health.tolerance = tolerance,
             Measurement::Bottlenecks(found) => self.health.bottlenecks = found,
             Measurement::Facts(mut facts) => {
                 let wanted = wanted_measures(&self.setup.rules.policy);
@@ -218,6 +223,7 @@ impl Pilot {
         let Health { volume, commits, condition, is_measured, .. } = &self.health;
         let policy = settings(&self.setup.rules.policy);
         let is_token_ring = self.is_token_ring();
+        let tolerance = self.health.tolerance.clone().filter(|_| self.phase() == DatabasePhase::Serving);
         is_measured.then(|| MemberHealth {
             volume: *condition,
             volume_error: volume.error().map(|error| error.message.clone()),
@@ -228,6 +234,7 @@ impl Pilot {
             commit_age_seconds: commits.age(now).map(|age| age.as_secs()),
             commit_error: commits.stall(now).map(str::to_owned),
             login_error: self.health.logins.error().map(str::to_owned),
+            tolerance: tolerance.map(|tolerance| tolerance.without(&self.setup.rules.policy.accepted_risks)),
             bottlenecks: self.health.bottlenecks.clone(),
             killed_for_logins: self.health.killed_for_logins.is_some_and(|at| now.since(at) < policy.cooldown),
             counts_transactions: self.health.counts_transactions,

@@ -21,6 +21,8 @@ pub(crate) struct Labels {
     pub(crate) nodes: BTreeMap<IpAddr, Label>,
     /// The keyspaces that have a counter table.
     pub(crate) with_counters: BTreeSet<String>,
+    /// Whether the keyspaces' writes are durable.
+    pub(crate) tolerance: protocol::tolerance::Tolerance,
 }
 
 /// What a node gossips about its place and its version.

@@ -119,6 +119,10 @@ async fn keep_up(mysql: &Mysql, process: &Process, connection: &mut Connection) 
         }
         figures.extend(mysql.on_volume(figures::of_binary_logs).await.ok());
         process.facts().figures = figures;
+        match super::durability::read(connection).await {
+            Ok(tolerance) => process.facts().tolerance = Some(tolerance),
+            Err(error) => tracing::debug!(%error, "cannot read the durability settings"),
+        }
         if let Some(secret) = &mysql.access.tls {
             let followed = renewal.follow(secret, connection).await;
             let problem = followed.err().map(|error| format!("the server keeps its last certificate: {error}"));

@@ -12,6 +12,7 @@ use driver_core::internal::health::{HealthDriver, timed_login};
 use driver_core::{AdminError, BoxFuture};
 use protocol::id::DatabaseIdentity;
 use protocol::internal::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth, VolumeCondition};
+use protocol::tolerance::Tolerance;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -127,6 +128,11 @@ impl HealthDriver for Mysql {
 
     fn vital_signs(&self) -> driver_core::internal::signs::Sources {
         super::figures::SIGNS
+    }
+
+    fn tolerance(&self) -> Option<Tolerance> {
+        let process = self.live.shared().process.clone()?;
+        process.facts().tolerance.clone()
     }
 
     fn old_data_directory(&self) -> Option<PathBuf> {

@@ -14,6 +14,7 @@ mod commits;
 mod consensus;
 mod damage;
 mod delay;
+mod durability;
 pub(crate) mod events;
 pub(crate) mod fence;
 mod figures;

@@ -62,6 +62,7 @@ pub(super) struct Facts {
     pub(super) figures: Vec<Figure>,
     pub(super) database_sizes: Option<Figure>,
     pub(super) data_size: Option<u64>,
+    pub(super) tolerance: Option<protocol::tolerance::Tolerance>,
     /// Why the binary logs take more than their share of the volume.
     pub(super) logs_kept: Option<String>,
     pub(super) changes: Changes,

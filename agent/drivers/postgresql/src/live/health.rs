@@ -7,6 +7,7 @@ use driver_core::internal::crashes::CrashSigns;
 use driver_core::{AdminError, BoxFuture};
 use protocol::id::ClusterId;
 use protocol::internal::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth};
+use protocol::tolerance::Tolerance;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use steps::database::postgresql::internal::{abandon_term, exits};
@@ -23,6 +24,10 @@ impl HealthDriver for Postgresql {
 
     fn vital_signs(&self) -> driver_core::internal::signs::Sources {
         super::figures::SIGNS
+    }
+
+    fn tolerance(&self) -> Option<Tolerance> {
+        self.live.shared().statistics.tolerance.clone()
     }
 
     fn old_data_directory(&self) -> Option<PathBuf> {

@@ -8,6 +8,7 @@ mod backlog;
 mod checks;
 mod claim;
 mod departure;
+mod durability;
 mod figures;
 mod function_repair;
 mod gate;

@@ -2,13 +2,14 @@
 
 use super::function_repair::FunctionRepair;
 use super::subscriptions::Subscriptions;
-use super::{checks, figures, waits};
+use super::{checks, durability, figures, waits};
 use crate::sql::{Connection, SqlError};
 use crate::{Postgresql, dialect};
 use driver_core::Figure;
 use driver_core::internal::ScanPace;
 use driver_core::internal::waits::WaitClock;
 use protocol::database::Disk;
+use protocol::tolerance::Tolerance;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,6 +33,8 @@ pub(super) struct Statistics {
     pub(super) failover_slots: Option<BTreeSet<String>>,
     /// Empty unless this member is the primary.
     pub(super) checks: BTreeMap<String, Option<String>>,
+    /// `None` unless this member is the primary.
+    pub(super) tolerance: Option<Tolerance>,
 }
 
 /// A connection to the local server.
@@ -123,10 +126,15 @@ async fn read(driver: &Postgresql, session: Option<Session>) -> Result<Session, 
     session.repair.pass(driver, &session.connection).await;
     if driver.live.opened_term().is_none() {
         driver.live.shared().statistics.checks.clear();
+        driver.live.shared().statistics.tolerance = None;
         session.checked = None;
     } else if session.checked.is_none_or(|at| at.elapsed() >= CHECK_EVERY) {
         let checks = checks::read(&session.connection, &mut session.subscriptions).await?;
         driver.live.shared().statistics.checks = checks;
+        match durability::read(driver, &session.connection).await {
+            Ok(tolerance) => driver.live.shared().statistics.tolerance = Some(tolerance),
+            Err(error) => tracing::debug!(%error, "cannot read the durability settings"),
+        }
         session.checked = Some(Instant::now());
     }
     Ok(session)

@@ -1,6 +1,7 @@
 //! The procedures of a MongoDB replica set. Each derives the next call from what a member reports, so it can be interrupted and
 //! repeated.
 
+pub mod electorate;
 pub mod failover;
 pub mod maintenance;
 pub mod member;

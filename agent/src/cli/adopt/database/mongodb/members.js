@@ -3,6 +3,7 @@ const fs = require("fs");
 const { X509Certificate } = require("crypto");
 const env = process.env;
 const UNAUTHORIZED = 13;
+const MOST_VOTERS = 7;
 const SET_DOMAIN = "set the annotation pilotmesh.io/member-domain to what follows the pod's name in rs.conf()";
 const problems = [];
 
@@ -48,6 +49,22 @@ function checkHosts(admin) {
     if (!member.arbiterOnly && !expected.includes(member.host)) {
       problems.push(`rs.conf() lists ${member.host}, but the pilots expect only this StatefulSet's pods, as in ${expected[0]}: ${SET_DOMAIN}`);
     }
+  }
+}
+
+// The adoption keeps votes and priorities. The rule is that of the condition TooFewVoters.
+function checkVotes(admin) {
+  const members = admin.runCommand({ replSetGetConfig: 1 }).config.members.filter((member) => !member.arbiterOnly);
+  const voters = members.filter((member) => Number(member.votes) > 0);
+  const candidates = voters.filter((member) => Number(member.priority) > 0);
+  const tolerated = (count) => Math.floor((Math.min(count, MOST_VOTERS) - 1) / 2);
+  const isAlone = voters.length === 1 && members.length > 1;
+  if (isAlone || Math.min(tolerated(voters.length), candidates.length - 1) < tolerated(members.length)) {
+    problems.push(
+      `warning: of ${members.length} members, ${voters.length} can vote and ${candidates.length} can be elected, so the set survives ` +
+        "fewer failures than its size promises, and the pilots will raise TooFewVoters: set votes: 1 and priority: 1 with " +
+        "rs.reconfig(), for one member at a time",
+    );
   }
 }
 
@@ -103,6 +120,7 @@ function checkMember() {
     problems.push(`the running members have another key file than Secret ${env.KEY_SECRET}: put their key into it`);
   } else {
     checkHosts(admin);
+    checkVotes(admin);
     if (env.HAS_TLS === "true") checkCertificates(admin);
     if (env.PILOT_USER) checkPilotUser(admin);
   }

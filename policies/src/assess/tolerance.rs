@@ -1,0 +1,71 @@
+//! Compares what the servers say that they survive with what the cluster's size and values promise.
+
+use protocol::id::PilotName;
+use protocol::tolerance::{Electorate, Tolerance, VOTES};
+
+/// How many of these voters can fail while a majority is left.
+pub fn tolerated_failures(voters: usize) -> usize {
+    voters.saturating_sub(1) / 2
+}
+
+/// Why the cluster survives less than its size promises, with the remedy.
+pub fn too_few_voters(electorate: &Electorate) -> Option<String> {
+    let Electorate { members, voters, candidates, remedy } = electorate;
+    let promised = tolerated_failures(*members);
+    // Any failure may hit a candidate, and one must be left.
+    let tolerated = tolerated_failures(*voters).min(candidates.saturating_sub(1));
+    let effect = if *voters == 1 && *members > 1 {
+        "there is no failover, and a majority write has only one copy".to_owned()
+    } else if tolerated >= promised {
+        return None;
+    } else if tolerated == 0 {
+        "a single failure can stop writes".to_owned()
+    } else {
+        format!("writes survive the failure of only {tolerated} instead of {promised}")
+    };
+    Some(format!(
+        "of {members} members, {voters} can vote and {candidates} can be elected, so {effect}: {remedy}. {}",
+        how_to_accept(VOTES)
+    ))
+}
+
+/// Why a failure can lose writes that this member has acknowledged, with the remedy.
+pub(crate) fn reduced_durability(member: &PilotName, tolerance: &Tolerance) -> Option<String> {
+    let setting = tolerance.weak_settings.first()?;
+    Some(format!(
+        "{member} reports that `{}` is weakened, so a crash or failover can lose acknowledged writes: {}. {}",
+        setting.name,
+        setting.remedy,
+        how_to_accept(&setting.name)
+    ))
+}
+
+fn how_to_accept(name: &str) -> String {
+    format!("To accept the risk instead, add `{name}` to the policy's `health.acceptedRisks`")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn voters_are_too_few_only_if_the_size_promises_more() {
+        for (members, voters, candidates, are_too_few) in [
+            (1, 1, 1, false),
+            (2, 2, 1, false),
+            (2, 1, 1, true),
+            (3, 3, 3, false),
+            (3, 3, 2, false),
+            (3, 3, 1, true),
+            (3, 2, 2, true),
+            (3, 1, 1, true),
+            (4, 3, 3, false),
+            (5, 3, 3, true),
+            (5, 5, 3, false),
+            (7, 7, 7, false),
+        ] {
+            let electorate = Electorate { members, voters, candidates, remedy: String::new() };
+            assert_eq!(too_few_voters(&electorate).is_some(), are_too_few, "{electorate:?}");
+        }
+    }
+}

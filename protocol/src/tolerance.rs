@@ -1,0 +1,83 @@
+//! What a server says about the failures that it survives: who votes, and whether acknowledged writes are durable.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The name under which the policy accepts too few voters.
+pub const VOTES: &str = "votes";
+
+/// One server's answer. It has only what can differ from the cluster's values.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Tolerance {
+    /// The votes in the database's configuration. Only a primary reports them, and only if a member can be configured without one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub electorate: Option<Electorate>,
+    /// The durability settings that are weaker than the values promise, the worst first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub weak_settings: Vec<WeakSetting>,
+}
+
+/// Who votes, whether or not it is up. A member that is still joining does not count.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Electorate {
+    /// The members with data, up to the most voters that the database allows.
+    pub members: usize,
+    /// The members with data that vote, or that the pilots are about to give a vote.
+    pub voters: usize,
+    /// The voters that can be elected.
+    pub candidates: usize,
+    /// How a user gives a member its vote. Empty if all have one.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub remedy: String,
+}
+
+/// A setting with which a failure can lose acknowledged writes.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct WeakSetting {
+    /// The database's name for it.
+    pub name: String,
+    /// How a user puts it right.
+    pub remedy: String,
+}
+
+impl WeakSetting {
+    /// The setting of this name.
+    pub fn new(name: &str, remedy: impl Into<String>) -> Self {
+        Self { name: name.to_owned(), remedy: remedy.into() }
+    }
+}
+
+impl Tolerance {
+    /// The answer of a server whose members all vote.
+    pub fn with_settings(weak_settings: Vec<WeakSetting>) -> Self {
+        Self { electorate: None, weak_settings }
+    }
+
+    /// The answer without the risks that have these names.
+    #[must_use]
+    pub fn without(mut self, accepted: &[String]) -> Self {
+        let is_accepted = |name: &str| accepted.iter().any(|accepted| accepted.eq_ignore_ascii_case(name));
+        self.weak_settings.retain(|setting| !is_accepted(&setting.name));
+        if is_accepted(VOTES) {
+            self.electorate = None;
+        }
+        self
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_accepted_risks_are_left_out() {
+        let [first, second] = ["first", "second"].map(|name| WeakSetting::new(name, "reset it"));
+        let all = Tolerance { electorate: Some(Electorate::default()), weak_settings: vec![first, second.clone()] };
+        assert_eq!(all.clone().without(&[]), all);
+        let accepted = ["FIRST".to_owned(), VOTES.to_owned()];
+        assert_eq!(all.without(&accepted), Tolerance::with_settings(vec![second]));
+    }
+}
