@@ -26,7 +26,7 @@ const SCHEMA: [&str; 4] = [
 ];
 
 /// None of these loses a table, although most drop files or relations.
-const HARMLESS: [&str; 13] = [
+const HARMLESS: [&str; 14] = [
     "VACUUM FULL items",
     "CLUSTER items USING items_pkey",
     "ALTER TABLE draft ALTER id TYPE bigint",
@@ -40,6 +40,7 @@ const HARMLESS: [&str; 13] = [
     "BEGIN; ALTER TABLE items RENAME TO wrong; ROLLBACK",
     "BEGIN; CREATE TABLE stage (id int); TRUNCATE stage; DROP TABLE stage; COMMIT",
     "VACUUM FULL",
+    "BEGIN; ALTER SCHEMA sales RENAME TO wrong; ROLLBACK",
 ];
 
 /// After a checkpoint, the WAL has a new name only in an image of its page. The sandbox's server has these methods.

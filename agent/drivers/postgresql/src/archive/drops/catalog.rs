@@ -1,6 +1,7 @@
 //! A copy of the catalog rows that have names. It is read from a backup, and kept current from the WAL.
 //!
 //! It needs no commit log: the version of a row that a transaction changes is the current one, and the WAL gives its place.
+//! A drop does not touch the row of its schema or database, so their new versions count only from their commit on.
 
 use super::page;
 use super::record::{Fields, Id};
@@ -27,6 +28,10 @@ pub(super) struct Catalog {
     current: BTreeMap<(Id, Table), Row>,
     /// The relations whose drop is not worth a report.
     minor: BTreeSet<Id>,
+    /// The transactions that have updated a schema or a database, and have not committed. One that a crash ends has no record.
+    uncommitted: BTreeSet<u32>,
+    /// The versions that those have written while they run, each with its transaction, in the order of the WAL.
+    pending: Vec<(u32, Place)>,
 }
 
 impl Catalog {
@@ -37,6 +42,8 @@ impl Catalog {
             versions: BTreeMap::new(),
             current: BTreeMap::new(),
             minor: BTreeSet::new(),
+            uncommitted: BTreeSet::new(),
+            pending: Vec::new(),
         }
     }
 
@@ -65,7 +72,8 @@ impl Catalog {
     }
 
     pub(super) fn add_page(&mut self, file: Id, page: u32, bytes: &[u8]) {
-        for tuple in page::tuples(bytes) {
+        let tuples: Vec<_> = page::tuples(bytes, &self.uncommitted).collect();
+        for tuple in tuples {
             let row = Row::new(tuple.data, self.major);
             self.put(Place { file, page, item: tuple.item }, Some(row), tuple.seems_current);
         }
@@ -84,6 +92,7 @@ impl Catalog {
         if !is_kept {
             return;
         }
+        let is_current = is_current && self.pending.iter().all(|(_, pending)| *pending != place);
         if table != Table::Constraint && (is_current || !self.current.contains_key(&(id, table))) {
             self.current.insert((id, table), row.clone());
         }
@@ -106,6 +115,26 @@ impl Catalog {
         let row = self.versions.get(&place).cloned();
         self.put(place, row.clone(), true);
         row
+    }
+
+    /// Keeps the version that a transaction is about to write at this place from being current before its commit.
+    pub(super) fn await_commit(&mut self, transaction: u32, place: Place) {
+        self.uncommitted.insert(transaction);
+        // A vacuum frees the place of a version whose transaction a crash has ended.
+        self.pending.retain(|(_, pending)| *pending != place);
+        self.pending.push((transaction, place));
+    }
+
+    /// Settles the versions of a transaction and its subtransactions.
+    pub(super) fn end(&mut self, transactions: &[u32], has_committed: bool) {
+        let ended: Vec<(u32, Place)> = self.pending.extract_if(.., |(own, _)| transactions.contains(own)).collect();
+        if !has_committed {
+            return;
+        }
+        for (transaction, place) in ended {
+            self.uncommitted.remove(&transaction);
+            self.touch(place);
+        }
     }
 
     pub(super) fn forget_relation(&mut self, id: Id) {
@@ -164,4 +193,41 @@ impl Catalog {
 
 fn by_oid(oid: u32) -> String {
     format!("(OID {oid})")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DATABASE: u32 = 16_400;
+
+    fn place(item: u16) -> Place {
+        Place { file: Id { database: 0, number: 1262 }, page: 0, item }
+    }
+
+    fn row(name: &str) -> Row {
+        Row::new(&[DATABASE.to_ne_bytes().as_slice(), name.as_bytes()].concat(), 18)
+    }
+
+    fn rename(catalog: &mut Catalog, transaction: u32, from: u16, to: u16, name: &str) {
+        catalog.await_commit(transaction, place(to));
+        catalog.touch(place(from));
+        catalog.put(place(to), Some(row(name)), true);
+    }
+
+    #[test]
+    fn new_name_counts_only_once_it_is_committed() {
+        let mut catalog = Catalog::new(18);
+        catalog.put(place(1), Some(row("billing")), true);
+        rename(&mut catalog, 700, 1, 2, "first");
+        rename(&mut catalog, 701, 2, 3, "second");
+        assert_eq!(catalog.database_name(DATABASE).unwrap(), "billing");
+        catalog.end(&[701, 700], false);
+        assert_eq!(catalog.database_name(DATABASE).unwrap(), "billing");
+
+        rename(&mut catalog, 703, 1, 4, "third");
+        rename(&mut catalog, 702, 4, 5, "fourth");
+        catalog.end(&[703, 702], true);
+        assert_eq!(catalog.database_name(DATABASE).unwrap(), "fourth");
+    }
 }

@@ -78,6 +78,9 @@ impl Follower {
         let transaction = u32::from_ne_bytes(field(record, 4));
         let [info, manager] = field(record, 16);
         let body = Body::parse(record)?;
+        if manager == HEAP_MANAGER && matches!(info & OPERATION, UPDATE | HOT_UPDATE) {
+            self.defer_rename(transaction, &body);
+        }
         for block in body.blocks.iter().filter(|block| block.is_main_fork) {
             if let Some(page) = block.image.and_then(page::expand) {
                 self.catalog.add_page(block.file, block.page, &page);
@@ -101,6 +104,15 @@ impl Follower {
             _ => {}
         }
         Some(())
+    }
+
+    /// It comes before the record's images, which have the new version.
+    fn defer_rename(&mut self, transaction: u32, update: &Body<'_>) {
+        let Some(block) = update.block(0) else { return };
+        if matches!(self.catalog.table_in(block.file), Some(Table::Namespace | Table::Database)) {
+            let item = u16::from_ne_bytes(field(update.data, 12));
+            self.catalog.await_commit(transaction, Place { file: block.file, page: block.page, item });
+        }
     }
 
     /// If the record has an image of the page, the catalog has the new version already.
@@ -164,13 +176,18 @@ impl Follower {
 
     fn end(&mut self, transaction: u32, info: u8, end: &End<'_>) {
         let mut changes = Vec::new();
-        for transaction in numbers(end.subtransactions).chain([end.prepared.unwrap_or(transaction)]) {
-            changes.extend(self.running.remove(&transaction).into_iter().flatten());
+        let transactions: Vec<u32> =
+            numbers(end.subtransactions).chain([end.prepared.unwrap_or(transaction)]).collect();
+        for transaction in &transactions {
+            changes.extend(self.running.remove(transaction).into_iter().flatten());
         }
         let dropped: BTreeSet<Id> = end.relations().collect();
-        if matches!(info & OPERATION, COMMIT | COMMIT_PREPARED) && !(dropped.is_empty() && changes.is_empty()) {
+        let has_committed = matches!(info & OPERATION, COMMIT | COMMIT_PREPARED);
+        if has_committed && !(dropped.is_empty() && changes.is_empty()) {
             self.commit(&dropped, changes);
         }
+        // The restore of a drop stops before its transaction, so the report has the names from before.
+        self.catalog.end(&transactions, has_committed);
         for relation in dropped {
             self.catalog.forget_relation(relation);
         }

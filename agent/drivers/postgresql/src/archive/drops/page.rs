@@ -2,6 +2,7 @@
 
 use super::record::{COMPRESSION, Fields, Image};
 use crate::archive::records::field;
+use std::collections::BTreeSet;
 
 pub(super) const PAGE_SIZE: usize = 8192;
 const PAGE_HEADER: usize = 24;
@@ -27,7 +28,8 @@ pub(super) struct Tuple<'a> {
     pub(super) seems_current: bool,
 }
 
-pub(super) fn tuples(page: &[u8]) -> impl Iterator<Item = Tuple<'_>> {
+/// The changes of the `uncommitted` transactions do not count. A header shows a rollback only once a query has read the row.
+pub(super) fn tuples<'a>(page: &'a [u8], uncommitted: &BTreeSet<u32>) -> impl Iterator<Item = Tuple<'a>> {
     let lower = usize::from(u16::from_ne_bytes(field(page, 12)));
     let (pointers, _) = page.get(PAGE_HEADER..lower).unwrap_or_default().as_chunks::<4>();
     pointers.iter().zip(1..).filter_map(move |(pointer, item)| {
@@ -37,8 +39,11 @@ pub(super) fn tuples(page: &[u8]) -> impl Iterator<Item = Tuple<'_>> {
         }
         let tuple = page.get((pointer & 0x7FFF) as usize..)?.get(..(pointer >> 17) as usize)?;
         let mask = u16::from_ne_bytes(field(tuple, 20));
-        let is_replaced = u32::from_ne_bytes(field(tuple, 4)) != 0 && mask & (XMAX_ABORTED | XMAX_ONLY_LOCKS) == 0;
-        let seems_current = !is_replaced && mask & XMIN_STATE != XMIN_ABORTED;
+        let creator = u32::from_ne_bytes(field(tuple, 0));
+        let replacer = u32::from_ne_bytes(field(tuple, 4));
+        let is_replaced =
+            replacer != 0 && mask & (XMAX_ABORTED | XMAX_ONLY_LOCKS) == 0 && !uncommitted.contains(&replacer);
+        let seems_current = !is_replaced && mask & XMIN_STATE != XMIN_ABORTED && !uncommitted.contains(&creator);
         Some(Tuple { item, data: tuple.get(usize::from(*tuple.get(22)?)..)?, seems_current })
     })
 }
