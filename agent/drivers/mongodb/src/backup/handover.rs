@@ -52,6 +52,9 @@ pub(crate) struct Proof {
     /// The declared users whose own roles are left out.
     #[serde(default)]
     pub(crate) users_note: Option<String>,
+    /// The number of collections and indexes that are created without their `storageEngine` options.
+    #[serde(default)]
+    pub(crate) without_storage_options: usize,
     /// For a part, what the switch puts in place.
     pub(crate) loaded: Vec<Loaded>,
     /// For a part, what the switch drops.

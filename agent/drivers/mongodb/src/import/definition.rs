@@ -2,10 +2,10 @@
 
 use super::marks::MARK;
 use crate::backup::catalog::{self, Namespace, VIEW, is_made_by_users};
+use crate::container::stage::create;
 use crate::container::stage::load::{options, secondary_indexes};
-use crate::container::stage::switch::durable;
-use crate::wire::{Client, WireError, code, join};
-use bson::{Document, RawArrayBuf, RawBsonRef, RawDocument, RawDocumentBuf, doc, rawdoc};
+use crate::wire::{Client, WireError, code};
+use bson::{RawBsonRef, RawDocument, RawDocumentBuf, doc};
 use driver_core::internal::import::container::Call;
 use ring::digest::{Context, SHA256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -72,10 +72,9 @@ impl Definition {
         Ok(Some(Self { at, kind, options: options(&listed)?.to_owned(), listed, indexes }))
     }
 
-    /// Creates it without its expiry and its secondary indexes.
+    /// Creates it without its expiry and its secondary indexes. Storage options that are refused show as a difference.
     pub(super) async fn create(&self, target: &mut Client, at: &Namespace) -> Result<(), WireError> {
-        let create = join(&rawdoc! { "create": at.name.as_str() }, &without_expiry(&self.options)?)?;
-        target.run_verbatim(&at.database, &create, durable(Document::new())).await.map(drop)
+        create::collection(target, at, &without_expiry(&self.options)?).await.map(drop)
     }
 
     /// The input of [`build`], without expiries.
@@ -110,22 +109,11 @@ impl Definition {
 }
 
 pub(super) async fn build(target: &mut Client, at: &Namespace, indexes: Vec<RawDocumentBuf>) -> Result<(), WireError> {
-    if indexes.is_empty() {
-        return Ok(());
-    }
-    let build = rawdoc! { "createIndexes": at.name.as_str(), "indexes": RawArrayBuf::from_iter(indexes) };
-    target.run_verbatim(&at.database, &build, durable(doc! { "commitQuorum": "majority" })).await.map(drop)
+    create::indexes(target, at, indexes).await.map(drop)
 }
 
 fn without_expiry(definition: &RawDocument) -> Result<RawDocumentBuf, WireError> {
-    let mut rest = RawDocumentBuf::new();
-    for field in definition {
-        let (name, value) = field?;
-        if name.as_str() != EXPIRY {
-            rest.append(name, value);
-        }
-    }
-    Ok(rest)
+    create::without(definition, &[EXPIRY])
 }
 
 fn by_name(indexes: &[RawDocumentBuf]) -> Result<BTreeMap<&str, &RawDocumentBuf>, WireError> {
@@ -159,6 +147,7 @@ fn compared_fields(definition: &RawDocument) -> Result<BTreeMap<&str, RawBsonRef
 #[cfg(test)]
 mod tests {
     use super::*;
+    use bson::rawdoc;
 
     #[test]
     fn order_of_a_key_differs_but_the_spelling_of_an_option_does_not() {

@@ -1,7 +1,7 @@
 //! Copies collections from a private server into the live replica set, under temporary names.
 
-use super::imports;
 use super::switch::{self, durable, refused};
+use super::{create, imports};
 use crate::backup::catalog::{self, Namespace, STAGED, VIEW};
 use crate::backup::files::{self, RESERVE};
 use crate::backup::handover::{Loaded, Proof, Source};
@@ -9,7 +9,7 @@ use crate::backup::selection::{Move, Part, SelectionError};
 use crate::container::error::TaskError;
 use crate::launch::Launch;
 use crate::wire::{Client, WireError, integer, join};
-use bson::{Document, RawArrayBuf, RawDocument, RawDocumentBuf, doc, rawdoc};
+use bson::{Document, RawDocument, RawDocumentBuf, doc, rawdoc};
 
 /// The most documents in one batch. The server also ends one at 16 MiB.
 const BATCH: i32 = 20_000;
@@ -34,19 +34,21 @@ pub(super) async fn part(launch: &Launch, saved: &mut Client, task: &str, part: 
     part.check_room(&targets, &items).map_err(refused)?;
     require_space(launch, saved, &moves).await?;
     let mut loaded = Vec::new();
+    let mut without_storage_options = 0;
     for (number, one) in moves.iter().enumerate() {
         let listed = require(saved, &one.from.at).await?;
         let source = if one.from.kind == VIEW {
             Source::View { options: hex::encode(options(&listed)?.as_bytes()) }
         } else {
             let at = Namespace::new(&one.to.database, &format!("{}{number}", switch::prefix(task)));
-            copy(saved, &one.from.at, &listed, &mut live, &at).await?;
+            without_storage_options += copy(saved, &one.from.at, &listed, &mut live, &at).await?;
             let uuid = catalog::uuid(&require(&mut live, &at).await?).unwrap_or_default();
             Source::Collection { at, uuid }
         };
         loaded.push(Loaded { to: one.to.clone(), source });
     }
-    Ok(Proof { items: loaded.len(), loaded, surplus: part.surplus(&targets, &items), import_note, ..Proof::default() })
+    let surplus = part.surplus(&targets, &items);
+    Ok(Proof { items: loaded.len(), loaded, surplus, import_note, without_storage_options, ..Proof::default() })
 }
 
 /// A full volume would stop the live server. The other members' volumes hold no backup, so this one has the least room.
@@ -87,23 +89,23 @@ pub(crate) fn has(document: &RawDocument, field: &str) -> bool {
     matches!(document.get(field), Ok(Some(_)))
 }
 
+/// Returns how many of the collection and its indexes have lost their storage options.
 async fn copy(
     saved: &mut Client,
     from: &Namespace,
     listed: &RawDocument,
     live: &mut Client,
     to: &Namespace,
-) -> Result<(), TaskError> {
+) -> Result<usize, TaskError> {
     let options = options(listed)?;
     if has(options, "encryptedFields") {
         return Err(refused(SelectionError::Unsupported(from.clone())));
     }
-    let mut create = rawdoc! { "create": to.name.as_str() };
-    if let Ok(index) = listed.get_document("idIndex") {
-        create = join(&create, &rawdoc! { "idIndex": index.to_owned() })?;
-    }
-    let create = join(&create, options)?;
-    live.run_verbatim(&to.database, &create, durable(Document::new())).await?;
+    let definition = match listed.get_document("idIndex") {
+        Ok(index) => join(&rawdoc! { "idIndex": index.to_owned() }, options)?,
+        Err(_) => options.to_owned(),
+    };
+    let lacks_storage_options = create::collection(live, to, &definition).await?;
 
     lift_cap(live, to, options).await?;
     let sent = copy_documents(saved, from, live, to, drop).await?;
@@ -116,12 +118,7 @@ async fn copy(
 
     let list = doc! { "listIndexes": from.name.as_str(), "includeBuildUUIDs": true };
     let indexes = secondary_indexes(saved.all_raw(&from.database, list).await?, options)?;
-    if !indexes.is_empty() {
-        let indexes: RawArrayBuf = indexes.into_iter().collect();
-        let build = rawdoc! { "createIndexes": to.name.as_str(), "indexes": indexes };
-        live.run_verbatim(&to.database, &build, durable(doc! { "commitQuorum": "majority" })).await?;
-    }
-    Ok(())
+    Ok(usize::from(lacks_storage_options) + create::indexes(live, to, indexes).await?)
 }
 
 /// A capped collection exceeds its limits if documents have grown or a limit was lowered. A load would drop the oldest.

@@ -1,6 +1,7 @@
 //! Builds the data of a new replica set beside the live one, and proves it in a private server.
 
 mod copy;
+pub(crate) mod create;
 mod declared_users;
 mod drill;
 mod imports;
@@ -92,7 +93,10 @@ impl BackupTask {
 }
 
 fn may_pass(error: &TaskError) -> bool {
-    let TaskError::Wire(error) = error else { return false };
+    matches!(error, TaskError::Wire(error) if is_passing(error))
+}
+
+fn is_passing(error: &WireError) -> bool {
     matches!(error, WireError::Unreachable(_) | WireError::TimedOut | WireError::Denied(_))
         || PASSING.iter().chain(&BUSY).any(|code| error.has_code(*code))
 }
