@@ -63,6 +63,9 @@ pub struct ArchiveStatus {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clock_went_back: Option<u64>,
+    /// The time of the last archived transaction that cannot be replayed, in Unix milliseconds, unless a backup has followed it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unreplayable: Option<u64>,
     /// The ID of an encryption key that a backup needs, and that is not configured.
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -329,6 +329,9 @@ pub struct Failure {
     /// The server's own words, for the driver to tell its errors apart. They never leave the member.
     #[serde(skip)]
     pub server_text: String,
+    /// The position in the log after which the server has refused an archived entry. The member records it in the archive.
+    #[serde(skip)]
+    pub refused_after: Option<u64>,
 }
 
 impl Failure {
@@ -339,7 +342,13 @@ impl Failure {
 
     /// A failure that needs the user.
     pub fn permanent(message: impl fmt::Display) -> Self {
-        Self { message: message.to_string(), permanent: true, cause: Some(Cause::Other), server_text: String::new() }
+        Self {
+            message: message.to_string(),
+            permanent: true,
+            cause: Some(Cause::Other),
+            server_text: String::new(),
+            refused_after: None,
+        }
     }
 
     /// The same failure, with its subject before the message.

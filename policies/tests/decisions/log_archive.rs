@@ -99,6 +99,19 @@ fn gap_that_a_backup_does_not_close_gets_no_second_one() {
 }
 
 #[test]
+fn unreplayable_transaction_after_the_gap_backup_gets_another() {
+    let mut cluster = backed_up(&[0, 1, 2]);
+    surveys(&mut cluster, true).unreplayable = Some((NOW - 5) * 1000);
+    backup_ends(&mut cluster, None);
+    backups(&mut cluster).complete.last_mut().expect("a backup").created = NOW;
+    surveys(&mut cluster, true).unreplayable = Some((NOW - 5) * 1000);
+    assert_eq!(task(&mut cluster), None);
+
+    surveys(&mut cluster, true).unreplayable = Some(NOW * 1000);
+    assert!(task(&mut cluster).is_some());
+}
+
+#[test]
 fn gap_after_a_later_backup_gets_its_own_without_a_survey_between() {
     let mut cluster = backed_up(&[0, 1, 2]);
     surveys(&mut cluster, true);

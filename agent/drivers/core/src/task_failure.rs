@@ -12,12 +12,17 @@ use protocol::launcher::ToolOutcome;
 const REFUSED: &str = "refused: ";
 /// Starts the line with the failure's [`Cause`], as JSON.
 const CAUSE: &str = "cause: ";
+/// Starts the line before that, if the failure has a [`Failure::refused_after`].
+const REFUSED_AFTER: &str = "refused after: ";
 /// The exit code of a `pilot` that does not know a subcommand or flag.
 pub(crate) const USAGE_ERROR: i32 = 2;
 
 /// Prints a failure that another attempt would repeat. The task then exits with 0.
 pub fn print_refusal(failure: &Failure) {
     println!("{REFUSED}{}", failure.message.replace('\n', " "));
+    if let Some(position) = failure.refused_after {
+        println!("{REFUSED_AFTER}{position}");
+    }
     print_cause(failure.cause());
 }
 
@@ -38,7 +43,11 @@ pub(crate) fn refusal(stdout: &str) -> Option<Failure> {
         };
         return Some(marked);
     };
-    Some(Failure { cause: Some(cause), ..Failure::permanent(message) })
+    Some(Failure { cause: Some(cause), refused_after: refused_after(stdout), ..Failure::permanent(message) })
+}
+
+fn refused_after(stdout: &str) -> Option<u64> {
+    stdout.lines().nth_back(1)?.strip_prefix(REFUSED_AFTER)?.parse().ok()
 }
 
 /// The message of a task that has exited with an error, unless it has printed none.
@@ -68,6 +77,13 @@ mod tests {
         assert_eq!(damage("refused: [BadData] exists: add `--replace`\ncause: \"other\"\n"), None);
         assert_eq!(damage("refused: a page is wrong\ncause: \"bad-data\"\n"), Some(Damage::Data));
         assert_eq!(refusal("note: all is well\n"), None);
+    }
+
+    #[test]
+    fn position_of_a_failed_replay_is_read_only_from_its_own_line() {
+        let position = |stdout: &str| refusal(stdout).unwrap().refused_after;
+        assert_eq!(position("refused: error 1812\nrefused after: 17\ncause: \"other\"\n"), Some(17));
+        assert_eq!(position("refused: refused after: 17\ncause: \"other\"\n"), None);
     }
 
     #[test]

@@ -21,6 +21,7 @@ mod live;
 mod overrides;
 mod prepare;
 mod progress;
+mod relaxed;
 mod relay_logs;
 mod settings;
 pub mod sql;

@@ -1,7 +1,7 @@
 //! The coordinator's part in the log archive: its conditions, and the backup that closes a gap.
 
 use super::schedule::failed_lately;
-use super::{Backups, Origin, reports};
+use super::{Backups, Origin, reports, time};
 use crate::assess::primary;
 use crate::plan::{Decision, Plan};
 use humantime::format_duration;
@@ -62,6 +62,13 @@ pub(super) fn recorded(backups: &Backups<'_>, kind: &str) -> Option<String> {
 pub(super) fn gap(backups: &Backups<'_>) -> Option<String> {
     backups.state.complete.first()?;
     let Some(status) = fresh_status(backups) else { return recorded(backups, LOG_ARCHIVE_GAP) };
+    if let Some(committed) = status.unreplayable {
+        return Some(format!(
+            "the archived transaction of {} cannot be replayed, so no later time can be restored. The pilots take a backup \
+             to close the gap. If this condition stays, run `pilot backup create`",
+            time::format(committed)
+        ));
+    }
     if let Some(millis) = status.clock_went_back {
         return Some(format!(
             "the times in the database's log have gone back by {}, so some times cannot be restored. The pilots take one \
@@ -114,7 +121,9 @@ pub(super) fn close_gap(backups: &Backups<'_>, plan: Plan) -> Decision {
     let taken = taken.and_then(|taken| state.complete.last().filter(|backup| backup.name == taken.backup));
     // A changed Secret reaches the pods one by one, so that backup or the log after it may still have the old key.
     let may_lack_key = |created: u64| status.missing_key.is_some() && backups.now.abs_diff(created) >= BACKUP_RETRY;
-    let was_taken = taken.is_some_and(|backup| !may_lack_key(backup.created));
+    // Such statements come in series, and no status may have shown the archive as whole between two of them.
+    let is_new_gap = |created: u64| status.unreplayable.is_some_and(|committed| committed / 1000 >= created);
+    let was_taken = taken.is_some_and(|backup| !may_lack_key(backup.created) && !is_new_gap(backup.created));
     let in_a_row = state.complete.iter().rev().take_while(|backup| is_gap_backup(&backup.name)).count();
     if was_taken
         || in_a_row >= MOST_GAP_BACKUPS

@@ -7,6 +7,7 @@ pub use crate::backup::contents::{FilePart, visit_files};
 #[cfg(feature = "testing")]
 pub use crate::backup::decoders::{decode_manifest, decode_section};
 pub use crate::backup::kept::{Unreadable, find_unreadable, key_ids, newest_without_key};
+pub use crate::backup::log::barrier::note_replay;
 pub use crate::backup::log::before::replay_to;
 pub use crate::backup::log::end::{ArchiveEnd, archive_end};
 pub use crate::backup::log::fallback::substitute_base;

@@ -11,7 +11,7 @@ use driver_core::JobContext;
 use driver_core::backup::download::Reader;
 use driver_core::backup::log::{Point, Replay};
 use driver_core::backup::{Backup, Meter, Repository, Result, io_failure};
-use driver_core::internal::backup::{Salvage, download_all, replay_to, with_finding};
+use driver_core::internal::backup::{Salvage, download_all, note_replay, replay_to, with_finding};
 use driver_core::internal::standby::has_fence;
 use driver_core::volume::ORDINARY;
 use policies::job::backup::time;
@@ -48,7 +48,11 @@ pub(super) async fn step(task: &Task<'_>, step: RestoreStep) -> Result<Summary> 
     match step {
         RestoreStep::Pin => return task.pin().await,
         RestoreStep::Plan => notes = plan(task).await?,
-        RestoreStep::Fetch => notes = with_finding(task.workspace(), fetch(task).await)?,
+        RestoreStep::Fetch => {
+            let result = with_finding(task.workspace(), fetch(task).await);
+            note_replay(task, &result).await;
+            notes = result?;
+        }
         RestoreStep::Recheck if is_whole => recheck(task).await?,
         RestoreStep::Recheck => in_container(task, &["check-part"]).await?,
         RestoreStep::Load if !is_whole => in_container(task, &["switch-part"]).await?,
@@ -288,6 +292,13 @@ async fn describe(task: &Task<'_>, staged: &Staged) -> Result<Vec<String>> {
     let mut notes = vec![format!("{items} collections and views are staged, with all writes until {until}")];
     notes.extend(staged.proof.import_note.clone());
     notes.extend(staged.proof.users_note.clone());
+    let count = staged.proof.without_storage_options;
+    if count > 0 {
+        notes.push(format!(
+            "this version of MongoDB refuses the `storageEngine` options of {count} collections and indexes, so they get the \
+             default ones"
+        ));
+    }
     if *invalid > 0 {
         notes.push(format!("MongoDB finds faults in {invalid} collections: run `validate` on them afterwards"));
     }

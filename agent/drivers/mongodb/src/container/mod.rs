@@ -6,6 +6,7 @@ mod leave;
 mod oplog;
 mod private;
 mod program;
+mod refused_entry;
 mod reload;
 mod seeds;
 pub(crate) mod stage;

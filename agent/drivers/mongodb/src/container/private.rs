@@ -5,12 +5,14 @@
 
 use super::error::{TaskError, failed};
 use super::program::program;
+use super::refused_entry;
 use crate::backup::handover::INCOMPLETE;
 use crate::backup::staging::Staging;
 use crate::launch::Launch;
 use crate::settings::{Overrides, oplog_megabytes};
 use crate::wire::{Client, Endpoint, WireError};
 use bson::doc;
+use protocol::backup::Failure;
 use protocol::internal::cause::bad_data;
 use serde_json::Value;
 use std::fs::{self, DirBuilder, File};
@@ -209,12 +211,21 @@ impl Process {
         BufReader::new(log).lines().map_while(Result::ok).any(|line| line.contains(text))
     }
 
+    /// The position after which the server has refused an entry of its oplog.
+    fn refused_after(&self) -> Option<u64> {
+        let log = File::open(&self.log).ok()?;
+        BufReader::new(log).lines().map_while(Result::ok).find_map(|line| refused_entry::position_before(&line))
+    }
+
     fn ended(&self, status: ExitStatus) -> TaskError {
+        let refused_after = self.refused_after();
         let is_corrupt = status.code() != Some(WRONG_VERSION) && self.has_logged("checksum error");
         let remedy = if status.code() == Some(WRONG_VERSION) {
             "use the version of MongoDB that wrote the data"
         } else if is_corrupt {
             "a page is corrupt, so use another backup or member"
+        } else if refused_after.is_some() {
+            "it cannot apply an oplog entry, so restore to an earlier time, or from a later backup"
         } else if status.signal() == Some(KILLED) {
             "check that the container has 512 MiB of memory to spare"
         } else {
@@ -223,7 +234,13 @@ impl Process {
         };
         let message =
             format!("MongoDB ended with {status} on the staged data: {remedy}. Its log is {}", self.log.display());
-        if is_corrupt { bad_data(message).into() } else { TaskError::Refused(message) }
+        if is_corrupt {
+            return Failure { refused_after, ..bad_data(message) }.into();
+        }
+        if refused_after.is_some() {
+            return Failure { refused_after, ..Failure::permanent(message) }.into();
+        }
+        TaskError::Refused(message)
     }
 }
 

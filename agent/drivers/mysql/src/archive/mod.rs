@@ -11,6 +11,7 @@ mod event;
 mod heartbeat;
 mod position;
 mod purge;
+mod query;
 mod relay;
 mod schedule;
 mod server;
@@ -19,7 +20,9 @@ mod source;
 mod testing;
 #[cfg(test)]
 mod tests;
+mod unreplayable;
 mod watch;
+mod words;
 
 pub(crate) use drops::BinlogScanner;
 pub(crate) use heartbeat::seal;
@@ -41,6 +44,11 @@ use steps::database::mysql::gtid::GtidSet;
 pub(crate) fn base(group_name: &str, executed: &str, time: u64) -> Result<Option<Base>> {
     let Ok(group) = group_name.parse::<GroupName>() else { return Ok(None) };
     let executed: GtidSet = executed.parse().map_err(Failure::transient)?;
-    let position = Positions::new(group.lineage(), &executed).settled();
+    let position = settled_position(group, &executed);
     Ok(Some(Base::new(group.lineage().to_string(), Point::new(position, 0, time))))
+}
+
+/// The position up to which a server with these GTIDs has the archive of this group's lineage.
+pub(crate) fn settled_position(group: GroupName, executed: &GtidSet) -> u64 {
+    Positions::new(group.lineage(), executed).settled()
 }

@@ -4,6 +4,7 @@ use super::cursor::{Cursor, Logs, Opened};
 use super::heartbeat;
 use super::position::{self, BEGINNING, Positions, Reach};
 use super::server::{self, State};
+use super::unreplayable;
 use crate::Mysql;
 use crate::sql::{Connection, SqlError};
 use driver_core::backup::Result;
@@ -187,6 +188,10 @@ impl LogSource for Source<'_> {
 
     fn read_rest(&mut self, position: u64, offset: u64, bytes: usize) -> LocalBoxFuture<'_, Result<Vec<u8>>> {
         Box::pin(async move { self.cursor.as_ref().ok_or_else(not_in_group)?.read_rest(position, offset, bytes) })
+    }
+
+    fn can_replay(&self, entry: &Entry) -> bool {
+        !unreplayable::is_in(&entry.content)
     }
 
     fn release(&mut self) -> LocalBoxFuture<'_, ()> {

@@ -13,7 +13,7 @@ use driver_core::backup::download::Reader;
 use driver_core::backup::single::{self, only_member};
 use driver_core::backup::staging::{PROOF, Staging};
 use driver_core::backup::{Backup, Meter, Repository, Result, io_failure};
-use driver_core::internal::backup::{Salvage, download_all, replay_to, with_finding};
+use driver_core::internal::backup::{Salvage, download_all, note_replay, replay_to, with_finding};
 use driver_core::internal::standby::has_fence;
 use policies::version::Version;
 use protocol::backup::{Action, Failure, Summary};
@@ -193,7 +193,9 @@ async fn stage(task: &Task<'_>) -> Result<Vec<String>> {
     let mut proving = std::pin::pin!(in_container(task.driver, task.context, "stage-restore"));
     let notes = loop {
         if let Ok(result) = timeout(PROGRESS_EVERY, &mut proving).await {
-            break with_finding(task.workspace(), result)?;
+            let result = with_finding(task.workspace(), result);
+            note_replay(task, &result).await;
+            break result?;
         }
         if let Ok((done, total)) = staging.load::<(u64, u64)>(PROGRESS) {
             task.meter.set(downloaded.saturating_add(done), downloaded.saturating_add(total));

@@ -2,6 +2,7 @@
 
 use super::user_files;
 use crate::launch::Launch;
+use crate::relaxed;
 use crate::volume::{BINARY_LOG, server_id};
 use bootstrap::database::mysql::{PORT, Setting};
 use std::fmt::Display;
@@ -23,8 +24,6 @@ const DEFAULTS: &[&str] = &[
     "character_set_server=utf8mb4",
     "loose_mysqlx=OFF",
     "skip_replica_start=ON",
-    // The check protects statement-based logs. Here it only stops a member on a function that the primary has accepted.
-    "loose_log_bin_trust_function_creators=ON",
     "max_binlog_size=128M",
     "binlog_expire_logs_seconds=604800",
     "group_replication_member_expel_timeout=0",
@@ -167,6 +166,7 @@ pub(super) fn live(launch: &Launch, member: &str, socket: &str, memory: Option<u
         options.set("temptable_max_ram", temporary_tables(limit));
     }
     options.add(&[ONLY_INNODB]);
+    options.add(relaxed::OPTIONS);
     options.add(&launch.overrides);
     options.add(ALWAYS);
     options.add(LIVE);
@@ -207,6 +207,7 @@ pub(super) fn private(launch: &Launch, data: &Path, home: &Path, socket: &str, l
     options.add(&launch.overrides);
     options.add(ALWAYS);
     options.add(PRIVATE);
+    options.add(relaxed::OPTIONS);
     options.place(data, home, socket);
     options.set("log_error", log.display());
     options.set("server_id", rand::random_range(0x4000_0000_u32..0x8000_0000));
@@ -260,6 +261,17 @@ mod tests {
         assert_eq!(disabled(&private(&launch, Path::new("/d"), Path::new("/h"), "/s", Path::new("/l"))), None);
         launch.overrides = vec!["disabled_storage_engines=MyISAM".to_owned()];
         assert_eq!(disabled(&live(&launch, "a", "/s", None)).unwrap(), "MyISAM");
+    }
+
+    #[test]
+    fn appliers_are_not_strict_and_no_setting_makes_a_replay_so() {
+        let mut launch = Launch::example();
+        assert_eq!(value(&live(&launch, "a", "/s", None), "innodb_strict_mode").unwrap(), "OFF");
+        launch.overrides = vec!["innodb_strict_mode=ON".to_owned(), "log_bin_trust_function_creators=OFF".to_owned()];
+        assert_eq!(value(&live(&launch, "a", "/s", None), "innodb_strict_mode").unwrap(), "ON");
+        let private = private(&launch, Path::new("/d"), Path::new("/h"), "/s", Path::new("/l"));
+        assert_eq!(value(&private, "innodb_strict_mode").unwrap(), "OFF");
+        assert_eq!(value(&private, "log_bin_trust_function_creators").unwrap(), "ON");
     }
 
     #[test]

@@ -1,15 +1,17 @@
 //! Applies the archived transactions to a private server, as the relay logs of a channel that has no source.
 
 use super::{TaskError, failed};
-use crate::archive::Relay;
+use crate::archive::{Relay, settled_position};
 use crate::launch::Launch;
 use crate::overrides;
 use crate::sql::{Connection, Row, SqlError, literal};
 use driver_core::volume::{ORDINARY, Volume};
 use policies::job::backup::time;
+use protocol::backup::Failure;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
+use steps::database::mysql::group::GroupName;
 use steps::database::mysql::gtid::GtidSet;
 
 const PARALLEL_CHANNEL: &str = "pilot_restore";
@@ -21,6 +23,8 @@ const REPORT_EVERY: Duration = Duration::from_secs(10);
 const SECONDS_PER_RETRY: u64 = 10;
 /// The error of a worker that only gives up because an earlier transaction has failed.
 const EARLIER_FAILURE: u16 = 3030;
+/// The errors that say nothing about the transaction: a lack of space, memory or files, a lock, and a shutdown.
+const CIRCUMSTANCES: [u16; 13] = [3, 1021, 1026, 1030, 1037, 1038, 1041, 1053, 1114, 1180, 1205, 1213, 1317];
 /// The workers commit in the archive's order, and one that holds a lock out of turn tries again. A replay that is interrupted
 /// starts over, so no commit has to be durable.
 const SETTINGS: &str = "SET GLOBAL replica_parallel_workers = 4, replica_preserve_commit_order = ON, \
@@ -32,13 +36,14 @@ const NO_FILTERS: &str = "CHANGE REPLICATION FILTER REPLICATE_DO_DB = (), REPLIC
 
 /// Moves the relay logs from `directory` into the server's `data` directory, applies them, and proves that by the GTIDs.
 ///
-/// After an error or an interruption, the files are gone.
+/// After an error or an interruption, the files are gone. `group` is the one in which the backup was taken.
 pub(crate) async fn apply(
     connection: &mut Connection,
     launch: &Launch,
     directory: &Path,
     data: &Path,
     relay: &Relay,
+    group: Option<GroupName>,
 ) -> Result<(), TaskError> {
     let volume = launch.files.volume();
     if relay.files > 0 {
@@ -47,10 +52,10 @@ pub(crate) async fn apply(
         let mut channel = Channel::new(connection, PARALLEL_CHANNEL).await?;
         channel.install(volume, data, 1..=relay.closing_file(), |number| directory.join(Relay::file_name(number)))?;
         channel.start(connection, 1, relay).await?;
-        if channel.await_end(connection, relay, data).await? == Ending::Contended {
+        if channel.await_end(connection, relay, data, group).await? == Ending::Contended {
             tracing::info!("going on with one worker, because several wait for each other's locks");
             channel = channel.hand_over(connection, volume, relay, data).await?;
-            channel.await_end(connection, relay, data).await?;
+            channel.await_end(connection, relay, data, group).await?;
         }
         channel.run(connection, "STOP REPLICA").await?;
         channel.run(connection, "RESET REPLICA ALL").await?;
@@ -171,7 +176,13 @@ impl Channel {
         Ok(retries.unwrap_or_default() > running_for.as_secs() / SECONDS_PER_RETRY)
     }
 
-    async fn await_end(&self, connection: &mut Connection, relay: &Relay, data: &Path) -> Result<Ending, TaskError> {
+    async fn await_end(
+        &self,
+        connection: &mut Connection,
+        relay: &Relay,
+        data: &Path,
+        group: Option<GroupName>,
+    ) -> Result<Ending, TaskError> {
         let began = Instant::now();
         let mut reported = began;
         loop {
@@ -180,7 +191,7 @@ impl Channel {
             if column("Replica_SQL_Running") != "Yes" {
                 return match column("Last_SQL_Errno") {
                     "" | "0" => Ok(Ending::Applied),
-                    code => Err(self.explain(connection, code, data).await),
+                    code => Err(self.explain(connection, code, data, group).await),
                 };
             }
             if self.name == PARALLEL_CHANNEL && self.is_contended(connection, began.elapsed()).await? {
@@ -196,7 +207,13 @@ impl Channel {
     }
 
     /// The server's message quotes rows and password hashes, so it stays in the server's log, beside the staging directory.
-    async fn explain(&self, connection: &mut Connection, code: &str, data: &Path) -> TaskError {
+    async fn explain(
+        &self,
+        connection: &mut Connection,
+        code: &str,
+        data: &Path,
+        group: Option<GroupName>,
+    ) -> TaskError {
         let query = format!(
             "SELECT APPLYING_TRANSACTION, FLOOR(UNIX_TIMESTAMP(APPLYING_TRANSACTION_ORIGINAL_COMMIT_TIMESTAMP) * 1000), \
              LAST_ERROR_NUMBER FROM performance_schema.replication_applier_status_by_worker \
@@ -207,7 +224,16 @@ impl Channel {
         let worker = connection.row(&query).await.unwrap_or_default();
         let transaction = worker.as_ref().and_then(|row| Some((row.text(0), row.number(1)?)));
         let code = worker.as_ref().map_or(code, |row| row.text(2));
-        TaskError::Refused(cannot_apply(code, transaction, data))
+        let mut failure = Failure::permanent(cannot_apply(code, transaction, data));
+        // The workers commit in order, so the server has all that precedes the refused transaction, and nothing after it.
+        if let Some(group) = group
+            && transaction.is_some()
+            && code.parse::<u16>().is_ok_and(|code| !CIRCUMSTANCES.contains(&code))
+            && let Ok(applied) = executed(connection).await
+        {
+            failure.refused_after = Some(settled_position(group, &applied));
+        }
+        TaskError::Backup(failure)
     }
 }
 

@@ -18,7 +18,7 @@ async fn hold(target: &mut Connection, database: &str, is_held: bool) -> Outcome
     let alter = format!("ALTER DATABASE {} READ ONLY = {}", identifier(database), u8::from(is_held));
     target.execute("SET SESSION lock_wait_timeout = 1").await?;
     let first = target.execute(&alter).await;
-    target.execute(SESSION).await?;
+    target.execute(&SESSION).await?;
     match first {
         Err(error) if error.code() == Some(LOCK_WAIT_TIMEOUT) => {
             disconnect_holders(target, database).await?;

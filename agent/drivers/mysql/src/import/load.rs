@@ -192,6 +192,6 @@ async fn send(
         result => result.map(|()| true)?,
     };
     reader.execute(UNLOCK).await?;
-    writer.execute(SESSION).await?;
+    writer.execute(&SESSION).await?;
     Ok(is_sent)
 }

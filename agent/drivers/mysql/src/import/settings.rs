@@ -22,7 +22,6 @@ const MUST_BE_EQUAL: &[&str] = &[
     "innodb_ft_min_token_size",
     "innodb_ft_server_stopword_table",
     "innodb_rollback_on_timeout",
-    "innodb_strict_mode",
     "lc_time_names",
     "ngram_token_size",
     "sql_mode",
@@ -38,6 +37,8 @@ const MUST_SUFFICE: &[&str] = &[
     "max_sp_recursion_depth",
     "sql_generate_invisible_primary_key",
 ];
+/// This may be off here, because a statement then only fails less often.
+const MAY_BE_OFF: &str = "innodb_strict_mode";
 const OFFSETS: &str = "SELECT CONCAT(CONVERT_TZ('2025-01-01', '+00:00', @@GLOBAL.time_zone), \
     CONVERT_TZ('2025-07-01', '+00:00', @@GLOBAL.time_zone))";
 const ZONE: &str = "SELECT IF(@@GLOBAL.time_zone = 'SYSTEM', @@system_time_zone, @@GLOBAL.time_zone)";
@@ -47,7 +48,7 @@ pub(super) async fn have_same_zone(source: &mut Connection, target: &mut Connect
 }
 
 pub(super) async fn read(session: &mut Connection) -> Outcome<BTreeMap<String, String>> {
-    let names = Vec::from_iter(MUST_BE_EQUAL.iter().chain(MUST_SUFFICE).map(|name| literal(name)));
+    let names = Vec::from_iter(MUST_BE_EQUAL.iter().chain(MUST_SUFFICE).chain(&[MAY_BE_OFF]).map(|name| literal(name)));
     let rows = session.rows(&format!("SHOW GLOBAL VARIABLES WHERE Variable_name IN ({})", names.join(", "))).await?;
     Ok(rows.iter().map(|row| (row.text(0).to_owned(), row.text(1).to_owned())).collect())
 }
@@ -72,5 +73,6 @@ pub(super) async fn differences(source: &mut Connection, target: &mut Connection
 
 fn serves(name: &str, theirs: &str, ours: &str) -> bool {
     let level = |value: &str| value.parse().unwrap_or(u64::from(value == "ON"));
-    theirs == ours || (MUST_SUFFICE.contains(&name) && level(ours) > level(theirs))
+    let is_lenient = name == MAY_BE_OFF && ours == "OFF";
+    theirs == ours || is_lenient || (MUST_SUFFICE.contains(&name) && level(ours) > level(theirs))
 }

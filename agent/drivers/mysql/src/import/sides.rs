@@ -14,9 +14,7 @@ const SOURCE_SESSION: &str = "SET NAMES utf8mb4, SESSION time_zone = '+00:00', s
     net_write_timeout = 3600, wait_timeout = 86400, lock_wait_timeout = 10, transaction_isolation = 'REPEATABLE-READ', \
     completion_type = 'NO_CHAIN', information_schema_stats_expiry = 0 \
     /*!80030 , show_gipk_in_create_table_and_information_schema = ON */";
-/// The source has accepted these definitions.
-const TARGET_SESSION: &str =
-    "SET SESSION information_schema_stats_expiry = 0, sql_require_primary_key = OFF, innodb_strict_mode = OFF";
+const TARGET_SESSION: &str = "SET SESSION information_schema_stats_expiry = 0";
 /// `mysql_async` skips the name only if the error's text has this word. The text of rustls has the expected name instead.
 /// rustls looks at the name only after it has verified the chain.
 const ANY_NAME: &str = "NotValidForName.invalid";
@@ -38,7 +36,7 @@ impl<'a> Sides<'a> {
 pub(super) async fn target(launch: &Launch) -> Outcome<Connection> {
     let mut session = local_account::connect(&launch.access.config).await?;
     session.set_deadline(UNLIMITED);
-    session.execute(rows::SESSION).await?;
+    session.execute(&rows::SESSION).await?;
     session.execute(TARGET_SESSION).await?;
     Ok(session)
 }

@@ -9,7 +9,7 @@ use super::replication::RelayLog;
 use super::turn::Turn;
 use super::{LiveError, accounts, events, fence, marks, peers, replication, schema};
 use crate::sql::{Connection, Endpoint};
-use crate::{Mysql, relay_logs};
+use crate::{Mysql, relaxed, relay_logs};
 use protocol::regroup::Group;
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -126,7 +126,7 @@ impl Membership {
             return Ok(read::executed(connection).await?);
         }
         self.process.facts().waiting = Some("applying its backlog".to_owned());
-        replication::trust_function_creators(connection).await?;
+        relaxed::relax_appliers(&self.mysql.overrides, connection).await?;
         let end = replication::apply_backlog(connection).await?;
         if end == RelayLog::Torn && self.mysql.live.shared().volume.is_sick() {
             let why = "its relay log cannot be read while its volume is unhealthy: repair the volume";

@@ -31,8 +31,6 @@ const APPLIER_THREADS: &str = "SELECT s.SERVICE_STATE, t.PROCESSLIST_STATE, s.LA
 const LAST_ERRORS: &str = "SELECT LAST_ERROR_NUMBER, LAST_ERROR_TIMESTAMP \
     FROM performance_schema.replication_applier_status_by_worker \
     WHERE CHANNEL_NAME IN ('group_replication_applier', 'group_replication_recovery') AND LAST_ERROR_NUMBER > 0";
-const UNSET_TRUST: &str = "SELECT 1 FROM performance_schema.variables_info \
-    WHERE VARIABLE_NAME = 'log_bin_trust_function_creators' AND VARIABLE_SOURCE = 'COMPILED'";
 const READ_ALL: &str = "Replica has read all relay log";
 const WORKER_IS_IDLE: &str = "Waiting for an event from Coordinator";
 
@@ -110,14 +108,6 @@ pub(super) async fn last_errors(connection: &mut Connection) -> Result<Vec<Appli
         .iter()
         .filter_map(|row| Some(ApplierError { code: row.number(0)?, time: row.text(1).to_owned() }))
         .collect())
-}
-
-/// Gives a server that an earlier release has started the pilots' default, without which it could not apply every `CREATE FUNCTION`.
-pub(super) async fn trust_function_creators(connection: &mut Connection) -> Result<(), SqlError> {
-    if connection.row(UNSET_TRUST).await?.is_some() {
-        connection.execute("SET GLOBAL log_bin_trust_function_creators = ON").await?;
-    }
-    Ok(())
 }
 
 /// `RECEIVED_TRANSACTION_SET` is incomplete after a crash, so the threads' states must show the end.

@@ -1,5 +1,6 @@
 //! Reads the local primary's WAL for the archiver.
 
+use super::entry::Header;
 use super::feed::{Feed, Next};
 use super::wal::{Wal, system_identifier};
 use crate::Postgresql;
@@ -94,6 +95,11 @@ impl LogSource for Source<'_> {
             let wal = self.wal(self.committed()?.timeline)?;
             Ok(self.feed.read_rest(&wal, position, offset, bytes)?)
         })
+    }
+
+    /// The WAL is physical, so no setting of a session matters. But a tablespace is replayed into the live server's own path.
+    fn can_replay(&self, entry: &Entry) -> bool {
+        !Header::decode(entry).is_ok_and(|(header, _)| header.creates_tablespace)
     }
 
     fn known_until(&self) -> Option<u64> {

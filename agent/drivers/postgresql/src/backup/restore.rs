@@ -12,7 +12,7 @@ use driver_core::backup::download::Reader;
 use driver_core::backup::single::{self, only_member};
 use driver_core::backup::staging::Staging;
 use driver_core::backup::{Backup, BackupSettings, Meter, Repository, Result, Workspace, io_failure};
-use driver_core::internal::backup::{Salvage, download_all, replay_to, with_finding};
+use driver_core::internal::backup::{Salvage, download_all, note_replay, replay_to, with_finding};
 use driver_core::internal::standby::has_fence;
 use election::{Lsn, VoterId};
 use policies::job::backup::time;
@@ -180,7 +180,9 @@ async fn stage(task: &Task<'_>, part: Option<&Part>) -> Result<Vec<String>> {
         let backup = staging.load(DOWNLOADED).map_err(io_failure("read", &path))?;
         task.workspace().save(DOWNLOADED, &Downloaded { wal: order.wal, ..backup })?;
     }
-    let notes = with_finding(task.workspace(), in_container(task.driver, task.context, &["stage-restore"]).await)?;
+    let result = with_finding(task.workspace(), in_container(task.driver, task.context, &["stage-restore"]).await);
+    note_replay(task, &result).await;
+    let notes = result?;
     if part.is_none() {
         let staged = files.staged(staging.kind()).map_err(io_failure("read", &path))?;
         task.workspace().save(STAGED, &staged.id)?;

@@ -10,11 +10,12 @@ use super::{TaskError, failed};
 use crate::access::{DATABASE, SUPERVISOR, as_supervisor, socket_in};
 use crate::dialect;
 use crate::launch::Launch;
-use crate::sql::{Connection, Endpoint, Login, SqlError, UNLIMITED};
+use crate::sql::{Connection, Endpoint, Login, SqlError, UNLIMITED, parse_lsn};
 use bootstrap::database::postgresql::PORT;
 use driver_core::server_text::withhold;
 use driver_core::socket::SocketPath;
 use driver_core::volume::if_found;
+use protocol::backup::Failure;
 use rustix::process::{Pid, Signal, kill_process};
 use std::convert::Infallible;
 use std::fs::{self, File};
@@ -35,6 +36,9 @@ const EXIT_WITHIN: Duration = Duration::from_secs(2);
 const LOG_TAIL: u64 = 16 << 10;
 /// The remedy for WAL records that only an extension can replay.
 const LACKS_LIBRARY: &str = "add the extension that has written this WAL to shared_preload_libraries, or ";
+/// The errors of a recovery that say nothing about the WAL.
+const CIRCUMSTANCES: [&str; 5] =
+    ["No space left", "quota exceeded", "out of memory", "Input/output error", "Too many open files"];
 
 const SETTINGS: &[(&str, &str)] = &[
     ("listen_addresses", ""),
@@ -244,13 +248,17 @@ impl Process {
 
     fn ended(&self, status: ExitStatus) -> TaskError {
         let tail = self.log_tail().unwrap_or_default();
-        let cause = cause(&String::from_utf8_lossy(&tail)).unwrap_or_else(|| status.to_string());
+        let tail = String::from_utf8_lossy(&tail);
+        let cause = cause(&tail).unwrap_or_else(|| status.to_string());
         let log = self.log.display();
         let remedy = if cause.contains("resource manager") { LACKS_LIBRARY } else { "" };
         let cause = withhold(cause);
-        TaskError::Refused(format!(
-            "PostgreSQL has stopped on the data that is being prepared ({cause}): {remedy}see {log}"
-        ))
+        let message = format!("PostgreSQL has stopped on the data that is being prepared ({cause}): {remedy}see {log}");
+        // The server may name no record for a missing library. Then nothing after the backup counts as replayable.
+        match refused_record(&tail).or((remedy == LACKS_LIBRARY).then_some(0)) {
+            Some(lsn) => Failure { refused_after: Some(lsn), ..Failure::permanent(message) }.into(),
+            None => TaskError::Refused(message),
+        }
     }
 
     fn log_tail(&self) -> std::io::Result<Vec<u8>> {
@@ -276,9 +284,33 @@ fn cause(log: &str) -> Option<String> {
     messages.rfind(|message| !message.starts_with("the database system is")).map(str::to_owned)
 }
 
+/// The LSN of the WAL record at which a recovery has failed, unless the machine was the cause.
+fn refused_record(log: &str) -> Option<u64> {
+    // These come between an error and its context.
+    let lines: Vec<&str> =
+        log.lines().filter(|line| !line.contains(" DETAIL:  ") && !line.contains(" HINT:  ")).collect();
+    lines.windows(2).find_map(|pair| {
+        let (_, context) = pair[1].split_once("CONTEXT:  WAL redo at ")?;
+        let error = cause(pair[0])?;
+        if CIRCUMSTANCES.iter().any(|words| error.contains(words)) {
+            return None;
+        }
+        Some(parse_lsn(context.split(' ').next()?)?.0)
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn record_is_blamed_only_for_its_own_fatal_error() {
+        let record =
+            |error: &str| refused_record(&format!("[7] {error}\n[7] CONTEXT:  WAL redo at 1/A8 for Heap/INSERT\n"));
+        assert_eq!(record("PANIC:  invalid max offset number"), Some(0x1_0000_00A8));
+        assert_eq!(record("FATAL:  could not extend file: No space left on device"), None);
+        assert_eq!(record("WARNING:  page 3 of relation base/5/16384 is uninitialized"), None);
+    }
 
     #[test]
     fn early_connections_are_not_the_cause_of_a_failure() {

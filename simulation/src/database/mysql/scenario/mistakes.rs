@@ -85,5 +85,15 @@ pub(super) async fn refused_function(stage: &mut Stage) -> Result<(), StoryError
     MySql::await_clean(stage).await?.must_run(&before.pids_but(""), "to apply the function")?;
     await_no_condition(stage, MEMBER_DIVERGED.name).await?;
     stage.evidence.fact("a member that cannot apply a function", message, true);
-    Ok(())
+    wide_table(stage, &pod).await
+}
+
+/// A secondary applies a table that strict mode refuses with error 1118.
+async fn wide_table(stage: &Stage, secondary: &str) -> Result<(), StoryError> {
+    let columns: Vec<String> = (0..220).map(|number| format!("answer{number} VARCHAR(10)")).collect();
+    let table = format!("shop.survey (id INT PRIMARY KEY, {}) CHARSET utf8mb4", columns.join(", "));
+    primary(stage)?.execute(&format!("SET SESSION innodb_strict_mode = OFF; CREATE TABLE {table}")).await?;
+    let secondary = member(stage, secondary)?;
+    let has_table = async || secondary.execute("SELECT id FROM shop.survey").await;
+    eventually(has_table).await
 }

@@ -2,7 +2,7 @@
 
 use super::query::ON_THE_COPY;
 use super::{AWAITED, NOTE, QUERIES, require_space, while_space_lasts};
-use crate::backup::extensions::archive_end;
+use crate::backup::extensions::{archive_end, note_replay};
 use crate::backup::single::Task;
 use crate::backup::staging::{Staging, lock_file};
 use crate::backup::{Backup, Repository, Result, io_failure};
@@ -50,6 +50,7 @@ pub async fn run<D: Drills>(task: &Task<'_, D>, queries: &[String]) -> Result<Su
     let task = &Task::new(task.driver, task.settings, &run, task.context, task.meter);
     let needed = D::check(task, &repository, &backup).await?;
     let checked = rehearse(task, needed, queries).await;
+    note_replay(task, &checked).await;
     if let Err(error) = discard(task.driver).await {
         tracing::warn!(%error, "cannot remove the drill's copy yet: the cleanup tries again");
     }

@@ -227,7 +227,8 @@ impl<'a> Archiver<'a> {
             status.surveyed = self.surveyed;
             let fall = writer.position().and_then(|at| inventory.fall_without_backup(&writer.history, at));
             let has_base = writer.position().is_some_and(|at| inventory.has_base_for(&writer.history, at));
-            status.needs_backup = fall.is_some() || !has_base;
+            status.unreplayable = inventory.barrier_without_backup(&writer.history);
+            status.needs_backup = fall.is_some() || !has_base || status.unreplayable.is_some();
             status.clock_went_back = fall.map(Jump::size);
             if let Some(missing) = inventory.missing_key {
                 status.missing_key = Some(missing.id);

@@ -21,6 +21,13 @@ impl Repository {
         let mut ambiguous = None;
         // This one nearly always does, and trying it lists only the log that follows it.
         if let Some((candidate, base)) = newest_before(&bases, target) {
+            // A named backup is tried in any case, because the cause of a failed replay may be gone.
+            if name == LATEST
+                && let Some(barrier) = self.barrier_after(home, base).await?
+                && barrier.time <= target
+            {
+                return Err(barrier.refusal(candidate, target));
+            }
             let route = self.route_among(home, base, target, &all).await?;
             ambiguous = route.ambiguous;
             // A leap may be the end of a time in which the clock was behind, and only the log before the backup shows that.

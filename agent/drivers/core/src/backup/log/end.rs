@@ -25,5 +25,12 @@ pub async fn archive_end(repository: &Repository, backup: &Backup) -> Result<Opt
         return Ok(None);
     }
     let time = route.latest.unwrap_or_default().max(base.point.time);
+    let reached = route.last.as_ref().map_or(base.point.position, |segment| segment.last.position);
+    if let Some(barrier) = repository.barrier_after(&backup.home, &base).await?
+        && barrier.position <= reached
+    {
+        let beyond_gap = Some(route.beyond_gap.unwrap_or(time));
+        return Ok(Some(ArchiveEnd { time: barrier.until.max(base.point.time), beyond_gap }));
+    }
     Ok(Some(ArchiveEnd { time, beyond_gap: route.beyond_gap }))
 }

@@ -35,7 +35,8 @@ pub(in crate::backup) async fn earlier_base(
     for (name, base) in bases.filter(|(name, base)| base.history == own.history && !damaged.contains(name)) {
         let route = repository.route(&backup.home, &base, target).await?;
         // The same gap follows all earlier backups.
-        if !route.reaches(target) {
+        let barrier = repository.barrier_after(&backup.home, &base).await?;
+        if !route.reaches(target) || barrier.is_some_and(|barrier| barrier.time <= target) {
             break;
         }
         let earlier = match repository.check_base(&backup.home, &name, &base, route, target).await {

@@ -1,5 +1,6 @@
 //! Finds out from listings alone which times can be restored.
 
+use super::barrier::{self, Barrier};
 use super::clock::{Jump, LOOKAHEAD};
 use super::segment::Log;
 use super::span::{Span, Spans};
@@ -32,6 +33,8 @@ pub(super) struct Inventory {
     pub(super) spans: Spans,
     pub(super) timeline: Timeline,
     pub(super) missing_key: Option<MissingKey>,
+    /// The entries that cannot be replayed, by history and in the order of the log.
+    barriers: BTreeMap<String, Vec<Barrier>>,
     /// What the listing of each folder showed, by history and folder.
     folders: Arc<BTreeMap<(String, u64), Vec<Span>>>,
 }
@@ -43,12 +46,15 @@ impl Inventory {
         span.map(|span| span.reach(base.point)).unwrap_or_default()
     }
 
-    /// The part of that in which this site took the writes.
+    /// The part of that in which this site took the writes, and which a server can replay.
     fn served(&self, base: &Base) -> Vec<TimeRange> {
         let fence = self.timeline.fence_of(&base.history, base.point.time);
         let mut end = fence.map_or(u64::MAX, Period::complete_until);
         if let Some((_, replaced)) = self.timeline.replaced_by {
             end = end.min(replaced);
+        }
+        if let Some(barrier) = self.barriers_of(&base.history).iter().find(|it| it.position > base.point.position) {
+            end = end.min(barrier.until);
         }
         let served = self.reach(base).into_iter().filter(|range| range.from <= end);
         served.map(|range| TimeRange { from: range.from, to: range.to.min(end) }).collect()
@@ -75,6 +81,17 @@ impl Inventory {
     pub(super) fn has_base_for(&self, history: &str, position: u64) -> bool {
         let start = self.spans.around(history, position).map_or(position, |span| span.first.position);
         self.bases.iter().any(|(_, base)| base.history == history && base.point.position >= start)
+    }
+
+    fn barriers_of(&self, history: &str) -> &[Barrier] {
+        self.barriers.get(history).map(Vec::as_slice).unwrap_or_default()
+    }
+
+    /// The time of the last entry of a history that cannot be replayed, unless a backup has followed it.
+    pub(super) fn barrier_without_backup(&self, history: &str) -> Option<u64> {
+        let barrier = self.barriers_of(history).last()?;
+        let follows = |base: &Base| base.history == history && base.point.position >= barrier.position;
+        (!self.bases.iter().any(|(_, base)| follows(base))).then_some(barrier.time)
     }
 
     /// The last fall of the clock in the log that leads to this position, unless a backup has followed it.
@@ -124,6 +141,7 @@ impl Repository {
             bases.iter().map(|(_, base)| (base.history.as_str(), base.point.position)).collect();
         let mut spans = Spans::default();
         let mut listed = BTreeMap::new();
+        let mut barriers = BTreeMap::new();
         for (history, position) in newest {
             let log = Log { repository: self, home, history };
             let folders = log.folders().await?;
@@ -146,8 +164,9 @@ impl Repository {
                 spans.add(history, own.iter().cloned());
                 listed.insert(key, own);
             }
+            barriers.insert(history.to_owned(), barrier::list(log).await?);
         }
         let timeline = self.timeline(home).await?;
-        Ok(Inventory { bases, spans, timeline, missing_key, folders: Arc::new(listed) })
+        Ok(Inventory { bases, spans, timeline, missing_key, barriers, folders: Arc::new(listed) })
     }
 }

@@ -5,6 +5,7 @@
 //! HOME/log/thinned/BACKUP.json                the same, once the log after that backup is no longer kept
 //! HOME/log/segments/HISTORY/FOLDER/SEGMENT    consecutive entries
 //! HOME/log/pieces/HISTORY/PIECE               a part of an entry that is too large for a segment
+//! HOME/log/barriers/HISTORY/BARRIER           an entry that cannot be replayed
 //! ```
 //!
 //! A segment starts with the last entry of the one before, which proves that nothing lies between them. Its name states all
@@ -16,6 +17,7 @@
 //! All times are in Unix milliseconds.
 
 mod archiver;
+pub(crate) mod barrier;
 mod base;
 pub(crate) mod before;
 mod choose;
@@ -124,6 +126,11 @@ pub trait LogSource {
     /// Exactly `bytes` bytes at `offset` in the [`Entry::rest`] of an entry that the last read has returned.
     fn read_rest(&mut self, position: u64, _offset: u64, _bytes: usize) -> LocalBoxFuture<'_, Result<Vec<u8>>> {
         Box::pin(async move { Err(Failure::permanent(format!("the log entry at position {position} has no rest"))) })
+    }
+
+    /// Whether a server can replay this entry of the last read. If not, the times from it to the next backup are a gap.
+    fn can_replay(&self, _entry: &Entry) -> bool {
+        true
     }
 
     /// The time up to which the last read has seen all commits, for a source that learns of them with a delay.

@@ -1,5 +1,6 @@
 //! Deletes the log that no backup needs any more.
 
+use super::barrier;
 use super::base::{bases_folder, damage_mark};
 use super::clock::LOOKAHEAD;
 use super::now;
@@ -38,6 +39,7 @@ impl Repository {
             let is_unused = |segment: Segment| is_old(segment.last.position, segment.last.time);
             let log = Log { repository: self, home, history: &history };
             log.delete_pieces(|piece| is_old(piece.position, piece.time)).await?;
+            barrier::delete(log, |barrier| is_old(barrier.position, barrier.time)).await?;
             for folder in log.folders().await? {
                 if oldest.is_some_and(|oldest| folder >= oldest) {
                     break;

@@ -1,5 +1,6 @@
 //! The log archive on a directory, with a log in memory.
 
+mod barriers;
 mod clock;
 mod delayed;
 mod drops;

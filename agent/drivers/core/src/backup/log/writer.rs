@@ -3,6 +3,7 @@
 //! It goes on from the archive's last entry. If the member's log no longer has that, it starts again at the next backup, because
 //! no restore could use the entries between the gap and that backup.
 
+use super::barrier::{self, Barrier};
 use super::clock::Jump;
 use super::pieces::{Piece, Upload};
 use super::segment::{Log, is_in_order, stored_size};
@@ -63,7 +64,7 @@ pub(super) struct Writer<'a> {
     pub(super) complete_until: Option<u64>,
     /// What it has stored since the caller last took this.
     pub(super) written: Spans,
-    /// Set when it goes on from an entry that it has not stored itself.
+    /// Set when it goes on from an entry that it has not stored itself, or has stored a barrier. Only a survey then knows the ranges.
     pub(super) has_moved: bool,
 }
 
@@ -175,6 +176,13 @@ impl<'a> Writer<'a> {
         }
 
         let log = Log { repository, home: &self.home, history: &self.history };
+        // The barriers come first, so that no listing has such an entry without its barrier.
+        for pair in entries.windows(2) {
+            if !self.source.can_replay(&pair[1]) {
+                self.has_moved = true;
+                barrier::record(log, &Barrier::at(pair[0].point, pair[1].point, None)).await?;
+            }
+        }
         let mut rest = entries.as_slice();
         let mut jumps = 0;
         while rest.len() > 1 || tail.segments == 0 {

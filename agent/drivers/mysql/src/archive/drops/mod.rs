@@ -4,6 +4,7 @@ mod statement;
 
 use super::entry::Stored;
 use super::event::{FORMAT, Format, GTID, HEADER, Header, QUERY, Start, TAGGED_GTID};
+use super::query::Query;
 use super::relay::unknown_form;
 use driver_core::backup::Result;
 use driver_core::backup::log::Point;
@@ -88,12 +89,9 @@ impl BinlogScanner {
         }
     }
 
-    /// The text follows the session's variables and its database.
     fn read_query(&mut self, event: &[u8]) -> Option<Loss> {
-        let (&[.., database, _, _, low, high], rest) = self.format.body(event).split_first_chunk::<13>()?;
-        let rest = rest.get(usize::from(u16::from_le_bytes([low, high]))..)?;
-        let (database, text) = rest.split_at_checked(database.into())?;
-        let mut loss = statement::loss(self.point?, database, text.get(1..)?)?;
+        let query = Query::parse(self.format.body(event))?;
+        let mut loss = statement::loss(self.point?, query.database, &query.decoded())?;
 
         let start = Start::parse(self.start.clone(), &self.format)?;
         let mut own = GtidSet::default();

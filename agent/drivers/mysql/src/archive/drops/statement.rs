@@ -1,5 +1,6 @@
 //! Recognizes the statements that drop or truncate. The server has accepted them, so their syntax needs no check.
 
+use crate::archive::words::Words;
 use crate::backup::catalog::STAGED;
 use driver_core::backup::log::Point;
 use driver_core::internal::drops::{Loss, Object, Recovery, Verb};
@@ -70,92 +71,6 @@ fn partitions(words: &mut Words<'_>) -> Option<(Verb, Vec<Object>, Recovery)> {
         words.list(Words::name)?.iter().map(|name| Object::new("partition", format!("{table}.{name}"))).collect()
     };
     Some((verb, objects, Recovery::Copy(table)))
-}
-
-/// The words, quoted texts and signs of a statement.
-#[derive(Clone, Copy)]
-struct Words<'a> {
-    rest: &'a [u8],
-    database: &'a [u8],
-}
-
-impl<'a> Words<'a> {
-    /// The server runs the content of `/*! … */`.
-    fn skip_comments(&mut self) {
-        let after = |text: &'a [u8], end: &[u8]| {
-            let at = text.windows(end.len()).position(|window| window == end);
-            at.map_or(&text[text.len()..], |at| &text[at + end.len()..])
-        };
-        loop {
-            self.rest = self.rest.trim_ascii_start();
-            self.rest = match self.rest {
-                [b'/', b'*', b'!', rest @ ..] => &rest[rest.iter().take_while(|byte| byte.is_ascii_digit()).count()..],
-                [b'*', b'/', rest @ ..] => rest,
-                [b'/', b'*', rest @ ..] => after(rest, b"*/"),
-                [b'#', rest @ ..] | [b'-', b'-', rest @ ..] => after(rest, b"\n"),
-                _ => return,
-            };
-        }
-    }
-
-    fn next_word(&mut self) -> Option<&'a [u8]> {
-        self.skip_comments();
-        let is_letter = |byte: &&u8| byte.is_ascii_alphanumeric() || matches!(**byte, b'_' | b'$' | 0x80..);
-        let length = match self.rest.first()? {
-            b'`' | b'"' | b'\'' => quoted_length(self.rest),
-            _ => self.rest.iter().take_while(is_letter).count().max(1),
-        };
-        self.rest.split_off(..length)
-    }
-
-    /// Takes the next word if it is this keyword or sign.
-    fn accept(&mut self, keyword: &str) -> bool {
-        let mut ahead = *self;
-        let is_next = ahead.next_word().is_some_and(|word| word.eq_ignore_ascii_case(keyword.as_bytes()));
-        if is_next {
-            *self = ahead;
-        }
-        is_next
-    }
-
-    fn name(&mut self) -> Option<String> {
-        Some(match self.next_word()? {
-            [b'`', name @ .., _] => String::from_utf8_lossy(name).replace("``", "`"),
-            [b'"', name @ .., _] => String::from_utf8_lossy(name).replace("\"\"", "\""),
-            name => String::from_utf8_lossy(name).into_owned(),
-        })
-    }
-
-    /// A table's name, with that of its database.
-    fn table(&mut self) -> Option<String> {
-        let first = self.name()?;
-        if self.accept(".") {
-            return Some(format!("{first}.{}", self.name()?));
-        }
-        Some(format!("{}.{first}", String::from_utf8_lossy(self.database)))
-    }
-
-    fn list(&mut self, item: fn(&mut Self) -> Option<String>) -> Option<Vec<String>> {
-        let mut items = vec![item(self)?];
-        while self.accept(",") {
-            items.push(item(self)?);
-        }
-        Some(items)
-    }
-}
-
-/// The length of the quoted text with which these bytes start, with its quotes.
-fn quoted_length(text: &[u8]) -> usize {
-    let quote = text[0];
-    let mut at = 1;
-    while let Some(&byte) = text.get(at) {
-        let is_escape = (byte == b'\\' && quote == b'\'') || (byte == quote && text.get(at + 1) == Some(&quote));
-        if byte == quote && !is_escape {
-            return at + 1;
-        }
-        at += if is_escape { 2 } else { 1 };
-    }
-    text.len()
 }
 
 #[cfg(test)]

@@ -32,7 +32,7 @@ pub(super) async fn part(
     mut selected: Selected,
 ) -> Result<Vec<String>, TaskError> {
     let directory = staging.directory();
-    saved.execute(SESSION).await?;
+    saved.execute(&SESSION).await?;
     let broken = take_broken_views(saved, &mut selected).await?;
     let mut live = switch::primary(launch).await?;
     let catalog = Catalog::read_all(&mut live).await?;
@@ -104,7 +104,7 @@ async fn load_table(
             Err(error) if !may_pass(&error) => tracing::info!(%error, zone, "loading {shown} again, in UTC"),
             result => return result,
         }
-        live.execute(SESSION).await?;
+        live.execute(&SESSION).await?;
         live.execute(&format!("DROP TABLE {}", at.quoted())).await?;
     }
     create_table_in(saved, live, at, &at.database).await.map_err(cannot_create)?;

@@ -168,7 +168,7 @@ async fn examine(
     }
     let mut lines = Vec::new();
     if let Some(relay) = &order.relay {
-        replay::apply(saved, launch, &staging.path(RELAY), &staging.data(), relay).await?;
+        replay::apply(saved, launch, &staging.path(RELAY), &staging.data(), relay, order.group).await?;
         lines.push(format!("all writes until {} are replayed", time::format(relay.until)));
     }
     let undecided = replay::roll_back_prepared(saved).await?;

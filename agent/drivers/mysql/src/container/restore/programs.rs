@@ -48,7 +48,7 @@ impl Definition {
         client.execute(&format!("USE {}", identifier(database))).await?;
         client.execute(&format!("SET SESSION {}", self.settings.join(", "))).await?;
         let created = client.execute(&self.statement).await;
-        let reset = client.execute(SESSION).await;
+        let reset = client.execute(&SESSION).await;
         created.and(reset)
     }
 

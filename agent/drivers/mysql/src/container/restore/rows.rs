@@ -7,17 +7,20 @@ use super::refused;
 use crate::backup::catalog::Name;
 use crate::backup::server::require_row;
 use crate::container::TaskError;
+use crate::relaxed;
 use crate::sql::{Connection, SqlError, identifier, literal};
 use mysql_async::Value;
 use mysql_async::prelude::Queryable;
+use std::sync::LazyLock;
 
 /// Makes a session read and write exactly what is stored, whatever the server's defaults are.
-pub(crate) const SESSION: &str = "SET NAMES utf8mb4, SESSION time_zone = '+00:00', foreign_key_checks = 0, \
+pub(crate) static SESSION: LazyLock<String> = LazyLock::new(|| format!("{EXACT}, {}", relaxed::SESSION));
+const EXACT: &str = "SET NAMES utf8mb4, SESSION time_zone = '+00:00', \
     sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES,NO_ENGINE_SUBSTITUTION', \
     sql_generate_invisible_primary_key = OFF, show_gipk_in_create_table_and_information_schema = ON, \
     explicit_defaults_for_timestamp = ON, sql_quote_show_create = ON, sql_safe_updates = OFF, \
     sql_select_limit = 18446744073709551615, max_execution_time = 0, net_write_timeout = 86400, wait_timeout = 86400, \
-    lock_wait_timeout = 10, restrict_fk_on_non_standard_key = OFF";
+    lock_wait_timeout = 10";
 pub(crate) const UTC: &str = "+00:00";
 const DEFAULT_ZONE: &str =
     "SELECT IF(@@GLOBAL.time_zone = 'SYSTEM' AND @@system_time_zone = 'UTC', '+00:00', @@GLOBAL.time_zone)";
@@ -214,7 +217,7 @@ impl Rows {
             )));
         }
         self.send(saved, live, zone, |copied| progress(copied, expected.count.unwrap_or(copied))).await?;
-        live.execute(SESSION).await?;
+        live.execute(&SESSION).await?;
         self.measure(live).await?.require(&expected, shown)
     }
 

@@ -69,6 +69,6 @@ async fn apply(
         volume.hard_link(&staging.path(RELAY).join(&name), &links.join(&name)).map_err(failed("write to", &links))?;
     }
     client.execute("RESET REPLICA ALL").await?;
-    replay::apply(client, launch, &links, &staging.data(), relay).await?;
+    replay::apply(client, launch, &links, &staging.data(), relay, order.group).await?;
     Ok(client.execute("FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS").await?)
 }

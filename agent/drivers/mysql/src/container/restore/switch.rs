@@ -73,7 +73,7 @@ pub(super) async fn primary(launch: &Launch) -> Result<Connection, TaskError> {
     let superuser = Credentials::read(secret).map_err(refused)?;
     let endpoint = server::primary_endpoint(&launch.access).await?;
     let mut live = Connection::open(&endpoint, &superuser, &launch.access.security()).await?;
-    live.execute(SESSION).await?;
+    live.execute(&SESSION).await?;
     live.set_deadline(UNLIMITED);
     Ok(live)
 }

@@ -12,6 +12,7 @@ use crate::sql::lsn_text;
 use crate::volume::Staged;
 use driver_core::volume::{ORDINARY, if_found};
 use election::Position;
+use protocol::backup::Failure;
 use protocol::internal::cause::bad_data;
 use std::io;
 use std::path::Path;
@@ -54,13 +55,13 @@ pub(super) async fn recover(launch: &Launch, kind: &str, end: Position) -> Resul
     let replayed = server.client.row(REPLAYED).await?.lsn(0);
     if replayed < Some(end.lsn) {
         server.kill().await;
-        return Err(bad_data(format!(
+        let failure = bad_data(format!(
             "the server replayed the WAL only up to {}, and not up to {}: restore \
              another backup, or to an earlier time",
             replayed.map_or_else(|| "its start".to_owned(), lsn_text),
             lsn_text(end.lsn)
-        ))
-        .into());
+        ));
+        return Err(Failure { refused_after: replayed.map(|lsn| lsn.0), ..failure }.into());
     }
     tracing::info!(kind, ?end, took = ?started.elapsed(), "replayed the staged WAL");
     Ok(server)
