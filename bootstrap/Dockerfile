@@ -8,12 +8,13 @@ ARG BUILDER=rust:1.100-bookworm
 FROM $BUILDER AS build
 WORKDIR /source
 COPY . .
-# `--target` keeps the static flag away from build scripts and macros.
-RUN --mount=type=cache,target=/build \
-    host=$(rustc -vV | sed -n 's/^host: //p') && \
+# `--target` keeps the static flag away from build scripts and macros. There is no cache mount, because Docker refuses one
+# without its buildx plugin.
+RUN host=$(rustc -vV | sed -n 's/^host: //p') && \
     RUSTFLAGS="-C target-feature=+crt-static" \
       cargo build --locked --profile dist -p agent --bin pilot --target "$host" --target-dir /build && \
-    cp "/build/$host/dist/pilot" /pilot
+    cp "/build/$host/dist/pilot" /pilot && \
+    rm -rf /build
 
 # The same content and settings as `pilot image` writes.
 FROM scratch

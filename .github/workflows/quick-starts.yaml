@@ -32,6 +32,33 @@ jobs:
           name: pilot
           path: target/x86_64-unknown-linux-gnu/dist/pilot
 
+  readme:
+    strategy:
+      fail-fast: false
+      matrix:
+        # With 0, Docker takes the builder that it falls back to without the buildx plugin.
+        buildkit: [0, 1]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 75
+    env:
+      KUBECONFIG: ${{ github.workspace }}/kubeconfig
+      DOCKER_BUILDKIT: ${{ matrix.buildkit }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Run the README's first commands as they are written
+        run: |
+          commands=$(awk '/^```/ { if (inside) exit; inside = 1; next } inside' README.md)
+          grep '^helm ' <<<"$commands"
+          bash -evo pipefail -c "$commands"
+      - run: kubectl -n shop exec orders-0 -c pilot -- /pilot status
+      - name: Show the pods and their logs
+        if: failure()
+        run: |
+          kubectl -n shop describe pods
+          kubectl -n shop logs statefulset/orders --all-pods --all-containers --ignore-errors --tail 200
+
   quick-start:
     needs: pilot
     strategy:
