@@ -4,6 +4,7 @@
 //! produces a valid result, so none needs the coordinator.
 
 pub(crate) mod admin_password;
+pub(crate) mod applied;
 pub(crate) mod authority;
 pub(crate) mod certificate;
 pub(crate) mod expiry;

@@ -11,6 +11,7 @@ use super::protection::ProtectionGuard;
 use super::settings::AgentSettings;
 use super::vitals::Recorder;
 use crate::access::admin_password::AdminPassword;
+use crate::access::applied::{self, DECLARATIONS_APPLIED};
 use crate::access::authority::Parsed;
 use crate::access::certificate::{self, MOUNTED_ISSUER};
 use crate::access::secrets::{IfMissing, Secrets};
@@ -62,6 +63,15 @@ struct Member {
     is_fenced_primary: bool,
 }
 
+/// The result of one pass over the declared entries.
+#[derive(Default)]
+struct Pass {
+    /// Describes the entries that have failed.
+    failures: Vec<String>,
+    /// Their digest, if the database has all that are not withheld for an import.
+    applied: Option<String>,
+}
+
 /// The tasks end when this is dropped.
 pub(super) struct AccessTasks {
     shared: Arc<Shared>,
@@ -85,6 +95,8 @@ struct Shared {
     /// Two passes at once would conflict.
     users_turn: tokio::sync::Mutex<()>,
     removed: removed::RemovedUsers,
+    /// What this pilot has last written into its pod's [`DECLARATIONS_APPLIED`].
+    noted: tokio::sync::Mutex<Option<String>>,
 }
 
 impl AccessTasks {
@@ -112,6 +124,7 @@ impl AccessTasks {
             copies_import: watch::Sender::default(),
             users_turn: tokio::sync::Mutex::default(),
             removed: removed::RemovedUsers::new(&settings.state_dir),
+            noted: tokio::sync::Mutex::default(),
         });
         let mut tasks = JoinSet::new();
         let profile = database::named(settings.driver.name()).unwrap_or(database::DEFAULT);
@@ -121,7 +134,7 @@ impl AccessTasks {
         let (edited, edits) = watch::channel(());
         tasks.spawn_on(declared::follow_file(shared.clone(), edited), runtime);
         if shared.driver.traits().has_primary {
-            tasks.spawn_on(keep_users(shared.clone(), users_are_settled), runtime);
+            tasks.spawn_on(keep_users(shared.clone(), users_are_settled, edits), runtime);
         } else {
             tasks.spawn_on(declared::take_turns(shared.clone(), edits), runtime);
         }
@@ -225,11 +238,12 @@ impl Shared {
         names.filter(|name| imported.get(name) != Some(&true)).collect()
     }
 
-    /// Makes one pass over the declared entries, and describes those that have failed.
-    async fn apply_users(&self, awaits_members: bool) -> Option<Vec<String>> {
+    /// Makes one pass over the declared databases and users.
+    async fn apply_users(&self, awaits_members: bool) -> Option<Pass> {
         let _turn = self.users_turn.lock().await;
         let driver = self.driver.users()?;
         let mut secrets = self.secrets(USERS_NOT_APPLIED)?;
+        let digest = applied::digest(&secrets.spec);
         let withheld = self.withhold_imported(&mut secrets.spec).await;
         let [directory, _] = tls_directories(secrets.profile);
         let ca = match secrets.spec.client_tls {
@@ -240,8 +254,17 @@ impl Shared {
             Ok(ca) => users::apply_all(&secrets, driver, self.address, &ca, awaits_members).await,
             Err(error) => vec![format!("all users: cannot read {directory}/ca.crt: {error}")],
         };
+        let applied = digest.filter(|_| failures.is_empty() && !awaits_members);
         failures.extend(withheld);
-        Some(failures)
+        Some(Pass { failures, applied })
+    }
+
+    /// Tells `pilot wait` which entries the database has. A write that fails is repeated after the next pass.
+    async fn note_applied(&self, digest: Option<String>) {
+        let mut noted = self.noted.lock().await;
+        if *noted != digest && self.annotate(DECLARATIONS_APPLIED, digest.as_deref()).await {
+            *noted = digest;
+        }
     }
 
     /// Returns the pause before the next pass.
@@ -266,10 +289,9 @@ impl Shared {
     }
 
     /// Any change of a pod also makes its kubelet refresh the mounted Secrets at once.
-    async fn annotate(&self, issuer: Option<&str>) -> bool {
+    async fn annotate(&self, name: &str, value: Option<&str>) -> bool {
         let pods = kube::Api::<Pod>::namespaced(self.client.clone(), &self.namespace);
-        let patch =
-            Patch::Merge(json!({ "metadata": { "annotations": { MOUNTED_ISSUER: issuer.unwrap_or("renewing") } } }));
+        let patch = Patch::Merge(json!({ "metadata": { "annotations": { name: value } } }));
         matches!(timeout(PASS_EVERY, pods.patch(&self.pod, &PatchParams::default(), &patch)).await, Ok(Ok(_)))
     }
 }
@@ -312,7 +334,8 @@ async fn keep_certificate(shared: Arc<Shared>, profile: &'static Profile) {
                 shared.report(CERTIFICATE_NOT_RENEWED, problem);
             }
             let issuer = (!is_due).then_some(mounted.issuer);
-            if annotated.as_ref() != Some(&issuer) && shared.annotate(issuer.as_deref()).await {
+            let value = issuer.as_deref().unwrap_or("renewing");
+            if annotated.as_ref() != Some(&issuer) && shared.annotate(MOUNTED_ISSUER, Some(value)).await {
                 annotated = Some(issuer);
             }
         }
@@ -339,22 +362,33 @@ async fn correct_copied_secrets(shared: Arc<Shared>) {
 }
 
 /// `are_settled` tells whether the users have been applied, as far as they can be, since this member became the primary.
-async fn keep_users(shared: Arc<Shared>, are_settled: watch::Sender<bool>) {
+async fn keep_users(shared: Arc<Shared>, are_settled: watch::Sender<bool>, mut edits: watch::Receiver<()>) {
     let mut member = shared.member.subscribe();
     let mut failures_in_a_row = 0;
     while member.wait_for(|member| member.is_primary).await.is_ok() {
-        let pause = match shared.apply_users(false).await {
-            Some(failures) => shared.report_pass(&failures, &mut failures_in_a_row),
+        edits.mark_unchanged();
+        let pass = shared.apply_users(false).await;
+        let pause = match &pass {
+            Some(pass) => shared.report_pass(&pass.failures, &mut failures_in_a_row),
             None => PASS_EVERY,
         };
         removed::lock(&shared).await;
         // The first failure is tried again at once.
         are_settled.send_replace(failures_in_a_row != 1);
-        if timeout(pause, member.wait_for(|member| !member.is_primary)).await.is_ok() {
+        shared.note_applied(pass.and_then(|pass| pass.applied)).await;
+        let is_demoted = async { member.wait_for(|member| !member.is_primary).await.is_ok() };
+        // An edit only brings the next pass forward.
+        let has_lost_role = tokio::select! {
+            _ = is_demoted => true,
+            Ok(()) = edits.changed() => false,
+            () = sleep(pause) => false,
+        };
+        if has_lost_role {
             are_settled.send_replace(false);
             failures_in_a_row = 0;
             shared.report(USERS_NOT_APPLIED, None);
             shared.report(USERS_NOT_LOCKED, None);
+            shared.note_applied(None).await;
         }
     }
 }

@@ -9,15 +9,19 @@ use super::source::Source;
 use super::state::ClusterState;
 use super::text::quiet;
 use super::{Done, fetch, obstacles, say};
+use crate::access::applied::{self, DECLARATIONS_APPLIED};
+use crate::access::secrets::Secrets;
 use crate::access::users::is_applied;
 use crate::http::summary::{Level, Summary, site};
 use crate::kubernetes::translate;
 use anyhow::bail;
+use bootstrap::internal::AccessSpec;
 use clap::{Args, ValueEnum};
-use policies::internal::{IMPORTED, MEMBERS};
+use policies::internal::{IMPORTED, MEMBERS, USERS_NOT_APPLIED};
 use policies::plan::Rule;
 use policies::world::SetFacts;
 use protocol::internal::spares::vacancies;
+use protocol::record::ClusterRecord;
 use serde_json::Value;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -56,7 +60,7 @@ impl WaitArgs {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Goal {
-    /// The requested number of members serve in up-to-date pods, and the declared users exist.
+    /// The requested number of members serve in up-to-date pods, and the database has everything that is declared.
     Rollout,
     /// The database serves, perhaps with members missing or outdated.
     Serving,
@@ -176,7 +180,13 @@ async fn check_running(
         return Err(format!("{reason} ({})", summary.headline).into());
     }
     if !is_fenced {
-        have_users(cluster, record.condition(IMPORTED).is_some()).await?;
+        let secrets = cluster.secrets().await?;
+        // The digest depends on the release, and the hook Job always has that of the pilots.
+        let mut reports = state.document.members.iter().filter_map(|member| member.report.as_ref());
+        if reports.any(|report| report.about.version == env!("CARGO_PKG_VERSION")) {
+            have_declarations(&secrets.spec, pods, &record)?;
+        }
+        have_users(cluster, &secrets, record.condition(IMPORTED).is_some()).await?;
     }
     if pods::lack_pilot_resources(cluster, pods) {
         eprintln!("warning: the pods keep their previous `pilot.resources` until you run `kubectl rollout restart`");
@@ -212,9 +222,20 @@ async fn has_seen_resource(cluster: &Cluster, first: &SetFacts) -> Result<bool, 
     Ok(resource["status"]["observedGeneration"] == resource["metadata"]["generation"])
 }
 
+/// Whether a pilot has applied the entries as they are declared now. Its pod may get the new file a minute late.
+fn have_declarations(spec: &AccessSpec, pods: &[Value], record: &ClusterRecord) -> Result<(), Pending> {
+    let Some(digest) = applied::digest(spec) else { return Ok(()) };
+    if pods.iter().any(|pod| pod["metadata"]["annotations"][DECLARATIONS_APPLIED] == digest.as_str()) {
+        return Ok(());
+    }
+    match record.condition(USERS_NOT_APPLIED) {
+        Some(condition) => Err(condition.message.as_str().into()),
+        None => Err("the pilots have yet to apply the declared databases, users and other objects".into()),
+    }
+}
+
 /// An import withholds its users until the promotion, which no deployment can wait for.
-async fn have_users(cluster: &Cluster, is_imported: bool) -> Result<(), Pending> {
-    let secrets = cluster.secrets().await?;
+async fn have_users(cluster: &Cluster, secrets: &Secrets, is_imported: bool) -> Result<(), Pending> {
     let import = if is_imported { None } else { secrets.spec.follow.as_ref() };
     let withheld: Vec<&str> = import.iter().flat_map(|follow| follow.server.target_names()).collect();
     for user in secrets.spec.users.iter().filter(|user| !withheld.contains(&user.database.as_str())) {
@@ -224,4 +245,26 @@ async fn have_users(cluster: &Cluster, is_imported: bool) -> Result<(), Pending>
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use protocol::epoch::Epoch;
+    use protocol::id::ClusterId;
+    use serde_json::json;
+    use std::collections::BTreeMap;
+
+    #[test]
+    fn new_extension_is_awaited_until_a_pilot_has_applied_it() {
+        let spec = |extensions: &[&str]| -> AccessSpec {
+            serde_json::from_value(json!({ "databases": [{ "name": "app", "extensions": extensions }] })).unwrap()
+        };
+        let (before, after) = (spec(&["pg_trgm"]), spec(&["pg_trgm", "vector"]));
+        let pods = [json!({ "metadata": { "annotations": { DECLARATIONS_APPLIED: applied::digest(&before) } } })];
+        let record = ClusterRecord::of_members(ClusterId::new("k"), Epoch(1), BTreeMap::new());
+        assert_eq!(have_declarations(&before, &pods, &record), Ok(()));
+        assert!(have_declarations(&after, &pods, &record).is_err());
+        assert_eq!(have_declarations(&AccessSpec::default(), &[], &record), Ok(()));
+    }
 }

@@ -1,7 +1,7 @@
 //! The background tasks that give the driver the declared entries, and apply those of a database without a primary.
 
-use super::{PASS_EVERY, READ_FILES_EVERY, Shared, removed, reverted};
-use crate::access::schema;
+use super::{PASS_EVERY, Pass, READ_FILES_EVERY, Shared, removed, reverted};
+use crate::access::{applied, schema};
 use bootstrap::internal::AccessSpec;
 use driver_core::internal::accounts::UsersDriver;
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -49,6 +49,7 @@ pub(super) async fn take_turns(shared: Arc<Shared>, mut edits: watch::Receiver<(
             _ = ended => {
                 shared.report(USERS_NOT_APPLIED, None);
                 shared.report(USERS_NOT_LOCKED, None);
+                shared.note_applied(None).await;
             }
         }
     }
@@ -59,8 +60,9 @@ async fn repeat_passes(shared: &Shared, driver: &dyn UsersDriver, edits: &mut wa
     loop {
         edits.mark_unchanged();
         let pause = match pass(shared, driver).await {
-            Some(failures) => {
+            Some(Pass { failures, applied }) => {
                 removed::lock(shared).await;
+                shared.note_applied(applied).await;
                 shared.report_pass(&failures, &mut failures_in_a_row)
             }
             None => READ_FILES_EVERY,
@@ -70,23 +72,25 @@ async fn repeat_passes(shared: &Shared, driver: &dyn UsersDriver, edits: &mut wa
     }
 }
 
-/// Describes the entries that have failed. `None` if none could be tried.
-async fn pass(shared: &Shared, driver: &dyn UsersDriver) -> Option<Vec<String>> {
+/// `None` if no entry could be tried.
+async fn pass(shared: &Shared, driver: &dyn UsersDriver) -> Option<Pass> {
     // The file goes with the last entry, whose user is still to be locked.
     if matches!(shared.spec_text(), Ok(None)) {
-        return Some(Vec::new());
+        return Some(Pass::default());
     }
     let spec = shared.secrets(USERS_NOT_APPLIED)?.spec;
-    if spec.users.is_empty() && spec.schema.objects().is_empty() {
-        return Some(Vec::new());
-    }
+    let Some(digest) = applied::digest(&spec) else { return Some(Pass::default()) };
     let record = match cluster_state(shared, &spec.cluster).await {
         Ok(record) if record.is_formed() => record,
         Ok(_) => return None,
-        Err(error) => return Some(vec![format!("any entry, because the cluster state is unreadable: {error}")]),
+        Err(error) => {
+            let failures = vec![format!("any entry, because the cluster state is unreadable: {error}")];
+            return Some(Pass { failures, applied: None });
+        }
     };
     let turn = (*shared.turn.borrow())?;
-    let outcome = match Scope::beside(&Running::of(&record)) {
+    let scope = Scope::beside(&Running::of(&record));
+    let outcome = match scope {
         Scope::Nothing => return None,
         Scope::Users => schema::Outcome::default(),
         // Before the users, whose first write must find its template.
@@ -96,8 +100,12 @@ async fn pass(shared: &Shared, driver: &dyn UsersDriver) -> Option<Vec<String>> 
         reverted::post_event(shared, object).await;
     }
     let mut failures = outcome.failures;
-    failures.extend(shared.apply_users(outcome.awaits_members).await?);
-    Some(failures)
+    let has_objects = failures.is_empty() && (scope == Scope::Everything || spec.schema.objects().is_empty());
+    let users = shared.apply_users(outcome.awaits_members).await?;
+    failures.extend(users.failures);
+    // The file may have changed between the objects and the users.
+    let applied = users.applied.filter(|applied| has_objects && *applied == digest);
+    Some(Pass { failures, applied })
 }
 
 async fn cluster_state(shared: &Shared, cluster: &str) -> anyhow::Result<ClusterRecord> {
