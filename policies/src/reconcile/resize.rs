@@ -104,6 +104,11 @@ fn next(cx: &Context<'_>, name: &PilotName, pod: &PodFacts, open: &OpenResize) -
         }
         (ResizeStage::Recorded, _) => Next::Request,
         (ResizeStage::Requested, _) => match &container.obstacle {
+            Some(why) if container.needs_new_pod && *is_by_rule => Next::Blocked(format!(
+                "{why}. A rule cannot change the CPU on such a node: remove `scale.cpu` or the rule, and the annotation \
+                 {CPU_BY_RULE}, and change `resources` instead"
+            )),
+            Some(_) if container.needs_new_pod => Next::AwaitKubelet,
             Some(why) => Next::Blocked(format!(
                 "{why}. Make room on its node, request less, or move it to a node with room by `pilot restart`"
             )),

@@ -56,6 +56,8 @@ pub struct Container {
     pub is_resizing: bool,
     /// Why the kubelet cannot do it now.
     pub obstacle: Option<String>,
+    /// Whether that rules out only a resize in place, as the static CPU manager does. A new pod would get the amounts.
+    pub needs_new_pod: bool,
 }
 
 /// A change of a pod's amounts. It is recorded before it is made, because the `resize` subresource accepts no annotation.

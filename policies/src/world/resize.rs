@@ -66,8 +66,13 @@ impl OpenResize {
     /// Why only a new pod can have these amounts.
     fn restart_cause(&self, set: &SetFacts) -> Option<&str> {
         let Self { resize, container, .. } = self;
-        if self.is_by_rule || self.stage == ResizeStage::Requested {
+        if self.is_by_rule {
             return None;
+        }
+        if self.stage == ResizeStage::Requested {
+            // After a revert the pod has its amounts, and the kubelet's refusal is about to go.
+            let needs_restart = container.needs_new_pod && container.status != Some(container.spec);
+            return container.obstacle.as_deref().filter(|_| needs_restart);
         }
         let limit = |amounts: Amounts| amounts.memory.limit.unwrap_or(u64::MAX);
         if let Some(why) = &resize.restart {
@@ -161,6 +166,7 @@ impl Observed<'_> {
         let refusal = self.database.resizes_refused.get(&pod.object.uid);
         match refusal.filter(|refusal| refusal.to == open.resize.to() && !refusal.allows_new_pod) {
             Some(refusal) => Some(refusal.why.clone()),
+            None if open.container.needs_new_pod => None,
             None => open.container.obstacle,
         }
     }

@@ -304,6 +304,34 @@ fn quota_or_full_node_raises_a_condition_and_restarts_nothing() {
     assert!(lacking_resources(&cluster.world, &cluster.world.pods[&name(1)]).is_some());
 }
 
+/// Its kubelet keeps the first amounts, as one with the static CPU manager does.
+fn refuse_in_place(container: &mut Container) {
+    container.status = Some(amounts(500, 2));
+    container.is_resizing = true;
+    container.obstacle = Some("its kubelet reports Infeasible (static)".to_owned());
+    container.needs_new_pod = true;
+}
+
+#[test]
+fn resize_that_only_a_new_pod_can_get_falls_back_to_a_restart() {
+    let mut cluster = Cluster::new();
+    cluster.deploy(amounts(1000, 2));
+    cluster.settle();
+    (0..3).for_each(|ordinal| cluster.edit_container(ordinal, refuse_in_place));
+    cluster.assert_restarts("Infeasible (static)");
+    assert_eq!(cluster.condition("ResizeBlocked"), None);
+}
+
+#[test]
+fn rule_restarts_nothing_on_a_node_that_cannot_resize() {
+    let mut cluster = Cluster::new();
+    cluster.world.set.requests.insert(CPU_BY_RULE.to_owned(), "500m to 1".to_owned());
+    cluster.settle();
+    (0..3).for_each(|ordinal| cluster.edit_container(ordinal, refuse_in_place));
+    cluster.assert_settles_at(amounts(1000, 2));
+    assert!(cluster.condition("ResizeBlocked").is_some_and(|why| why.contains("remove `scale.cpu`")));
+}
+
 #[test]
 fn server_under_a_lowered_limit_restarts_unless_the_limit_returns() {
     let mut cluster = Cluster::new();

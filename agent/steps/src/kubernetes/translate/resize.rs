@@ -58,7 +58,17 @@ fn container(pod: &Value, spec: &Value) -> Container {
         status: status["resources"].is_object().then(|| amounts(&status["resources"])),
         is_resizing: !conditions.is_empty(),
         obstacle,
+        needs_new_pod: conditions.iter().any(|condition| rules_out_only_resizing(pod, condition)),
     }
+}
+
+/// Whether the kubelet will never resize this pod, although its node is large enough.
+fn rules_out_only_resizing(pod: &Value, condition: &Value) -> bool {
+    // Only the message tells the causes apart: "Node didn't have enough capacity: cpu, requested: ...".
+    let lacks_room = condition["message"].as_str().is_none_or(|message| message.contains("enough"));
+    let observed = condition["observedGeneration"].as_u64();
+    let is_outdated = observed.is_some_and(|observed| Some(observed) < pod["metadata"]["generation"].as_u64());
+    condition["reason"] == "Infeasible" && !lacks_room && !is_outdated
 }
 
 /// Adds this change to the request of a [`Call::StampPod`](crate::kubernetes::call::Call::StampPod).
@@ -90,6 +100,25 @@ mod tests {
         let [small, large] = ["500m", "1"].map(|cpu| template(&pod(cpu)).containers);
         assert_eq!(small["db"], large["db"]);
         assert_ne!(small[AMOUNTS], large[AMOUNTS]);
+    }
+
+    #[test]
+    fn infeasible_resize_needs_a_new_pod_unless_the_node_lacks_room() {
+        let static_cpu = r#"Resize is infeasible for Guaranteed Pods alongside CPU Manager policy "static""#;
+        for (reason, message, observed, expected) in [
+            ("Infeasible", static_cpu, 2, true),
+            ("Infeasible", static_cpu, 1, false),
+            ("Infeasible", "Node didn't have enough capacity: cpu, requested: 9000, capacity: 4000", 2, false),
+            ("Deferred", "Node didn't have enough resource: cpu", 2, false),
+        ] {
+            let mut pod = pod("2");
+            pod["metadata"] = json!({ "generation": 2 });
+            pod["status"] = json!({ "conditions": [{
+                "type": "PodResizePending", "status": "True", "reason": reason, "message": message,
+                "observedGeneration": observed,
+            }] });
+            assert_eq!(container(&pod, &pod["spec"]["containers"][0]).needs_new_pod, expected, "{message}");
+        }
     }
 
     #[test]
