@@ -85,7 +85,9 @@ pub fn vacant_pods(world: &World) -> usize {
         return 0;
     }
     let serves = |name| world.live_report(name).is_some_and(|report| report.database.phase == DatabasePhase::Serving);
-    vacancies(record).into_keys().filter(|name| world.declares(name) && !serves(name)).count()
+    // Such a pod keeps using up the budget, or it could take the node of an evicted member.
+    let competes = |name| spares::competes_for_node(world, record, name).is_some();
+    vacancies(record).into_keys().filter(|name| world.declares(name) && !serves(name) && !competes(name)).count()
 }
 
 /// Whether a member was ever retired while it was down, so that an earlier coordinator may have raised the budget.

@@ -8,7 +8,7 @@ use super::only_copies::OnlyCopies;
 use super::replicas::{Replicas, SingleCopies};
 use super::{upgrade, upgrade_pause};
 use crate::world::spares::spare_takes_over;
-use crate::world::{Observed, PodFacts};
+use crate::world::{Observed, PodFacts, World};
 use protocol::id::PilotName;
 use protocol::internal::spares::{GatedMembers, Spares, vacancies};
 use protocol::record::ClusterRecord;
@@ -98,6 +98,15 @@ pub(crate) fn lacks_room(world: &Observed<'_>, record: &ClusterRecord, name: &Pi
     let needed = data.saturating_add(data / 10).div_ceil(1 << 20);
     (free < needed)
         .then_some("its volume has no room for a copy beside its old data: expand it, or delete its PVC and its pod")
+}
+
+/// Why the pod of this retired member cannot start, if it has a new PVC. Its old one tied it to its old node. Now it takes any
+/// node that a restarting member leaves, and a member with a local volume can start nowhere else.
+pub(crate) fn competes_for_node<'a>(world: &'a World, record: &ClusterRecord, name: &PilotName) -> Option<&'a str> {
+    let pod = world.pods.get(name).filter(|pod| pod.untouched && !pod.terminating)?;
+    let why = pod.stuck.as_deref()?;
+    let (_, retirement) = vacancies(record).remove(name)?;
+    (world.claims.get(name)?.object.uid != retirement.claim).then_some(why)
 }
 
 /// The pods beside a spare, such as that spare itself, whose node went silent before they had joined.

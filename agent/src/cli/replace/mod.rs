@@ -3,6 +3,7 @@
 //! The pilots may not delete PVCs, so this runs with the user's credentials. Every step is derived from the cluster's current
 //! state, so an interrupted run can be repeated.
 
+mod free_node;
 mod only_copies;
 mod plan;
 #[cfg(test)]
@@ -35,7 +36,8 @@ Example:
   pilot replace -n shop orders-2
 
 Shows what it will delete and asks first. It refuses if the member is still up, if another member is down,
-or if it may have the only copy of data that you have not given up. If it is interrupted, run it again.
+if no node is free for its new pod, or if it may have the only copy of data that you have not given up.
+If it is interrupted, run it again.
 
 For a database that the pilots can recover from one survivor, it also replaces a running member that a condition
 names as damaged. If that database has lost its majority, it gives the member up and leaves the recovery to you.")]
@@ -54,6 +56,9 @@ pub struct ReplaceArgs {
     /// Force-delete the pod although you may not read its node. A node that you may read is checked instead.
     #[arg(long)]
     pub node_is_down: bool,
+    /// Go on although no node is free for the new pod, because one is about to be added, as by a node autoscaler.
+    #[arg(long)]
+    pub expect_node: bool,
     /// Accept the loss of rows in these keyspaces, of which the member may have the only copy.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     pub give_up: Vec<String>,
@@ -69,6 +74,9 @@ pub(super) async fn run(args: ReplaceArgs) -> Done {
     let Some(plan) = plan::plan(&observe(&cluster, &member, &args).await?)? else {
         return say(&format!("{member} is already being replaced. {follow}"));
     };
+    if !plan.deletions.is_empty() && !args.expect_node {
+        free_node::check(&cluster, &member).await?;
+    }
     say(&plan.describe(&cluster.namespace))?;
     // A missing permission must show before anything is deleted.
     delete_planned(&cluster, &plan, true).await?;
@@ -90,8 +98,8 @@ pub(super) async fn run(args: ReplaceArgs) -> Done {
     delete_planned(&cluster, &plan, false).await?;
     tokio::time::timeout(args.timeout, approve_when_lost(&cluster, &plan)).await.map_err(|_| {
         anyhow!(
-            "{member} has not reported an empty volume within {}: check `kubectl -n {} describe pod {member}`, then \
-             run this command again",
+            "{member} has not reported an empty volume within {}: check `kubectl -n {} describe pod {member}`. If it \
+             is unschedulable, add a node, and restart no other member meanwhile. Then run this command again",
             humantime::format_duration(args.timeout),
             cluster.namespace
         )

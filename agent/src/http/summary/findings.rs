@@ -264,7 +264,7 @@ fn remedy(notice: &Notice, terms: &Terms, level: Level) -> String {
         "UnfinishedLeave" => "if this repeats, raise `grace`",
         "OneVersion" => "let the upgrade finish",
         "ReplaceFromCopies" if matches!(notice.condition.as_deref(), Some("MemberDown" | "MemberRetired")) => {
-            "repair its node or volume when you can"
+            "repair its node or volume; if they are gone for good, add a node and run `pilot replace` for that member"
         }
         "Paused" => "run `pilot resume`",
         "DefaultsKept" => hold::REMEDY,

@@ -5,6 +5,7 @@ use super::rack::{self, Company};
 use super::{eviction_not_refused, stops_rollout};
 use crate::assess::activity::{Activity, Running};
 use crate::assess::availability::broken_on_the_present_template;
+use crate::assess::spares::competes_for_node;
 use crate::assess::{upgrade, upgrade_pause, window};
 use crate::guard::{self, Blocked, Check, budget};
 use crate::operation::{admin, hand_over};
@@ -22,6 +23,7 @@ const GUARDS: &[RestartGuard] = &[
     |cx, next| eviction_not_refused(cx, next.pod),
     |cx, _| rollout_not_stopped(cx),
     new_pod_fits,
+    keeps_its_node,
     |cx, next| guard::defer_if(Rule::UpgradeInSteps, upgrade_pause::holds(cx.world, cx.record, next.name)),
     admitted,
     in_maintenance_window,
@@ -107,6 +109,15 @@ pub(super) fn new_pod_fits(cx: &Context<'_>, next: &Outdated<'_>) -> Check {
         )
     });
     guard::defer_if(Rule::RollStops, why)
+}
+
+/// A pod that waits for a node could take the one that this member leaves.
+fn keeps_its_node(cx: &Context<'_>, next: &Outdated<'_>) -> Check {
+    let rival = cx.world.pods.keys().find(|name| competes_for_node(cx.world, cx.record, name).is_some());
+    let why = rival
+        .filter(|_| next.health.serves)
+        .map(|rival| format!("its restart waits, because {rival} cannot start and could take its node: add a node"));
+    guard::defer_if(Rule::RollInBudget, why)
 }
 
 /// A member that has missed a probe, or whose pilot has restarted, needs no healing.

@@ -2,7 +2,7 @@
 
 use super::stage::{self, Stage};
 use crate::assess::down::{self, Cause};
-use crate::assess::spares::lacks_room;
+use crate::assess::spares::{competes_for_node, lacks_room};
 use crate::plan::condition::{MEMBER_DOWN, MEMBER_RETIRED};
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
@@ -20,7 +20,9 @@ pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     let mut retired = Vec::new();
     let mut rule = super::RULE;
     for (name, stage) in stage::all(cx) {
-        if needs_user(cx, &stage) || lacks_room(cx.world, cx.record, name).is_some() {
+        let cannot_return =
+            lacks_room(cx.world, cx.record, name).is_some() || competes_for_node(cx.world, cx.record, name).is_some();
+        if needs_user(cx, &stage) || cannot_return {
             rule = Rule::AllServing;
         }
         if cx.record.members.contains_key(name) {
@@ -83,6 +85,12 @@ fn why_stuck(cx: &Context<'_>, spare: &PilotName) -> Option<String> {
 }
 
 fn describe_retired(cx: &Context<'_>, name: &PilotName, stage: &Stage) -> String {
+    if let Some(why) = competes_for_node(cx.world, cx.record, name) {
+        return format!(
+            "{name} has a new volume and cannot start: {why}. If it lacks a node, add one. Until it runs, restarts and \
+             evictions wait. Delete no member's pod, because {name} could take its node"
+        );
+    }
     let when = match down::cause(cx.world, name) {
         Some(Cause::Unreachable) => "when its pod runs again",
         Some(Cause::Volume(_)) => "when its volume works again",
