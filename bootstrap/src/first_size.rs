@@ -130,6 +130,7 @@ mod tests {
                 next_operation: 1,
                 behind: None,
                 defaults: Default::default(),
+                expansions: Default::default(),
                 size_declared_on: None,
                 conditions: Vec::new(),
                 jobs: Default::default(),

@@ -86,6 +86,7 @@ pub fn found_with(world: &World, traits: &DatabaseTraits, mint: &ClusterId) -> P
         next_operation: 2,
         behind: None,
         defaults: world.selected_defaults(),
+        expansions: BTreeMap::new(),
         size_declared_on: None,
         conditions: Vec::new(),
         jobs: Default::default(),

@@ -60,6 +60,9 @@ pub struct ClusterRecord {
     /// The StatefulSet whose declared size has covered all members once. Only a later, lower one removes members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size_declared_on: Option<Uid>,
+    /// The PVCs that the storage driver has yet to expand, by pod. Their deadline thus outlasts a coordinator.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub expansions: BTreeMap<PilotName, ExpansionTimer>,
     /// What holds now, for people and tools.
     #[serde(default)]
     pub conditions: Vec<Condition>,
@@ -79,6 +82,18 @@ pub struct MemberRecord {
     pub claim: Uid,
     /// Its identity.
     pub identity: DatabaseIdentity,
+}
+
+/// Since when the expansion of a PVC has made no progress.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ExpansionTimer {
+    /// The capacity that it had then, in bytes.
+    pub capacity: u64,
+    /// Whether only its file system was left to grow.
+    pub awaits_node: bool,
+    /// In Unix seconds.
+    pub since: u64,
 }
 
 /// How much a member that is away has missed.
@@ -260,6 +275,7 @@ impl ClusterRecord {
             next_operation: 1,
             behind: None,
             defaults: BTreeSet::new(),
+            expansions: BTreeMap::new(),
             size_declared_on: None,
             conditions: Vec::new(),
             jobs: JobsRecord::default(),

@@ -7,12 +7,13 @@
 use super::cluster::{KubeArgs, agent, flag, owns};
 use super::objects::{self, items, name_of};
 use super::{Done, request, say};
-use crate::kubernetes::translate::{RETIRED, bytes};
+use crate::kubernetes::translate::{RETIRED, bytes, expansion};
 use crate::runtime::api;
 use anyhow::{Context, anyhow, bail, ensure};
 use bootstrap::cluster::Quantity;
 use bootstrap::owned::racks::RACK_OF;
 use clap::Args;
+use policies::world::ExpansionStage;
 use protocol::request::{PREFIX, STORAGE_SIZE};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -160,7 +161,15 @@ impl Target {
             };
             let smallest =
                 claims.iter().filter(in_use).filter_map(|claim| claim.pointer(SIZE)).min_by_key(|size| bytes(size));
-            if let Some(smallest) = smallest.filter(|size| bytes(size).map(u128::from) > Some(new)) {
+            // The coordinator lowers a request that the storage driver has refused.
+            let can_request_less = |claim: &Value| {
+                let capacity = bytes(&claim["status"]["capacity"]["storage"]);
+                expansion(claim).stage == ExpansionStage::Infeasible
+                    && capacity.is_some_and(|capacity| u128::from(capacity) < new)
+            };
+            if !claims.iter().filter(in_use).any(can_request_less)
+                && let Some(smallest) = smallest.filter(|size| bytes(size).map(u128::from) > Some(new))
+            {
                 bail!("the PVCs of {name} already request {smallest}, and Kubernetes cannot shrink them to {size}");
             }
         }

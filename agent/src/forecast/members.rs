@@ -123,6 +123,7 @@ impl Snapshot {
             approved: None,
             volume: None,
             size: None,
+            expansion: policies::world::Expansion::default(),
         };
         let claim = self.world.claims.entry(name.clone()).or_insert(new);
         let (model, report) = serving(seen)?;

@@ -161,7 +161,10 @@ impl Run {
             return Ok(true);
         }
         if let Some(act) = plan.act.filter(|act| !act.only_tells()) {
-            let reason = plan.reasons.last().ok_or(Error::NoReason)?;
+            let Some(reason) = plan.reasons.last() else {
+                self.write_silently(act)?;
+                return Ok(true);
+            };
             // A refused replica count is set back, and is no longer reported after that.
             if matches!(act, Act::Scale(..)) && reason.verdict == Verdict::Refuse {
                 self.cluster.blocked.push(reason.clone());
@@ -199,6 +202,13 @@ impl Run {
             );
         }
         Ok(false)
+    }
+
+    /// Bookkeeping in the cluster state has no reason, because it posts no Event. It is no step either.
+    fn write_silently(&mut self, act: Act) -> Result<(), Error> {
+        let Act::WriteRecord(_, record) = act else { return Err(Error::NoReason) };
+        self.cluster.world.record.as_mut().ok_or(Error::NotInitialized)?.record = *record;
+        Ok(())
     }
 
     fn patch_pod(&mut self, patch: &PodPatch, reason: &Reason) {

@@ -77,6 +77,13 @@ groups:
         annotations:
           summary: The volume of {{ $labels.instance }} is over 90% full.
           runbook_url: docs/troubleshooting/alerts/PilotmeshDiskFull.md
+      - alert: PilotmeshVolumeExpansionFailed
+        expr: max by (job, condition) (pilot_condition{job="pilotmesh", condition=~"VolumeExpansion(Failed|Refused)"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A volume of {{ $labels.job }} does not grow to its requested size.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshVolumeExpansionFailed.md
       # These read the members and not the conditions, because the coordinator may be the sick member.
       - alert: PilotmeshVolumeUnhealthy
         expr: max by (job, instance) (pilot_volume_state{job="pilotmesh", state!~"ok|slow"}) == 1

@@ -12,6 +12,7 @@ pub(crate) mod departures;
 pub(crate) mod down;
 pub(crate) mod downtime;
 pub(crate) mod evictions;
+pub(crate) mod expansion;
 pub(crate) mod fence;
 pub(crate) mod finalization;
 pub(crate) mod jobs;

@@ -42,6 +42,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
         scale::withdraw_beyond_bounds(cx),
         cpu::forget_superseded(world),
         cpu::align_racks(world),
+        volumes::withdraw_infeasible(cx),
     ];
     if let Some(change) = upkeep.into_iter().flatten().find(|change| accepts_writes(world, change.set).is_ok()) {
         return write(world, plan, &world.set.object.name, change).map(Some);

@@ -2,9 +2,12 @@
 //! and for no member that is down.
 
 use super::{Change, cooled_down, refuse, sample, wait};
+use crate::assess::expansion::{failure, is_infeasible};
 use crate::guard::Blocked;
 use crate::plan::Rule;
-use crate::policy::automation::{Growth, Measure, NOT_FILLING_HOURS, Sample, ScaleRule, Truth, format_size};
+use crate::policy::automation::{
+    Growth, Measure, NOT_FILLING_HOURS, Sample, ScaleRule, Step, Truth, format_size, scale_rules,
+};
 use crate::policy::schedule::rfc3339;
 use crate::reconcile::expansion;
 use crate::world::automation::GROWN_AT;
@@ -17,14 +20,15 @@ use std::time::Duration;
 /// Most storage drivers allocate whole gibibytes.
 const GIB: u64 = 1 << 30;
 
-/// The PVC of a member that is down may stay as it is until its node returns.
-fn reachable<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<Item = &'a PilotName> {
-    record.members.keys().filter(|name| world.live_report(name).is_some())
+/// The members whose PVCs can grow. That of a member that is down may stay as it is until its node returns, and one whose
+/// expansion has failed until the user acts.
+fn growable<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<Item = &'a PilotName> {
+    record.members.keys().filter(|name| world.live_report(name).is_some() && failure(world, record, name).is_none())
 }
 
 /// Which expansion is unfinished.
 pub(super) fn unsettled(world: &World, record: &ClusterRecord) -> Option<String> {
-    reachable(world, record).find_map(|name| {
+    growable(world, record).find_map(|name| {
         let claim = world.claims.get(name)?;
         let size = claim.size?;
         let wanted = expansion::wanted(world, world.set_of(name)?).unwrap_or(0).max(size.requested);
@@ -65,7 +69,8 @@ fn grow_set<'a>(
     let Context { world, record, .. } = *cx;
     wait(unsettled(world, record))?;
     cooled_down(world, rule)?;
-    let members = reachable(world, record).filter(|name| sample.members.iter().any(|member| member.name == **name));
+    let sample = &without_failed(cx, rule, sample)?;
+    let members = growable(world, record).filter(|name| sample.members.iter().any(|member| member.name == **name));
     let smallest = members.filter_map(|name| Some(world.claims.get(name)?.size?.capacity)).min();
     let from = smallest.ok_or_else(|| Blocked::defer(Rule::PolicyRule, "the capacity of the PVCs is unknown"))?;
     let step = step(growth, from, sample);
@@ -84,6 +89,51 @@ fn grow_set<'a>(
         patch: json!({ "metadata": { "annotations": annotations } }),
         description: format!("growing the volumes of {name} from {} to {}", format_size(from), format_size(to)),
     }))
+}
+
+/// Leaves out the members whose expansion has failed. Their volumes stay full, and would drive the others to the rule's limit.
+fn without_failed(cx: &Context<'_>, rule: &ScaleRule, sample: &Sample) -> Result<Sample, Blocked> {
+    let mut rest = sample.clone();
+    rest.members.retain(|member| failure(cx.world, cx.record, &member.name).is_none());
+    let is_needed_without = !rest.members.is_empty() && rule.evaluate(&rest) == Truth::True;
+    if rest.members.len() < sample.members.len() && !is_needed_without {
+        let why = "the volumes that need more room cannot grow: see the condition VolumeExpansionFailed";
+        return Err(Blocked::defer(Rule::PolicyRule, why));
+    }
+    Ok(rest)
+}
+
+/// Takes back a growth that the storage driver has refused, as far as the rules no longer allow it.
+pub(super) fn withdraw_infeasible<'a>(cx: &Context<'a>) -> Option<Change<'a>> {
+    let world = cx.world;
+    let mut refused = world.claims.iter().filter(|(name, claim)| is_infeasible(claim) && world.declares(name));
+    refused.find_map(|(name, _)| {
+        let set = expansion::grown_on(world, world.set_of(name)?);
+        let grown = set.automation.grown?;
+        let limit = largest_size(world, set).filter(|limit| *limit < grown)?;
+        Some(Change {
+            set,
+            patch: json!({ "metadata": { "annotations": { GROWN_BY_RULE: format_size(limit) } } }),
+            description: format!(
+                "requesting {} for the volumes of {}, because the storage driver refuses {}",
+                format_size(limit),
+                set.object.name,
+                format_size(grown)
+            ),
+        })
+    })
+}
+
+/// The largest size that a rule may give the volumes of this StatefulSet.
+fn largest_size(world: &World, set: &SetFacts) -> Option<u64> {
+    let mut largest = None;
+    for rule in &scale_rules(&world.policy) {
+        let applies = world.racks.fixed_total().is_none() || rule.covers(&set.object.name);
+        if applies && let Step::Grow(growth) = rule.step {
+            largest = largest.max(Some(growth.max));
+        }
+    }
+    largest
 }
 
 /// The bytes to add to volumes of this size.

@@ -28,7 +28,7 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
         cx.write(plan.clone(), |record| ImportClaim::store(next.as_ref(), record), Rule::OneAtATime, fact)?;
     if recorded.zip(next).is_some_and(|(old, new)| old.held == new.held && old.obstacle == new.obstacle) {
         // A new sequence alone is not worth an Event.
-        plan.reasons.pop();
+        plan = plan.without_event();
     }
     Ok(Some(plan))
 }

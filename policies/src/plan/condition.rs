@@ -61,6 +61,9 @@ pub const DATACENTER_REMOVED: ConditionType =
 /// Kubernetes has refused to expand a PVC.
 pub const EXPANSION_REFUSED: ConditionType =
     ConditionType { name: "VolumeExpansionRefused", rule: Rule::VolumesGrow, warns: true };
+/// The storage driver has refused an expansion for good, needs a restart of the pod, or takes too long.
+pub const EXPANSION_FAILED: ConditionType =
+    ConditionType { name: "VolumeExpansionFailed", rule: Rule::VolumesGrow, warns: true };
 /// A PVC has less capacity than it requests.
 pub const VOLUMES_EXPANDING: ConditionType =
     ConditionType { name: "VolumesExpanding", rule: Rule::VolumesGrow, warns: false };

@@ -232,6 +232,13 @@ impl Plan {
         self.act = Some(act);
         self
     }
+
+    /// Drops the reason of a write of the cluster state that is mere bookkeeping, so that it posts no Event.
+    pub(crate) fn without_event(mut self) -> Self {
+        debug_assert!(matches!(self.act, Some(Act::WriteRecord(..))), "a preview needs the reason of any other action");
+        self.reasons.pop();
+        self
+    }
 }
 
 /// A plan, or the news that another coordinates.

@@ -14,6 +14,7 @@ mod defaults;
 pub mod digests;
 mod document;
 mod drift;
+mod expansion;
 mod fence;
 pub(crate) mod measures;
 mod pilots;
@@ -32,6 +33,7 @@ pub use database::DatabaseFacts;
 pub(crate) use database::Observed;
 pub use document::{DocumentStatus, Kept, SearchMemberStatus, SearchStatus, StatusCondition, Truth};
 pub use drift::{Drift, Owned};
+pub use expansion::{Expansion, ExpansionStage};
 pub use fence::{Finding, OUT_OF_SERVICE, Question};
 pub use pilots::{PilotObject, PilotStatus};
 pub use pool::{Pool, PoolFacts, PoolSize, Rack, RackFacts, ZONE_AWARENESS, share};
@@ -315,6 +317,8 @@ pub struct ClaimFacts {
     pub volume: Option<String>,
     /// Its requested and actual size, once it is bound.
     pub size: Option<ClaimSize>,
+    /// What the storage driver says about a request above the capacity.
+    pub expansion: Expansion,
 }
 
 /// The size of a bound PVC, in bytes.

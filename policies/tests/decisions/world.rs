@@ -153,6 +153,7 @@ pub(crate) fn healthy(members: &[u32], replicas: u32) -> World {
         next_operation: 9,
         behind: None,
         defaults: Default::default(),
+        expansions: BTreeMap::new(),
         size_declared_on: None,
         conditions: vec![],
         jobs: Default::default(),
@@ -243,6 +244,7 @@ pub(crate) fn add(world: &mut World, ordinal: u32, report: Report) {
             approved: None,
             volume: None,
             size: None,
+            expansion: policies::world::Expansion::default(),
         },
     );
     world

@@ -198,6 +198,7 @@ fn record() -> ClusterRecord {
         next_operation: 2,
         behind: None,
         defaults: Default::default(),
+        expansions: Default::default(),
         size_declared_on: None,
         conditions: vec![],
         jobs: Default::default(),

@@ -146,6 +146,15 @@ async fn scaling_lists_joins_cleanups_and_decommissions_in_order() {
 }
 
 #[tokio::test]
+async fn write_without_an_event_is_no_step() {
+    let (_, mut snapshot) = cluster(3, None).await;
+    // The coordinator silently drops the timer of an expansion that has ended.
+    let timer = protocol::record::ExpansionTimer { capacity: 1 << 30, awaits_node: false, since: 1 };
+    snapshot.world.record.as_mut().unwrap().record.expansions.insert(name(0), timer);
+    assert_eq!(summary(&forecast::run(snapshot, Policy::default(), show_progress).unwrap()), "");
+}
+
+#[tokio::test]
 async fn refused_size_shows_the_restart_that_it_would_cost() {
     let forecast = scaled(3, 2, None).await;
     assert_eq!(summary(&forecast), "Terminate c-2, Restart c-2, ReplicasKeepHomes");

@@ -1,6 +1,7 @@
 //! Calls into HTTP and answers into facts. Decides nothing.
 
 mod encode;
+mod expansion;
 mod items;
 mod ownership;
 pub(crate) mod pods;
@@ -13,6 +14,7 @@ use bootstrap::cluster::{self, Cluster, Pool, Quantity};
 use bootstrap::owned::adopted::POOL_OF;
 use bootstrap::owned::racks::RACK_OF;
 pub use encode::{encode, encode_for};
+pub use expansion::expansion;
 pub use items::Item;
 use items::List;
 pub use ownership::LAST_APPLIED;
@@ -501,6 +503,7 @@ fn claim(body: &Value) -> Result<ClaimFacts, Failure> {
         approved: annotation(body, APPROVE).map(OperationId::new),
         volume: body["spec"]["volumeName"].as_str().filter(|name| !name.is_empty()).map(str::to_owned),
         size: claim_size(body),
+        expansion: expansion(body),
     })
 }
 

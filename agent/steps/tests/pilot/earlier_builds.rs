@@ -130,6 +130,7 @@ fn builds_that_follow_each_other_read_each_others_records() {
         "record",
         &ClusterRecord {
             defaults: Default::default(),
+            expansions: BTreeMap::new(),
             size_declared_on: None,
             cluster: cluster(),
             epoch: Epoch(3),

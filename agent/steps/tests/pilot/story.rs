@@ -296,6 +296,7 @@ impl Story {
         }
         ClusterRecord {
             defaults: Default::default(),
+            expansions: BTreeMap::new(),
             size_declared_on: None,
             cluster: ClusterId::new("k"),
             epoch: Epoch(self.record_epoch),
@@ -700,6 +701,7 @@ pub(crate) fn unmarked(ordinal: u32) -> ClaimFacts {
         approved: None,
         volume: None,
         size: None,
+        expansion: policies::world::Expansion::default(),
     }
 }
 

@@ -58,6 +58,7 @@ fn a_cluster_with_a_record_is_never_founded_again_even_if_all_volumes_are_empty(
         next_operation: 2,
         behind: None,
         defaults: Default::default(),
+        expansions: BTreeMap::new(),
         size_declared_on: None,
         conditions: vec![],
         jobs: Default::default(),

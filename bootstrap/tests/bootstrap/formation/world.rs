@@ -180,6 +180,7 @@ pub(crate) fn add(world: &mut World, ordinal: u32) {
             approved: None,
             volume: None,
             size: None,
+            expansion: policies::world::Expansion::default(),
         },
     );
     let pilot = PilotFacts { life: Generation(1), liveness: Liveness::Live, report: Arc::new(report(ordinal)) };

@@ -77,9 +77,7 @@ pub(super) fn record(backups: &Backups<'_>, plan: Plan) -> Decision {
     let leaps = recorded.map(|recorded| follow(recorded, now).leaps).unwrap_or_default();
     next.retention.clock = interval.map(|interval| ClockRecord { seen: now, interval, leaps });
     let Some(before) = recorded.filter(|recorded| interval.is_some() && has_leapt(recorded, now)) else {
-        let mut plan = backups.write(plan, next, Action::Delete, String::new())?;
-        plan.reasons.pop();
-        return Ok(plan);
+        return backups.write(plan, next, Action::Delete, String::new()).map(Plan::without_event);
     };
     let fact = format!(
         "the clock is {} later than when it was last recorded, so retention counts that time only after another day. If the \

@@ -480,7 +480,5 @@ fn record_progress(backups: &Backups<'_>, plan: Plan, task: &Task, progress: Str
     }
     let mut next = backups.next_without_step();
     next.state.task = Some(Task { progress, progress_at: backups.now, ..task.clone() });
-    let mut plan = backups.write(plan, next, task.work.action, String::new())?;
-    plan.reasons.pop();
-    Ok(plan)
+    backups.write(plan, next, task.work.action, String::new()).map(Plan::without_event)
 }

@@ -3,8 +3,8 @@
 use super::*;
 use policies::decide::without_majority;
 use policies::plan::Rule;
-use policies::plan::condition::{EXPANSION_REFUSED, PAUSED, VOLUMES_EXPANDING};
-use policies::world::{ClaimSize, Drift, Owned, Pool};
+use policies::plan::condition::{EXPANSION_FAILED, EXPANSION_REFUSED, PAUSED, VOLUMES_EXPANDING};
+use policies::world::{ClaimSize, Drift, Expansion, ExpansionStage, Owned, Pool};
 use serde_json::{Value, json};
 
 const GI: u64 = 1 << 30;
@@ -82,6 +82,44 @@ fn smaller_pvcs_are_expanded_and_a_refusal_is_reported() {
     (1..3).for_each(|ordinal| sized(&mut world, ordinal, 20, 20));
     reconcile(&mut world);
     assert_eq!(record(&mut world).conditions, []);
+}
+
+/// The PVC of c-1 requests 20Gi and has 10Gi.
+fn expanding(stage: ExpansionStage) -> World {
+    let mut world = cluster(3, "");
+    world.set.storage = Some(20 * GI);
+    [(0, 20), (1, 10), (2, 20)].into_iter().for_each(|(ordinal, capacity)| sized(&mut world, ordinal, 20, capacity));
+    world.claims.get_mut(&name(1)).expect("a PVC").expansion = Expansion { stage, error: Some("why".to_owned()) };
+    reconcile(&mut world);
+    world
+}
+
+#[test]
+fn infeasible_expansion_is_reported_and_follows_a_lower_size() {
+    let mut world = expanding(ExpansionStage::Infeasible);
+    assert!(condition(&world, EXPANSION_FAILED).is_some_and(|why| why.contains("data-c-1 to 20Gi (why)")));
+    assert!(condition(&world, VOLUMES_EXPANDING).is_none());
+    world.set.storage = Some(10 * GI);
+    assert_eq!(patch(plan(&world)), None, "Kubernetes refuses a return to the capacity");
+    world.set.storage = Some(15 * GI);
+    let request = json!({ "resources": { "requests": { "storage": "15Gi" } } });
+    assert_eq!(patch(plan(&world)), Some(("pvc/data-c-1".to_owned(), request)));
+}
+
+#[test]
+fn pending_expansion_fails_at_its_deadline() {
+    for (stage, minutes, remedy) in
+        [(ExpansionStage::Pending, 30, "kubectl describe pvc"), (ExpansionStage::AwaitsNode, 5, "pilot restart c-1")]
+    {
+        let mut world = expanding(stage);
+        at(&mut world, minutes * 60 - 1);
+        assert!(condition(&world, EXPANSION_FAILED).is_none() && condition(&world, VOLUMES_EXPANDING).is_some());
+        at(&mut world, minutes * 60);
+        assert!(condition(&world, EXPANSION_FAILED).is_some_and(|why| why.contains(remedy)));
+        sized(&mut world, 1, 20, 20);
+        reconcile(&mut world);
+        assert!(condition(&world, EXPANSION_FAILED).is_none() && record(&mut world).expansions.is_empty());
+    }
 }
 
 #[test]

@@ -60,7 +60,7 @@ const HEALTHY: [(&str, &str); 48] = [
 ];
 
 /// A series, its value for 40 minutes, and the alerts that then fire.
-const CASES: [(&str, &str, &[&str]); 79] = [
+const CASES: [(&str, &str, &[&str]); 81] = [
     ("up", "1", &[]),
     ("up", "_", &["NoMetrics"]),
     ("up", "0", &["PilotDown"]),
@@ -72,6 +72,8 @@ const CASES: [(&str, &str, &[&str]); 79] = [
     ("pilot_database_unintended_ends_total", "0+0.2", &["DatabaseCrashing"]),
     ("pilot_database_disk_used_bytes", "71", &["DiskFilling"]),
     ("pilot_database_disk_used_bytes", "91", &["DiskFilling", "DiskFull"]),
+    ("pilot_condition condition='VolumeExpansionFailed'", "1", &["VolumeExpansionFailed"]),
+    ("pilot_condition condition='VolumeExpansionRefused'", "1", &["VolumeExpansionFailed"]),
     ("pilot_volume_state state='hung'", "1", &["VolumeUnhealthy"]),
     ("pilot_volume_state state='full'", "1", &["VolumeUnhealthy"]),
     ("pilot_volume_state state='read-only'", "1", &["VolumeUnhealthy"]),
