@@ -1,6 +1,7 @@
 //! A running sandbox: the model API served, its controllers and kubelet at work, pods as processes.
 
 mod beat;
+mod reclaim;
 
 use super::distribution::CassandraHome;
 use super::ip_family;

@@ -78,6 +78,11 @@ pub(crate) fn uid(value: &Value) -> &str {
     text(value, &["metadata", "uid"])
 }
 
+/// The value of an annotation; empty where absent.
+pub(crate) fn annotation<'a>(value: &'a Value, key: &str) -> &'a str {
+    text(value, &["metadata", "annotations", key])
+}
+
 /// Whether somebody asked for this object's deletion.
 pub(crate) fn is_terminating(value: &Value) -> bool {
     at(value, &["metadata", "deletionTimestamp"]).is_some_and(|stamp| !stamp.is_null())

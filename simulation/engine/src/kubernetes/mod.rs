@@ -17,6 +17,7 @@ mod events;
 mod faults;
 mod json;
 pub mod kubelet;
+pub mod limits;
 mod merge_keys;
 mod ownership;
 mod patch;

@@ -9,7 +9,7 @@ use super::invariant::written;
 use super::launchers::LISTENS_AT;
 use super::pods::Pod;
 use super::racks::{OnMachine, Sizes};
-use super::{Happening, Relabel, Request, World, gossip};
+use super::{Happening, PodEdit, Request, World, gossip};
 use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, DatabaseState, Versions};
 use protocol::id::{ClusterId, Generation, PilotId, PilotName, Uid};
@@ -186,7 +186,7 @@ impl World {
             let (from, id) = (agent.id.clone(), CallId(u64::MAX - self.now));
             let sent = self.sent(&call, agent.declared);
             let call = Box::new(call);
-            self.dispatch(Request { life, from, id, call, answer_after: None, held: false, sent, relabel: None });
+            self.dispatch(Request { life, from, id, call, answer_after: None, held: false, sent, edit: None });
         }
         let Some(agent) = self.agents.get(&life) else { return };
         let wait = self.clock(agent.place()).wait(TICK) + planted::happens_to_be(self.options.planted);
@@ -265,7 +265,12 @@ impl World {
         match output {
             Output::Effect(effect) => self.carry_out(life, effect),
             Output::Publish(report, admin) => self.publish(life, *report, Some(*admin)),
-            Output::LabelPod { id, call, within, label } => self.call_api(life, id, call, within, Some(Relabel(label))),
+            Output::LabelPod { id, call, within, label } => {
+                self.call_api(life, id, call, within, Some(PodEdit::Label(label)));
+            }
+            Output::PatchPod(write) => {
+                self.call_api(life, write.id, write.call, write.within, Some(PodEdit::Patch(write.change)));
+            }
             Output::HandOver { id, successor } => {
                 let Some(agent) = self.agents.get(&life) else { return };
                 let pod = agent.place.clone();
@@ -295,7 +300,7 @@ impl World {
         }
     }
 
-    fn call_api(&mut self, life: Life, id: CallId, call: Box<Call>, within: Millis, relabel: Option<Relabel>) {
+    fn call_api(&mut self, life: Life, id: CallId, call: Box<Call>, within: Millis, edit: Option<PodEdit>) {
         let Some(agent) = self.agents.get_mut(&life) else { return };
         agent.calls.insert(id);
         if self.options.planted.is_some()
@@ -312,7 +317,7 @@ impl World {
         let wait = self.clock(&place).wait(within.0);
         self.after(wait, Happening::Timeout(life, id));
         let sent = self.sent(&call, declared);
-        self.dispatch(Request { life, from, id, call, answer_after: None, held: false, sent, relabel });
+        self.dispatch(Request { life, from, id, call, answer_after: None, held: false, sent, edit });
     }
 
     fn carry_out(&mut self, life: Life, effect: Effect) {

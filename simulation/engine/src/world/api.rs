@@ -7,13 +7,14 @@ use super::fault::{plan, planted};
 use super::invariant::oracle::Commit;
 use super::invariant::written::Done;
 use super::racks::{OnMachine, Sizes};
-use super::{Happening, Relabel, Request, World};
+use super::{Happening, PodEdit, Request, World};
 use crate::kubernetes::{Body, Response};
 use policies::world::{ResourceVersion, Size};
 use protocol::id::{PilotId, PilotName};
 use serde_json::Value;
 use std::sync::Arc;
 use steps::event::Event;
+use steps::internal::add_pod_change;
 use steps::kubernetes::call::{Answer, Call, Failure};
 use steps::kubernetes::translate::{Names, decode, decode_items, encode, set_role_label};
 
@@ -158,7 +159,7 @@ impl World {
     /// A request has reached the API.
     pub(crate) fn execute(&mut self, request: Request) {
         let ordinal = self.ordinal_of_sender(&request);
-        let Request { life, from, id, call, answer_after, held, sent, relabel } = request;
+        let Request { life, from, id, call, answer_after, held, sent, edit } = request;
         if self.broken.fronts.in_admission.remove(&(life, id))
             && !self.agents.get(&life).is_some_and(|agent| agent.awaits(id))
         {
@@ -175,8 +176,10 @@ impl World {
                 return;
             }
         };
-        if let Some(Relabel(label)) = relabel {
-            set_role_label(&mut http, label);
+        match edit {
+            Some(PodEdit::Label(label)) => set_role_label(&mut http, label),
+            Some(PodEdit::Patch(change)) => add_pod_change(&mut http, &change),
+            None => {}
         }
         let before = self.cluster.target(&http.path);
         let stamp_before = before.as_ref().map(|(_, stamp)| *stamp);

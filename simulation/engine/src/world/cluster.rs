@@ -1,5 +1,6 @@
 //! The model Kubernetes as the world meets it: requests of pilots, its own controllers, and what a kubelet reads.
 
+mod limits;
 mod pools;
 mod racks;
 
@@ -117,6 +118,8 @@ pub struct Cluster {
     documents: Option<(KindId, Kept)>,
     /// The record as it was read last, with the object that held it.
     read: Option<(Arc<Value>, Option<Arc<ClusterRecord>>)>,
+    /// Whether kubelets report their containers' CPU and memory.
+    reports_resources: bool,
 }
 
 /// A document as people write it, in as few words as it takes. JSON is YAML as well.
@@ -141,7 +144,8 @@ fn time(now: u64) -> ModelTime {
 impl Cluster {
     /// A cluster whose set is told to have so many pods, each with this grace.
     pub fn new(seed: u64, replicas: u32, grace: u64, budget: Option<u32>) -> Self {
-        let mut cluster = Self { api: ModelApi::new(seed), pods: None, documents: None, read: None };
+        let api = ModelApi::new(seed);
+        let mut cluster = Self { api, pods: None, documents: None, read: None, reports_resources: false };
         cluster.api.admit_pods(inject);
         for node in ["node-a", "node-b", "node-c"] {
             // Cannot fail: the names are valid and the store is empty.
@@ -242,6 +246,9 @@ impl Cluster {
 
     /// Lets the controllers work until they have nothing left to do.
     pub fn reconcile(&mut self, now: u64) {
+        if self.reports_resources {
+            self.report_resources(now);
+        }
         for _ in 0..5 {
             if !controllers::reconcile_all(&mut self.api, time(now)) {
                 break;
@@ -700,7 +707,8 @@ impl Cluster {
 
     /// The uid and stamp of the object that a request is about.
     pub fn target(&self, path: &str) -> Option<(String, u64)> {
-        let name = path.trim_end_matches("/scale").trim_end_matches("/eviction").rsplit('/').next()?;
+        let object = path.trim_end_matches("/scale").trim_end_matches("/eviction").trim_end_matches("/resize");
+        let name = object.rsplit('/').next()?;
         let kind = [
             ("/statefulsets/", KindId::STATEFUL_SETS),
             ("/configmaps/", KindId::CONFIG_MAPS),

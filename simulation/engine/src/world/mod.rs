@@ -77,12 +77,17 @@ pub(crate) struct Request {
     /// It was held on purpose.
     held: bool,
     sent: invariant::members::Sent,
-    relabel: Option<Relabel>,
+    edit: Option<PodEdit>,
 }
 
-/// The role label that a request gives its pod. `None` removes the label.
-#[derive(Debug, Clone, Copy)]
-struct Relabel(Option<RoleLabel>);
+/// What a request changes in its pod, beside the stamp.
+#[derive(Debug, Clone)]
+enum PodEdit {
+    /// Its role label. `None` removes the label.
+    Label(Option<RoleLabel>),
+    /// An annotation, or its CPU and memory.
+    Patch(policies::internal::resize::PodChange),
+}
 
 /// Something that happens at some time.
 #[derive(Debug, Clone)]

@@ -26,6 +26,7 @@ mod mysql;
 mod network;
 mod pairs;
 mod pilots;
+mod platform;
 mod pools;
 mod postgresql;
 mod rack_rollouts;

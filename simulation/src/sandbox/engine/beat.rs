@@ -1,5 +1,6 @@
 //! What a sandbox does many times a second, as controllers and a kubelet do.
 
+use super::reclaim::Reclaimer;
 use super::{Inner, MARK, Options, get, lock, pods, wall, write_objects};
 use crate::database::{Pod, Server};
 use crate::kubernetes::kubelet::{ContainerEvent, ContainerRun, KubeletCommand, ProbeKind, StopSignal};
@@ -33,6 +34,7 @@ pub(super) async fn beat(
     let mut tick = tokio::time::interval(every);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut last_write = tokio::time::Instant::now();
+    let mut reclaimer = Reclaimer::default();
     loop {
         let mut batch = Vec::new();
         tokio::select! {
@@ -57,6 +59,7 @@ pub(super) async fn beat(
                     }
                 }
             }
+            reclaimer.follow(&api);
             let mut commands = inner.kubelet.step(&mut api, now, batch);
             commands.append(&mut inner.held);
             let is_held = |c: &KubeletCommand| match c {
@@ -95,6 +98,11 @@ pub(super) async fn beat(
             changed
         });
         for command in commands {
+            if let KubeletCommand::StartContainer { pod, .. } = &command
+                && let Err(error) = reclaimer.prepare(&options.layout, pod)
+            {
+                tracing::error!(%error, "cannot remove the data of a deleted PVC");
+            }
             obey(&options, database.as_ref(), &inner, &server, command, &ended_to, &events_to);
         }
     }

@@ -104,6 +104,7 @@ impl ModelApi {
             }
             if row.plural == "pods" && row.group.is_empty() {
                 sub("eviction", "policy", "v1", "Eviction", &["create"]);
+                sub("resize", "", "", &row.kind, &["get", "patch", "update"]);
             }
         }
         let group_version = if group.is_empty() { version.to_owned() } else { format!("{group}/{version}") };

@@ -435,8 +435,12 @@ impl ModelApi {
     fn dispatch(&mut self, now: ModelTime, call: Call) -> Granted {
         match (call.subresource, call.verb) {
             (Subresource::Main, Verb::Create) => self.create_call(now, call),
-            (Subresource::Main | Subresource::Status, Verb::Update) => self.update_call(now, call),
-            (Subresource::Main | Subresource::Status, Verb::Patch(kind)) => self.patch_call(now, call, kind),
+            (Subresource::Main | Subresource::Status | Subresource::Resize, Verb::Update) => {
+                self.update_call(now, call)
+            }
+            (Subresource::Main | Subresource::Status | Subresource::Resize, Verb::Patch(kind)) => {
+                self.patch_call(now, call, kind)
+            }
             (Subresource::Main, Verb::Delete) => {
                 let options = DeleteOptions::parse(&call.body)?;
                 self.delete_call(now, &call, &options)
@@ -444,7 +448,7 @@ impl ModelApi {
             (Subresource::Scale, Verb::Update) => self.scale_call(now, call, None),
             (Subresource::Scale, Verb::Patch(kind)) => self.scale_call(now, call, Some(kind)),
             (Subresource::Eviction, Verb::Create) => self.evict_call(now, &call),
-            (Subresource::Status, Verb::Create | Verb::Delete)
+            (Subresource::Status | Subresource::Resize, Verb::Create | Verb::Delete)
             | (Subresource::Scale, Verb::Create | Verb::Delete)
             | (Subresource::Eviction, Verb::Update | Verb::Patch(_) | Verb::Delete) => Err(ApiError::new(
                 Reason::MethodNotAllowed,

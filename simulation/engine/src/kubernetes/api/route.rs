@@ -10,6 +10,7 @@ pub(crate) enum Subresource {
     Status,
     Scale,
     Eviction,
+    Resize,
 }
 
 impl Subresource {
@@ -19,6 +20,7 @@ impl Subresource {
             Self::Status => "status",
             Self::Scale => "scale",
             Self::Eviction => "eviction",
+            Self::Resize => "resize",
         }
     }
 }
@@ -83,6 +85,7 @@ pub(crate) fn route(resources: &[Resource], path: &str) -> Result<Route, ApiErro
         "status" if resource.status => Subresource::Status,
         "scale" if resource.scale => Subresource::Scale,
         "eviction" if kind == KindId::PODS => Subresource::Eviction,
+        "resize" if kind == KindId::PODS => Subresource::Resize,
         _ => return Err(unknown()),
     };
     if resource.namespaced != namespace.is_some() && (!name.is_empty() || !resource.namespaced) {

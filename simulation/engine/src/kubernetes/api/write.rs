@@ -239,7 +239,7 @@ impl ModelApi {
             Subresource::Status => {
                 json!({"status": body.get("status").cloned().unwrap_or(Value::Null)})
             }
-            Subresource::Main | Subresource::Scale | Subresource::Eviction => {
+            Subresource::Main | Subresource::Scale | Subresource::Eviction | Subresource::Resize => {
                 let mut declared = declared_part(&body);
                 if row.status {
                     object(&mut declared).remove("status");
@@ -281,6 +281,7 @@ impl ModelApi {
                     }
                 }
             }
+            Subresource::Resize => new = with_resources(old, &new),
             Subresource::Main | Subresource::Scale | Subresource::Eviction => {}
         }
         check_deletion(&row.kind, &row.subject(&call.name), old, &new)?;
@@ -290,7 +291,10 @@ impl ModelApi {
             validation::types(call.kind, &new)?;
         }
         admission::on_update(call.kind, &mut new);
-        validation::on_update(call.kind, row, old, &new)?;
+        // The only change of a resize is one that no other write may make.
+        if call.subresource != Subresource::Resize {
+            validation::on_update(call.kind, row, old, &new)?;
+        }
         let terminating = is_terminating(old);
         if terminating
             && list(&new, &["metadata", "finalizers"])
@@ -336,6 +340,18 @@ impl ModelApi {
             api_version: self.resources[call.kind.0].api_version(),
         }
     }
+}
+
+/// The stored pod with the `resources` of the new one's containers. A resize ignores every other change.
+fn with_resources(old: &Value, new: &Value) -> Value {
+    let mut resized = old.clone();
+    for container in resized["spec"]["containers"].as_array_mut().into_iter().flatten() {
+        let wanted = list(new, &["spec", "containers"]).iter().find(|wanted| wanted["name"] == container["name"]);
+        if let Some(resources) = wanted.and_then(|wanted| wanted.get("resources")) {
+            set(container, &["resources"], resources.clone());
+        }
+    }
+    resized
 }
 
 fn keep_field(old: &Value, new: &mut Value, key: &str) {

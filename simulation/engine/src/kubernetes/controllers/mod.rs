@@ -1,6 +1,7 @@
 //! The controllers of a cluster, each a pass over the store: no state but what tells that nothing changed.
 
 mod disruption;
+mod expansion;
 mod garbage;
 mod node;
 mod scheduler;

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::super::api::ModelApi;
-use super::super::json::{at, condition, is_terminating, list, name, set, text};
+use super::super::json::{annotation, at, condition, is_terminating, list, name, namespace, set, text};
+use super::super::limits::{LOCAL_TO, MOST_PODS};
 use super::super::resource::KindId;
 use super::super::time::ModelTime;
 
@@ -32,7 +33,8 @@ pub(super) fn reconcile(api: &mut ModelApi, now: ModelTime) {
     for pod in waiting {
         let chosen = nodes
             .iter()
-            .filter(|node| fits(node, &pod))
+            .filter(|node| fits(node, &pod) && has_volumes(api, node, &pod))
+            .filter(|node| has_room(node, load.get(name(node)).copied().unwrap_or(0)))
             .min_by_key(|node| (load.get(name(node)).copied().unwrap_or(0), name(node).to_owned()));
         match chosen {
             Some(node) => {
@@ -42,6 +44,19 @@ pub(super) fn reconcile(api: &mut ModelApi, now: ModelTime) {
             None => report_unschedulable(api, now, &pod, nodes.len()),
         }
     }
+}
+
+fn has_room(node: &Value, pods: usize) -> bool {
+    annotation(node, MOST_PODS).parse::<usize>().ok().is_none_or(|most| pods < most)
+}
+
+/// Whether the pod has no local volume on another node.
+fn has_volumes(api: &ModelApi, node: &Value, pod: &Value) -> bool {
+    list(pod, &["spec", "volumes"]).iter().all(|volume| {
+        let claim = api.get(KindId::CLAIMS, namespace(pod), text(volume, &["persistentVolumeClaim", "claimName"]));
+        let local_to = claim.map_or("", |claim| annotation(claim, LOCAL_TO));
+        local_to.is_empty() || local_to == name(node)
+    })
 }
 
 fn fits(node: &Value, pod: &Value) -> bool {

@@ -9,6 +9,7 @@ use super::super::api::{DeleteOptions, ModelApi};
 use super::super::json::{is_terminating, list, name, namespace, set, text, uid};
 use super::super::resource::KindId;
 use super::super::time::ModelTime;
+use super::expansion;
 
 const USER: &str = "system:serviceaccount:kube-system:persistent-volume-binder";
 const PROTECTION: &str = "kubernetes.io/pvc-protection";
@@ -88,10 +89,19 @@ fn bind(api: &mut ModelApi, now: ModelTime, claim: &Value) {
     write_status(api, now, &changed);
 }
 
-/// A larger request is granted at once: the directory behind it has no size.
+/// A larger request is granted at once, unless the claim has a limit: the directory behind it has no size.
 fn grow(api: &mut ModelApi, now: ModelTime, claim: &Value) {
-    if claim["status"]["capacity"]["storage"] != claim["spec"]["resources"]["requests"]["storage"] {
-        write_status(api, now, claim);
+    if claim["status"]["capacity"]["storage"] == claim["spec"]["resources"]["requests"]["storage"] {
+        return;
+    }
+    match expansion::unfinished(api, claim) {
+        None => write_status(api, now, claim),
+        Some(status) if status == claim["status"] => {}
+        Some(status) => {
+            let mut changed = claim.clone();
+            set(&mut changed, &["status"], status);
+            let _lost_race = api.update_status(now, USER, KindId::CLAIMS, changed);
+        }
     }
 }
 

@@ -15,6 +15,7 @@ mod address;
 mod container;
 mod pod;
 mod probe;
+pub(crate) mod resize;
 mod status;
 
 use std::collections::BTreeMap;

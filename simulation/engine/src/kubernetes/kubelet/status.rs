@@ -32,6 +32,7 @@ impl PodRun {
         ] {
             set(&mut changed, &["status", key], value);
         }
+        super::resize::report(stored, &mut changed);
         if changed["status"] == stored["status"] {
             return;
         }

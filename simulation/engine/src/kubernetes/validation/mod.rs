@@ -84,7 +84,7 @@ pub(crate) fn on_update(kind: KindId, resource: &Resource, old: &Value, new: &Va
                     .and_then(|size| quantity(size.as_str().unwrap_or("")))
             };
             let (small, large) = (asked(&mut before), asked(&mut after));
-            // Until it is bound nothing changes, then only the size, and upwards.
+            // Until it is bound nothing changes, then only the size, which falls only while it stays above the capacity.
             let bound = text(old, &["status", "phase"]) == "Bound";
             if before != after || (small != large && !bound) {
                 return forbidden(
@@ -92,10 +92,10 @@ pub(crate) fn on_update(kind: KindId, resource: &Resource, old: &Value, new: &Va
                     "Forbidden: spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims",
                 );
             }
-            if large < small {
+            if large < small && large <= quantity(text(old, &["status", "capacity", "storage"])) {
                 return forbidden(
                     "spec.resources.requests.storage",
-                    "Forbidden: field can not be less than previous value",
+                    "Forbidden: field can not be less than status.capacity",
                 );
             }
             Ok(())

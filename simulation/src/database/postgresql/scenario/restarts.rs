@@ -1,12 +1,12 @@
 //! Members that start again without what they usually rely on.
 
 use super::{Postgres, all_pods, member, timeline};
-use crate::kubernetes::Request;
+use crate::kubernetes::{PatchKind, Request};
 use crate::sandbox::manifests::{CLAIM, NAMESPACE};
 use crate::sandbox::process::Signal;
 use crate::scenario::sandbox::voters::{Inspector, eventually, faults, recovery, secondaries, writer};
 use crate::scenario::sandbox::{Stage, StoryError, failed, must, replacement};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::time::Instant;
 
 /// A standby's pod is replaced while the primary's pilot is frozen. It streams again, without an election.
@@ -42,6 +42,7 @@ pub(super) async fn all_volumes_are_restored(stage: &mut Stage) -> Result<(), St
     let pods = all_pods(stage);
     let old_claim = claim_uid(stage, &pods[0])?;
     for pod in &pods {
+        retain_volume(stage, pod)?;
         faults::delete_claim(stage, pod)?;
     }
     faults::take_down(stage, &pods).await?;
@@ -67,6 +68,14 @@ pub(super) async fn all_volumes_are_restored(stage: &mut Stage) -> Result<(), St
     let seen = format!("all {} rows kept, and {} cloned again", written.numbers.len(), pods[2]);
     stage.evidence.step("all PVCs restored from snapshots", begun.elapsed(), None, seen);
     writer::write(stage).await
+}
+
+/// The pod's next PVC then gets the data of this one.
+fn retain_volume(stage: &Stage, pod: &str) -> Result<(), StoryError> {
+    let path = format!("/api/v1/persistentvolumes/pvc-{}", claim_uid(stage, pod)?);
+    let policy = json!({ "spec": { "persistentVolumeReclaimPolicy": "Retain" } });
+    stage.sandbox.ask(Request::patch("admin", &path, PatchKind::Merge, policy))?;
+    Ok(())
 }
 
 fn claim_uid(stage: &Stage, pod: &str) -> Result<String, StoryError> {
