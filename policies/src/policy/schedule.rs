@@ -2,7 +2,7 @@
 
 use super::automation::sample::LocalTime;
 use super::text::SyntaxError;
-use croner::parser::{CronParser, Seconds, Year};
+use croner::parser::{CronParser, FixedTimeRule, Seconds, Year};
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 use jiff::{Timestamp, ZonedDateTime};
 use std::fmt;
@@ -25,8 +25,12 @@ impl Cron {
 
     pub(super) fn from_text(text: &str) -> Result<Self, SyntaxError> {
         let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
-        let parser =
-            CronParser::builder().seconds(Seconds::Disallowed).year(Year::Disallowed).sloppy_ranges(true).build();
+        let parser = CronParser::builder()
+            .seconds(Seconds::Disallowed)
+            .year(Year::Disallowed)
+            .sloppy_ranges(true)
+            .fixed_time_rule(FixedTimeRule::NoWildcard)
+            .build();
         if !text.is_ascii() {
             return Err(SyntaxError::Cron);
         }

@@ -281,6 +281,14 @@ fn daily_schedule_fires_once_a_day_across_daylight_saving_time() {
 }
 
 #[test]
+fn each_listed_hour_fires_once_a_day_across_daylight_saving_time() {
+    let schedule = Schedule::parse("0 2,14 * * *", "Europe/Berlin").expect("valid");
+    let times = std::iter::successors(schedule.next_after(MONDAY - 1), |time| schedule.next_after(*time));
+    let days = times.take(2 * 365).map(|time| (time - MONDAY) / DAY);
+    assert!(days.eq((0..365).flat_map(|day| [day, day])));
+}
+
+#[test]
 fn malformed_schedule_is_refused_and_a_valid_one_survives_printing() {
     for (spec, remedy) in [
         ("schedule: '0 25 * * *'", "hour (0-23)"),
