@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use steps::database::search::Shard;
 
 /// The fields of a shard copy that are requested.
-pub(super) const FIELDS: [&str; 4] = ["state", "node", "relocating_node", "*.failed_attempts"];
+pub(super) const FIELDS: [&str; 5] = ["state", "node", "relocating_node", "searchOnly", "*.failed_attempts"];
 /// The default of `index.allocation.max_retries`.
 const MAX_RETRIES: u32 = 5;
 
@@ -51,6 +51,9 @@ struct ShardCopy {
     state: CopyState,
     node: Option<DatabaseIdentity>,
     relocating_node: Option<DatabaseIdentity>,
+    /// OpenSearch's search replicas take no writes, and cannot become primaries.
+    #[serde(default, rename = "searchOnly")]
+    is_search_only: bool,
     unassigned_info: Option<Failures>,
     relocation_failure_info: Option<Failures>,
 }
@@ -133,9 +136,16 @@ impl ShardCopy {
 }
 
 fn shard(number: u32, copies: Vec<ShardCopy>) -> Shard {
+    // An index that is scaled to search only has no other copies.
+    let has_writers = copies.iter().any(|copy| !copy.is_search_only);
     let started = Vec::with_capacity(copies.len());
-    let mut shard = Shard { number, wanted: copies.len(), started, ..Shard::default() };
+    let mut shard = Shard { number, started, ..Shard::default() };
     for copy in copies {
+        if copy.is_search_only && has_writers {
+            shard.search_replicas.extend(copy.node);
+            continue;
+        }
+        shard.wanted += 1;
         match copy.state {
             CopyState::Started | CopyState::Relocating => {
                 shard.started.extend(copy.node);
@@ -166,7 +176,16 @@ mod tests {
         let table = table(&[("logs", json!([moving, failed]))]);
         assert!(table.has_failed_allocations());
         let [started, receiving] = ["a", "b"].map(|node| vec![DatabaseIdentity::new(node)]);
-        assert_eq!(table.into_shards(), [Shard { index: "logs".into(), number: 0, wanted: 2, started, receiving }]);
+        let expected = Shard { index: "logs".into(), wanted: 2, started, receiving, ..Shard::default() };
+        assert_eq!(table.into_shards(), [expected]);
+    }
+
+    #[test]
+    fn search_replica_is_no_copy_that_can_take_over() {
+        let copy = |node: &str, only: bool| json!({ "state": "STARTED", "node": node, "searchOnly": only });
+        let shards = table(&[("logs", json!([copy("a", false), copy("b", true)]))]).into_shards();
+        let [started, search_replicas] = ["a", "b"].map(|node| vec![DatabaseIdentity::new(node)]);
+        assert_eq!(shards, [Shard { index: "logs".into(), wanted: 1, started, search_replicas, ..Shard::default() }]);
     }
 
     #[test]

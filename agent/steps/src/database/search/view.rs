@@ -73,6 +73,8 @@ pub struct Shard {
     pub started: Vec<DatabaseIdentity>,
     /// The nodes that are receiving a copy.
     pub receiving: Vec<DatabaseIdentity>,
+    /// The nodes with a search replica. It cannot become the primary, so the other fields leave it out.
+    pub search_replicas: Vec<DatabaseIdentity>,
 }
 
 impl Node {
@@ -133,7 +135,9 @@ impl AdminView {
 
     /// The shards with a copy on this node, active or not.
     pub fn shards_on<'a>(&'a self, id: &'a DatabaseIdentity) -> impl Iterator<Item = &'a Shard> {
-        self.shards.iter().filter(move |shard| shard.started.contains(id) || shard.receiving.contains(id))
+        self.shards.iter().filter(move |shard| {
+            shard.started.contains(id) || shard.receiving.contains(id) || shard.search_replicas.contains(id)
+        })
     }
 
     /// A shard that keeps this node from counting as drained.

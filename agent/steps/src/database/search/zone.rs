@@ -55,6 +55,9 @@ pub fn placement(id: &DatabaseIdentity, seen: &AdminView, zones: &Zones) -> Plac
     };
     let remains = |node: &&DatabaseIdentity| seen.node(node).is_present() && zones.of_nodes.get(*node) != Some(zone);
     let of_shards = seen.shards.iter().find_map(|shard| {
+        if shard.search_replicas.len() > 1 && shard.search_replicas.iter().filter(remains).count() == 0 {
+            return Some(format!("index {} has a shard without a search replica outside zone {zone}", shard.index));
+        }
         // A copy that moves into the zone may arrive at any time.
         let arriving = shard.receiving.iter().filter(|node| !remains(node)).count();
         let moving = arriving.min((shard.started.len() + shard.receiving.len()).saturating_sub(shard.wanted));
@@ -96,11 +99,22 @@ mod tests {
         let (started, receiving) = (ids(started), ids(receiving));
         let view = AdminView {
             nodes: all.iter().map(|id| (id.clone(), node(id))).collect(),
-            shards: vec![Shard { index: "logs".to_owned(), number: 0, wanted: 2, started, receiving }],
+            shards: vec![Shard { index: "logs".to_owned(), wanted: 2, started, receiving, ..Shard::default() }],
             ..AdminView::default()
         };
         let of_nodes = all.iter().map(|id| (id.clone(), id.as_str()[..1].to_owned())).collect();
         (view, Zones { of_nodes, copies_for_writes: None })
+    }
+
+    #[test]
+    fn zone_with_all_search_replicas_of_a_shard_is_an_obstacle() {
+        let check = |search_replicas: &[&str]| {
+            let (mut view, zones) = cluster(&["a1", "b1", "c1"], &["b1", "c1"], &[]);
+            view.shards[0].search_replicas = ids(search_replicas);
+            placement(&DatabaseIdentity::new("a1"), &view, &zones).obstacle.is_some()
+        };
+        assert!(check(&["a1", "a2"]));
+        assert!(!check(&["a1", "b2"]));
     }
 
     #[test]

@@ -330,7 +330,8 @@ impl Shards {
     pub(super) fn seen(&self) -> Vec<search::Shard> {
         let seen = |(number, shard): (usize, &Shard)| {
             let (started, receiving) = shard.copies.keys().cloned().partition(|node| shard.is_started(node));
-            search::Shard { index: format!("index-{number}"), number: 0, wanted: shard.wanted(), started, receiving }
+            let index = format!("index-{number}");
+            search::Shard { index, wanted: shard.wanted(), started, receiving, ..search::Shard::default() }
         };
         self.0.iter().enumerate().map(seen).collect()
     }
