@@ -40,10 +40,10 @@ resources: {}
   # requests: { cpu: 2, memory: 8Gi }
   # limits: { memory: 8Gi }
 
-# The database's version (docs/reference/compatibility.md).
-# version: "18.6"
+# The database's version (docs/reference/compatibility.md). Set the newest patch: the default never moves, because that would restart your members.
+# version: "18.7"
 # The database's image. Default: the official one of that version.
-# image: postgres:18.6
+# image: postgres:18.7
 # imagePullPolicy: IfNotPresent
 # imagePullSecrets: [registry]
 

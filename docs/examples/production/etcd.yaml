@@ -1,6 +1,6 @@
 # Helm values for etcd in production. docs/start/production.md has the steps and the Secrets.
 database: etcd
-version: "3.6.16"
+version: "3.6.18"
 pilot:
   image: registry.example/pilot:0.5.0  # CHANGE
 

@@ -1,6 +1,6 @@
 # Helm values for MongoDB in production. docs/start/production.md has the steps and the Secrets.
 database: mongodb
-version: "8.0.23"
+version: "8.0.40"
 pilot:
   image: registry.example/pilot:0.5.0  # CHANGE
 

@@ -1,6 +1,6 @@
 # Helm values for MySQL in production. docs/start/production.md has the steps and the Secrets.
 database: mysql
-version: "8.4.10"
+version: "8.4.13.1"
 pilot:
   image: registry.example/pilot:0.5.0  # CHANGE
 

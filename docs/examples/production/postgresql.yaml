@@ -1,6 +1,6 @@
 # Helm values for PostgreSQL in production. docs/start/production.md has the steps and the Secrets.
 database: postgresql
-version: "18.6"
+version: "18.7"
 pilot:
   image: registry.example/pilot:0.5.0  # CHANGE
 

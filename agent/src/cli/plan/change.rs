@@ -145,10 +145,11 @@ fn database_image(set: &Value) -> Option<&str> {
     items(&set["spec"]["template"]["spec"]["containers"]).find(launches)?["image"].as_str()
 }
 
-/// The version in a tag such as `5.0.9-jammy` or `v3.6.16`.
+/// The version in a tag such as `5.0.9-jammy` or `v3.6.16`. A fourth number, as in `8.4.13.1`, counts the builds of one release.
 fn version_in(image: &str) -> Option<String> {
     let (_, tag) = image.split('@').next()?.rsplit_once(':')?;
     let version = tag.strip_prefix('v').unwrap_or(tag).split('-').next()?;
     let numbers: Vec<u32> = version.split('.').map(|number| number.parse().ok()).collect::<Option<_>>()?;
-    (numbers.len() == 3).then(|| version.to_owned())
+    let ([major, minor, patch] | [major, minor, patch, _]) = numbers[..] else { return None };
+    Some(format!("{major}.{minor}.{patch}"))
 }

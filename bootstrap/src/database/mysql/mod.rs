@@ -36,7 +36,7 @@ pub static PROFILE: Profile = Profile {
     image: "mysql",
     versions: Versions {
         default: "8.4.10",
-        pattern: r"^(8\.4|9\.[0-9])\.[0-9]{1,3}$",
+        pattern: r"^(8\.4|9\.[0-9])(\.[0-9]{1,3}){1,2}$",
         description: "a release of 8.4 or 9, such as 8.4.10",
     },
     user: 999,
