@@ -117,7 +117,7 @@ rules:
   cautions:
     unlisted: .*
     risky: []
-    directories: ""
+    directories: audit_logging_options\.audit_logs_dir|full_query_logging_options\.log_dir|heap_dump_path
     sizes: []
     reservedUsers: ""
     hasOneOwner: false

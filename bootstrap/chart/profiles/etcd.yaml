@@ -109,7 +109,7 @@ rules:
   cautions:
     unlisted: experimental-.*
     risky: []
-    directories: ""
+    directories: log-outputs
     sizes:
     - names: quota-backend-bytes
       unit: 1

@@ -7,7 +7,7 @@ plural: mysqlclusters
 image: mysql
 versions:
   default: "8.4.10"
-  pattern: ^(8\.4|9\.[0-9])\.[0-9]{1,3}$
+  pattern: ^(8\.4|9\.[0-9])(\.[0-9]{1,3}){1,2}$
   description: a release of 8.4 or 9, such as 8.4.10
 user: 999
 group: 999
@@ -214,7 +214,7 @@ rules:
   cautions:
     unlisted: (loose|skip|disable|enable|maximum)_.*|.*\..*
     risky: []
-    directories: (loose_)?tmpdir
+    directories: (loose_)?((innodb_|(replica|slave)_load_)?tmpdir|innodb_temp_tablespaces_dir|(slow_query|general)_log_file)
     sizes:
     - names: >-
         (loose_)?(innodb_(buffer_pool|log_buffer)_size|key_buffer_size|temptable_max_ram|group_replication_message_cache_size)

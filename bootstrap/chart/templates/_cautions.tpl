@@ -1,15 +1,15 @@
 {{/* Settings compared with the pod that they are for, by the profile's `cautions`, as `pilot render` does. One line for each. */}}
 
-{{/* The settings that name a directory on none of the database container's volumes, separated by spaces. */}}
+{{/* The settings that name a path on none of the database container's volumes, separated by spaces. */}}
 {{- define "pilotmesh.lackingDirectories" -}}
 {{- $pattern := (include "pilotmesh.profile" . | fromYaml).rules.cautions.directories -}}
 {{- if and $pattern .Values.settings (ne (toString .Values.checkSettings) "false") -}}
   {{- $all := (include "pilotmesh.given" . | fromJson).all -}}
-  {{- $mounts := list "/dev/shm" -}}
+  {{- $mounts := list "/dev/shm" "/dev/null" "/dev/stdout" "/dev/stderr" "/proc/self/fd" -}}
   {{- range $all }}{{ if eq .field "volumeMounts" }}{{ $mounts = append $mounts (trimSuffix "/" .name | regexQuoteMeta) }}{{ end }}{{ end -}}
   {{- range $one := $all -}}
     {{- if and (eq .field "settings") (include "pilotmesh.matches" (list $pattern .name)) -}}
-      {{- range splitList ":" .value -}}
+      {{- range regexSplit "[:,]" .value -1 -}}
         {{- if and (hasPrefix "/" .) (not (regexMatch (printf "^(%s)(/|$)" (join "|" $mounts)) .)) }} {{ $one.name }}{{ end -}}
       {{- end -}}
     {{- end -}}
@@ -20,7 +20,7 @@
 {{- define "pilotmesh.directoryErrors" -}}
 {{- with include "pilotmesh.lackingDirectories" . }}
   {{- if ((first (include "pilotmesh.podTemplate" $ | fromYaml).spec.containers).securityContext).readOnlyRootFilesystem }}
-    settings.{{ trim . }} must name a directory on a volume of the database container, whose root file system is read-only: remove it, or mount a volume there
+    settings.{{ trim . }} must name a path on a volume of the database container, whose root file system is read-only: remove it, or mount a volume there
   {{- end }}
 {{- end }}
 {{- end -}}
@@ -50,7 +50,7 @@
 Helm may have rounded {{ trim . }}: put a number this large in quotes.
 {{- end }}
 {{- with include "pilotmesh.lackingDirectories" . }}
-Setting {{ trim . }} should name a directory on a volume of the database container, because the server does not start unless it can write there: remove it, or mount a volume there.
+Setting {{ trim . }} should name a path on a volume of the database container, because the server must write there: remove it, or mount a volume there.
 {{- end }}
 {{- if and .Values.settings (ne (toString .Values.checkSettings) "false") }}
   {{- $cautions := $db.rules.cautions }}

@@ -1,6 +1,7 @@
 //! A Deployment in place of a StatefulSet. It is refused, together with all that would still be refused after its conversion.
 
 use super::select;
+use super::survey::survey;
 use crate::injection::companions::identity;
 use crate::injection::database::rebind_remedy;
 use crate::injection::edit::Step;
@@ -38,23 +39,26 @@ pub(super) fn obstacles(
     let (set, claims) = converted(deployment);
     let (_, injection) = select(&Value::from(set.clone()), options, extras);
     let convert = "with podManagementPolicy: Parallel, a headless Service and a volumeClaimTemplate";
+    let adopting = Options { adopt: true, ..options.clone() };
+    let obstacle = survey(&set, others, &adopting, extras).ok().and_then(|found| found.deployment_obstacle());
+    let import = obstacle.map(|obstacle| format!("{obstacle}, so leave it running, and {}", injection.data_transfer()));
     let remedy = match (claims.is_empty(), options.adopt) {
         (true, true) => format!(
             "it has no PVC, so a restart may lose its data: leave it running, and {}",
             injection.data_transfer()
         ),
         (true, false) => format!("convert it to a StatefulSet {convert}"),
-        (false, true) => {
+        (false, true) => import.unwrap_or_else(|| {
             format!(
                 "it needs a StatefulSet {convert}. {}. Before you edit its pods, set its strategy to Recreate, or two \
                  servers run on one volume",
                 rebind_remedy(injection, &claims.join(", "))
             )
-        }
+        }),
         (false, false) => format!(
-            "for a new, empty cluster, convert it to a StatefulSet {convert}. To keep the data in PVC {}, run \
-             `pilot adopt`",
-            claims.join(", ")
+            "for a new, empty cluster, convert it to a StatefulSet {convert}. To keep the data in PVC {}{}",
+            claims.join(", "),
+            import.map_or_else(|| ", run `pilot adopt`".to_owned(), |import| format!(": {import}"))
         ),
     };
     let mut faults = vec![Fault {

@@ -27,6 +27,15 @@ pub struct Survey {
     pub data_transfer: &'static str,
 }
 
+impl Survey {
+    /// Why `pilot adopt` cannot take this server out of a Deployment, as a clause.
+    pub fn deployment_obstacle(&self) -> Option<&'static str> {
+        const STORED_HOST: &str = "the server has stored its host name, which a StatefulSet would change";
+        let has_stored_host = self.stores_member_hosts && !self.needs.replication;
+        self.needs.obstacle.or(has_stored_host.then_some(STORED_HOST))
+    }
+}
+
 /// Surveys a StatefulSet. `others` are the objects that it refers to.
 ///
 /// # Errors

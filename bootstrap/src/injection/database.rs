@@ -276,12 +276,18 @@ impl Judge<'_> {
                 self.conflict(&at, &format!("missing {wanted}"), rule, "correct the name, or mount it");
             }
             (Some(_) | None, None) => {
-                let remedy = match (claims.is_empty(), options.adopt) {
-                    (true, _) => remedy,
-                    (false, true) => {
+                let obstacle = self.injection.adoption_needs(self, container).obstacle;
+                let remedy = match (claims.is_empty(), options.adopt, obstacle) {
+                    (true, ..) => remedy,
+                    (false, _, Some(obstacle)) => format!(
+                        "for a new, empty cluster, {add}. To keep the data in PVC {claims}: {obstacle}, so leave it \
+                         running, and {}",
+                        self.injection.data_transfer()
+                    ),
+                    (false, true, None) => {
                         format!("it needs a volumeClaimTemplate. {}", rebind_remedy(self.injection, &claims))
                     }
-                    (false, false) => format!("{add}. To keep the data in PVC {claims}, run `pilot adopt`"),
+                    (false, false, None) => format!("{add}. To keep the data in PVC {claims}, run `pilot adopt`"),
                 };
                 self.missing(&at, "give each member a PVC for its data", &remedy);
             }

@@ -20,6 +20,8 @@ pub struct AdoptionNeeds {
     pub replication: bool,
     /// The key with which members authenticate each other.
     pub member_key: bool,
+    /// Why the server lacks replication and cannot get it, as a clause.
+    pub obstacle: Option<&'static str>,
 }
 
 /// The steps of `pilot inject` that depend on the database, in the order in which they run.

@@ -11,7 +11,7 @@ pub(crate) struct Cautions {
     pub(crate) unlisted: &'static str,
     /// The settings that work only with some images or nodes.
     pub(crate) risky: &'static [Harmful],
-    /// The settings that name directories to write to, separated by colons.
+    /// The settings that name directories or files to write to, separated by colons or commas.
     pub(crate) directories: &'static str,
     /// The settings that take a part of the pod's memory or volume.
     pub(crate) sizes: &'static [Size],

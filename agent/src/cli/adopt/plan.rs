@@ -29,8 +29,10 @@ pub(super) fn plan(workload: &Value, seen: &Objects, request: &Request) -> Resul
         return Err(Refusal::HasPilots(Key::of(workload)));
     }
     let survey = convert::survey(workload, seen, request)?;
-    if workload["kind"] == DEPLOYMENT && survey.stores_member_hosts && !survey.needs.replication {
-        return Err(Refusal::StoredHost(Key::of(workload), survey.data_transfer));
+    if workload["kind"] == DEPLOYMENT
+        && let Some(obstacle) = survey.deployment_obstacle()
+    {
+        return Err(Refusal::Unconvertible(Key::of(workload), obstacle, survey.data_transfer));
     }
     if replicas(workload) > 1 && plain_claim(workload, &survey).is_some() {
         return Err(Refusal::SharedVolume(Key::of(workload), replicas(workload), survey.data_transfer));

@@ -30,8 +30,8 @@ pub(super) enum Refusal {
          running server for its version, and set exactly that as the tag"
     )]
     FloatingTag(String),
-    #[error("the server in {0} has stored its host name, which a StatefulSet would change: leave it running, and {1}")]
-    StoredHost(Key, &'static str),
+    #[error("{0} cannot be adopted: {1}. Leave it running, and {2}")]
+    Unconvertible(Key, &'static str, &'static str),
     #[error(
         "a ready pod of {0} does not show that the next may stop: use `pilot inject --adopt`, and restart the pods \
          as docs/tasks/adopt.md describes"

@@ -60,7 +60,10 @@ pub(super) const RULES: Rules = Rules {
         rule: "not replace the configuration file in which the pilot sets addresses, passwords and TLS",
         remedy: "remove the option, and put the file's content in `settings`",
     }],
-    cautions: Cautions::NONE,
+    cautions: Cautions {
+        directories: r"audit_logging_options\.audit_logs_dir|full_query_logging_options\.log_dir|heap_dump_path",
+        ..Cautions::NONE
+    },
     written_paths: None,
     jvm_variable: "JVM_OPTS",
     backup_plugins: &[],

@@ -28,6 +28,7 @@ const REQUESTS: &[Request] = &[
 
 const CAUTIONS: Cautions = Cautions {
     unlisted: "experimental-.*",
+    directories: "log-outputs",
     // A defragmentation or a backup needs room for a second copy.
     sizes: &[Size { names: "quota-backend-bytes", unit: 1, of: Capacity::Volume, percent: 50 }],
     ..Cautions::NONE

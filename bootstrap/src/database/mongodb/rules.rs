@@ -42,6 +42,7 @@ const CAUTIONS: Cautions = Cautions {
         rule: "be omitted, because the official image has no audit log, and does not start with it",
         remedy: "remove auditLog, unless your image has it",
     }],
+    directories: r"setParameter\.(diagnosticDataCollectionDirectoryPath|trafficRecordingDirectory|backtraceLogFile)",
     sizes: &[
         Size {
             names: r"storage\.wiredTiger\.engineConfig\.cacheSizeGB",

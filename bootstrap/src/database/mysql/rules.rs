@@ -87,7 +87,7 @@ const HARMFUL: &[Harmful] = &[
 const CAUTIONS: Cautions = Cautions {
     // The server ignores an unknown option with `loose_`. A name with a dot belongs to a component.
     unlisted: r"(loose|skip|disable|enable|maximum)_.*|.*\..*",
-    directories: "(loose_)?tmpdir",
+    directories: "(loose_)?((innodb_|(replica|slave)_load_)?tmpdir|innodb_temp_tablespaces_dir|(slow_query|general)_log_file)",
     sizes: &[
         Size {
             names: "(loose_)?(innodb_(buffer_pool|log_buffer)_size|key_buffer_size|temptable_max_ram|group_replication_message_cache_size)",

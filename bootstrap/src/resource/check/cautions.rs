@@ -10,8 +10,10 @@ use crate::resource::reader::{Found, Reader};
 use crate::resource::{Cluster, Quantity};
 use policies::fault::quiet;
 
-const DIRECTORY_RULE: &str = "name a directory on a volume of the database container";
+const DIRECTORY_RULE: &str = "name a path on a volume of the database container";
 const DIRECTORY_REMEDY: &str = "remove it, or mount a volume there";
+/// What every container can write to.
+const WRITABLE: [&str; 5] = ["/dev/shm", "/dev/null", "/dev/stdout", "/dev/stderr", "/proc/self/fd"];
 
 /// Rejects a directory that cannot be written to, and warns of the rest.
 pub(super) fn check(reader: &mut Reader, spec: &Found<'_>, cluster: &Cluster, warnings: &mut Vec<String>) {
@@ -57,7 +59,7 @@ impl<'a> Container<'a> {
         Self {
             memory: container.at(&["resources", "limits", "memory"]).and_then(quantity),
             volume: template.and_then(|one| one.at(&["spec", "resources", "requests", "storage"])).and_then(quantity),
-            mounts: mounts.iter().map(path).chain(["/dev/shm"]).collect(),
+            mounts: mounts.iter().map(path).chain(WRITABLE).collect(),
         }
     }
 
@@ -83,19 +85,18 @@ impl<'a> Container<'a> {
         ))
     }
 
-    /// Whether the setting names a directory that is on none of the container's volumes.
+    /// Whether the setting names a path that is on none of the container's volumes.
     pub(crate) fn lacks_directory(&self, profile: &Profile, name: &str, value: &str) -> bool {
         let is_mounted =
             |path: &str| self.mounts.iter().any(|mount| format!("{path}/").starts_with(&format!("{mount}/")));
         matches(profile.rules.cautions.directories, name)
-            && value.split(':').any(|path| path.starts_with('/') && !is_mounted(path))
+            && value.split([':', ',']).any(|path| path.starts_with('/') && !is_mounted(path))
     }
 
     /// The warning for such a setting, if the image itself may have that directory.
     pub(crate) fn directory_warning(name: &str) -> String {
         format!(
-            "setting {} should {DIRECTORY_RULE}, because the server does not start unless it can write there: \
-             {DIRECTORY_REMEDY}",
+            "setting {} should {DIRECTORY_RULE}, because the server must write there: {DIRECTORY_REMEDY}",
             quiet(name)
         )
     }

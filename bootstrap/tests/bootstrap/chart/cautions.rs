@@ -107,6 +107,21 @@ fn settings_that_depend_on_the_pod_get_a_warning() {
 }
 
 #[test]
+fn file_that_the_server_writes_needs_a_volume() {
+    let writable =
+        "podTemplate: {spec: {containers: [{name: database, securityContext: {readOnlyRootFilesystem: false}}]}}";
+    let settings = format!("settings: {{log-outputs: 'stderr,/var/log/etcd.log'}}\n{writable}");
+    assert_warnings(&etcd::PROFILE, &settings, &["log-outputs should name a path"], &[]);
+    let settings = "settings: {slow_query_log_file: /dev/stderr, general_log_file: all.log}";
+    assert_warnings(&mysql::PROFILE, settings, &[], &["log_file"]);
+}
+
+#[test]
+fn mysql_version_may_have_four_numbers() {
+    assert_warnings(&mysql::PROFILE, "version: '8.4.13.1'\nsettings: {shop_option: 1}", &["of MySQL 8.4.13.1"], &[]);
+}
+
+#[test]
 fn upgrade_between_unlike_tags_gets_a_warning() {
     let warning = ["/etc/os-release"];
     for fields in

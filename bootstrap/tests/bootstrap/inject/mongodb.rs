@@ -273,6 +273,30 @@ fn name_of_the_key_files_volume_is_reserved_only_for_mongodb() {
 }
 
 #[test]
+fn deployment_that_cannot_be_adopted_is_advised_to_import() {
+    let text = "\
+apiVersion: apps/v1
+kind: Deployment
+metadata: { name: orders }
+spec:
+  selector: { matchLabels: { app: orders } }
+  template:
+    metadata: { labels: { app: orders } }
+    spec:
+      containers:
+        - { name: db, image: 'bitnami/mongodb:8.0.4', volumeMounts: [{ name: disk, mountPath: /bitnami/mongodb }] }
+      volumes: [{ name: disk, persistentVolumeClaim: { claimName: disk } }]
+";
+    for adopt in [false, true] {
+        let mut options = options();
+        options.adopt = adopt;
+        let errors = refused(text, &options);
+        assert!(errors.contains("standalone architecture") && errors.contains("docs/tasks/import.md"), "{errors}");
+        assert!(!errors.contains("run `pilot adopt`"), "{errors}");
+    }
+}
+
+#[test]
 fn remedy_for_a_server_with_passwords_keeps_them_on() {
     let root = "{ name: MONGO_INITDB_ROOT_USERNAME, value: a }, { name: MONGO_INITDB_ROOT_PASSWORD, value: b }";
     let standalone = with_variable(&PLAIN.replace(ARGS, "").replace("replicas: 3", "replicas: 1"), root);

@@ -13,7 +13,7 @@ fn doubtful_settings_and_variables_are_named() {
         (POSTGRESQL, "max_connections=200", "max_conections=200", "be a setting of PostgreSQL 18.6"),
         (POSTGRESQL, "max_connections=200", "work_mem=1Gi", "kB, MB, GB or TB"),
         (POSTGRESQL, "POSTGRES_DB", "POSTGRES_DATABASE", "does not read POSTGRES_DATABASE"),
-        (MYSQL, "--character-set-server=utf8mb4", "--tmpdir=/srv/tmp", "tmpdir should name a directory"),
+        (MYSQL, "--character-set-server=utf8mb4", "--tmpdir=/srv/tmp", "tmpdir should name a path"),
         (MYSQL, "--character-set-server=utf8mb4", "--thread-pool-size=4", "not a known setting"),
         (MYSQL, "MYSQL_DATABASE", "MYSQL_EXTRA_FLAGS", "does not read MYSQL_EXTRA_FLAGS"),
         (MONGODB, "--oplogSize, \"2048\"", "--setParameter, noSuchThing=1", "not a known setting"),

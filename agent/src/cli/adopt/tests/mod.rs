@@ -290,6 +290,10 @@ fn unsafe_workloads_are_refused_before_any_change() {
         (running(DEPLOYMENT, server("mongo", "/data/db"), &["disk"]), "names no version"),
         (running(DEPLOYMENT, server("mongo:8.0", "/data"), &["disk"]), "docs/tasks/import.md"),
         (running(DEPLOYMENT, mongodb(&["--replSet=rs0"]), &["disk"]), "has stored its host name"),
+        (
+            running(DEPLOYMENT, server("bitnami/mongodb:8.0.4", "/bitnami/mongodb"), &["disk"]),
+            "standalone architecture",
+        ),
     ] {
         let found = planned(&world).err().unwrap_or_default();
         assert!(found.iter().any(|refusal| refusal.to_string().contains(expected)), "{expected}: {found:?}");

@@ -155,8 +155,10 @@ impl Injection for MongoDb {
         let launch = Launch::read(judge, container);
         let has_key = launch.get("security.keyFile").is_some();
         let login = has_key || security::enforces_passwords(&launch);
-        let replication = launch.replica_set().is_none() && topology::conversion_obstacle(judge, &launch).is_none();
-        AdoptionNeeds { login, replication, member_key: replication && login && !has_key }
+        let is_standalone = launch.replica_set().is_none();
+        let obstacle = if is_standalone { topology::conversion_obstacle(judge, &launch) } else { None };
+        let replication = is_standalone && obstacle.is_none();
+        AdoptionNeeds { login, replication, member_key: replication && login && !has_key, obstacle }
     }
 
     fn adoption_changes(&self) -> &'static [&'static str] {

@@ -82,7 +82,7 @@ pub(super) fn conversion_obstacle(judge: &Judge<'_>, launch: &Launch<'_>) -> Opt
     if judge.set.at(&["spec", "replicas"]).and_then(Value::whole).is_some_and(|replicas| replicas > 1) {
         Some("each pod is a standalone server with its own data")
     } else if launch.command.starter == Starter::Bitnami {
-        Some("another architecture gives the standalone server a new PVC")
+        Some("Bitnami's standalone architecture cannot be converted, because any other gives the server a new PVC")
     } else if launch.command.has_script {
         Some("`pilot adopt` converts no standalone server that a script starts")
     } else {
