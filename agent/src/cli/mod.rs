@@ -81,6 +81,7 @@ mod top;
 mod wait;
 mod watch;
 mod why;
+mod why_locks;
 mod why_new_primary;
 
 pub use agent::{AgentArgs, ArgFaults, CheckedArgs, DatabaseKind};

@@ -5,7 +5,7 @@ use super::source::Source;
 use super::state::ClusterState;
 use super::table::{self, Cell};
 use super::text::{ago, duration, quiet};
-use super::{Done, Output, WhyArgs, document, say, status, why_new_primary};
+use super::{Done, Output, WhyArgs, document, say, status, why_locks, why_new_primary};
 use crate::http::summary::admin::AdminView;
 use crate::http::summary::rules::{self, RuleLine};
 use crate::http::summary::timeline::{self, Event, mentions};
@@ -55,6 +55,7 @@ pub(super) async fn run(args: WhyArgs) -> Done {
             why_new_primary::add_slowdown(&source, &mut state).await;
             say(&render(&state, &decisions, &args, Paint::for_stdout()))?;
             if let Some(cluster) = source.cluster() {
+                say(&why_locks::lines(&args.kube, &state).await)?;
                 let pods = cluster.pods().await.unwrap_or_default();
                 for obstacle in super::obstacles::find(cluster, &pods).await {
                     say(&format!("\nKubernetes reports: {obstacle}\n"))?;

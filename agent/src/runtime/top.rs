@@ -7,10 +7,12 @@ use crate::caught::caught;
 use crate::http::Board;
 use crate::http::summary::rules::unix_now;
 use crate::signs::ledger::Ledger;
+use driver_core::internal::ScanPace;
 use driver_core::internal::top::totals::Totals;
 use driver_core::internal::top::{Session, Snapshot, TopDriver, TopResult};
 use driver_core::volume::if_found;
 use serde::{Deserialize, Serialize};
+use std::collections::VecDeque;
 use std::io;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -29,6 +31,11 @@ const COUNT_EVERY: Duration = Duration::from_secs(20);
 const IDLE_COUNT_EVERY: Duration = Duration::from_mins(5);
 /// The pause after a slow reading is this multiple of its time. A longer one would hide an incident.
 const PAUSE_FACTOR: u32 = 10;
+/// What even the fastest of so many readings has taken is due to the number of statements or collections, and not to an incident.
+const COMPARED_READINGS: usize = 30;
+const LEAST_READINGS: usize = 3;
+/// The pause is this multiple of that time.
+const USUAL_PAUSE_FACTOR: u32 = 200;
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -59,7 +66,16 @@ pub(super) fn start(settings: &AgentSettings, driver_runtime: &Handle, board: Bo
     let address = settings.address;
     driver_runtime.spawn(async move {
         let top = driver.health().and_then(|health| health.top());
-        let server = Server { top, address, board, ledger: Ledger::default() };
+        let server = Server {
+            top,
+            address,
+            board,
+            ledger: Ledger::default(),
+            pace: Pace::default(),
+            table_ledger: Ledger::default(),
+            table_pace: ScanPace::default(),
+            tables_due: Instant::now(),
+        };
         match if_found(std::fs::remove_file(&path)).and_then(|_| UnixListener::bind(&path)) {
             Ok(listener) => server.listen(&listener).await,
             Err(error) => tracing::warn!(%error, "cannot listen on {}, so `pilot top` will not work", path.display()),
@@ -72,6 +88,28 @@ struct Server<'a> {
     address: IpAddr,
     board: Board,
     ledger: Ledger,
+    pace: Pace,
+    /// No slowdown is judged by the tables, so many tables are read less often than the statements.
+    table_ledger: Ledger,
+    table_pace: ScanPace,
+    tables_due: Instant,
+}
+
+/// The times of the last readings of the statements.
+#[derive(Default)]
+struct Pace {
+    recent: VecDeque<Duration>,
+}
+
+impl Pace {
+    /// The pause after a reading that took this long.
+    fn pause(&mut self, took: Duration) -> Duration {
+        self.recent.push_front(took);
+        self.recent.truncate(COMPARED_READINGS);
+        let fastest = self.recent.iter().min().copied().filter(|_| self.recent.len() >= LEAST_READINGS);
+        let usual = (USUAL_PAUSE_FACTOR * fastest.unwrap_or_default()).clamp(COUNT_EVERY, IDLE_COUNT_EVERY);
+        usual.max(PAUSE_FACTOR * took)
+    }
 }
 
 impl Server<'_> {
@@ -90,10 +128,16 @@ impl Server<'_> {
                 () = sleep_until(due), if self.top.is_some() => {
                     let began = Instant::now();
                     let is_outdated = counted_at.is_none_or(|at| at.elapsed() >= IDLE_COUNT_EVERY);
-                    if (is_outdated || self.ledger.is_active || self.board.has_traffic()) && self.count().await {
+                    let is_wanted = is_outdated || self.ledger.is_active || self.board.has_traffic();
+                    let pause = if is_wanted && self.count().await {
                         counted_at = Some(began);
-                    }
-                    due = Instant::now() + COUNT_EVERY.max(PAUSE_FACTOR * began.elapsed());
+                        let pause = self.pace.pause(began.elapsed());
+                        self.count_tables().await;
+                        pause
+                    } else {
+                        COUNT_EVERY.max(PAUSE_FACTOR * began.elapsed())
+                    };
+                    due = Instant::now() + pause;
                 }
             }
         }
@@ -105,6 +149,26 @@ impl Server<'_> {
         let totals = totals.inspect_err(|error| tracing::debug!(%error, "cannot read the counters of statements")).ok();
         self.board.set_slowed(totals.as_ref().and_then(|totals| self.ledger.record(unix_now(), totals)));
         totals.is_some()
+    }
+
+    async fn count_tables(&mut self) {
+        let began = Instant::now();
+        if began < self.tables_due {
+            return;
+        }
+        match self.table_totals(false).await {
+            Ok(totals) => {
+                self.table_ledger.record(unix_now(), &totals);
+            }
+            Err(error) => tracing::debug!(%error, "cannot read the counters of tables"),
+        }
+        self.tables_due = Instant::now() + self.table_pace.pause(began.elapsed(), COUNT_EVERY);
+    }
+
+    async fn table_totals(&self, is_shown: bool) -> TopResult<Vec<Totals>> {
+        let Some(top) = self.top else { return Ok(Vec::new()) };
+        let reading = timeout(TOTALS_WITHIN, caught(top.table_totals(self.address, is_shown))).await;
+        reading.map_err(|_| "the database did not answer in time")??
     }
 
     async fn totals(&self, with_labels: bool) -> TopResult<Vec<Totals>> {
@@ -137,8 +201,12 @@ impl Server<'_> {
             return Ok(Snapshot::default());
         }
         let totals = self.totals(true).await;
-        for totals in snapshot.optional("the recent statements and tables", totals).unwrap_or_default() {
+        for totals in snapshot.optional("the recent statements", totals).unwrap_or_default() {
             snapshot.tables.push(self.ledger.table(unix_now(), &totals));
+        }
+        let totals = self.table_totals(true).await;
+        for totals in snapshot.optional("the recent tables", totals).unwrap_or_default() {
+            snapshot.tables.push(self.table_ledger.table(unix_now(), &totals));
         }
         self.board.add_to_snapshot(&mut snapshot);
         Ok(snapshot)
@@ -156,6 +224,16 @@ fn endable<'a>(sessions: &'a [Session], id: &str, incarnation: &str) -> Result<&
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn readings_become_rare_if_they_always_cost_much_but_not_in_an_incident() {
+        let pauses = |millis: [u64; 3]| {
+            let mut pace = Pace::default();
+            millis.map(|took| pace.pause(Duration::from_millis(took)).as_secs())
+        };
+        assert_eq!(pauses([10, 1000, 3000]), [20, 20, 30]);
+        assert_eq!(pauses([500, 600, 400]), [20, 20, 80]);
+    }
 
     #[test]
     fn reused_id_and_protected_session_are_refused() {

@@ -188,7 +188,9 @@ impl Ledger {
             columns.splice(2..2, ["meanMs", "usualMs", "newForSeconds"]);
         }
         columns.extend(ranking.labels);
-        Table::new(ranking.name, &format!("{}, {window}", ranking.title), &columns, rows)
+        let has_window = !ranking.counters.is_empty();
+        let title = if has_window { format!("{}, {window}", ranking.title) } else { ranking.title.to_owned() };
+        Table::new(ranking.name, &title, &columns, rows)
     }
 }
 

@@ -11,6 +11,7 @@ from pathlib import Path
 from signal import SIGCONT, SIGSTOP
 
 import pytest
+from support.clients import SqlSession
 from support.commands import eventually, installed_at, note, run
 
 from top.cgroup import family, launcher_of
@@ -20,11 +21,32 @@ from top.test_sql import connect
 pytestmark = [pytest.mark.databases("postgresql"), pytest.mark.mode("benchmark")]
 
 WITHOUT_STATISTICS = "-c pg_stat_statements.track=none -c compute_query_id=off"
+SUPERVISOR = "pilotmesh_supervisor"
 # The pilots' session that samples. It must be idle, or it might be stopped with a lock.
 SAMPLER = (
     "SELECT pid FROM pg_stat_activity "
-    "WHERE query LIKE 'SELECT slot_name FROM pg_replication_slots s, to_jsonb%' AND state = 'idle'"
+    f"WHERE query LIKE 'EXECUTE pilotmesh%' AND usename <> '{SUPERVISOR}' AND state = 'idle'"
 )
+
+
+def cpu_seconds(pid: int) -> float:
+    """With that of its children that have ended."""
+    fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
+    return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
+
+
+def postmaster_of(session: SqlSession) -> int:
+    [backend] = session.sql("SELECT pg_backend_pid()")
+    return int(Path(f"/proc/{int(backend)}/status").read_text().split("PPid:")[1].split()[0])
+
+
+def server_seconds(postmaster: int) -> float:
+    """The CPU time of the whole server. The postmaster is read last, because it gets that of a backend that exits."""
+    seconds = 0.0
+    for pid in reversed(family(postmaster)):
+        with suppress(FileNotFoundError, ProcessLookupError):
+            seconds += cpu_seconds(pid)
+    return seconds
 
 
 def test_benchmark_of_sampling_under_pgbench(cluster: Cluster, stack: ExitStack, pytestconfig: pytest.Config) -> None:
@@ -32,8 +54,11 @@ def test_benchmark_of_sampling_under_pgbench(cluster: Cluster, stack: ExitStack,
     pgbench = [f"{installed_at('postgresql', '18')}/pgbench", f"-h{login.host}", "-Upostgres"]
     run(*pgbench, "-i", "-s5", "shop", PGPASSWORD=login.password)
     administrator = connect(cluster, stack, login)
+    postmaster = postmaster_of(administrator)
 
-    def rate(is_sampled: bool, script: str) -> float:
+    def rate(is_sampled: bool, script: str) -> tuple[float, float]:
+        """The transactions in a second, and in a second of the server's CPU time."""
+        before = server_seconds(postmaster)
         with ExitStack() as stopped:
             if not is_sampled:
                 pid = int(eventually("the sampler", lambda: administrator.sql(SAMPLER), 30)[0])
@@ -43,7 +68,10 @@ def test_benchmark_of_sampling_under_pgbench(cluster: Cluster, stack: ExitStack,
             arguments = ["-n", f"-b{script}", "-c8", "-j2", "-T3", "shop"]
             options = "" if is_sampled else WITHOUT_STATISTICS
             report = run(*pgbench, *arguments, PGPASSWORD=login.password, PGOPTIONS=options)
-        return float(report.split("tps = ")[1].split()[0])
+        # The backends of pgbench exit.
+        time.sleep(0.2)
+        transactions = int(report.split("actually processed: ")[1].split()[0])
+        return float(report.split("tps = ")[1].split()[0]), transactions / (server_seconds(postmaster) - before)
 
     pairs = max(2, pytestconfig.getoption("benchmark") // 25)
     for script in ["tpcb-like", "select-only"]:
@@ -51,15 +79,10 @@ def test_benchmark_of_sampling_under_pgbench(cluster: Cluster, stack: ExitStack,
         for pair in range(pairs):
             order = [True, False] if pair % 2 else [False, True]
             rates = {is_sampled: rate(is_sampled, script) for is_sampled in order}
-            ratios.append(rates[True] / rates[False])
-        margin = 2 * statistics.stdev(ratios) / math.sqrt(pairs)
-        note(f"{script}: {statistics.geometric_mean(ratios):.3f} ± {margin:.3f} of the throughput, in {pairs} pairs")
-
-
-def cpu_seconds(pid: int) -> float:
-    """With that of its children that have ended."""
-    fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
-    return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
+            ratios.append([sampled / plain for sampled, plain in zip(rates[True], rates[False], strict=True)])
+        for what, values in zip(["throughput", "transactions per CPU second"], zip(*ratios, strict=True), strict=True):
+            margin = 2 * statistics.stdev(values) / math.sqrt(pairs)
+            note(f"{script}: {statistics.geometric_mean(values):.3f} ± {margin:.3f} of the {what}, in {pairs} pairs")
 
 
 def mebibytes(pid: int) -> float:

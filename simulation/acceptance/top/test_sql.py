@@ -79,6 +79,46 @@ def test_holder_of_an_inserted_row_is_the_root(cluster: Cluster, stack: ExitStac
     assert cluster.await_root(3)[0]["state"] == "idle in transaction"
 
 
+def test_wait_names_its_table_or_row(cluster: Cluster, stack: ExitStack) -> None:
+    table = "table public.named in shop" if cluster.name == "postgresql" else "table shop.named"
+    holder = connect(cluster, stack)
+    holder.sql("CREATE TABLE named (id int PRIMARY KEY); INSERT INTO named VALUES (1)")
+    holder.sql("BEGIN; SELECT * FROM named FOR UPDATE")
+    send(connect(cluster, stack), "DELETE FROM named")
+    assert cluster.await_root(1)[1]["waitObject"] == f"a row of {table}"
+    send(connect(cluster, stack), "ALTER TABLE named ADD note text")
+    assert table in [session["waitObject"] for session in cluster.await_root(2)]
+
+    def why() -> str:
+        command = ["pilot", "why", "-n", "default", cluster.name]
+        return subprocess.run(command, capture_output=True, text=True, check=False).stdout
+
+    eventually("the table in `pilot why`", lambda: table in why(), 90)
+    assert "To end it" in run("pilot", "top", "--once")
+
+
+@pytest.mark.databases("postgresql")
+def test_long_pending_list_is_listed(cluster: Cluster, stack: ExitStack) -> None:
+    session = connect(cluster, stack)
+    session.sql("CREATE TABLE loaded (tags int[]) WITH (autovacuum_enabled = off)")
+    session.sql("CREATE INDEX pending ON loaded USING gin (tags) WITH (gin_pending_list_limit = 100000)")
+    session.sql("INSERT INTO loaded SELECT array(SELECT generate_series(n, n + 49)) FROM generate_series(1, 4000) n")
+    [row] = [row for row in cluster.table("pendingLists") if row["index"] == "public.pending"]
+    assert 3 < row["estimatedMib"] < 5
+
+
+@pytest.mark.databases("mysql")
+def test_connection_is_idle_after_xa_commit(cluster: Cluster, stack: ExitStack) -> None:
+    session = connect(cluster, stack)
+    session.sql("CREATE TABLE paid (id int PRIMARY KEY)")
+    [connection] = session.sql("SELECT CONNECTION_ID()")
+    session.sql("XA START 'pay'; INSERT INTO paid VALUES (1); XA END 'pay'; XA PREPARE 'pay'")
+    assert any(found["id"].startswith("trx-") for found in cluster.top()["sessions"])
+    session.sql("XA COMMIT 'pay'")
+    [own] = [found for found in cluster.top()["sessions"] if found["id"] == connection.decode()]
+    assert own["idle"] and own["transactionSeconds"] is None
+
+
 @pytest.mark.databases("mysql")
 def test_statement_that_holds_up_a_flush_is_the_root(cluster: Cluster, stack: ExitStack) -> None:
     administrator = connect(cluster, stack, cluster.login("root"))

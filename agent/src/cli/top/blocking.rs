@@ -4,6 +4,11 @@ use driver_core::internal::top::Session;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+/// A blocker that is younger will probably have ended by itself before the command is typed.
+const LASTING_SECONDS: f64 = 5.0;
+/// So many locked objects are named.
+const MOST_OBJECTS: usize = 3;
+
 pub(super) struct Entry<'a> {
     pub(super) session: &'a Session,
     /// The distance from the root of its tree.
@@ -16,6 +21,30 @@ impl Entry<'_> {
     pub(super) fn is_in_tree(&self) -> bool {
         self.blocks > 0 || !self.session.blocked_by.is_empty()
     }
+}
+
+/// Whether this blocker has lasted so long that ending it is a remedy.
+pub(super) fn lasts(blocker: &Session, sessions: &[Session]) -> bool {
+    // The time of an idle session says nothing about its lock, which it may have taken after it was read.
+    let has_waited = |waiter: &Session| {
+        waiter.blocked_by.contains(&blocker.id) && waiter.seconds.is_some_and(|seconds| seconds >= LASTING_SECONDS)
+    };
+    blocker.age() >= LASTING_SECONDS && (!blocker.idle || sessions.iter().any(has_waited))
+}
+
+/// The objects with the most waiters, as a clause that is not escaped yet.
+pub(super) fn locked_objects(sessions: &[Session]) -> Option<String> {
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    for session in sessions.iter().filter(|session| !session.wait_object.is_empty()) {
+        *counts.entry(session.wait_object.as_str()).or_default() += 1;
+    }
+    let mut counts = Vec::from_iter(counts);
+    counts.sort_by_key(|(_, count)| Reverse(*count));
+    let clauses = counts.into_iter().take(MOST_OBJECTS).map(|(object, count)| match count {
+        1 => format!("1 session waits for {object}"),
+        _ => format!("{count} sessions wait for {object}"),
+    });
+    clauses.reduce(|list, clause| format!("{list}; {clause}"))
 }
 
 /// Each session once: the largest tree first, then the other busy sessions by age, then the idle ones.

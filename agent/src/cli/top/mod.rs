@@ -126,6 +126,13 @@ async fn all_members(args: &TopArgs) -> anyhow::Result<u8> {
     Ok(code)
 }
 
+/// What the sessions of this member wait to lock, as an escaped clause.
+pub(super) async fn locked_objects(kube: &KubeArgs, pod: &str) -> anyhow::Result<Option<String>> {
+    let member = Member::find(kube, Some(pod)).await?;
+    let snapshot = Channel::open(&member)?.ask(&Request::Snapshot).await?;
+    Ok(blocking::locked_objects(&snapshot.sessions).map(|objects| escaped(&objects)))
+}
+
 async fn connect(args: &TopArgs) -> anyhow::Result<(Member, Channel)> {
     let member = Member::find(&args.kube, args.cluster.as_deref()).await?;
     let channel = Channel::open(&member)?;

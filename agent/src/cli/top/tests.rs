@@ -41,7 +41,8 @@ fn deadlock_and_vanished_blocker_show_each_session_once() {
 #[test]
 fn long_queue_hides_no_other_root_on_a_narrow_terminal() {
     let mut sessions: Vec<Session> = (0..1000).map(|id| session(&id.to_string(), &["first"])).collect();
-    sessions.extend([session("first", &[]), session("second", &[]), session("late", &["second"])]);
+    let first = Session { transaction_seconds: Some(60.0), ..session("first", &[]) };
+    sessions.extend([first, session("second", &[]), session("late", &["second"])]);
     sessions[0].client = "long ".repeat(40);
     let text = shown(&Snapshot { sessions, ..Snapshot::default() });
     for expected in ["(5 of 1003)", "statement of second", "--kill first@"] {
@@ -51,9 +52,30 @@ fn long_queue_hides_no_other_root_on_a_narrow_terminal() {
 }
 
 #[test]
+fn kill_is_offered_only_for_a_blocker_that_lasts() {
+    for (idle, age, waited, is_offered) in
+        [(false, 0.01, 9.0, false), (false, 9.0, 0.1, true), (true, 9.0, 0.1, false), (true, 9.0, 9.0, true)]
+    {
+        let root = Session { idle, seconds: Some(age), ..session("root", &[]) };
+        let waiter = Session { seconds: Some(waited), ..session("waiter", &["root"]) };
+        let text = shown(&Snapshot { sessions: vec![root, waiter], ..Snapshot::default() });
+        assert_eq!(text.contains("--kill root@"), is_offered, "{text}");
+    }
+}
+
+#[test]
+fn object_with_the_most_waiters_is_named_first() {
+    let waiter = |object: &str| Session { wait_object: object.to_owned(), ..session("waiter", &[]) };
+    let sessions = vec![waiter("table a"), waiter("table b"), waiter("table b"), session("other", &[])];
+    let text = shown(&Snapshot { sessions, ..Snapshot::default() });
+    assert!(text.contains("Locks: 2 sessions wait for table b; 1 session waits for table a\n"), "{text}");
+}
+
+#[test]
 fn control_characters_stay_text_in_every_format() {
     let odd = "\u{1b}[2J\u{9b}\r\u{202e}";
     let session = Session { user: odd.into(), client: odd.into(), state: odd.into(), ..session(odd, &[]) };
+    let session = Session { wait_object: odd.into(), ..session };
     let tables = vec![Table::new(odd, odd, &[odd], [json!([odd])])];
     let waits = WaitChart { step_seconds: 10, classes: vec![WaitSeries { wait: odd.into(), sessions: vec![1.0] }] };
     let snapshot = Snapshot {

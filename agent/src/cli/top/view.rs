@@ -17,9 +17,10 @@ const USUAL_WIDTH: usize = 200;
 const LONGEST_CELL: usize = 48;
 /// Columns give way until the last one has so many characters.
 const LEAST_TEXT: usize = 30;
-const DISPENSABLE: [&str; 11] = [
+const DISPENSABLE: [&str; 12] = [
     "CLIENT",
     "DATABASE",
+    "OBJECT",
     "ROWS",
     "CACHED MIB",
     "DIRTIED MIB",
@@ -114,10 +115,15 @@ impl View<'_> {
                 |finding: &String| format!("{} {}\n", self.paint.tone(Tone::Busy, "bottleneck:"), escaped(finding));
             parts.push(snapshot.findings.iter().map(line).collect());
         }
-        if let Some(root) = trees.first() {
-            parts.push(self.sessions("Blocking, root first", &trees, most) + &self.advice(root));
-        }
         let width = self.width.unwrap_or(USUAL_WIDTH);
+        if let Some(objects) = blocking::locked_objects(&snapshot.sessions) {
+            let line = format!("Locks: {}", escaped(&objects));
+            let line = if self.is_wide { line } else { cut(&line, width) };
+            parts.push(line + "\n");
+        }
+        if let Some(root) = trees.first() {
+            parts.push(self.sessions("Blocking, root first", &trees, most) + &self.advice(root, &snapshot.sessions));
+        }
         parts.extend(chart::render(&snapshot.waits, CHART_HEIGHT.min(most), width, self.paint));
         if !others.is_empty() {
             parts.push(self.sessions("Sessions, oldest first", &others, most));
@@ -133,9 +139,15 @@ impl View<'_> {
         parts.join("\n")
     }
 
-    fn advice(&self, root: &Entry<'_>) -> String {
+    fn advice(&self, root: &Entry<'_>, sessions: &[Session]) -> String {
         if root.blocks == 0 || root.session.protected {
             return String::new();
+        }
+        if !blocking::lasts(root.session, sessions) {
+            return format!(
+                "The root blocks {}, but only briefly so far. Look again before you end it.\n",
+                root.blocks
+            );
         }
         let name = escaped(&handle(self.pod, root.session));
         let fact = self.paint.tone(Tone::Bad, &format!("The root blocks {}.", root.blocks));
@@ -149,7 +161,8 @@ impl View<'_> {
         shown.truncate(most);
         shown.sort_unstable();
         let rows: Vec<Vec<String>> = shown.into_iter().map(|index| self.row(&entries[index])).collect();
-        let heading = ["SESSION", "BLOCKS", "USER", "DATABASE", "CLIENT", "STATE", "TIME", "TXN", "WAIT", "STATEMENT"];
+        let heading =
+            ["SESSION", "BLOCKS", "USER", "DATABASE", "CLIENT", "STATE", "TIME", "TXN", "WAIT", "OBJECT", "STATEMENT"];
         self.section(title, &heading, &rows, entries.len())
     }
 
@@ -169,6 +182,7 @@ impl View<'_> {
             time(session.seconds),
             time(session.transaction_seconds),
             escaped(&session.wait),
+            escaped(&session.wait_object),
             escaped(&session.statement),
         ]
     }

@@ -48,3 +48,14 @@ pub fn link(sessions: &mut [Session], locks: &[Lock<'_>], conflicts: fn(&str, &s
         session.blocked_by.extend(blockers.remove(session.id.as_str()).unwrap_or_default());
     }
 }
+
+/// Sets each waiter's object to the description of its resource.
+pub fn name_objects(sessions: &mut [Session], locks: &[Lock<'_>], describe: fn(&str) -> String) {
+    let waiting = locks.iter().filter(|lock| !lock.is_granted);
+    let resources: BTreeMap<&str, &str> = waiting.map(|lock| (lock.session, lock.resource)).collect();
+    for session in sessions {
+        if let Some(resource) = resources.get(session.id.as_str()) {
+            session.wait_object = describe(resource);
+        }
+    }
+}

@@ -29,8 +29,13 @@ pub trait TopDriver: Send + Sync {
         None
     }
 
-    /// Reads the counters of statements and tables. Without `with_labels`, it may leave out their text.
+    /// Reads the counters of statements or operations. Without `with_labels`, it may leave out their text.
     fn totals(&self, _address: IpAddr, _with_labels: bool) -> BoxFuture<'_, TopResult<Vec<totals::Totals>>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// Reads the counters of tables, which costs more with every table. Unless `is_shown`, it only serves later comparisons.
+    fn table_totals(&self, _address: IpAddr, _is_shown: bool) -> BoxFuture<'_, TopResult<Vec<totals::Totals>>> {
         Box::pin(async { Ok(Vec::new()) })
     }
 
@@ -107,6 +112,8 @@ pub struct Session {
     pub transaction_seconds: Option<f64>,
     /// What it waits for.
     pub wait: String,
+    /// The table, row or other object that it waits to lock.
+    pub wait_object: String,
     /// The IDs of the sessions that it waits for.
     pub blocked_by: Vec<String>,
     /// The running statement, or else the last.

@@ -220,6 +220,8 @@ fn session(operation: &Document, pilot: Option<&str>) -> Session {
         Some(conflicts @ 1..) => format!("{conflicts} write conflicts"),
         Some(_) | None => text(operation, "msg").to_owned(),
     };
+    let has_conflicts = wait.ends_with("write conflicts");
+    let wait_object = if has_conflicts { format!("a document of {}", text(operation, "ns")) } else { String::new() };
     // The pilots' commands may hold passwords.
     let hides_command = command.is_empty() || (is_internal && !command.contains_key("createIndexes"));
     let host = text(operation, "client").rsplit_once(':').map_or(text(operation, "desc"), |(host, _port)| host);
@@ -235,6 +237,7 @@ fn session(operation: &Document, pilot: Option<&str>) -> Session {
         seconds: seconds("microsecs_running").filter(|_| is_active),
         transaction_seconds,
         wait,
+        wait_object,
         blocked_by: Vec::new(),
         statement: if hides_command { String::new() } else { shortened(&command.to_string()) },
         protected: is_internal,
@@ -263,7 +266,19 @@ async fn link(client: &mut Client, sessions: &mut [Session], owners: &BTreeMap<S
         listed.push(Lock { resource, session, mode, is_granted: *list == "granted" });
     }
     locks::link(sessions, &listed, |a, b| matches!((a, b), ("X", _) | (_, "X") | ("S", "IX") | ("IX", "S")));
+    locks::name_objects(sessions, &listed, describe);
     Ok(())
+}
+
+/// `collection shop.items` for `{HASH: Collection, NUMBER, shop.items}`.
+fn describe(resource: &str) -> String {
+    let inner = resource.strip_suffix('}').and_then(|rest| rest.split_once(": ")).map_or(resource, |(_, inner)| inner);
+    let parts: Vec<&str> = inner.splitn(3, ", ").collect();
+    match parts[..] {
+        [kind, _, name] => format!("{} {name}", kind.to_lowercase()),
+        [kind, _] => format!("a {} lock", kind.to_lowercase()),
+        _ => resource.to_owned(),
+    }
 }
 
 async fn collections(client: &mut Client) -> TopResult<Table> {
@@ -287,6 +302,12 @@ fn is_users(namespace: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn lock_resource_names_its_object() {
+        assert_eq!(describe("{6917529027641081857: Collection, 1, shop.items}"), "collection shop.items");
+        assert_eq!(describe("{1152921504606846979: Global, 3}"), "a global lock");
+    }
 
     #[test]
     fn monitor_of_a_driver_is_idle_and_has_no_age() {

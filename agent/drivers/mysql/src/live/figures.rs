@@ -42,6 +42,7 @@ pub(super) const SIGNS: Sources = &[
     (Sign::LongRunning, Source::Sum(&[LONG_STATEMENTS])),
 ];
 
+/// After `XA PREPARE`, a connection's transaction stays `ACTIVE` even once it has ended, so only InnoDB knows its age.
 const STATUS: &str = "SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME IN \
     ('Threads_connected', 'Threads_running', 'Questions', 'Slow_queries', 'Innodb_buffer_pool_bytes_data', 'Innodb_rows_read', \
     'Innodb_buffer_pool_reads', 'Created_tmp_disk_tables', 'Sort_merge_passes', 'Innodb_os_log_written', 'Connections') \
@@ -50,8 +51,10 @@ const STATUS: &str = "SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_sche
         ('trx_rseg_history_len', 'lock_deadlocks', 'lock_timeouts', 'log_waits', 'buffer_pool_wait_free') GROUP BY 1 \
     UNION ALL SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.global_variables WHERE VARIABLE_NAME IN \
     ('max_connections', 'innodb_buffer_pool_size') \
-    UNION ALL SELECT 'longest_transaction', COALESCE(MAX(TIMER_WAIT) DIV 1000000000000, 0) \
-    FROM performance_schema.events_transactions_current WHERE STATE = 'ACTIVE' \
+    UNION ALL SELECT 'longest_transaction', COALESCE(MAX(age), 0) FROM (SELECT TIMER_WAIT DIV 1000000000000 AS age \
+        FROM performance_schema.events_transactions_current WHERE STATE = 'ACTIVE' AND NOT XA_STATE <=> 'PREPARED' \
+        UNION ALL SELECT ABS(TIMESTAMPDIFF(SECOND, trx_started, CONVERT_TZ(NOW(), @@time_zone, 'SYSTEM'))) \
+        FROM information_schema.INNODB_TRX WHERE trx_rows_modified > 0) ages \
     UNION ALL SELECT 'statement_time', SUM(SUM_TIMER_WAIT) / 1e12 FROM performance_schema.events_statements_summary_global_by_event_name \
     WHERE EVENT_NAME LIKE 'statement/sql/%' OR EVENT_NAME = 'statement/com/Execute' \
     UNION ALL SELECT 'proposed', COUNT_TRANSACTIONS_LOCAL_PROPOSED FROM performance_schema.replication_group_member_stats \

@@ -21,6 +21,9 @@ const SESSION: &str = "SET SESSION max_execution_time = 3000, SESSION group_repl
 const USERS_DIGESTS: &str = "FROM performance_schema.events_statements_summary_by_digest \
     WHERE SCHEMA_NAME IS NOT NULL OR (DIGEST_TEXT RLIKE '^(SELECT .* FROM|INSERT|UPDATE|DELETE|REPLACE|WITH|CALL|ALTER TABLE)' \
     AND DIGEST_TEXT NOT RLIKE '`(performance_schema|information_schema|mysql)`')";
+/// A prepared XA transaction has no connection, and keeps its locks.
+const DETACHED: &str = "SELECT trx_id, ABS(TIMESTAMPDIFF(SECOND, trx_started, CONVERT_TZ(NOW(), @@time_zone, 'SYSTEM'))) \
+    FROM information_schema.INNODB_TRX WHERE trx_mysql_thread_id = 0 AND trx_rows_modified > 0";
 /// Once the table is full, the server adds all new statements to one row.
 const OVERFLOW: &str = "SELECT 1 FROM performance_schema.events_statements_summary_by_digest \
     WHERE SCHEMA_NAME IS NULL AND DIGEST IS NULL";
@@ -51,7 +54,17 @@ impl TopDriver for Mysql {
         Box::pin(async move {
             let mut connection = self.access.local().await?;
             connection.execute(SESSION).await?;
-            let totals = totals::read(&mut connection, with_labels).await;
+            let totals = totals::statements(&mut connection, with_labels).await;
+            connection.close().await;
+            totals
+        })
+    }
+
+    fn table_totals(&self, _address: IpAddr, _is_shown: bool) -> BoxFuture<'_, TopResult<Vec<Totals>>> {
+        Box::pin(async move {
+            let mut connection = self.access.local().await?;
+            connection.execute(SESSION).await?;
+            let totals = totals::tables(&mut connection).await;
             connection.close().await;
             totals
         })
@@ -71,6 +84,9 @@ impl TopDriver for Mysql {
 async fn read(connection: &mut Connection, access: &Access) -> TopResult<Snapshot> {
     connection.execute(SESSION).await?;
     let mut snapshot = Snapshot { sessions: sessions(connection, access).await?, ..Snapshot::default() };
+    let found = detached(connection).await;
+    let found = snapshot.optional("prepared transactions", found);
+    snapshot.sessions.extend(found.unwrap_or_default());
     let linked = waits::link_metadata_locks(connection, &mut snapshot.sessions).await;
     snapshot.optional("metadata locks", linked);
     let linked = waits::link_flushes(connection, &mut snapshot.sessions).await;
@@ -96,11 +112,13 @@ fn decimal(row: &Row, column: usize) -> Option<f64> {
 async fn sessions(connection: &mut Connection, access: &Access) -> TopResult<Vec<Session>> {
     // IDs begin again at each start, which also creates the socket.
     let started = std::fs::symlink_metadata(access.config.join(SOCKET))?.mtime();
+    // A connection gives its transaction up at `XA PREPARE`, but its row stays active, even after `XA COMMIT`.
     let query = format!(
         "SELECT PROCESSLIST_ID, t.THREAD_ID, PROCESSLIST_USER, PROCESSLIST_DB, PROCESSLIST_HOST, PROCESSLIST_COMMAND, \
          COALESCE((SELECT MAX(s.TIMER_WAIT) / 1e12 FROM performance_schema.events_statements_current s \
              WHERE s.THREAD_ID = t.THREAD_ID AND s.END_EVENT_ID IS NULL AND PROCESSLIST_COMMAND <> 'Sleep'), PROCESSLIST_TIME), \
-         IF(x.STATE = 'ACTIVE', x.TIMER_WAIT / 1e12, NULL), PROCESSLIST_STATE, \
+         IF(x.STATE = 'ACTIVE' AND (NOT x.XA_STATE <=> 'PREPARED' OR PROCESSLIST_ID IN \
+             (SELECT trx_mysql_thread_id FROM information_schema.INNODB_TRX)), x.TIMER_WAIT / 1e12, NULL), PROCESSLIST_STATE, \
          LEFT(COALESCE(PROCESSLIST_INFO, (SELECT SQL_TEXT FROM performance_schema.events_statements_current s \
              WHERE s.THREAD_ID = t.THREAD_ID LIMIT 1)), {LONGEST_STATEMENT}), \
          PROCESSLIST_USER IN (SUBSTRING_INDEX(CURRENT_USER(), '@', 1), {}, {}), \
@@ -133,6 +151,7 @@ async fn sessions(connection: &mut Connection, access: &Access) -> TopResult<Vec
             seconds: decimal(&row, 6),
             transaction_seconds,
             wait: row.text(8).to_owned(),
+            wait_object: String::new(),
             blocked_by: Vec::new(),
             // The pilots' statements may hold passwords.
             statement: if is_own { String::new() } else { row.text(9).to_owned() },
@@ -140,6 +159,22 @@ async fn sessions(connection: &mut Connection, access: &Access) -> TopResult<Vec
         });
     }
     Ok(sessions)
+}
+
+async fn detached(connection: &mut Connection) -> TopResult<Vec<Session>> {
+    let session = |row: &Row| Session {
+        id: detached_id(row.text(0)),
+        state: "without a connection".to_owned(),
+        transaction_seconds: decimal(row, 1),
+        statement: "(XA RECOVER lists it if it is prepared, and XA COMMIT or XA ROLLBACK ends it)".to_owned(),
+        protected: true,
+        ..Session::default()
+    };
+    Ok(connection.rows(DETACHED).await?.iter().map(session).collect())
+}
+
+fn detached_id(transaction: &str) -> String {
+    format!("trx-{transaction}")
 }
 
 /// The table of digests leaves out the statements that a driver prepares on the server.

@@ -24,7 +24,7 @@ static TABLES: Ranking = Ranking {
     labels: &["database", "table"],
 };
 
-pub(super) async fn read(connection: &mut Connection, with_text: bool) -> TopResult<Vec<Totals>> {
+pub(super) async fn statements(connection: &mut Connection, with_text: bool) -> TopResult<Vec<Totals>> {
     let length = if with_text { LONGEST_STATEMENT } else { 0 };
     let query = format!(
         "SELECT SUM_TIMER_WAIT / 1e12, COUNT_STAR, SUM_ROWS_SENT + SUM_ROWS_AFFECTED, SUM_ROWS_EXAMINED, SUM_NO_INDEX_USED, \
@@ -35,7 +35,11 @@ pub(super) async fn read(connection: &mut Connection, with_text: bool) -> TopRes
         let numbers = (0..8).map(|column| decimal(row, column));
         Total::new((row.text(8), row.text(9)), numbers, &[row.text(9), row.text(10)])
     };
-    let statements = connection.rows(&query).await?.iter().map(statement).collect();
+    let rows = connection.rows(&query).await?.iter().map(statement).collect();
+    Ok(vec![Totals { ranking: &STATEMENTS, rows }])
+}
+
+pub(super) async fn tables(connection: &mut Connection) -> TopResult<Vec<Totals>> {
     let query = format!(
         "SELECT SUM(IF(INDEX_NAME IS NULL, COUNT_FETCH, 0)), SUM(IF(INDEX_NAME IS NULL, 0, COUNT_FETCH)), SUM(COUNT_WRITE), \
          OBJECT_SCHEMA, OBJECT_NAME FROM performance_schema.table_io_waits_summary_by_index_usage \
@@ -46,6 +50,6 @@ pub(super) async fn read(connection: &mut Connection, with_text: bool) -> TopRes
         let name = [row.text(3), row.text(4)];
         Total::new(name, (0..3).map(|column| decimal(row, column)), &name)
     };
-    let tables = connection.rows(&query).await?.iter().map(table).collect();
-    Ok(vec![Totals { ranking: &STATEMENTS, rows: statements }, Totals { ranking: &TABLES, rows: tables }])
+    let rows = connection.rows(&query).await?.iter().map(table).collect();
+    Ok(vec![Totals { ranking: &TABLES, rows }])
 }

@@ -81,7 +81,7 @@ pub(super) async fn create_function(session: &Connection) -> Result<(), SqlError
 /// Whether the function exists without its `OUT` parameters, as release 0.4.0 created it. Any role can ask.
 pub(crate) async fn lacks_columns(session: &Connection) -> Result<bool, SqlError> {
     let query = format!("SELECT 1 FROM pg_proc WHERE {IS_FUNCTION} AND proallargtypes IS NULL");
-    Ok(!session.rows(&query).await?.is_empty())
+    Ok(!session.poll_rows(&query).await?.is_empty())
 }
 
 /// Gives such a function its `OUT` parameters, as a superuser on the primary.

@@ -205,7 +205,7 @@ const QUERIED: [Queried; 20] = [
 /// The figures that only the server knows.
 pub(super) async fn read(connection: &Connection) -> Result<Vec<Figure>, SqlError> {
     let expressions: Vec<&str> = QUERIED.iter().map(|queried| queried.expression).collect();
-    let row = connection.row(&format!("SELECT {} FROM pg_stat_database", expressions.join(", "))).await?;
+    let row = connection.poll_row(&format!("SELECT {} FROM pg_stat_database", expressions.join(", "))).await?;
     let mut figures = Vec::new();
     for (column, queried) in QUERIED.iter().enumerate() {
         if let Some(value) = row.number::<f64>(column) {

@@ -13,6 +13,7 @@ mod figures;
 mod function_repair;
 mod gate;
 mod health;
+mod init_forks;
 mod link_client;
 mod locked_users;
 mod login;
@@ -57,6 +58,7 @@ pub(crate) struct Live {
     changed: Notify,
     /// The trial login that has not ended yet.
     login: tokio::sync::Mutex<Option<JoinHandle<Result<Connection, SqlError>>>>,
+    init_forks: init_forks::InitForks,
 }
 
 /// What the tasks, probes and admin calls share.

@@ -121,7 +121,7 @@ async fn read(driver: &Postgresql, session: Option<Session>) -> Result<Session, 
         Err(error) => tracing::debug!(%error, "cannot sample the waits"),
     }
     driver.live.shared().statistics.figures = figures;
-    let slots = session.connection.rows(FAILOVER_SLOTS).await?;
+    let slots = session.connection.poll_rows(FAILOVER_SLOTS).await?;
     driver.live.shared().statistics.failover_slots = Some(slots.iter().map(|row| row.text(0).to_owned()).collect());
     session.repair.pass(driver, &session.connection).await;
     if driver.live.opened_term().is_none() {

@@ -26,10 +26,6 @@ const MOST_TABLES: usize = 5000;
 const MOST_NAMES: usize = 3;
 const LONGEST_NAME: usize = 50;
 
-/// An unlogged relation has an init fork, so the other databases need no connection.
-const DATABASES: &str = "SELECT datname, quote_ident(datname) FROM pg_database d WHERE datconnlimit <> -2 AND (EXISTS \
-    (SELECT FROM pg_ls_dir('base/' || d.oid, true, false) AS file WHERE right(file, 5) = '_init') \
-    OR datallowconn AND EXISTS (SELECT FROM pg_tablespace WHERE oid >= 16384)) ORDER BY 1";
 const TABLES: &str = "SELECT format('%I.%I.%I', current_database(), nspname, relname), pg_relation_filepath(c.oid) \
     FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE relpersistence = 'u' AND relkind = 'r' ORDER BY 1";
 
@@ -113,7 +109,7 @@ pub(super) async fn scan(driver: &Postgresql) -> Result<Vec<String>, SqlError> {
 async fn scan_tables(driver: &Postgresql) -> Result<(Vec<Table>, Vec<String>), SqlError> {
     let mut local = driver.access.local().await?;
     local.set_deadline(LISTED_WITHIN);
-    let tables = find(&driver.access, &local).await?;
+    let tables = find(driver, &local).await?;
     let names: Vec<String> = tables.iter().map(|table| table.name.clone()).collect();
     let with_rows = on_primary(driver, local, &tables).await?;
     let is_primary = driver.live.opened_term().is_some();
@@ -140,10 +136,10 @@ async fn on_primary(driver: &Postgresql, local: Connection, tables: &[Table]) ->
     having_rows(&primary, tables).await
 }
 
-async fn find(access: &Access, local: &Connection) -> Result<Vec<Table>, SqlError> {
+async fn find(driver: &Postgresql, local: &Connection) -> Result<Vec<Table>, SqlError> {
     let mut found = Vec::new();
-    for row in local.rows(DATABASES).await? {
-        match tables(access, row.text(0)).await {
+    for row in driver.live.init_forks.databases(local).await? {
+        match tables(&driver.access, row.text(0)).await {
             Ok(tables) if tables.len() <= MOST_TABLES => found.extend(tables),
             // The database may allow no connections.
             Ok(_) | Err(SqlError::Failed { .. }) => {

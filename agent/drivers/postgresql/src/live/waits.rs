@@ -21,11 +21,13 @@ pub(super) async fn read(connection: &Connection, major: u32, clock: &mut WaitCl
          max(extract(epoch FROM now() - state_change)) \
              FILTER (WHERE coalesce(backend_xmin, backend_xid) IS NOT NULL AND application_name <> 'pg_dump') \
          FROM pg_stat_get_activity(NULL) \
-         WHERE backend_type = 'client backend' AND state <> 'idle' AND application_name NOT LIKE 'pilotmesh%' GROUP BY 1, 2; \
-         SELECT {checkpoints}(), max(age(transaction)), max(extract(epoch FROM now() - prepared)) FROM pg_prepared_xact()"
+         WHERE backend_type = 'client backend' AND state <> 'idle' AND application_name NOT LIKE 'pilotmesh%' GROUP BY 1, 2"
     );
-    let mut rows = connection.rows(&query).await?;
-    let server = rows.pop().unwrap_or_default();
+    let rows = connection.poll_rows(&query).await?;
+    let query = format!(
+        "SELECT {checkpoints}(), max(age(transaction)), max(extract(epoch FROM now() - prepared)) FROM pg_prepared_xact()"
+    );
+    let server = connection.poll_row(&query).await?;
     let mut held: f64 = server.number(1).unwrap_or_default();
     let mut idle: f64 = server.number(2).unwrap_or_default();
     let mut sample = Sample::default();

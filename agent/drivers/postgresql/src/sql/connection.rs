@@ -7,10 +7,12 @@ use driver_core::socket::SocketPath;
 use driver_core::tls::connect;
 use driver_core::tls::mounted::Mounted;
 use futures_util::StreamExt;
+use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
@@ -88,6 +90,10 @@ pub(crate) struct Connection {
     transport: JoinHandle<()>,
     warnings: Arc<Mutex<Vec<String>>>,
     deadline: Duration,
+    /// The `EXECUTE` statement for each polled query.
+    prepared: Mutex<BTreeMap<String, String>>,
+    /// A `PREPARE` that has timed out may still take its name.
+    next_name: AtomicU64,
 }
 
 /// The settings of the pilots' sessions, in the form of `PGOPTIONS`.
@@ -198,7 +204,14 @@ impl Connection {
                 }
             }
         });
-        Self { client, transport, warnings, deadline: DEFAULT_DEADLINE }
+        Self {
+            client,
+            transport,
+            warnings,
+            deadline: DEFAULT_DEADLINE,
+            prepared: Mutex::default(),
+            next_name: AtomicU64::default(),
+        }
     }
 
     /// How long each later call may take.
@@ -230,6 +243,27 @@ impl Connection {
     /// The first row, which must exist.
     pub(crate) async fn row(&self, sql: &str) -> Result<Row, SqlError> {
         let first = self.rows(sql).await?.into_iter().next();
+        first.ok_or_else(|| SqlError::Unexpected("a query returned no row".to_owned()))
+    }
+
+    /// [`Self::rows`] for a single query that this session repeats unchanged.
+    ///
+    /// It is planned once, because planning a query of the system views costs more than running it.
+    pub(crate) async fn poll_rows(&self, sql: &str) -> Result<Vec<Row>, SqlError> {
+        let known = self.prepared.lock().unwrap_or_else(PoisonError::into_inner).get(sql).cloned();
+        if let Some(statement) = known {
+            return self.rows(&statement).await;
+        }
+        let name = format!("pilotmesh_{}", self.next_name.fetch_add(1, Ordering::Relaxed));
+        let statement = format!("EXECUTE {name}");
+        self.execute(&format!("PREPARE {name} AS {sql}")).await?;
+        self.prepared.lock().unwrap_or_else(PoisonError::into_inner).insert(sql.to_owned(), statement.clone());
+        self.rows(&statement).await
+    }
+
+    /// The first row of [`Self::poll_rows`], which must exist.
+    pub(crate) async fn poll_row(&self, sql: &str) -> Result<Row, SqlError> {
+        let first = self.poll_rows(sql).await?.into_iter().next();
         first.ok_or_else(|| SqlError::Unexpected("a query returned no row".to_owned()))
     }
 

@@ -50,9 +50,9 @@ pub(super) async fn standby(server: &Server) -> Infallible {
     let mut session = Session::observing(&server.launch.access).essential(server);
     let began = Instant::now();
     loop {
-        let answer = session.row(STANDBY).await;
+        let answer = session.poll_rows(STANDBY).await;
         let answers = answer.is_ok();
-        let row = answer.unwrap_or_default();
+        let row = answer.unwrap_or_default().pop().unwrap_or_default();
         let receiver_pid: Option<u32> = row.number(2);
         let receiver = if receiver_pid.is_some() { Receiver::Streaming } else { knock(server).await };
         server.observe(|seen| {
@@ -79,7 +79,7 @@ pub(super) async fn standby(server: &Server) -> Infallible {
 pub(super) async fn primary(server: &Server, term: Term) -> Infallible {
     let mut session = Session::observing(&server.launch.access).essential(server);
     loop {
-        let mut query = pin!(session.rows(PRIMARY));
+        let mut query = pin!(session.poll_rows(PRIMARY));
         let answer = match timeout(OVERDUE_AFTER, &mut query).await {
             Ok(answer) => answer,
             Err(_) => {

@@ -96,6 +96,16 @@ impl<'a> Session<'a> {
 
     pub(super) async fn rows(&mut self, sql: &str) -> Result<Vec<Row>, SqlError> {
         let result = self.connection().await?.rows(sql).await;
+        self.note(result)
+    }
+
+    /// See [`Connection::poll_rows`].
+    pub(super) async fn poll_rows(&mut self, sql: &str) -> Result<Vec<Row>, SqlError> {
+        let result = self.connection().await?.poll_rows(sql).await;
+        self.note(result)
+    }
+
+    fn note(&mut self, result: Result<Vec<Row>, SqlError>) -> Result<Vec<Row>, SqlError> {
         self.is_suspect = result.is_err() && self.keeps_slot;
         if result.is_err() && !self.keeps_slot {
             self.close();

@@ -20,7 +20,7 @@ pub(super) async fn make_durable(session: &Connection) -> Result<(), SqlError> {
          (SELECT split_part(setting, '=', 2) FROM pg_db_role_setting, unnest(setconfig) AS setting \
           WHERE setrole = to_regrole('{SUPERVISOR}') AND setdatabase = 0 AND starts_with(setting, '{SEEN}='))"
     );
-    let row = session.row(&query).await?;
+    let row = session.poll_row(&query).await?;
     let (present, seen) = (row.text(0), row.text(1));
     if present == seen {
         return Ok(());

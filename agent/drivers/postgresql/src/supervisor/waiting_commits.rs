@@ -112,7 +112,7 @@ pub(super) async fn guard(server: &Server) -> Infallible {
 
 async fn list(session: &mut Session<'_>) -> Result<BTreeMap<Commit, Lsn>, SqlError> {
     let mut waiting = BTreeMap::new();
-    for row in session.rows(WAITING).await? {
+    for row in session.poll_rows(WAITING).await? {
         if let (Some(pid), Some(position)) = (row.number(0), row.lsn(2)) {
             waiting.insert(Commit { pid, transaction: row.text(1).to_owned() }, position);
         }

@@ -1,17 +1,20 @@
 //! Sessions, locks, statements and tables, for `pilot top`.
 
+mod objects;
+mod pending_lists;
 mod sampled;
 mod statements;
 mod tables;
 
 use crate::Postgresql;
-use crate::access::SUPERVISOR;
+use crate::access::{Access, SUPERVISOR};
 use crate::sql::{Connection, Row, SqlError, literal};
 use driver_core::BoxFuture;
 use driver_core::internal::top::locks::{self, Lock};
 use driver_core::internal::top::totals::Totals;
 use driver_core::internal::top::{LONGEST_STATEMENT, Session, Snapshot, Table, TopDriver, TopResult};
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -67,14 +70,14 @@ impl TopDriver for Postgresql {
             let own_roles = own_roles(self)?;
             match self.access.supervisor().await {
                 Ok(connection) => {
-                    let snapshot = read(&connection, &own_roles).await;
+                    let snapshot = read(&self.access, &connection, &own_roles).await;
                     connection.close().await;
                     snapshot
                 }
                 // An application that logs in as a superuser takes the reserved connections too.
                 Err(error) => {
                     let connection = self.live.statistics_connection().ok_or(error)?;
-                    read(&connection, &own_roles).await
+                    read(&self.access, &connection, &own_roles).await
                 }
             }
         })
@@ -93,16 +96,19 @@ impl TopDriver for Postgresql {
     fn totals(&self, _address: IpAddr, with_labels: bool) -> BoxFuture<'_, TopResult<Vec<Totals>>> {
         Box::pin(async move {
             let own_roles = own_roles(self)?;
-            let connection = match self.access.supervisor().await {
-                Ok(connection) => Arc::new(connection),
-                Err(error) => self.live.statistics_connection().ok_or(error)?,
-            };
-            let mut totals = Vec::from_iter(statements::totals(&connection, &own_roles, with_labels).await?);
-            totals.extend(tables::totals(&self.access, &connection).await?);
-            if let Some(connection) = Arc::into_inner(connection) {
-                connection.close().await;
-            }
-            Ok(totals)
+            let connection = borrow(self).await?;
+            let totals = statements::totals(&connection, &own_roles, with_labels).await;
+            release(connection).await;
+            Ok(Vec::from_iter(totals?))
+        })
+    }
+
+    fn table_totals(&self, _address: IpAddr, is_shown: bool) -> BoxFuture<'_, TopResult<Vec<Totals>>> {
+        Box::pin(async move {
+            let connection = borrow(self).await?;
+            let totals = tables::totals(&self.access, &connection, is_shown).await;
+            release(connection).await;
+            totals
         })
     }
 
@@ -124,6 +130,20 @@ impl TopDriver for Postgresql {
     }
 }
 
+/// A new session, or the pilot's lasting one if the server is full.
+async fn borrow(driver: &Postgresql) -> Result<Arc<Connection>, SqlError> {
+    match driver.access.supervisor().await {
+        Ok(connection) => Ok(Arc::new(connection)),
+        Err(error) => driver.live.statistics_connection().ok_or(error),
+    }
+}
+
+async fn release(connection: Arc<Connection>) {
+    if let Some(connection) = Arc::into_inner(connection) {
+        connection.close().await;
+    }
+}
+
 /// The roles of the pilots, as an SQL list.
 fn own_roles(driver: &Postgresql) -> TopResult<String> {
     Ok(format!("({}, {})", literal(SUPERVISOR), literal(&driver.access.pilot()?.username)))
@@ -134,11 +154,13 @@ async fn rows(connection: &Connection, query: &str) -> Result<Vec<Row>, SqlError
     connection.rows(&format!("SET LOCAL statement_timeout = '3s'; {query}")).await
 }
 
-async fn read(connection: &Connection, own_roles: &str) -> TopResult<Snapshot> {
+async fn read(access: &Access, connection: &Connection, own_roles: &str) -> TopResult<Snapshot> {
     let mut snapshot = Snapshot { sessions: sessions(connection, own_roles).await?, ..Snapshot::default() };
     if snapshot.sessions.iter().any(|session| session.wait.starts_with("Lock:")) {
         let linked = link(connection, &mut snapshot.sessions).await;
         snapshot.optional("who blocks whom", linked);
+        let named = objects::name(access, connection, &mut snapshot.sessions).await;
+        snapshot.optional("the locked objects", named);
     }
     let slots = slots(connection).await;
     let table = snapshot.optional("replication slots", slots);
@@ -186,6 +208,7 @@ async fn sessions(connection: &Connection, own_roles: &str) -> TopResult<Vec<Ses
             seconds: row.number(7),
             transaction_seconds: row.number(8),
             wait: row.text(9).to_owned(),
+            wait_object: String::new(),
             blocked_by: Vec::new(),
             statement: row.get(10).unwrap_or("(not UTF-8: read pg_stat_activity in that database)").to_owned(),
             protected: row.flag(11),
@@ -213,7 +236,21 @@ async fn link(connection: &Connection, sessions: &mut [Session]) -> TopResult<()
         listed.push(Lock { resource: row.text(0), session: row.text(1), mode: row.text(2), is_granted: row.flag(3) });
     }
     locks::link(sessions, &listed, conflicts);
+    forget_outdated_links(sessions);
     Ok(())
+}
+
+/// The locks are read after the sessions. An idle session waits for none, and holds only advisory ones, so it has moved on since.
+fn forget_outdated_links(sessions: &mut [Session]) {
+    let idle = sessions.iter().filter(|session| session.idle && !session.protected);
+    let idle: BTreeSet<String> = idle.map(|session| session.id.clone()).collect();
+    for session in sessions {
+        if idle.contains(&session.id) {
+            session.blocked_by.clear();
+        } else if session.wait != "Lock:advisory" {
+            session.blocked_by.retain(|blocker| !idle.contains(blocker));
+        }
+    }
 }
 
 fn conflicts(wanted: &str, other: &str) -> bool {
@@ -238,4 +275,20 @@ async fn temporary_files(connection: &Connection) -> TopResult<Table> {
     let cells = |row: &Row| json!([row.number::<f64>(0), row.text(1)]);
     let files = rows(connection, TEMPORARY_FILES).await?;
     Ok(Table::new("temporaryFiles", "Temporary files in use", &["mib", "session"], files.iter().map(cells)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn idle_session_blocks_only_through_an_advisory_lock() {
+        let waiter =
+            |wait: &str| Session { wait: wait.to_owned(), blocked_by: vec!["7".to_owned()], ..Session::default() };
+        let idle = Session { id: "7".to_owned(), idle: true, ..Session::default() };
+        let mut sessions = [idle, waiter("Lock:object"), waiter("Lock:advisory")];
+        forget_outdated_links(&mut sessions);
+        assert!(sessions[1].blocked_by.is_empty());
+        assert_eq!(sessions[2].blocked_by, ["7"]);
+    }
 }

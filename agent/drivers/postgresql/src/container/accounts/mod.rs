@@ -95,7 +95,8 @@ async fn write_users(session: &Connection, secrets: &Secrets, attributes: Attrib
 
 /// Empty for a role without a password, and `None` if there is no such role.
 async fn stored_verifier(session: &Connection, role: &str) -> Result<Option<String>, SqlError> {
-    let rows = session.rows(&format!("SELECT rolpassword FROM pg_authid WHERE rolname = {}", literal(role))).await?;
+    let query = format!("SELECT rolpassword FROM pg_authid WHERE rolname = {}", literal(role));
+    let rows = session.poll_rows(&query).await?;
     Ok(rows.first().map(|row| row.text(0).to_owned()))
 }
 

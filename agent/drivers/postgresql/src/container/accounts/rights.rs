@@ -67,7 +67,7 @@ pub(super) async fn complete(session: &Connection, role: &str) -> Result<(), Sql
         needs().join(" UNION ALL SELECT "),
         literal(role)
     );
-    let rows = session.rows(&query).await?;
+    let rows = session.poll_rows(&query).await?;
     if rows.is_empty() {
         return Ok(());
     }

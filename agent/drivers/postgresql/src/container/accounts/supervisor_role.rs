@@ -25,7 +25,7 @@ pub(super) async fn repair(session: &Connection) -> Result<(), SqlError> {
         "SELECT FROM pg_authid a, pg_database, aclexplode(datacl) AS granted \
          WHERE rolname = '{SUPERVISOR}' AND rolsuper AND rolcanlogin AND datname = '{DATABASE}' AND grantee = a.oid"
     );
-    if !session.rows(&intact).await?.is_empty() {
+    if !session.poll_rows(&intact).await?.is_empty() {
         return Ok(());
     }
     tracing::warn!("repairing the role {SUPERVISOR}, because the pilots need it");

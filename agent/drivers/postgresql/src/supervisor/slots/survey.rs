@@ -52,7 +52,7 @@ impl Listed {
             exceeds_cap: row.flag(9),
             is_for_peer: of_peers.iter().any(|name| name == row.text(0)),
         };
-        Ok(connection.rows(SLOTS).await?.iter().map(slot).collect())
+        Ok(connection.poll_rows(SLOTS).await?.iter().map(slot).collect())
     }
 
     /// The physical slots, as the plan takes them.
@@ -90,7 +90,7 @@ pub(crate) struct Survey {
 impl Survey {
     pub(super) async fn read(connection: &Connection, me: VoterId, peers: &[VoterId]) -> Result<Self, SqlError> {
         let slots = Listed::read(connection, me, peers).await?;
-        let server = connection.row(SERVER).await?;
+        let server = connection.poll_row(SERVER).await?;
         let major: Option<u32> = server.number(4);
         Ok(Self {
             is_standby: server.flag(0),
