@@ -310,7 +310,7 @@ fn the_chart_makes_what_pilot_render_makes_of_the_same_words() {
 fn the_front_page_says_all_that_a_release_needs() {
     let Some(mut helm) = helm() else { return };
     let page = include_str!("../../../README.md");
-    let line = page.lines().find_map(|line| line.strip_prefix("helm install ")).unwrap();
+    let line = page.lines().find_map(|line| line.strip_prefix("helm upgrade --install ")).unwrap();
     let words = line.split(' ').filter(|word| *word != "--create-namespace");
     let made = helm.current_dir(root()).args(["template", "--kube-version", "1.37.0"]).args(words).output().unwrap();
     assert!(made.status.success(), "{line}: {}", String::from_utf8_lossy(&made.stderr));
