@@ -30,7 +30,7 @@ const PAGES: [&str; 5] = [
     include_str!("../../../../../docs/databases/cassandra/maintenance.md"),
     include_str!("../../../../../docs/databases/cassandra/upgrade.md"),
     include_str!("../../../../../docs/tasks/expand-volumes.md"),
-    include_str!("../../../../../docs/tasks/pause.md"),
+    include_str!("../../../../../docs/tasks/restart.md"),
     include_str!("../../../../../docs/tasks/uninstall.md"),
 ];
 const MEMBERS: usize = 2;
