@@ -283,7 +283,6 @@ const TYPED: &[(&str, &[&str])] = &[
             "kubectl -n shop scale statefulset orders --replicas=0",
         ],
     ),
-    ("simulation/acceptance/tests/kubernetes/search/single.rs", &["pilot render -f docs/examples/opensearch.yaml "]),
     (
         "simulation/acceptance/tests/kubernetes/search/pools.rs",
         &[
@@ -320,13 +319,7 @@ const TYPED: &[(&str, &[&str])] = &[
     ),
     (
         "simulation/acceptance/tests/kubernetes/etcd/install.rs",
-        &[
-            "pilot render -f docs/examples/etcd.yaml ",
-            "etcdctl() ",
-            "etcdctl put ",
-            "etcdctl get greeting",
-            "helm install orders bootstrap/chart -n shop -f docs/examples/etcd-values.yaml",
-        ],
+        &["etcdctl() ", "etcdctl put ", "etcdctl get greeting"],
     ),
     (
         "simulation/acceptance/tests/kubernetes/voters/install.rs",

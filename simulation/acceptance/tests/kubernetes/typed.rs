@@ -6,13 +6,12 @@ use std::process::{Command, Stdio};
 use std::{env, fs, io};
 use tempfile::TempDir;
 
-const PAGES: [&str; 12] = [
-    include_str!("../../../../docs/databases/search/install.md"),
+const PAGES: [&str; 11] = [
     include_str!("../../../../docs/databases/search/adopt.md"),
     include_str!("../../../../docs/tasks/install.md"),
     include_str!("../../../../docs/tasks/inject.md"),
     include_str!("../../../../docs/databases/search/configure.md"),
-    include_str!("../../../../docs/databases/etcd/install.md"),
+    include_str!("../../../../docs/databases/etcd/configure.md"),
     include_str!("../../../../docs/databases/etcd/adopt.md"),
     include_str!("../../../../docs/databases/etcd/operations.md"),
     include_str!("../../../../docs/troubleshooting/lost-volumes.md"),

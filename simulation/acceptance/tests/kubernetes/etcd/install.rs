@@ -1,4 +1,4 @@
-//! The two installations of the quick start.
+//! The installations with `pilot render` and with the chart.
 
 use super::etcdctl;
 use crate::Outcome;
@@ -26,7 +26,8 @@ pub(super) async fn with_render(site: &Site) -> Outcome {
     // These scenarios have an anonymous client.
     resource["spec"]["secure"] = json!(false);
     site.shell.write("docs/examples/etcd.yaml", &resource.to_string())?;
-    site.types("pilot render -f docs/examples/etcd.yaml ")?;
+    let namespace = &site.cluster.namespace;
+    site.shell.run(&format!("pilot render -f docs/examples/etcd.yaml --all | kubectl -n {namespace} apply -f -"))?;
     etcdctl::await_clean(site, 3).await?;
     let leader = etcdctl::leader(site).await?;
     let status = run_pilot(site, &site.command("pilot status -n shop orders")?)?;
@@ -64,7 +65,8 @@ async fn with_values(site: &mut Site, change: impl FnOnce(&mut Value)) -> Outcom
     shrink(site, &mut values);
     change(&mut values);
     site.shell.write("docs/examples/etcd-values.yaml", &values.to_string())?;
-    site.types("helm install orders bootstrap/chart -n shop -f docs/examples/etcd-values.yaml")?;
+    let namespace = &site.cluster.namespace;
+    site.shell.run(&format!("helm install orders bootstrap/chart -n {namespace} -f docs/examples/etcd-values.yaml"))?;
     etcdctl::await_clean(site, 3).await.map(drop)
 }
 

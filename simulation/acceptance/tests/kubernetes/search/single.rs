@@ -24,7 +24,8 @@ impl Site {
         self.shrink(&mut resource["spec"]);
         self.shell.write("docs/examples/opensearch.yaml", &resource.to_string())?;
         self.types("kubectl -n shop create secret generic orders-mesh-keys ")?;
-        self.types("pilot render -f docs/examples/opensearch.yaml ")?;
+        let namespace = &self.cluster.namespace;
+        self.shell.run(&format!("pilot render -f docs/examples/opensearch.yaml | kubectl -n {namespace} apply -f -"))?;
         steps::form(self, 2).await?;
         self.await_green(2).await
     }
