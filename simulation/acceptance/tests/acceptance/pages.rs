@@ -317,10 +317,7 @@ const TYPED: &[(&str, &[&str])] = &[
             "kubectl -n shop scale statefulset/orders-hot ",
         ],
     ),
-    (
-        "simulation/acceptance/tests/kubernetes/etcd/install.rs",
-        &["etcdctl() ", "etcdctl put ", "etcdctl get greeting"],
-    ),
+    ("simulation/acceptance/tests/kubernetes/etcd/install.rs", &["etcdctl() ", "etcdctl put ", "etcdctl get greeting"]),
     (
         "simulation/acceptance/tests/kubernetes/voters/install.rs",
         &["kubectl -n shop create secret generic orders-application "],

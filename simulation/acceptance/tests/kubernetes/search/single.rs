@@ -25,7 +25,8 @@ impl Site {
         self.shell.write("docs/examples/opensearch.yaml", &resource.to_string())?;
         self.types("kubectl -n shop create secret generic orders-mesh-keys ")?;
         let namespace = &self.cluster.namespace;
-        self.shell.run(&format!("pilot render -f docs/examples/opensearch.yaml | kubectl -n {namespace} apply -f -"))?;
+        self.shell
+            .run(&format!("pilot render -f docs/examples/opensearch.yaml | kubectl -n {namespace} apply -f -"))?;
         steps::form(self, 2).await?;
         self.await_green(2).await
     }
