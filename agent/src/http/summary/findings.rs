@@ -256,6 +256,10 @@ fn remedy(notice: &Notice, terms: &Terms, level: Level) -> String {
         "RollInBudget" => "if this lasts, look for a member that is down or a PodDisruptionBudget that refuses",
         "RollStops" => "fix or revert the pod template",
         "VersionFits" => "set an image that can read the data",
+        // The image is not at fault. A coordinator of 0.4.0 gives this wait no condition.
+        "PilotsInPlace" if notice.message.contains("rollout.disposableTables") => {
+            "keep those rows or give them up: see docs/reference/unreplicated-tables.md"
+        }
         "PilotsInPlace" => "if this lasts, fix or revert the pilot image",
         "UnknownDataStays" => "attach the right volume, or move the data off this one",
         "FoundOnce" | "AdoptWhole" | "JoinByGrant" | "LeaveByGrant" | "RacksBalanced" => {

@@ -169,6 +169,16 @@ fn hold_of_an_older_coordinator_leads_with_the_lines_to_add() {
 }
 
 #[test]
+fn pilot_update_that_waits_for_rows_does_not_blame_the_image() {
+    let action = |message: &str| {
+        let wait = Notice { rule: "PilotsInPlace".into(), message: message.into(), ..Notice::default() };
+        summary(|state| overview(state).notices.push(wait)).findings.remove(0).action
+    };
+    assert!(action("list them in the policy's `rollout.disposableTables`").contains("unreplicated-tables.md"));
+    assert!(action("it is not running").contains("revert the pilot image"));
+}
+
+#[test]
 fn refused_expansion_does_not_hide_a_later_problem() {
     let notice = |kind: &str| Notice { condition: Some(kind.into()), message: kind.into(), ..Notice::default() };
     let both = summary(|s| overview(s).notices.extend([notice("VolumeExpansionRefused"), notice("Stalled")]));
