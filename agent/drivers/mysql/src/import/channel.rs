@@ -8,6 +8,7 @@ use crate::backup::catalog::Name;
 use crate::launch::Launch;
 use crate::live::application::without_wildcards;
 use crate::live::channels::{IMPORT, is_handing_over};
+use crate::relaxed::NOT_STRICT;
 use crate::sql::{Connection, Row, literal};
 use driver_core::internal::import::container::Call;
 use driver_core::internal::import::{ARRIVES_WITHIN, Failure, Outcome, SslMode};
@@ -103,6 +104,7 @@ pub(super) async fn start(launch: &Launch, call: &Call, target: &mut Connection,
         u8::from(source.ssl_mode == SslMode::VerifyFull)
     );
     on_channel(target, &define).await?;
+    target.execute(NOT_STRICT).await?;
     let databases = &call.import.source.databases;
     let pattern = |name: &String| literal(&format!("{}.%", without_wildcards(name)));
     let tables = databases.iter().map(pattern).collect::<Vec<_>>().join(", ");

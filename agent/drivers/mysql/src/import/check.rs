@@ -47,7 +47,7 @@ async fn names(session: &mut Connection, query: &str) -> Outcome<BTreeSet<String
 
 pub(super) async fn run(sides: &mut Sides<'_>) -> Outcome<Survey> {
     let call = sides.call;
-    let Sides { source, target, .. } = sides;
+    let Sides { launch, source, target, .. } = sides;
     let mut survey = server(call, source, target).await?;
     let privileges = Privileges::read(source).await?;
     let online: &[&str] = if survey.online { &NEEDED_ONLINE } else { &[] };
@@ -84,7 +84,7 @@ pub(super) async fn run(sides: &mut Sides<'_>) -> Outcome<Survey> {
     let accounts = Accounts::read(call, source, target).await?;
     accounts.check_definers(&catalog, &mut survey);
     call.list_differences(accounts.differences.iter().cloned());
-    call.list_differences(settings::differences(source, target).await?);
+    call.list_differences(settings::differences(launch, source, target).await?);
     if survey.online {
         survey.blockers.extend(shared_databases(call, source, target).await?);
     }

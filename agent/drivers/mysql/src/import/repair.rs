@@ -48,11 +48,11 @@ pub(super) async fn require_none(sides: &mut Sides<'_>, ledger: &mut Ledger) -> 
 
 /// Also copies the grants, which do not replicate.
 pub(super) async fn list_differences(sides: &mut Sides<'_>, of_definitions: Vec<String>) -> Outcome {
-    let Sides { call, source, target, .. } = sides;
+    let Sides { launch, call, source, target } = sides;
     let accounts = Accounts::read(call, source, target).await?;
     call.list_differences(accounts.copy(target).await?);
     call.list_differences(accounts.differences);
-    call.list_differences(settings::differences(source, target).await?);
+    call.list_differences(settings::differences(launch, source, target).await?);
     call.list_differences(of_definitions);
     Ok(())
 }

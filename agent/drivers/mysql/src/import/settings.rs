@@ -1,6 +1,8 @@
 //! Compares the server settings that change what a statement does.
 
 use crate::backup::server::require_row;
+use crate::launch::Launch;
+use crate::live::strict_mode;
 use crate::sql::{Connection, literal};
 use driver_core::internal::import::Outcome;
 use std::collections::BTreeMap;
@@ -53,8 +55,16 @@ pub(super) async fn read(session: &mut Connection) -> Outcome<BTreeMap<String, S
     Ok(rows.iter().map(|row| (row.text(0).to_owned(), row.text(1).to_owned())).collect())
 }
 
-pub(super) async fn differences(source: &mut Connection, target: &mut Connection) -> Outcome<Vec<String>> {
-    let own = read(target).await?;
+pub(super) async fn differences(
+    launch: &Launch,
+    source: &mut Connection,
+    target: &mut Connection,
+) -> Outcome<Vec<String>> {
+    let mut own = read(target).await?;
+    // It is off only for as long as the import's channel exists.
+    if strict_mode::is_chosen(&launch.overrides, target).await? {
+        own.insert(MAY_BE_OFF.to_owned(), "ON".to_owned());
+    }
     let mut found = Vec::new();
     for (name, theirs) in read(source).await? {
         if let Some(ours) = own.get(&name).filter(|ours| !serves(&name, &theirs, ours)) {

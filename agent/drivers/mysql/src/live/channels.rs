@@ -44,6 +44,11 @@ async fn read(connection: &mut Connection) -> Result<Vec<Channel>, SqlError> {
     Ok(channels)
 }
 
+/// Whether an import's channel is defined here.
+pub(super) async fn has_import(connection: &mut Connection) -> Result<bool, SqlError> {
+    Ok(read(connection).await?.iter().any(|channel| channel.name == IMPORT))
+}
+
 async fn read_at(access: &Access, endpoint: &Endpoint) -> Result<Vec<Channel>, SqlError> {
     let mut connection = access.connect(endpoint).await?;
     let channels = read(&mut connection).await;

@@ -142,6 +142,10 @@ async fn keep_up(mysql: &Mysql, process: &Process, connection: &mut Connection) 
             events = Events::default();
         }
         record(process, EVENTS, problem);
+        if duty == Duty::Writes && channels::has_import(connection).await.unwrap_or(false) {
+            // The import has turned it off, and the probe turns it on again once the channel is gone.
+            super::strict_mode::forget(process);
+        }
         if duty != Duty::None && !has_current_timeout {
             // The server refuses this while replication starts or stops.
             has_current_timeout = majority_timeout::raise(&mysql.overrides, connection).await.is_ok();

@@ -4,9 +4,10 @@
 
 use super::login::IS_FULL;
 use super::read::Server;
-use super::{LiveError, channels, clients, events};
+use super::{LiveError, channels, clients, events, strict_mode};
 use crate::Mysql;
 use crate::access::TOO_MANY_CONNECTIONS;
+use crate::relaxed::NOT_STRICT;
 use crate::sql::{Connection, Endpoint, SqlError, literal, within};
 use protocol::primary::Successor;
 use std::convert::Infallible;
@@ -65,6 +66,11 @@ pub(super) async fn run(mysql: &Mysql, successor: &Successor) -> Result<(), Live
         Ok(()) => elect(mysql, &mysql.access.socket(), id, &endpoint).await,
         Err(error) => Err(error),
     };
+    // The election may have failed, and left it the primary.
+    let process = mysql.live.shared().process.clone();
+    if let Some(process) = process {
+        strict_mode::forget(&process);
+    }
     local.close().await;
     resume_channels(mysql).await;
     result
@@ -169,6 +175,8 @@ async fn costly_statement(connection: &mut Connection) -> Result<Option<(String,
 
 async fn elect(mysql: &Mysql, primary: &Endpoint, id: &str, successor: &Endpoint) -> Result<(), LiveError> {
     let mut caller = mysql.access.connect(primary).await?;
+    // Its appliers get the successor's first writes before a probe has seen the new role.
+    caller.execute(NOT_STRICT).await?;
     caller.set_deadline(2 * ELECT_WITHIN);
     let statement = format!("SELECT group_replication_set_as_primary({}, 0)", literal(id));
     let call = async {

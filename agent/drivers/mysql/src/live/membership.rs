@@ -7,7 +7,7 @@ use super::process::{Clients, Process};
 use super::read::{self, Server};
 use super::replication::RelayLog;
 use super::turn::Turn;
-use super::{LiveError, accounts, events, fence, marks, peers, replication, schema};
+use super::{LiveError, accounts, events, fence, marks, peers, replication, schema, strict_mode};
 use crate::sql::{Connection, Endpoint};
 use crate::{Mysql, relaxed, relay_logs};
 use protocol::regroup::Group;
@@ -126,7 +126,8 @@ impl Membership {
             return Ok(read::executed(connection).await?);
         }
         self.process.facts().waiting = Some("applying its backlog".to_owned());
-        relaxed::relax_appliers(&self.mysql.overrides, connection).await?;
+        relaxed::relax_appliers(connection).await?;
+        strict_mode::forget(&self.process);
         let end = replication::apply_backlog(connection).await?;
         if end == RelayLog::Torn && self.mysql.live.shared().volume.is_sick() {
             let why = "its relay log cannot be read while its volume is unhealthy: repair the volume";

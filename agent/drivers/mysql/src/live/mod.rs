@@ -40,6 +40,7 @@ mod root;
 mod schema;
 pub(crate) mod shutdown;
 mod standing;
+pub(crate) mod strict_mode;
 mod turn;
 pub(crate) mod users;
 mod waits;

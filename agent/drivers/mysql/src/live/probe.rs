@@ -7,7 +7,7 @@ use super::notes::Notes;
 use super::peers::{self, Peers};
 use super::process::{Duty, Facts, Process};
 use super::read::{self, Server};
-use super::{LiveError, Task, chores, clients, delay, figures};
+use super::{LiveError, Task, chores, clients, delay, figures, strict_mode};
 use crate::Mysql;
 use crate::launch::write_seeds;
 use crate::sql::{Connection, SqlError};
@@ -140,6 +140,13 @@ impl Watched {
         {
             mysql.on_volume(move |files| files.write_note(GROUP, &group.to_string())).await?;
             seen.is_new = false;
+        }
+        // This comes before the report that leads clients to a new primary.
+        let takes_writes = server.is_writable && (seen.claims_primary() || seen.is_standalone);
+        match strict_mode::follow(&mysql.overrides, &self.process, &mut connection, takes_writes).await {
+            Err(error) if connection.is_broken() => return Err(error.into()),
+            Err(error) => tracing::debug!(%error, "cannot set innodb_strict_mode"),
+            Ok(()) => {}
         }
         // A decommission closes the server itself, and a step opens one that serves alone, because that must not overlap a regroup.
         if !notes.has_left && !seen.is_standalone {

@@ -37,6 +37,8 @@ pub(super) struct Facts {
     pub(super) should_take_writes: bool,
     pub(super) is_standalone: bool,
     pub(super) is_lagging: bool,
+    /// Whether `innodb_strict_mode` was last set for a primary's clients, or for appliers.
+    pub(super) strict_mode_set_for_writes: Option<bool>,
     /// Whether the site takes no clients.
     pub(super) is_fenced: bool,
     /// Whether the Secrets must be applied again, because the grant tables were replaced.

@@ -103,8 +103,8 @@ impl Injection for MySql {
              unsafe for GTIDs. The logs continue as binlog.*, and the pilots purge them",
             "sets sync_binlog and innodb_flush_log_at_trx_commit to 1, and removes values of SET PERSIST for options that the \
              pilot sets",
-            "applies the pilot's defaults to options that you have not set: the buffer pool follows the memory limit, \
-             innodb_strict_mode is off, and skip_name_resolve, skip_replica_start and log_bin_trust_function_creators are on. \
+            "applies the pilot's defaults to options that you have not set: the buffer pool follows the memory limit, and \
+             skip_name_resolve, skip_replica_start and log_bin_trust_function_creators are on. \
              docs/databases/mysql/configure.md lists them all",
             "creates the account of --credentials-secret, pilotmesh_replication and pilotmesh_local@localhost. With \
              --superuser-secret, it creates that account too, and gives its password to a root that has none",

@@ -151,7 +151,7 @@ pub const REJOIN: &[Story] = &[
     (Members(3), "session_defaults_do_not_stop_the_pilots", |s| {
         Box::pin(with_pause(s, accounts::defaults_are_ignored))
     }),
-    (Members(3), "member_that_refuses_a_function_is_held", |s| Box::pin(mistakes::refused_function(s))),
+    (Members(3), "member_that_refuses_a_function_is_held", |s| Box::pin(with_pause(s, mistakes::refused_function))),
     (Members(3), "changed_variables_do_not_stop_the_pilots", |s| Box::pin(with_pause(s, mistakes::changed_variables))),
     (Members(3), "stale_member_is_cloned_again", |s| Box::pin(with_pause(s, rejoin::stale_member_is_cloned))),
     READ,

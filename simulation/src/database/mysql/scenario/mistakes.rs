@@ -88,12 +88,28 @@ pub(super) async fn refused_function(stage: &mut Stage) -> Result<(), StoryError
     wide_table(stage, &pod).await
 }
 
-/// A secondary applies a table that strict mode refuses with error 1118.
+/// The primary refuses a wide table by default. If a session insists, the others apply it, also a former primary.
 async fn wide_table(stage: &Stage, secondary: &str) -> Result<(), StoryError> {
+    let former = MySql::leader(stage).await?;
+    pilot(stage, &format!("switchover {secondary}")).await?;
+    await_primary_label(stage, secondary).await?;
+    let is_strict = async || {
+        let value = member(stage, secondary)?.value("SELECT @@GLOBAL.innodb_strict_mode").await?;
+        must(value == 1, format!("the new primary has innodb_strict_mode = {value}"))
+    };
+    eventually(is_strict).await?;
+
     let columns: Vec<String> = (0..220).map(|number| format!("answer{number} VARCHAR(10)")).collect();
-    let table = format!("shop.survey (id INT PRIMARY KEY, {}) CHARSET utf8mb4", columns.join(", "));
-    primary(stage)?.execute(&format!("SET SESSION innodb_strict_mode = OFF; CREATE TABLE {table}")).await?;
-    let secondary = member(stage, secondary)?;
-    let has_table = async || secondary.execute("SELECT id FROM shop.survey").await;
-    eventually(has_table).await
+    let create = format!("CREATE TABLE shop.survey (id INT PRIMARY KEY, {}) CHARSET utf8mb4", columns.join(", "));
+    let refused = application(stage, secondary).await?.run(&create, PATIENT).await;
+    let is_too_wide = refused.is_err_and(|error| error.to_string().contains("Row size too large"));
+    must(is_too_wide, "the application did not get error 1118 for a wide table")?;
+
+    member(stage, secondary)?.execute(&format!("SET SESSION innodb_strict_mode = OFF; {create}")).await?;
+    let former = member(stage, &former)?;
+    eventually(async || former.execute("SELECT id FROM shop.survey").await).await?;
+    // A member that stops at the table gets it too, once it has rejoined.
+    let logged = "SELECT COUNT(*) FROM performance_schema.error_log WHERE DATA LIKE '%Row size too large%'";
+    let errors = former.value(logged).await?;
+    must(errors == 0, "the former primary's applier has stopped at the wide table")
 }
