@@ -5,7 +5,7 @@ use super::rig::{A, B, C, Rig, THREE, until};
 use crate::scenario::sandbox::{failed, must};
 use bootstrap::internal::AccessLevel;
 use driver_postgresql::harness::Work;
-use policies::database::postgresql::LOGICAL_SLOT_UNPROTECTED;
+use policies::database::postgresql::{LOGICAL_SLOT_UNPROTECTED, SETTINGS_REJECTED};
 use std::fs;
 
 const CHECKPOINT_TIMELINE: &str = "SELECT timeline_id FROM pg_control_checkpoint()";
@@ -76,6 +76,27 @@ pub(super) async fn own_rules_find_their_lists_of_names(rig: &mut Rig) -> Outcom
     rig.found(&[A], &[A]).await?;
     rig[A].client().await?;
     Ok("the only rule took its names from a file".to_owned())
+}
+
+/// 15 has no includes, so its typo is in the file itself.
+pub(super) async fn typo_in_an_included_file_locks_nobody_out(rig: &mut Rig) -> Outcome<String> {
+    rig.found(&[A], &[A]).await?;
+    let data = rig[A].pod.data();
+    let name = if rig[A].major().await? < 16 { "pg_hba.conf" } else { "more" };
+    fs::write(data.join("pg_hba.conf"), "include more\n").map_err(failed)?;
+    fs::write(data.join(name), "host all all all scram-sha256\n").map_err(failed)?;
+    until("the rule's condition", async || {
+        let message = rig[A].reports()?.observation.conditions.remove(SETTINGS_REJECTED).unwrap_or_default();
+        must(message.contains("line 1 of") && message.contains("the earlier rules apply"), message)
+    })
+    .await?;
+
+    rig.restart(A).await?;
+    rig.seal(3, &[A]).await?;
+    let lead = rig.promote(3, A, &[A]).await?;
+    rig.open(&lead, &[A]).await?;
+    rig[A].client().await?;
+    Ok("a term began with a faulty rule".to_owned())
 }
 
 /// The remedy must exist in the server's version. A standby of 15 must not keep the slot for a later promotion.

@@ -17,7 +17,7 @@ pub(super) const LARGEST_RULES: usize = 128 << 10;
 pub(super) struct Accepted {
     pub(super) settings: Option<Vec<(String, String)>>,
     pub(super) hba: Option<String>,
-    /// The data directory's `pg_hba.conf`.
+    /// The data directory's `pg_hba.conf`, with the files that it includes.
     pub(super) data_hba: Option<Vec<u8>>,
 }
 

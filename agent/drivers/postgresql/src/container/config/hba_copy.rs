@@ -22,7 +22,7 @@ pub(super) fn problem_on_15(users: &str) -> Option<String> {
     users.lines().any(has_pattern).then(|| problem.to_owned())
 }
 
-fn lines(rules: &[u8]) -> impl Iterator<Item = &[u8]> {
+pub(super) fn lines(rules: &[u8]) -> impl Iterator<Item = &[u8]> {
     rules.split_inclusive(|byte| *byte == b'\n')
 }
 
@@ -31,7 +31,7 @@ fn has_pattern(line: &str) -> bool {
 }
 
 /// The server looks for an included file, or that of `@admins`, beside the rules. So the copy needs its whole path.
-fn anchored(line: &[u8], data: &Path) -> Vec<u8> {
+pub(super) fn anchored(line: &[u8], data: &Path) -> Vec<u8> {
     let directory = format!("\"{}/\"", data.display());
     let mut result = line.to_vec();
     for start in file_names(line).into_iter().rev() {
@@ -57,7 +57,7 @@ fn file_names(line: &[u8]) -> Vec<usize> {
 }
 
 /// Where the fields and list items before any comment begin.
-fn word_starts(line: &[u8]) -> Vec<usize> {
+pub(super) fn word_starts(line: &[u8]) -> Vec<usize> {
     let mut starts = Vec::new();
     let mut is_quoted = false;
     let mut is_in_word = false;

@@ -5,6 +5,7 @@ pub(super) mod altered;
 pub(super) mod extensions;
 pub(crate) mod hba;
 mod hba_copy;
+mod hba_includes;
 pub(super) mod limits;
 mod secrets;
 mod settings;
@@ -270,13 +271,13 @@ impl Config {
     /// Appends the user's rules and then those in the data directory, as far as the server has not refused them.
     fn add_client_rules(&mut self, major: u32, file: &mut Vec<u8>) -> Written {
         let data = &self.launch.files.data_dir;
-        let path = data.join(hba::FILE);
-        let present = match if_found(fs::read(&path)) {
-            Ok(rules) => Some(rules.unwrap_or_default()),
+        let (present, origins) = match hba_includes::read(data, major) {
+            Ok(expanded) => (Some(expanded.rules), expanded.origins),
             Err(error) => {
+                let path = data.join(hba::FILE);
                 let path = path.display();
                 self.rules_problem = Some(format!("cannot read the rules in {path} ({error}): make the file readable"));
-                None
+                (None, Vec::new())
             }
         };
         let of_data = present.clone().or_else(|| self.verdicts.accepted_data()).unwrap_or_default();
@@ -294,7 +295,7 @@ impl Config {
         } else {
             file.extend(hba_copy::copy(&rules.data, data));
         }
-        Written { rules, lines_before_data }
+        Written { rules, lines_before_data, origins }
     }
 
     /// Whether the primary has raised a limit above this server's. Replay then waits for a restart.

@@ -5,6 +5,7 @@
 
 use super::hba::{self, Rules};
 use super::hba_copy::refers_to_files;
+use super::hba_includes::Origin;
 use crate::access::Access;
 use crate::sql::{Row, SqlError};
 use driver_core::server_text::withhold;
@@ -42,7 +43,9 @@ struct State {
 struct Fault {
     /// What a message may show of the server's error.
     error: String,
-    /// Its line, if it is in the data directory's file.
+    /// Where it is written, for a message.
+    rule: String,
+    /// Its line in [`Rules::data`], if it is there.
     data_line: Option<usize>,
 }
 
@@ -51,6 +54,8 @@ pub(super) struct Written {
     pub(super) rules: Rules,
     /// The lines of that file before those of the data directory.
     pub(super) lines_before_data: usize,
+    /// Where the data directory has each of its lines now.
+    pub(super) origins: Vec<Origin>,
 }
 
 impl Verdicts {
@@ -87,11 +92,7 @@ impl Verdicts {
     pub(super) fn problem(&self, users: &str) -> Option<String> {
         let state = self.state();
         let wanted = state.wanted.as_ref().filter(|wanted| wanted.users == users)?;
-        let (_, Fault { error, data_line }) = state.refused.iter().find(|(refused, _)| refused == wanted)?;
-        let rule = match data_line {
-            Some(line) => format!("line {line} of the data directory's {}", hba::FILE),
-            None => "a rule of `hba` or of an included file".to_owned(),
-        };
+        let (_, Fault { error, rule, .. }) = state.refused.iter().find(|(refused, _)| refused == wanted)?;
         let effect = match state.closest(wanted) {
             Some(_) => "the earlier rules apply",
             None => "no client is admitted after an election or restart",
@@ -119,7 +120,7 @@ impl Verdicts {
         let data_file = data.join(hba::FILE);
         tokio::spawn(async move {
             let result = first_error(&access, was_refused).await;
-            let result = result.map(|row| row.map(|row| Fault::of(&row, &data_file, written.lines_before_data)));
+            let result = result.map(|row| row.map(|row| Fault::of(&row, &data_file, &written)));
             let mut state = verdicts.state();
             if state.changes == changes {
                 state.record(written.rules, result);
@@ -185,14 +186,29 @@ impl State {
 
 impl Fault {
     /// Reads a row of [`FIRST_ERROR`].
-    fn of(row: &Row, data_file: &Path, lines_before_data: usize) -> Self {
-        let line: Option<usize> = row.number(1);
-        let data_line = match row.get(2) {
-            Some(file) => line.filter(|_| Path::new(file) == data_file),
-            None => line.and_then(|line| line.checked_sub(lines_before_data)).filter(|line| *line > 0),
-        };
+    fn of(row: &Row, data_file: &Path, written: &Written) -> Self {
         let place = format!("line {} of {}", row.text(1), row.get(2).unwrap_or("the server's hba_file"));
-        Self { error: withhold(format!("{place}: {}", row.text(0))), data_line }
+        let error = withhold(format!("{place}: {}", row.text(0)));
+        let line: usize = row.number(1).unwrap_or_default();
+        let Some(file) = row.get(2).map(Path::new) else {
+            return Self::in_copy(error, line.checked_sub(written.lines_before_data).filter(|line| *line > 0));
+        };
+        let index = written.origins.iter().position(|origin| origin.file == file && origin.line == line);
+        let rule = if file == data_file {
+            format!("line {line} of the data directory's {}", hba::FILE)
+        } else {
+            format!("line {line} of a file that the data directory's {} includes", hba::FILE)
+        };
+        Self { error, rule, data_line: index.map(|index| index + 1) }
+    }
+
+    /// A fault in the server's own file, which has the user's rules and may have a copy of the data directory's.
+    fn in_copy(error: String, data_line: Option<usize>) -> Self {
+        let rule = match data_line {
+            Some(line) => format!("line {line} of the data directory's {}", hba::FILE),
+            None => "a rule of `hba`".to_owned(),
+        };
+        Self { error, rule, data_line }
     }
 }
 
@@ -222,7 +238,7 @@ mod tests {
             let index = usable.data.split(|byte| *byte == b'\n').position(|line| line == b"bad");
             let has_bad_users = usable.users == "bad";
             let data_line = index.filter(|_| !has_bad_users).map(|index| index + 1);
-            let fault = (has_bad_users || index.is_some()).then(|| Fault { error: "invalid".to_owned(), data_line });
+            let fault = (has_bad_users || index.is_some()).then(|| Fault::in_copy("invalid".to_owned(), data_line));
             verdicts.state().record(usable, Ok(fault));
         }
         verdicts.usable(wanted)
