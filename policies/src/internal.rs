@@ -7,7 +7,7 @@ pub use crate::assess::only_copies::OnlyCopies;
 pub use crate::assess::rack_restart::{further_evictions, may_have_raised_budget, set_budget_raised_for};
 pub use crate::assess::regroup::LOGIN_REFUSED;
 pub use crate::assess::replicas::{Replicas, SingleCopies, own_data_note};
-pub use crate::assess::tolerance::{tolerated_failures, too_few_voters};
+pub use crate::assess::tolerance::{tolerated_failures, too_few_replicas, too_few_voters};
 pub use crate::automation::sizes::least_voters;
 pub use crate::automation::status::{is_rule_due, rule_statuses};
 pub use crate::database::families::FAMILIES;

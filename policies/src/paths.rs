@@ -48,8 +48,8 @@ pub mod replace {
 /// The conditions and the status of an OpenSearch or Elasticsearch cluster.
 pub mod search {
     pub use crate::database::search::conditions::{
-        CONDITIONS, DISK_PRESSURE, DRAIN_BLOCKED, FOREIGN_VOLUME, HEALTHY, NO_MANAGER, SETTINGS_REJECTED,
-        SHARDS_UNAVAILABLE,
+        CONDITIONS, DISK_PRESSURE, DRAIN_BLOCKED, FOREIGN_VOLUME, HEALTHY, INDEX_CREATION_BLOCKED, NO_MANAGER,
+        SETTINGS_REJECTED, SHARDS_UNAVAILABLE,
     };
     pub use crate::world::{SearchMemberStatus, SearchStatus};
 }

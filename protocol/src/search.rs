@@ -113,6 +113,12 @@ pub struct SearchReport {
     /// Why the server rejects the user's dynamic settings.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub settings_rejected: Option<String>,
+    /// One of the user's dynamic settings that a transient setting overrides. Only the elected manager reports it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub overridden_setting: Option<String>,
+    /// True if a cluster block refuses every new index. Only the elected manager reports it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub blocks_new_indices: bool,
 }
 
 /// The result of `_cluster/health`.

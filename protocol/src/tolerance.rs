@@ -1,10 +1,12 @@
-//! What a server says about the failures that it survives: who votes, and whether acknowledged writes are durable.
+//! What a server says about the failures that it survives: who votes, where the data is, and whether writes are durable.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The name under which the policy accepts too few voters.
 pub const VOTES: &str = "votes";
+/// The name under which the policy accepts too few replicas.
+pub const REPLICAS: &str = "replicas";
 
 /// One server's answer. It has only what can differ from the cluster's values.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -16,6 +18,21 @@ pub struct Tolerance {
     /// The durability settings that are weaker than the values promise, the worst first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub weak_settings: Vec<WeakSetting>,
+    /// The data with the fewest copies, among that which needs every member that holds it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub underreplicated: Option<Underreplicated>,
+}
+
+/// A keyspace or index that cannot spare a member, in a database whose users choose the replication.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Underreplicated {
+    /// Its kind and name, such as `keyspace store`.
+    pub name: String,
+    /// The number of members that hold each part of it.
+    pub copies: u32,
+    /// How a user adds copies.
+    pub remedy: String,
 }
 
 /// Who votes, whether or not it is up. A member that is still joining does not count.
@@ -53,7 +70,7 @@ impl WeakSetting {
 impl Tolerance {
     /// The answer of a server whose members all vote.
     pub fn with_settings(weak_settings: Vec<WeakSetting>) -> Self {
-        Self { electorate: None, weak_settings }
+        Self { weak_settings, ..Self::default() }
     }
 
     /// The answer without the risks that have these names.
@@ -63,6 +80,9 @@ impl Tolerance {
         self.weak_settings.retain(|setting| !is_accepted(&setting.name));
         if is_accepted(VOTES) {
             self.electorate = None;
+        }
+        if is_accepted(REPLICAS) {
+            self.underreplicated = None;
         }
         self
     }
@@ -75,9 +95,13 @@ mod tests {
     #[test]
     fn only_the_accepted_risks_are_left_out() {
         let [first, second] = ["first", "second"].map(|name| WeakSetting::new(name, "reset it"));
-        let all = Tolerance { electorate: Some(Electorate::default()), weak_settings: vec![first, second.clone()] };
+        let all = Tolerance {
+            electorate: Some(Electorate::default()),
+            weak_settings: vec![first, second.clone()],
+            underreplicated: Some(Underreplicated::default()),
+        };
         assert_eq!(all.clone().without(&[]), all);
-        let accepted = ["FIRST".to_owned(), VOTES.to_owned()];
+        let accepted = ["FIRST".to_owned(), VOTES.to_owned(), REPLICAS.to_owned()];
         assert_eq!(all.without(&accepted), Tolerance::with_settings(vec![second]));
     }
 }

@@ -1,7 +1,7 @@
 //! Compares what the servers say that they survive with what the cluster's size and values promise.
 
 use protocol::id::PilotName;
-use protocol::tolerance::{Electorate, Tolerance, VOTES};
+use protocol::tolerance::{Electorate, REPLICAS, Tolerance, Underreplicated, VOTES};
 
 /// How many of these voters can fail while a majority is left.
 pub fn tolerated_failures(voters: usize) -> usize {
@@ -27,6 +27,20 @@ pub fn too_few_voters(electorate: &Electorate) -> Option<String> {
         "of {members} members, {voters} can vote and {candidates} can be elected, so {effect}: {remedy}. {}",
         how_to_accept(VOTES)
     ))
+}
+
+/// Why some data survives less than a cluster of this size promises, with the remedy.
+pub fn too_few_replicas(members: usize, data: &Underreplicated) -> Option<String> {
+    if tolerated_failures(members) == 0 {
+        return None;
+    }
+    let Underreplicated { name, copies, remedy } = data;
+    let problem = if *copies == 1 {
+        format!("{name} has a single copy, so it fails while its member is down, and is lost with that member's disk")
+    } else {
+        format!("{name} has only {copies} copies, so requests at a quorum fail while one of them is down")
+    };
+    Some(format!("{problem}: {remedy}. {}", how_to_accept(REPLICAS)))
 }
 
 /// Why a failure can lose writes that this member has acknowledged, with the remedy.

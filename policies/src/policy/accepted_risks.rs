@@ -8,8 +8,8 @@ pub(super) const PATH: &str = "spec.health.acceptedRisks";
 pub(super) const MAX_NAMES: usize = 16;
 pub(super) const MAX_NAME_BYTES: usize = 64;
 
-const DOC: &str = "The settings of the database that you have weakened on purpose. They raise neither `DurabilityReduced` nor \
-    `TooFewVoters`. Write each name as the condition does.";
+const DOC: &str = "The settings of the database that you have weakened on purpose. They do not raise `DurabilityReduced`, \
+    `TooFewVoters` or `TooFewReplicas`. Write each name as the condition does.";
 
 pub(super) const SETTING: JsonSetting = JsonSetting {
     path: PATH,

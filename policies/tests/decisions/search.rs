@@ -4,7 +4,8 @@ use crate::world::*;
 use policies::plan::{Act, Rule};
 use policies::replace::DATA_LOST;
 use policies::search::{
-    DISK_PRESSURE, DRAIN_BLOCKED, FOREIGN_VOLUME, NO_MANAGER, SETTINGS_REJECTED, SHARDS_UNAVAILABLE,
+    DISK_PRESSURE, DRAIN_BLOCKED, FOREIGN_VOLUME, INDEX_CREATION_BLOCKED, NO_MANAGER, SETTINGS_REJECTED,
+    SHARDS_UNAVAILABLE,
 };
 use policies::version::VersionRules;
 use policies::world::{Capabilities, Truth, World};
@@ -255,6 +256,15 @@ fn only_the_elected_manager_applies_settings_and_reports_a_rejection() {
     assert_eq!(commanded(&world), Some((name(0), Goal::Configure)));
     (node(&mut world, 0).due, node(&mut world, 0).settings_rejected) = (vec![], Some("[x.y] is not dynamic".into()));
     assert!(raised(&mut world, SETTINGS_REJECTED).contains("[x.y]"));
+}
+
+#[test]
+fn overridden_setting_and_block_on_new_indices_are_conditions() {
+    let mut world = cluster(&[0, 1, 2], 3);
+    node(&mut world, 0).overridden_setting = Some("x.y".into());
+    assert!(raised(&mut world, SETTINGS_REJECTED).starts_with("`x.y` in `clusterSettings` has no effect"));
+    node(&mut world, 0).blocks_new_indices = true;
+    assert!(raised(&mut world, INDEX_CREATION_BLOCKED).contains("`cluster.blocks.create_index`"));
 }
 
 #[test]

@@ -50,6 +50,7 @@ mod tls;
 mod tools;
 mod top;
 mod transaction_logs;
+mod underreplicated;
 mod unfinished_join;
 mod upgrade;
 mod versions;
@@ -142,6 +143,7 @@ struct Memory {
     meter: Arc<Mutex<driver_core::traffic::Meter>>,
     disk: VolumeReading<Option<Disk>>,
     disk_failure: disk_failure::DiskFailure,
+    underreplicated: underreplicated::Watch,
 }
 
 impl Memory {
@@ -163,6 +165,7 @@ impl Memory {
             place_noted: false,
             maintenance: maintenance::Watch::default(),
             rollback: rollback::Watch::default(),
+            underreplicated: underreplicated::Watch::default(),
             counted: None,
             meter: Arc::default(),
             disk: VolumeReading::default(),

@@ -54,9 +54,15 @@ impl Cassandra {
         let mut state = DatabaseState::bare(DatabasePhase::Unknown);
         let mut seen = rows.as_ref().map(|rows| see(rows, self.began.elapsed(), &mut memory.heartbeats));
         let mut view = None;
+        let has_passwords = self.settings.credentials.is_some();
         if let (Some(rows), Some(seen), Some((_, node))) = (&rows, &mut seen, &memory.node) {
-            view = Some(Arc::new(View::split(rows, node.labels(), self.ring_section().as_ref(), seen)));
-            self.known_health().tolerance = Some(node.labels().tolerance.clone());
+            let split = View::split(rows, node.labels(), self.ring_section().as_ref(), seen);
+            let declared = self.declared_keyspaces();
+            let mut tolerance = node.labels().tolerance.clone();
+            tolerance.underreplicated =
+                memory.underreplicated.find(&split, &declared, has_passwords, self.began.elapsed());
+            self.known_health().tolerance = Some(tolerance);
+            view = Some(Arc::new(split));
         }
         let own = rows.as_ref().and_then(|r| r.local.host_id.as_deref());
         let own_status = seen
@@ -101,7 +107,6 @@ impl Cassandra {
             memory.version.clone_from(&rows.local.version);
         }
         let rack = rows.as_ref().and_then(|rows| rows.local.rack.as_deref());
-        let has_passwords = self.settings.credentials.is_some();
         self.known_health().placement =
             view.as_deref().zip(rack).map(|(view, rack)| placement::of(view, rack, has_passwords));
         if let Some(seen) = seen {

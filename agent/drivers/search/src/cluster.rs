@@ -18,6 +18,8 @@ use steps::database::search::{AdminView, DynamicSettings, Node};
 
 /// The ID of the block that is in place until the manager has loaded the cluster state from disk.
 const NOT_RECOVERED: &str = "1";
+/// The ID of OpenSearch's block `cluster.blocks.create_index`.
+const NO_NEW_INDICES: &str = "10";
 /// The most bytes of names in one URL. The server's limit for the request line is 4 kB.
 pub(super) const NAMES_PER_REQUEST: usize = 2_000;
 
@@ -54,6 +56,11 @@ impl Head {
     /// Whether a manager is elected and has recovered the cluster state. Until then, settings and shards are missing from it.
     pub(super) fn is_usable(&self) -> bool {
         self.master_node.is_some() && !self.blocks.global.contains_key(NOT_RECOVERED)
+    }
+
+    /// Whether the server refuses to create any index.
+    pub(super) fn blocks_new_indices(&self) -> bool {
+        self.blocks.global.contains_key(NO_NEW_INDICES)
     }
 }
 

@@ -1,64 +1,96 @@
-//! The indices that acknowledge a write before their translog is flushed.
+//! The indices that acknowledge a write before their translog is flushed, or that have a single copy.
 
+use crate::backup::is_scratch_index;
+use crate::chosen::Chosen;
 use crate::client::{ApiError, Client};
-use crate::cluster::Reader;
+use crate::cluster::{Reader, Snapshot};
+use crate::overrides::withheld_replicas;
 use crate::{CALL_WITHIN, Product, Search, lock};
+use bootstrap::internal::DeclaredSchema;
 use driver_core::internal::ScanPace;
-use protocol::tolerance::{Tolerance, WeakSetting};
+use protocol::tolerance::{Tolerance, Underreplicated, WeakSetting};
 use serde_json::Value;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use steps::database::search::tolerance::{electorate, single_copies};
 use tokio::time::{Instant, timeout};
 
 const SETTING: &str = "index.translog.durability";
+const FIELDS: &str =
+    "metadata.indices.*.settings.index.translog.durability,metadata.indices.*.settings.index.store.type";
 /// The server walks every mapping for this answer, so a large cluster is asked less often.
 const READ_EVERY: Duration = Duration::from_secs(30);
 
 /// What the elected manager's pilot has read.
 #[derive(Debug, Default)]
 pub(crate) struct Durability {
-    tolerance: Option<Tolerance>,
-    /// Whether a template of the cluster's values chooses the setting.
-    is_declared: bool,
+    indices: Option<WeakIndices>,
+    /// What follows from the last cluster state alone.
+    of_cluster: Tolerance,
+    chosen_async: Chosen,
+    chosen_single: Chosen,
     due: Option<Instant>,
     pace: ScanPace,
 }
 
+/// The users' indices, by weakness.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct WeakIndices {
+    unflushed: Vec<String>,
+    single: Vec<String>,
+}
+
 impl Durability {
     pub(crate) fn tolerance(&self) -> Option<Tolerance> {
-        let found = self.tolerance.clone()?;
-        Some(if self.is_declared { Tolerance::default() } else { found })
+        let WeakIndices { unflushed, single } = self.indices.as_ref()?;
+        let mut tolerance = self.of_cluster.clone();
+        if let Some(name) = unflushed.iter().find(|name| !self.chosen_async.covers(name)) {
+            let remedy = format!("set it to `request` in the index {name}, and in the template that it came from");
+            tolerance.weak_settings.push(WeakSetting::new(SETTING, remedy));
+        }
+        if let Some(name) = single.iter().find(|name| !self.chosen_single.covers(name)) {
+            let remedy =
+                "set its `number_of_replicas` to 1, and let its tier and filters allow a second member".to_owned();
+            tolerance.underreplicated = Some(Underreplicated { name: format!("index {name}"), copies: 1, remedy });
+        }
+        Some(tolerance)
     }
 
-    /// Takes the declared templates, as JSON.
-    pub(crate) fn declare(&mut self, schema: &Value) {
-        self.is_declared = chooses_async(schema);
+    /// Takes the declared templates.
+    pub(crate) fn declare(&mut self, schema: &DeclaredSchema) {
+        self.chosen_async = Chosen::of(schema, "durability", "async");
+        self.chosen_single = Chosen::of(schema, "number_of_replicas", "0");
     }
 }
 
 impl Search {
-    /// Reads the indices' settings in the background, if that is due.
-    pub(crate) fn follow_durability(&self, known: &mut Durability, is_manager: bool, address: IpAddr) {
-        if !is_manager {
-            known.tolerance = None;
+    /// Takes the cluster state if this node is the elected manager, and reads the indices' settings in the background when that is due.
+    pub(crate) fn follow_durability(&self, known: &mut Durability, of_manager: Option<&Snapshot>, address: IpAddr) {
+        let Some(Snapshot { view, settings, .. }) = of_manager else {
+            known.indices = None;
             return;
-        }
+        };
+        known.of_cluster.electorate = electorate(view);
+        let withheld = view.settings.wanted.as_ref().and_then(|wanted| withheld_replicas(settings, wanted));
+        known.of_cluster.weak_settings = withheld.into_iter().collect();
         let began = Instant::now();
         if known.due.is_some_and(|due| began < due) {
             return;
         }
         known.due = Some(began + CALL_WITHIN + READ_EVERY);
+        let single = single_copies(view);
         let client = Client::new(self.endpoint(address));
         let product = self.product;
         let shared = Arc::clone(&self.shared);
         tokio::spawn(async move {
             let found = timeout(CALL_WITHIN, read(product, client)).await.unwrap_or(Err(ApiError::TimedOut));
+            let found = found.map(|state| weak_indices(&state, single));
             let mut shared = lock(&shared);
             let pause = shared.durability.pace.pause(began.elapsed(), READ_EVERY);
             shared.durability.due = Some(Instant::now() + pause);
             match found {
-                Ok(tolerance) => shared.durability.tolerance = Some(tolerance),
+                Ok(indices) => shared.durability.indices = Some(indices),
                 Err(error) => tracing::debug!(%error, "cannot read {SETTING}"),
             }
         });
@@ -66,71 +98,73 @@ impl Search {
 }
 
 /// The pilot's role may read the cluster state, but not the indices' own endpoints.
-async fn read(product: Product, mut client: Client) -> Result<Tolerance, ApiError> {
+async fn read(product: Product, mut client: Client) -> Result<Value, ApiError> {
     let source = Reader::connect(product, &mut client).await?.source();
-    let path = format!("/_cluster/state/metadata?{source}filter_path=metadata.indices.*.settings.{SETTING}");
-    let state: Value = client.get(&path).await?;
-    Ok(of(&state))
+    client.get(&format!("/_cluster/state/metadata?{source}filter_path={FIELDS}")).await
 }
 
-fn of(state: &Value) -> Tolerance {
-    for (name, index) in state["metadata"]["indices"].as_object().into_iter().flatten() {
-        if !is_servers_own(name) && is_async(&index["settings"]["index"]["translog"]["durability"]) {
-            let remedy = format!("set it to `request` in the index {name}, and in the template that it came from");
-            return Tolerance::with_settings(vec![WeakSetting::new(SETTING, remedy)]);
-        }
-    }
-    Tolerance::default()
+fn weak_indices(state: &Value, mut single: Vec<String>) -> WeakIndices {
+    let indices = &state["metadata"]["indices"];
+    let text = |index: &str, path: &str| indices[index].pointer(path).and_then(Value::as_str).map(str::to_lowercase);
+    // The data of a searchable snapshot is in its repository.
+    let is_mounted = |index: &str| text(index, "/settings/index/store/type").is_some_and(|it| it.ends_with("snapshot"));
+    let is_async = |index: &str| text(index, "/settings/index/translog/durability").is_some_and(|it| it == "async");
+    single.retain(|index| is_users(index) && !is_mounted(index));
+    let names = indices.as_object().into_iter().flatten().map(|(name, _)| name);
+    let unflushed = names.filter(|index| is_users(index) && is_async(index)).cloned().collect();
+    WeakIndices { unflushed, single }
 }
 
-/// The backing indices of a user's data stream begin with a dot too.
-fn is_servers_own(index: &str) -> bool {
-    index.strip_prefix(".ds-").unwrap_or(index).starts_with('.')
-}
-
-fn is_async(value: &Value) -> bool {
-    value.as_str().is_some_and(|value| value.eq_ignore_ascii_case("async"))
-}
-
-/// A setting's name may be written with dots, as nested objects, or as both.
-fn chooses_async(json: &Value) -> bool {
-    if let Some(items) = json.as_array() {
-        return items.iter().any(chooses_async);
-    }
-    let mut fields = json.as_object().into_iter().flatten();
-    fields.any(|(name, value)| (name.ends_with("durability") && is_async(value)) || chooses_async(value))
+/// The backing indices of a user's data stream begin with a dot too. OpenSearch's query insights have none, and may have no replica.
+fn is_users(index: &str) -> bool {
+    let is_servers = index.strip_prefix(".ds-").unwrap_or(index).starts_with('.') || index.starts_with("top_queries-");
+    !is_servers && !is_scratch_index(index)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use bootstrap::internal::DeclaredJson;
     use serde_json::json;
 
-    fn state(index: &str, durability: &str) -> Value {
-        let settings = json!({ "index": { "translog": { "durability": durability } } });
-        json!({ "metadata": { "indices": { index: { "settings": settings } } } })
+    fn state(index: &str, settings: &Value) -> Value {
+        json!({ "metadata": { "indices": { index: { "settings": { "index": settings } } } } })
     }
 
     #[test]
     fn only_a_users_async_index_is_weak() {
-        assert_eq!(of(&json!({})), Tolerance::default());
+        assert_eq!(weak_indices(&json!({}), Vec::new()), WeakIndices::default());
         for (index, durability, weak) in [
             ("orders", "request", 0),
             ("orders", "ASYNC", 1),
             (".ds-logs-000001", "async", 1),
             (".tasks", "async", 0),
             (".ds-.monitoring-000001", "async", 0),
+            ("pilotmesh-drill-1", "async", 0),
         ] {
-            assert_eq!(of(&state(index, durability)).weak_settings.len(), weak, "{index}");
+            let state = state(index, &json!({ "translog": { "durability": durability } }));
+            assert_eq!(weak_indices(&state, Vec::new()).unflushed.len(), weak, "{index}");
         }
     }
 
     #[test]
-    fn declared_template_is_the_users_choice() {
-        let mut known = Durability { tolerance: Some(of(&state("logs", "async"))), ..Durability::default() };
-        known.declare(&json!({ "indexTemplates": [{ "body": { "settings": { "translog.durability": "request" } } }] }));
-        assert_ne!(known.tolerance(), Some(Tolerance::default()));
-        known.declare(&json!({ "indexTemplates": [{ "body": { "settings": { "translog.durability": "async" } } }] }));
-        assert_eq!(known.tolerance(), Some(Tolerance::default()));
+    fn mounted_staged_and_servers_indices_need_no_replica() {
+        let state = state("frozen", &json!({ "store": { "type": "remote_snapshot" } }));
+        let single = ["frozen", ".pilot-restore-1-s-orders", "top_queries-2027.01.09-1", "orders"].map(str::to_owned);
+        assert_eq!(weak_indices(&state, single.to_vec()).single, ["orders"]);
+    }
+
+    #[test]
+    fn declared_template_excuses_only_its_own_indices() {
+        let names = vec!["logs-1".to_owned(), "orders".to_owned()];
+        let indices = WeakIndices { unflushed: names.clone(), single: names };
+        let mut known = Durability { indices: Some(indices), ..Durability::default() };
+        let settings = json!({ "translog.durability": "async", "number_of_replicas": 0 });
+        let body = json!({ "index_patterns": ["logs-*"], "template": { "settings": settings } });
+        let index_templates = vec![DeclaredJson { name: "logs".to_owned(), body }];
+        known.declare(&DeclaredSchema { index_templates, ..DeclaredSchema::default() });
+        let tolerance = known.tolerance().expect("an answer");
+        assert!(tolerance.weak_settings[0].remedy.contains("index orders"), "{tolerance:?}");
+        assert_eq!(tolerance.underreplicated.expect("an index").name, "index orders");
     }
 }

@@ -47,6 +47,11 @@ impl NodeSettings {
     }
 }
 
+/// Whether this one of the `wanted` settings is the pilots' default, and not in the user's list.
+pub(super) fn is_default(name: &str, wanted: &Flat) -> bool {
+    name == SETTING && wanted.contains_key(IS_DEFAULT)
+}
+
 impl Search {
     /// Reads the nodes' settings beside the probes, if that is due. Only the manager's pilot applies cluster settings.
     pub(super) fn follow_node_settings(&self, known: &mut NodeSettings, is_manager: bool, address: IpAddr) {

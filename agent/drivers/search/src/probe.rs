@@ -5,7 +5,7 @@
 use super::client::{ApiError, Client, Endpoint};
 use super::cluster::{Reader, Snapshot};
 use super::history::History;
-use super::{Product, explain, load, watermark};
+use super::{Product, explain, load, overrides, watermark};
 use driver_core::Figure;
 use driver_core::traffic::{Counter, Latency, Meter};
 use protocol::database::{DatabasePhase, DatabaseState, Disk};
@@ -192,6 +192,11 @@ impl Prober {
         snapshot.view.manager.as_ref() == Some(&reader.node)
     }
 
+    /// The last cluster state that this node has read.
+    pub(super) fn snapshot(&self) -> Option<&Snapshot> {
+        self.snapshot.as_ref()
+    }
+
     /// This node's zone, by the last cluster state that it has read.
     pub(super) fn placement(&self) -> Option<Placement> {
         let (reader, snapshot) = (self.reader.as_ref()?, self.snapshot.as_ref()?);
@@ -239,6 +244,11 @@ impl Prober {
         state.version = self.reader.as_ref().map(|reader| reader.version.clone());
         let report: &mut SearchReport = state.search.get_or_insert_default();
         report.cluster_uuid = self.snapshot.as_ref().map(|snapshot| snapshot.head.cluster_uuid.clone());
+        if let Some(Snapshot { head, view, settings, .. }) = self.snapshot.as_ref().filter(|_| report.manager) {
+            report.blocks_new_indices = head.blocks_new_indices();
+            let wanted = view.settings.wanted.as_ref();
+            report.overridden_setting = wanted.and_then(|wanted| overrides::overridden(settings, wanted));
+        }
         report.low_watermark = self.low_watermark;
         report.drain_blocked = self.drain_blocked.as_ref().and_then(|(_, why)| why.clone()).filter(|_| report.draining);
         state

@@ -119,6 +119,30 @@ async fn replication_follows_the_votes_that_the_servers_report() {
 }
 
 #[tokio::test]
+async fn replication_fails_for_data_that_cannot_spare_a_member() {
+    let mut responses = responses();
+    let data = json!({ "name": "keyspace store", "copies": 2, "remedy": "raise it" });
+    responses["state"]["health"] = json!({ "orders-0": { "tolerance": { "underreplicated": data } } });
+    let checks = examine(&cluster(responses).await, TIMEOUT).await.expect("checks");
+    let replication = checks.iter().find(|check| check.check == "replication").expect("the check");
+    let Outcome::Failed(problem) = &replication.outcome else { panic!("{replication:?}") };
+    assert!(problem.starts_with("keyspace store has only 2 copies"), "{problem}");
+}
+
+#[tokio::test]
+async fn replication_fails_beside_a_voter_without_a_pilot() {
+    let mut state = healthy();
+    let condition = Some(policies::database::UNKNOWN_MEMBER.to_owned());
+    let notice = protocol::overview::Notice { condition, ..protocol::overview::Notice::default() };
+    crate::http::sample::overview(&mut state).notices.push(notice);
+    let mut responses = responses();
+    responses["state"] = json!(state);
+    let checks = examine(&cluster(responses).await, TIMEOUT).await.expect("checks");
+    let replication = checks.iter().find(|check| check.check == "replication").expect("the check");
+    assert_eq!(json!(replication)["result"], "failed", "{replication:?}");
+}
+
+#[tokio::test]
 async fn cluster_without_a_destination_is_told_to_set_one() {
     let mut responses = responses();
     responses["state"]["backups"] = json!(null);

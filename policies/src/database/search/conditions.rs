@@ -27,10 +27,20 @@ pub const FOREIGN_VOLUME: &str = "ForeignVolume";
 pub const DISK_PRESSURE: &str = "DiskPressure";
 /// The type of the condition that quotes why the server rejects the dynamic settings.
 pub const SETTINGS_REJECTED: &str = "SettingsRejected";
+/// The type of the condition that reports a cluster block against new indices.
+pub const INDEX_CREATION_BLOCKED: &str = "IndexCreationBlocked";
 
 /// The types of the conditions that only a search cluster has.
-pub const CONDITIONS: [&str; 7] =
-    [HEALTHY, SHARDS_UNAVAILABLE, DRAIN_BLOCKED, NO_MANAGER, FOREIGN_VOLUME, DISK_PRESSURE, SETTINGS_REJECTED];
+pub const CONDITIONS: [&str; 8] = [
+    HEALTHY,
+    SHARDS_UNAVAILABLE,
+    DRAIN_BLOCKED,
+    NO_MANAGER,
+    FOREIGN_VOLUME,
+    DISK_PRESSURE,
+    SETTINGS_REJECTED,
+    INDEX_CREATION_BLOCKED,
+];
 
 /// The servers' default for `cluster.routing.allocation.disk.watermark.low`, in percent.
 const LOW_WATERMARK: u8 = 85;
@@ -39,13 +49,14 @@ const DISK_RAISED: u64 = 5;
 /// It is removed again this many points below.
 const DISK_CLEARED: u64 = 10;
 
-pub(super) static CHECKS: [ConditionCheck; 6] = [
+pub(super) static CHECKS: [ConditionCheck; 7] = [
     ConditionCheck { kind: NO_MANAGER, rule: Rule::ClusterHealth, check: no_manager },
     ConditionCheck { kind: SHARDS_UNAVAILABLE, rule: Rule::ClusterHealth, check: shards_unavailable },
     ConditionCheck { kind: DRAIN_BLOCKED, rule: Rule::DrainFirst, check: drain_blocked },
     ConditionCheck { kind: FOREIGN_VOLUME, rule: Rule::UnknownDataStays, check: foreign_volume },
     ConditionCheck { kind: DISK_PRESSURE, rule: Rule::ClusterHealth, check: disk_pressure },
     ConditionCheck { kind: SETTINGS_REJECTED, rule: Rule::SettingsApplied, check: settings_rejected },
+    ConditionCheck { kind: INDEX_CREATION_BLOCKED, rule: Rule::ClusterHealth, check: index_creation_blocked },
 ];
 
 /// The condition [`HEALTHY`].
@@ -168,6 +179,28 @@ fn settings_rejected(world: &World, record: &ClusterRecord) -> Option<String> {
     let Some((_, _, manager)) = reports(world).find(|(_, _, search)| search.manager) else {
         return recorded(record, SETTINGS_REJECTED);
     };
-    let why = manager.settings_rejected.as_ref()?;
-    Some(format!("the server rejects `clusterSettings`, so none of the changes is applied: {why}"))
+    if let Some(why) = &manager.settings_rejected {
+        return Some(format!("the server rejects `clusterSettings`, so none of the changes is applied: {why}"));
+    }
+    let name = manager.overridden_setting.as_ref()?;
+    Some(format!(
+        "`{name}` in `clusterSettings` has no effect, because a transient cluster setting overrides it: set the \
+         transient one to null"
+    ))
+}
+
+fn index_creation_blocked(world: &World, record: &ClusterRecord) -> Option<String> {
+    // A coordinator of the previous release would never clear it.
+    if !world.pilots_have_one_version() {
+        return None;
+    }
+    let Some((_, _, manager)) = reports(world).find(|(_, _, search)| search.manager) else {
+        return recorded(record, INDEX_CREATION_BLOCKED);
+    };
+    manager.blocks_new_indices.then(|| {
+        "the server refuses every new index, so rollovers, restores and writes to a new index fail. It sets that block \
+         when all volumes pass the high watermark: make room, then set the cluster setting \
+         `cluster.blocks.create_index` to false"
+            .to_owned()
+    })
 }

@@ -20,7 +20,7 @@ pub(crate) fn simple(name: &str, replicas: u32) -> Keyspace {
 }
 
 /// Healthy nodes `n0`, `n1` and so on in these datacenters, as the first one sees them. The system keyspaces are in `dc1`.
-pub(super) fn view(datacenters: &[&str]) -> View {
+pub(crate) fn view(datacenters: &[&str]) -> View {
     let node = |(number, datacenter): (u8, &&str)| Node {
         identity: DatabaseIdentity::new(format!("n{number}")),
         address: Some([10, 0, 0, number].into()),

@@ -11,7 +11,7 @@ use driver_core::server_text::withhold;
 use protocol::internal::replication::FactorStep;
 use protocol::named_call::NamedCall;
 use scylla_cql::frame::response::error::DbError;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -38,6 +38,11 @@ impl Keyspaces {
 }
 
 impl Cassandra {
+    /// The keyspaces whose factor the cluster's values choose.
+    pub(crate) fn declared_keyspaces(&self) -> BTreeSet<String> {
+        locked(&self.declared.keyspaces).factors.keys().cloned().collect()
+    }
+
     /// The steps that are due, as of the last probe.
     pub(crate) fn factor_steps(&self) -> Vec<FactorStep> {
         let Some(view) = self.view() else { return Vec::new() };

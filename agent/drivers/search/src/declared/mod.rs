@@ -27,7 +27,7 @@ impl UsersDriver for Search {
     }
 
     fn declare(&self, schema: &DeclaredSchema) {
-        self.shared().durability.declare(&serde_json::json!(schema));
+        self.shared().durability.declare(schema);
         if let Some(backups) = &self.backups {
             backups.declare(schema);
         }

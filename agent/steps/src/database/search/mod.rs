@@ -8,6 +8,7 @@
 #[doc(hidden)]
 pub mod internal;
 mod observe;
+pub mod tolerance;
 mod view;
 mod zone;
 
