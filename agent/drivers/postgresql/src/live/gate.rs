@@ -11,7 +11,7 @@ use tokio::net::UnixStream;
 const PROTOCOL_3: u32 = 3 << 16;
 /// The field of an error with the SQLSTATE of a login that no rule admits.
 const NO_RULE: &[u8] = b"C28000";
-const LONGEST_ERROR: u64 = 4096;
+const LONGEST_ANSWER: u32 = 4096;
 
 /// Whether the file admits clients, and the server does not. False if that is unknown.
 pub(super) async fn is_stuck(access: &Access) -> bool {
@@ -32,12 +32,12 @@ async fn is_refused(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> io::Resu
     startup.extend(PROTOCOL_3.to_be_bytes());
     startup.extend(parameters.bytes());
     stream.write_all(&startup).await?;
-    if stream.read_u8().await? != b'E' {
-        return Ok(false);
-    }
-    let mut error = Vec::new();
-    stream.take(LONGEST_ERROR).read_to_end(&mut error).await?;
-    Ok(error.split(|byte| *byte == 0).any(|field| field == NO_RULE))
+    let kind = stream.read_u8().await?;
+    // With unread bytes, the hang-up would be a reset, which the server does log.
+    let rest = stream.read_u32().await?.saturating_sub(4).min(LONGEST_ANSWER);
+    let mut answer = Vec::new();
+    stream.take(u64::from(rest)).read_to_end(&mut answer).await?;
+    Ok(kind == b'E' && answer.split(|byte| *byte == 0).any(|field| field == NO_RULE))
 }
 
 #[cfg(test)]
@@ -51,8 +51,10 @@ mod tests {
             ("E\0\0\0\x13SFATAL\0C53300\0\0", false),
             ("E\0\0\0\x13SFATAL\0C28000\0\0", true),
         ] {
-            let stream = tokio::io::join(answer.as_bytes(), tokio::io::sink());
+            let mut unread = answer.as_bytes();
+            let stream = tokio::io::join(&mut unread, tokio::io::sink());
             assert_eq!(is_refused(stream).await.unwrap(), expected, "{answer:?}");
+            assert!(unread.is_empty(), "{answer:?}");
         }
     }
 }
