@@ -2,8 +2,9 @@
 
 use crate::Postgresql;
 use crate::access::DATABASE;
-use crate::sql::{Connection, SqlError, within};
+use crate::sql::{Connection, SqlError, literal, within};
 use bootstrap::database::postgresql::PORT;
+use driver_core::credentials::Credentials;
 use driver_core::internal::health::{LOGIN_WITHIN, broken_login, server_is_full, slow_login};
 use protocol::internal::health::LoginProbe;
 use std::io;
@@ -11,13 +12,17 @@ use std::net::IpAddr;
 use std::pin::pin;
 use std::time::Duration;
 use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// Beside a login that takes longer, the postmaster itself is tried.
 const USUALLY_WITHIN: Duration = Duration::from_secs(1);
+/// What only an administrator changes is left out of most logins, because a new session reads the catalog slowly.
+const EXAMINE_EVERY: Duration = Duration::from_secs(12);
 
 const RULES_NOT_LOADED: &str = "the server has not loaded the access rules, so it refuses every client. Correct the rule that the \
     condition `SettingsRejected` names";
+const PASSWORD_EXPIRED: &str =
+    "the password of the application's role has expired. Extend it with ALTER ROLE and VALID UNTIL";
 
 /// This session may have one of the reserved connections.
 const IS_FULL: &str = "SELECT count(*) > current_setting('max_connections')::int \
@@ -87,15 +92,32 @@ async fn examine(driver: &Postgresql, session: &Connection) -> Result<LoginProbe
     if session.row(IS_FULL).await?.flag(0) {
         return Ok(server_is_full("max_connections"));
     }
+    let term = driver.live.opened_term();
+    let examined = driver.live.shared().examined;
+    if examined.is_some_and(|(at, in_term)| in_term == term && at.elapsed() < EXAMINE_EVERY) {
+        return Ok(LoginProbe::Accepted);
+    }
+    let result = examine_admission(driver, session).await?;
+    driver.live.shared().examined = matches!(result, LoginProbe::Accepted).then(|| (Instant::now(), term));
+    Ok(result)
+}
+
+/// Whether the rules, the application's role and its database admit clients.
+async fn examine_admission(driver: &Postgresql, session: &Connection) -> Result<LoginProbe, SqlError> {
     if super::gate::is_stuck(&driver.access).await {
         return Ok(LoginProbe::Failed(RULES_NOT_LOADED.to_owned()));
     }
     if driver.live.opened_term().is_none() || driver.access.fence_marker().exists() {
         return Ok(LoginProbe::Accepted);
     }
+    let secret = driver.settings.application.as_ref();
+    if let Some(role) = secret.and_then(|secret| Credentials::read(secret).ok())
+        && has_expired(session, &role.username).await?
+    {
+        return Ok(LoginProbe::Failed(PASSWORD_EXPIRED.to_owned()));
+    }
     let rows = session.rows(DATABASES).await?;
     let databases: Vec<(&str, bool)> = rows.iter().map(|row| (row.text(0), row.flag(1) || row.flag(2))).collect();
-    let secret = driver.settings.application.as_ref();
     let application = secret.and_then(|secret| std::fs::read_to_string(secret.join("database")).ok());
     let Some(name) = refusing_database(&databases, application.as_deref().map(str::trim)) else {
         return Ok(LoginProbe::Accepted);
@@ -108,6 +130,13 @@ async fn examine(driver: &Postgresql, session: &Connection) -> Result<LoginProbe
     Ok(LoginProbe::Failed(format!(
         "database {name:?} refuses writes. Reset `default_transaction_read_only`, unless an import has moved it to another cluster"
     )))
+}
+
+/// A role that an administrator has locked is no fault.
+async fn has_expired(session: &Connection, role: &str) -> Result<bool, SqlError> {
+    let role = literal(role);
+    let query = format!("SELECT FROM pg_roles WHERE rolname = {role} AND rolcanlogin AND rolvaliduntil < now()");
+    Ok(!session.rows(&query).await?.is_empty())
 }
 
 /// The application's database if it refuses clients or their writes, or any if all do. One read-only archive among others is no fault.

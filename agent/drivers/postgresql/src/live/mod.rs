@@ -81,6 +81,8 @@ struct Shared {
     is_sick: bool,
     /// The heartbeat that the last check for commits has found.
     probed_commit: Option<Timestamp>,
+    /// When a trial login has last found the rules and the databases in order, and in which term of this primary.
+    examined: Option<(Instant, Option<Term>)>,
     statistics: Statistics,
     statistics_connection: Weak<Connection>,
     /// The checks that look into the users' databases. Empty unless this member is the primary.

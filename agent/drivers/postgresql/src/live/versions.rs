@@ -12,7 +12,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(2);
 /// How soon a warning is checked again.
 const REPEAT_WARNING: Duration = Duration::from_secs(15);
 /// How soon a pass is checked again. Another image starts another term, which is checked at once.
-const REPEAT_PASS: Duration = Duration::from_secs(60);
+const REPEAT_PASS: Duration = Duration::from_secs(300);
 const UNKNOWN_DATABASE: &str = "3D000";
 
 const DATABASES: &str = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1";

@@ -1,5 +1,6 @@
 //! Makes the roles of the primary match the Secrets. Replication takes them to the standbys.
 
+mod drift;
 mod password;
 mod rights;
 mod secrets;
@@ -12,6 +13,7 @@ pub(crate) use secrets::{Secrets, SecretsError, check_name};
 use super::{TaskError, statements};
 use crate::launch::Launch;
 use crate::sql::{Connection, SqlError, identifier, literal};
+use drift::Drift;
 use driver_core::credentials::Credentials;
 use secrets::Application;
 
@@ -33,6 +35,8 @@ pub(crate) struct Keeper {
     /// The name of the pilots' role and its verifier, as they were last written.
     pilot: Option<(String, String)>,
     has_offered_statements: bool,
+    superuser: Drift,
+    application: Drift,
 }
 
 impl Keeper {
@@ -43,6 +47,8 @@ impl Keeper {
         let is_applied = self.applied.as_ref() == Some(&secrets);
         if !is_applied {
             self.applied = None;
+            self.superuser = Drift::default();
+            self.application = Drift::default();
         }
         let name = &secrets.pilot.username;
         let written = self.pilot.as_ref().filter(|(written, _)| written == name).map(|(_, verifier)| verifier);
@@ -56,13 +62,19 @@ impl Keeper {
         rights::complete(session, name).await?;
         if !is_applied {
             write_users(session, &secrets, Attributes::Keep).await?;
-            self.applied = Some(secrets);
+            self.applied = Some(secrets.clone());
         }
         if !self.has_offered_statements && !launch.access.fence_marker().exists() {
             self.has_offered_statements = true;
             if let Err(error) = statements::create_function(session).await {
                 tracing::warn!(%error, "cannot create the function with which `pilot top` ranks statements");
             }
+        }
+        if let Some(application) = &secrets.application {
+            self.application.check(session, &application.owner, "the application's role").await?;
+        }
+        if let Some(superuser) = &secrets.superuser {
+            self.superuser.check(session, superuser, "the superuser").await?;
         }
         Ok(())
     }

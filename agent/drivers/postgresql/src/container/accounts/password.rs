@@ -16,6 +16,11 @@ pub(crate) fn changed_verifier(password: &str, stored: &str) -> Option<String> {
     Some(postgres_protocol::password::scram_sha_256(password.as_bytes()))
 }
 
+/// Whether the stored verifier is certainly of another password. SASLprep may have changed one that is not ASCII.
+pub(super) fn is_of_another(password: &str, stored: &str) -> bool {
+    password.is_ascii() && is_of(password, stored) == Some(false)
+}
+
 /// Reads `SCRAM-SHA-256$ITERATIONS:SALT$STORED_KEY:SERVER_KEY`, as RFC 5803 defines it.
 fn is_of(password: &str, verifier: &str) -> Option<bool> {
     let (parameters, keys) = verifier.strip_prefix("SCRAM-SHA-256$")?.split_once('$')?;
@@ -38,5 +43,14 @@ mod tests {
         let stored = changed_verifier("it's", "md5abc").unwrap();
         assert_eq!(changed_verifier("it's", &stored), None);
         assert!(changed_verifier("its", &stored).is_some());
+    }
+
+    #[test]
+    fn only_a_verifier_that_can_be_compared_is_of_another_password() {
+        let stored = changed_verifier("first", "").unwrap();
+        assert!(is_of_another("second", &stored));
+        assert!(!is_of_another("first", &stored));
+        assert!(!is_of_another("first", "md5abc"));
+        assert!(!is_of_another("a\u{a0}b", &changed_verifier("a\u{a0}b", "").unwrap()));
     }
 }
