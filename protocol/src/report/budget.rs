@@ -78,13 +78,9 @@ pub(super) fn shorten_backup(backup: &mut BackupReport) -> bool {
 
 /// Halves the longest of the explanations and index names.
 pub(super) fn shorten_search(search: &mut SearchReport) -> bool {
-    let red = search.health.iter_mut().flat_map(|health| &mut health.red_indices);
-    let texts = [
-        &mut search.drain_blocked,
-        &mut search.needed_by,
-        &mut search.settings_rejected,
-        &mut search.overridden_setting,
-    ];
+    let SearchReport { health, drain_blocked, needed_by, settings_rejected, overridden_setting, .. } = search;
+    let red = health.iter_mut().flat_map(|health| &mut health.red_indices);
+    let texts = [drain_blocked, needed_by, settings_rejected, overridden_setting];
     texts.into_iter().flatten().chain(red).max_by_key(|text| text.len()).is_some_and(halve)
 }
 
