@@ -161,16 +161,18 @@ impl Target {
             };
             let smallest =
                 claims.iter().filter(in_use).filter_map(|claim| claim.pointer(SIZE)).min_by_key(|size| bytes(size));
-            // The coordinator lowers a request that the storage driver has refused.
-            let can_request_less = |claim: &Value| {
-                let capacity = bytes(&claim["status"]["capacity"]["storage"]);
-                expansion(claim).stage == ExpansionStage::Infeasible
-                    && capacity.is_some_and(|capacity| u128::from(capacity) < new)
-            };
-            if !claims.iter().filter(in_use).any(can_request_less)
-                && let Some(smallest) = smallest.filter(|size| bytes(size).map(u128::from) > Some(new))
-            {
-                bail!("the PVCs of {name} already request {smallest}, and Kubernetes cannot shrink them to {size}");
+            if let Some(smallest) = smallest.filter(|size| bytes(size).map(u128::from) > Some(new)) {
+                // The coordinator lowers a request that the storage driver has refused.
+                let is_refused = |claim: &&Value| expansion(claim).stage == ExpansionStage::Infeasible;
+                let refused = claims.iter().filter(in_use).filter(is_refused);
+                let capacities = refused.map(|claim| &claim["status"]["capacity"]["storage"]);
+                let Some(capacity) = capacities.max_by_key(|capacity| bytes(capacity)) else {
+                    bail!("the PVCs of {name} already request {smallest}, and Kubernetes cannot shrink them to {size}");
+                };
+                ensure!(
+                    bytes(capacity).map(u128::from) < Some(new),
+                    "Kubernetes cannot take all of the refused expansion of {name} back: choose a size above {capacity}"
+                );
             }
         }
         if let Some(metadata) = resized["metadata"].as_object_mut() {
@@ -308,6 +310,27 @@ mod tests {
                 Err(error) => assert!(!is_rollback && format!("{error:#}").contains("cannot shrink"), "{error:#}"),
             }
         }
+    }
+
+    #[tokio::test]
+    async fn refused_size_can_be_lowered_to_more_than_the_capacity() {
+        let claim = |name: &str| {
+            json!({
+                "metadata": { "name": name },
+                "spec": { "resources": { "requests": { "storage": "4Gi" } } },
+                "status": {
+                    "capacity": { "storage": "1Gi" },
+                    "allocatedResourceStatuses": { "storage": "ControllerResizeInfeasible" },
+                },
+            })
+        };
+        let pod = json!({ "spec": { "containers": [{ "args": ["agent", "--set=orders"] }] } });
+        let set = json!({ "metadata": { "name": "orders" }, "spec": { "template": pod, "volumeClaimTemplates": [claim("data")] } });
+        let client = answered(move |_, _| json!({ "items": [claim("data-orders-0")] }));
+        let target = Target { client, namespace: "shop".to_owned(), name: "orders".to_owned(), is_rollback: false };
+        assert!(target.resized(&set, &size("2Gi").unwrap()).await.unwrap().is_some());
+        let error = target.resized(&set, &size("1Gi").unwrap()).await.unwrap_err();
+        assert!(error.to_string().contains("a size above"), "{error:#}");
     }
 
     #[tokio::test(start_paused = true)]

@@ -12,7 +12,8 @@
 {{- $rules = append $rules (dict "apiGroups" (list "apps") "resources" (list "statefulsets") "resourceNames" . "verbs" (list "patch" "delete")) -}}
 {{- end -}}
 {{- $args := list "expand" "-n" $.Release.Namespace $name (include "pilotmesh.scalar" (list $size)) -}}
-{{- range dig "spec" "volumeClaimTemplates" list (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- range dig "spec" "volumeClaimTemplates" list $set -}}
 {{- $now := .spec.resources.requests.storage -}}
 {{- $growth := sub (include "pilotmesh.bytes" $size) (include "pilotmesh.bytes" $now) -}}
 {{- if and (eq .metadata.name (include "pilotmesh.claimTemplate" $)) $growth -}}
@@ -20,7 +21,12 @@
 {{- $claim := lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "%s-%s-0" .metadata.name $name) -}}
 {{- $requested := dig "spec" "resources" "requests" "storage" $now $claim -}}
 {{- if and (lt $growth 0) (lt (include "pilotmesh.bytes" $size | int64) (include "pilotmesh.bytes" $requested | int64)) -}}
+{{- $capacity := include "pilotmesh.refusedCapacity" (list $.Release.Namespace (printf "%s-%s" .metadata.name $name) (dig "spec" "replicas" 1 $set)) -}}
+{{- if not $capacity -}}
 {{- fail (printf "storage.size is %v but volumes cannot shrink: set it to %v or more" $size $requested) -}}
+{{- else if le (include "pilotmesh.bytes" $size | int64) (include "pilotmesh.bytes" $capacity | int64) -}}
+{{- fail (printf "storage.size is %v but Kubernetes cannot take all of a refused expansion back: set it above %v" $size $capacity) -}}
+{{- end -}}
 {{- end -}}
 {{- include "pilotmesh.job" (dict "root" $ "purpose" "expand" "hook" "pre-upgrade" "rules" $rules "args" $args) }}
 {{- end -}}
@@ -35,6 +41,18 @@
 {{- end -}}
 {{- /* A rollback renders nothing and runs the hooks of the revision that it returns to, so every revision needs this one. */}}
 {{- include "pilotmesh.job" (dict "root" $ "purpose" "rollback" "hook" "pre-rollback" "rules" $rules "args" $args "flag" "PILOT_EXPAND_ROLLBACK" "staleJobs" $jobs) }}
+
+{{- /* The capacity of a PVC whose expansion the storage driver has refused for good, if there is one. Its request may be lowered. */ -}}
+{{- define "pilotmesh.refusedCapacity" -}}
+{{- $capacity := "" -}}
+{{- range $ordinal := until (index . 2 | int) -}}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" (index $ 0) (printf "%s-%d" (index $ 1) $ordinal) -}}
+{{- if regexMatch "Resize(Infeasible|Failed)$" (dig "status" "allocatedResourceStatuses" "storage" "" $claim) -}}
+{{- $capacity = dig "status" "capacity" "storage" "" $claim -}}
+{{- end -}}
+{{- end -}}
+{{- $capacity -}}
+{{- end -}}
 
 {{- define "pilotmesh.expandRules" -}}
 - { apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ quote . }}], verbs: [get, patch, delete] }

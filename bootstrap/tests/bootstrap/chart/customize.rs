@@ -175,6 +175,29 @@ fn refused_expansion_can_be_withdrawn_and_any_can_be_rolled_back() {
 }
 
 #[test]
+fn size_that_the_storage_driver_refuses_can_be_lowered() {
+    let Some(helm) = helm() else { return };
+    let spec = json!({ "resources": { "requests": { "storage": "4Gi" } } });
+    let claim = json!({ "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": { "name": "data" }, "spec": spec });
+    let with_capacity = |capacity: &str| {
+        let mut refused = claim.clone();
+        refused["status"] = json!({
+            "capacity": { "storage": capacity },
+            "allocatedResourceStatuses": { "storage": "ControllerResizeInfeasible" },
+        });
+        let there = json!({
+            "/apis/apps/v1/namespaces/shop/statefulsets/a":
+                { "apiVersion": "apps/v1", "kind": "StatefulSet", "spec": { "replicas": 2, "volumeClaimTemplates": [claim] } },
+            "/api/v1/namespaces/shop/persistentvolumeclaims/data-a-0": claim,
+            "/api/v1/namespaces/shop/persistentvolumeclaims/data-a-1": refused,
+        });
+        template(beside(helm.get_program(), there), "a", &values(LEAST)).map(|text| named(objects(&text)))
+    };
+    assert!(with_capacity("512Mi").unwrap().contains_key("Job a-expand"));
+    assert!(with_capacity("1Gi").unwrap_err().contains("set it above 1Gi"));
+}
+
+#[test]
 fn binding_has_springs_entries_and_is_filled_before_pods_are_ready() {
     let all = accepted(CASSANDRA, "binding: {}");
     let secret = all.iter().find(|object| object["kind"] == "Secret").unwrap();
