@@ -117,7 +117,8 @@ rules:
   cautions:
     unlisted: .*
     risky: []
-    directories: audit_logging_options\.audit_logs_dir|full_query_logging_options\.log_dir|heap_dump_path
+    directories: >-
+      audit_logging_options\.audit_logs_dir|full_query_logging_options\.log_dir|heap_dump_path
     sizes: []
     reservedUsers: ""
     hasOneOwner: false

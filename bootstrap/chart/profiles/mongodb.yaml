@@ -138,7 +138,8 @@ rules:
         be omitted, because the official image has no audit log, and does not start
         with it
       remedy: remove auditLog, unless your image has it
-    directories: setParameter\.(diagnosticDataCollectionDirectoryPath|trafficRecordingDirectory|backtraceLogFile)
+    directories: >-
+      setParameter\.(diagnosticDataCollectionDirectoryPath|trafficRecordingDirectory|backtraceLogFile)
     sizes:
     - names: storage\.wiredTiger\.engineConfig\.cacheSizeGB
       unit: 1073741824

@@ -214,7 +214,8 @@ rules:
   cautions:
     unlisted: (loose|skip|disable|enable|maximum)_.*|.*\..*
     risky: []
-    directories: (loose_)?((innodb_|(replica|slave)_load_)?tmpdir|innodb_temp_tablespaces_dir|(slow_query|general)_log_file)
+    directories: >-
+      (loose_)?((innodb_|(replica|slave)_load_)?tmpdir|innodb_temp_tablespaces_dir|(slow_query|general)_log_file)
     sizes:
     - names: >-
         (loose_)?(innodb_(buffer_pool|log_buffer)_size|key_buffer_size|temptable_max_ram|group_replication_message_cache_size)
