@@ -13,9 +13,11 @@ pub mod mysql;
 pub mod postgresql;
 pub(crate) mod search;
 mod size_limit;
+mod unknown_member;
 
 pub use crate::world::traits::{BackupBy, DatabaseTraits, Predicted, Quorum, Replacement, Terms};
 pub(crate) use implied::implied_by;
+pub use unknown_member::UNKNOWN_MEMBER;
 
 static ALL: [&DatabaseTraits; 6] =
     [&postgresql::TRAITS, &mysql::TRAITS, &mongodb::TRAITS, &cassandra::TRAITS, &search::TRAITS, &etcd::TRAITS];

@@ -48,6 +48,7 @@ mod self_electing;
 mod standby;
 mod strangers;
 mod tolerance;
+mod unknown_member;
 mod unreadable;
 mod versions;
 mod voters;

@@ -5,9 +5,10 @@ use crate::cli::objects::name_of;
 use crate::cli::state::ClusterState;
 use crate::cli::text::{bytes, duration};
 use crate::driver::registry;
+use crate::http::summary::overview;
 use crate::pilot::state::StateDocument;
-use policies::database::DatabaseTraits;
-use policies::internal::{own_data_note, tolerated_failures, too_few_voters};
+use policies::database::{DatabaseTraits, UNKNOWN_MEMBER};
+use policies::internal::{own_data_note, tolerated_failures, too_few_replicas, too_few_voters};
 use protocol::admin::AdminReport;
 use protocol::report::DatabaseReport;
 use protocol::view::Liveness;
@@ -46,10 +47,16 @@ pub(super) fn placement(pods: &[Value]) -> Outcome {
 
 pub(super) fn replication(cluster: &ClusterState) -> Outcome {
     let state = &cluster.document;
-    let mut electorates =
-        cluster.writes.members.values().filter_map(|health| health.tolerance.as_ref()?.electorate.as_ref());
-    if let Some(problem) = electorates.find_map(too_few_voters) {
-        return Outcome::Failed(problem);
+    for tolerance in cluster.writes.members.values().filter_map(|health| health.tolerance.as_ref()) {
+        let of_voters = tolerance.electorate.as_ref().and_then(too_few_voters);
+        let of_data = tolerance.underreplicated.as_ref().and_then(|data| too_few_replicas(state.roster.len(), data));
+        if let Some(problem) = of_voters.or(of_data) {
+            return Outcome::Failed(problem);
+        }
+    }
+    let mut notices = overview(state).into_iter().flat_map(|overview| &overview.notices);
+    if let Some(notice) = notices.find(|notice| notice.condition.as_deref() == Some(UNKNOWN_MEMBER)) {
+        return Outcome::Failed(notice.message.clone());
     }
     let voters = voters(cluster);
     let members = u32::try_from(state.roster.len()).unwrap_or(u32::MAX);

@@ -2,6 +2,7 @@
 
 pub use super::even_size::EVEN_SIZE;
 
+use super::unknown_member::{self, UNKNOWN_MEMBER};
 use crate::policy::automation::Measure;
 use crate::rule::Rule;
 use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules};
@@ -77,12 +78,19 @@ impl DatabaseRules for EtcdRules {
     }
 
     fn conditions(&self) -> &'static [ConditionCheck] {
-        &[ConditionCheck { kind: EVEN_SIZE, rule: Rule::Bounds, check: even_size }]
+        &[
+            ConditionCheck { kind: EVEN_SIZE, rule: Rule::Bounds, check: even_size },
+            ConditionCheck { kind: UNKNOWN_MEMBER, rule: Rule::ClusterHealth, check: has_unknown_member },
+        ]
     }
 
     fn reported_conditions(&self) -> &'static [&'static str] {
         &[DATA_INCONSISTENT, QUOTA_EXCEEDED]
     }
+}
+
+fn has_unknown_member(world: &World, record: &ClusterRecord) -> Option<String> {
+    unknown_member::message(world, record, &WORDING)
 }
 
 fn even_size(world: &World, _: &ClusterRecord) -> Option<String> {

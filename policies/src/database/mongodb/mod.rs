@@ -6,6 +6,7 @@ pub use super::even_size::EVEN_SIZE;
 pub use op_time::OpTime;
 
 use super::even_size;
+use super::unknown_member::{self, UNKNOWN_MEMBER};
 use crate::policy::automation::Measure;
 use crate::rule::Rule;
 use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules, Objection};
@@ -130,12 +131,19 @@ impl DatabaseRules for MongoRules {
     }
 
     fn conditions(&self) -> &'static [ConditionCheck] {
-        &[ConditionCheck { kind: EVEN_SIZE, rule: Rule::Bounds, check: has_even_size }]
+        &[
+            ConditionCheck { kind: EVEN_SIZE, rule: Rule::Bounds, check: has_even_size },
+            ConditionCheck { kind: UNKNOWN_MEMBER, rule: Rule::ClusterHealth, check: has_unknown_member },
+        ]
     }
 
     fn reported_conditions(&self) -> &'static [&'static str] {
         &[ARBITER_PRESENT]
     }
+}
+
+fn has_unknown_member(world: &World, record: &ClusterRecord) -> Option<String> {
+    unknown_member::message(world, record, &WORDING)
 }
 
 fn has_even_size(world: &World, _: &ClusterRecord) -> Option<String> {
