@@ -1,10 +1,11 @@
-//! What the status page says about a failover and a pilot's restart of PostgreSQL, during and after them.
+//! What the status page says about PostgreSQL's backups, a failover and a pilot's restart, during and after them.
 
 use super::browser::Browser;
 use super::{SANDBOX, curl, has, items};
-use crate::sandbox::{Sandbox, eventually};
+use crate::sandbox::{Sandbox, eventually, output};
 use serde_json::{Value, json};
 use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, UNIX_EPOCH};
 
 const PRIMARY: &str = "#mesh [aria-label*=primary] .name";
@@ -24,10 +25,33 @@ fn page_tells_a_failover_and_a_pilot_restart_as_they_happened() {
     let browser = Browser::start();
     browser.open(&sandbox.url("postgresql-0"));
     browser.shows("h1", HEALTHY);
-    browser.shows("#facts", "at risk");
 
+    pass_a_drill(&sandbox, &browser);
     let primary = fail_over(&sandbox, &browser);
     restart_a_pilot(&sandbox, &browser, &primary);
+}
+
+/// The page says what the backups protect, as `pilot status` does.
+fn pass_a_drill(sandbox: &Sandbox, browser: &Browser) {
+    let status: Value = serde_json::from_str(&sandbox.command("status --json")).expect("JSON");
+    let kubeconfig = status["kubeconfig"].as_str().expect("a kubeconfig");
+    let pilot = |words: &str| {
+        output(Command::new(SANDBOX).arg("pilot").args(words.split(' ')).args(["--kubeconfig", kubeconfig]))
+    };
+    // Until the first backup is complete, all data is at risk.
+    browser.shows("#facts", "the writes of the last ");
+    browser.shows("h1", HEALTHY);
+    pilot("backup drill");
+    for (label, text) in [("last drill", "passed "), ("next backup", ""), ("at risk", "the writes of the last ")] {
+        browser.shows("#facts", &format!("{label}{text}"));
+        eventually(&format!("pilot status has `{label}`"), || {
+            let status = pilot("status");
+            let has_line = status.lines().any(|line| line.starts_with(label) && line.contains(text));
+            if has_line { Ok(()) } else { Err(status) }
+        });
+    }
+    browser.shows("h1", HEALTHY);
+    browser.screenshot("protection");
 }
 
 /// Freezes the primary's pilot until another member has taken over, and returns that member.
