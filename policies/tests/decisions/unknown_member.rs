@@ -5,6 +5,7 @@ use crate::voters::Cluster;
 use crate::world::*;
 use policies::database::{UNKNOWN_MEMBER, etcd, mongodb};
 use policies::world::World;
+use protocol::database::DatabasePhase;
 
 fn with_fourth_member() -> World {
     let mut world = healthy(&[0, 1, 2], 3);
@@ -42,5 +43,17 @@ fn unknown_member_that_is_up_or_only_in_an_old_list_is_no_condition() {
     pilot(&mut old, 0).ring = Some(ring(&[0, 1, 2]).into());
     for mut cluster in [up, old].iter().flat_map(clusters) {
         assert!(!has_condition(&mut cluster, UNKNOWN_MEMBER));
+    }
+}
+
+#[test]
+fn single_member_without_a_majority_is_told_to_start_the_unknown_one() {
+    let mut world = healthy(&[0], 1);
+    pilot(&mut world, 0).ring = Some(ring(&[0, 1]).into());
+    pilot(&mut world, 0).database.phase = DatabasePhase::Starting;
+    sees(&mut world, 0, 1, |line| line.up = Some(false));
+    for mut cluster in clusters(&world) {
+        let message = cluster.condition(UNKNOWN_MEMBER).message;
+        assert!(message.contains("start it, and then") && message.contains("restoreFrom"), "{message}");
     }
 }

@@ -20,7 +20,7 @@ const DISK_FULL: u64 = 90;
 const NEW_PILOT_ROUNDS: f64 = 10.0;
 const NOTHING: &str = "nothing: this ends by itself";
 /// The conditions that can be the reason why clients cannot write. In an outage, all others are listed last.
-const OUTAGE_CONDITIONS: [&str; 18] = [
+const OUTAGE_CONDITIONS: [&str; 19] = [
     "ClientsHeld",
     "DataInconsistent",
     "DataLost",
@@ -38,6 +38,7 @@ const OUTAGE_CONDITIONS: [&str; 18] = [
     "ServerFailing",
     "ShardsUnavailable",
     "TransactionIdsExhausted",
+    "UnknownMember",
     "VersionRefused",
 ];
 

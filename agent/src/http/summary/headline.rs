@@ -9,7 +9,7 @@ use protocol::database::DatabasePhase;
 use protocol::view::Liveness;
 
 /// The conditions that explain no outage, but can explain why a member is missing.
-const MEMBER_CONDITIONS: [&str; 9] = [
+const MEMBER_CONDITIONS: [&str; 8] = [
     "CommitsStalled",
     "GroupTooSmall",
     "LoginRefused",
@@ -17,7 +17,6 @@ const MEMBER_CONDITIONS: [&str; 9] = [
     "MemberDown",
     "MemberRetired",
     "Stalled",
-    "UnknownMember",
     "VolumeUnhealthy",
 ];
 /// What these rules refuse or delay is a change of size.
