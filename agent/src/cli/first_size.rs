@@ -11,6 +11,8 @@ use bootstrap::database::{self, Profile};
 use bootstrap::first_size::{FIRST_SIZE, FirstSize, RecordSeen, STOPPED_SIZE, SetSeen, first_size};
 use clap::Args;
 use policies::world::Size;
+use protocol::defaults::{self, Field};
+use protocol::request::{OMITTED, PREFIX};
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -119,6 +121,13 @@ async fn give_size(
         let found = found
             .with_context(|| format!("StatefulSet {set} does not exist in namespace {namespace}: create it first"))?;
         let record = read(client, &record).await?.as_ref().map(record_seen).transpose()?;
+        let omitted = found["metadata"]["annotations"][format!("{PREFIX}{OMITTED}")].as_str().unwrap_or_default();
+        if let Some(seen) = &record
+            && let Err(would_change) = defaults::check(&Field::parse_list(omitted), &seen.record)
+        {
+            // Not an error: a retry of the Job could run after the lines were added, and would then apply a stale `members`.
+            return Ok(format!("StatefulSet {set} is left unchanged, because {would_change}"));
+        }
         let seen = set_seen(set, &found)?;
         let first = first_size(&seen, record.as_ref(), members, racks);
         // A document that comes to a running cluster gets the size that there is by now.
@@ -206,6 +215,26 @@ mod tests {
     use super::*;
     use crate::answered::answered;
     use std::sync::{Arc, Mutex};
+
+    /// After `kubectl apply` without hooks, a StatefulSet has no mark of its first size, and `members` may be stale.
+    #[tokio::test]
+    async fn held_cluster_without_a_first_size_is_not_scaled() {
+        let client = answered(|path, sent| {
+            assert!(sent.is_null(), "{path} was written: {sent}");
+            let record = json!({
+                "cluster": "k", "epoch": 1, "roster": [], "roster_revision": 1, "next_operation": 2,
+                "members": { "s-0": { "claim": "claim-0", "identity": "host-0" } },
+            });
+            let annotations = json!({ "request.pilotmesh.io/omitted": "followMembers" });
+            json!({
+                "metadata": { "creationTimestamp": "2026-01-01T00:00:00Z", "annotations": annotations },
+                "spec": { "replicas": 1 },
+                "data": { "record": record.to_string() },
+            })
+        });
+        let said = give(&client, "shop", "s", 3, 1, false).await.unwrap();
+        assert!(said.contains("left unchanged") && said.contains("`followMembers: false`"), "{said}");
+    }
 
     /// A set that got its size long ago, has another one by now, and gets this document: what is written.
     async fn written(document: Value) -> Vec<Value> {
