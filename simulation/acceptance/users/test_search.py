@@ -53,6 +53,11 @@ def await_pass(cluster: Cluster) -> None:
     cluster.await_users("last")
 
 
+def logs_in(cluster: Cluster, name: str) -> bool:
+    """Elasticsearch's test distribution answers no ping."""
+    return status(as_user(cluster, name).cluster.health) == 200
+
+
 def assert_new_index_is_shaped(cluster: Cluster, index: str, kind: str) -> None:
     writer = as_user(cluster, "writer")
     writer.index(index=index, id="1", body=ORDER)
@@ -245,21 +250,21 @@ def test_template_does_not_switch_to_a_rejected_pipeline(cluster: Cluster) -> No
 def test_new_user_of_a_nested_database_needs_an_approval(cluster: Cluster) -> None:
     cluster.declare(users=[*USERS, user("europe", "owner", "shop-eu")])
     eventually("the refusal", lambda: '"shop" includes "shop-eu"' in cluster.problem())
-    assert not as_user(cluster, "europe").ping()
+    assert not logs_in(cluster, "europe")
     assert cluster.problem().count("includes") == 1, "the users of shop are not refused"
     assert as_user(cluster, "reader").count(index="shop")["count"] == 1
 
     run("kubectl", "annotate", "secret", f"{cluster.name}-user-europe", "pilotmesh.io/approve=nested-database")
     cluster.await_users("europe")
-    assert as_user(cluster, "europe").ping()
+    assert logs_in(cluster, "europe")
 
 
 def test_removed_entries_drop_nothing(cluster: Cluster) -> None:
     cluster.declare(users=[user("only")], ingestPipelines=[], componentTemplates=[], indexTemplates=[])
     cluster.await_users("only")
-    eventually("the lock", lambda: not as_user(cluster, "reader").ping(), pause=2)
+    eventually("the lock", lambda: not logs_in(cluster, "reader"), pause=2)
     cluster.declare(users=USERS)
-    eventually("the end of the lock", lambda: all(as_user(cluster, one["name"]).ping() for one in USERS), pause=2)
+    eventually("the end of the lock", lambda: all(logs_in(cluster, one["name"]) for one in USERS), pause=2)
     assert as_user(cluster, "reader").count(index="shop")["count"] == 1
     assert_new_index_is_shaped(cluster, "shop-c", "keyword")
 
