@@ -24,7 +24,8 @@ case $product-$version in
     exit 2
     ;;
 esac
-server=$product-$version-$(sha256sum <<<"${PLUGINS:-}" | cut -c 1-8)
+analysis=$IMAGES/../assets/search/SecurityAnalysis.java
+server=$product-$version-$(cat - "$analysis" <<<"${PLUGINS:-}" | sha256sum | cut -c 1-8)
 work=$(mktemp -d "$CACHE/tree/search.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 tree=$work/root
@@ -64,12 +65,23 @@ install_plugin() {
   find "$tree$home/plugins" -name '*.sh' -exec chmod 755 {} +
 }
 
+# Elasticsearch's minimal distribution lacks the analyzer of its security index, so it could store no user.
+install_analysis() {
+  local plugin=$tree$home/plugins/security-analysis
+  mkdir "$plugin"
+  javac --release 17 -proc:none -d "$work/classes" -cp "$tree$home/lib/*" "$analysis"
+  jar cf "$plugin/plugin.jar" -C "$work/classes" .
+  printf '%s\n' name=security-analysis 'description=For tests' version=1 classname=SecurityAnalysis java.version=17 \
+    "elasticsearch.version=$version" >"$plugin/plugin-descriptor.properties"
+}
+
 server_layer() {
   local plugin
   copy_tree jre17 "$tree"
   unpack_server
   configure
   for plugin in ${PLUGINS:-}; do install_plugin "$plugin"; done
+  if [ "$product" = elasticsearch ]; then install_analysis; fi
   tool keystore create
   mkdir -p "$work/server/usr/share"
   mv "$tree$home" "$work/server/usr/share"
