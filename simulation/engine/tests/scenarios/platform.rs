@@ -148,9 +148,10 @@ fn member_whose_pvc_is_deleted_comes_back_without_its_data() {
     let claim = |world: &World| world.kubernetes().claim(&PilotName::parse("db-1").expect("a name"));
     let (old_claim, old_identity) = (claim(&world), world.identities()["db-1"].clone());
     world.act(&Action::LoseClaim(1));
-    until(&mut world, WITHIN, "the request for an approval", |world| !condition(world, "DataLost").is_empty());
-    assert_ne!(claim(&world), old_claim);
-    world.act(&Action::Approve);
+    // The others have all the data, so the replacement needs no approval.
+    let has_new_data = |world: &World| world.identities().get("db-1").is_some_and(|found| *found != old_identity);
+    until(&mut world, WITHIN, "a new member on the volume", has_new_data);
     at_rest(&mut world, WITHIN);
-    assert_ne!(world.identities()["db-1"], old_identity);
+    assert_ne!(claim(&world), old_claim);
+    assert_eq!(members(&world), [0, 1, 2]);
 }
