@@ -15,7 +15,8 @@ const ARE_WEAK: &str = "SELECT \
 const SETTINGS: [(&str, &str); 4] = [
     (
         "Innodb_redo_log_enabled",
-        "run `ALTER INSTANCE ENABLE INNODB REDO_LOG` on it. Until then backups fail, and a crash ruins its data",
+        "run `ALTER INSTANCE ENABLE INNODB REDO_LOG` on it while it still runs. \
+         Until then backups fail, and a crash ruins its data",
     ),
     ("innodb_flush_log_at_trx_commit", "run `SET GLOBAL innodb_flush_log_at_trx_commit = 1` on it"),
     ("sync_binlog", "run `SET GLOBAL sync_binlog = 1` on it"),
