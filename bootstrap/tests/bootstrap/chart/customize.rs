@@ -191,7 +191,8 @@ fn size_that_the_storage_driver_refuses_can_be_lowered() {
             "/api/v1/namespaces/shop/persistentvolumeclaims/data-a-0": claim,
             "/api/v1/namespaces/shop/persistentvolumeclaims/data-a-1": refused,
         });
-        template(beside(helm.get_program(), there), "a", &values(LEAST)).map(|text| named(objects(&text)))
+        let wanted = values(&LEAST.replace("members: 1", "members: 2"));
+        template(beside(helm.get_program(), there), "a", &wanted).map(|text| named(objects(&text)))
     };
     assert!(with_capacity("512Mi").unwrap().contains_key("Job a-expand"));
     assert!(with_capacity("1Gi").unwrap_err().contains("set it above 1Gi"));
