@@ -29,7 +29,7 @@ pub(super) fn message(world: &World, record: &ClusterRecord, wording: &Wording) 
     }
     let mut identities = strangers(world, record).into_iter().map(|(identity, _)| identity);
     let identity = identities.find(|identity| is_down(&rings, identity) && !may_return(world, record, identity))?;
-    let problem = format!("the database lists the member {identity}, which is down and has no pilot");
+    let problem = format!("the database lists the member {identity}, which has no pilot and does not serve");
     let remove = (wording.remove_this_member)(&identity);
     if lacks_majority {
         return Some(format!(
