@@ -6,13 +6,16 @@ use crate::Postgresql;
 use crate::access::Access;
 use crate::backup::primary::upstream;
 use crate::sql::{Connection, SqlError, literal};
-use driver_core::internal::ScanPace;
 use protocol::unreplicated::TableScan;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 const CHECK: &str = "unlogged tables";
 const EVERY: Duration = Duration::from_secs(15);
+/// The pause after a scan is also this many times as long as it took. Other scans become far rarer on a busy server, but until
+/// this one has found a table, a node drain can empty it.
+const SCAN_SHARE: u32 = 200;
+const LONGEST_PAUSE: Duration = Duration::from_secs(600);
 /// Between two looks at the files of the tables that are known. That needs no catalog, so it does not slow down with the scans.
 const RECHECK_EVERY: Duration = Duration::from_secs(3);
 /// The pause after such a look is also this many times as long as it took, with the scan that it has caused.
@@ -37,7 +40,6 @@ struct Table {
 
 /// Never returns.
 pub(super) async fn watch(driver: &Postgresql) {
-    let mut pace = ScanPace::default();
     let mut due = Instant::now();
     let mut recheck_due = Instant::now();
     let mut known: Vec<Table> = Vec::new();
@@ -66,7 +68,7 @@ pub(super) async fn watch(driver: &Postgresql) {
             let pause = match scan_tables(driver).await {
                 Ok((tables, _)) => {
                     known = tables;
-                    pace.pause(began.elapsed(), EVERY)
+                    (began.elapsed() * SCAN_SHARE).clamp(EVERY, LONGEST_PAUSE)
                 }
                 Err(error) => {
                     tracing::debug!(%error, "cannot look for unlogged tables");
