@@ -85,9 +85,10 @@ impl Search {
         let shared = Arc::clone(&self.shared);
         tokio::spawn(async move {
             let found = timeout(CALL_WITHIN, read(product, client)).await.unwrap_or(Err(ApiError::TimedOut));
-            let found = found.map(|state| weak_indices(&state, single));
+            let took = found.as_ref().map_or_else(|_| began.elapsed(), |(_, took)| *took);
+            let found = found.map(|(state, _)| weak_indices(&state, single));
             let mut shared = lock(&shared);
-            let pause = shared.durability.pace.pause(began.elapsed(), READ_EVERY);
+            let pause = shared.durability.pace.pause(took, READ_EVERY);
             shared.durability.due = Some(Instant::now() + pause);
             match found {
                 Ok(indices) => shared.durability.indices = Some(indices),
@@ -98,9 +99,13 @@ impl Search {
 }
 
 /// The pilot's role may read the cluster state, but not the indices' own endpoints.
-async fn read(product: Product, mut client: Client) -> Result<Value, ApiError> {
+///
+/// The duration leaves out the handshake and the login, which would make a small cluster count as large.
+async fn read(product: Product, mut client: Client) -> Result<(Value, Duration), ApiError> {
     let source = Reader::connect(product, &mut client).await?.source();
-    client.get(&format!("/_cluster/state/metadata?{source}filter_path={FIELDS}")).await
+    let began = Instant::now();
+    let state = client.get(&format!("/_cluster/state/metadata?{source}filter_path={FIELDS}")).await?;
+    Ok((state, began.elapsed()))
 }
 
 fn weak_indices(state: &Value, mut single: Vec<String>) -> WeakIndices {
