@@ -115,8 +115,7 @@ impl Binaries {
         for _ in 0..3 {
             let mut command = Command::from(direct(&path));
             let output = command.arg("-D").arg(data).output().await.map_err(failed("run", &path))?;
-            let is_cut_off = |file: std::fs::Metadata| file.len() < CONTROL_FILE_BYTES;
-            if !output.status.success() && std::fs::metadata(data.join("global/pg_control")).is_ok_and(is_cut_off) {
+            if !output.status.success() && has_lost_control_file(data) {
                 return Err(damaged());
             }
             let text = printed(&path, &output)?;
@@ -130,6 +129,14 @@ impl Binaries {
 
 /// `PG_CONTROL_FILE_SIZE`, which is the same in every version.
 const CONTROL_FILE_BYTES: u64 = 8192;
+
+/// Whether the control file is cut off, or missing from a directory that has data.
+fn has_lost_control_file(data: &Path) -> bool {
+    match std::fs::metadata(data.join("global/pg_control")) {
+        Ok(file) => file.len() < CONTROL_FILE_BYTES,
+        Err(error) => error.kind() == std::io::ErrorKind::NotFound && data.join("PG_VERSION").exists(),
+    }
+}
 
 /// A program that changes nothing and ends at once, so that it need not be tied to this process.
 pub(super) fn direct(program: &Path) -> std::process::Command {
@@ -183,5 +190,18 @@ mod tests {
         assert_eq!(major_of(&version), 17);
         assert_eq!(parse_version("postgres (PostgreSQL) 19beta1"), Version::parse("19"));
         assert_eq!(parse_version("postgres: not found"), None);
+    }
+
+    #[test]
+    fn control_file_is_lost_only_from_a_directory_with_data() {
+        let data = tempfile::tempdir().unwrap();
+        assert!(!has_lost_control_file(data.path()));
+        std::fs::write(data.path().join("PG_VERSION"), "18").unwrap();
+        assert!(has_lost_control_file(data.path()));
+        std::fs::create_dir(data.path().join("global")).unwrap();
+        for (bytes, is_lost) in [(0, true), (8192, false)] {
+            std::fs::write(data.path().join("global/pg_control"), vec![0_u8; bytes]).unwrap();
+            assert_eq!(has_lost_control_file(data.path()), is_lost);
+        }
     }
 }
