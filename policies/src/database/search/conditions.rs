@@ -198,7 +198,7 @@ fn index_creation_blocked(world: &World, record: &ClusterRecord) -> Option<Strin
         return recorded(record, INDEX_CREATION_BLOCKED);
     };
     manager.blocks_new_indices.then(|| {
-        "the server refuses every new index, so rollovers, restores and writes to a new index fail. It sets that block \
+        "a cluster block makes the server refuse requests to create an index. The server sets that block \
          when all volumes pass the high watermark: make room, then set the cluster setting \
          `cluster.blocks.create_index` to false"
             .to_owned()
