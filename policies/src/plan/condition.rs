@@ -90,8 +90,7 @@ pub(crate) const MEMBER_RETIRED: ConditionType =
 pub(crate) const REPLICATION_CHANGING: ConditionType =
     ConditionType { name: "ReplicationChanging", rule: Rule::RepairInTime, warns: false };
 /// The primary has rows that the database does not replicate.
-pub const ROWS_AT_RISK: ConditionType =
-    ConditionType { name: "RowsAtRisk", rule: Rule::ClusterHealth, warns: true };
+pub const ROWS_AT_RISK: ConditionType = ConditionType { name: "RowsAtRisk", rule: Rule::ClusterHealth, warns: true };
 /// A rule of the policy cannot work on this database.
 pub(crate) const RULE_UNSUPPORTED: ConditionType =
     ConditionType { name: "PolicyRuleUnsupported", rule: Rule::PolicyRule, warns: true };

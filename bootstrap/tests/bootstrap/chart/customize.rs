@@ -178,7 +178,8 @@ fn refused_expansion_can_be_withdrawn_and_any_can_be_rolled_back() {
 fn size_that_the_storage_driver_refuses_can_be_lowered() {
     let Some(helm) = helm() else { return };
     let spec = json!({ "resources": { "requests": { "storage": "4Gi" } } });
-    let claim = json!({ "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": { "name": "data" }, "spec": spec });
+    let claim =
+        json!({ "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": { "name": "data" }, "spec": spec });
     let with_capacity = |capacity: &str| {
         let mut refused = claim.clone();
         refused["status"] = json!({
