@@ -88,7 +88,7 @@ fn shared() -> Vec<Suite> {
         Suite::shared(
             "compatibility",
             CODE,
-            "the Rust API, flags, schemas and StatefulSets against each release, and an upgrade from it and back",
+            "flags, schemas and StatefulSets against the last release, and an upgrade from it and back",
         )
         .run(Run::Shell(COMPATIBILITY.to_owned(), &[Program::Compatibility, Program::CompatibilityUpgrade]))
         .minutes(30),

@@ -4,8 +4,14 @@ use serde_json::{Value, json};
 
 // None: the upgrade steps change defaults that neither the help nor a schema declares. The lines below cover those.
 pub(crate) const FLAGS: &[&str] = &[];
-pub(crate) const SCHEMAS: &[&str] = &[];
-pub(crate) const CRDS: &[&str] = &[];
+
+// The comparison reports every changed pattern. This one accepts all earlier versions and those of four parts, so it needs no step.
+pub(crate) const SCHEMAS: &[&str] = &[
+    r#"bootstrap/chart/values.schema.json: /then/version had pattern "^(8\\.4|9\\.[0-9])\\.[0-9]{1,3}$", has "^(8\\.4|9\\.[0-9])(\\.[0-9]{1,3}){1,2}$""#,
+];
+pub(crate) const CRDS: &[&str] = &[
+    r#"mysqlclusters.pilotmesh.io: /spec/version had pattern "^(8\\.4|9\\.[0-9])\\.[0-9]{1,3}$", has "^(8\\.4|9\\.[0-9])(\\.[0-9]{1,3}){1,2}$""#,
+];
 
 /// For `pilot inject` on a manifest without pilots.
 pub(crate) const FIRST_INJECTION: &str =
