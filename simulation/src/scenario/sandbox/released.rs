@@ -86,6 +86,12 @@ async fn record(stage: &Stage, archive: &Path) -> Result<(), StoryError> {
     let repository = open(&destination).map_err(failed)?;
     let homes = repository.homes(stage.sandbox.set_name()).await.map_err(failed)?;
     let taken = repository.find(&homes, LATEST).await.map_err(failed)?;
+    // The automatic first backup and its log would make the kept file several times as large.
+    for earlier in repository.list(&taken.home).await.map_err(failed)? {
+        if earlier.marker.name != taken.marker.name {
+            backup(stage, &format!("delete {}", earlier.marker.name)).await?;
+        }
+    }
     if repository.base(&taken).await.map_err(failed)?.is_some() {
         for number in IN_LOG {
             client.write(number).await.map_err(failed)?;

@@ -8,7 +8,6 @@ mod drill;
 mod drops;
 pub mod lines;
 mod locks;
-mod many_files;
 mod new_cluster;
 pub(super) mod operations;
 mod recovery;

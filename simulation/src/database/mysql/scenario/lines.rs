@@ -39,7 +39,7 @@ pub const SMOKE: &[Story] = &[FORM, WRITE, FAIL_OVER, ALL_SERVERS, NO_CRASHES, R
 pub const RELEASED: &[Story] = &[
     FORM,
     (Members(3), "backups_of_earlier_releases_restore", |s| {
-        Box::pin(crate::scenario::sandbox::released::restore_or_record(s, super::many_files::create))
+        Box::pin(crate::scenario::sandbox::released::released_backups_restore(s))
     }),
 ];
 

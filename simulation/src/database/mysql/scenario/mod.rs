@@ -10,7 +10,6 @@ mod drill;
 mod drops;
 pub(super) mod failover;
 pub mod lines;
-mod many_files;
 mod mistakes;
 mod operations;
 mod outage;
