@@ -13,7 +13,7 @@ use simulation::scenario::runner::{Needs, Scenario};
 use simulation::scenario::sandbox::backup::{backup, pilot};
 use simulation::scenario::sandbox::{Snapshot, Stage, StoryError};
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -61,6 +61,8 @@ impl Case {
         // The server may run as another user.
         std::fs::set_permissions(&directory, std::fs::Permissions::from_mode(0o755)).expect("an open directory");
         println!("the logs are in {}", directory.display());
+        let old = &copied_to(old, &directory.join("old"));
+        let new = &copied_to(new, &directory.join("new"));
         let script = directory.join("pilot");
         select(&script, old);
         let options = Options {
@@ -73,7 +75,7 @@ impl Case {
             octet: self.octet,
             streaming: None,
             images: Vec::new(),
-            pilot: Some(script.clone()),
+            pilot: Some(caller_of(&script)),
         };
         let sandbox = Sandbox::start_with_server(options, Arc::clone(&self.server)).await.expect("a sandbox");
         let mut owned = Stage::new(sandbox);
@@ -110,6 +112,20 @@ impl Case {
             body(stage).await.unwrap_or_else(|error| panic!("{name}: {error}"));
         }
     }
+}
+
+/// The same build, at a path that the server's user can reach.
+fn copied_to(build: &Build, program: &Path) -> Build {
+    std::fs::copy(&build.program, program).expect("a copy of the pilot");
+    Build { program: program.to_owned(), ..*build }
+}
+
+/// A script that calls this one. For a server of another user, the sandbox keeps a copy of its program, which a later `select` would miss.
+fn caller_of(script: &Path) -> PathBuf {
+    let caller = script.with_file_name("call-pilot");
+    std::fs::write(&caller, format!("#!/bin/sh\nexec '{}' \"$@\"\n", script.display())).expect("a script");
+    std::fs::set_permissions(&caller, std::fs::Permissions::from_mode(0o755)).expect("an executable script");
+    caller
 }
 
 /// Leaves the mesh as an upgrade does before its last step. The template stays, so the coordinator does not go on.
