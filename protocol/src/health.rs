@@ -52,6 +52,12 @@ pub struct MemberHealth {
     /// Why commits are stalled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub commit_error: Option<String>,
+    /// True while the pilot keeps the server from writing, to copy its files for a backup.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub locked_for_backup: bool,
+    /// When this pilot saw the current primary take over in a failover, in Unix seconds. Absent if it was cut off then.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failover_at: Option<u64>,
     /// Why a new client cannot use this member, although it serves, with the remedy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub login_error: Option<String>,

@@ -21,6 +21,9 @@ pub struct Tolerance {
     /// The data with the fewest copies, among that which needs every member that holds it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub underreplicated: Option<Underreplicated>,
+    /// The highest replication factor in this datacenter of the data that clients need. Only a token ring reports it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub needed_replicas: Option<u32>,
 }
 
 /// A keyspace or index that cannot spare a member, in a database whose users choose the replication.
@@ -99,6 +102,7 @@ mod tests {
             electorate: Some(Electorate::default()),
             weak_settings: vec![first, second.clone()],
             underreplicated: Some(Underreplicated::default()),
+            needed_replicas: None,
         };
         assert_eq!(all.clone().without(&[]), all);
         let accepted = ["FIRST".to_owned(), VOTES.to_owned(), REPLICAS.to_owned()];

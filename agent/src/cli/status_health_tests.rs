@@ -200,6 +200,25 @@ async fn failed_hand_over_leads_while_a_restart_waits_for_it() {
 }
 
 #[tokio::test]
+async fn restarted_or_late_pilot_dates_a_failover_by_its_peers() {
+    let mut cluster = Cluster::new();
+    assert!(!cluster.status().await.contains("since a failover"));
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    cluster.member(2).failover_at = Some(now - 2 * 3600);
+    assert_has(&cluster.status().await, "orders-0, since a failover 2 h");
+    cluster.primary.changes.push(PrimaryChange {
+        oom_killed: false,
+        at: Timestamp::from_millis(100_000),
+        from: name(2),
+        to: name(0),
+        cause: ChangeCause::Unknown,
+        volume: None,
+        seconds: None,
+    });
+    assert_has(&cluster.status().await, "orders-0, since a failover 2 h");
+}
+
+#[tokio::test]
 async fn failover_is_in_why_the_timeline_and_documented_metrics() {
     let mut cluster = Cluster::new();
     let at = Timestamp::from_millis(100_000);

@@ -1,7 +1,7 @@
 //! Compares what the servers say that they survive with what the cluster's size and values promise.
 
 use protocol::id::PilotName;
-use protocol::tolerance::{Electorate, REPLICAS, Tolerance, Underreplicated, VOTES};
+use protocol::tolerance::{Electorate, REPLICAS, Tolerance, Underreplicated, VOTES, WeakSetting};
 
 /// How many of these voters can fail while a majority is left.
 pub fn tolerated_failures(voters: usize) -> usize {
@@ -45,13 +45,24 @@ pub fn too_few_replicas(members: usize, data: &Underreplicated) -> Option<String
 
 /// Why a failure can lose writes that this member has acknowledged, with the remedy.
 pub(crate) fn reduced_durability(member: &PilotName, tolerance: &Tolerance) -> Option<String> {
-    let setting = tolerance.weak_settings.first()?;
-    Some(format!(
-        "{member} reports that `{}` is weakened, so a crash or failover can lose acknowledged writes: {}. {}",
-        setting.name,
-        setting.remedy,
-        how_to_accept(&setting.name)
-    ))
+    const EFFECT: &str = "so a crash or failover can lose acknowledged writes";
+    match tolerance.weak_settings.as_slice() {
+        [] => None,
+        [WeakSetting { name, remedy }] => {
+            Some(format!("{member} reports that `{name}` is weakened, {EFFECT}: {remedy}. {}", how_to_accept(name)))
+        }
+        several => {
+            let names: Vec<String> = several.iter().map(|setting| format!("`{}`", setting.name)).collect();
+            let remedies: Vec<String> =
+                several.iter().map(|setting| format!("For `{}`, {}.", setting.name, setting.remedy)).collect();
+            Some(format!(
+                "{member} reports that {} are weakened, {EFFECT}. {} To accept a risk instead, add its name to the \
+                 policy's `health.acceptedRisks`",
+                names.join(" and "),
+                remedies.join(" ")
+            ))
+        }
+    }
 }
 
 fn how_to_accept(name: &str) -> String {

@@ -65,6 +65,16 @@ fn weak_setting_stays_a_condition_while_no_server_answers() {
 }
 
 #[test]
+fn every_weak_setting_is_named_with_its_remedy() {
+    let mut cluster = backed_up(&[0, 1, 2]);
+    let settings = vec![WeakSetting::new("flush", "turn it on"), WeakSetting::new("sync", "set it to 1")];
+    answers(&mut cluster, 2, Some(Tolerance::with_settings(settings)));
+    let message = cluster.condition(DURABILITY_REDUCED).message;
+    assert!(message.starts_with("c-2 reports that `flush` and `sync` are weakened"), "{message}");
+    assert!(message.contains("For `flush`, turn it on. For `sync`, set it to 1."), "{message}");
+}
+
+#[test]
 fn pilots_of_two_releases_leave_no_such_condition_behind() {
     let mut cluster = backed_up(&[0, 1, 2]);
     answers(&mut cluster, 0, without_flushes());

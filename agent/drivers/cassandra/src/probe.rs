@@ -61,6 +61,7 @@ impl Cassandra {
             let mut tolerance = node.labels().tolerance.clone();
             tolerance.underreplicated =
                 memory.underreplicated.find(&split, &declared, has_passwords, self.began.elapsed());
+            tolerance.needed_replicas = Some(crate::underreplicated::needed_replicas(&split));
             self.known_health().tolerance = Some(tolerance);
             view = Some(Arc::new(split));
         }

@@ -49,6 +49,15 @@ impl Watch {
     }
 }
 
+/// The highest factor in this datacenter of the users' keyspaces and the roles.
+///
+/// `system_distributed` and `system_traces` ask for three and two replicas in a ring of any size, and no client depends on them.
+pub(crate) fn needed_replicas(view: &View) -> u32 {
+    let is_needed = |name: &str| name == AUTH || !(is_system(name) || name.starts_with("pilotmesh_"));
+    let needed = view.keyspaces.iter().filter(|keyspace| is_needed(&keyspace.name));
+    needed.filter_map(|keyspace| Replication::of(keyspace).factor_in(&view.own)).max().unwrap_or(1)
+}
+
 /// The replicas in all datacenters. `None` unless this one has some.
 fn copies(keyspace: &Keyspace, datacenter: &str) -> Option<u32> {
     match Replication::of(keyspace) {
@@ -95,6 +104,15 @@ mod tests {
             let found = Watch::default().find(&view, &declared, true, Duration::ZERO);
             assert_eq!(found.map(|found| found.copies), expected, "{:?}", view.keyspaces);
         }
+    }
+
+    #[test]
+    fn single_member_needs_only_the_replicas_of_users_and_roles() {
+        let needed = |other| needed_replicas(&ring(1, vec![simple("system_distributed", 3), other]));
+        assert_eq!(needed(simple("system_traces", 2)), 1);
+        assert_eq!(needed(keyspace("store", &[("dc1", "1"), ("dc2", "5")])), 1);
+        assert_eq!(needed(simple("store", 3)), 3);
+        assert_eq!(needed(simple(AUTH, 2)), 2);
     }
 
     #[test]

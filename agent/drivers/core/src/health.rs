@@ -100,6 +100,11 @@ pub trait HealthDriver: Send + Sync {
         false
     }
 
+    /// Whether the pilot keeps the server from writing, to copy its files for a backup. Must not block.
+    fn is_locked_for_backup(&self) -> bool {
+        false
+    }
+
     /// What the server has last said about its voters and its durability settings. Must not block.
     ///
     /// A setting that the cluster's values give the server is left out, and so is one that cannot differ from them.

@@ -54,6 +54,10 @@ impl HealthDriver for Mongo {
         self.shared().tolerance.clone()
     }
 
+    fn is_locked_for_backup(&self) -> bool {
+        self.shared().is_copying
+    }
+
     fn old_data_directory(&self) -> Option<PathBuf> {
         Some(driver_core::internal::old_data::directory(&self.files.root))
     }
@@ -97,6 +101,8 @@ impl HealthDriver for Mongo {
             }
             match commits.check(self, address).await {
                 Ok(probe) => probe,
+                // The lock may have begun during the check.
+                Err(WireError::Server { .. }) if writes_wait_for_backup(self) => CommitProbe::Unknown,
                 Err(error) if commits.was_primary && affects_clients(&error) => {
                     CommitProbe::Failed(format!("a majority write failed: {error}"))
                 }
@@ -115,6 +121,12 @@ impl HealthDriver for Mongo {
     fn set_backup_pause(&self, pause: std::time::Duration) {
         self.shared().backup_pause = pause;
     }
+}
+
+/// Whether a backup pauses the writes on purpose. A lock that is left after its copy has no such excuse.
+fn writes_wait_for_backup(mongo: &Mongo) -> bool {
+    let shared = mongo.shared();
+    shared.is_copying || shared.steering.awaits_backup
 }
 
 /// A refused login or a change of role says nothing about the clients' writes.
@@ -138,9 +150,10 @@ impl Commits {
         self.committed = committed;
         let had_advanced = std::mem::replace(&mut self.had_advanced, has_advanced);
         self.no_op.take_if(|no_op| no_op.is_finished());
-        if self.was_primary && within(STATUS_WITHIN, probe::is_locked(&mut client)).await? {
+        let is_locked = self.was_primary && within(STATUS_WITHIN, probe::is_locked(&mut client)).await?;
+        if is_locked && !mongo.is_locked_for_backup() {
             self.client = Some(client);
-            let why = "the primary is locked: wait for the backup, or run `db.fsyncUnlock()` on it";
+            let why = "the primary is locked: wait for the program that has locked it, or run `db.fsyncUnlock()` on it";
             return Ok(CommitProbe::Failed(why.to_owned()));
         }
         if has_advanced || !self.was_primary {
@@ -148,6 +161,11 @@ impl Commits {
             // An idle set's no-ops are so rare that a secondary's report would change with each.
             let is_committing = has_advanced && (self.was_primary || had_advanced);
             return Ok(if is_committing { CommitProbe::Committed } else { CommitProbe::Unknown });
+        }
+        // A no-op would wait for the lock, and the check would time out.
+        if is_locked || writes_wait_for_backup(mongo) {
+            self.client = Some(client);
+            return Ok(CommitProbe::Unknown);
         }
         let newest = position(&status, "appliedOpTime");
         if self.last_no_op.is_some_and(|(at, written)| newest == Some(written) && at.elapsed() < IDLE_NO_OP_EVERY) {

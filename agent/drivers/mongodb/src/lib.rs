@@ -117,6 +117,8 @@ struct Shared {
     steering: steering::Steering,
     /// How long a backup may keep writes from reaching a majority.
     backup_pause: std::time::Duration,
+    /// Whether a backup of this pilot is copying the files under the server's lock.
+    is_copying: bool,
 }
 
 /// The port of the member at this address.

@@ -41,6 +41,8 @@ pub(crate) struct Steering {
     peers: usize,
     /// Its volume is unwritable and another member commits, so its own claim to be the primary means nothing.
     pub(crate) is_superseded: bool,
+    /// Its only reachable peer is locked for a backup, so majority writes wait on purpose.
+    pub(crate) awaits_backup: bool,
 }
 
 impl Steering {
@@ -53,6 +55,7 @@ impl Steering {
             has_resigned: has_resigned(own),
             peer_has_resigned: peers.values().any(has_resigned),
             peers: peers.len(),
+            awaits_backup: peers.len() == 1 && peers.values().all(|peer| peer.locked_for_backup),
         }
     }
 

@@ -56,7 +56,7 @@ pub(crate) fn of(seen: &Observation, concerns: Option<Concerns>) -> Option<Toler
     }
     let electorate = electorate::of(&seen.members);
     let weak_settings = concerns.unwrap_or_default().weak_settings(electorate.voters);
-    Some(Tolerance { electorate: Some(electorate), weak_settings, underreplicated: None })
+    Some(Tolerance { electorate: Some(electorate), weak_settings, ..Tolerance::default() })
 }
 
 #[cfg(test)]

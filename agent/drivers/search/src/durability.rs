@@ -10,6 +10,7 @@ use bootstrap::internal::DeclaredSchema;
 use driver_core::internal::ScanPace;
 use protocol::tolerance::{Tolerance, Underreplicated, WeakSetting};
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,6 +29,8 @@ pub(crate) struct Durability {
     indices: Option<WeakIndices>,
     /// What follows from the last cluster state alone.
     of_cluster: Tolerance,
+    /// The indices with a single copy in that state. A reading may be minutes old, and from before a scale-out gave them replicas.
+    still_single: BTreeSet<String>,
     chosen_async: Chosen,
     chosen_single: Chosen,
     due: Option<Instant>,
@@ -49,7 +52,8 @@ impl Durability {
             let remedy = format!("set it to `request` in the index {name}, and in the template that it came from");
             tolerance.weak_settings.push(WeakSetting::new(SETTING, remedy));
         }
-        if let Some(name) = single.iter().find(|name| !self.chosen_single.covers(name)) {
+        let mut single = single.iter().filter(|name| self.still_single.contains(*name));
+        if let Some(name) = single.find(|name| !self.chosen_single.covers(name)) {
             let remedy =
                 "set its `number_of_replicas` to 1, and let its tier and filters allow a second member".to_owned();
             tolerance.underreplicated = Some(Underreplicated { name: format!("index {name}"), copies: 1, remedy });
@@ -74,12 +78,13 @@ impl Search {
         known.of_cluster.electorate = electorate(view);
         let withheld = view.settings.wanted.as_ref().and_then(|wanted| withheld_replicas(settings, wanted));
         known.of_cluster.weak_settings = withheld.into_iter().collect();
+        known.still_single = single_copies(view).into_iter().collect();
         let began = Instant::now();
         if known.due.is_some_and(|due| began < due) {
             return;
         }
         known.due = Some(began + CALL_WITHIN + READ_EVERY);
-        let single = single_copies(view);
+        let single: Vec<String> = known.still_single.iter().cloned().collect();
         let client = Client::new(self.endpoint(address));
         let product = self.product;
         let shared = Arc::clone(&self.shared);
@@ -160,10 +165,18 @@ mod tests {
     }
 
     #[test]
+    fn index_that_has_got_a_replica_since_the_reading_is_not_single() {
+        let indices = WeakIndices { unflushed: Vec::new(), single: vec!["orders".to_owned()] };
+        let known = Durability { indices: Some(indices), ..Durability::default() };
+        assert_eq!(known.tolerance().expect("an answer").underreplicated, None);
+    }
+
+    #[test]
     fn declared_template_excuses_only_its_own_indices() {
         let names = vec!["logs-1".to_owned(), "orders".to_owned()];
+        let still_single = names.iter().cloned().collect();
         let indices = WeakIndices { unflushed: names.clone(), single: names };
-        let mut known = Durability { indices: Some(indices), ..Durability::default() };
+        let mut known = Durability { indices: Some(indices), still_single, ..Durability::default() };
         let settings = json!({ "translog.durability": "async", "number_of_replicas": 0 });
         let body = json!({ "index_patterns": ["logs-*"], "template": { "settings": settings } });
         let index_templates = vec![DeclaredJson { name: "logs".to_owned(), body }];

@@ -203,8 +203,12 @@ fn skipped_while_fenced() -> Outcome {
 
 fn backup(state: Option<&StateDocument>, only_first: bool, template: Template<'_>) -> Outcome {
     // The pilots' report comes first: a destination from `envFrom` or `valueFrom` is not in the template.
-    let Some(backups) = state.and_then(|state| state.backups.as_ref()) else {
-        if template.flag("--backup-destination", "PILOT_BACKUP_DESTINATION").is_none() {
+    let Some(state) = state else {
+        return Outcome::Skipped("no pilot answered".to_owned());
+    };
+    let Some(backups) = &state.backups else {
+        let is_in_template = template.flag("--backup-destination", "PILOT_BACKUP_DESTINATION").is_some();
+        if state.coordinator.is_some() && !is_in_template {
             return Outcome::Warning("pilotmesh takes no backups of this cluster: set `backup.destination`".to_owned());
         }
         return Outcome::Skipped("no coordinator reports on the backups".to_owned());

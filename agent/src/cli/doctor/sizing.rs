@@ -60,11 +60,17 @@ pub(super) fn replication(cluster: &ClusterState) -> Outcome {
     }
     let voters = voters(cluster);
     let members = u32::try_from(state.roster.len()).unwrap_or(u32::MAX);
-    match databases(state).filter_map(|database| database.replication).max() {
-        Some(factor) if factor > members => Outcome::Failed(format!(
-            "some data needs {factor} replicas, but the cluster has {members} members: add members, or lower the replication{}",
-            own_data_note(DatabaseTraits::of_reports(databases(state)), factor)
-        )),
+    let needed = cluster.writes.members.values().filter_map(|health| health.tolerance.as_ref()?.needed_replicas).max();
+    // This one includes the database's own data, which may ask for more replicas than a small cluster has.
+    let highest = databases(state).filter_map(|database| database.replication).max();
+    match needed.or(highest) {
+        Some(factor) if factor > members => {
+            let traits = DatabaseTraits::of_reports(databases(state));
+            let note = if needed.is_some() { "" } else { own_data_note(traits, factor) };
+            Outcome::Failed(format!(
+                "some data needs {factor} replicas, but the cluster has {members} members: add members, or lower the replication{note}"
+            ))
+        }
         _ if databases(state).any(|database| database.unreplicated) => {
             Outcome::Warning("no user data has a second replica: raise the replication, then repair".to_owned())
         }

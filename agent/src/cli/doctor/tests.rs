@@ -152,6 +152,29 @@ async fn cluster_without_a_destination_is_told_to_set_one() {
     assert!(matches!(&backup.outcome, Outcome::Warning(why) if why.contains("`backup.destination`")), "{checks:#?}");
 }
 
+#[test]
+fn backups_are_unknown_without_a_pilot_or_a_coordinator() {
+    let mut leaderless = healthy();
+    leaderless.coordinator = None;
+    leaderless.backups = None;
+    for state in [None, Some(&leaderless)] {
+        let outcome = super::backup(state, false, super::Template(&json!({})));
+        assert!(matches!(outcome, Outcome::Skipped(_)), "{outcome:?}");
+    }
+}
+
+#[tokio::test]
+async fn replication_fails_only_for_replicas_that_clients_need() {
+    for (needed, expected) in [(3, "ok"), (4, "failed")] {
+        let mut responses = responses();
+        responses["state"]["members"][0]["database"]["replication"] = json!(4);
+        responses["state"]["health"] = json!({ "orders-0": { "tolerance": { "neededReplicas": needed } } });
+        let checks = examine(&cluster(responses).await, TIMEOUT).await.expect("checks");
+        let replication = checks.iter().find(|check| check.check == "replication").expect("the check");
+        assert_eq!(json!(replication)["result"], expected, "{replication:?}");
+    }
+}
+
 #[tokio::test]
 async fn standby_gets_no_warning_about_its_backups() {
     let mut responses = responses();

@@ -1,19 +1,22 @@
 //! The lines about the primary and the last commit.
 
 use super::admin::AdminView;
+use super::rules::unix_now;
 use super::site::FencedSite;
 use super::words::{ago, duration};
-use super::writes::silent_primary;
+use super::writes::{Writes, silent_primary};
 use super::{Level, Line, site_lines};
 use crate::pilot::state::StateDocument;
+use protocol::id::PilotName;
+use std::time::Duration;
 
 pub(super) fn lines(state: &StateDocument, admin: &AdminView) -> Vec<Line> {
     let writes = &admin.writes;
     let silent_primary = silent_primary(state, admin);
     let mut lines = Vec::new();
     if let Some(name) = writes.primary_name() {
-        let text = match writes.changes().last().filter(|change| change.is_failover() && change.to == *name) {
-            Some(change) => format!("{name}, since a failover {}", ago(state.me.now.since(change.at))),
+        let text = match failover_age(state, writes, name) {
+            Some(age) => format!("{name}, since a failover {}", ago(age)),
             None => name.to_string(),
         };
         lines.push(Line::new("primary", Level::Healthy, text));
@@ -32,4 +35,18 @@ pub(super) fn lines(state: &StateDocument, admin: &AdminView) -> Vec<Line> {
         lines.push(Line::new("last commit", Level::Healthy, format!("{bound}{} ago", duration(commit.seconds))));
     }
     lines
+}
+
+/// The time since the failover to `primary`, if it got the role in one.
+///
+/// The answering pilot has missed it if it has restarted since, and has seen it late if it was suspended. So the others count too.
+fn failover_age(state: &StateDocument, writes: &Writes, primary: &PilotName) -> Option<Duration> {
+    let seen = writes.changes().last().filter(|change| change.to == *primary);
+    if seen.is_some_and(|change| !change.is_failover()) {
+        return None;
+    }
+    let of_primary = writes.members.get(primary).and_then(|health| health.failover_at);
+    let earliest = writes.members.values().filter_map(|health| health.failover_at).min();
+    let reported = of_primary.or(earliest).map(|at| Duration::from_secs(unix_now().saturating_sub(at)));
+    seen.map(|change| state.me.now.since(change.at)).max(reported)
 }

@@ -29,6 +29,8 @@ pub(super) async fn run(
         recorder.record(Measurement::OnlyCopy(has_only_copy));
         recorder.record(Measurement::ServerCrashes(driver.health().and_then(|health| health.server_crashes())));
         recorder.record(Measurement::Tolerance(driver.health().and_then(|health| health.tolerance())));
+        let is_locked = driver.health().is_some_and(|health| health.is_locked_for_backup());
+        recorder.record(Measurement::BackupLock(is_locked));
         if !recorder.record(Measurement::Commit(result)) {
             return;
         }

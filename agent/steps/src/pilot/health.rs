@@ -35,6 +35,8 @@ pub enum Measurement {
     Device(DeviceCounters),
     /// A check for commits has ended.
     Commit(CommitProbe),
+    /// Whether the server is locked for a backup.
+    BackupLock(bool),
     /// A new connection has been tried.
     Login(LoginProbe),
     /// What the server has last said that it survives.
@@ -90,6 +92,7 @@ pub(super) struct Health {
     pub(super) logins: LoginMonitor,
     /// When the server was last killed because it answered no new connection.
     pub(super) killed_for_logins: Option<Timestamp>,
+    locked_for_backup: bool,
     counts_transactions: bool,
     running_transactions: Option<u32>,
     server_crashes: Option<u32>,
@@ -133,6 +136,7 @@ impl Pilot {
                 self.health.volume.record_device(at, counters, settings(&self.setup.rules.policy))
             }
             Measurement::Commit(result) => self.health.commits.record(at, result),
+            Measurement::BackupLock(is_locked) => self.health.locked_for_backup = is_locked,
             Measurement::Login(result) => self.health.logins.record(at, result),
             Measurement::Tolerance(tolerance) => self.health.tolerance = tolerance,
             Measurement::Bottlenecks(found) => self.health.bottlenecks = found,
@@ -233,6 +237,8 @@ impl Pilot {
             commits: commits.state(now),
             commit_age_seconds: commits.age(now).map(|age| age.as_secs()),
             commit_error: commits.stall(now).map(str::to_owned),
+            locked_for_backup: self.health.locked_for_backup && self.runs(),
+            failover_at: self.primary.witnessed_failover(),
             login_error: self.health.logins.error().map(str::to_owned),
             tolerance: tolerance.map(|tolerance| tolerance.without(&self.setup.rules.policy.accepted_risks)),
             bottlenecks: self.health.bottlenecks.clone(),

@@ -41,8 +41,8 @@ use simulation::scenario::runner::Needs::{Check, Members, Nothing, Previous, Set
 use simulation::scenario::runner::{self, Scenario, Summary};
 use simulation::scenario::sandbox::policy::without_schedules;
 use simulation::scenario::sandbox::{
-    Stage, cleanup, coordinators, deaths, exclusions, founding, maintenance, membership, outages, primary, repair,
-    replacement, returns, roll, rows, steps, tune, upgrade,
+    Stage, cleanup, coordinators, deaths, exclusions, founding, healthy, maintenance, membership, outages, primary,
+    repair, replacement, returns, roll, rows, steps, tune, upgrade,
 };
 use std::error::Error;
 use std::process::ExitCode;
@@ -173,6 +173,7 @@ const MODEL: &[Story] = &[
 const SMOKE: &[Story] = &[
     (Setup, "three_members_form_one_after_the_other", |s| Box::pin(steps::form(s, 3))),
     (Setup, "rows_are_written_from_here_to_the_end", |s| Box::pin(rows::write(s))),
+    (Members(3), "healthy_cluster_raises_no_alarm", |s| Box::pin(healthy::raises_no_alarm(s))),
     (Members(3), "a_killed_database_is_back_locally_at_once", |s| Box::pin(steps::kill_database(s, "cassandra-1"))),
     (Members(3), "a_fourth_member_joins_by_grant", |s| Box::pin(steps::scale(s, 4))),
     (Members(4), "the_fourth_leaves_confirmed_by_peers_before_its_pod_ends", |s| Box::pin(steps::scale(s, 3))),

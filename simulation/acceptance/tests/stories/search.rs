@@ -7,7 +7,7 @@ use simulation::sandbox::engine::Database;
 use simulation::sandbox::search::Servers;
 use simulation::scenario::runner::Needs::{Check, Members, Nothing, Previous, Setup};
 use simulation::scenario::sandbox::search::{self, logging, pools, recovery, restarts, scaling, security, settings};
-use simulation::scenario::sandbox::{rows, spares, steps};
+use simulation::scenario::sandbox::{healthy, rows, spares, steps};
 use std::error::Error;
 
 type Fetched = Result<Database, Box<dyn Error>>;
@@ -71,10 +71,17 @@ fn secure(release: Release) -> Fetched {
 const FORM: Story = (Setup, "three_members_form", |s| Box::pin(steps::form(s, 3)));
 const WRITE: Story = (Setup, "documents_are_indexed_from_here_on", |s| Box::pin(search::write(s)));
 const EPOCHS: Story = (Check, "no_deposed_coordinator_wrote", |s| Box::pin(rows::epochs(s)));
+const NO_ALARM: Story = (Members(3), "healthy_cluster_raises_no_alarm", |s| Box::pin(healthy::raises_no_alarm(s)));
 const READ: Story = (Check, "every_acknowledged_document_is_found", |s| Box::pin(rows::all_rows(s)));
 
-const SMOKE: &[Story] =
-    &[FORM, WRITE, (Members(3), "scale_in_drains_a_member", |s| Box::pin(scaling::scale(s, 2))), READ, super::RESTORE];
+const SMOKE: &[Story] = &[
+    FORM,
+    WRITE,
+    NO_ALARM,
+    (Members(3), "scale_in_drains_a_member", |s| Box::pin(scaling::scale(s, 2))),
+    READ,
+    super::RESTORE,
+];
 
 const SPARES: &[Story] = &[
     FORM,

@@ -8,6 +8,7 @@ pub(crate) mod command;
 pub mod coordinators;
 pub mod deaths;
 pub mod founding;
+pub mod healthy;
 pub mod membership;
 pub mod outages;
 pub mod policy;

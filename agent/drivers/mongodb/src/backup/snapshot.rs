@@ -9,6 +9,7 @@ use super::lock::{ASK_EVERY, Lock};
 use super::need::Need;
 use super::staging::BACKUP;
 use super::{Task, ask, catalog, damage, followers, in_container, local, primary, server};
+use crate::Mongo;
 use crate::wire::Client;
 use bson::doc;
 use driver_core::backup::format::{Manifest, Member, Schema, SchemaObject};
@@ -53,6 +54,22 @@ impl Copied {
 
     fn of(&self, backup: &str) -> Option<Snapshot> {
         self.slot().clone().filter(|snapshot| snapshot.backup == backup)
+    }
+}
+
+/// Tells the check for commits that the server's lock is this backup's, until the copy ends or is cancelled.
+struct Copying<'a>(&'a Mongo);
+
+impl<'a> Copying<'a> {
+    fn begin(mongo: &'a Mongo) -> Self {
+        mongo.shared().is_copying = true;
+        Self(mongo)
+    }
+}
+
+impl Drop for Copying<'_> {
+    fn drop(&mut self) {
+        self.0.shared().is_copying = false;
     }
 }
 
@@ -121,6 +138,7 @@ async fn copy(task: &Task<'_>, bytes: u64) -> Result<Snapshot> {
     // The program in the container may be of an earlier release, which knows no such flag.
     let flag = pause.map(|pause| format!("--pause-seconds={}", pause.as_secs()));
     let arguments: Vec<&str> = ["copy-data"].into_iter().chain(flag.as_deref()).collect();
+    let announced = Copying::begin(&task.driver.mongo);
     let mut copying = std::pin::pin!(in_container(task, &arguments));
     let mut progress_in = PROGRESS_EVERY;
     loop {
@@ -142,6 +160,7 @@ async fn copy(task: &Task<'_>, bytes: u64) -> Result<Snapshot> {
             }
         }
     }
+    drop(announced);
     let moment: Moment = staging.load(MOMENT).map_err(io_failure("read", &staging.directory()))?;
     await_commit(&mut client, &moment).await?;
     let mut manifest = describe(task, &mut client, &moment).await?;

@@ -29,6 +29,19 @@ pub(super) struct Watch {
     history: History,
     /// The changes whose Events wait for the UID of the StatefulSet.
     unposted: Vec<PrimaryChange>,
+    /// When the last change was seen, in Unix seconds.
+    changed_at: Option<u64>,
+}
+
+impl Watch {
+    /// When this pilot saw a failover to the current primary, for the peers that have restarted or were cut off.
+    pub(super) fn witnessed_failover(&self) -> Option<u64> {
+        let status = &self.history.status;
+        let change = status.changes.last()?;
+        let is_current = status.name.as_ref() == Some(&change.to);
+        let was_seen_in_time = change.seconds.is_some();
+        self.changed_at.filter(|_| change.is_failover() && is_current && was_seen_in_time)
+    }
 }
 
 impl Pilot {
@@ -52,6 +65,9 @@ impl Pilot {
             history.forget_primary();
         }
         let finished = history.observe(now, &cluster, |name| self.examine_primary(now, name, health.get(name)));
+        if history.status.changes.last().is_some_and(|change| change.at == now) {
+            self.primary.changed_at = self.clock.unix;
+        }
         self.primary.history = history;
         if let Some(change) = finished.filter(|change| change.to == *self.own()) {
             self.primary.unposted.push(change);

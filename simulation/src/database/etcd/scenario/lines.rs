@@ -11,7 +11,7 @@ use crate::scenario::sandbox::voters::damage::corrupt_backup_stops_counting;
 use crate::scenario::sandbox::voters::drill::back_up;
 use crate::scenario::sandbox::voters::retention::{held_backups_are_restored, replaced_key_is_reported};
 use crate::scenario::sandbox::{
-    Stage, coordinators, deaths, founding, outages, returns, rows, spares, steps, tune, voters,
+    Stage, coordinators, deaths, founding, healthy, outages, returns, rows, spares, steps, tune, voters,
 };
 
 type Story = Scenario<Stage, Result<(), ScenarioError>>;
@@ -34,12 +34,14 @@ const RESTORE_FROM: Story = (Members(3), "new_cluster_is_restored_from_a_backup"
     Box::pin(voters::backup::restore_into_new_cluster::<Etcd>(s))
 });
 const EPOCHS: Story = (Check, "no_deposed_coordinator_wrote", |s| Box::pin(rows::epochs(s)));
+const NO_ALARM: Story = (Members(3), "healthy_cluster_raises_no_alarm", |s| Box::pin(healthy::raises_no_alarm(s)));
 const READ: Story = (Check, "every_acknowledged_key_is_found", |s| Box::pin(keys::stop(s)));
 
 /// The basic operations.
 pub const SMOKE: &[Story] = &[
     FORM,
     WRITE,
+    NO_ALARM,
     SCALE_OUT,
     SCALE_IN,
     (Members(3), "killed_server_is_restarted", |s| Box::pin(steps::kill_database(s, "etcd-1"))),

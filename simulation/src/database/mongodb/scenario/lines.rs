@@ -15,7 +15,7 @@ use crate::scenario::sandbox::voters::recovery::two_of_three;
 use crate::scenario::sandbox::voters::retention::held_backups_are_restored;
 use crate::scenario::sandbox::voters::scale_in::cycle_costs_nothing;
 use crate::scenario::sandbox::voters::{backup as restores, certificates, operations as shared, writer};
-use crate::scenario::sandbox::{Stage, coordinators, deaths, founding, returns, rows, spares};
+use crate::scenario::sandbox::{Stage, coordinators, deaths, founding, healthy, returns, rows, spares};
 
 type Story = Scenario<Stage, Result<(), ScenarioError>>;
 
@@ -29,10 +29,11 @@ const LOST_VOLUME: Story =
     (Members(3), "first_member_with_a_lost_volume_joins_again", |s| Box::pin(shared::lost_volume::<Mongo>(s)));
 const NO_CRASHES: Story = (Members(3), "no_server_exited_unexpectedly", |s| Box::pin(rows::restarts(s)));
 const EPOCHS: Story = (Check, "no_deposed_coordinator_wrote", |s| Box::pin(rows::epochs(s)));
+const NO_ALARM: Story = (Members(3), "healthy_cluster_raises_no_alarm", |s| Box::pin(healthy::raises_no_alarm(s)));
 const READ: Story = (Check, "every_acknowledged_document_is_found", |s| Box::pin(writer::stop(s)));
 
 /// Forming, a failover and a replacement.
-pub const SMOKE: &[Story] = &[FORM, WRITE, FAIL_OVER, NO_CRASHES, LOST_VOLUME, READ];
+pub const SMOKE: &[Story] = &[FORM, WRITE, NO_ALARM, FAIL_OVER, NO_CRASHES, LOST_VOLUME, READ];
 
 /// The backups that earlier releases took.
 pub const RELEASED: &[Story] = &[

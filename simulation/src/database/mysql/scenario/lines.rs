@@ -14,12 +14,13 @@ use crate::scenario::sandbox::voters::protection;
 use crate::scenario::sandbox::voters::retention::held_backups_are_restored;
 use crate::scenario::sandbox::voters::scale_in::cycle_costs_nothing;
 use crate::scenario::sandbox::voters::{backup as restores, operations as shared, writer};
-use crate::scenario::sandbox::{Stage, coordinators, deaths, founding, outages, returns, rows, spares, tune};
+use crate::scenario::sandbox::{Stage, coordinators, deaths, founding, healthy, outages, returns, rows, spares, tune};
 
 type Story = Scenario<Stage, Result<(), ScenarioError>>;
 
 const FORM: Story = (Setup, "three_members_form_one_group", |s| Box::pin(operations::form(s)));
 const WRITE: Story = (Setup, "rows_are_inserted_from_here_on", |s| Box::pin(writer::write(s)));
+const NO_ALARM: Story = (Members(3), "healthy_cluster_raises_no_alarm", |s| Box::pin(healthy::raises_no_alarm(s)));
 const READ: Story = (Check, "every_committed_row_is_found", |s| Box::pin(writer::stop(s)));
 const FAIL_OVER: Story =
     (Members(3), "killed_primary_is_replaced_and_rejoins", |s| Box::pin(failover::kill_primary(s)));
@@ -33,7 +34,7 @@ const RESTORE_FROM: Story =
     (Members(3), "new_cluster_is_restored_from_a_backup", |s| Box::pin(restores::restore_into_new_cluster::<MySql>(s)));
 
 /// Forming, a failover and a complete outage.
-pub const SMOKE: &[Story] = &[FORM, WRITE, FAIL_OVER, ALL_SERVERS, NO_CRASHES, READ];
+pub const SMOKE: &[Story] = &[FORM, WRITE, NO_ALARM, FAIL_OVER, ALL_SERVERS, NO_CRASHES, READ];
 
 /// The backups that earlier releases took.
 pub const RELEASED: &[Story] = &[

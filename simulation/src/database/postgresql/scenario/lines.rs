@@ -15,12 +15,13 @@ use crate::scenario::sandbox::voters::retention::held_backups_are_restored;
 use crate::scenario::sandbox::voters::scale_in::cycle_costs_nothing;
 use crate::scenario::sandbox::voters::writer::{self, with_pause};
 use crate::scenario::sandbox::voters::{backup as restores, operations as shared, recovery};
-use crate::scenario::sandbox::{Stage, coordinators, deaths, founding, outages, returns, rows, spares, tune};
+use crate::scenario::sandbox::{Stage, coordinators, deaths, founding, healthy, outages, returns, rows, spares, tune};
 
 type Story = Scenario<Stage, Result<(), ScenarioError>>;
 
 const FORM: Story = (Setup, "primary_and_two_standbys_form", |s| Box::pin(operations::form(s)));
 const WRITE: Story = (Setup, "client_inserts_rows_from_here_on", |s| Box::pin(writer::write(s)));
+const NO_ALARM: Story = (Members(3), "healthy_cluster_raises_no_alarm", |s| Box::pin(healthy::raises_no_alarm(s)));
 const READ: Story = (Check, "every_acknowledged_commit_is_found", |s| Box::pin(writer::stop(s)));
 const EPOCHS: Story = (Check, "no_deposed_coordinator_wrote", |s| Box::pin(rows::epochs(s)));
 const FAIL_OVER: Story = (Members(3), "killed_primary_is_succeeded", |s| Box::pin(failover::kill_primary(s)));
@@ -35,7 +36,7 @@ const RESTORE_FROM: Story =
     (Members(3), "backup_starts_a_new_cluster", |s| Box::pin(restores::restore_into_new_cluster::<Postgres>(s)));
 
 /// Forming, a failover and a complete outage.
-pub const SMOKE: &[Story] = &[FORM, WRITE, FAIL_OVER, ALL_SERVERS, READ];
+pub const SMOKE: &[Story] = &[FORM, WRITE, NO_ALARM, FAIL_OVER, ALL_SERVERS, READ];
 
 /// What holds as soon as the standbys' pilots are upgraded from the previous release.
 pub const HALF_UPGRADED: &[Story] =
