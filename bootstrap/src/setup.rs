@@ -149,15 +149,25 @@ impl<'a> Setup<'a> {
     }
 
     /// The Job that runs `pilot first-size` with these arguments. The pilots' Role has the permissions for it.
-    pub(crate) fn first_size(&self, args: Vec<String>) -> Map {
+    pub(crate) fn first_size(&self, args: Vec<String>, omitted: &[Field]) -> Map {
+        self.sync(args, omitted)
+            .about("Gives a new StatefulSet its first size. It has no `replicas`, because the pilots own that field.")
+    }
+
+    /// The Job that repairs pods in place of [`Self::first_size`], and never scales.
+    pub(crate) fn repair_pods(&self, omitted: &[Field]) -> Map {
+        self.sync(vec!["repair-pods".to_owned(), self.name.to_owned()], omitted)
+            .about("Recreates outdated pods that have never started. There may be no running pilot to do so.")
+    }
+
+    fn sync(&self, args: Vec<String>, omitted: &[Field]) -> Map {
         let repair = map! { "name": "PILOT_REPAIR_PODS", "value": "true" };
         let account = self.account().map_or_else(|| names::account(self.name), str::to_owned);
         let mut pod = self.job_pod(&account, Value::from(args), Vec::new());
         if let Some(Value::List(containers)) = pod.get_mut("containers") {
             containers.iter_mut().filter_map(Value::map_mut).for_each(|one| one.append("env", [repair.clone()]));
         }
-        let job = self.job_of(&format!("{}-sync", self.name), pod.with("automountServiceAccountToken", Some(true)));
-        job.about("Gives a new StatefulSet its first size. It has no `replicas`, because the pilots own that field.")
+        self.job_of(&format!("{}-sync", self.name), pod.with("automountServiceAccountToken", Some(true)), omitted)
     }
 
     /// The pilots' ServiceAccount.
@@ -180,11 +190,11 @@ impl<'a> Setup<'a> {
     fn job(&self, purpose: &str, rules: Vec<Map>, args: Value, sources: Vec<Map>) -> Vec<Map> {
         let name = format!("{}-{purpose}", self.name);
         let [role, binding] = self.role(&name, rules, &name);
-        let job = self.job_of(&name, self.job_pod(&name, args, sources));
+        let job = self.job_of(&name, self.job_pod(&name, args, sources), &[]);
         vec![self.object("v1", "ServiceAccount", &name), role, binding, job]
     }
 
-    fn job_of(&self, name: &str, pod: Map) -> Map {
+    fn job_of(&self, name: &str, pod: Map, omitted: &[Field]) -> Map {
         // A service mesh's proxy would keep the Job from completing.
         let metadata = map! {
             "labels": map! {
@@ -196,7 +206,12 @@ impl<'a> Setup<'a> {
         };
         let template = map! { "metadata": metadata, "spec": pod };
         // A Job's template is immutable, so another template needs another name.
-        let mut job = self.object("batch/v1", "Job", &format!("{name}-{:.5}", digest(&json!(template))));
+        let mut identity = json!(template);
+        if !omitted.is_empty() {
+            // The deployment that ends a hold must run the Job again, even if the finished one has not expired yet.
+            identity["omitted"] = json!(Field::list(omitted));
+        }
+        let mut job = self.object("batch/v1", "Job", &format!("{name}-{:.5}", digest(&identity)));
         if let Some(metadata) = job.get_mut("metadata").and_then(Value::map_mut) {
             metadata.set("annotations", map! { "argocd.argoproj.io/hook": "Sync" });
         }

@@ -6,8 +6,8 @@ use super::switchover::SwitchoverArgs;
 use super::{
     Cli, Command, FAILED, adopt, agent, approve, backup, blocking, certificate, completions, connect, container,
     create_secrets, dashboard, datacenter, deploy, doctor, expand, fail, first_size, follow, grammar, image, install,
-    job, launch, list, pause, plan, pod_logs, policy, push, replace, report, restart, setup, status, switchover, top,
-    version, why,
+    job, launch, list, pause, plan, pod_logs, policy, push, replace, report, restart, setup, status, stuck_pods,
+    switchover, top, version, why,
 };
 use crate::driver::registry;
 use anyhow::Error;
@@ -119,6 +119,7 @@ impl Invocation {
             Self::Listed(Command::Install { folder }) => install::run(&folder),
             Self::Listed(Command::Image(args)) => image::run(&args),
             Self::Listed(Command::FirstSize(args)) => blocking(first_size::run(args)),
+            Self::Listed(Command::RepairPods(args)) => blocking(stuck_pods::run(args)),
             Self::Listed(Command::Setup(command)) => blocking(setup::run(command)),
             Self::Listed(Command::Render(args)) => deploy::tell(deploy::run_render(args)),
             Self::Listed(Command::Inject(args)) => deploy::run_inject(&args, matches),

@@ -11,7 +11,7 @@ use bootstrap::database::{self, Profile};
 use bootstrap::first_size::{FIRST_SIZE, FirstSize, RecordSeen, STOPPED_SIZE, SetSeen, first_size};
 use clap::Args;
 use policies::world::Size;
-use protocol::defaults::{self, Field};
+use protocol::defaults::{self, Field, WouldChange};
 use protocol::request::{OMITTED, PREFIX};
 use serde_json::{Value, json};
 use std::path::PathBuf;
@@ -121,10 +121,7 @@ async fn give_size(
         let found = found
             .with_context(|| format!("StatefulSet {set} does not exist in namespace {namespace}: create it first"))?;
         let record = read(client, &record).await?.as_ref().map(record_seen).transpose()?;
-        let omitted = found["metadata"]["annotations"][format!("{PREFIX}{OMITTED}")].as_str().unwrap_or_default();
-        if let Some(seen) = &record
-            && let Err(would_change) = defaults::check(&Field::parse_list(omitted), &seen.record)
-        {
+        if let Err(would_change) = check_defaults(&found, record.as_ref()) {
             // Not an error: a retry of the Job could run after the lines were added, and would then apply a stale `members`.
             return Ok(format!("StatefulSet {set} is left unchanged, because {would_change}"));
         }
@@ -168,6 +165,12 @@ async fn give_size(
     bail!("StatefulSet {set} changed {TRIES} times while its replica count was being set: try again")
 }
 
+/// Checks that no field that the StatefulSet's deployment omits would change the recorded cluster.
+pub(super) fn check_defaults(set: &Value, record: Option<&RecordSeen>) -> Result<(), WouldChange> {
+    let omitted = set["metadata"]["annotations"][format!("{PREFIX}{OMITTED}")].as_str().unwrap_or_default();
+    record.map_or(Ok(()), |seen| defaults::check(&Field::parse_list(omitted), &seen.record))
+}
+
 /// The size that is wanted of a set, which may be kept greater until members have left.
 fn wanted(set: &Value, replicas: u32) -> anyhow::Result<u32> {
     let noted = noted(set)?;
@@ -201,7 +204,7 @@ fn set_seen(name: &str, object: &Value) -> anyhow::Result<SetSeen> {
     })
 }
 
-fn record_seen(object: &Value) -> anyhow::Result<RecordSeen> {
+pub(super) fn record_seen(object: &Value) -> anyhow::Result<RecordSeen> {
     let record = serde_json::from_str(&text(object, "/data/record")?);
     Ok(RecordSeen {
         made: text(object, "/metadata/creationTimestamp")?,

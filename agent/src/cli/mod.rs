@@ -73,7 +73,7 @@ mod status_large_tests;
 mod status_ring_tests;
 #[cfg(test)]
 mod status_site_tests;
-mod stuck_pods;
+pub mod stuck_pods;
 mod switchover;
 mod table;
 mod text;
@@ -156,6 +156,8 @@ pub enum Command {
     Image(image::ImageArgs),
     /// Set the initial replica count of a new StatefulSet, once. The Helm chart's Job runs this.
     FirstSize(first_size::FirstSizeArgs),
+    /// Recreate outdated pods that have never started. A Job in the rendered manifests runs this.
+    RepairPods(stuck_pods::RepairPodsArgs),
     /// Write the mesh key or the Service Binding Secret. Jobs in the rendered manifests run this.
     #[command(subcommand)]
     Setup(setup::SetupCommand),

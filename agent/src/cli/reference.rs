@@ -13,7 +13,7 @@ also for the commands that only pods run, such as `pilot agent`.
 const ARGUMENTS: &str = "\n| Argument | Environment | Description |\n| --- | --- | --- |\n";
 
 /// Pods and Jobs run these commands, and users do not. Their help has their arguments.
-const RUN_BY_PODS: [&str; 5] = ["agent", "launch", "install", "setup", "first-size"];
+const RUN_BY_PODS: [&str; 6] = ["agent", "launch", "install", "setup", "first-size", "repair-pods"];
 
 /// An argument that at least this many commands have in the same form is described once.
 const SHARED_FROM: usize = 4;

@@ -1,16 +1,20 @@
-//! What the chart's Job does to the pods after a deployment. It repairs those in which no pilot runs that could do so.
+//! `pilot repair-pods`, and what `pilot first-size` does to the pods after a deployment.
+//! It repairs those in which no pilot runs that could do so.
 
 use super::cluster::Cluster;
-use super::fetch;
 use super::objects::{self, items, name_of};
 use super::pod_world;
 use super::source::Source;
+use super::{Done, fetch, first_size};
 use crate::kubernetes::translate;
+use crate::runtime::api;
 use anyhow::{Context, Error};
 use bootstrap::pod::PILOT;
+use clap::Args;
 use policies::internal::has_pilot_image;
 use policies::world::{PodFacts, World};
 use serde_json::{Value, json};
+use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 use steps::internal::pod_facts;
 
@@ -23,6 +27,25 @@ const PAUSE_BETWEEN: Duration = Duration::from_secs(1);
 /// An agent that has merely restarted answers within this many looks.
 const LOOKS_AT_AGENT: u32 = 10;
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+
+/// `pilot repair-pods`.
+#[derive(Debug, Args)]
+pub struct RepairPodsArgs {
+    /// The StatefulSet's name.
+    pub set: String,
+    /// The StatefulSet's namespace.
+    #[arg(short, long, env = "POD_NAMESPACE", value_name = "NAME")]
+    pub namespace: String,
+    /// A kubeconfig file. Default: the pod's ServiceAccount.
+    #[arg(long, value_name = "FILE")]
+    pub kubeconfig: Option<PathBuf>,
+}
+
+pub(super) async fn run(args: RepairPodsArgs) -> Done {
+    let client = api::client(args.kubeconfig.as_deref()).await?;
+    repair(&client, &args.namespace, &args.set).await;
+    Ok(0)
+}
 
 #[derive(Debug, PartialEq, Eq)]
 enum Repair<'a> {
@@ -72,6 +95,13 @@ pub(super) async fn repair(client: &kube::Client, namespace: &str, name: &str) {
 async fn attempt(client: &kube::Client, namespace: &str, name: &str) -> anyhow::Result<()> {
     let path = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}");
     let object = objects::read(client, &path).await?.context("the StatefulSet is missing")?;
+    let state = format!("/api/v1/namespaces/{namespace}/configmaps/{}", bootstrap::names::record(name));
+    let record = objects::read(client, &state).await?.as_ref().map(first_size::record_seen).transpose()?;
+    if let Err(would_change) = first_size::check_defaults(&object, record.as_ref()) {
+        // A repair would move pods to the template that is refused.
+        eprintln!("the pods of {name} are left unchanged, because {would_change}");
+        return Ok(());
+    }
     let set = translate::set(&object).map_err(Error::msg)?;
     set.revision.as_ref().context("the StatefulSet controller has not seen the change yet")?;
     let cluster = Cluster {
@@ -159,6 +189,23 @@ mod tests {
             "status": status,
         });
         pod_facts(&pod).unwrap()
+    }
+
+    #[tokio::test]
+    async fn pods_of_a_held_cluster_are_left_alone() {
+        let client = crate::answered::answered(|path, _| {
+            assert!(!path.contains("/pods"), "{path}");
+            let record = json!({
+                "cluster": "k", "epoch": 1, "roster": [], "roster_revision": 1, "next_operation": 2,
+                "members": { "s-0": { "claim": "claim-0", "identity": "host-0" } },
+            });
+            let annotations = json!({ "request.pilotmesh.io/omitted": "secure" });
+            json!({
+                "metadata": { "creationTimestamp": "2026-01-01T00:00:00Z", "annotations": annotations },
+                "data": { "record": record.to_string() },
+            })
+        });
+        attempt(&client, "shop", "s").await.unwrap();
     }
 
     #[test]

@@ -5,9 +5,17 @@ running it again changes nothing. It also scales to zero and back when `stopped`
 
 With `followMembers` it is no hook, because a hook runs only once the whole release is ready, which may depend on this Job.
 Each revision then has a Job of its own, which a rollback creates again.
+
+The output of `helm template` is applied without hooks. Without `followMembers`, it therefore has a second Job, which only repairs pods:
+`members` may be stale there, so that Job must not scale.
 */ -}}
 {{- $_ := include "pilotmesh.profile" . -}}
-{{- $isHook := not .Values.followMembers -}}
+{{- $jobs := list (ternary "sync" "hook" (not (empty .Values.followMembers))) -}}
+{{- if not (or .Values.followMembers (.Capabilities.APIVersions.Has "batch/v1/Job")) }}{{ $jobs = append $jobs "repair" }}{{ end -}}
+{{- range $job := $jobs }}
+{{- $isHook := eq $job "hook" }}
+{{- with $ }}
+---
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -55,9 +63,13 @@ spec:
       {{- . | trim | nindent 6 }}
       {{- end }}
       containers:
-        - name: first-size
+        - name: {{ eq $job "repair" | ternary "repair-pods" "first-size" }}
           {{- include "pilotmesh.pilotImage" . | nindent 10 }}
           args:
+            {{- if eq $job "repair" }}
+            - repair-pods
+            - {{ include "pilotmesh.name" . | quote }}
+            {{- else }}
             - first-size
             - {{ include "pilotmesh.name" . | quote }}
             - --members={{ int64 (include "pilotmesh.firstPool" . | fromJson).members }}
@@ -70,6 +82,7 @@ spec:
             {{- if .Values.stopped }}
             - --stopped
             {{- end }}
+            {{- end }}
           env:
             - name: POD_NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
@@ -78,3 +91,5 @@ spec:
             {{- include "pilotmesh.pilotResources" . | nindent 12 }}
           securityContext:
             {{- include "pilotmesh.restricted" true | nindent 12 }}
+{{- end }}
+{{- end }}

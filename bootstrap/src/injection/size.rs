@@ -42,7 +42,7 @@ pub(super) fn first_size_job(profile: &Profile, injected: &Map) -> Option<Map> {
     let members = wanted(injected)?;
     let (_, set) = identity(injected);
     let arguments = vec!["first-size".to_owned(), set.to_owned(), format!("--members={members}")];
-    let mut job = Setup::of(profile, injected).first_size(arguments);
+    let mut job = Setup::of(profile, injected).first_size(arguments, &[]);
     mark(&mut job, set);
     Some(job)
 }

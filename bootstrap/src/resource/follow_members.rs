@@ -25,7 +25,8 @@ pub(super) fn apply(cluster: &Cluster, kept: Option<Kept>, set: &mut Map, others
         // A spare raises it, and applying the file again must not undo that.
         remove_from_spec(budget, "maxUnavailable");
     }
-    others.push(Setup::of(cluster.profile, set).first_size(first_size_arguments(cluster, kept)));
+    let arguments = first_size_arguments(cluster, kept);
+    others.push(Setup::of(cluster.profile, set).first_size(arguments, &spec.features.omitted));
 }
 
 fn remove_from_spec(object: &mut Map, field: &str) {

@@ -160,6 +160,8 @@ fn objects(cluster: &Cluster, document: Option<Document>) -> Result<Vec<Map>, Pr
     }
     if cluster.spec.features.follows_members() {
         follow_members::apply(cluster, subject.document, &mut set, &mut objects);
+    } else {
+        objects.push(Setup::of(cluster.profile, &set).repair_pods(omitted));
     }
     guard::annotate(&cluster.spec, &mut set);
     objects.push(set);

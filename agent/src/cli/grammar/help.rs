@@ -35,7 +35,7 @@ pub(in crate::cli) const GROUPS: [(&str, &[&str]); 7] = [
     ("This program", &["completions", "version"]),
     ("Internal, run by pods and Jobs", INTERNAL),
 ];
-const INTERNAL: &[&str] = &["agent", "launch", "install", "setup", "first-size"];
+const INTERNAL: &[&str] = &["agent", "launch", "install", "setup", "first-size", "repair-pods"];
 /// The commands that other tools have, with what takes their place.
 const ELSEWHERE: [(&[&str], &str); 5] = [
     (&["scale", "resize"], "To scale, change `members` or `resources`, and deploy again (docs/tasks/scale.md)."),

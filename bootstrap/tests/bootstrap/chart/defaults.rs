@@ -88,7 +88,9 @@ fn opting_out_adds_nothing_to_a_pod_with_a_memory_limit() {
     assert!(item(&pod["volumes"], "pilot-credentials").is_null());
     assert_eq!(find(&objects, "StatefulSet", "orders")["spec"]["replicas"], 3);
     assert_eq!(find(&objects, "PodDisruptionBudget", "orders")["spec"]["maxUnavailable"], 1);
-    assert!(objects.iter().all(|object| object["kind"] != "Job"));
+    let jobs = objects.iter().filter(|object| object["kind"] == "Job");
+    let commands: Vec<&Value> = jobs.map(|job| &job["spec"]["template"]["spec"]["containers"][0]["args"]).collect();
+    assert_eq!(commands, [&json!(["repair-pods", "orders"])]);
 }
 
 #[test]

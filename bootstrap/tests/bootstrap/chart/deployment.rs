@@ -117,11 +117,11 @@ fn jobs_expire_only_if_no_release_keeps_them() {
         let jobs = made.iter().filter(|object| object["kind"] == "Job");
         jobs.map(|job| job["spec"]["ttlSecondsAfterFinished"].as_u64()).collect()
     };
-    for values in ["", "followMembers: false"] {
+    for (values, repair_jobs) in [("", 0), ("followMembers: false", 1)] {
         let rendered = expiries(std::process::Command::new(helm.get_program()), values);
         assert!(rendered.len() >= 3 && rendered.iter().all(|seconds| *seconds == Some(60)), "{rendered:?}");
         let mut installing = std::process::Command::new(helm.get_program());
         installing.arg("--api-versions=batch/v1/Job");
-        assert_eq!(expiries(installing, values), vec![None; rendered.len()]);
+        assert_eq!(expiries(installing, values), vec![None; rendered.len() - repair_jobs]);
     }
 }

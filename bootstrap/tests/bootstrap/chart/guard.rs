@@ -85,6 +85,31 @@ fn rendered_manifests_hold_older_pilots_and_the_secrets() {
     assert_eq!(*annotations, json!({ "request.pilotmesh.io/defaults": "secure" }));
 }
 
+/// A single member whose pod was recreated during the hold has no pilot that could recreate it again.
+#[test]
+fn adding_the_lines_runs_a_new_job_that_only_repairs_pods() {
+    let repair_job = |made: Vec<Value>| {
+        let job = find(&made, "Job", "orders-sync-");
+        assert!(!super::is_hook(job));
+        assert_eq!(job["spec"]["template"]["spec"]["containers"][0]["args"], json!(["repair-pods", "orders"]));
+        job["metadata"]["name"].clone()
+    };
+    let rendered = |fields: &str| {
+        let head = "apiVersion: pilotmesh.io/v1alpha1\nkind: MongoDBCluster\nmetadata: {name: orders, namespace: shop}";
+        let resource = format!("{head}\nspec: {{pilot: {{image: p}}, followMembers: false, {fields}}}");
+        let objects = Cluster::load(&resource, "orders.yaml").unwrap().cluster.render().unwrap();
+        repair_job(objects.iter().map(|object| json!(object)).collect())
+    };
+    assert_ne!(rendered(""), rendered("secure: false, spread: {nodes: preferred}"));
+
+    let Some(helm) = helm() else { return };
+    let templated = |lines: &str| {
+        let text = template(Command::new(helm.get_program()), "orders", &format!("{VALUES}{lines}")).unwrap();
+        repair_job(objects(&text))
+    };
+    assert_ne!(templated("followMembers: false\n"), templated(LINES));
+}
+
 #[test]
 fn helm_removes_passwords_only_after_an_approval() {
     let Some(helm) = helm() else { return };
