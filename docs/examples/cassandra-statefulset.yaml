@@ -474,7 +474,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: cassandra-sync-6d6c9
+  name: cassandra-sync-ef66e
   labels:
     app.kubernetes.io/name: cassandra
     app.kubernetes.io/instance: cassandra

@@ -475,7 +475,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: orders-sync-6b156
+  name: orders-sync-9676e
   labels:
     app.kubernetes.io/name: opensearch
     app.kubernetes.io/instance: orders

@@ -328,6 +328,80 @@ spec:
         - port: 7303
           protocol: TCP
 ---
+# Recreates outdated pods that have never started. There may be no running pilot to do so.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: orders-sync-5f27f
+  namespace: shop
+  labels:
+    app.kubernetes.io/name: elasticsearch
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/part-of: pilotmesh
+  annotations:
+    argocd.argoproj.io/hook: Sync
+spec:
+  ttlSecondsAfterFinished: 60
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/part-of: pilotmesh
+        pilotmesh.io/set: orders
+        sidecar.istio.io/inject: "false"
+      annotations:
+        linkerd.io/inject: disabled
+    spec:
+      restartPolicy: Never
+      serviceAccountName: orders-pilot
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 0
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      imagePullSecrets:
+        - name: registry
+        - name: other
+      priorityClassName: database
+      nodeSelector:
+        disk: ssd
+      tolerations:
+        - key: dedicated
+          operator: Equal
+          value: db
+          effect: NoSchedule
+      containers:
+        - name: setup
+          args:
+            - repair-pods
+            - orders
+          env:
+            - name: POD_NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            - name: PILOT_REPAIR_PODS
+              value: "true"
+          image: registry.example/pilot:0.5.0
+          imagePullPolicy: Always
+          resources:
+            requests:
+              cpu: 10m
+              memory: 48Mi
+            limits:
+              cpu: "1"
+              memory: 96Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop:
+                - ALL
+      automountServiceAccountToken: true
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
