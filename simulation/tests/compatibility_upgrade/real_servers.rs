@@ -15,7 +15,7 @@ use simulation::scenario::sandbox::{Snapshot, Stage, StoryError};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 type Story = Scenario<Stage, Result<(), StoryError>>;
 
@@ -130,7 +130,7 @@ fn caller_of(script: &Path) -> PathBuf {
 
 /// Leaves the mesh as an upgrade does before its last step. The template stays, so the coordinator does not go on.
 async fn replace_all_but_the_primary(stage: &Stage, script: &Path, build: &Build) {
-    let status: Value = pilot(stage, &["status"]).await.expect("the status");
+    let status = status(stage).await;
     let primary = status["primary"]["name"].as_str().expect("a primary");
     select(script, build);
     for pod in stage.seen().pods.iter().filter(|pod| pod.name != primary) {
@@ -143,6 +143,18 @@ async fn replace_all_but_the_primary(stage: &Stage, script: &Path, build: &Build
         stage.until("the replaced pilot", PATIENCE, is_replaced).await.expect("a mixed mesh");
     }
     println!("all pilots but that of {primary} run {}", build.image);
+}
+
+/// `pilot status` exits with 3 until the successor of a coordinator that was just replaced has its votes.
+async fn status(stage: &Stage) -> Value {
+    let started = Instant::now();
+    loop {
+        match pilot(stage, &["status"]).await {
+            Ok(status) => return status,
+            Err(error) => assert!(started.elapsed() < Duration::from_secs(30), "no status: {error}"),
+        }
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
 }
 
 /// Each pod's UID, and the child of its launcher.
