@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 const TABLE: &str = "tour";
+const REJOINED_WITHIN: Duration = Duration::from_mins(10);
 const IN_BACKUP: Range<u64> = 0..20;
 /// Written after the backup, if the database has a log archive.
 const IN_LOG: Range<u64> = 20..40;
@@ -42,7 +43,10 @@ pub(crate) async fn restore_or_record(
     }
     let archives = files(&kept);
     must(!archives.is_empty(), format!("{} has no backup", kept.display()))?;
+    let members = stage.seen().pods.len();
     for (number, archive) in archives.iter().enumerate() {
+        // The other members still join after the previous restore.
+        stage.until("all members", REJOINED_WITHIN, |seen| seen.is_settled(members)).await?;
         stage
             .sandbox
             .database()
