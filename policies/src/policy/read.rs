@@ -6,6 +6,7 @@ mod backup_exclusions;
 mod disposable_tables;
 mod drills;
 mod exclusions;
+mod name_list;
 mod schedule;
 
 use super::rules::RULES;

@@ -1,21 +1,20 @@
 //! Reads `rollout.disposableTables`.
 
 use super::Reader;
+use super::name_list::NameList;
 use crate::policy::disposable_tables::{MAX_NAMES, PATH, is_valid};
 use crate::policy::fault::FaultKind;
 use crate::policy::file::{Node, Written};
 
 impl Reader {
     pub(in crate::policy) fn disposable_tables(&mut self, node: &Node) {
-        let Written::List(items) = &node.value else {
-            let remedy = "write the names in brackets, such as [shop.public.carts, \"cache.*\"]".into();
-            return self.push(node.at, PATH, FaultKind::WrongType, node.value.describe(), "be a list".into(), remedy);
+        let list = NameList {
+            path: PATH,
+            max_names: MAX_NAMES,
+            example: "[shop.public.carts, \"cache.*\"]",
+            if_too_long: "combine some with `*`",
         };
-        if items.len() > MAX_NAMES {
-            let found = format!("{} names", items.len());
-            let rule = format!("be at most {MAX_NAMES}");
-            return self.push(node.at, PATH, FaultKind::OutOfBounds, found, rule, "combine some with `*`".into());
-        }
+        let items = self.name_list(node, &list);
         for (index, item) in items.iter().enumerate() {
             if let Written::Text(name) = &item.value
                 && is_valid(name)
