@@ -162,7 +162,8 @@ pub(super) fn explanation(explained: &[Explained], meaning: bool, paint: Paint) 
 
 /// Writing out the default of `scale.bounds.min` changes no value and no hash, but lets a cluster fall below three members.
 fn written_minimum(old: &Policy, new: &Policy) -> Option<Change> {
-    let (old, new) = (Limits::from(old), Limits::from(new));
+    let old = Limits::from(old);
+    let new = Limits::from(new);
     if old.min != new.min || old.keeps_three == new.keeps_three {
         return None;
     }

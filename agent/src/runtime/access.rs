@@ -254,7 +254,7 @@ impl Shared {
             Ok(ca) => users::apply_all(&secrets, driver, self.address, &ca, awaits_members).await,
             Err(error) => vec![format!("all users: cannot read {directory}/ca.crt: {error}")],
         };
-        let applied = digest.filter(|_| failures.is_empty() && !awaits_members);
+        let applied = if failures.is_empty() && !awaits_members { digest } else { None };
         failures.extend(withheld);
         Some(Pass { failures, applied })
     }

@@ -106,7 +106,7 @@ impl Pace {
     fn pause(&mut self, took: Duration) -> Duration {
         self.recent.push_front(took);
         self.recent.truncate(COMPARED_READINGS);
-        let fastest = self.recent.iter().min().copied().filter(|_| self.recent.len() >= LEAST_READINGS);
+        let fastest = if self.recent.len() >= LEAST_READINGS { self.recent.iter().min().copied() } else { None };
         let usual = (USUAL_PAUSE_FACTOR * fastest.unwrap_or_default()).clamp(COUNT_EVERY, IDLE_COUNT_EVERY);
         usual.max(PAUSE_FACTOR * took)
     }

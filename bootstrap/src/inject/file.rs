@@ -132,7 +132,10 @@ pub(super) fn inject_one(text: &str, source: &str, options: &Options, extras: &E
 /// An object's name, without the end of a Job's, which changes with its content.
 fn lasting_name(object: &Map) -> &str {
     let (kind, name) = identity(object);
-    name.rsplit_once('-').filter(|_| kind == "Job").map_or(name, |(start, _)| start)
+    if kind != "Job" {
+        return name;
+    }
+    name.rsplit_once('-').map_or(name, |(start, _)| start)
 }
 
 /// Every reason why the file's Deployment of a database gets no pilots, if it has one.

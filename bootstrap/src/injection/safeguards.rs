@@ -107,7 +107,7 @@ impl Input<'_> {
             secure: flags.secure.unwrap_or(secure_by_default),
             follows_members: flags.follow_members.unwrap_or_else(|| size::wanted(self.given).is_some()),
             anti_affinity: self.anti_affinity(flags, &given, is_new),
-            clients: clients.filter(|_| needs_policy),
+            clients: if needs_policy { clients } else { None },
             faults: Vec::new(),
         };
 
@@ -156,10 +156,13 @@ impl Input<'_> {
     fn anti_affinity(&self, flags: &Safeguards, given: &Value, is_new: bool) -> Option<Value> {
         let at = anti_affinity_path();
         let was_added = log_of(self.given).is_some_and(|log| log.iter().any(|change| change.at == at));
-        let earlier = find(given, &at).filter(|_| was_added).cloned();
+        let earlier = if was_added { find(given, &at).cloned() } else { None };
         let is_wanted = flags.separate_nodes.unwrap_or(earlier.is_some() || (is_new && !places_pods(self.plain)));
-        if !is_wanted || earlier.is_some() {
-            return earlier.filter(|_| is_wanted);
+        if !is_wanted {
+            return None;
+        }
+        if earlier.is_some() {
+            return earlier;
         }
         if find(self.plain, &at).is_some() {
             return None;

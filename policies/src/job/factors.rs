@@ -1,4 +1,4 @@
-//! Records each keyspace's replication factor, and repairs one that has changed, whoever changed it.
+//! Records each keyspace's replication factor, and repairs one that has changed, also through `ALTER KEYSPACE`.
 
 use super::{cleanup, run};
 use crate::assess::jobs::is_supported;
@@ -107,7 +107,9 @@ pub(crate) fn pending(record: &ClusterRecord) -> Option<Pending> {
     let recorded = RecordedFactors::of(record)?;
     let mut all = Vec::new();
     for (unit, unrepaired) in &recorded.unrepaired {
-        if let Some(step) = unrepaired.change.clone().filter(|_| !is_declared(record, unit)) {
+        if let Some(step) = unrepaired.change.clone()
+            && !is_declared(record, unit)
+        {
             let is_cancelled = state_of_repair(&record.jobs, unit, unrepaired) == Some(RunState::Cancelled);
             all.push(Pending { step, is_cancelled });
         }

@@ -93,7 +93,8 @@ pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     let delegated = delegated(world, record);
     let has_replicas = record.members.len() > 1 || datacenters::has_others(world);
     let is_watched = delegated.is_none() && has_replicas;
-    match cx.update_condition(plan, REPAIR_DELEGATED, delegated.filter(|_| is_scheduled), None)? {
+    let message = if is_scheduled { delegated } else { None };
+    match cx.update_condition(plan, REPAIR_DELEGATED, message, None)? {
         Some(plan) => Ok(Some(plan)),
         None => cx.update_condition(plan, REPAIR_OVERDUE, is_watched.then(|| overdue(cx, tables, now)).flatten(), None),
     }

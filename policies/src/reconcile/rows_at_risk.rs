@@ -14,10 +14,11 @@ pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     }
     // During an election, nothing is known either way.
     let Some(primary) = primary::current(cx) else { return Ok(None) };
-    let Some(risk) = planned_loss::risk(cx).filter(|_| planned_loss::is_reported(cx)) else {
+    let risk = if planned_loss::is_reported(cx) { planned_loss::risk(cx) } else { None };
+    let Some(risk) = risk else {
         return cx.update_condition(plan, ROWS_AT_RISK, None, None);
     };
-    let claim = cx.world.claims.get(primary).filter(|_| !risk.is_approved);
+    let claim = if risk.is_approved { None } else { cx.world.claims.get(primary) };
     let approval = claim.map(|claim| Approval { operation: risk.operation.clone(), claim: claim.object.name.clone() });
     cx.update_condition(plan, ROWS_AT_RISK, Some(message(cx, &risk)), approval)
 }

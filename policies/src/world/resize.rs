@@ -72,7 +72,7 @@ impl OpenResize {
         if self.stage == ResizeStage::Requested {
             // After a revert the pod has its amounts, and the kubelet's refusal is about to go.
             let needs_restart = container.needs_new_pod && container.status != Some(container.spec);
-            return container.obstacle.as_deref().filter(|_| needs_restart);
+            return if needs_restart { container.obstacle.as_deref() } else { None };
         }
         let limit = |amounts: Amounts| amounts.memory.limit.unwrap_or(u64::MAX);
         if let Some(why) = &resize.restart {

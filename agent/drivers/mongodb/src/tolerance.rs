@@ -30,7 +30,7 @@ impl Concerns {
         let concern = defaults.get_document(CONCERN).ok();
         // An arbiter lowers the implicit default, and has its own condition.
         let is_set = defaults.get_str("defaultWriteConcernSource").is_ok_and(|source| source == "global");
-        let copies = concern.filter(|_| is_set).and_then(|concern| integer(concern, "w"));
+        let copies = if is_set { concern.and_then(|concern| integer(concern, "w")) } else { None };
         Self {
             skips_journal: matches!(config.get_bool(JOURNAL), Ok(false)),
             copies: copies.and_then(|copies| usize::try_from(copies).ok()),

@@ -193,7 +193,8 @@ impl Search {
         let is_manager = contact == Contact::InCluster && prober.is_manager();
         self.follow_node_settings(&mut shared.history.node_settings, is_manager, look.address);
         let mut state = DatabaseState { disk, ..prober.state(contact, &mut shared.history, decommissioned) };
-        self.follow_durability(&mut shared.durability, prober.snapshot().filter(|_| is_manager), look.address);
+        let manager_snapshot = if is_manager { prober.snapshot() } else { None };
+        self.follow_durability(&mut shared.durability, manager_snapshot, look.address);
         let report = state.search.get_or_insert_default();
         report.roles.clone_from(&self.member.roles);
         report.awaits_data_node = contact == Contact::SecurityPending && !holds_data(&report.roles);

@@ -244,7 +244,9 @@ impl Prober {
         state.version = self.reader.as_ref().map(|reader| reader.version.clone());
         let report: &mut SearchReport = state.search.get_or_insert_default();
         report.cluster_uuid = self.snapshot.as_ref().map(|snapshot| snapshot.head.cluster_uuid.clone());
-        if let Some(Snapshot { head, view, settings, .. }) = self.snapshot.as_ref().filter(|_| report.manager) {
+        if report.manager
+            && let Some(Snapshot { head, view, settings, .. }) = &self.snapshot
+        {
             report.blocks_new_indices = head.blocks_new_indices();
             let wanted = view.settings.wanted.as_ref();
             report.overridden_setting = wanted.and_then(|wanted| overrides::overridden(settings, wanted));

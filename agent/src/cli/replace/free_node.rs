@@ -105,7 +105,8 @@ mod tests {
                     if path.contains("/nodes") { json!({ "items": nodes }) } else { json!({ "items": pods }) }
                 },
             );
-        let (namespace, name) = ("shop".to_owned(), "orders".to_owned());
+        let namespace = "shop".to_owned();
+        let name = "orders".to_owned();
         let cluster = Cluster { client, namespace, name, sets: vec![set], forwarding: None };
         check(&cluster, &PilotName::parse("orders-2").unwrap()).await
     }

@@ -260,7 +260,8 @@ mod tests {
         let spec = |extensions: &[&str]| -> AccessSpec {
             serde_json::from_value(json!({ "databases": [{ "name": "app", "extensions": extensions }] })).unwrap()
         };
-        let (before, after) = (spec(&["pg_trgm"]), spec(&["pg_trgm", "vector"]));
+        let before = spec(&["pg_trgm"]);
+        let after = spec(&["pg_trgm", "vector"]);
         let pods = [json!({ "metadata": { "annotations": { DECLARATIONS_APPLIED: applied::digest(&before) } } })];
         let record = ClusterRecord::of_members(ClusterId::new("k"), Epoch(1), BTreeMap::new());
         assert_eq!(have_declarations(&before, &pods, &record), Ok(()));

@@ -30,7 +30,7 @@ impl ProtectionSummary {
         let is_unprotected = lacks_destination(state) && !site::is_fenced(state, admin);
         Self {
             at_risk: if is_unprotected { Some(AtRisk::Everything) } else { at_risk },
-            next_backup: report.and_then(|report| report.next_backup).filter(|_| at_risk.is_some()),
+            next_backup: if at_risk.is_some() { report.and_then(|report| report.next_backup) } else { None },
             drill_passed: report.and_then(|report| report.drill_passed),
             drill_failed: report.is_some_and(|report| report.drill_failed),
         }

@@ -65,7 +65,8 @@ pub(super) fn needs_you(
 /// A message up to its first period. Names may contain periods, so one counts only outside quotes and before a capital or a command.
 pub(super) fn first_sentence(message: &str) -> &str {
     for (index, separator) in message.match_indices(". ") {
-        let (before, after) = (&message[..index], &message[index + separator.len()..]);
+        let before = &message[..index];
+        let after = &message[index + separator.len()..];
         let quotes = before.matches('"').count() - before.matches("\\\"").count();
         let is_quoted = quotes % 2 == 1;
         if !is_quoted && after.starts_with(|next: char| next.is_uppercase() || next == '`') {

@@ -227,7 +227,8 @@ impl Pilot {
         let Health { volume, commits, condition, is_measured, .. } = &self.health;
         let policy = settings(&self.setup.rules.policy);
         let is_token_ring = self.is_token_ring();
-        let tolerance = self.health.tolerance.clone().filter(|_| self.phase() == DatabasePhase::Serving);
+        let is_serving = self.phase() == DatabasePhase::Serving;
+        let tolerance = if is_serving { self.health.tolerance.clone() } else { None };
         is_measured.then(|| MemberHealth {
             volume: *condition,
             volume_error: volume.error().map(|error| error.message.clone()),

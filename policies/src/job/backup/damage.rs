@@ -27,7 +27,9 @@ pub(super) fn record(
     }
     let error = result.as_ref().err().map(ToString::to_string);
     let damage = result.as_ref().err().and_then(|error| error.cause().damage());
-    if let Some(holdings) = error.as_deref().filter(|_| damage == Some(Damage::Object)).and_then(Holdings::decode) {
+    if damage == Some(Damage::Object)
+        && let Some(holdings) = error.as_deref().and_then(Holdings::decode)
+    {
         record_holdings(next, &holdings);
     }
     if kind == TaskKind::Deletion

@@ -74,7 +74,7 @@ fn expired<'a>(backups: &Backups<'a>) -> Option<&'a Summary> {
 }
 
 /// The oldest backup that `keep` daily ones have followed, and that still has something to delete. Of a user's backup that is
-/// only the log, which would otherwise grow for ever.
+/// only the log, which would otherwise grow without limit.
 fn before_daily_window<'a>(backups: &Backups<'a>) -> Option<&'a Summary> {
     let listed = &backups.state.complete;
     let is_exempt =

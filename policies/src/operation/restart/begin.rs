@@ -113,9 +113,11 @@ pub(super) fn new_pod_fits(cx: &Context<'_>, next: &Outdated<'_>) -> Check {
 
 /// A pod that waits for a node could take the one that this member leaves.
 fn keeps_its_node(cx: &Context<'_>, next: &Outdated<'_>) -> Check {
+    if !next.health.serves {
+        return Ok(());
+    }
     let rival = cx.world.pods.keys().find(|name| competes_for_node(cx.world, cx.record, name).is_some());
     let why = rival
-        .filter(|_| next.health.serves)
         .map(|rival| format!("its restart waits, because {rival} cannot start and could take its node: add a node"));
     guard::defer_if(Rule::RollInBudget, why)
 }

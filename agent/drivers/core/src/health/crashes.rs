@@ -101,9 +101,12 @@ impl CrashSigns {
             }
         }
         // A server that exits without an error code has got over its errors, and no other line is an explanation.
+        if end.code == Some(0) {
+            return Diagnosis { error: None, remedy: UNKNOWN };
+        }
         let mut last_lines =
             output.lines().rev().filter(|line| !line.starts_with(char::is_whitespace)).take(LAST_LINES);
-        let error = last_lines.find_map(|line| self.error_in(line)).filter(|_| end.code != Some(0));
+        let error = last_lines.find_map(|line| self.error_in(line));
         Diagnosis { error: error.as_deref().map(quote), remedy: UNKNOWN }
     }
 

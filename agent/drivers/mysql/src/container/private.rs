@@ -62,7 +62,8 @@ impl PrivateServer {
     pub(super) async fn start(launch: &Launch, kind: &str, options: &[String]) -> Result<Self, TaskError> {
         let volume = launch.files.volume();
         let home = Home::create(launch, kind)?;
-        let (data, log) = (home.data.clone(), home.log.clone());
+        let data = home.data.clone();
+        let log = home.log.clone();
         let mut server = match Self::start_in(home, launch, options).await {
             Ok(server) => server,
             Err(error) => {

@@ -1,8 +1,8 @@
 //! Gives each cluster a folder of its own, because two writers corrupt a snapshot repository.
 //!
-//! That folder is `NAME/CLUSTER-ID`. Repositories directly in `NAME` were shared by all clusters of that name. They now belong to
-//! the cluster that has the newest backup there. It goes on writing to them, because older pilots look nowhere else after a
-//! rollback. Every other cluster only reads them.
+//! That folder is `NAME/CLUSTER-ID`. Repositories directly in `NAME` can hold backups of several clusters of that name. They
+//! belong to the cluster that has the newest backup there. It goes on writing to them, because older pilots look nowhere else
+//! after a rollback. Every other cluster only reads them.
 //!
 //! The servers cannot list folders, and the pilots have no access to the destination. So each cluster also enters its ID in the
 //! *directory*: a repository with one empty snapshot for each cluster.
@@ -30,7 +30,7 @@ const ENTRY_ATTEMPTS: usize = 3;
 pub(super) struct Folder(String);
 
 impl Folder {
-    /// The folder that clusters of this name used to share.
+    /// The folder that is named after the cluster alone, without its ID.
     pub(super) fn of_name(name: &str) -> Self {
         Self(name.to_owned())
     }

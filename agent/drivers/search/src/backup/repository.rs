@@ -71,7 +71,8 @@ impl Repository {
             return Ok(Some(self));
         }
         let own = Self { is_source: false, ..self };
-        let (read, written) = (self.read(api).await?, own.read(api).await?);
+        let read = self.read(api).await?;
+        let written = own.read(api).await?;
         let is_same = |name: &&str| read["settings"][name] == written["settings"][name];
         Ok((read["type"] == written["type"] && PLACE.iter().all(is_same)).then_some(own))
     }

@@ -218,12 +218,12 @@ pub(super) async fn names(api: &mut Api, path: &str) -> Result<Vec<String>> {
 /// `first`, and the further repositories that the servers know. For the cluster's own, those include the earlier ones.
 pub(super) async fn registered(api: &mut Api, first: Repository) -> Result<Vec<Repository>> {
     let known = api.get("/_snapshot").await?;
-    let earlier = Repository::EARLIER.series().filter(|_| !first.is_source);
-    Ok(first
-        .series()
-        .chain(earlier)
-        .filter(|repository| *repository == first || known.get(repository.name()).is_some())
-        .collect())
+    let mut repositories: Vec<Repository> = first.series().collect();
+    if !first.is_source {
+        repositories.extend(Repository::EARLIER.series());
+    }
+    repositories.retain(|repository| *repository == first || known.get(repository.name()).is_some());
+    Ok(repositories)
 }
 
 /// The repository that has this snapshot, or else one that can say that it does not.

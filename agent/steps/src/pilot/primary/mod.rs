@@ -40,7 +40,7 @@ impl Watch {
         let change = status.changes.last()?;
         let is_current = status.name.as_ref() == Some(&change.to);
         let was_seen_in_time = change.seconds.is_some();
-        self.changed_at.filter(|_| change.is_failover() && is_current && was_seen_in_time)
+        if change.is_failover() && is_current && was_seen_in_time { self.changed_at } else { None }
     }
 }
 

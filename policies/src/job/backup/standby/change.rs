@@ -69,7 +69,9 @@ pub(super) fn apply(site: &Site, change: Change, facts: &Facts) -> Result<Site, 
         (Change::Demote(successor), _) => {
             check_start(facts, Activity::Demotion)?;
             if let Some(new) = &successor {
-                if let Some(loss) = facts.loss.as_ref().filter(|_| site.role == Primary) {
+                if site.role == Primary
+                    && let Some(loss) = &facts.loss
+                {
                     return Err(Refusal::WouldLose(loss.clone()));
                 }
                 let cluster = cluster_of(new).ok_or(Refusal::BadToken)?;

@@ -151,7 +151,7 @@ impl State {
 
     /// The lines before the faulty one, for a member that was cloned with it.
     ///
-    /// The first match decides, so they admit nobody whom the whole file would reject. The lines after it might.
+    /// The first match decides, so they admit no client that the whole file would reject. The lines after it might.
     fn before_fault(&self, data: &[u8]) -> Option<Vec<u8>> {
         let mut faults = self.refused.iter().filter(|(refused, _)| refused.data == data);
         let line = faults.find_map(|(_, fault)| fault.data_line)?;
@@ -237,7 +237,7 @@ mod tests {
             let usable = verdicts.usable(wanted);
             let index = usable.data.split(|byte| *byte == b'\n').position(|line| line == b"bad");
             let has_bad_users = usable.users == "bad";
-            let data_line = index.filter(|_| !has_bad_users).map(|index| index + 1);
+            let data_line = if has_bad_users { None } else { index.map(|index| index + 1) };
             let fault = (has_bad_users || index.is_some()).then(|| Fault::in_copy("invalid".to_owned(), data_line));
             verdicts.state().record(usable, Ok(fault));
         }
