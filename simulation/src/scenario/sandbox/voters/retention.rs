@@ -101,7 +101,13 @@ pub(crate) async fn held_backups_are_restored<D: Inspector>(stage: &mut Stage) -
 async fn check_hole(stage: &mut Stage, target: u64, around: [&String; 2]) -> Result<(), StoryError> {
     // The sandbox's API has no pod proxy, through which the command would query a pilot.
     let destination = folder(&stage.sandbox.options().layout);
-    let list = backup(stage, &format!("list --backup-destination=file://{}", destination.display())).await?;
+    // The hole ends at the newest backup's range, which begins with the first segment after that backup.
+    let list = eventually(async || {
+        let list = backup(stage, &format!("list --backup-destination=file://{}", destination.display())).await?;
+        must(!items(&list["restorable"]).is_empty(), format!("no time is restorable: {list}"))?;
+        Ok(list)
+    })
+    .await?;
     let target = time::format(target);
     let holds_target = |range: &serde_json::Value| {
         range["from"].as_str() < Some(target.as_str()) && Some(target.as_str()) < range["to"].as_str()
