@@ -6,7 +6,7 @@
 //! | --- | --- |
 //! | `clock`, `network`, [`keyring`], [`state_file`], [`caught`] | Time, sockets, mesh keys, state files and caught panics. |
 //! | `answered`, `golden` | Helpers for unit tests. |
-//! | [`backup`], [`driver`] | The registry of drivers, and re-exports of their crates. |
+//! | [`driver`] | The registry of drivers, and re-exports of their crates. |
 //! | `access` | Generated Secrets and declared users. |
 //! | [`gossip`], [`stream`] | Traffic between pilots. |
 //! | `pulse` | What the agent and its watchdog tell each other. |
@@ -22,7 +22,6 @@
 mod access;
 #[cfg(test)]
 mod answered;
-pub mod backup;
 pub mod caught;
 pub mod cli;
 mod clock;
@@ -44,4 +43,3 @@ pub mod state_file;
 pub mod stream;
 mod watchdog;
 
-pub use steps::{effect, event, kubernetes, pilot};

@@ -18,7 +18,8 @@ use serde_json::{Value, json};
 /// # Errors
 /// Where a part of it is not where it is expected: a fault of this program.
 pub fn values_schema() -> Result<Value, SchemaFault> {
-    let policy: Value = serde_json::from_str(&policies::reference::schema()).map_err(|_| SchemaFault("policy"))?;
+    let policy: Value =
+        serde_json::from_str(&policies::policy::reference::schema()).map_err(|_| SchemaFault("policy"))?;
     let policy = policy.pointer("/properties/spec").ok_or(SchemaFault("policy.properties.spec"))?;
     let mut root = json!({
         "$schema": "http://json-schema.org/draft-07/schema#",
@@ -204,7 +205,8 @@ pub fn profile_file(profile: &Profile) -> Result<String, PrintError> {
 
 /// The facts and the size for which the chart warns of a rule.
 fn facts_for_rules(traits: &policies::database::DatabaseTraits) -> String {
-    use policies::internal::{Measure, has_measure, most_members, unshared_load};
+    use policies::policy::automation::measure::Measure;
+    use policies::world::measures::{has_measure, most_members, unshared_load};
     let list = |measures: Vec<Measure>| measures.into_iter().map(Measure::name).collect::<Vec<_>>().join(", ");
     let lacking = Measure::ALL.iter().copied().filter(|measure| !has_measure(traits, *measure)).collect();
     let lacking = list(lacking);

@@ -4,8 +4,8 @@
 //! people and autoscalers did. So a chart leaves the size out; Kubernetes then makes the set with one pod, and this rule
 //! says, once for each set, how many it shall have. Pure.
 
-use policies::racks::share;
-use protocol::record::ClusterRecord;
+use policies::world::share;
+use protocol::record::ClusterState;
 use std::fmt;
 
 /// The annotation of a set that tells its first size: the rule has been applied.
@@ -34,7 +34,7 @@ pub struct RecordSeen {
     /// When it was made, as the API wrote it.
     pub made: String,
     /// What it says.
-    pub record: ClusterRecord,
+    pub record: ClusterState,
 }
 
 /// What is to be done.
@@ -115,7 +115,7 @@ mod tests {
         };
         RecordSeen {
             made: made.to_owned(),
-            record: ClusterRecord {
+            record: ClusterState {
                 cluster: ClusterId::new("c"),
                 epoch: Epoch(1),
                 roster: Vec::new(),

@@ -12,20 +12,20 @@ pub use adoption::{adopt, adopt_with, adopt_with_facts};
 pub use restoration::{restore, restore_with_facts};
 
 use policies::database::DatabaseTraits;
-use policies::plan::{Act, Plan, Reason, Rule, Verdict};
-use policies::world::{ClaimFacts, World};
+use policies::plan::{Action, Plan, Reason, Rule, Verdict};
+use policies::world::{ClaimFacts, ObservedState};
 use protocol::database::VolumeState;
 use protocol::id::{ClusterId, OperationId, PilotName, Voter};
-use protocol::record::{ClusterRecord, Intent, IntentKind};
+use protocol::record::{ClusterState, Intent, IntentKind};
 use std::collections::BTreeMap;
 
 /// Decides whether the cluster may be founded now. `mint` is the name it gets if it is.
-pub fn found(world: &World, mint: &ClusterId) -> Plan {
+pub fn found(world: &ObservedState, mint: &ClusterId) -> Plan {
     found_with(world, DatabaseTraits::of(world.capabilities), mint)
 }
 
 /// [`found`] for any family of databases.
-pub fn found_with(world: &World, traits: &DatabaseTraits, mint: &ClusterId) -> Plan {
+pub fn found_with(world: &ObservedState, traits: &DatabaseTraits, mint: &ClusterId) -> Plan {
     let mut plan = Plan::default();
     let set = &world.set.object.name;
     for (subject, fact) in was_here(world) {
@@ -65,7 +65,7 @@ pub fn found_with(world: &World, traits: &DatabaseTraits, mint: &ClusterId) -> P
         founder.name
     );
     note(&mut plan, Verdict::Act, set, fact);
-    plan.act = Some(Act::CreateRecord(Box::new(ClusterRecord {
+    plan.act = Some(Action::CreateRecord(Box::new(ClusterState {
         cluster: mint.clone(),
         epoch: world.epoch,
         // Who never becomes a member must not count: a user may make the set smaller before they have joined, and then
@@ -96,7 +96,7 @@ pub fn found_with(world: &World, traits: &DatabaseTraits, mint: &ClusterId) -> P
 }
 
 /// What tells of a cluster of this name that pilots founded or adopted before: about whom, and what.
-fn was_here(world: &World) -> Vec<(String, String)> {
+fn was_here(world: &ObservedState) -> Vec<(String, String)> {
     let set = world.set.object.name.clone();
     if world.lease_cluster.is_some() {
         return vec![(
@@ -120,7 +120,7 @@ fn was_here(world: &World) -> Vec<(String, String)> {
 }
 
 /// What one declared member answers: its voter entry, or why founding must wait or is refused.
-fn answer(world: &World, traits: &DatabaseTraits, name: &PilotName) -> Result<Voter, (Verdict, String)> {
+fn answer(world: &ObservedState, traits: &DatabaseTraits, name: &PilotName) -> Result<Voter, (Verdict, String)> {
     let wait = |fact: &str| Err((Verdict::Wait, fact.to_owned()));
     let Some(report) = world.live_report(name) else {
         let given_up = !world.racks.named.is_empty() && world.racks.named.iter().all(|set| set != name.set());

@@ -14,10 +14,10 @@
 //! | `injection` | Adding pilots to one StatefulSet, and the trait `Injection`. |
 //! | [`database`] | Each database's implementation of those traits, and their registry. |
 //! | [`cluster`], [`inject`], [`owned`], [`rbac`], [`chart`], `unprofiled`, `values` | The public functions that look a database up. |
-//! | `accessors`, `internal` | Unstable items for our other crates. |
+//! | `accessors` | Unstable items for our other crates. |
 
-mod access;
-mod accessors;
+pub mod access;
+pub mod accessors;
 mod api;
 pub mod backup;
 pub mod chart;
@@ -29,8 +29,6 @@ mod identity;
 pub mod image;
 pub mod inject;
 mod injection;
-#[doc(hidden)]
-pub mod internal;
 pub mod jvm;
 pub mod labels;
 pub mod manifest;
@@ -39,14 +37,13 @@ mod network;
 pub mod owned;
 mod permissions;
 pub mod pod;
-mod profile;
+pub mod profile;
 pub mod rbac;
-mod resource;
+pub mod resource;
 pub mod rights;
 pub mod ring;
 mod services;
 mod setup;
 mod unprofiled;
-mod values;
+pub mod values;
 
-pub use database::cassandra;

@@ -5,7 +5,7 @@ use crate::manifest::tree::{Map, list, map};
 use crate::names;
 use crate::profile::Profile;
 use crate::rights::rules;
-use policies::document::Kept;
+use policies::world::Kept;
 
 /// Whose rights.
 #[derive(Debug, Clone, PartialEq, Eq)]

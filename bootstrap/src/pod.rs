@@ -4,7 +4,7 @@
 
 use crate::manifest::tree::{Map, list, map};
 use crate::profile::Profile;
-use policies::document::Kept;
+use policies::world::Kept;
 use schemars::JsonSchema;
 
 /// The sidecar's name.

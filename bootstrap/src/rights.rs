@@ -6,7 +6,7 @@
 use crate::api;
 use crate::names;
 use crate::profile::Profile;
-use policies::document::Kept;
+use policies::world::Kept;
 
 /// One thing a pilot does with the API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -9,7 +9,6 @@ pub const FILE: &str = "ring.yaml";
 
 /// The section `ring` of a resource, or the `--ring-*` flags. Start from the default, because fields may be added.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Ring {
     /// The ring's cluster name, which gets no suffix.
     pub cluster_name: Option<String>,

@@ -4,7 +4,7 @@ use crate::manifest::tree::{Map, Value, list, map};
 use crate::names;
 use crate::pod::{GOSSIP_PORT, HTTP_PORT, STREAM_PORT};
 use crate::profile::Profile;
-use policies::drift::Owned;
+use policies::world::Owned;
 use protocol::primary::{ROLE_LABEL, RoleLabel};
 
 /// Every port on which members reach each other. A service mesh passes only those that a Service declares.

@@ -15,17 +15,17 @@ use crate::operation::{
     termination, topology_lock,
 };
 use crate::plan::condition::{PAUSED, STATE_UNREADABLE};
-use crate::plan::{Act, Decision, Plan, Rule};
+use crate::plan::{Action, Decision, Plan, Rule};
 use crate::reconcile::{
     absence, conditions, datacenters, deployment, diverged, document, drift, expansion, group_size, marks, members,
-    memory, pilots, pods, replicas, resize, routing, rows_at_risk, sets, sidecar, stale, stop, storage_mode, stuck_scale_out,
-    upgrade_pause, versions, volumes,
+    memory, pilots, pods, replicas, resize, routing, rows_at_risk, sets, sidecar, stale, stop, storage_mode,
+    stuck_scale_out, upgrade_pause, versions, volumes,
 };
-use crate::world::{Context, DatabaseFacts, Observed, Outranked, RecordFacts, World};
+use crate::world::{Context, DatabaseFacts, Observed, ObservedState, Outranked, RecordFacts};
 use crate::{automation, database, job};
-use protocol::internal::entry::{self, Entry, Unreadable};
-use protocol::internal::rack_restart::label_step;
-use protocol::record::{Intent, IntentKind};
+use protocol::record::entry::{Entry, Unreadable};
+use protocol::record::rack_restart::label_step;
+use protocol::record::{Intent, IntentKind, entry};
 use protocol::report::OperationReport;
 use protocol::request;
 
@@ -183,7 +183,7 @@ const OPERATIONS: &[fn(&Context<'_>, Plan) -> Decision] = &[
 ///
 /// # Errors
 /// If an object carries a higher epoch: this pilot is no longer the coordinator.
-pub fn decide(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
+pub fn decide(limits: Limits, world: &ObservedState, facts: &RecordFacts) -> Decision {
     decide_with(world, &database::implied_by(world), limits, facts)
 }
 
@@ -191,7 +191,7 @@ pub fn decide(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
 ///
 /// # Errors
 /// As [`decide`].
-pub fn decide_with(world: &World, database: &DatabaseFacts, limits: Limits, facts: &RecordFacts) -> Decision {
+pub fn decide_with(world: &ObservedState, database: &DatabaseFacts, limits: Limits, facts: &RecordFacts) -> Decision {
     let world = &Observed::new(world, database);
     let cx = &Context::new(limits, world, facts);
     if world.is_stopped() {
@@ -239,7 +239,7 @@ pub fn decide_with(world: &World, database: &DatabaseFacts, limits: Limits, fact
 ///
 /// # Errors
 /// As [`decide`].
-pub fn without_majority(world: &World) -> Decision {
+pub fn without_majority(world: &ObservedState) -> Decision {
     without_majority_with(world, &database::implied_by(world))
 }
 
@@ -247,7 +247,7 @@ pub fn without_majority(world: &World) -> Decision {
 ///
 /// # Errors
 /// As [`decide`].
-pub fn without_majority_with(world: &World, database: &DatabaseFacts) -> Decision {
+pub fn without_majority_with(world: &ObservedState, database: &DatabaseFacts) -> Decision {
     let world = &Observed::new(world, database);
     if world.is_stopped() {
         return stop::stop(world);
@@ -327,7 +327,7 @@ fn after_removal(cx: &Context<'_>) -> Decision {
     housekeeping(plan, cx.world)
 }
 
-fn wait_for_resume(world: &World) -> Plan {
+fn wait_for_resume(world: &ObservedState) -> Plan {
     if let Err(would_change) = world.check_defaults() {
         return Plan::default().wait(&world.set.object.name, Rule::DefaultsKept, would_change.to_string());
     }
@@ -415,7 +415,7 @@ fn housekeeping(mut plan: Plan, world: &Observed<'_>) -> Decision {
     }
     plan.act = match document::news(world) {
         Some((document, status)) => {
-            Some(Act::Tell(document.kept, document.object.target(world.epoch)?, Box::new(status)))
+            Some(Action::Tell(document.kept, document.object.target(world.epoch)?, Box::new(status)))
         }
         None => pilots::news(world)?,
     };
@@ -430,12 +430,12 @@ fn fence_cluster_state(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Ou
     cx.write(plan.clone(), |_| {}, Rule::StampFirst, fact).map(Some)
 }
 
-fn fence_stateful_sets(world: &World, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+fn fence_stateful_sets(world: &ObservedState, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     for set in world.sets() {
         let target = set.object.target(world.epoch)?;
         if set.object.stamp < world.epoch {
             let fact = "recording the new coordinator's epoch on the StatefulSet";
-            return Ok(Some(plan.clone().act(Act::StampSet(target), &set.object.name, Rule::StampFirst, fact)));
+            return Ok(Some(plan.clone().act(Action::StampSet(target), &set.object.name, Rule::StampFirst, fact)));
         }
     }
     Ok(None)

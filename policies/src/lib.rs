@@ -20,30 +20,19 @@
 //! | `operation` | Join, leave, restart and replace. |
 //! | [`automation`] | The actions of the policy's rules. |
 //! | [`decide`] | The order in which all of these get their turn. |
-//! | `internal` | Unstable re-exports for our other crates. |
-//! | `paths` | Re-exports that keep older public paths working. |
 
-mod assess;
+pub mod assess;
 pub mod automation;
 pub mod database;
 pub mod decide;
 pub mod election;
 mod guard;
-mod health;
-#[doc(hidden)]
-pub mod internal;
+pub mod health;
 pub mod job;
-mod operation;
-mod paths;
+pub mod operation;
 pub mod plan;
 pub mod policy;
-mod reconcile;
+pub mod reconcile;
 mod rule;
 pub mod world;
 
-pub use assess::evictions::holds_evictions;
-pub use assess::peers::{line_of, phase_word};
-pub use assess::planned_loss::tables_at_risk;
-pub use paths::{absence, document, drift, fence, pilots, racks, replace, search, sidecar, upgrade};
-pub use policy::{fault, file, reference, setting};
-pub use world::{digests, version};

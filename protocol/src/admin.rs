@@ -25,7 +25,6 @@ pub use crate::search::{Goal, Roles};
 /// One member's view of itself and its cluster. Start from `default()`, which claims nothing.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct AdminReport {
     /// The goals for which this pilot would make an admin call if the coordinator commanded it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -109,7 +108,6 @@ pub struct AdminReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub archive: Option<ArchiveStatus>,
     /// The member's part in a standby or its source. Absent without a log archive.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub standby: Option<Box<crate::standby::StandbyReport>>,
     /// The ring beyond this datacenter. Absent without a `ring` section or other datacenters.
@@ -153,7 +151,6 @@ pub type AdminReports = BTreeMap<PilotName, Arc<AdminReport>>;
 /// A member's role in its database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum MemberRole {
     /// The elected member: a primary, leader or cluster manager.
     Primary,
@@ -169,7 +166,6 @@ pub enum MemberRole {
 /// How far a member is behind the primary.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct Lag {
     /// The distance in the database's own unit, such as log entries or bytes. Only comparable within one cluster.
     pub behind: u64,
@@ -190,7 +186,6 @@ impl Lag {
 /// The progress of moving a member's data to the others before it is removed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", tag = "state")]
-#[non_exhaustive]
 pub enum Drain {
     /// The member is not being drained.
     #[default]
@@ -214,7 +209,6 @@ pub enum Drain {
 
 /// A cluster's health, as one member sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct ClusterHealth {
     /// How bad it is.
     pub level: HealthLevel,
@@ -249,7 +243,6 @@ pub enum HealthLevel {
 
 /// One cell of a member's row in a status table.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct Column {
     /// The heading, such as `SHARDS`.
     pub name: String,

@@ -40,7 +40,6 @@ pub struct TimeRange {
 /// The state of the log archive, as the pilot that writes it sees it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct ArchiveStatus {
     /// The database's ID for its log. A restore of the whole cluster starts a new one.
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -60,18 +59,15 @@ pub struct ArchiveStatus {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub needs_backup: bool,
     /// By how many milliseconds the times in the log have gone back since the newest backup.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clock_went_back: Option<u64>,
     /// The time of the last archived transaction that cannot be replayed, in Unix milliseconds, unless a backup has followed it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unreplayable: Option<u64>,
     /// The ID of an encryption key that a backup needs, and that is not configured.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub missing_key: Option<String>,
     /// The newest backup that needs that key.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub missing_key_backup: Option<String>,
     /// Why archiving keeps failing.
@@ -81,7 +77,6 @@ pub struct ArchiveStatus {
 
 /// A backup that the pilots have started to close a gap.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct GapBackup {
     /// The history that had the gap.
     pub history: String,

@@ -4,13 +4,13 @@
 //! goes on when the members report it done. A member persists its [`Checkpoint`] before it starts or reports a step.
 
 pub mod defaults;
-pub(crate) mod drill;
-pub(crate) mod findings;
-pub(crate) mod holdings;
-pub(crate) mod protection;
-pub(crate) mod retention;
-pub(crate) mod scope;
-pub(crate) mod task;
+pub mod drill;
+pub mod findings;
+pub mod holdings;
+pub mod protection;
+pub mod retention;
+pub mod scope;
+pub mod task;
 
 use crate::cause::{Cause, Damage};
 use crate::epoch::Epoch;

@@ -21,7 +21,6 @@ pub fn is_scheduled(job: &OperationId) -> bool {
 
 /// What repair depends on in a table's schema.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct TableFacts {
     /// Its `gc_grace_seconds`.
     pub grace: u64,
@@ -93,7 +92,6 @@ fn keyspace_of(name: &str) -> &str {
 /// What scheduled repairs have left out.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct LeftOut {
     /// Everything that the policy has excluded at any time during the latest scheduled repair.
     pub by_scheduled_run: TableSet,

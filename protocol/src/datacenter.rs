@@ -15,7 +15,6 @@ pub const MOST_DATACENTERS: usize = 8;
 /// One member's view of the ring beyond its own datacenter.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct DatacenterReport {
     /// This member's datacenter.
     pub own: String,
@@ -60,7 +59,6 @@ impl DatacenterReport {
 
 /// Something that keeps a member from taking its place in the ring.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct RingProblem {
     /// What it concerns.
     pub kind: RingProblemKind,
@@ -93,7 +91,6 @@ impl RingProblem {
 /// What a [`RingProblem`] concerns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum RingProblemKind {
     /// The first member does not start, because the ring of `ring.seeds` is not fit to be joined.
     JoinRefused,
@@ -111,7 +108,6 @@ pub enum RingProblemKind {
 /// Another datacenter of the ring.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct OtherDatacenter {
     /// Its name.
     pub name: String,
@@ -131,7 +127,6 @@ impl OtherDatacenter {
 /// The nodes of one datacenter, without those that have left. Each is either up or down, and may also be in one other count.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct NodeCounts {
     /// Nodes that are up.
     pub up: u32,
@@ -170,7 +165,6 @@ impl NodeCounts {
 /// Sets of user keyspaces, by what they mean for this datacenter.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct KeyspaceSummary {
     /// Those that have no replicas here, and are not excluded.
     pub missing: KeyspaceSet,
@@ -192,7 +186,6 @@ pub struct KeyspaceSummary {
 /// A set of keyspaces, in a fixed size.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct KeyspaceSet {
     /// Their number.
     pub count: u32,
@@ -279,7 +272,6 @@ pub fn is_lock_keyspace(keyspace: &str) -> bool {
 /// A claim on the topology lock.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "TopologyClaim")]
-#[non_exhaustive]
 pub struct Claim {
     /// Its name.
     pub id: ClaimId,
@@ -297,7 +289,6 @@ impl Claim {
 /// The topology lock, as one member sees it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct LockReport {
     /// The first two claims of this datacenter. More than one means that some are left over.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -316,7 +307,6 @@ pub struct LockReport {
 /// Why a member cannot claim the topology lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum LockObstacle {
     /// The ring runs several major versions, between which schema changes do not travel.
     MixedVersions,
@@ -330,7 +320,6 @@ pub enum LockObstacle {
 /// The topology lock in the cluster state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct LockRecord {
     /// The number of claims that were ever recorded.
     pub claims: u64,
@@ -364,7 +353,6 @@ impl JobsRecord {
 /// One member's full view of the ring. It does not travel by gossip.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct RingDetails {
     /// The database's cluster name, which a joining datacenter must use.
     pub cluster_name: String,
@@ -392,7 +380,6 @@ pub struct RingDetails {
 /// A keyspace and its replication.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct KeyspaceDetails {
     /// Its name.
     pub name: String,
@@ -422,7 +409,6 @@ impl KeyspaceDetails {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 #[schemars(rename = "KeyspaceStatement")]
-#[non_exhaustive]
 pub struct Statement {
     /// The keyspace that it changes.
     pub keyspace: String,

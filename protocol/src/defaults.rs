@@ -3,7 +3,7 @@
 //! A deployment notes on the StatefulSet which of them it selects, and the coordinator copies that into the cluster state. The chart's
 //! `_guard.tpl` makes the same check as [`check`], for Helm.
 
-use crate::record::ClusterRecord;
+use crate::record::ClusterState;
 use std::collections::BTreeSet;
 
 /// A field of the values with such a default.
@@ -51,7 +51,7 @@ impl Field {
     }
 }
 
-/// The fields as [`ClusterRecord::defaults`] has them.
+/// The fields as [`ClusterState::defaults`] has them.
 pub fn paths(fields: &[Field]) -> BTreeSet<String> {
     fields.iter().map(|field| field.path().to_owned()).collect()
 }
@@ -70,7 +70,7 @@ fn lines(fields: &[Field]) -> String {
 ///
 /// # Errors
 /// If it has members, and has not run with one of these defaults.
-pub fn check(omitted: &[Field], record: &ClusterRecord) -> Result<(), WouldChange> {
+pub fn check(omitted: &[Field], record: &ClusterState) -> Result<(), WouldChange> {
     let is_new = |field: &Field| !record.defaults.contains(field.path());
     let changed: Vec<Field> = omitted.iter().copied().filter(is_new).collect();
     if changed.is_empty() || !record.is_formed() {

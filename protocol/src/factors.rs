@@ -4,7 +4,7 @@
 
 use crate::id::OperationId;
 use crate::job::replication::FactorStep;
-use crate::record::ClusterRecord;
+use crate::record::ClusterState;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -38,17 +38,17 @@ pub struct Unrepaired {
 
 impl RecordedFactors {
     /// The recorded field. `None` until a coordinator has seen the keyspaces.
-    pub fn of(record: &ClusterRecord) -> Option<Self> {
+    pub fn of(record: &ClusterState) -> Option<Self> {
         Self::deserialize(record.later.get(KEY)?).ok()
     }
 
     /// Records this value.
-    pub fn store(&self, record: &mut ClusterRecord) {
+    pub fn store(&self, record: &mut ClusterState) {
         record.later.insert(KEY.to_owned(), serde_json::json!(self));
     }
 
     /// What the cluster state should have, now that a member has these factors. It forgets no keyspace.
-    pub fn after_seeing(record: &ClusterRecord, seen: &Factors) -> Self {
+    pub fn after_seeing(record: &ClusterState, seen: &Factors) -> Self {
         let recorded = Self::of(record);
         let is_first_sight = recorded.is_none();
         let mut next = recorded.unwrap_or_default();

@@ -1,6 +1,6 @@
 //! Whether a member's volume works, and whether clients can commit. Every database reports both, under one gossip key.
 
-pub(crate) mod bottleneck;
+pub mod bottleneck;
 
 use crate::admin::AdminReport;
 use crate::backup::protection::ProtectionReport;

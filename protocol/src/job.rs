@@ -4,8 +4,8 @@
 //! each finished piece, so a restart repeats at most one. Assignments and progress travel by gossip: a piece is safe to repeat,
 //! and safe to run for a coordinator that has been replaced.
 
-pub(crate) mod job_type;
-pub(crate) mod replication;
+pub mod job_type;
+pub mod replication;
 
 use crate::backup::{BackupReport, BackupsRecord};
 use crate::id::{DatabaseIdentity, OperationId, PilotName};

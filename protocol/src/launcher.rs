@@ -4,7 +4,7 @@
 //! database. Fields may be added with a default; none is removed, renamed or given a new meaning. A launcher ignores
 //! fields it does not know and answers [`Reply::Unsupported`] to requests it does not know.
 
-pub(crate) mod start_gate;
+pub mod start_gate;
 
 use crate::id::{DatabaseIdentity, OperationId, Uid};
 use crate::time::Millis;

@@ -4,7 +4,7 @@ use crate::admin::Goal;
 use crate::datacenter::ClaimId;
 use crate::id::{DatabaseIdentity, OperationId};
 use crate::order::OrderKind;
-use crate::record::ClusterRecord;
+use crate::record::ClusterState;
 use crate::regroup::Group;
 use crate::removal::RemovalCall;
 use schemars::JsonSchema;
@@ -16,7 +16,6 @@ use std::fmt;
 /// The released commands cannot grow, so it travels like a [`HandOver`](crate::primary::HandOver): as an admin call for
 /// [`Goal::Unknown`], with the call in the name of its operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum NamedCall {
     /// Remove this retired member from the database's list of members.
     RemoveMember(DatabaseIdentity),
@@ -50,7 +49,7 @@ impl NamedCall {
     pub const ORDER: OrderKind = OrderKind::Administer { goal: Self::GOAL };
 
     /// The name of the command.
-    pub fn operation(&self, record: &ClusterRecord) -> OperationId {
+    pub fn operation(&self, record: &ClusterState) -> OperationId {
         record.name_operation("call", self)
     }
 
@@ -96,7 +95,6 @@ impl fmt::Display for NamedCall {
 /// Maintenance that a member needs. The coordinator commands it between operations.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "DueMaintenance")]
-#[non_exhaustive]
 pub struct Maintenance {
     /// The driver's name for it, such as `defragment`.
     pub name: String,
@@ -116,7 +114,6 @@ impl Maintenance {
 /// Whom maintenance concerns, in order of priority.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum MaintenanceScope {
     /// The cluster. One member makes the call as soon as any reports it.
     Cluster,
@@ -141,7 +138,7 @@ mod tests {
 
     #[test]
     fn every_call_is_read_back_from_its_operation() {
-        let record = ClusterRecord::of_members(ClusterId::new("c"), Epoch(1), BTreeMap::new());
+        let record = ClusterState::of_members(ClusterId::new("c"), Epoch(1), BTreeMap::new());
         let calls = [
             NamedCall::RemoveMember(DatabaseIdentity::new("a-b")),
             NamedCall::Maintain("enable-authentication".to_owned()),

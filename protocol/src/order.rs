@@ -1,7 +1,7 @@
 //! What a coordinator asks of one pilot, or allows it.
 
-pub(crate) mod command;
-pub(crate) mod hand_over;
+pub mod command;
+pub mod hand_over;
 
 use crate::epoch::Epoch;
 use crate::id::{ClusterId, DatabaseIdentity, OperationId, Uid};

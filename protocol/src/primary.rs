@@ -3,7 +3,7 @@
 use crate::admin::Goal;
 use crate::id::{DatabaseIdentity, OperationId, PilotName};
 use crate::order::OrderKind;
-use crate::record::ClusterRecord;
+use crate::record::ClusterState;
 use crate::request::MAX_BYTES;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,6 @@ pub const ROLE_LABEL: &str = "pilotmesh.io/role";
 
 /// A value of [`ROLE_LABEL`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum RoleLabel {
     /// The pod gets the traffic of the write Service.
     Primary,
@@ -42,7 +41,6 @@ const BEFORE_SUCCESSOR: &str = "-hand-over-to-";
 /// The released commands cannot grow, so this one travels as an admin call for [`Goal::Unknown`], and the name of its operation
 /// carries the successor. An older pilot makes no call for that goal.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct HandOver {
     /// The name of the command. A member reports the result under it.
     pub operation: OperationId,
@@ -55,7 +53,7 @@ impl HandOver {
     pub const GOAL: Goal = Goal::Unknown;
 
     /// A hand-over for a `cause` such as `restart`.
-    pub fn new(record: &ClusterRecord, cause: &str, successor: &PilotName) -> Self {
+    pub fn new(record: &ClusterState, cause: &str, successor: &PilotName) -> Self {
         Self::numbered(record.next_operation, cause, successor)
     }
 
@@ -86,7 +84,6 @@ impl HandOver {
 
 /// The member that a driver hands the primary role to.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Successor {
     /// Its pod.
     pub name: PilotName,
@@ -94,8 +91,7 @@ pub struct Successor {
     pub identity: DatabaseIdentity,
     /// The address of its database.
     pub address: IpAddr,
-    /// Whether the primary stops even if the hand-over is refused. Unstable, like all of [`crate::internal`].
-    #[doc(hidden)]
+    /// Whether the primary stops even if the hand-over is refused.
     pub is_urgent: bool,
     /// The tables whose rows may be lost, each a name or a prefix with `*`. `None` if the hand-over cannot wait for any.
     pub given_up: Option<Vec<String>>,
@@ -111,7 +107,6 @@ impl Successor {
 /// A recent switchover.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct HandOverStatus {
     /// The name of the command.
     pub operation: OperationId,
@@ -140,7 +135,6 @@ impl HandOverStatus {
 ///
 /// It names the wanted result, so a coordinator that takes over halfway cannot move the primary twice.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SwitchoverRequest {
     /// Any word that no earlier request had.
     pub id: String,
@@ -153,7 +147,6 @@ pub struct SwitchoverRequest {
 /// An annotation that is no [`SwitchoverRequest`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("write `ID from=POD`, `ID to=POD` or `ID from=POD to=POD` with different pods, in at most {MAX_BYTES} bytes")]
-#[non_exhaustive]
 pub struct MalformedSwitchover;
 
 impl SwitchoverRequest {

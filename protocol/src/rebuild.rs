@@ -48,7 +48,6 @@ impl JobStatus {
 /// the right one. A datacenter that has founded its ring has none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum RebuildStage {
     /// The first rebuild has yet to finish, and no member is ready.
     Awaited,
@@ -58,7 +57,6 @@ pub enum RebuildStage {
 
 /// What a rebuild streams.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Target {
     /// The datacenter that sends the data.
     pub source: String,
@@ -82,7 +80,6 @@ impl Target {
 
 /// `ID [now] [only=NAME] from=DATACENTER`, or `ID cancel`. The datacenter comes last, because its name may have spaces.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RebuildRequest {
     /// What all requests for jobs have.
     pub job: JobRequest,
@@ -135,7 +132,6 @@ impl fmt::Display for RebuildRequest {
 /// Rebuilds in the cluster state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct RebuildRecord {
     /// Whether this datacenter has its data.
     pub stage: Option<RebuildStage>,

@@ -1,11 +1,11 @@
 //! What the cluster must never forget: kept in one Kubernetes object, changed only by compare-and-set.
 
-pub(crate) mod copies;
-pub(crate) mod entry;
-pub(crate) mod import_claim;
-pub(crate) mod operation;
-pub(crate) mod rack_restart;
-pub(crate) mod spares;
+pub mod copies;
+pub mod entry;
+pub mod import_claim;
+pub mod operation;
+pub mod rack_restart;
+pub mod spares;
 
 use crate::epoch::Epoch;
 use crate::id::{ClusterId, DatabaseIdentity, OperationId, PilotName, Uid, Voter};
@@ -18,7 +18,7 @@ use std::fmt::Display;
 
 /// The durable record of one cluster. It exists from the moment its founding was decided, and is never made twice.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterRecord {
+pub struct ClusterState {
     /// Its name for good.
     pub cluster: ClusterId,
     /// The highest epoch that has written here.
@@ -231,7 +231,7 @@ pub struct Approval {
     pub claim: String,
 }
 
-impl ClusterRecord {
+impl ClusterState {
     /// What waits for a person's word, each with the condition that says why.
     pub fn awaited(&self) -> impl Iterator<Item = (&Condition, &Approval)> {
         self.conditions.iter().filter(|c| c.status).filter_map(|c| Some((c, c.approval.as_ref()?)))

@@ -1,6 +1,6 @@
 //! Stored state of the repair that follows an interrupted join or decommission.
 
-pub(crate) mod earlier_starts;
+pub mod earlier_starts;
 
 use crate::id::OperationId;
 use crate::job::JobsRecord;
@@ -19,7 +19,6 @@ pub fn is_recovery(job: &OperationId) -> bool {
 /// Whether a member may have missed writes, and why.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Recovery {
     /// What has gone wrong in the latest join or replacement.
     pub join: Option<JoinTrouble>,
@@ -32,7 +31,6 @@ pub struct Recovery {
 /// What the coordinator has seen of one join or replacement.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct JoinTrouble {
     /// The operation.
     pub operation: Option<OperationId>,

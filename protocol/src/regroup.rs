@@ -9,10 +9,10 @@
 //!
 //! A regroup is recorded beside the open operation, which continues after it.
 
-pub(crate) mod departures;
+pub mod departures;
 
 use crate::id::{DatabaseIdentity, PilotName};
-use crate::record::ClusterRecord;
+use crate::record::ClusterState;
 use crate::regroup::departures::Departures;
 use crate::view::View;
 use schemars::JsonSchema;
@@ -34,7 +34,6 @@ pub struct Group {
 /// A member's place in the replication group. Start from `default()`, which claims nothing.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct GroupReport {
     /// Whether it is in a group.
     pub standing: Standing,
@@ -49,13 +48,11 @@ pub struct GroupReport {
     /// Why the preparation for the promised generation, or the start of its group, has failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure: Option<String>,
-    /// Whether the end of what it had received cannot be read. Unstable, like all of [`crate::internal`].
-    #[doc(hidden)]
+    /// Whether the end of what it had received cannot be read.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[schemars(skip)]
     pub torn_log: bool,
-    /// Who has departed from the lineage of `last`. Present while the member is in no group. Unstable too.
-    #[doc(hidden)]
+    /// Who has departed from the lineage of `last`. Present while the member is in no group.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
     pub departures: Option<Departures>,
@@ -77,7 +74,6 @@ impl GroupReport {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "GroupStanding")]
-#[non_exhaustive]
 pub enum Standing {
     /// It is in its last group, and reaches a majority of that.
     Active,
@@ -93,7 +89,6 @@ pub enum Standing {
 
 /// The transactions of a member that has stopped replicating, and has applied all that it had received.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct Holdings {
     /// The generation for which the member was prepared.
     pub generation: u32,
@@ -129,7 +124,6 @@ impl Holdings {
 
 /// Another pod of the cluster, as gossip last showed it. Its pilot may be down while its database runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Peer {
     /// The pod's name.
     pub name: PilotName,
@@ -160,7 +154,6 @@ impl Peer {
 /// The field `regroup` of the cluster state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct RegroupRecord {
     /// The highest generation that was begun.
     pub generation: u32,
@@ -173,20 +166,19 @@ pub struct RegroupRecord {
     /// The members that were found to have transactions that the group lacks. No group is started from them.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub diverged: BTreeSet<DatabaseIdentity>,
-    /// The lineage of the last group that may have started. An older coordinator drops it. Unstable, like all of [`crate::internal`].
-    #[doc(hidden)]
+    /// The lineage of the last group that may have started. An older coordinator drops it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lineage: Option<u64>,
 }
 
 impl RegroupRecord {
     /// What the cluster state has recorded.
-    pub fn of(record: &ClusterRecord) -> Self {
+    pub fn of(record: &ClusterState) -> Self {
         record.later.get(KEY).and_then(|value| Self::deserialize(value).ok()).unwrap_or_default()
     }
 
     /// Changes what is recorded.
-    pub fn change(record: &mut ClusterRecord, change: impl FnOnce(&mut Self)) {
+    pub fn change(record: &mut ClusterState, change: impl FnOnce(&mut Self)) {
         let mut state = Self::of(record);
         change(&mut state);
         record.later.insert(KEY.to_owned(), serde_json::json!(state));
@@ -196,7 +188,6 @@ impl RegroupRecord {
 /// An open regroup.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Regroup {
     /// The members that it does not wait for, as approved.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
@@ -208,7 +199,6 @@ pub struct Regroup {
 
 /// The member that starts a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FirstMember {
     /// Its pod.
     pub name: PilotName,

@@ -13,7 +13,6 @@ pub(crate) const KEY: &str = "datacenterRemoval";
 /// A removal in the cluster state, from its request on. A cancelled one is deleted, and a finished one stays.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct Removal {
     /// The datacenter's name.
     pub datacenter: String,
@@ -47,7 +46,6 @@ pub struct Removal {
 /// How far the repair before a removal has come.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum RemovalRepair {
     /// It has yet to start.
     #[default]
@@ -73,7 +71,6 @@ impl JobsRecord {
 /// What a member reports between [`RemovalCall::Begin`] and [`RemovalCall::End`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct RemovalReport {
     /// The number of members that it sees in its datacenter, if the database's own keyspaces allow one of them to leave.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -94,7 +91,6 @@ pub struct RemovalReport {
 
 /// The admin calls of a removal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum RemovalCall {
     /// Persist that the datacenter is being removed, stop adding it to the database's own keyspaces, and send a
     /// [`RemovalReport`].

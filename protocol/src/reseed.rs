@@ -3,13 +3,12 @@
 //! It is recorded as a formation, and the name of its operation tells it from the first one.
 
 use crate::id::{OperationId, PilotName};
-use crate::record::ClusterRecord;
+use crate::record::ClusterState;
 use serde::{Deserialize, Serialize};
 
 /// Where the staged data of a reseed comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Reseed {
     /// From a survivor of a lost majority.
     Recover,
@@ -27,20 +26,20 @@ impl Reseed {
     }
 
     /// The name of the next operation, if that reseeds the cluster from this member.
-    pub fn operation(self, record: &ClusterRecord, first: &PilotName) -> OperationId {
+    pub fn operation(self, record: &ClusterState, first: &PilotName) -> OperationId {
         record.name_operation(self.word(), first)
     }
 
     /// The kind of reseed that this operation is, if it is one.
     pub fn of(operation: &OperationId) -> Option<Self> {
-        ClusterRecord::operation_number(operation)?;
+        ClusterState::operation_number(operation)?;
         let word = operation.as_str().split('-').nth(1)?;
         [Self::Recover, Self::Restore].into_iter().find(|kind| kind.word() == word)
     }
 
     /// The kind of the open operation, if it is a reseed.
     #[allow(clippy::disallowed_methods, reason = "part of the released parser")]
-    pub fn open_in(record: &ClusterRecord) -> Option<Self> {
+    pub fn open_in(record: &ClusterState) -> Option<Self> {
         Self::of(&record.intent.as_ref()?.operation)
     }
 }

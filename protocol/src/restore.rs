@@ -5,9 +5,9 @@
 //! The types of [`crate::backup`] are released and cannot grow, so this module encodes what is new in their text fields. An
 //! older pilot finds no such backup or table, and fails instead of restoring something else.
 
-pub(crate) mod log_target;
-pub(crate) mod old_data;
-pub(crate) mod target;
+pub mod log_target;
+pub mod old_data;
+pub mod target;
 
 use crate::archive::{AT, GapBackup};
 use crate::backup::drill;
@@ -146,7 +146,6 @@ const AS: &str = " as ";
 
 /// What a restore covers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Selection {
     /// The keyspaces, tables or indices. Empty means all. A name may end with `*`.
     pub only: Vec<String>,
@@ -175,7 +174,6 @@ impl Selection {
 ///
 /// A restore to a point in time has `@TARGET` after the name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Source<'a> {
     /// Its name, if the user gave one.
     pub cluster: Option<&'a str>,
@@ -235,7 +233,6 @@ pub fn notes(result: &Summary) -> impl Iterator<Item = &str> {
 /// The running restore, or else the last one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Restore {
     /// The task's name.
     pub task: OperationId,
@@ -262,7 +259,6 @@ impl Restore {
 
 /// The restores that ended after they had begun to change data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Incomplete {
     /// The name of the last such task, which is what a release names.
     pub task: OperationId,
@@ -280,7 +276,6 @@ impl Incomplete {
 /// The field `jobs.backupDetails` of the cluster state, which older coordinators preserve.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct BackupDetails {
     /// The running or last restore.
     pub restore: Option<Restore>,

@@ -1,7 +1,7 @@
 //! The pause before an upgrade's point of no return: its last restart, or maintenance after that.
 
 use crate::id::PilotName;
-use crate::record::ClusterRecord;
+use crate::record::ClusterState;
 use serde::{Deserialize, Serialize};
 
 pub(crate) const KEY: &str = "upgradePause";
@@ -10,7 +10,6 @@ pub(crate) const KEY: &str = "upgradePause";
 /// while irreversible maintenance is due.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct UpgradePause {
     /// The last member, or the one whose PVC carries the approval of the maintenance.
     pub member: PilotName,
@@ -32,12 +31,12 @@ impl UpgradePause {
     }
 
     /// The recorded pause.
-    pub fn of(record: &ClusterRecord) -> Option<Self> {
+    pub fn of(record: &ClusterState) -> Option<Self> {
         Self::deserialize(record.later.get(KEY)?).ok()
     }
 
     /// Records a pause, or that there is none.
-    pub fn store(pause: Option<&Self>, record: &mut ClusterRecord) {
+    pub fn store(pause: Option<&Self>, record: &mut ClusterState) {
         match pause {
             Some(pause) => record.later.insert(KEY.to_owned(), serde_json::json!(pause)),
             None => record.later.remove(KEY),
@@ -45,7 +44,7 @@ impl UpgradePause {
     }
 
     /// Whether the last member may start this release line.
-    pub fn approves(record: &ClusterRecord, line: &str) -> bool {
+    pub fn approves(record: &ClusterState, line: &str) -> bool {
         Self::of(record).is_some_and(|pause| pause.approved && pause.line == line)
     }
 }

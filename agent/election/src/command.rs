@@ -14,7 +14,6 @@ pub struct Command {
 
 /// The content of a [`Command`].
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Order {
     /// End the work of all earlier terms.
     Seal,
@@ -41,7 +40,6 @@ pub struct Source {
 
 /// The gate's report to its pilot.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Status {
     /// The highest term that the gate has persisted.
     pub term: Term,
@@ -54,7 +52,6 @@ pub struct Status {
 
 /// What a server is in one term.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Role {
     /// Stopped, changing its role, or without consistent data.
     #[default]

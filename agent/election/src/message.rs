@@ -18,7 +18,6 @@ pub struct Message {
 
 /// The content of a [`Message`].
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Body {
     /// The sender finds the term's primary unusable. It holds the list with this stamp.
     Canvass(Stamp),

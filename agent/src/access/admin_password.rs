@@ -4,8 +4,8 @@
 //! A pilot whose Secret is outdated cannot log in with either password, and so cannot bring the old one back.
 
 use crate::keyring::{Fingerprint, KeyRing, MeshKey, Purpose};
+use driver_core::accounts::{AccountError, PasswordDriver};
 use driver_core::credentials::Credentials;
-use driver_core::internal::accounts::{AccountError, PasswordDriver};
 use driver_core::member::unblocked;
 use driver_core::volume::Volume;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};

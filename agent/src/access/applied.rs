@@ -2,7 +2,7 @@
 //!
 //! The pilot that applies the entries notes their digest on its own pod, after a pass in which none has failed.
 
-use bootstrap::internal::AccessSpec;
+use bootstrap::access::AccessSpec;
 use serde_json::json;
 use sha2::{Digest, Sha256};
 

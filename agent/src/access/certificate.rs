@@ -3,7 +3,7 @@
 use super::authority::{Authority, Parsed};
 use super::secrets::{Secrets, Stored};
 use super::{AccessError, issue_time};
-use bootstrap::internal::Generated;
+use bootstrap::access::Generated;
 use std::time::SystemTime;
 
 /// The pod annotation with the CA of the certificate that the pod has mounted.
@@ -100,7 +100,7 @@ mod tests {
     use super::*;
     use crate::access::secrets::IfMissing;
     use crate::answered::answered_at;
-    use bootstrap::internal::AccessSpec;
+    use bootstrap::access::AccessSpec;
     use serde_json::Value;
     use std::collections::BTreeMap;
     use std::sync::{Arc, Mutex};

@@ -2,11 +2,11 @@
 
 use super::AccessError;
 use super::secrets::Secrets;
-use bootstrap::internal::follow_state_name;
-use driver_core::internal::import::{Import, Source, SslMode};
+use bootstrap::access::follow::follow_state_name;
+use driver_core::import::{Import, Source, SslMode};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::PostParams;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -50,7 +50,7 @@ impl ImportStore {
         Self { api, cluster: cluster.to_owned(), name: follow_state_name(cluster) }
     }
 
-    pub(crate) async fn cluster_state(&self) -> Result<ClusterRecord, StateError> {
+    pub(crate) async fn cluster_state(&self) -> Result<ClusterState, StateError> {
         parse(&answer(self.api.get(&bootstrap::names::record(&self.cluster))).await?, "record")
     }
 

@@ -16,7 +16,7 @@ pub(crate) mod schema;
 pub(crate) mod secrets;
 pub(crate) mod users;
 
-use driver_core::internal::accounts::{AccountError, Need, Unmet};
+use driver_core::accounts::{AccountError, Need, Unmet};
 
 /// No message holds a password or a key.
 #[derive(Debug, thiserror::Error)]

@@ -2,8 +2,8 @@
 //!
 //! The users of the outer database could read and delete the inner one's data, although the values seem to keep them apart.
 
-use bootstrap::internal::DeclaredUser;
-use policies::replace::APPROVE;
+use bootstrap::access::declared::DeclaredUser;
+use policies::assess::approval::APPROVE;
 
 /// The value of [`APPROVE`] on a user's Secret that accepts the overlap.
 pub(super) const APPROVAL: &str = "nested-database";
@@ -41,7 +41,7 @@ pub(super) fn check(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use bootstrap::internal::DeclaredAccess;
+    use bootstrap::access::declared::DeclaredAccess;
 
     fn owner(database: &str) -> DeclaredUser {
         DeclaredUser {

@@ -3,8 +3,8 @@
 //! The database marks each account that was ever declared, but not when its entry went. So every pilot keeps the names that it has
 //! seen declared. An account without that history may have an application that relies on it, and is only named.
 
-use bootstrap::internal::{DeclaredAccess, DeclaredUser};
-use driver_core::internal::accounts::OpenAccount;
+use bootstrap::access::declared::{DeclaredAccess, DeclaredUser};
+use driver_core::accounts::OpenAccount;
 use serde::{Deserialize, Serialize};
 
 /// Beyond this, the oldest names are forgotten. Their accounts were locked long ago.

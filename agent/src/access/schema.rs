@@ -1,9 +1,10 @@
 //! The pass over the declared objects of a database that has no primary.
 
 use super::{AccessError, within};
-use bootstrap::internal::{AccessSpec, SchemaObject};
-use driver_core::internal::accounts::{Applied, Need, UsersDriver};
-use protocol::record::ClusterRecord;
+use bootstrap::access::AccessSpec;
+use bootstrap::access::schema::SchemaObject;
+use driver_core::accounts::{Applied, Need, UsersDriver};
+use protocol::record::ClusterState;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -41,7 +42,7 @@ pub(crate) async fn apply_all(
     spec: &AccessSpec,
     driver: &dyn UsersDriver,
     address: IpAddr,
-    record: &ClusterRecord,
+    record: &ClusterState,
     wanted_members: u32,
 ) -> Outcome {
     let requested = requested_size(spec, wanted_members);
@@ -67,7 +68,7 @@ pub(crate) async fn apply_all(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use driver_core::internal::accounts::Unmet;
+    use driver_core::accounts::Unmet;
 
     const STORE: SchemaObject<'static> = SchemaObject::UserDatabase { name: "store", members: 3 };
 

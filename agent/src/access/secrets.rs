@@ -1,8 +1,8 @@
 //! The Secrets of one cluster in the Kubernetes API.
 
 use super::{AccessError, within};
+use bootstrap::access::{AccessSpec, Generated};
 use bootstrap::database::{self, Profile};
-use bootstrap::internal::{AccessSpec, Generated};
 use futures_util::TryFutureExt;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;

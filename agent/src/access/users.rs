@@ -2,12 +2,13 @@
 
 use super::secrets::{Entries, Secrets, Stored, new_password};
 use super::{AccessError, nested_databases, within};
-use bootstrap::internal::{
-    DeclaredAccess, DeclaredUser, Login, POOLER_LOGINS, PoolerLogin, PoolerLogins, Target, Urls, security,
-};
+use bootstrap::access::client::{Login, Target, Urls};
+use bootstrap::access::declared::{DeclaredAccess, DeclaredUser};
+use bootstrap::access::{POOLER_LOGINS, PoolerLogin, PoolerLogins};
+use bootstrap::accessors::security;
+use driver_core::accounts::{Grant, Need, UsersDriver};
 use driver_core::credentials::Credentials;
-use driver_core::internal::accounts::{Grant, Need, UsersDriver};
-use policies::replace::APPROVE;
+use policies::assess::approval::APPROVE;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -271,7 +272,7 @@ async fn apply_user(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use driver_core::internal::accounts::Unmet;
+    use driver_core::accounts::Unmet;
 
     #[test]
     fn user_has_access_only_to_the_database_that_was_applied() {

@@ -2,8 +2,8 @@
 
 use super::cluster::Cluster;
 use crate::access::import::{ImportStore, StateError};
-use policies::internal::{Activity, Conflict, Running};
-use protocol::internal::entry;
+use policies::assess::activity::{Activity, Conflict, Running};
+use protocol::record::entry;
 use protocol::request::{PREFIX, pause_reason};
 use std::time::{Duration, Instant};
 

@@ -17,17 +17,17 @@ mod support_matrix;
 pub use check::{ArgFaults, CheckedArgs};
 pub use kind::DatabaseKind;
 
-use crate::backup::{BackupSettings, StorageArgs, WriteArgs, parse_source, with_whole_log};
 use crate::driver::registry;
 use crate::machine::Host;
 use crate::runtime;
 use crate::watchdog::LabelledPod;
 use anyhow::{Context, Error, bail};
 use clap::{ArgMatches, Args, FromArgMatches};
-use driver_core::internal::restore_source::SourceArgs;
-use driver_core::internal::standby::FollowArgs;
+use driver_core::backup::restore_source::SourceArgs;
+use driver_core::backup::{BackupSettings, StorageArgs, WriteArgs, parse_source, with_whole_log};
+use driver_core::standby::FollowArgs;
 use driver_core::{DriverArgs, DriverEntry};
-use policies::document::Kept;
+use policies::world::Kept;
 use std::process::ExitCode;
 use tokio::runtime::Builder;
 

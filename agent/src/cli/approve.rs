@@ -13,9 +13,9 @@ use super::{Done, Output, document, say};
 use crate::runtime::api::{self, ApiError};
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
-use policies::replace::{APPROVE, with_repairs_done, without_isolation};
+use policies::assess::approval::{APPROVE, with_repairs_done, without_isolation};
 use protocol::id::OperationId;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use serde::Serialize;
 use serde_json::json;
 use std::path::PathBuf;
@@ -192,7 +192,7 @@ async fn waiting_in(client: &kube::Client, namespace: &str, cluster: Option<&str
         if cluster.is_some() && name.strip_suffix("-pilots") != cluster {
             continue;
         }
-        let record: ClusterRecord = serde_json::from_str(&record)
+        let record: ClusterState = serde_json::from_str(&record)
             .with_context(|| format!("cannot parse the cluster state in ConfigMap {name}"))?;
         for (condition, approval) in record.awaited() {
             let claim = read(client, &claim_path(namespace, &approval.claim)).await?.unwrap_or_default();

@@ -6,12 +6,11 @@ use super::text::quiet;
 use crate::access::secrets::{IfMissing, Secrets};
 use crate::runtime::api;
 use anyhow::{Context, Error, anyhow, bail};
+use bootstrap::access::{ACCESS_FILE, ACCESS_VARIABLE, AccessSpec};
 use bootstrap::database::Profile;
-use bootstrap::internal::{ACCESS_FILE, ACCESS_VARIABLE, AccessSpec};
 use clap::Args;
 use protocol::id::PilotName;
-use protocol::internal::entry;
-use protocol::record::ClusterRecord;
+use protocol::record::{ClusterState, entry};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -151,7 +150,7 @@ impl Cluster {
     }
 
     /// The cluster state, if the cluster has one. It is an error if any part of it is unreadable.
-    pub(super) async fn record(&self) -> anyhow::Result<Option<ClusterRecord>> {
+    pub(super) async fn record(&self) -> anyhow::Result<Option<ClusterState>> {
         let Some(record) = self.unchecked_record().await? else { return Ok(None) };
         match entry::check(&record) {
             Ok(()) => Ok(Some(record)),
@@ -160,7 +159,7 @@ impl Cluster {
     }
 
     /// The cluster state, for a command that relies on none of its untyped [entries](entry).
-    pub(super) async fn unchecked_record(&self) -> anyhow::Result<Option<ClusterRecord>> {
+    pub(super) async fn unchecked_record(&self) -> anyhow::Result<Option<ClusterState>> {
         let name = format!("{}-pilots", self.name);
         let Some(object) = self.read(&format!("configmaps/{name}")).await? else { return Ok(None) };
         serde_json::from_str(&objects::text(&object, "/data/record")?)

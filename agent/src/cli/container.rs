@@ -7,7 +7,7 @@ use clap::{ArgMatches, Command};
 use driver_core::server_text::{SOCKET_VARIABLE, last_withheld_from, start_withholding};
 use driver_core::task_failure::print_cause;
 use driver_core::{ContainerCommand, DriverEntry};
-use protocol::internal::cause::Cause;
+use protocol::cause::Cause;
 use std::path::Path;
 
 /// Adds each driver's subcommand to `pilot`, unless it already has one of that name.

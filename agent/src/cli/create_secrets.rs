@@ -5,13 +5,14 @@ use super::omitted::OmittedArgs;
 use crate::access::secrets::{Entries, IfMissing, Secrets, new_password};
 use crate::access::users::{UserSecret, update_pooler};
 use crate::access::{AccessError, certificate};
-use crate::kubernetes::translate::CLUSTER;
 use crate::runtime::api;
 use base64::prelude::{BASE64_STANDARD, Engine};
-use bootstrap::internal::{AccessSpec, Generated, PoolerLogins, security};
+use bootstrap::access::{AccessSpec, Generated, PoolerLogins};
+use bootstrap::accessors::security;
 use clap::Args;
 use std::path::PathBuf;
 use std::time::SystemTime;
+use steps::kubernetes::translate::CLUSTER;
 
 #[derive(Debug, Args)]
 pub(super) struct CreateSecretsArgs {

@@ -12,17 +12,19 @@ pub use safeguards::SafeguardFlags;
 
 use super::{Done, USAGE, say};
 use anyhow::{Error, anyhow, bail};
+use bootstrap::accessors::way_to_all;
 use bootstrap::cluster::{self, Cluster, Loaded};
 use bootstrap::database::{self, Profile};
+use bootstrap::inject::kustomize::checked_component;
 use bootstrap::inject::{Companions, Extras, Options, Safeguards, derives_settings, inject_file_with, remove_file};
-use bootstrap::internal::{ChartValues, CheckedValues, checked_component, way_to_all};
 use bootstrap::manifest::read::MAX_FILE_BYTES;
 use bootstrap::manifest::{Map, Value, print};
 use bootstrap::pod::Sidecar;
 use bootstrap::rbac::{self, Subject};
+use bootstrap::values::{ChartValues, CheckedValues};
 use clap::builder::PossibleValuesParser;
 use clap::{Args, ValueEnum};
-use policies::document::Kept;
+use policies::world::Kept;
 use std::io::Read;
 use std::path::Path;
 
@@ -383,7 +385,7 @@ fn inject_with(
         extras.backup_options = args.backup.options();
         extras.restore_from = args.backup.restore_from();
         extras.restore_time = args.backup.restore_time();
-        bootstrap::internal::set_restore_source(&mut extras, args.backup.restore_source());
+        bootstrap::accessors::set_restore_source(&mut extras, args.backup.restore_source());
         args.backup.follow.add_to(&mut extras);
         extras.platform_ids = args.platform_ids;
         extras.companions = match args.output {

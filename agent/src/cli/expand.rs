@@ -7,7 +7,6 @@
 use super::cluster::{KubeArgs, agent, flag, owns};
 use super::objects::{self, items, name_of};
 use super::{Done, request, say};
-use crate::kubernetes::translate::{RETIRED, bytes, expansion};
 use crate::runtime::api;
 use anyhow::{Context, anyhow, bail, ensure};
 use bootstrap::cluster::Quantity;
@@ -17,6 +16,7 @@ use policies::world::ExpansionStage;
 use protocol::request::{PREFIX, STORAGE_SIZE};
 use serde_json::{Value, json};
 use std::time::Duration;
+use steps::kubernetes::translate::{RETIRED, bytes, expansion};
 
 const SIZE: &str = "/spec/resources/requests/storage";
 const SAVED: &str = "statefulset.json";

@@ -3,7 +3,7 @@
 use super::AskArgs;
 use crate::http::gzip;
 use anyhow::{Error, anyhow};
-use driver_core::internal::http1;
+use driver_core::http1;
 use hyper::body::Bytes;
 use hyper::{Request, StatusCode, Uri};
 use serde::de::DeserializeOwned;

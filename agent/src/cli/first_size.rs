@@ -3,7 +3,6 @@
 
 use super::objects::{change, read, text};
 use super::{Done, say, stuck_pods};
-use crate::kubernetes::translate::{WANTED_SIZE, noted};
 use crate::runtime::api;
 use anyhow::{Context, bail};
 use bootstrap::cluster;
@@ -16,6 +15,7 @@ use protocol::request::{OMITTED, PREFIX};
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::time::Duration;
+use steps::kubernetes::translate::{WANTED_SIZE, noted};
 
 /// Others write on a set that was just made, its controller first: so often it is read anew.
 const TRIES: u32 = 20;

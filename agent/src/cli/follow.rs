@@ -7,9 +7,9 @@ use super::{Done, Output, admission, document, say};
 use crate::access::import::ImportStore;
 use anyhow::{Context, Error, anyhow, bail};
 use clap::{Args, Subcommand};
-use policies::internal::Activity;
+use policies::assess::activity::Activity;
 use std::time::{Duration, Instant};
-use steps::internal::import::{Approval, Import, Step, WrongStep};
+use steps::import::{Approval, Import, Step, WrongStep};
 
 const POLL_EVERY: Duration = Duration::from_millis(200);
 /// A step that shows no change is repeated on the terminal this often.

@@ -16,7 +16,7 @@ use protocol::id::OperationId;
 use protocol::job::JobKind;
 use protocol::maintenance::{RunRecord, RunState};
 use protocol::rebuild::{REBUILD, RebuildRequest, Target};
-use protocol::record::{ClusterRecord, Condition};
+use protocol::record::{ClusterState, Condition};
 use protocol::request::{JOBS, JobRequest, parse_scope};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -142,7 +142,7 @@ fn annotation(kind: &str, request: JobRequest, from: Option<String>) -> anyhow::
 async fn send(args: &RequestArgs, kind: &str, request: JobRequest, from: Option<String>) -> Done {
     let cancel = request.cancel;
     let value = annotation(kind, request, from)?;
-    let is_handled = |record: &ClusterRecord| outcome(&record.jobs, kind, &value).is_some();
+    let is_handled = |record: &ClusterState| outcome(&record.jobs, kind, &value).is_some();
     let Some(record) = args.send(kind, Some(&value), is_handled).await? else { return say("requested\n") };
     match outcome(&record.jobs, kind, &value).and_then(Result::err) {
         Some(why) => Err(anyhow!(quiet(&why))),
@@ -151,7 +151,7 @@ async fn send(args: &RequestArgs, kind: &str, request: JobRequest, from: Option<
     }
 }
 
-fn listing(record: &ClusterRecord) -> Listing<'_> {
+fn listing(record: &ClusterState) -> Listing<'_> {
     let conditions = [
         PAUSED.name,
         JOB_FAILING,
@@ -171,7 +171,7 @@ fn listing(record: &ClusterRecord) -> Listing<'_> {
     }
 }
 
-fn listed(record: &ClusterRecord, name: &'static str, kind: JobKind) -> Option<Listed> {
+fn listed(record: &ClusterState, name: &'static str, kind: JobKind) -> Option<Listed> {
     let members_total = record.members.len();
     if kind == JobKind::Cleanup {
         let (job, left) = (&record.jobs.cleanup.as_ref()?.job, cleanup::outstanding(record).count());
@@ -202,13 +202,13 @@ fn listed(record: &ClusterRecord, name: &'static str, kind: JobKind) -> Option<L
     })
 }
 
-fn listed_rebuild(record: &ClusterRecord) -> Option<Listed> {
+fn listed_rebuild(record: &ClusterState) -> Option<Listed> {
     let run = record.jobs.rebuild().run?;
     let target = Target::of_scope(run.scope.as_deref())?;
     Some(Listed { scope: target.only, from: Some(target.source), ..listed_run(record, REBUILD, &run) })
 }
 
-fn listed_run(record: &ClusterRecord, name: &'static str, run: &RunRecord) -> Listed {
+fn listed_run(record: &ClusterState, name: &'static str, run: &RunRecord) -> Listed {
     let present = record.members.values().filter(|member| run.done.contains(&member.identity)).count();
     let is_finished = run.state == RunState::Finished;
     Listed {

@@ -3,7 +3,7 @@
 use super::cluster::{Cluster, KubeArgs};
 use super::paint::{Paint, Tone};
 use super::source::Source;
-use super::state::ClusterState;
+use super::state::StateDocument;
 use super::table::{self, Cell};
 use super::text::{quiet, since_unix};
 use super::{Done, Output, document, say};
@@ -81,7 +81,7 @@ async fn row(cluster: &Cluster, timeout: Duration) -> Row {
     if row.members == 0 {
         return Row { health: "stopped", ..row };
     }
-    let read = async { Source::best(cluster, timeout).await?.get::<ClusterState>("/state").await };
+    let read = async { Source::best(cluster, timeout).await?.get::<StateDocument>("/state").await };
     let state = match read.await {
         Ok(state) => state,
         Err(error) => return Row { health: "unknown", summary: format!("{error:#}"), ..row },
@@ -103,7 +103,7 @@ async fn row(cluster: &Cluster, timeout: Duration) -> Row {
 }
 
 /// The last report of an unreachable pilot says nothing about the present.
-pub(super) fn primary(state: &ClusterState) -> Option<&PilotName> {
+pub(super) fn primary(state: &StateDocument) -> Option<&PilotName> {
     let reachable = state.document.members.iter().filter(|member| member.liveness == Liveness::Live);
     let reports = reachable.filter_map(|member| state.admin.get_key_value(&member.name));
     let claims = reports.filter(|(_, report)| report.role == Some(MemberRole::Primary));

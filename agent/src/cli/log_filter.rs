@@ -1,4 +1,4 @@
-//! Makes a `PILOT_LOG` filter for `agent`, `agent::driver` or `agent::backup` apply to the driver crates.
+//! Makes a `PILOT_LOG` filter for `agent`, `agent::driver` or `driver_core::backup` apply to the driver crates.
 //!
 //! A log target is a module's real path, but users know these modules by the paths at which `agent` exports them.
 
@@ -39,7 +39,7 @@ fn real_targets(target: &str) -> Vec<String> {
         vec!["driver_".to_owned()]
     } else if let Some(module) = target.strip_prefix("agent::driver::") {
         vec![format!("driver_{module}"), format!("driver_core::{module}")]
-    } else if let Some(rest) = target.strip_prefix("agent::backup") {
+    } else if let Some(rest) = target.strip_prefix("driver_core::backup") {
         vec![format!("driver_core::backup{rest}")]
     } else {
         Vec::new()
@@ -53,7 +53,10 @@ mod tests {
     #[test]
     fn exported_paths_select_the_driver_crates() {
         assert_eq!(with_driver_crates("warn,agent=debug"), "warn,agent=debug,driver_=debug");
-        assert_eq!(with_driver_crates("agent::backup::store"), "agent::backup::store,driver_core::backup::store");
+        assert_eq!(
+            with_driver_crates("driver_core::backup::store"),
+            "driver_core::backup::store,driver_core::backup::store"
+        );
         assert_eq!(
             with_driver_crates("agent::driver::model=off"),
             "agent::driver::model=off,driver_model=off,driver_core::model=off"

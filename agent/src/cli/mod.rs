@@ -93,7 +93,7 @@ use anyhow::{Context, Error, anyhow};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, CommandFactory, Parser, Subcommand, ValueEnum};
 use dispatch::Invocation;
-use policies::document::Kept;
+use policies::world::Kept;
 use std::ffi::OsString;
 use std::fmt::Display;
 use std::process::ExitCode;

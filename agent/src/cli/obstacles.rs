@@ -6,7 +6,7 @@ use super::text::quiet;
 use anyhow::anyhow;
 use serde_json::Value;
 use std::time::Duration;
-use steps::internal::pod_facts;
+use steps::kubernetes::translate::pods::pod as pod_facts;
 
 const EXPLAIN_WITHIN: Duration = Duration::from_secs(3);
 

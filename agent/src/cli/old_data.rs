@@ -5,7 +5,7 @@ use super::live_state::LiveState;
 use super::paint::Paint;
 use super::request::RequestArgs;
 use super::source::Source;
-use super::state::ClusterState;
+use super::state::StateDocument;
 use super::table::{self, Cell};
 use super::text::{bytes, quiet};
 use super::{AskArgs, Done, Output, document, fetch, say};
@@ -14,7 +14,7 @@ use anyhow::bail;
 use clap::{Args, Command, Subcommand};
 use policies::policy::schedule::rfc3339;
 use protocol::id::PilotName;
-use protocol::internal::old_data::{KEPT, OldDataReport, REQUEST};
+use protocol::restore::old_data::{KEPT, OldDataReport, REQUEST};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -91,7 +91,7 @@ pub(super) async fn run(command: OldDataCommand) -> Done {
     }
 }
 
-fn reports(state: &ClusterState) -> Reports {
+fn reports(state: &StateDocument) -> Reports {
     let members = state.writes.members.iter();
     members.filter_map(|(name, health)| Some((name.clone(), health.old_data.clone()?))).collect()
 }
@@ -132,7 +132,7 @@ async fn follow(source: &Source, listed: &Reports, until: u64) -> anyhow::Result
     let mut shown = None;
     let mut live = LiveState::default();
     loop {
-        let state: ClusterState = fetch::read(&live.of(source).await?)?;
+        let state: StateDocument = fetch::read(&live.of(source).await?)?;
         let left = reports(&state);
         let is_done = |name: &PilotName| {
             state.writes.members.contains_key(name) && left.get(name).is_none_or(|data| data.oldest > until)
@@ -155,7 +155,7 @@ async fn follow(source: &Source, listed: &Reports, until: u64) -> anyhow::Result
     }
 }
 
-fn obstacle(state: &ClusterState, left: &Reports) -> String {
+fn obstacle(state: &StateDocument, left: &Reports) -> String {
     let mut notices = overview(&state.document).into_iter().flat_map(|overview| &overview.notices);
     if let Some(notice) = notices.find(|notice| notice.message.starts_with(KEPT)) {
         return notice.message.clone();

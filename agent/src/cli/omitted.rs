@@ -4,7 +4,7 @@ use super::objects::{read, text};
 use anyhow::Context;
 use clap::Args;
 use protocol::defaults::{self, Field};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 
 #[derive(Debug, Default, Args)]
 pub(super) struct OmittedArgs {
@@ -20,7 +20,7 @@ impl OmittedArgs {
         let name = bootstrap::names::record(cluster);
         let path = format!("/api/v1/namespaces/{namespace}/configmaps/{name}");
         let Some(state) = read(client, &path).await? else { return Ok(()) };
-        let record: ClusterRecord = serde_json::from_str(&text(&state, "/data/record")?)
+        let record: ClusterState = serde_json::from_str(&text(&state, "/data/record")?)
             .with_context(|| format!("cannot parse the cluster state in ConfigMap {name}"))?;
         defaults::check(&Field::parse_list(omitted), &record).with_context(|| cluster.to_owned())
     }

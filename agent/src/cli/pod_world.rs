@@ -3,13 +3,13 @@
 use super::cluster::Cluster;
 use super::objects;
 use anyhow::Context;
-use policies::world::{PodFacts, SetFacts, World};
-use steps::internal::revision_facts;
+use policies::world::{ObservedState, PodFacts, SetFacts};
+use steps::kubernetes::translate::pods::revision as revision_facts;
 
 /// A world with the pod's StatefulSet, and the template that the pod was created from.
-pub(super) async fn read(cluster: &Cluster, set: &SetFacts, pod: &PodFacts) -> anyhow::Result<World> {
+pub(super) async fn read(cluster: &Cluster, set: &SetFacts, pod: &PodFacts) -> anyhow::Result<ObservedState> {
     let wanted = set.revision.as_ref().context("the StatefulSet controller has not seen the change")?;
-    let mut world = World::of(set.clone());
+    let mut world = ObservedState::of(set.clone());
     if let Some(made) = pod.revision.as_ref().filter(|made| *made != wanted) {
         let path = format!("/apis/apps/v1/namespaces/{}/controllerrevisions/{made}", cluster.namespace);
         let revision = objects::read(&cluster.client, &path).await?;

@@ -9,12 +9,14 @@ use super::paint::{Paint, Tone};
 use super::table::{self, Cell};
 use super::{Done, FAILED, Output, PolicyCommand, document, say};
 use anyhow::{Context, bail};
-use bootstrap::internal::policy_warnings;
+use bootstrap::resource::check::intent::policy_warnings;
 use policies::decide::Limits;
-use policies::fault::Faults;
-use policies::internal::{ScaleRule, changed_json_settings, json_settings, scale_rules, written_rules};
+use policies::policy::automation::rule::ScaleRule;
+use policies::policy::automation::short_forms::{scale_rules, written_rules};
+use policies::policy::fault::Faults;
+use policies::policy::json_settings::{changed_json_settings, json_settings};
+use policies::policy::setting::{Applies, Value};
 use policies::policy::{Change, Explained, Policy, Preset, automation};
-use policies::setting::{Applies, Value};
 use serde_json::json;
 
 pub(super) fn run(command: PolicyCommand, matches: &clap::ArgMatches) -> Done {
@@ -125,7 +127,7 @@ fn exclusion_lines(policy: &Policy) -> String {
 fn cooldown_lines(policy: &Policy) -> String {
     let mut lines = String::new();
     for rule in scale_rules(policy) {
-        let (duration, setting) = policies::internal::cooldown(policy, &rule.step);
+        let (duration, setting) = policies::policy::scaling::cooldown(policy, &rule.step);
         if !duration.is_zero() {
             lines += &format!("cooldown of {}: {} ({setting})\n", rule.name, humantime::format_duration(duration));
         }

@@ -4,7 +4,7 @@ use super::cluster::{Cluster, KubeArgs};
 use super::objects;
 use anyhow::{Context, bail};
 use clap::Args;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::request::PREFIX;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
@@ -31,8 +31,8 @@ impl RequestArgs {
         &self,
         name: &str,
         value: Option<&str>,
-        is_confirmed: impl Fn(&ClusterRecord) -> bool,
-    ) -> anyhow::Result<Option<ClusterRecord>> {
+        is_confirmed: impl Fn(&ClusterState) -> bool,
+    ) -> anyhow::Result<Option<ClusterState>> {
         let cluster = Cluster::connect(&self.kube, self.cluster.as_deref()).await?;
         let path = format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", cluster.namespace, cluster.name);
         merge(&cluster.client, &path, &json!({ "metadata": { "annotations": { format!("{PREFIX}{name}"): value } } }))

@@ -3,38 +3,38 @@
 use crate::http::summary::admin::AdminView;
 use crate::http::summary::ring::RingOverview;
 use crate::http::summary::writes::Writes;
-use crate::pilot::state::StateDocument;
 use protocol::admin::{AdminReport, AdminReports};
+use protocol::health::MemberHealth;
 use protocol::id::PilotName;
-use protocol::internal::health::MemberHealth;
 use serde::Deserialize;
 use serde_json::Value;
 use std::sync::Arc;
-use steps::internal::primary::PrimaryStatus;
+use steps::pilot::primary::status::PrimaryStatus;
+use steps::pilot::state::StateDocument;
 
 /// The state document, and the admin reports that travel beside it.
 #[derive(Deserialize)]
 #[serde(try_from = "Value")]
-pub(super) struct ClusterState {
+pub(super) struct StateDocument {
     pub(super) document: StateDocument,
     pub(super) admin: AdminReports,
     pub(super) ring: Option<RingOverview>,
     pub(super) writes: Writes,
 }
 
-impl ClusterState {
+impl StateDocument {
     pub(super) fn admin_view(&self) -> AdminView {
         AdminView::with_ring(&self.document, &self.admin, self.ring.clone()).with_writes(self.writes.clone())
     }
 }
 
-impl From<StateDocument> for ClusterState {
+impl From<StateDocument> for StateDocument {
     fn from(document: StateDocument) -> Self {
         Self { document, admin: AdminReports::new(), ring: None, writes: Writes::default() }
     }
 }
 
-impl TryFrom<Value> for ClusterState {
+impl TryFrom<Value> for StateDocument {
     type Error = serde_json::Error;
 
     /// A report that this release cannot read is left out.

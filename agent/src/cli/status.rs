@@ -2,14 +2,13 @@
 
 use super::paint::{Paint, Tone};
 use super::source::Source;
-use super::state::ClusterState;
+use super::state::StateDocument;
 use super::table::{self, Cell};
 use super::text::{bytes, duration, quiet};
 use super::{DEGRADED, Done, Output, StatusArgs, document, fetch, say};
 use crate::http::summary::admin::AdminView;
 use crate::http::summary::ring::RingOverview;
 use crate::http::summary::{self, Level, Line, Summary, peers};
-use crate::pilot::state::{MemberState, StateDocument};
 use protocol::admin::HealthLevel;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
@@ -17,6 +16,7 @@ use protocol::overview::Estimate;
 use protocol::report::{ApiReach, OperationReport, Role};
 use protocol::view::Liveness;
 use std::fmt::Write;
+use steps::pilot::state::{MemberState, StateDocument};
 
 const UNHEALTHY: u8 = 4;
 /// The table of more members pushes the headline off the screen.
@@ -39,7 +39,7 @@ pub(super) async fn run(args: StatusArgs, matches: &clap::ArgMatches) -> Done {
     if args.watch {
         return super::watch::run(&args, source).await;
     }
-    let state: ClusterState = match args.output {
+    let state: StateDocument = match args.output {
         // Whatever a newer pilot says is passed on; only its health must be understood.
         Output::Json | Output::Yaml => {
             let found = source.get("/state").await?;
@@ -68,7 +68,7 @@ pub(super) fn code(state: &StateDocument) -> u8 {
 }
 
 /// The whole screen.
-pub(super) fn render(state: &ClusterState, namespace: Option<&str>, paint: Paint, wide: bool) -> String {
+pub(super) fn render(state: &StateDocument, namespace: Option<&str>, paint: Paint, wide: bool) -> String {
     let admin = &state.admin_view();
     let state = &state.document;
     let summary = Summary::of(state, admin, namespace);

@@ -1,25 +1,25 @@
 //! `pilot status`, `pilot why` and the metrics of a cluster with a sick volume, stalled commits or a change of primary.
 
 use super::paint::Paint;
-use super::state::ClusterState;
+use super::state::StateDocument;
 use super::{Cli, Command, list, status, why};
 use crate::http::sample::{decisions, healthy, name, overview};
 use crate::http::summary::protection::{AtRisk, at_risk};
 use crate::http::{Board, Health, answer};
-use crate::pilot::state::StateDocument;
 use clap::Parser;
 use http_body_util::BodyExt;
 use protocol::admin::{AdminReport, ClusterHealth, HealthLevel, MemberRole};
 use protocol::archive::{ArchiveStatus, TimeRange};
+use protocol::backup::drill::PassedDrill;
+use protocol::backup::protection::ProtectionReport;
 use protocol::database::DatabasePhase;
-use protocol::internal::bottleneck::{Bottleneck, BottleneckCause};
-use protocol::internal::drill::PassedDrill;
-use protocol::internal::health::{CommitState, HealthReports, MemberHealth, VolumeCondition};
-use protocol::internal::protection::ProtectionReport;
+use protocol::health::bottleneck::{Bottleneck, BottleneckCause};
+use protocol::health::{CommitState, HealthReports, MemberHealth, VolumeCondition};
 use protocol::overview::Notice;
 use protocol::time::Timestamp;
 use protocol::view::Liveness;
-use steps::internal::primary::{ChangeCause, FailedHandOver, PrimaryChange, PrimaryStatus};
+use steps::pilot::primary::status::{ChangeCause, FailedHandOver, PrimaryChange, PrimaryStatus};
+use steps::pilot::state::StateDocument;
 
 /// What `orders-1` knows. At first the cluster is healthy, and `orders-0` is its primary.
 struct Cluster {
@@ -61,7 +61,7 @@ impl Cluster {
         String::from_utf8(response.into_body().collect().await.unwrap().to_bytes().to_vec()).unwrap()
     }
 
-    async fn served(&self) -> ClusterState {
+    async fn served(&self) -> StateDocument {
         serde_json::from_str(&self.get("/state").await).unwrap()
     }
 

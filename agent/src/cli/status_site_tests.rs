@@ -6,9 +6,9 @@ use crate::http::sample::{decisions, healthy, name, overview};
 use crate::http::{Board, Health, answer};
 use http_body_util::BodyExt;
 use protocol::admin::{AdminReport, MemberRole};
-use protocol::internal::health::{CommitState, MemberHealth};
-use protocol::internal::standby::{CopyReport, Site, SiteRole, StandbyReport};
+use protocol::health::{CommitState, MemberHealth};
 use protocol::overview::Notice;
+use protocol::standby::{CopyReport, Site, SiteRole, StandbyReport};
 use std::sync::Arc;
 
 const HOUR: u64 = 3600;

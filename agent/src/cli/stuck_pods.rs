@@ -6,17 +6,17 @@ use super::objects::{self, items, name_of};
 use super::pod_world;
 use super::source::Source;
 use super::{Done, fetch, first_size};
-use crate::kubernetes::translate;
 use crate::runtime::api;
 use anyhow::{Context, Error};
 use bootstrap::pod::PILOT;
 use clap::Args;
-use policies::internal::has_pilot_image;
-use policies::world::{PodFacts, World};
+use policies::reconcile::sidecar::has_pilot_image;
+use policies::world::{ObservedState, PodFacts};
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
-use steps::internal::pod_facts;
+use steps::kubernetes::translate;
+use steps::kubernetes::translate::pods::pod as pod_facts;
 
 /// Set by the chart. An older pilot ignores a variable, but fails on a flag that it does not know.
 pub(super) const VARIABLE: &str = "PILOT_REPAIR_PODS";
@@ -55,7 +55,7 @@ enum Repair<'a> {
     PilotImage(&'a str),
 }
 
-fn repair_for<'a>(world: &'a World, pod: &PodFacts) -> Option<Repair<'a>> {
+fn repair_for<'a>(world: &'a ObservedState, pod: &PodFacts) -> Option<Repair<'a>> {
     let set = &world.set;
     if world.is_paused() || pod.terminating || set.rolls_itself {
         return None;
@@ -172,13 +172,13 @@ async fn recreate(cluster: &Cluster, pod: &Value) -> anyhow::Result<()> {
 mod tests {
     use super::*;
 
-    fn world() -> World {
+    fn world() -> ObservedState {
         let set = json!({
             "metadata": { "name": "orders", "uid": "set", "resourceVersion": "1" },
             "spec": { "template": { "spec": { "initContainers": [{ "name": PILOT, "image": "good" }] } } },
             "status": { "updateRevision": "new" },
         });
-        World::of(translate::set(&set).unwrap())
+        ObservedState::of(translate::set(&set).unwrap())
     }
 
     fn pod(revision: &str, status: &Value) -> PodFacts {

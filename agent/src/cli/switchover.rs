@@ -7,12 +7,12 @@ use super::text::quiet;
 use super::{AskArgs, Done, admission, report, say};
 use anyhow::{anyhow, bail};
 use clap::{Args, Command};
-use policies::internal::Activity;
+use policies::assess::activity::Activity;
 use policies::job::outcome;
 use protocol::admin::{AdminReports, MemberRole};
 use protocol::id::PilotName;
 use protocol::primary::SwitchoverRequest;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::request::SWITCHOVER;
 use serde::Deserialize;
 use std::time::{Duration, SystemTime};
@@ -62,7 +62,7 @@ pub(super) async fn run(args: SwitchoverArgs) -> Done {
     let admitted = admission::require_beside_import(&cluster, Activity::Switchover).await;
     admitted.map_err(|conflict| anyhow!("the switchover is refused, because {conflict}"))?;
     let value = request.to_string();
-    let is_handled = |record: &ClusterRecord| outcome(&record.jobs, SWITCHOVER, &value).is_some();
+    let is_handled = |record: &ClusterState| outcome(&record.jobs, SWITCHOVER, &value).is_some();
     let Some(record) = target.send(SWITCHOVER, Some(&value), is_handled).await? else {
         return say("switchover requested\n");
     };

@@ -1,17 +1,17 @@
 //! What people see, pinned; and commands against a served pilot.
 
 use super::paint::Paint;
-use super::state::ClusterState;
+use super::state::StateDocument;
 use super::{AgentArgs, AskArgs, Cli, Command, DatabaseKind, fetch, policy, status, why};
 use crate::golden::check as golden;
 use crate::http::sample::{decisions, name, state};
 use crate::http::{Board, Health, serve};
-use crate::pilot::state::{DecisionsDocument, MemberState, StateDocument};
 use clap::Parser;
 use protocol::id::PilotName;
 use protocol::search::{self, HealthStatus, SearchReport};
 use protocol::view::Liveness;
 use std::time::Duration;
+use steps::pilot::state::{DecisionsDocument, MemberState, StateDocument};
 
 #[test]
 fn the_command_line_is_sound() {
@@ -383,7 +383,7 @@ fn search_member_without_a_pool_is_not_shown_in_a_rack() {
 }
 
 fn notes(state: &StateDocument, member: &MemberState) -> Vec<String> {
-    status::notes(state, &ClusterState::from(state.clone()).admin_view(), member)
+    status::notes(state, &StateDocument::from(state.clone()).admin_view(), member)
 }
 
 #[test]

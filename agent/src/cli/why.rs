@@ -2,7 +2,7 @@
 
 use super::paint::{Paint, Tone};
 use super::source::Source;
-use super::state::ClusterState;
+use super::state::StateDocument;
 use super::table::{self, Cell};
 use super::text::{ago, duration, quiet};
 use super::{Done, Output, WhyArgs, document, say, status, why_locks, why_new_primary};
@@ -10,9 +10,9 @@ use crate::http::summary::admin::AdminView;
 use crate::http::summary::rules::{self, RuleLine};
 use crate::http::summary::timeline::{self, Event, mentions};
 use crate::http::summary::{Finding, Level, Summary};
-use crate::pilot::state::{DecisionsDocument, StateDocument};
 use policies::plan::Rule;
 use serde_json::{Value, json};
+use steps::pilot::state::{DecisionsDocument, StateDocument};
 
 /// Moves each `-n` to the flag that it stands for.
 pub(super) fn resolve(mut args: WhyArgs) -> WhyArgs {
@@ -38,7 +38,9 @@ pub(super) async fn run(args: WhyArgs) -> Done {
         Output::Json | Output::Yaml => {
             let mut decisions: Value = source.get("/decisions").await?;
             // The decisions are passed on even if this release cannot read the state.
-            if let (Some(fields), Ok(mut state)) = (decisions.as_object_mut(), source.get::<ClusterState>("/state").await) {
+            if let (Some(fields), Ok(mut state)) =
+                (decisions.as_object_mut(), source.get::<StateDocument>("/state").await)
+            {
                 why_new_primary::add_slowdown(&source, &mut state).await;
                 let summary = Summary::of(&state.document, &state.admin_view(), args.kube.namespace.as_deref());
                 let brief = |it: &Finding| json!({ "level": it.level, "message": it.message, "action": it.action });
@@ -51,7 +53,7 @@ pub(super) async fn run(args: WhyArgs) -> Done {
         }
         Output::Text | Output::Wide => {
             let decisions: DecisionsDocument = source.get("/decisions").await?;
-            let mut state: ClusterState = source.get("/state").await?;
+            let mut state: StateDocument = source.get("/state").await?;
             why_new_primary::add_slowdown(&source, &mut state).await;
             say(&render(&state, &decisions, &args, Paint::for_stdout()))?;
             if let Some(cluster) = source.cluster() {
@@ -63,7 +65,9 @@ pub(super) async fn run(args: WhyArgs) -> Done {
                 // A slow statement, or clients that give up on a lock at once, raise no bottleneck.
                 if Summary::of(&state.document, &state.admin_view(), None).level == Level::Healthy {
                     let top = format!("pilot top -n {} {}", cluster.namespace, quiet(&cluster.name));
-                    say(&format!("\nIf clients wait or time out, `{top}` shows where the time goes, and what blocks it.\n"))?;
+                    say(&format!(
+                        "\nIf clients wait or time out, `{top}` shows where the time goes, and what blocks it.\n"
+                    ))?;
                 }
             }
             Ok(status::code(&state.document))
@@ -72,7 +76,7 @@ pub(super) async fn run(args: WhyArgs) -> Done {
 }
 
 /// The answer, then the history. Both are limited to the subject, if one is given.
-pub(super) fn render(state: &ClusterState, decisions: &DecisionsDocument, args: &WhyArgs, paint: Paint) -> String {
+pub(super) fn render(state: &StateDocument, decisions: &DecisionsDocument, args: &WhyArgs, paint: Paint) -> String {
     let admin = &state.admin_view();
     let meaning: fn(Rule) -> &'static str =
         if state.admin.is_empty() || state.ring.is_some() { meaning } else { neutral_meaning };

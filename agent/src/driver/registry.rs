@@ -1,9 +1,9 @@
 //! The databases that this binary can drive. Shared code reaches a database only through its entry here.
 
+use driver_core::backup::drops::Scanner;
 use driver_core::backup::format::Marker;
 use driver_core::backup::offline::OfflineBackups;
-use driver_core::internal::drops::Scanner;
-use driver_core::internal::signs::DeclaredLimit;
+use driver_core::health::signs::DeclaredLimit;
 use driver_core::{DriverEntry, DriverFlag};
 
 /// Every database, in the order of the help text. Add a new one before the model database.
@@ -21,7 +21,7 @@ pub(crate) static ALL: &[&dyn DriverEntry] = &[
 ];
 
 /// The limits that drivers declare. They are in one list, because `/state` does not name the database.
-pub(crate) static LIMITS: &[DeclaredLimit] = &[driver_search::internal::SHARD_LIMIT];
+pub(crate) static LIMITS: &[DeclaredLimit] = &[driver_search::load::SHARD_LIMIT];
 
 /// No driver has this name.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -43,9 +43,9 @@ pub(crate) fn backup_reader(marker: &Marker) -> Option<&'static dyn OfflineBacku
 
 /// What finds drops in the log that belongs to this backup.
 pub(crate) fn drop_scanner(marker: &Marker) -> Option<Box<dyn Scanner>> {
-    driver_mongodb::internal::drop_scanner(marker)
-        .or_else(|| driver_mysql::internal::drop_scanner(marker))
-        .or_else(|| driver_postgresql::internal::drop_scanner(marker))
+    driver_mongodb::drop_scanner::drop_scanner(marker)
+        .or_else(|| driver_mysql::drop_scanner::drop_scanner(marker))
+        .or_else(|| driver_postgresql::drop_scanner::drop_scanner(marker))
 }
 
 /// The help text of `--database`.

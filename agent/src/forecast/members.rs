@@ -2,8 +2,8 @@
 
 use super::Snapshot;
 use policies::database::Predicted;
-use policies::version::skips_gate;
-use policies::world::{ClaimFacts, ObjectRead, PilotFacts, PodFacts, ResourceVersion, World};
+use policies::world::version::skips_gate;
+use policies::world::{ClaimFacts, ObjectRead, ObservedState, PilotFacts, PodFacts, ResourceVersion};
 use protocol::admin::{AdminReport, Drain};
 use protocol::database::{DatabasePhase, RingMember, RingStatus, Versions, VolumeState};
 use protocol::epoch::Epoch;
@@ -18,7 +18,7 @@ impl Snapshot {
     }
 
     /// Does the StatefulSet controller's work. Returns the members whose pods it starts to terminate.
-    pub(super) fn follow_replicas(&mut self, seen: &World) -> Vec<PilotName> {
+    pub(super) fn follow_replicas(&mut self, seen: &ObservedState) -> Vec<PilotName> {
         let is_member =
             |name: &PilotName| seen.record.as_ref().is_some_and(|facts| facts.record.members.contains_key(name));
         let mut terminated = Vec::new();
@@ -71,7 +71,7 @@ impl Snapshot {
     }
 
     /// Gives this name a pod from the current template. A member starts in it, and any other pod waits to join.
-    pub(super) fn recreate(&mut self, seen: &World, name: &PilotName) {
+    pub(super) fn recreate(&mut self, seen: &ObservedState, name: &PilotName) {
         let (Some(set), Some(facts)) = (seen.set_of(name), &seen.record) else { return };
         let member = facts.record.members.get(name);
         let report = match member {
@@ -112,7 +112,7 @@ impl Snapshot {
     }
 
     /// The report of a new pod, modelled on a serving member's. Its PVC is created unless one was kept.
-    fn newcomer(&mut self, seen: &World, name: &PilotName) -> Option<Report> {
+    fn newcomer(&mut self, seen: &ObservedState, name: &PilotName) -> Option<Report> {
         let object = self.new_object(self.names.claim(name));
         let new = ClaimFacts {
             object,
@@ -168,7 +168,7 @@ impl Snapshot {
     }
 
     /// Removes a bootstrapping member from the rings. Its peers know its host ID before its own pilot does.
-    pub(super) fn forget_joiners(&mut self, seen: &World) {
+    pub(super) fn forget_joiners(&mut self, seen: &ObservedState) {
         let ring = serving(seen).and_then(|(_, report)| report.ring.as_deref()).unwrap_or_default();
         for line in ring.iter().filter(|line| line.status == RingStatus::Joining) {
             self.update_rings(&line.identity, false);
@@ -197,7 +197,7 @@ impl Snapshot {
 }
 
 /// The first member that serves.
-fn serving(world: &World) -> Option<(&PilotName, &Report)> {
+fn serving(world: &ObservedState) -> Option<(&PilotName, &Report)> {
     world
         .pods
         .keys()
@@ -206,7 +206,7 @@ fn serving(world: &World) -> Option<(&PilotName, &Report)> {
 }
 
 /// The check that a pilot makes before it starts its database.
-fn version_fits(world: &World, versions: &Versions) -> bool {
+fn version_fits(world: &ObservedState, versions: &Versions) -> bool {
     let others =
         || world.pods.keys().filter_map(|name| Some((name, world.live_report(name)?.database.version.as_deref()?)));
     world.versions.and_then(|rules| rules.refuse_beside(versions, others())).is_none()

@@ -13,26 +13,26 @@ mod spares;
 pub(crate) use error::Error;
 pub(crate) use snapshot::Snapshot;
 
-use crate::kubernetes::translate::{self, EPOCH, WANTED_SIZE};
 use policies::automation::Tracker;
 use policies::database::{DatabaseTraits, Predicted};
 use policies::decide::{Limits, decide_with};
-use policies::internal::resize::{PodChange, PodPatch, assume, pod_patch};
-use policies::internal::{Step as RuleStep, scale_rules};
 use policies::job;
 use policies::plan::condition::UPGRADE_PAUSED;
-use policies::plan::{Act, Reason, Rule, Verdict};
+use policies::plan::pod_patch::{PodChange, PodPatch, assume, pod_patch};
+use policies::plan::{self, Reason, Rule, Verdict};
 use policies::policy::Policy;
 use policies::policy::automation::Outcome;
-use policies::world::{ClaimSize, Owned, RuleFacts, World};
+use policies::policy::automation::rule::Step as RuleStep;
+use policies::policy::automation::short_forms::scale_rules;
+use policies::world::{ClaimSize, ObservedState, Owned, RuleFacts};
 use protocol::admin::Goal;
+use protocol::backup::protection::Protection;
 use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
-use protocol::internal::command::AdminCommand;
-use protocol::internal::operation::OperationKind;
-use protocol::internal::protection::Protection;
 use protocol::job::{JobAssignment, JobKind, JobState, JobStatus};
 use protocol::order::OrderKind;
+use protocol::order::command::AdminCommand;
+use protocol::record::operation::OperationKind;
 use protocol::record::{Approval, Condition, Intent, IntentKind};
 use protocol::repair::{RepairState, RepairWish};
 use protocol::time::Timestamp;
@@ -40,6 +40,8 @@ use serde::Serialize;
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
+use steps::kubernetes::translate;
+use steps::kubernetes::translate::{EPOCH, WANTED_SIZE};
 
 /// No operation needs this many decisions for one member.
 const PASSES_PER_MEMBER: usize = 60;
@@ -166,10 +168,10 @@ impl Run {
                 return Ok(true);
             };
             // A refused replica count is set back, and is no longer reported after that.
-            if matches!(act, Act::Scale(..)) && reason.verdict == Verdict::Refuse {
+            if matches!(act, plan::Action::Scale(..)) && reason.verdict == Verdict::Refuse {
                 self.cluster.blocked.push(reason.clone());
             }
-            if let Act::Order { to, operation, kind: OrderKind::Administer { goal }, .. } = &act {
+            if let plan::Action::Order { to, operation, kind: OrderKind::Administer { goal }, .. } = &act {
                 match AdminCommand::decode(*goal, operation) {
                     AdminCommand::Call(call) => return Ok(self.call(to, &call)),
                     AdminCommand::HandOver(hand_over) => {
@@ -206,7 +208,7 @@ impl Run {
 
     /// Bookkeeping in the cluster state has no reason, because it posts no Event. It is no step either.
     fn write_silently(&mut self, act: Act) -> Result<(), Error> {
-        let Act::WriteRecord(_, record) = act else { return Err(Error::NoReason) };
+        let plan::Action::WriteRecord(_, record) = act else { return Err(Error::NoReason) };
         self.cluster.world.record.as_mut().ok_or(Error::NotInitialized)?.record = *record;
         Ok(())
     }
@@ -250,7 +252,7 @@ impl Run {
     }
 
     /// Completes a backup, an admin call, and a bootstrap, decommission or restart that needs no further command.
-    fn finish_running_work(&mut self, seen: &World) {
+    fn finish_running_work(&mut self, seen: &ObservedState) {
         for report in self.cluster.database.admin.values_mut().filter(|report| report.busy) {
             Arc::make_mut(report).busy = false;
         }
@@ -272,7 +274,7 @@ impl Run {
     }
 
     /// The command that the operation's member is carrying out.
-    fn running_command(&self, seen: &World, intent: &Intent) -> Option<OrderKind> {
+    fn running_command(&self, seen: &ObservedState, intent: &Intent) -> Option<OrderKind> {
         use DatabasePhase::{Draining, Joining, Leaving, Starting};
         let name = &intent.kind.subject().name;
         let cluster = seen.record.as_ref()?.record.cluster.clone();
@@ -295,10 +297,10 @@ impl Run {
     }
 
     /// Completes one member's share of a cleanup, or of the repair before a replacement. Returns whether there was one.
-    fn finish_job(&mut self, limits: Limits, seen: &World) -> bool {
+    fn finish_job(&mut self, limits: Limits, seen: &ObservedState) -> bool {
         let Some(facts) = &seen.record else { return false };
         if let Some(RepairWish { before, by, .. }) =
-            policies::replace::repair_wanted_with(seen, &self.cluster.database, &facts.record)
+            policies::job::repair::repair_wanted_with(seen, &self.cluster.database, &facts.record)
         {
             let Some(report) = self.cluster.report(&by) else { return false };
             report.database.repair = Some(RepairState::Done(before));
@@ -338,42 +340,42 @@ impl Run {
         true
     }
 
-    fn perform(&mut self, seen: &World, act: Act, reason: &Reason) -> Result<(), Error> {
+    fn perform(&mut self, seen: &ObservedState, act: Act, reason: &Reason) -> Result<(), Error> {
         let cluster = &mut self.cluster;
         let subject = &reason.subject;
         let pod = |name: &str| PilotName::parse(name).map_err(|error| Error::Unreadable(error.to_string()));
         let mut action = None;
         match act {
-            Act::WriteRecord(_, record) => {
+            plan::Action::WriteRecord(_, record) => {
                 if let Some(facts) = &mut cluster.world.record {
                     let before = std::mem::replace(&mut facts.record, *record);
                     self.note_spares(&before, reason);
                     self.note_single_restart(reason);
                 }
             }
-            Act::StampSet(set) => cluster
+            plan::Action::StampSet(set) => cluster
                 .patch_set(set.name(), &json!({ "metadata": { "annotations": { EPOCH: seen.epoch.to_string() } } }))?,
-            Act::Scale(set, size) => {
+            plan::Action::Scale(set, size) => {
                 let patch = json!({ "metadata": { "annotations": { WANTED_SIZE: size.annotation() } }, "spec": { "replicas": size.now } });
                 cluster.patch_set(set.name(), &patch)?;
                 action = Some(Action::UpdateStatefulSet);
             }
-            Act::Make(_, set) => {
+            plan::Action::Make(_, set) => {
                 cluster.put_set(set)?;
                 action = Some(Action::UpdateStatefulSet);
             }
-            Act::Correct(Owned::Claim(name), _, patch) => {
+            plan::Action::Correct(Owned::Claim(name), _, patch) => {
                 let bytes = translate::bytes(&patch["spec"]["resources"]["requests"]["storage"]);
                 for claim in cluster.world.claims.values_mut().filter(|claim| claim.object.name == name) {
                     claim.size = bytes.map(|bytes| ClaimSize { requested: bytes, capacity: bytes });
                 }
                 action = Some(Action::ExpandVolume);
             }
-            Act::Correct(_, set, patch) => {
+            plan::Action::Correct(_, set, patch) => {
                 cluster.patch_set(set.name(), &patch)?;
                 action = Some(if reason.rule == Rule::PolicyRule { Action::Rule } else { Action::UpdateStatefulSet });
             }
-            Act::MarkClaim(target, marks) => {
+            plan::Action::MarkClaim(target, marks) => {
                 if let Some(claim) = cluster.world.claims.values_mut().find(|claim| claim.object.uid == *target.uid()) {
                     claim.cluster = Some(marks.cluster);
                     claim.identity = marks.identity;
@@ -381,20 +383,20 @@ impl Run {
                     claim.object.stamp = seen.epoch;
                 }
             }
-            Act::StampPod(target) => {
+            plan::Action::StampPod(target) => {
                 cluster.world.pods.entry(pod(target.name())?).and_modify(|pod| pod.object.stamp = seen.epoch);
             }
-            Act::GiveImage { pod: target, .. } => {
+            plan::Action::GiveImage { pod: target, .. } => {
                 // Like the pods that the plan creates, it has no pilot image left to update.
                 cluster.world.pods.entry(pod(target.name())?).and_modify(|pod| pod.sidecar = None);
                 action = Some(Action::UpdatePilot);
             }
-            Act::Evict(target) => {
+            plan::Action::Evict(target) => {
                 let name = pod(target.name())?;
                 self.restart(seen, &name, &racks::eviction_purpose(seen, &name));
             }
-            Act::Order { to, operation, kind, .. } => self.command(seen, &to, operation, kind),
-            Act::CreateRecord(_) | Act::Tell(..) | Act::TellPilot { .. } => {}
+            plan::Action::Order { to, operation, kind, .. } => self.command(seen, &to, operation, kind),
+            plan::Action::CreateRecord(_) | plan::Action::Tell(..) | plan::Action::TellPilot { .. } => {}
         }
         if let Some(action) = action {
             self.step(action, subject, format!("{subject}: {}", reason.fact));
@@ -402,7 +404,7 @@ impl Run {
         Ok(())
     }
 
-    fn restart(&mut self, seen: &World, name: &PilotName, why: &str) {
+    fn restart(&mut self, seen: &ObservedState, name: &PilotName, why: &str) {
         self.cluster.recreate(seen, name);
         if seen.record.as_ref().is_some_and(|facts| facts.record.members.contains_key(name)) {
             self.step(Action::Restart, name, format!("restart {name} {why}"));
@@ -414,7 +416,7 @@ impl Run {
         self.step(Action::HandOver, name, format!("hand the primary role from {name} to {successor}"));
     }
 
-    fn command(&mut self, seen: &World, name: &PilotName, operation: OperationId, order: OrderKind) {
+    fn command(&mut self, seen: &ObservedState, name: &PilotName, operation: OperationId, order: OrderKind) {
         let new_identity = DatabaseIdentity::new(self.cluster.next_id());
         let Some(report) = self.cluster.report(name) else { return };
         report.mesh.obeyed = Some((operation, order.name()));

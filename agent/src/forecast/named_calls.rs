@@ -4,9 +4,9 @@ use super::{Action, Run};
 use policies::plan::{Reason, Rule, Verdict};
 use protocol::datacenter::ClaimId;
 use protocol::id::{OperationId, PilotName};
-use protocol::internal::command::Call;
-use protocol::internal::replication::FactorStep;
+use protocol::job::replication::FactorStep;
 use protocol::named_call::{MaintenanceScope, NamedCall};
+use protocol::order::command::Call;
 use std::sync::Arc;
 
 impl Run {

@@ -1,12 +1,12 @@
 //! What a plan says and assumes about `rollout.by: rack`.
 
 use super::{Action, Run};
-use policies::internal::rolls_by_rack;
 use policies::plan::Reason;
-use policies::world::World;
+use policies::policy::rollout_unit::rolls_by_rack;
+use policies::world::ObservedState;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::internal::rack_restart::RackRestart;
+use protocol::record::rack_restart::RackRestart;
 
 /// Precedes the cause in the coordinator's reason for a restart.
 const GOES_ALONE: &str = "It goes alone: ";
@@ -16,7 +16,7 @@ const PLACEMENT_UNKNOWN: &str = "not every pilot reports its rack now, so the pl
 const NO_RACKS: &str = "this database has no racks, so its members restart one at a time despite `rollout.by: rack`";
 
 /// Why a pod is evicted, as the end of a step's description.
-pub(super) fn eviction_purpose(seen: &World, name: &PilotName) -> String {
+pub(super) fn eviction_purpose(seen: &ObservedState, name: &PilotName) -> String {
     let purpose = "to apply the new pod template";
     if let Some(facts) = &seen.record
         && let Some(restart) = RackRestart::open_in(&facts.record)
@@ -29,7 +29,7 @@ pub(super) fn eviction_purpose(seen: &World, name: &PilotName) -> String {
 
 impl Run {
     /// Brings back the members that a running restart has evicted beside the one that it names.
-    pub(super) fn finish_evictions_of_rack(&mut self, seen: &World) {
+    pub(super) fn finish_evictions_of_rack(&mut self, seen: &ObservedState) {
         let Some(facts) = &seen.record else { return };
         let Some(restart) = RackRestart::open_in(&facts.record) else { return };
         for (name, old) in &restart.pods {

@@ -1,14 +1,15 @@
 //! A copy of everything that the coordinator decides on.
 
 use super::Error;
-use crate::kubernetes::translate::{self, Names};
 use bootstrap::owned::racks::Sets;
+use policies::assess::racks::recorded;
 use policies::plan::Reason;
-use policies::racks::recorded;
-use policies::world::{DatabaseFacts, Kept, SetFacts, World};
+use policies::world::{DatabaseFacts, Kept, ObservedState, SetFacts};
 use protocol::id::PilotName;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use steps::kubernetes::translate;
+use steps::kubernetes::translate::Names;
 
 pub(crate) struct Snapshot {
     pub(crate) names: Names,
@@ -16,7 +17,7 @@ pub(crate) struct Snapshot {
     pub(crate) kept: Option<Kept>,
     pub(crate) sets: Sets,
     /// Everything but the StatefulSets, which [`Self::observe`] fills in.
-    pub(crate) world: World,
+    pub(crate) world: ObservedState,
     pub(crate) database: DatabaseFacts,
     /// The database version in the pod template, if the change sets another.
     pub(crate) version: Option<String>,
@@ -28,7 +29,7 @@ pub(crate) struct Snapshot {
 
 impl Snapshot {
     /// A snapshot without StatefulSets.
-    pub(crate) fn new(names: Names, kept: Option<Kept>, world: World, database: DatabaseFacts) -> Self {
+    pub(crate) fn new(names: Names, kept: Option<Kept>, world: ObservedState, database: DatabaseFacts) -> Self {
         Self {
             names,
             kept,
@@ -43,7 +44,7 @@ impl Snapshot {
     }
 
     /// The input of the next decision.
-    pub(crate) fn observe(&self) -> Result<World, Error> {
+    pub(crate) fn observe(&self) -> Result<ObservedState, Error> {
         let mut world = self.world.clone();
         let name = &self.names.set;
         let members = self.world.record.iter().flat_map(|facts| recorded(&facts.record));

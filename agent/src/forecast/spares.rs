@@ -1,17 +1,17 @@
 //! What a plan assumes about members that are down.
 
 use super::{Action, Run, Step};
-use policies::internal::down::{Downtimes, replace_after};
+use policies::assess::downtime::{Downtimes, replace_after};
 use policies::plan::Reason;
-use policies::world::World;
-use protocol::internal::spares::{Spares, vacancies};
-use protocol::record::ClusterRecord;
+use policies::world::ObservedState;
+use protocol::record::ClusterState;
+use protocol::record::spares::{Spares, vacancies};
 use protocol::time::Timestamp;
 use std::time::Duration;
 
 impl Run {
     /// Only the coordinator knows for how long they have been down.
-    pub(super) fn assume_members_stay_down(&mut self, seen: &World) {
+    pub(super) fn assume_members_stay_down(&mut self, seen: &ObservedState) {
         let cluster = &mut self.cluster;
         let down = Downtimes::default().follow(Timestamp::default(), seen, &cluster.database);
         for name in down.into_keys() {
@@ -21,13 +21,13 @@ impl Run {
     }
 
     /// Says what a member that is still down after the last step waits for.
-    pub(super) fn note_members_still_down(&mut self, record: &ClusterRecord) {
+    pub(super) fn note_members_still_down(&mut self, record: &ClusterState) {
         let condition = record.condition("MemberDown");
         self.cluster.notes.extend(condition.map(|condition| format!("at the end of the plan, {}", condition.message)));
     }
 
     /// Lists the wait for a spare, the retirement of a member, and the way back, if the last write has led to one.
-    pub(super) fn note_spares(&mut self, before: &ClusterRecord, reason: &Reason) {
+    pub(super) fn note_spares(&mut self, before: &ClusterState, reason: &Reason) {
         let world = &self.cluster.world;
         let Some(record) = world.record.as_ref().map(|facts| &facts.record) else { return };
         let spares_before = Spares::of(before).0;

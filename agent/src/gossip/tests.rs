@@ -492,7 +492,7 @@ async fn pilots_exchange_as_often_as_interval_says() {
 #[tokio::test(flavor = "multi_thread")]
 async fn f55_five_meshes_of_forty_pilots_of_the_same_names_and_with_mixed_seeds_each_hear_only_their_own() {
     const MESHES: usize = 5;
-    let pilots = summary::internal::sample(4, 0..40).count();
+    let pilots = summary::sample(4, 0..40).count();
     // All 200 share the cores of one machine, and nothing here is optimised: they speak four times more slowly than usual.
     let settings = GossipSettings {
         interval: Duration::from_secs(2),

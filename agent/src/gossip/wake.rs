@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// Time since the machine started, time asleep included. No wall clock: nothing can set it back.
 pub fn boottime() -> Duration {
-    let now = rustix::time::clock_gettime(driver_core::internal::BOOT_CLOCK);
+    let now = rustix::time::clock_gettime(driver_core::system::BOOT_CLOCK);
     Duration::new(u64::try_from(now.tv_sec).unwrap_or(0), u32::try_from(now.tv_nsec).unwrap_or(0))
 }
 

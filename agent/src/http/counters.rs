@@ -1,10 +1,10 @@
 //! What happened how often since this process began. Every key comes from an enum of ours, so the number of series is bounded.
 
-use crate::kubernetes::call::Call;
-use crate::pilot::decisions::Entry;
 use policies::plan::{Rule, Verdict};
 use protocol::order::OrderName;
 use std::collections::BTreeMap;
+use steps::kubernetes::call::Call;
+use steps::pilot::decisions::Entry;
 
 /// The tasks that are started again when they end unasked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,9 +1,9 @@
 //! The body of `/decisions`.
 
-use crate::pilot::state::DecisionsDocument;
 use policies::policy::schedule::rfc3339;
 use protocol::time::Timestamp;
 use serde_json::{Value, json};
+use steps::pilot::state::DecisionsDocument;
 
 const TIME: &str = "time";
 

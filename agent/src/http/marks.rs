@@ -2,13 +2,13 @@
 
 use super::summary::writes::Writes;
 use super::summary::{backup_task, overview};
-use crate::pilot::state::{MemberState, StateDocument};
 use crate::signs::history::{History, MarkKind};
 use protocol::database::DatabasePhase;
 use protocol::id::{Generation, PilotName, Uid};
 use protocol::restore::task_name;
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
+use steps::pilot::state::{MemberState, StateDocument};
 
 /// What has been marked already.
 #[derive(Default)]

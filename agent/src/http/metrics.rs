@@ -18,7 +18,6 @@ use super::process::{self, ProcessFacts};
 use super::summary::{Summary, site};
 use crate::driver::{Figure, FigureKind};
 use crate::gossip::GossipCounters;
-use crate::pilot::state::StateDocument;
 use crate::stream::StreamCounters;
 use encode::{Kind, Metrics};
 use policies::plan::Verdict;
@@ -27,6 +26,7 @@ use protocol::database::DatabasePhase;
 use protocol::report::{ApiReach, DatabaseReport, Role};
 use protocol::view::Liveness;
 use std::sync::Arc;
+use steps::pilot::state::StateDocument;
 
 /// All figures as they are now.
 pub(super) fn render(board: &Board) -> String {

@@ -1,11 +1,11 @@
 //! `docs/reference/state.md` and `state.schema.json`: generated from the very types that are served.
 
 use super::board::StateBody;
-use crate::pilot::state::{DecisionsDocument, StateDocument};
 use protocol::datacenter::RingDetails;
 use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 use std::fmt::Write;
+use steps::pilot::state::{DecisionsDocument, StateDocument};
 
 /// How the committed files are renewed.
 pub const REGENERATE: &str = "REGENERATE=1 cargo test -p agent --test agent reference";

@@ -1,9 +1,5 @@
 //! A mesh in the middle of a join, as its coordinator sees it: what tests render.
 
-use crate::pilot::decisions::Entry;
-use crate::pilot::state::{
-    CoordinatorState, DecisionsDocument, GossipState, MemberState, PolicyState, SelfState, StateDocument,
-};
 use policies::plan::{Reason, Rule, Verdict};
 use protocol::database::{DatabasePhase, Disk, Progress, RingMember, RingStatus, Versions, VolumeState};
 use protocol::epoch::Epoch;
@@ -16,6 +12,10 @@ use protocol::report::{About, ApiReach, Brief, DatabaseReport, MeshReport, Opera
 use protocol::time::{Millis, Timestamp};
 use protocol::view::Liveness;
 use std::sync::Arc;
+use steps::pilot::decisions::Entry;
+use steps::pilot::state::{
+    CoordinatorState, DecisionsDocument, GossipState, MemberState, PolicyState, SelfState, StateDocument,
+};
 
 pub(crate) fn name(ordinal: usize) -> PilotName {
     PilotName::parse(&format!("orders-{ordinal}")).unwrap()

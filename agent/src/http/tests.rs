@@ -4,11 +4,11 @@ use super::sample::{decisions, entry, state};
 use super::server::{Waits, serve_with};
 use super::*;
 use crate::driver::{Figure, FigureKind};
-use crate::pilot::state::{DecisionsDocument, StateDocument};
 use protocol::database::DatabasePhase;
 use protocol::time::Timestamp;
 use std::net::SocketAddr;
 use std::time::Duration;
+use steps::pilot::state::{DecisionsDocument, StateDocument};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
@@ -328,8 +328,8 @@ async fn a_port_in_use_is_told_with_the_address() {
 
 #[tokio::test]
 async fn metrics_are_whole_and_their_series_do_not_grow_with_the_mesh() {
-    use crate::kubernetes::call::Call;
     use protocol::order::OrderName;
+    use steps::kubernetes::call::Call;
     let board = filled();
     board.count_decision(&entry(1, 0));
     board.count_decision(&entry(2, 0));

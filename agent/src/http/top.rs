@@ -3,7 +3,7 @@
 use super::Board;
 use crate::signs::ledger::Slowed;
 use crate::signs::recent;
-use driver_core::internal::top::{Snapshot, Table};
+use driver_core::top::{Snapshot, Table};
 use serde_json::json;
 
 impl Board {

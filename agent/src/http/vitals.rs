@@ -2,21 +2,21 @@
 
 use super::marks::Marks;
 use super::summary::writes::Writes;
-use crate::pilot::state::StateDocument;
 use crate::signs::cgroup::{self, Usage};
 use crate::signs::diagnosis;
 use crate::signs::facts::{self, FactHistory};
 use crate::signs::history::History;
 use crate::signs::meter::Meter;
 use driver_core::Figure;
-use driver_core::internal::signs::{Sign, Sources, gauge};
+use driver_core::health::signs::{Sign, Sources, gauge};
 use policies::database::DatabaseTraits;
-use policies::internal::MemberSample;
+use policies::policy::automation::sample::MemberSample;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
-use protocol::internal::Readings;
-use protocol::internal::bottleneck::{Bottleneck, BottleneckCause};
+use protocol::health::bottleneck::{Bottleneck, BottleneckCause};
+use protocol::scaling::Readings;
 use std::time::{Duration, Instant, UNIX_EPOCH};
+use steps::pilot::state::StateDocument;
 
 /// Every driver reads its counters more often. If they have not changed for longer, the server is idle.
 const READ_WITHIN: Duration = Duration::from_secs(20);

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 /// Now, on the clock that counts the time asleep.
 pub(super) fn now() -> Timestamp {
-    let time = clock_gettime(driver_core::internal::BOOT_CLOCK);
+    let time = clock_gettime(driver_core::system::BOOT_CLOCK);
     let seconds = u64::try_from(time.tv_sec).unwrap_or(0);
     let millis = u64::try_from(time.tv_nsec / 1_000_000).unwrap_or(0);
     Timestamp::from_millis(seconds.saturating_mul(1000).saturating_add(millis))

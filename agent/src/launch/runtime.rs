@@ -124,7 +124,7 @@ pub async fn run_to_code(settings: LaunchSettings) -> Result<u8, LaunchError> {
     // The files are locked: from here on no other launcher uses this volume, nor this socket.
     let (store, found) = Store::open(&settings.state_dir)?;
     if settings.adopt_orphans {
-        driver_core::internal::adopt_orphans().map_err(|error| attempt("become the child subreaper")(error.into()))?;
+        driver_core::system::adopt_orphans().map_err(|error| attempt("become the child subreaper")(error.into()))?;
     }
     let mut child = signal(SignalKind::child()).map_err(attempt("install the SIGCHLD handler"))?;
     let survivor = end_survivor(&settings).await;

@@ -1,10 +1,10 @@
 //! Writes the pilot's memory to its volume, in order, and says when it is there.
 
 use crate::machine::packed;
-use crate::pilot::durable::Durable;
 use crate::state_file::{Loaded, StateFile, StateFileError};
 use protocol::id::Generation;
 use std::path::{Path, PathBuf};
+use steps::pilot::durable::Durable;
 use tokio::sync::mpsc;
 
 /// Why there is no memory.

@@ -1,6 +1,5 @@
 //! Creates clients of the Kubernetes API that never retry a request by themselves.
 
-use crate::kubernetes::call::TIMEOUT;
 use driver_core::proxy::{Connector, Proxy};
 use hyper_timeout::TimeoutConnector;
 use hyper_util::client::legacy::Client;
@@ -8,6 +7,7 @@ use hyper_util::rt::TokioExecutor;
 use kube::client::{Body, ConfigExt};
 use std::path::Path;
 use std::time::Duration;
+use steps::kubernetes::call::TIMEOUT;
 use tower::{BoxError, ServiceBuilder};
 
 /// How long one watch request lasts.

@@ -62,7 +62,6 @@ pub trait Machine: Clone + Send + Sync + 'static {
     fn keep(&self, disk: Self::Disk) -> Keeper;
 
     /// Whether the state directory is on a real volume, whose flushes can be timed. Unstable.
-    #[doc(hidden)]
     fn has_real_volume(&self) -> bool {
         false
     }

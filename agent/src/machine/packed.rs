@@ -3,7 +3,6 @@
 //! Whatever fits is written as older pilots expect it, and the state file keeps its size, so no migration can be interrupted or
 //! need disk space. An older pilot still reads the vote and everything else from a packed state file, and learns the voters again.
 
-use crate::pilot::durable::Durable;
 use crate::state_file::DEFAULT_CAPACITY;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use protocol::codec::{self, CodecError};
@@ -11,6 +10,7 @@ use protocol::message::Message;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io;
+use steps::pilot::durable::Durable;
 
 /// Takes the place of the codec's version byte.
 const PACKED_MESSAGE: u8 = 0x81;

@@ -1,6 +1,6 @@
 //! What outlives an agent's process in its pod. It is advisory: without it, the pod is only unready for longer.
 
-use protocol::internal::health::PilotCrashes;
+use protocol::health::PilotCrashes;
 use protocol::launcher::{LauncherStatus, ProcessState};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

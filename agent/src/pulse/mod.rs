@@ -9,8 +9,8 @@ pub(crate) use history::{History, Pulse, Server};
 
 use crate::gossip::boottime;
 use anyhow::bail;
-use driver_core::internal::die_with_parent;
-use protocol::internal::health::PilotCrashes;
+use driver_core::system::die_with_parent;
+use protocol::health::PilotCrashes;
 use rustix::process::Signal;
 use std::io::{self, Write};
 use std::net::TcpListener;

@@ -18,13 +18,14 @@ use crate::access::secrets::{IfMissing, Secrets};
 use crate::access::{users, within};
 use crate::driver::Driver;
 use crate::keyring::SharedKeyRing;
-use crate::pilot::state::StateDocument;
+use bootstrap::access::follow::SourceServer;
+use bootstrap::access::{ACCESS_FILE, ACCESS_VARIABLE, AccessSpec, Generated};
+use bootstrap::accessors::tls_directories;
 use bootstrap::database::{self, Profile};
-use bootstrap::internal::{ACCESS_FILE, ACCESS_VARIABLE, AccessSpec, Generated, SourceServer, tls_directories};
 use driver_core::volume::if_found;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Patch, PatchParams};
-use policies::internal::{
+use policies::reconcile::conditions::{
     CERTIFICATE_NOT_RENEWED, IMPORT_BLOCKED, IMPORTED, IMPORTING, PASSWORD_NOT_APPLIED, USERS_NOT_APPLIED,
     USERS_NOT_LOCKED,
 };
@@ -37,7 +38,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use std::{env, fs, io};
-use steps::internal::declared::is_applier;
+use steps::pilot::declared::is_applier;
+use steps::pilot::state::StateDocument;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinSet;

@@ -5,8 +5,6 @@ mod oidc;
 
 pub use crate::machine::kube_client::{ApiError, client};
 
-use crate::kubernetes::call::{Answer, Call, Failure, TIMEOUT};
-use crate::kubernetes::translate::{HttpCall, Names, encode_for, read};
 use crate::machine::SharedClock;
 use crate::machine::kube_client::{SILENT, choose, connect, given};
 use crate::runtime::rights::may_read;
@@ -18,6 +16,8 @@ use list::Filters;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use steps::kubernetes::call::{Answer, Call, Failure, TIMEOUT};
+use steps::kubernetes::translate::{HttpCall, Names, encode_for, read};
 
 /// The longest answer that is read, in bytes: a page of 500 pods has about 5 MB.
 const LONGEST: usize = 32 << 20;

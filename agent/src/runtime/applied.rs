@@ -1,9 +1,9 @@
 //! What a policy's settings are called in the code that goes by them.
 
 use crate::gossip::GossipSettings;
-use crate::pilot::Rules;
 use policies::decide::Limits;
 use policies::policy::Policy;
+use steps::pilot::Rules;
 
 /// What the pilot's step machine goes by.
 pub(super) fn rules(policy: &Policy) -> Rules {

@@ -4,7 +4,6 @@
 
 use crate::caught::caught;
 use crate::driver::Driver;
-use crate::pilot::state::StateDocument;
 use crate::pulse::Work;
 use driver_core::backup::log::{Archiver, Tasks};
 use protocol::admin::{AdminReport, MemberRole};
@@ -13,6 +12,7 @@ use protocol::id::ClusterId;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use steps::pilot::state::StateDocument;
 use tokio::sync::watch;
 
 const PAUSE_AFTER_PANIC: Duration = Duration::from_secs(30);

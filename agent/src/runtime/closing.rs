@@ -1,8 +1,8 @@
 //! How long a member keeps its clients out, so that the log archive gets their last commits before a full restore.
 
 use protocol::backup::Assignment;
+use protocol::backup::protection::Protection;
 use protocol::id::OperationId;
-use protocol::internal::protection::Protection;
 use protocol::job::JobsRecord;
 use protocol::restore::{BackupDetails, RestoreStep, task_name};
 use std::time::{Duration, Instant};

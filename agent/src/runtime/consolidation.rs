@@ -1,12 +1,12 @@
 //! Keeps Karpenter from evicting a member that is not ready because it transfers data. The disruption budget protects only
 //! ready pods, and would let an import lose its copy.
 
-use driver_core::internal::import::{Import, Step};
+use driver_core::import::{Import, Step};
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Patch, PatchParams};
 use protocol::database::DatabasePhase;
-use protocol::internal::job::JobType;
 use protocol::job::JobState;
+use protocol::job::job_type::JobType;
 use protocol::report::Report;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

@@ -1,9 +1,9 @@
 //! Raises a condition with the cause of a crash that repeats at every start.
 
 use crate::launch::last_output;
-use driver_core::internal::crashes::{CrashSigns, Diagnosis};
+use driver_core::health::crashes::{CrashSigns, Diagnosis};
 use driver_core::server_text::withhold;
-use policies::internal::DATABASE_CRASHING;
+use policies::reconcile::conditions::DATABASE_CRASHING;
 use protocol::admin::AdminReport;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;

@@ -1,14 +1,14 @@
 //! The step that deletes a backup, or the log after one. Retention first reads what it keeps.
 
 use crate::access::import::ImportStore;
-use crate::backup::{Meter, Repository, Result};
 use crate::driver::JobContext;
 use driver_core::BackupDriver;
-use driver_core::internal::backup::{Unreadable, find_unreadable, thin};
+use driver_core::backup::extensions::{Unreadable, find_unreadable, thin};
+use driver_core::backup::{Meter, Repository, Result};
+use protocol::backup::findings::nothing_deleted;
+use protocol::backup::retention::{Catalog, refusal_to_delete, thinned_by};
 use protocol::backup::{Failure, Summary};
-use protocol::internal::cause::Damage;
-use protocol::internal::findings::nothing_deleted;
-use protocol::internal::retention::{Catalog, refusal_to_delete, thinned_by};
+use protocol::cause::Damage;
 use steps::backup::StepRun;
 
 /// Runs [`protocol::backup::Step::Delete`]. A database that `backs_up_itself` checks the backups in the work's `only`.

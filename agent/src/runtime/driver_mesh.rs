@@ -3,7 +3,7 @@
 use crate::driver::Driver;
 use crate::stream::{SendRefused, StreamEvent, StreamsHandle};
 use driver_core::mesh::{Carrier, Mesh, MeshEvent, Surroundings};
-use policies::internal::MESSAGE_TOO_LONG;
+use policies::reconcile::conditions::MESSAGE_TOO_LONG;
 use protocol::admin::AdminReport;
 use protocol::id::{PilotName, Uid};
 use protocol::regroup::Peer;

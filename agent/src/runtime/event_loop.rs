@@ -16,21 +16,19 @@ use super::vitals::Vitals;
 use super::watches::Watches;
 use super::whereabouts::Whereabouts;
 use super::{AgentError, driver_mesh, log_text};
-use crate::event::Event;
 use crate::gossip::fallback::Routes;
 use crate::gossip::{Audience, ChitchatMembership, Membership, MembershipView};
 use crate::keyring::KeyRingWatch;
 use crate::launch_client::LauncherEvent;
 use crate::machine::packed;
 use crate::machine::{Machine, SharedClock, Signals};
-use crate::pilot::{PUBLISH_AT_MOST, Pilot, differs_in_usage_only, is_admin_news, is_news};
 use crate::pulse::{self, Server};
 use crate::stream::{Evidence, StreamEvent};
 use policies::policy::Policy;
 use protocol::admin::AdminReport;
 use protocol::database::DatabasePhase;
+use protocol::health::{MemberHealth, PilotProblems, is_news as is_health_news};
 use protocol::id::PilotId;
-use protocol::internal::health::{MemberHealth, PilotProblems, is_news as is_health_news};
 use protocol::job::JobState;
 use protocol::launcher::LauncherStatus;
 use protocol::report::Report;
@@ -39,8 +37,10 @@ use std::mem::discriminant;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use steps::internal::health as member_health;
-use steps::internal::membership;
+use steps::event::Event;
+use steps::pilot::{
+    PUBLISH_AT_MOST, Pilot, differs_in_usage_only, is_admin_news, is_news, measurements as member_health, membership,
+};
 use steps::step::Input;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, Interval};
@@ -511,8 +511,8 @@ impl<M: Machine> Agent<M> {
                 standby.add_status(Arc::make_mut(own));
             }
         }
-        board.set_member_health(steps::internal::health::reports(&self.pilot, self.now()));
-        board.set_primary(steps::internal::primary::status(&self.pilot));
+        board.set_member_health(steps::pilot::measurements::reports(&self.pilot, self.now()));
+        board.set_primary(steps::pilot::primary::status::status(&self.pilot));
         board.set_with_admin(state, admin, self.pilot.decisions(), health);
     }
 

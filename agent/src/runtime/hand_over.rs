@@ -4,7 +4,7 @@ use crate::caught::caught;
 use crate::driver::Driver;
 use anyhow::{Error, anyhow, bail};
 use driver_core::AdminDriver;
-use policies::tables_at_risk;
+use policies::assess::planned_loss::tables_at_risk;
 use protocol::primary::Successor;
 use std::net::IpAddr;
 use std::time::Duration;

@@ -2,7 +2,6 @@
 
 use crate::caught::caught;
 use crate::driver::{Driver, JobContext, JobDriver};
-use crate::event::Event;
 use crate::launch_client::LauncherClient;
 use crate::runtime::member::ThroughLauncher;
 use anyhow::{Context, Error};
@@ -10,6 +9,7 @@ use protocol::job::Job;
 use protocol::rebuild::job_name;
 use std::net::IpAddr;
 use std::sync::Arc;
+use steps::event::Event;
 use steps::job::{JobCall, JobReply};
 use tokio::sync::mpsc;
 

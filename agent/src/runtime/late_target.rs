@@ -1,15 +1,14 @@
 //! Warns if the restore of a part has replayed a drop or truncation in that part. The user may be looking for just that data.
 
-use crate::backup::{Backup, Meter, Repository, Result};
 use crate::driver::{JobContext, registry};
 use driver_core::BackupDriver;
-use driver_core::backup::name_matches;
+use driver_core::backup::drops::{Finding, Loss, Scan, Verb};
 use driver_core::backup::notes::listed;
-use driver_core::internal::drops::{Finding, Loss, Scan, Verb};
-use driver_core::internal::restore_source::storage_for;
+use driver_core::backup::restore_source::storage_for;
+use driver_core::backup::{Backup, Meter, Repository, Result, name_matches};
 use policies::job::backup::time;
 use protocol::backup::{Failure, Summary};
-use protocol::internal::log_target::LogTarget;
+use protocol::restore::log_target::LogTarget;
 use protocol::restore::{RestoreStep, Selection, notes, with_notes};
 use steps::backup::StepRun;
 

@@ -1,11 +1,11 @@
 //! Plain text for log fields, so that no Rust debug output reaches a log.
 
-use crate::effect::{JoinCleanup, LocalAct, StartAs};
 use crate::gossip::Cut;
 use protocol::id::PilotName;
 use protocol::launcher::ToolOutcome;
 use serde::Serialize;
 use std::time::Duration;
+use steps::effect::{JoinCleanup, LocalAct, StartAs};
 
 /// The name of a fieldless variant, spelled as in `/state` and in metric labels.
 pub(super) fn word(value: &impl Serialize) -> String {

@@ -3,8 +3,9 @@
 use crate::gossip::{MembershipView, Values};
 use protocol::admin::{AdminReport, AdminReports};
 use protocol::database::RingMember;
+use protocol::health;
+use protocol::health::{HealthReports, MemberHealth};
 use protocol::id::PilotName;
-use protocol::internal::health::{self, HealthReports, MemberHealth};
 use protocol::report::{Identities, Report, ReportError, RingSet};
 use protocol::shared::Shared;
 use protocol::time::{Millis, Timestamp};

@@ -9,7 +9,7 @@ use driver_core::protection::Protection;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
-use policies::replace::APPROVE;
+use policies::assess::approval::APPROVE;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::io::{self, ErrorKind};

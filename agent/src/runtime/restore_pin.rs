@@ -5,20 +5,19 @@ mod damaged;
 mod outdated;
 
 use crate::access::import::ImportStore;
-use crate::backup::{Backup, Meter, Repository, Result};
 use crate::driver::JobContext;
 use damaged::skip_damaged_base;
 use driver_core::BackupDriver;
-use driver_core::internal::backup::{ArchiveEnd, archive_end, place_in_log};
-use driver_core::internal::restore_source::storage_for;
-use driver_core::internal::standby::has_fence;
+use driver_core::backup::extensions::{ArchiveEnd, archive_end, place_in_log};
+use driver_core::backup::restore_source::storage_for;
+use driver_core::backup::{Backup, Meter, Repository, Result};
+use driver_core::standby::has_fence;
 use outdated::{later_cluster_note, other_site_note};
 use policies::job::backup::time;
 use protocol::archive::target_time;
-use protocol::backup::{Failure, LATEST, Summary};
-use protocol::internal::findings;
-use protocol::internal::protection::is_first_backup;
-use protocol::internal::restore_target::{LEFT_OUT, is_to_latest, pinned_until, set_target};
+use protocol::backup::protection::is_first_backup;
+use protocol::backup::{Failure, LATEST, Summary, findings};
+use protocol::restore::target::{LEFT_OUT, is_to_latest, pinned_until, set_target};
 use protocol::restore::{self, RestoreStep, Source, pinned, with_notes};
 use steps::backup::StepRun;
 

@@ -5,7 +5,7 @@ use bootstrap::database::Profile;
 use bootstrap::rights::{Access, Right, Rule, WATCH, rules};
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec};
 use kube::api::PostParams;
-use policies::document::Kept;
+use policies::world::Kept;
 use std::fmt::Write;
 use std::time::Duration;
 

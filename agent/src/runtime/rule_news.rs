@@ -1,7 +1,7 @@
 //! Which changes of a member's facts, of its placement and of the rules' states are gossiped at once. An idle mesh holds others back for a while.
 
-use protocol::internal::health::MemberHealth;
-use protocol::internal::{Readings, RuleState};
+use protocol::health::MemberHealth;
+use protocol::scaling::{Readings, RuleState};
 
 /// A fact has jumped if it has changed by this share, and by more than the noise of an idle server.
 const JUMP_SHARE: f64 = 0.25;
@@ -29,7 +29,7 @@ fn states(health: &MemberHealth) -> Vec<RuleState> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::internal::Reading;
+    use protocol::scaling::Reading;
 
     #[test]
     fn arriving_load_is_news_and_noise_is_not() {

@@ -1,7 +1,7 @@
 //! What an agent is told when it is started.
 
 use crate::driver::Driver;
-use policies::document::Kept;
+use policies::world::Kept;
 use protocol::id::{PilotName, Uid};
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;

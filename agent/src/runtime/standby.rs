@@ -8,25 +8,23 @@ use super::settings::AgentSettings;
 use crate::caught::caught;
 use crate::driver::{Driver, JobContext};
 use crate::launch_client::LauncherClient;
-use crate::pilot::state::StateDocument;
 use driver_core::BackupDriver;
-use driver_core::internal::standby::{
-    Fence, FenceInput, FollowSettings, Follower, Instruction, PromotionTask, has_fence,
-};
+use driver_core::standby::{Fence, FenceInput, FollowSettings, Follower, Instruction, PromotionTask, has_fence};
 use k8s_openapi::api::core::v1::ConfigMap;
 use protocol::admin::{AdminReport, AdminReports, MemberRole};
+use protocol::backup::task::TaskKind;
 use protocol::backup::{Overview, Step};
 use protocol::database::DatabasePhase;
-use protocol::internal::standby::{CopyReport, PromotionGoal, Site, SiteRole, StandbyReport};
-use protocol::internal::task::TaskKind;
 use protocol::launcher::{Ask, ProcessState, Reply};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::restore::{RestoreStep, task_name};
+use protocol::standby::{CopyReport, PromotionGoal, Site, SiteRole, StandbyReport};
 use protocol::view::Liveness;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
+use steps::pilot::state::StateDocument;
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
@@ -251,7 +249,7 @@ impl Shared {
         while let Ok(wanted) = sequence.wait_for(|now| now.is_some() && *now != read).await.map(|now| *now) {
             let map =
                 timeout(API_WITHIN, api.get(&bootstrap::names::record(&self.name))).await.ok().and_then(Result::ok);
-            match map.and_then(|map| serde_json::from_str::<ClusterRecord>(map.data?.get("record")?).ok()) {
+            match map.and_then(|map| serde_json::from_str::<ClusterState>(map.data?.get("record")?).ok()) {
                 Some(record) => {
                     self.learn(&Site::of(&record.jobs));
                     let closing = Closing::of(&record.jobs, Instant::now());

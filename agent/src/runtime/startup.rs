@@ -23,27 +23,27 @@ use super::vitals::Vitals;
 use super::watches::Watches;
 use super::whereabouts::Whereabouts;
 use crate::access::import::ImportStore;
-use crate::event::Event;
 use crate::gossip::fallback::{Routes, WithFallback};
 use crate::gossip::{ChitchatMembership, GossipStart};
 use crate::http::Board;
 use crate::keyring::KeyRingWatch;
-use crate::kubernetes::translate::Names;
 use crate::launch_client::LauncherClient;
 use crate::machine::{Machine, SharedClock};
-use crate::pilot::durable::Durable;
-use crate::pilot::{Pilot, Setup};
 use crate::stream::{StreamEvent, StreamSettings, StreamStart, Streams, StreamsHandle};
 use bootstrap::database::{self, Profile};
-use driver_core::internal::crashes::CrashSigns;
+use driver_core::health::crashes::CrashSigns;
 use policies::policy::Policy;
+use protocol::health::PilotProblems;
 use protocol::id::{ClusterId, Generation, PilotId};
-use protocol::internal::health::PilotProblems;
 use rand::RngExt;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
+use steps::event::Event;
+use steps::kubernetes::translate::Names;
+use steps::pilot::durable::Durable;
+use steps::pilot::{Pilot, Setup};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, Interval, MissedTickBehavior};
 
@@ -98,7 +98,7 @@ pub(super) async fn start<M: Machine>(
     board.set_policy(&policy);
     board.set_traits(settings.driver.traits());
     if let Some(profile) = bootstrap::database::named(settings.driver.name()) {
-        board.set_tls_directories(bootstrap::internal::tls_directories(profile));
+        board.set_tls_directories(bootstrap::accessors::tls_directories(profile));
     }
     let (http, endpoints) =
         machine.serve(settings.http, board.clone()).await.map_err(|e| AgentError::Http(e.to_string()))?;

@@ -3,12 +3,12 @@
 //! A watch only triggers a reconcile pass, which reads everything itself. So a stalled or refused watch costs time, never correctness.
 
 use super::api::Api;
-use crate::kubernetes::call::Call;
 use crate::machine::kube_client::WATCH_LIFETIME;
 use http_body_util::BodyExt;
-use policies::document::Kept;
+use policies::world::Kept;
 use serde::Deserialize;
 use std::time::Duration;
+use steps::kubernetes::call::Call;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout};

@@ -1,12 +1,12 @@
 //! Notes on the volume in which namespace its database serves, so that a restored copy can tell whether it has moved.
 
 use super::settings::AgentSettings;
-use crate::pilot::Pilot;
 use driver_core::notes;
-use policies::internal::copies::{Namespaces, describe, operation};
+use policies::assess::copies::{Namespaces, describe, operation};
 use protocol::time::Timestamp;
 use std::path::PathBuf;
-use steps::internal::membership::judge_copies;
+use steps::pilot::Pilot;
+use steps::pilot::membership::judge_copies;
 
 const NOTE: &str = "namespace";
 

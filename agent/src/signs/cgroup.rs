@@ -1,7 +1,7 @@
 //! The CPU and memory of the database's container. Only a process inside it can read them.
 
 use driver_core::Figure;
-use driver_core::internal::signs::{Sign, Source, Sources, counter, gauge};
+use driver_core::health::signs::{Sign, Source, Sources, counter, gauge};
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::path::{Path, PathBuf};

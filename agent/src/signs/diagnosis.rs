@@ -5,8 +5,8 @@
 use super::history::{History, SAMPLE_EVERY};
 use super::slowdown;
 use crate::driver::registry;
-use driver_core::internal::signs::{DeclaredLimit, Sign};
-use protocol::internal::bottleneck::{Bottleneck, BottleneckCause as Cause};
+use driver_core::health::signs::{DeclaredLimit, Sign};
+use protocol::health::bottleneck::{Bottleneck, BottleneckCause as Cause};
 use std::ops::Range;
 
 /// The report is gossiped, and must stay small.

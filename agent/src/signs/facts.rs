@@ -1,11 +1,13 @@
 //! Turns vital signs into the facts that the policy's rules read, and keeps the last hour of them for `pilot policy test`.
 
 use super::history::{History, SAMPLES, push};
-use driver_core::internal::signs::Sign;
+use driver_core::health::signs::Sign;
 use policies::database::DatabaseTraits;
-use policies::internal::{Measure, MemberSample, NOT_FILLING_HOURS, has_measure};
+use policies::policy::automation::measure::{Measure, NOT_FILLING_HOURS};
+use policies::policy::automation::sample::MemberSample;
+use policies::world::measures::has_measure;
 use protocol::id::PilotName;
-use protocol::internal::{Reading, Readings};
+use protocol::scaling::{Reading, Readings};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 

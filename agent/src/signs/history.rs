@@ -1,8 +1,8 @@
 //! The last hour of a member's vital signs. It is kept in memory, and served at `/vitals`.
 
 use super::ledger::Slowed;
-use driver_core::internal::signs::Sign;
-use driver_core::internal::waits::Wait;
+use driver_core::health::signs::Sign;
+use driver_core::health::waits::Wait;
 use serde::Serialize;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

@@ -2,8 +2,8 @@
 
 use super::diagnosis::duration;
 use super::history::push;
-use driver_core::internal::top::totals::{Ranking, Total, Totals};
-use driver_core::internal::top::{RANKED, Table};
+use driver_core::top::totals::{Ranking, Total, Totals};
+use driver_core::top::{RANKED, Table};
 use serde_json::{Value, json};
 use std::collections::{BTreeSet, HashMap, VecDeque};
 

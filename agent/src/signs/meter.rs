@@ -1,6 +1,6 @@
 //! Turns gauges and counters into vital signs.
 
-use driver_core::internal::signs::{Sign, Source, Sources};
+use driver_core::health::signs::{Sign, Source, Sources};
 use driver_core::{Figure, FigureKind};
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -2,9 +2,9 @@
 
 use super::history::{History, SAMPLE_EVERY};
 use super::slowdown::EVIDENCE;
-use driver_core::internal::signs::Sign;
-use driver_core::internal::top::{Table, WaitChart, WaitSeries};
-use driver_core::internal::waits::Wait;
+use driver_core::health::signs::Sign;
+use driver_core::health::waits::Wait;
+use driver_core::top::{Table, WaitChart, WaitSeries};
 use serde_json::{Value, json};
 
 const STEPS: usize = 60;

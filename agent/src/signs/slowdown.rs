@@ -5,9 +5,9 @@
 
 use super::diagnosis::duration;
 use super::history::History;
-use driver_core::internal::signs::Sign;
-use driver_core::internal::waits::Wait;
-use protocol::internal::bottleneck::{Bottleneck, BottleneckCause as Cause};
+use driver_core::health::signs::Sign;
+use driver_core::health::waits::Wait;
+use protocol::health::bottleneck::{Bottleneck, BottleneckCause as Cause};
 use std::ops::Range;
 use std::time::{Duration, UNIX_EPOCH};
 

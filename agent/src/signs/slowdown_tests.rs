@@ -2,8 +2,9 @@ use super::diagnosis::bottlenecks;
 use super::history::{History, MarkKind};
 use super::ledger::{Ledger, Slowed};
 use super::succession;
-use driver_core::internal::signs::Sign::{self, *};
-use driver_core::internal::top::totals::{Ranking, Total, Totals};
+use driver_core::health::signs::Sign;
+use driver_core::health::signs::Sign::*;
+use driver_core::top::totals::{Ranking, Total, Totals};
 
 type Signs = &'static [(Sign, f64)];
 

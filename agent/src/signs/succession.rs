@@ -2,8 +2,8 @@
 
 use super::history::{History, MarkKind};
 use super::slowdown;
-use driver_core::internal::signs::Sign;
-use protocol::internal::bottleneck::Bottleneck;
+use driver_core::health::signs::Sign;
+use protocol::health::bottleneck::Bottleneck;
 use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeMap;

@@ -1,8 +1,8 @@
 use super::diagnosis::bottlenecks;
 use super::history::History;
 use super::meter::Meter;
-use driver_core::internal::signs::Sign::{self, *};
-use driver_core::internal::signs::{Source, Sources, counter};
+use driver_core::health::signs::Sign::*;
+use driver_core::health::signs::{Sign, Source, Sources, counter};
 use std::time::Duration;
 
 const SHARDS: Sign = Declared("shards");

@@ -10,8 +10,8 @@ mod stored;
 
 pub use origin::Origin;
 
-use bootstrap::internal::SourceServer;
-use policies::internal::{IMPORT_BLOCKED, IMPORTED, IMPORTING, SOURCE_WRITTEN};
+use bootstrap::access::follow::SourceServer;
+use policies::reconcile::conditions::{IMPORT_BLOCKED, IMPORTED, IMPORTING, SOURCE_WRITTEN};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;

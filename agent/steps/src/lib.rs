@@ -12,7 +12,6 @@
 //! | `import` | The procedure that imports databases from another server. |
 //! | [`event`], [`effect`], `pod_write`, [`step`] | The input and output of a pilot. |
 //! | [`pilot`], [`launch`] | The two step machines. |
-//! | `internal` | Unstable re-exports for our other crates. |
 
 pub mod backup;
 pub mod database;
@@ -20,13 +19,11 @@ mod decisions;
 mod durable;
 pub mod effect;
 pub mod event;
-mod import;
-#[doc(hidden)]
-pub mod internal;
+pub mod import;
 pub mod job;
 pub mod kubernetes;
 pub mod launch;
 pub mod pilot;
-mod pod_write;
+pub mod pod_write;
 mod rules;
 pub mod step;

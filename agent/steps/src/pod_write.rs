@@ -2,7 +2,7 @@
 
 use crate::event::CallId;
 use crate::kubernetes::call::Call;
-use policies::internal::resize::PodChange;
+use policies::plan::pod_patch::PodChange;
 use protocol::time::Millis;
 
 /// A [`Call::StampPod`] that also annotates or resizes the pod.

@@ -16,7 +16,6 @@ use protocol::view::View;
 
 /// Something that happened.
 #[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
 #[expect(clippy::large_enum_variant, reason = "nearly every input is an event")]
 pub enum Input {
     /// An event that needs no more than its released form.
@@ -29,7 +28,6 @@ pub enum Input {
 
 /// Something to be done.
 #[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
 pub enum Output {
     /// An effect that needs no more than its released form.
     Effect(Effect),
@@ -62,12 +60,10 @@ pub enum Output {
         call: NamedCall,
     },
     /// Kill the server, without writing to its volume. Unstable: it only follows from the calls of the `internal` module.
-    #[doc(hidden)]
     KillDatabase {
         /// Its process group in the database's container.
         pid: u32,
     },
     /// [`Effect::Api`] for a [`Call::StampPod`] that also annotates or resizes the pod. Unstable, like its content.
-    #[doc(hidden)]
     PatchPod(PodWrite),
 }

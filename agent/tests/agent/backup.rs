@@ -4,10 +4,10 @@
 mod format_2;
 mod format_3;
 
-use agent::backup::download::Reader;
-use agent::backup::format::{CHUNK_SIZE, Manifest, Member};
-use agent::backup::upload::Target;
-use agent::backup::{Backup, Meter, Repository, Result, StorageArgs};
+use driver_core::backup::download::Reader;
+use driver_core::backup::format::{CHUNK_SIZE, Manifest, Member};
+use driver_core::backup::upload::Target;
+use driver_core::backup::{Backup, Meter, Repository, Result, StorageArgs};
 use protocol::backup::{Action, Assignment, Step, Summary, Work};
 use protocol::id::{ClusterId, OperationId};
 use std::collections::BTreeMap;

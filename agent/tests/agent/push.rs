@@ -48,7 +48,7 @@ fn registry_gets_the_archives_image_only_with_trust_and_a_login() {
     let mut serve = Command::new("docker-registry");
     serve.args(["serve", "registry.yml"]).current_dir(&home).stdout(Stdio::null()).stderr(Stdio::null());
     let Ok(mut registry) = serve.spawn().map(Registry) else {
-        return summary::internal::missing_tool("pushing an image", "docker-registry is not in PATH");
+        return summary::missing_tool("pushing an image", "docker-registry is not in PATH");
     };
     while TcpStream::connect(&address).is_err() {
         assert_eq!(registry.0.try_wait().unwrap(), None, "the registry has exited");

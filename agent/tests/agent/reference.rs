@@ -46,8 +46,16 @@ fn every_rule_and_every_condition_is_told_in_the_operations_guide() {
     for rule in policies::plan::Rule::ALL {
         assert!(told(rule.word()), "docs/reference/conditions-events.md does not tell the rule {}", rule.word());
     }
-    let of_record = [policies::decide::SIZE_REFUSED, policies::replace::DATA_LOST, policies::upgrade::VERSION_REFUSED];
-    for condition in of_record.into_iter().chain(policies::document::CONDITIONS).chain(policies::search::CONDITIONS) {
+    let of_record = [
+        policies::decide::SIZE_REFUSED,
+        policies::plan::record::DATA_LOST,
+        policies::reconcile::versions::VERSION_REFUSED,
+    ];
+    for condition in of_record
+        .into_iter()
+        .chain(policies::reconcile::document::CONDITIONS)
+        .chain(policies::database::search::conditions::CONDITIONS)
+    {
         assert!(told(condition), "docs/reference/conditions-events.md does not tell the condition {condition}");
     }
 }

@@ -1,10 +1,10 @@
 //! The generated Secrets and the declared users of a cluster, as the setup Job and the pilots read them.
 
-pub(crate) mod client;
-pub(crate) mod declared;
-pub(crate) mod follow;
-pub(crate) mod schema;
-pub(crate) mod tls_mode;
+pub mod client;
+pub mod declared;
+pub mod follow;
+pub mod schema;
+pub mod tls_mode;
 
 use declared::{DeclaredDatabase, DeclaredUser};
 use schemars::JsonSchema;

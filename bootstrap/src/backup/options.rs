@@ -13,7 +13,6 @@ const LONGEST_KMS_KEY: usize = 2048;
 /// The KMS key and the storage class of new objects.
 #[derive(Debug, Clone, Default, PartialEq, Eq, JsonSchema)]
 #[schemars(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct WriteOptions {
     /// The KMS key with which S3 or Google Cloud Storage encrypts new objects. Not available for search servers. Default:
     /// the bucket's setting.

@@ -5,7 +5,7 @@ use super::schema::{article, spec_schema};
 use crate::api::{API_VERSION, GROUP, PILOTS};
 use crate::database::{self, Profile};
 use crate::resource::unchanged;
-use policies::digests::Digests;
+use policies::world::digests::Digests;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 
@@ -105,7 +105,7 @@ pub(crate) fn documents(profile: &Profile) -> Value {
     definition
 }
 
-/// What the coordinator tells of each pilot: `policies::pilots::PilotStatus`.
+/// What the coordinator tells of each pilot: `policies::world::PilotStatus`.
 pub(crate) fn pilots() -> Value {
     let known = || json!({ "type": "string", "nullable": true });
     let status = json!({
@@ -167,7 +167,7 @@ fn define(mut names: Value, schema: Value, subresources: Value, mut columns: Vec
     })
 }
 
-/// What pilots tell: `policies::document::DocumentStatus`.
+/// What pilots tell: `policies::world::DocumentStatus`.
 fn status() -> Value {
     let text = || json!({ "type": "string" });
     let count = || json!({ "type": "integer", "minimum": 0 });

@@ -9,8 +9,8 @@ use crate::profile::rules::OPERATORS_GUIDE;
 use crate::resource::defaults::{self, Omissions};
 use crate::resource::normalize::normalize;
 use crate::resource::{Cluster, check};
-use policies::fault::{Fault, Faults};
-use policies::file::Node;
+use policies::policy::fault::{Fault, Faults};
+use policies::policy::file::Node;
 use policies::policy::nearest;
 use policies::policy::yaml::Dialect;
 
@@ -39,7 +39,6 @@ const KUBERNETES_VALUES: [&str; 19] = [
 
 /// A resource that is fit to be deployed.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Loaded {
     /// The validated resource.
     pub cluster: Cluster,

@@ -5,8 +5,8 @@ use crate::manifest::node::NodeExt;
 use crate::profile::rules::matches;
 use crate::resource::fields::Fields;
 use crate::resource::foreign_fields;
-use policies::fault::{Fault, FaultKind, Position};
-use policies::file::{Entry, Node, path_of};
+use policies::policy::fault::{Fault, FaultKind, Position};
+use policies::policy::file::{Entry, Node, path_of};
 use schemars::generate::SchemaSettings;
 
 const MISSPELLED: &str = "did you mean";

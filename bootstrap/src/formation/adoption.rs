@@ -4,32 +4,32 @@
 //! sees all the others and nobody else.
 
 use super::{datacenters, was_here};
+use policies::assess::peers::phase_word;
 use policies::database::DatabaseTraits;
-use policies::phase_word;
-use policies::plan::{Act, Plan, Reason, Rule, Verdict};
-use policies::world::{DatabaseFacts, World};
+use policies::plan::{Action, Plan, Reason, Rule, Verdict};
+use policies::world::{DatabaseFacts, ObservedState};
 use protocol::database::{DatabasePhase, RingMember, RingStatus, VolumeState};
 use protocol::id::{ClusterId, DatabaseIdentity, PilotName};
-use protocol::record::{ClusterRecord, MemberRecord};
+use protocol::record::{ClusterState, MemberRecord};
 use protocol::report::Report;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Decides whether the databases of this set may be recorded as one cluster now. `mint` is the name it gets if so.
-pub fn adopt(world: &World, mint: &ClusterId) -> Plan {
+pub fn adopt(world: &ObservedState, mint: &ClusterId) -> Plan {
     adopt_with(world, DatabaseTraits::of(world.capabilities), mint)
 }
 
 /// [`adopt`] for any family of databases.
-pub fn adopt_with(world: &World, traits: &DatabaseTraits, mint: &ClusterId) -> Plan {
+pub fn adopt_with(world: &ObservedState, traits: &DatabaseTraits, mint: &ClusterId) -> Plan {
     decide(world, traits, None, mint)
 }
 
 /// [`adopt_with`] for a StatefulSet that may be one datacenter of a larger ring, which only the admin reports show.
-pub fn adopt_with_facts(world: &World, database: &DatabaseFacts, mint: &ClusterId) -> Plan {
+pub fn adopt_with_facts(world: &ObservedState, database: &DatabaseFacts, mint: &ClusterId) -> Plan {
     decide(world, database.traits, Some(database), mint)
 }
 
-fn decide(world: &World, traits: &DatabaseTraits, database: Option<&DatabaseFacts>, mint: &ClusterId) -> Plan {
+fn decide(world: &ObservedState, traits: &DatabaseTraits, database: Option<&DatabaseFacts>, mint: &ClusterId) -> Plan {
     let mut plan = Plan::default();
     let set = world.set.object.name.as_str();
     for (subject, fact) in was_here(world) {
@@ -85,9 +85,9 @@ fn decide(world: &World, traits: &DatabaseTraits, database: Option<&DatabaseFact
     }
     let fact = format!("adopting the cluster: all {} members are serving and see exactly each other", members.len());
     note(&mut plan, Verdict::Act, set, fact);
-    let mut record = ClusterRecord::of_members(mint.clone(), world.epoch, members);
+    let mut record = ClusterState::of_members(mint.clone(), world.epoch, members);
     record.defaults = world.selected_defaults();
-    plan.act = Some(Act::CreateRecord(Box::new(record)));
+    plan.act = Some(Action::CreateRecord(Box::new(record)));
     plan
 }
 
@@ -99,7 +99,7 @@ pub(super) fn two_are_one(members: &BTreeMap<PilotName, MemberRecord>) -> bool {
 
 /// One declared member that serves: as whom it would be recorded, and what it says. Else why it would not.
 fn serves<'w>(
-    world: &'w World,
+    world: &'w ObservedState,
     name: &PilotName,
 ) -> Result<(MemberRecord, &'w Report, &'w [RingMember]), (Verdict, String)> {
     let wait = |fact: String| Err((Verdict::Wait, fact));
@@ -141,7 +141,7 @@ fn serves<'w>(
 
 /// Why what this member sees is not just these members, all of them up and with one schema; nothing where it is.
 fn disagrees(
-    world: &World,
+    world: &ObservedState,
     traits: &DatabaseTraits,
     members: &BTreeMap<&DatabaseIdentity, &PilotName>,
     name: &PilotName,

@@ -5,15 +5,15 @@
 
 use super::adoption::two_are_one;
 use super::datacenters;
+use policies::assess::approval::APPROVE;
+use policies::assess::peers::{line_of, phase_word};
 use policies::database::DatabaseTraits;
-use policies::plan::{Act, Plan, Reason, Rule, Verdict};
-use policies::replace::APPROVE;
-use policies::world::{ClaimFacts, DatabaseFacts, Outranked, Size, World};
-use policies::{line_of, phase_word};
+use policies::plan::{Action, Plan, Reason, Rule, Verdict};
+use policies::world::{ClaimFacts, DatabaseFacts, ObservedState, Outranked, Size};
 use protocol::database::{DatabasePhase, RingMember, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotName};
-use protocol::record::{ClusterRecord, MemberRecord, Missed, Retirement};
+use protocol::record::{ClusterState, MemberRecord, Missed, Retirement};
 use protocol::report::Report;
 use protocol::time::Millis;
 use std::collections::BTreeMap;
@@ -27,7 +27,7 @@ const OPERATIONS_OF_AN_EPOCH: u64 = 1_000_000;
 /// # Errors
 ///
 /// When the set carries a higher epoch.
-pub fn restore(world: &World, last: Option<&ClusterRecord>) -> Result<Option<Plan>, Outranked> {
+pub fn restore(world: &ObservedState, last: Option<&ClusterState>) -> Result<Option<Plan>, Outranked> {
     restore_with_facts(world, &DatabaseFacts::new(DatabaseTraits::of(world.capabilities)), last)
 }
 
@@ -37,14 +37,14 @@ pub fn restore(world: &World, last: Option<&ClusterRecord>) -> Result<Option<Pla
 ///
 /// As [`restore`].
 pub fn restore_with_facts(
-    world: &World,
+    world: &ObservedState,
     database: &DatabaseFacts,
-    last: Option<&ClusterRecord>,
+    last: Option<&ClusterState>,
 ) -> Result<Option<Plan>, Outranked> {
     let mut plan = Plan::default();
     let set = world.set.object.name.as_str();
     // Volumes that were restored lie on other claims than it names: then it is of no use.
-    let is_of_these = |last: &&ClusterRecord| {
+    let is_of_these = |last: &&ClusterState| {
         let mut members = last.members.iter();
         let has_its_claim = |(name, member): (&PilotName, &MemberRecord)| {
             world.claims.get(name).is_some_and(|claim| claim.object.uid == member.claim)
@@ -58,8 +58,8 @@ pub fn restore_with_facts(
             set,
             "the cluster state ConfigMap was deleted: recreating it from the coordinator's copy".to_owned(),
         );
-        let record = ClusterRecord { epoch: world.epoch, ..last.clone() };
-        plan.act = Some(Act::CreateRecord(Box::new(record)));
+        let record = ClusterState { epoch: world.epoch, ..last.clone() };
+        plan.act = Some(Action::CreateRecord(Box::new(record)));
         return Ok(Some(plan));
     }
     let reports = || world.pilots.keys().filter_map(|name| world.live_report(name));
@@ -131,12 +131,12 @@ pub fn restore_with_facts(
         members.len()
     );
     note(&mut plan, Verdict::Act, set, fact);
-    plan.act = Some(Act::CreateRecord(Box::new(ClusterRecord {
+    plan.act = Some(Action::CreateRecord(Box::new(ClusterState {
         retired,
         missed: members.iter().filter_map(|(name, member)| held_back(world, name, member)).collect(),
         next_operation: next_operation(world),
         defaults: world.selected_defaults(),
-        ..ClusterRecord::of_members(cluster.clone(), world.epoch, members)
+        ..ClusterState::of_members(cluster.clone(), world.epoch, members)
     })));
     Ok(Some(plan))
 }
@@ -146,7 +146,7 @@ type Retired = BTreeMap<DatabaseIdentity, Retirement>;
 
 /// Who the members are and who has left, by the marks on the claims. These follow the record: who has joined or left just before is known by
 /// its database and by its peers.
-fn members(world: &World, database: &DatabaseFacts, cluster: &ClusterId) -> (Members, Retired) {
+fn members(world: &ObservedState, database: &DatabaseFacts, cluster: &ClusterId) -> (Members, Retired) {
     let (mut members, mut retired) = (Members::new(), Retired::new());
     let of_cluster = |report: &&Report| report.about.cluster.as_ref() == Some(cluster);
     let serving: Vec<&Report> =
@@ -189,7 +189,7 @@ fn members(world: &World, database: &DatabaseFacts, cluster: &ClusterId) -> (Mem
 }
 
 /// Gives the sets the pods of all members; they leave when there is a record again, if they are to.
-fn bring_back(world: &World, members: &Members) -> Result<Option<Act>, Outranked> {
+fn bring_back(world: &ObservedState, members: &Members) -> Result<Option<Action>, Outranked> {
     for set in world.sets().filter(|set| !world.sizes_refused.contains_key(&set.object.uid)) {
         let needed = set.including(members.keys().filter(|name| world.live_report(name).is_none()));
         if needed <= set.replicas {
@@ -197,16 +197,16 @@ fn bring_back(world: &World, members: &Members) -> Result<Option<Act>, Outranked
         }
         let target = set.object.target(world.epoch)?;
         if set.object.stamp < world.epoch {
-            return Ok(Some(Act::StampSet(target)));
+            return Ok(Some(Action::StampSet(target)));
         }
-        return Ok(Some(Act::Scale(target, Size { now: needed, wanted: set.wanted() })));
+        return Ok(Some(Action::Scale(target, Size { now: needed, wanted: set.wanted() })));
     }
     Ok(None)
 }
 
 /// Whether this member is heard, is who it was, and sees just these members.
 fn agrees(
-    world: &World,
+    world: &ObservedState,
     database: &DatabaseFacts,
     cluster: &ClusterId,
     name: &PilotName,
@@ -271,7 +271,7 @@ fn agrees(
 
 /// A member that has its data, and asks all the same: the record that was deleted has kept it from starting, as the others may have dropped
 /// tombstones of what it has missed.
-fn held_back(world: &World, name: &PilotName, member: &MemberRecord) -> Option<(DatabaseIdentity, Missed)> {
+fn held_back(world: &ObservedState, name: &PilotName, member: &MemberRecord) -> Option<(DatabaseIdentity, Missed)> {
     let database = &world.live_report(name)?.database;
     let has_data = matches!(database.volume, Some(VolumeState::Holds(_)));
     let held = database.phase.is_down() && database.wants_start && has_data;
@@ -293,9 +293,9 @@ fn line<'r>(report: &'r Report, identity: &DatabaseIdentity) -> Option<&'r RingM
 }
 
 /// Higher than the number of any operation before.
-fn next_operation(world: &World) -> u64 {
+fn next_operation(world: &ObservedState) -> u64 {
     let obeyed = world.pilots.values().filter_map(|pilot| pilot.report.mesh.obeyed.as_ref());
-    let last = obeyed.filter_map(|(operation, _)| ClusterRecord::operation_number(operation)).max().unwrap_or(0);
+    let last = obeyed.filter_map(|(operation, _)| ClusterState::operation_number(operation)).max().unwrap_or(0);
     let Epoch(epoch) = world.epoch;
     epoch.saturating_mul(OPERATIONS_OF_AN_EPOCH).max(last).saturating_add(1)
 }

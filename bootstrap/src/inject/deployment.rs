@@ -9,7 +9,7 @@ use crate::injection::{Extras, Options, inject_with};
 use crate::manifest::tree::{Map, Value, map};
 use crate::names;
 use crate::profile::image::Image;
-use policies::fault::{Fault, FaultKind, Position, quiet};
+use policies::policy::fault::{Fault, FaultKind, Position, quiet};
 
 /// Whether this is a Deployment of the database that the options mean.
 pub(super) fn runs_database(object: &Map, options: &Options, extras: &Extras) -> bool {

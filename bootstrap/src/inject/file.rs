@@ -11,8 +11,8 @@ use crate::manifest::print::{self, PrintError};
 use crate::manifest::read::{self, Document, Tree};
 use crate::manifest::tree::{Map, Value};
 use crate::names;
-use policies::fault::{Fault, FaultKind, Faults, Position};
-use policies::file::{Node, Written};
+use policies::policy::fault::{Fault, FaultKind, Faults, Position};
+use policies::policy::file::{Node, Written};
 use policies::policy::yaml::Dialect;
 
 /// What came of it.

@@ -12,7 +12,7 @@ use crate::manifest::read;
 use crate::manifest::tree::{Map, Value, list, map};
 use crate::pod::BIN_AT;
 use crate::profile::rules::matches;
-use policies::fault::Position;
+use policies::policy::fault::Position;
 use serde_json::json;
 
 /// The file with the objects that a component adds.

@@ -6,9 +6,9 @@
 mod component;
 mod deployment;
 mod file;
-pub(crate) mod kustomize;
+pub mod kustomize;
 mod pools;
-pub(crate) mod survey;
+pub mod survey;
 
 pub use crate::injection::{
     Admit, Companions, Extras, GRACE, INJECTED, Injected, Options, Removed, Safeguards, edit, remove,
@@ -21,7 +21,7 @@ use crate::injection::{Injection, inject_with};
 use crate::manifest::{Map, Value};
 use crate::profile::image::Image;
 use edit::Step;
-use policies::fault::{Fault, Position};
+use policies::policy::fault::{Fault, Position};
 
 /// Brings pilots into a set. `others` are the objects in the same file, `place` tells where something stands in it.
 ///

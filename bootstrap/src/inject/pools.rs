@@ -5,7 +5,7 @@ use crate::injection::pools::{Group, LABEL};
 use crate::injection::{Extras, Options};
 use crate::manifest::Map;
 use crate::pod::PILOT;
-use policies::fault::{Fault, FaultKind, Faults, Position, quiet};
+use policies::policy::fault::{Fault, FaultKind, Faults, Position, quiet};
 use std::collections::BTreeSet;
 
 impl Group {

@@ -6,7 +6,7 @@ use crate::injection::facts::Judge;
 use crate::injection::{AdoptionNeeds, Extras, Options};
 use crate::manifest::{Map, Value};
 use crate::profile::Profile;
-use policies::fault::{Fault, Position};
+use policies::policy::fault::{Fault, Position};
 
 /// The database in a workload.
 #[derive(Debug, Clone)]

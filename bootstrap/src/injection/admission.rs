@@ -6,7 +6,7 @@ use super::facts::Judge;
 use super::start::{mounted_file, secret_entry};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use policies::fault::{quiet, quoted};
+use policies::policy::fault::{quiet, quoted};
 use std::collections::BTreeSet;
 
 const AUTHORITY: &str = "ca.crt";

@@ -8,7 +8,7 @@ use crate::manifest::{Map, Value};
 use crate::profile::PoolKind;
 use crate::profile::image::Image;
 use crate::profile::rules::OPERATORS_GUIDE;
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 
 /// The host names in a list of seeds, written as text or as JSON, without their ports.
 pub(crate) fn hosts(list: &str) -> Vec<String> {

@@ -5,7 +5,7 @@ use super::facts::{Facts, Judge, in_container};
 use super::{Extras, Options, Work};
 use crate::backup::{Backup, DIGEST, Problem, WriteOptions, source, time_problem};
 use crate::manifest::{Map, Value};
-use policies::fault::FaultKind;
+use policies::policy::fault::FaultKind;
 
 const ANNOTATION: [&str; 5] = ["spec", "template", "metadata", "annotations", DIGEST];
 

@@ -4,7 +4,7 @@ use super::facts::Judge;
 use super::mounted::Mounted;
 use crate::manifest::Value;
 use crate::profile::rules::{BITNAMI_PATHS, matches};
-use policies::fault::quoted;
+use policies::policy::fault::quoted;
 
 /// A mounted file, or a whole mount if the input does not show its files.
 struct File<'a> {

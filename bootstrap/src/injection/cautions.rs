@@ -9,7 +9,7 @@ use crate::profile::image::Image;
 use crate::profile::rules::{ImageKind, matches};
 use crate::resource::check::cautions::Container;
 use crate::resource::check::settings;
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 
 impl Judge<'_> {
     /// Warns of the settings that may stop the server or exceed its pod. Each is a name with its value.

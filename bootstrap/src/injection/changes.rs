@@ -2,7 +2,7 @@
 
 use super::edit::{Before, Change, Step, written};
 use super::facts::{Facts, Judge, in_pod};
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 
 /// The notes for the first adoption of a StatefulSet, with these edits.
 pub(super) fn of_adoption(judge: &Judge<'_>, facts: &Facts, edits: &[Change]) -> Vec<String> {

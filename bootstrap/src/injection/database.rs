@@ -6,7 +6,7 @@ use super::{Injection, Options};
 use crate::manifest::tree::{Map, Value};
 use crate::profile::image::{Image, is_floating_image};
 use crate::profile::rules::ImageKind;
-use policies::fault::{Fault, quiet, quoted};
+use policies::policy::fault::{Fault, quiet, quoted};
 
 /// Where the data volume is mounted.
 pub(crate) struct Data {

@@ -5,7 +5,7 @@ use crate::manifest::tree::{Map, Value};
 use crate::pod::{INHERITED, PilotParts, Rack};
 use crate::profile::rules::matches;
 use crate::resource::features::CLUSTER_NAME;
-use policies::fault::{quiet, quoted};
+use policies::policy::fault::{quiet, quoted};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A longer value is not expanded, so that nested references cannot grow without limit.

@@ -9,7 +9,7 @@ use crate::manifest::tree::{Map, Value};
 use crate::names;
 use crate::pod;
 use crate::profile::Profile;
-use policies::fault::{Fault, FaultKind, Position, quiet, quoted};
+use policies::policy::fault::{Fault, FaultKind, Position, quiet, quoted};
 
 /// What a Service must do for the pilots.
 const DISCOVERY: &str = "select the pods and have clusterIP: None and publishNotReadyAddresses: true, so that pilots find each other before any pod is ready";

@@ -10,7 +10,7 @@ use crate::manifest::{Map, Value};
 use crate::profile::Profile;
 use crate::setup::Setup;
 use crate::{names, pod};
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 use protocol::primary::ROLE_LABEL;
 
 const RULE: &str = "select the pods and have clusterIP: None and publishNotReadyAddresses: true, because members must \

@@ -49,7 +49,7 @@ use companions::identity;
 use edit::{Change, Editor, Step, alike, find, keys, merged, record, recorded, undo};
 use environment::Names;
 use facts::{Facts, Judge, in_container, in_pod};
-use policies::fault::{Fault, FaultKind, Position};
+use policies::policy::fault::{Fault, FaultKind, Position};
 use serde::Serialize;
 
 /// The annotation of the set that keeps what was replaced.
@@ -91,7 +91,6 @@ pub struct Options {
 
 /// Further options. Start from the default, because fields may be added.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Extras {
     /// The database. Without one, the image's name decides.
     pub profile: Option<&'static Profile>,
@@ -336,7 +335,7 @@ pub(crate) fn log_of(object: &Map) -> Option<Vec<Change>> {
 
 fn log_in(kept: &str) -> Option<Vec<Change>> {
     // JSON is YAML as well.
-    policies::file::read_object(kept).ok().and_then(|node| recorded(&Value::from(&node)))
+    policies::policy::file::read_object(kept).ok().and_then(|node| recorded(&Value::from(&node)))
 }
 
 pub(crate) fn annotation(object: &Map) -> Option<&str> {

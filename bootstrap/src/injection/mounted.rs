@@ -3,7 +3,7 @@
 use super::facts::Judge;
 use super::start::Obstacle;
 use crate::manifest::{Map, Value};
-use policies::fault::{quiet, quoted};
+use policies::policy::fault::{quiet, quoted};
 use std::collections::BTreeMap;
 
 /// The mounts of a container.

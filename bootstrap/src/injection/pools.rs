@@ -12,7 +12,7 @@ use crate::permissions::{self, Subject};
 use crate::pod::ROLES;
 use crate::profile::PoolKind;
 use crate::profile::image::image_version;
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 use protocol::request::{POOLS, PREFIX};
 use std::collections::BTreeSet;
 

@@ -9,7 +9,7 @@ use crate::profile::Protection;
 use crate::profile::rules::{MOUNT_SINGLE_FILES, WRITABLE};
 use crate::resource::Quantity;
 use crate::resource::check::jvm::largest_heap;
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 
 const MIGRATE: &str = "a running cluster cannot get security: create a new one with the Secrets, and migrate the data";
 
@@ -89,7 +89,7 @@ impl Judge<'_> {
     /// A YAML file in a ConfigMap of the input.
     pub(super) fn yaml_in(&self, config_map: &str, key: &str) -> Option<Value> {
         let config_map = self.other("ConfigMap", config_map)?;
-        let file = policies::file::read_object(config_map.get("data")?.text_at(&[key])?).ok()?;
+        let file = policies::policy::file::read_object(config_map.get("data")?.text_at(&[key])?).ok()?;
         Some(Value::from(&file))
     }
 

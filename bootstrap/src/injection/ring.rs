@@ -10,7 +10,7 @@ use crate::manifest::tree::{Map, Value, map};
 use crate::names;
 use crate::ring::{FILE, Ring};
 use crate::setup::Setup;
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 
 /// The subject of an error about all of the flags.
 pub(super) const FLAGS: &str = "--ring-*";

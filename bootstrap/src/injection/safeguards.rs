@@ -9,7 +9,7 @@ use super::{Companions, Extras, Options, annotation, companions, log_of, protect
 use crate::access::ACCESS_VARIABLE;
 use crate::manifest::tree::{Map, Value, list, map};
 use crate::pod;
-use policies::fault::{Fault, FaultKind, Position};
+use policies::policy::fault::{Fault, FaultKind, Position};
 
 /// The StatefulSet's annotation with the last [`Admit`].
 const ADMITS: &str = "pilotmesh.io/network-clients";

@@ -7,7 +7,7 @@ use crate::backup::archive::{CLUSTER, DELAY, DIGEST, SourceArchive};
 use crate::backup::source;
 use crate::manifest::Map;
 use crate::profile::rules::matches;
-use policies::fault::FaultKind;
+use policies::policy::fault::FaultKind;
 
 impl Judge<'_> {
     /// Rejects invalid flags, each under its own name.

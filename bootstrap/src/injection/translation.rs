@@ -8,7 +8,7 @@ use super::facts::{Judge, in_container};
 use super::{Options, Work};
 use crate::manifest::tree::{Map, Value, list, map};
 use crate::pod::{self, PilotParts};
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 
 /// The annotation with the content of `driver.yaml`.
 const DRIVER: &str = "pilotmesh.io/driver";
@@ -16,7 +16,7 @@ const DRIVER: &str = "pilotmesh.io/driver";
 /// The `driver.yaml` that an injection stored in this StatefulSet.
 pub(crate) fn stored(set: &Map) -> Option<Value> {
     let text = set.get("spec")?.text_at(&["template", "metadata", "annotations", DRIVER])?;
-    policies::file::read_object(text).ok().map(|node| Value::from(&node))
+    policies::policy::file::read_object(text).ok().map(|node| Value::from(&node))
 }
 
 /// What the database container's own configuration becomes.

@@ -6,7 +6,7 @@ use super::{Options, secure};
 use crate::manifest::Map;
 use crate::pod;
 use crate::resource::voters::even_size_warning;
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 
 /// Checks the order in which Kubernetes starts and replaces the pods of a running cluster.
 pub(crate) fn check_pod_order(judge: &mut Judge<'_>) {

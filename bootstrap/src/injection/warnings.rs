@@ -6,8 +6,8 @@ use super::facts::{Facts, Judge, in_container, in_pod};
 use crate::manifest::node::NodeExt;
 use crate::manifest::{Map, Value};
 use crate::pod::{GOSSIP_PORT, STREAM_PORT};
-use policies::fault::quiet;
-use policies::file::Node;
+use policies::policy::fault::quiet;
+use policies::policy::file::Node;
 use std::collections::BTreeSet;
 
 /// The warnings for the StatefulSet that `judge` accepted, and that has become `injected`.

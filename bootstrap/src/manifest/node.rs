@@ -1,6 +1,6 @@
 //! Looking into and editing a tree that still has its line numbers.
 
-use policies::file::{Entry, Node, Written};
+use policies::policy::file::{Entry, Node, Written};
 
 /// Access to a [`Node`]. A path is a list of keys separated by dots.
 pub(crate) trait NodeExt {

@@ -4,8 +4,8 @@
 use super::node::NodeExt;
 use super::split;
 use super::tree::{Map, Value};
-use policies::fault::{Fault, FaultKind, Faults, Position, quiet};
-use policies::file::{MAX_OBJECT_DEPTH, Node, Written};
+use policies::policy::fault::{Fault, FaultKind, Faults, Position, quiet};
+use policies::policy::file::{MAX_OBJECT_DEPTH, Node, Written};
 use policies::policy::yaml::{self, Budget, Dialect};
 
 /// The largest file that is read, in bytes.

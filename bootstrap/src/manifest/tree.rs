@@ -2,7 +2,7 @@
 //!
 //! Typed objects of a client library would lose both, and every field that the library's version does not know.
 
-use policies::file::{Node, Written};
+use policies::policy::file::{Node, Written};
 
 /// A value of a manifest.
 #[derive(Debug, Clone, PartialEq)]

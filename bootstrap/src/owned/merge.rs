@@ -2,8 +2,7 @@
 //!
 //! Server-side apply comes to much the same, but only by writing. Whether anything differs has to be known before that, and in a decision.
 
-use policies::drift::Drift;
-use policies::world::ObjectRead;
+use policies::world::{Drift, ObjectRead};
 use serde_json::{Map, Value};
 
 /// Fields that are one value, or lists of such. One label more selects other pods; and a variable, a volume or a probe that has our source

@@ -17,7 +17,7 @@ pub(super) fn placement(first: &Value, own: &PoolPod) -> Value {
     if noted.is_none() && own.placement.is_empty() {
         return shared;
     }
-    let node = policies::file::read_object(&shared.to_string());
+    let node = policies::policy::file::read_object(&shared.to_string());
     let Ok(manifest::Value::Map(mut all)) = node.map(|node| manifest::Value::from(&node)) else { return shared };
     merge(&mut all, &own.placement);
     as_stored(&all)

@@ -10,9 +10,8 @@ use crate::profile::PoolKind;
 use crate::resource::pool_pod::PoolPod;
 use crate::resource::render::{claim_template, resources};
 use crate::resource::{Pool, Quantity};
-use policies::drift::Drift;
-use policies::racks::{Rack, RackFacts};
 use policies::world::{self, DocumentFacts, PoolSize, SetFacts};
+use policies::world::{Drift, Rack, RackFacts};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,6 @@
 //! The Services and the disruption budget of a cluster: as they are rendered, and so as pilots keep them.
 
-mod budget;
+pub mod budget;
 
 pub use crate::services::{all_objects, objects_for};
 
@@ -9,8 +9,7 @@ use super::{merge, owner, remove};
 use crate::database::DEFAULT;
 use crate::manifest::Map;
 use crate::profile::Profile;
-use policies::drift::{Drift, Owned};
-use policies::world::ObjectRead;
+use policies::world::{Drift, ObjectRead, Owned};
 use serde_json::{Value, json};
 
 /// With this annotation, `ignore`, a person takes one of them over.
@@ -34,12 +33,6 @@ pub fn drift_for(
     found: Option<&(ObjectRead, Value)>,
 ) -> Option<Drift> {
     compare(profile, first, owned, found, 1)
-}
-
-/// Items that only pilotmesh's own crates use. **Unstable:** any release may change them.
-#[doc(hidden)]
-pub mod internal {
-    pub use super::budget::{allow_unavailable, drift};
 }
 
 fn compare(
@@ -102,7 +95,8 @@ mod tests {
         };
         let owned = Owned::Budget("orders".to_owned());
         let limit_after = |limit: u64, note: Value, unavailable: u64| {
-            let (_, rendered) = all_objects(DEFAULT, "orders", None).into_iter().find(|(one, _)| *one == owned).unwrap();
+            let (_, rendered) =
+                all_objects(DEFAULT, "orders", None).into_iter().find(|(one, _)| *one == owned).unwrap();
             let mut found = json!(rendered);
             found["spec"]["maxUnavailable"] = json!(limit);
             found["metadata"]["annotations"] = json!({ "pilotmesh.io/raised-to": note });

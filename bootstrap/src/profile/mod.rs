@@ -1,7 +1,7 @@
 //! What shared code knows about a database.
 
 pub(crate) mod cautions;
-pub(crate) mod image;
+pub mod image;
 pub(crate) mod requests;
 pub(crate) mod rules;
 pub(crate) mod security;
@@ -205,7 +205,7 @@ impl Profile {
 
     /// What decisions know about its family.
     pub(crate) fn traits(&self) -> Option<&'static policies::database::DatabaseTraits> {
-        policies::internal::FAMILIES.into_iter().find(|traits| traits.name == self.family)
+        policies::database::families::FAMILIES.into_iter().find(|traits| traits.name == self.family)
     }
 
     /// The labels of the cluster with this name.

@@ -11,7 +11,6 @@ const COMMAND_LINES: &str = ".*(OPTS|OPTIONS)|jvmOptions|command|args";
 
 /// What a user can ask for. It is serialized as the field of the spec that provides it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub enum Protection {
     /// Password authentication.
     #[serde(rename = "authentication")]

@@ -15,7 +15,7 @@ use crate::names;
 use crate::pod::PilotParts;
 use crate::profile::rules::matches;
 use crate::profile::security::NameRule;
-use policies::file::Written;
+use policies::policy::file::Written;
 use schemars::JsonSchema;
 use std::collections::BTreeSet;
 

@@ -4,8 +4,8 @@ use super::reader::Reader;
 use super::secure;
 use crate::manifest::node::NodeExt;
 use crate::profile::Profile;
-use policies::fault::{Fault, FaultKind, Position};
-use policies::file::{Entry, Node, Written};
+use policies::policy::fault::{Fault, FaultKind, Position};
+use policies::policy::file::{Entry, Node, Written};
 use protocol::defaults::Field;
 
 /// An omitted field that would change a cluster from 0.4.0, or is required since.

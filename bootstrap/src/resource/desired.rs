@@ -5,7 +5,7 @@ use super::{Apart, Features, Keys, Metadata, Network, Pilot, Pod, Resources, Sec
 use crate::manifest::Map;
 use crate::pod::{POOL_ZONE, ROLES};
 use crate::profile::{PoolKind, Profile};
-use policies::racks::{Rack, share};
+use policies::world::{Rack, share};
 
 /// A validated cluster resource.
 #[derive(Debug)]

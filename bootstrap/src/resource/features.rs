@@ -12,7 +12,7 @@ use crate::backup::{
 use crate::manifest::Map;
 use crate::profile::rules::matches;
 use crate::ring::Ring;
-use policies::fault::FaultKind;
+use policies::policy::fault::FaultKind;
 use protocol::defaults::Field;
 use schemars::JsonSchema;
 
@@ -46,7 +46,6 @@ pub(crate) const CLUSTER_NAME: &str = "^[-_. A-Za-z0-9]{1,53}$";
 /// The optional fields that every database's spec has.
 #[derive(Debug, Clone, Default, PartialEq, JsonSchema)]
 #[schemars(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Features {
     /// Whether to generate each password and certificate that `authentication` and `tls` do not name (docs/tasks/secure.md).
     /// With `false`, the database has only those that they name. Default: `true`, unless they name your own Secret for each.
@@ -132,7 +131,6 @@ const SERVICE_TYPES: [&str; 3] = ["ClusterIP", "NodePort", "LoadBalancer"];
 /// The client Service.
 #[derive(Debug, Clone, PartialEq, JsonSchema)]
 #[schemars(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Service {
     /// `ClusterIP`, `NodePort` or `LoadBalancer`. Outside clients also need `network.clients: anybody`. Default:
     /// `ClusterIP`.
@@ -148,7 +146,6 @@ pub struct Service {
 /// The Service Binding Secret.
 #[derive(Debug, Clone, PartialEq, JsonSchema)]
 #[schemars(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Binding {
     /// The Secret with the `username` and `password` that applications get. Required with `authentication`. The pilots do
     /// not create this user, unless it is the superuser.

@@ -9,7 +9,7 @@ pub(crate) struct Fields(BTreeSet<String>);
 impl Fields {
     /// Takes the schema of a spec.
     pub(crate) fn of(spec: &Value) -> Self {
-        let policy: Value = serde_json::from_str(&policies::reference::schema()).unwrap_or_default();
+        let policy: Value = serde_json::from_str(&policies::policy::reference::schema()).unwrap_or_default();
         let mut fields = Self(BTreeSet::new());
         fields.add(spec, spec, "");
         fields.add(&policy, &policy["properties"]["spec"], "policy.");

@@ -3,8 +3,8 @@
 use super::Cluster;
 use crate::manifest::tree::{Map, Value, map};
 use crate::setup::Setup;
-use policies::document::Kept;
-use policies::internal::MEMBERS;
+use policies::world::Kept;
+use policies::world::declared_size::MEMBERS;
 use protocol::request::{PREFIX, RESTORE_MEMBERS};
 
 /// Takes `replicas` out of the StatefulSet and the limit out of its budget, and adds the Job that gives the first size.

@@ -2,8 +2,8 @@
 
 pub(crate) mod access;
 pub(crate) mod accounts;
-pub(crate) mod check;
-pub(crate) mod cpu_request;
+pub mod check;
+pub mod cpu_request;
 mod customize;
 pub(crate) mod defaults;
 mod desired;
@@ -35,7 +35,7 @@ pub(crate) use traits::{DatabaseSpec, PoolsError, Resource};
 
 use crate::manifest::digest::digest;
 use crate::profile::Registry;
-use policies::digests::Digests;
+use policies::world::digests::Digests;
 use serde_json::Value;
 
 /// The digest of each field of a spec, without what the pilots follow by themselves: member counts and additional pools.

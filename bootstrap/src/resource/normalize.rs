@@ -6,8 +6,8 @@ use crate::manifest::node::NodeExt;
 use crate::names::is_service;
 use crate::profile::Profile;
 use crate::profile::rules::matches;
-use policies::fault::{Fault, Position};
-use policies::file::{Entry, MAX_OBJECT_DEPTH, Node, Written};
+use policies::policy::fault::{Fault, Position};
+use policies::policy::file::{Entry, MAX_OBJECT_DEPTH, Node, Written};
 use policies::policy::yaml::{self, Budget, Dialect};
 
 /// The metadata that the API server and controllers write.

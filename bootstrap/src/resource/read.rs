@@ -8,9 +8,9 @@ use crate::manifest::Map;
 use crate::names::{MAX_SET_CHARS, is_image, is_label, is_service};
 use crate::pod::Sidecar;
 use crate::profile::Profile;
-use policies::fault::{FaultKind, Faults, Position};
-use policies::file::{Node, Written};
 use policies::policy::Policy;
+use policies::policy::fault::{FaultKind, Faults, Position};
+use policies::policy::file::{Node, Written};
 
 /// The remedy for missing `resources`.
 pub(crate) const ADD_MEMORY_LIMIT: &str = "add the line \"resources: { limits: { memory: 8Gi } }\"";

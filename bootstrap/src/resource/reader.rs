@@ -5,8 +5,8 @@ use crate::manifest::Map;
 use crate::manifest::node::NodeExt;
 use crate::profile::Profile;
 use crate::profile::rules::matches;
-use policies::fault::{Fault, FaultKind, Position, quoted};
-use policies::file::{Entry, Node, Written, path_of};
+use policies::policy::fault::{Fault, FaultKind, Position, quoted};
+use policies::policy::file::{Entry, Node, Written, path_of};
 use policies::policy::nearest;
 use std::collections::BTreeMap;
 

@@ -17,7 +17,7 @@ use crate::profile::image::Image;
 use crate::profile::rules::ImageKind;
 use crate::setup::Setup;
 use crate::{api, names, services};
-use policies::document::Kept;
+use policies::world::Kept;
 
 /// The claim template of the data.
 const DATA: &str = "data";

@@ -4,7 +4,7 @@ use super::defaults::set_default;
 use crate::access::Generated;
 use crate::manifest::node::NodeExt;
 use crate::profile::Profile;
-use policies::file::{Node, Written};
+use policies::policy::file::{Node, Written};
 use serde_json::{Value, json};
 
 /// The name of the default user, and of its database.

@@ -11,8 +11,8 @@ use crate::names;
 use crate::pod::{self, PilotParts};
 use crate::profile::Profile;
 use crate::profile::rules::matches;
-use policies::fault::{FaultKind, Faults};
-use policies::file::Node;
+use policies::policy::fault::{FaultKind, Faults};
+use policies::policy::file::Node;
 use schemars::JsonSchema;
 
 const FIELDS: &[&str] = &[

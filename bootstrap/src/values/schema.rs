@@ -3,8 +3,8 @@
 use crate::manifest::node::NodeExt;
 use crate::profile::rules::matches;
 use crate::resource::reader::{Found, Reader};
-use policies::fault::FaultKind;
-use policies::file::{Written, path_of};
+use policies::policy::fault::FaultKind;
+use policies::policy::file::{Written, path_of};
 use policies::policy::nearest;
 use serde_json::{Value, json};
 

@@ -8,7 +8,7 @@ use bootstrap::chart::values_schema;
 use bootstrap::cluster::{CassandraCluster, Cluster, DOCUMENT, digests, render_with_document};
 use bootstrap::manifest::print;
 use bootstrap::rights::rules;
-use policies::document::Kept;
+use policies::world::Kept;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -66,7 +66,7 @@ fn helm() -> Option<Command> {
     match &*HELM {
         Ok(program) => Some(Command::new(program)),
         Err(why) => {
-            summary::internal::missing_tool("the Helm chart", why);
+            summary::missing_tool("the Helm chart", why);
             None
         }
     }

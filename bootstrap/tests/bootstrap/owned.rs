@@ -6,9 +6,7 @@ use bootstrap::cluster::{Amounts, CassandraCluster, Cluster, Pool, Quantity, Res
 use bootstrap::owned::racks::{RACK_OF, Sets};
 use bootstrap::owned::rendered::{self, DRIFT};
 use bootstrap::pod::{RESTARTED, ZONE};
-use policies::drift::{Drift, Owned};
-use policies::racks::{Rack, RackFacts};
-use policies::world::{ObjectRead, ResourceVersion, SetFacts, Template};
+use policies::world::{Drift, ObjectRead, Owned, Rack, RackFacts, ResourceVersion, SetFacts, Template};
 use protocol::epoch::Epoch;
 use protocol::id::Uid;
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@
 
 use bootstrap::cluster::{CassandraCluster, DOCUMENT, TEXT, digests, render, render_with_document, schema};
 use bootstrap::manifest::{Map, Value, print};
-use policies::document::Kept;
+use policies::world::Kept;
 use std::path::Path;
 
 use crate::support::{golden, pinned};

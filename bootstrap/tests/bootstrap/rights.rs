@@ -5,7 +5,7 @@ use bootstrap::labels::Labels;
 use bootstrap::manifest::{Value, print};
 use bootstrap::rbac::{self, Subject};
 use bootstrap::rights::{Access, Rule, cluster_rules, rules};
-use policies::document::Kept;
+use policies::world::Kept;
 use std::collections::BTreeSet;
 
 use crate::support::golden;

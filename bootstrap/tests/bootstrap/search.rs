@@ -8,7 +8,7 @@ use bootstrap::inject::{Extras, Options, inject_file, inject_file_for, inject_fi
 use bootstrap::manifest::{print, read};
 use bootstrap::owned::rendered;
 use bootstrap::pod::Sidecar;
-use policies::document::Kept;
+use policies::world::Kept;
 use serde_json::{Value, json};
 use std::path::Path;
 

@@ -1,6 +1,6 @@
 //! Finds the agents that are down inside a running container, of which the kubelet knows nothing.
 
-use crate::world::{PodFacts, World};
+use crate::world::{ObservedState, PodFacts};
 use protocol::id::Uid;
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ pub struct SilentAgents {
 
 impl SilentAgents {
     /// Takes in one look at the cluster, and marks each pilot that stays silent as not running. It can then get another image.
-    pub fn follow(&mut self, now: Timestamp, world: &mut World, is_ready: fn(&PodFacts) -> bool) {
+    pub fn follow(&mut self, now: Timestamp, world: &mut ObservedState, is_ready: fn(&PodFacts) -> bool) {
         if now.since(std::mem::replace(&mut self.last_look, now)) > DOWN_AFTER {
             self.since.clear();
         }

@@ -4,21 +4,21 @@ use super::{cleanup, fence, loss, regroup, spares, survivors, voters};
 use crate::assess::loss::{Lost, all_lost, names};
 use crate::assess::only_copies::OnlyCopies;
 use crate::world::traits::Replacement;
-use crate::world::{DatabaseFacts, Observed, World};
+use crate::world::{DatabaseFacts, Observed, ObservedState};
 use protocol::id::{OperationId, PilotName, Voter};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use std::collections::BTreeSet;
 
 /// So many lost members are named to those who repair, at most: reports have room for no more.
 const MOST_LOST: usize = 3;
 
 /// What a person approves who has repaired the others, or need not: of the loss of several at once, that of just these.
-pub(crate) fn operation(record: &ClusterRecord, lost: &[Lost<'_>]) -> OperationId {
+pub(crate) fn operation(record: &ClusterState, lost: &[Lost<'_>]) -> OperationId {
     record.name_operation("replace", names(lost, "+"))
 }
 
 /// What a person approves who leaves the repairs to the pilots. Pilots that do not know of them do not know this word either.
-pub(crate) fn repairing_operation(record: &ClusterRecord, lost: &[Lost<'_>]) -> OperationId {
+pub(crate) fn repairing_operation(record: &ClusterState, lost: &[Lost<'_>]) -> OperationId {
     record.name_operation("repair-and-replace", names(lost, "+"))
 }
 
@@ -55,7 +55,7 @@ pub fn isolation_warning(why: &str) -> String {
 
 /// The word that these may be given up: a person's for just them; or, of one alone that can only have run on a node that is out of
 /// service, that of whoever marked it so and deleted the claim. Of several there may be data that only they had: then it is asked for.
-pub(crate) fn approval(world: &Observed<'_>, record: &ClusterRecord, lost: &[Lost<'_>]) -> Option<OperationId> {
+pub(crate) fn approval(world: &Observed<'_>, record: &ClusterState, lost: &[Lost<'_>]) -> Option<OperationId> {
     let (first, repairing) = (lost.first()?, repairing_operation(record, lost));
     let is_for_these = |word: OperationId| word == operation(record, lost) || word == repairing;
     let given = first.claim.approved.as_ref().filter(|word| is_for_these(without_isolation(word)));
@@ -69,7 +69,7 @@ pub(crate) fn approval(world: &Observed<'_>, record: &ClusterRecord, lost: &[Los
 ///
 /// An old process that still runs somewhere does no harm: once its replacement is admitted, it is given no data. A mesh that
 /// has lost its majority needs the approval all the same, see [`electorate_with`].
-pub(crate) fn is_not_needed(world: &Observed<'_>, record: &ClusterRecord, lost: &[Lost<'_>]) -> bool {
+pub(crate) fn is_not_needed(world: &Observed<'_>, record: &ClusterState, lost: &[Lost<'_>]) -> bool {
     world.traits().replacement == Replacement::RemoveThenAdd
         && world.available() == Some(true)
         && !voters::majority_is_lost(world, lost)
@@ -77,14 +77,14 @@ pub(crate) fn is_not_needed(world: &Observed<'_>, record: &ClusterRecord, lost: 
 }
 
 /// Whether its old process can never run again, without a person's word; none where that is still being asked.
-pub(crate) fn is_fenced(world: &World, record: &ClusterRecord, lost: &Lost<'_>) -> Option<bool> {
+pub(crate) fn is_fenced(world: &ObservedState, record: &ClusterState, lost: &Lost<'_>) -> Option<bool> {
     if lost.outlived.is_some() || !lost.takes_its_voice_along() {
         return Some(false);
     }
     fence::is_fenced(world, record, &lost.member.claim)
 }
 
-pub(crate) fn is_approved(world: &Observed<'_>, record: &ClusterRecord, lost: &[Lost<'_>]) -> bool {
+pub(crate) fn is_approved(world: &Observed<'_>, record: &ClusterState, lost: &[Lost<'_>]) -> bool {
     approval(world, record, lost).is_some()
 }
 
@@ -99,7 +99,7 @@ pub(crate) enum Repairs {
     ByPerson,
 }
 
-pub(crate) fn repairs(world: &World, lost: &[Lost<'_>]) -> Repairs {
+pub(crate) fn repairs(world: &ObservedState, lost: &[Lost<'_>]) -> Repairs {
     if world.capabilities.rebalances_itself {
         Repairs::NotNeeded
     } else if lost.len() > MOST_LOST {
@@ -110,7 +110,7 @@ pub(crate) fn repairs(world: &World, lost: &[Lost<'_>]) -> Repairs {
 }
 
 /// Whether the approval leaves cleanup and repair to the pilots.
-pub(crate) fn pilots_prepare(world: &Observed<'_>, record: &ClusterRecord, lost: &[Lost<'_>]) -> bool {
+pub(crate) fn pilots_prepare(world: &Observed<'_>, record: &ClusterState, lost: &[Lost<'_>]) -> bool {
     let is_approved =
         approval(world, record, lost).is_some_and(|word| without_isolation(&word) == repairing_operation(record, lost));
     let is_for_spare =
@@ -119,7 +119,7 @@ pub(crate) fn pilots_prepare(world: &Observed<'_>, record: &ClusterRecord, lost:
 }
 
 /// Why the approved replacement waits for cleanup, if it does.
-pub(crate) fn cleanup_first(world: &Observed<'_>, record: &ClusterRecord, lost: &[Lost<'_>]) -> Option<String> {
+pub(crate) fn cleanup_first(world: &Observed<'_>, record: &ClusterState, lost: &[Lost<'_>]) -> Option<String> {
     let names = pilots_prepare(world, record, lost).then(|| lost.iter().map(|lost| lost.name).collect())?;
     cleanup::blocks_replacement(world, record, &names)
 }
@@ -127,14 +127,14 @@ pub(crate) fn cleanup_first(world: &Observed<'_>, record: &ClusterRecord, lost: 
 /// The lost members whose approved replacement waits for cleanup.
 pub(crate) fn waiting_for_cleanup<'a>(
     world: &'a Observed<'_>,
-    record: &'a ClusterRecord,
+    record: &'a ClusterState,
 ) -> Option<BTreeSet<&'a PilotName>> {
     let lost = perhaps_approved(world, record)?;
     cleanup_first(world, record, &lost).map(|_| lost.iter().map(|lost| lost.name).collect())
 }
 
 /// The lost members, unless no replacement can have been approved. That is the usual case, and quicker to find out.
-pub(crate) fn perhaps_approved<'a>(world: &'a Observed<'_>, record: &'a ClusterRecord) -> Option<Vec<Lost<'a>>> {
+pub(crate) fn perhaps_approved<'a>(world: &'a Observed<'_>, record: &'a ClusterState) -> Option<Vec<Lost<'a>>> {
     if let Some(dead) = spares::awaits_takeover(world, record) {
         return Some(vec![dead]);
     }
@@ -160,7 +160,7 @@ pub const APPROVE: &str = "pilotmesh.io/approve";
 ///
 /// Whoever coordinated before cannot act beside them: it would need promises of those that are gone. (The person's word is what
 /// `docs/concepts/coordination.md` builds on here, as a replacement does.)
-pub fn electorate_with(world: &World, database: &DatabaseFacts, record: &ClusterRecord) -> Vec<Voter> {
+pub fn electorate_with(world: &ObservedState, database: &DatabaseFacts, record: &ClusterState) -> Vec<Voter> {
     let world = &Observed::new(world, database);
     let lost: Vec<Lost<'_>> = loss::all_lost(world, record).collect();
     if loss::can_decide(record, &lost)
@@ -175,6 +175,6 @@ pub fn electorate_with(world: &World, database: &DatabaseFacts, record: &Cluster
 }
 
 /// The approval that starts a member on its old data after a long absence.
-pub(crate) fn start_operation(record: &ClusterRecord, old: &Lost<'_>) -> OperationId {
+pub(crate) fn start_operation(record: &ClusterState, old: &Lost<'_>) -> OperationId {
     record.name_operation("start", old.name)
 }

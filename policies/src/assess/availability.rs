@@ -15,15 +15,19 @@
 
 use super::{loss, peers, upgrade};
 use crate::assess::peers::{all_see, line_of, phase_word, rings, without_pod_beyond_the_size};
-use crate::world::{PodFacts, World};
+use crate::world::{ObservedState, PodFacts};
 use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::id::PilotName;
-use protocol::record::{ClusterRecord, MemberRecord};
+use protocol::record::{ClusterState, MemberRecord};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Why not every member, but the one left out, serves and is seen up and normal by all others; `None` where all do.
-pub(crate) fn not_all_serving(world: &World, record: &ClusterRecord, left_out: Option<&PilotName>) -> Option<String> {
+pub(crate) fn not_all_serving(
+    world: &ObservedState,
+    record: &ClusterState,
+    left_out: Option<&PilotName>,
+) -> Option<String> {
     let counted = || record.members.iter().filter(|(n, _)| Some(*n) != left_out);
     for (name, _) in counted() {
         match world.live_report(name) {
@@ -55,7 +59,11 @@ pub(crate) fn not_all_serving(world: &World, record: &ClusterRecord, left_out: O
 }
 
 /// Members, but the one left out, that do not serve, or that one which serves does not see up; with the reason.
-pub(crate) fn away(world: &World, record: &ClusterRecord, left_out: Option<&PilotName>) -> BTreeMap<PilotName, String> {
+pub(crate) fn away(
+    world: &ObservedState,
+    record: &ClusterState,
+    left_out: Option<&PilotName>,
+) -> BTreeMap<PilotName, String> {
     let counted = || record.members.iter().filter(|(n, _)| Some(*n) != left_out);
     let mut away = BTreeMap::new();
     for (name, _) in counted() {
@@ -94,14 +102,14 @@ pub(crate) fn away(world: &World, record: &ClusterRecord, left_out: Option<&Pilo
 const COMES_BACK_WITHIN: Duration = Duration::from_secs(600);
 
 /// Who is away for a moment, on the way through the end of a pod or a container to the next start. Who is held for a person is not.
-pub(crate) fn returning<'a>(world: &World, record: &'a ClusterRecord) -> BTreeSet<&'a PilotName> {
+pub(crate) fn returning<'a>(world: &ObservedState, record: &'a ClusterState) -> BTreeSet<&'a PilotName> {
     let lost = loss::all_lost_names(world, record);
     let stays = |name| lost.contains(name) || upgrade::refused(world, name).is_some();
     record.members.keys().filter(|name| returns(world, name) && !stays(name)).collect()
 }
 
 /// Whether the member has been down for longer than a restart takes.
-pub(crate) fn is_away_for_long(world: &World, name: &PilotName) -> bool {
+pub(crate) fn is_away_for_long(world: &ObservedState, name: &PilotName) -> bool {
     let Some(record) = world.record.as_ref().map(|facts| &facts.record) else { return false };
     record.members.get(name).is_some_and(|member| {
         let since = world.uncounted.get(&member.identity).copied().unwrap_or_default();
@@ -109,7 +117,7 @@ pub(crate) fn is_away_for_long(world: &World, name: &PilotName) -> bool {
     })
 }
 
-fn returns(world: &World, name: &PilotName) -> bool {
+fn returns(world: &ObservedState, name: &PilotName) -> bool {
     if world.told_to_return.contains(name) {
         return true;
     }
@@ -138,7 +146,7 @@ fn returns(world: &World, name: &PilotName) -> bool {
 }
 
 /// Whether nothing of this member runs that could still hand over.
-pub(crate) fn is_quiet(world: &World, name: &PilotName) -> bool {
+pub(crate) fn is_quiet(world: &ObservedState, name: &PilotName) -> bool {
     match world.live_report(name).map(|report| report.database.phase) {
         Some(phase) => phase.is_down() || phase == DatabasePhase::Left,
         None => world.pod_that_ran(name).is_none(),
@@ -154,7 +162,7 @@ pub(crate) fn will_not_come_up(phase: Option<DatabasePhase>) -> bool {
 /// Nothing is lost with this pod: its database ends again and again or may not be started, nothing has ever run in it, or not all of
 /// its containers have and its database does not serve. That is its pilot's word, and silence is none; that it starts a pilot also
 /// says that has itself just begun, so there others have to say it, too.
-pub(crate) fn is_broken(world: &World, name: &PilotName, pod: &PodFacts) -> bool {
+pub(crate) fn is_broken(world: &ObservedState, name: &PilotName, pod: &PodFacts) -> bool {
     let seen_up = || {
         let Some(record) = world.record.as_ref().map(|facts| &facts.record) else { return false };
         let Some(member) = record.members.get(name) else { return false };
@@ -170,13 +178,16 @@ pub(crate) fn is_broken(world: &World, name: &PilotName, pod: &PodFacts) -> bool
 }
 
 /// It crashes again and again, or is held because its version does not fit its data.
-fn cannot_come_up(world: &World, name: &PilotName) -> bool {
+fn cannot_come_up(world: &ObservedState, name: &PilotName) -> bool {
     let phase = world.live_report(name).map(|r| r.database.phase);
     phase == Some(DatabasePhase::CrashLooping) || upgrade::refused(world, name).is_some()
 }
 
 /// Members that cannot come up in pods of the set's present template.
-pub(crate) fn broken_on_the_present_template<'a>(world: &World, record: &'a ClusterRecord) -> Vec<&'a PilotName> {
+pub(crate) fn broken_on_the_present_template<'a>(
+    world: &ObservedState,
+    record: &'a ClusterState,
+) -> Vec<&'a PilotName> {
     let crashes = |name: &&PilotName| {
         world.pods.get(*name).is_some_and(|pod| !world.is_outdated(pod)) && cannot_come_up(world, name)
     };
@@ -184,7 +195,7 @@ pub(crate) fn broken_on_the_present_template<'a>(world: &World, record: &'a Clus
 }
 
 /// By its own word and that of all others: nothing is lost when its pod ends.
-pub(crate) fn serves_nobody(world: &World, record: &ClusterRecord, name: &PilotName) -> bool {
+pub(crate) fn serves_nobody(world: &ObservedState, record: &ClusterState, name: &PilotName) -> bool {
     if !says_it_is_down(world, name) {
         return false;
     }
@@ -207,12 +218,12 @@ pub(crate) fn serves_nobody(world: &World, record: &ClusterRecord, name: &PilotN
 }
 
 /// Its pilot's word: it has answered nobody for long.
-pub(crate) fn hangs(world: &World, name: &PilotName) -> bool {
+pub(crate) fn hangs(world: &ObservedState, name: &PilotName) -> bool {
     world.live_report(name).is_some_and(|report| report.database.hangs)
 }
 
 /// Its pilot's word: it does not run, or has answered nobody for long.
-fn says_it_is_down(world: &World, name: &PilotName) -> bool {
+fn says_it_is_down(world: &ObservedState, name: &PilotName) -> bool {
     match world.live_report(name).map(|report| report.database.phase) {
         Some(DatabasePhase::Unresponsive | DatabasePhase::Starting) => hangs(world, name),
         Some(
@@ -235,7 +246,7 @@ fn says_it_is_down(world: &World, name: &PilotName) -> bool {
 }
 
 /// Whether its database does not serve yet, or no more: its pod is not ready whatever its pilot does.
-pub(crate) fn is_away(world: &World, name: &PilotName) -> bool {
+pub(crate) fn is_away(world: &ObservedState, name: &PilotName) -> bool {
     world.live_report(name).is_some_and(|report| match report.database.phase {
         DatabasePhase::Held
         | DatabasePhase::Stopped
@@ -266,7 +277,7 @@ pub enum Presence {
 }
 
 /// Whether the others serve without this member.
-pub fn presence(world: &World, record: &ClusterRecord, name: &PilotName, member: &MemberRecord) -> Presence {
+pub fn presence(world: &ObservedState, record: &ClusterState, name: &PilotName, member: &MemberRecord) -> Presence {
     let database = world.live_report(name).map(|report| &report.database);
     let is = |phase| database.is_some_and(|database| database.phase == phase && !database.hangs);
     if is(DatabasePhase::Starting) {

@@ -6,11 +6,11 @@ use crate::assess::jobs::{count, describe, is_supported, progress, ring_digest};
 use crate::assess::peers::line_of;
 use crate::assess::stranger::strangers;
 use crate::assess::window::Closed;
-use crate::world::World;
+use crate::world::ObservedState;
 use protocol::database::RingStatus;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
 use protocol::job::{CleanupRecord, JobAssignment, JobKind};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use std::collections::BTreeSet;
 
 /// Why no member runs the cleanup now.
@@ -37,7 +37,7 @@ pub(crate) enum CleanupWait {
 }
 
 /// The members that may hold data they no longer own, in order of name.
-pub fn outstanding(record: &ClusterRecord) -> impl Iterator<Item = &PilotName> {
+pub fn outstanding(record: &ClusterState) -> impl Iterator<Item = &PilotName> {
     let cleanup = current(record);
     // A single member owns everything.
     let members = record.members.iter().filter(|_| record.members.len() > 1);
@@ -47,7 +47,7 @@ pub fn outstanding(record: &ClusterRecord) -> impl Iterator<Item = &PilotName> {
 }
 
 /// The recorded cleanup, unless a member has joined since it was started.
-pub(crate) fn current(record: &ClusterRecord) -> Option<&CleanupRecord> {
+pub(crate) fn current(record: &ClusterState) -> Option<&CleanupRecord> {
     let covers_all =
         |cleanup: &&CleanupRecord| record.members.values().all(|m| cleanup.members.contains_key(&m.identity));
     record.jobs.cleanup.as_ref().filter(covers_all)
@@ -56,7 +56,7 @@ pub(crate) fn current(record: &ClusterRecord) -> Option<&CleanupRecord> {
 /// A cleanup of the present members that none of them has finished.
 ///
 /// The digest keeps the name unique even if the record was lost and its operation counter started over.
-pub fn new_record(record: &ClusterRecord) -> CleanupRecord {
+pub fn new_record(record: &ClusterState) -> CleanupRecord {
     let ring: BTreeSet<&DatabaseIdentity> = record.members.values().map(|member| &member.identity).collect();
     let job = OperationId::new(format!("cleanup-{}-{}", record.next_operation, ring_digest(ring.iter().copied())));
     CleanupRecord { job, members: ring.into_iter().map(|identity| (identity.clone(), false)).collect() }
@@ -64,12 +64,16 @@ pub fn new_record(record: &ClusterRecord) -> CleanupRecord {
 
 /// The members that still need a cleanup, if this database needs one at all. The deciding pilot's own report is always among
 /// these, so the answer does not depend on which peers are reachable.
-pub(crate) fn pending<'a>(world: &World, record: &'a ClusterRecord) -> Vec<&'a PilotName> {
+pub(crate) fn pending<'a>(world: &ObservedState, record: &'a ClusterState) -> Vec<&'a PilotName> {
     if is_supported(world, JobKind::Cleanup) { outstanding(record).collect() } else { Vec::new() }
 }
 
 /// Why this member cannot be decommissioned yet. Its own stale data does not matter: it streams only what it owns.
-pub(crate) fn blocks_decommission(world: &World, record: &ClusterRecord, leaver: Option<&PilotName>) -> Option<String> {
+pub(crate) fn blocks_decommission(
+    world: &ObservedState,
+    record: &ClusterState,
+    leaver: Option<&PilotName>,
+) -> Option<String> {
     if Activity::Decommission.runs_beside(Activity::Cleanup) {
         return None;
     }
@@ -82,7 +86,11 @@ pub(crate) fn blocks_decommission(world: &World, record: &ClusterRecord, leaver:
 ///
 /// Cleanup cannot run during another operation or on a pilot that predates jobs. Restoring redundancy comes first then: the
 /// replacement itself streams only to the new, empty member.
-pub(crate) fn blocks_replacement(world: &World, record: &ClusterRecord, lost: &BTreeSet<&PilotName>) -> Option<String> {
+pub(crate) fn blocks_replacement(
+    world: &ObservedState,
+    record: &ClusterState,
+    lost: &BTreeSet<&PilotName>,
+) -> Option<String> {
     if Activity::Replacement.runs_beside(Activity::Cleanup) {
         return None;
     }
@@ -97,8 +105,8 @@ pub(crate) fn blocks_replacement(world: &World, record: &ClusterRecord, lost: &B
 /// The first member that needs a cleanup, if the ring is steady enough to run one. `lost` members are neither cleaned nor
 /// waited for, and cleaning the `leaver` would be wasted.
 pub(crate) fn next_member<'a>(
-    world: &World,
-    record: &'a ClusterRecord,
+    world: &ObservedState,
+    record: &'a ClusterState,
     lost: &BTreeSet<&PilotName>,
     leaver: Option<&PilotName>,
 ) -> Result<&'a PilotName, CleanupWait> {
@@ -128,13 +136,13 @@ pub(crate) fn next_member<'a>(
     }
 }
 
-fn predates_jobs(world: &World, name: &PilotName) -> bool {
+fn predates_jobs(world: &ObservedState, name: &PilotName) -> bool {
     world.live_report(name).is_some_and(|report| !report.jobs.supports(JobKind::Cleanup))
 }
 
 pub(crate) fn describe_job(
-    world: &World,
-    record: &ClusterRecord,
+    world: &ObservedState,
+    record: &ClusterState,
     turn: Result<&PilotName, CleanupWait>,
 ) -> JobAssignment {
     let recorded = current(record);

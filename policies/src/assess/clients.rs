@@ -1,10 +1,10 @@
 //! Whether the clients of a member that is being scaled in have finished.
 
 use super::primary;
-use crate::world::{Context, DatabaseFacts, World};
+use crate::world::{Context, DatabaseFacts, ObservedState};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,7 +20,7 @@ pub struct OutOfService(BTreeMap<PilotName, Timestamp>);
 
 impl OutOfService {
     /// Takes in one reconcile pass, and adds the durations to its facts, which must have the labels already.
-    pub fn follow(&mut self, now: Timestamp, world: &World, database: &mut DatabaseFacts) {
+    pub fn follow(&mut self, now: Timestamp, world: &ObservedState, database: &mut DatabaseFacts) {
         let before = std::mem::take(&mut self.0);
         let leaver = world.record.as_ref().and_then(|facts| leaver(&facts.record));
         for (name, pod) in &world.pods {
@@ -34,7 +34,7 @@ impl OutOfService {
 }
 
 /// The member whose decommission is open.
-fn leaver(record: &ClusterRecord) -> Option<&PilotName> {
+fn leaver(record: &ClusterState) -> Option<&PilotName> {
     let intent = record.intent.as_ref().filter(|intent| matches!(intent.kind, IntentKind::Leave { .. }))?;
     Some(&intent.kind.subject().name)
 }

@@ -7,18 +7,18 @@ use crate::assess::activity::Running;
 use crate::world::rules::CopyRule;
 use crate::world::traits::DatabaseTraits;
 use protocol::backup::BackupsRecord;
+use protocol::backup::protection::{BackupCause, DueBackup, Protection};
+use protocol::backup::retention::{Catalog, Retention};
 use protocol::database::VolumeState;
 use protocol::id::{ClusterId, OperationId, PilotName, Uid};
-use protocol::internal::copies::{AcceptedCopies, stem};
-use protocol::internal::entry::{self, Unreadable};
-use protocol::internal::import_claim::ImportClaim;
-use protocol::internal::protection::{BackupCause, DueBackup, Protection};
-use protocol::internal::retention::{Catalog, Retention};
-use protocol::internal::spares::Spares;
-use protocol::internal::standby::Site;
 use protocol::job::JobsRecord;
-use protocol::record::ClusterRecord;
+use protocol::record::copies::{AcceptedCopies, stem};
+use protocol::record::entry::Unreadable;
+use protocol::record::import_claim::ImportClaim;
+use protocol::record::spares::Spares;
+use protocol::record::{ClusterState, entry};
 use protocol::report::Report;
+use protocol::standby::Site;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 
@@ -89,7 +89,7 @@ pub fn describe(cluster: &str, verdict: &Result<(), Obstacle>) -> String {
 
 /// Whether the copies may be approved. `None` unless every member is stopped on a new PVC, and one of them has data.
 pub fn judge<'a>(
-    record: &ClusterRecord,
+    record: &ClusterState,
     traits: &DatabaseTraits,
     namespaces: Namespaces<'_>,
     report_of: impl Fn(&PilotName) -> Option<&'a Report>,
@@ -126,7 +126,7 @@ fn check_rule(rule: CopyRule, namespaces: Namespaces<'_>) -> Result<(), Obstacle
 }
 
 /// Objects and volumes are copied at different moments, so they may disagree on how far open work has come.
-fn check_at_rest(record: &ClusterRecord) -> Result<(), Obstacle> {
+fn check_at_rest(record: &ClusterState) -> Result<(), Obstacle> {
     entry::check(record)?;
     let when = if let Some(intent) = &record.intent {
         &format!("during operation {}", intent.operation)
@@ -148,17 +148,13 @@ fn check_at_rest(record: &ClusterRecord) -> Result<(), Obstacle> {
 ///
 /// # Errors
 /// If work is open, or a member has no PVC.
-pub fn accept(
-    original: &ClusterRecord,
-    claims: &BTreeMap<PilotName, Uid>,
-    now: u64,
-) -> Result<ClusterRecord, Obstacle> {
+pub fn accept(original: &ClusterState, claims: &BTreeMap<PilotName, Uid>, now: u64) -> Result<ClusterState, Obstacle> {
     check_at_rest(original)?;
     let mut members = original.members.clone();
     for (name, member) in &mut members {
         member.claim = claims.get(name).ok_or_else(|| Obstacle::OtherData(name.clone()))?.clone();
     }
-    let mut copy = ClusterRecord {
+    let mut copy = ClusterState {
         roster_revision: original.roster_revision.saturating_add(1),
         retired: original.retired.clone(),
         missed: original.missed.clone(),
@@ -167,7 +163,7 @@ pub fn accept(
         defaults: original.defaults.clone(),
         jobs: original.jobs.clone(),
         later: original.later.clone(),
-        ..ClusterRecord::of_members(new_id(&original.cluster, claims), original.epoch, members)
+        ..ClusterState::of_members(new_id(&original.cluster, claims), original.epoch, members)
     };
     forget_backups(&mut copy.jobs, now);
 

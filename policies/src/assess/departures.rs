@@ -5,7 +5,7 @@
 
 use super::regroup::{Attendance, Participant};
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::regroup::RegroupRecord;
 use sha2::{Digest, Sha256};
 
@@ -16,7 +16,7 @@ pub fn member_token(identity: &DatabaseIdentity) -> u64 {
 }
 
 /// The member with the most transactions, if a majority is present and those transactions show that all others have departed.
-pub(crate) fn witness<'a>(record: &ClusterRecord, attendance: &Attendance<'a>) -> Option<Participant<'a>> {
+pub(crate) fn witness<'a>(record: &ClusterState, attendance: &Attendance<'a>) -> Option<Participant<'a>> {
     let diverged = RegroupRecord::of(record).diverged;
     let mut members = attendance.present.clone();
     members.retain(|member| !member.is_new && !diverged.contains(member.identity));
@@ -31,7 +31,7 @@ pub(crate) fn witness<'a>(record: &ClusterRecord, attendance: &Attendance<'a>) -
 }
 
 /// Whether the group is likely to start without the user: some missing members will report soon, and the others had departed.
-pub(crate) fn awaits_only_expected(record: &ClusterRecord, attendance: &Attendance<'_>) -> bool {
+pub(crate) fn awaits_only_expected(record: &ClusterState, attendance: &Attendance<'_>) -> bool {
     let reports = || attendance.present.iter().filter_map(|member| member.report.departures.as_ref());
     let has_departed = |name: &PilotName| {
         let Some(member) = record.members.get(name) else { return false };
@@ -42,11 +42,7 @@ pub(crate) fn awaits_only_expected(record: &ClusterRecord, attendance: &Attendan
 }
 
 /// Whether this member's transactions show that every missing member has departed from the latest lineage.
-pub(crate) fn shows_all_departed(
-    record: &ClusterRecord,
-    attendance: &Attendance<'_>,
-    member: &Participant<'_>,
-) -> bool {
+pub(crate) fn shows_all_departed(record: &ClusterState, attendance: &Attendance<'_>, member: &Participant<'_>) -> bool {
     let (Some(departures), Some(last)) = (&member.report.departures, member.report.last) else { return false };
     let state = RegroupRecord::of(record);
     // With an approval, a departed member may have started another lineage.

@@ -2,11 +2,11 @@
 
 use super::peers::{line_of, rings};
 use crate::world::traits::Replacement;
-use crate::world::{Observed, World};
+use crate::world::{Observed, ObservedState};
 use protocol::database::DatabasePhase;
+use protocol::health::VolumeCondition;
 use protocol::id::PilotName;
-use protocol::internal::health::VolumeCondition;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -44,7 +44,7 @@ pub(crate) fn cause(world: &Observed<'_>, name: &PilotName) -> Option<Cause> {
 }
 
 /// Whether every other member that reports its view sees this one down. A replication group does not list it at all.
-pub(crate) fn database_sees_it_down(world: &World, record: &ClusterRecord, name: &PilotName) -> bool {
+pub(crate) fn database_sees_it_down(world: &ObservedState, record: &ClusterState, name: &PilotName) -> bool {
     let Some(member) = record.members.get(name) else { return true };
     let mut views = rings(world, record, name).map(|(_, ring)| line_of(ring, &member.identity)).peekable();
     views.peek().is_some() && views.all(|line| line.is_none_or(|line| line.up == Some(false)))
@@ -56,24 +56,24 @@ pub(crate) fn downtime(world: &Observed<'_>, name: &PilotName) -> Option<Duratio
 }
 
 /// How long a member must be down before the pilots stop waiting for it.
-pub(crate) fn patience(world: &World) -> Duration {
+pub(crate) fn patience(world: &ObservedState) -> Duration {
     world.policy.replace.delay().unwrap_or(DEFAULT_PATIENCE)
 }
 
 /// The members that have a [`downtime`].
-pub(crate) fn members<'a>(world: &Observed<'_>, record: &'a ClusterRecord) -> BTreeSet<&'a PilotName> {
+pub(crate) fn members<'a>(world: &Observed<'_>, record: &'a ClusterState) -> BTreeSet<&'a PilotName> {
     let down = world.database.down_for.keys().filter(|name| downtime(world, name).is_some());
     down.filter_map(|name| Some(record.members.get_key_value(name)?.0)).collect()
 }
 
 /// The members that operations do not wait for: they stay down, and a majority serves all data without them.
-pub(crate) fn left_out<'a>(world: &Observed<'_>, record: &'a ClusterRecord) -> BTreeSet<&'a PilotName> {
+pub(crate) fn left_out<'a>(world: &Observed<'_>, record: &'a ClusterState) -> BTreeSet<&'a PilotName> {
     let down = members(world, record);
     if down.is_empty() || majority_has_all_data(world, record) { down } else { BTreeSet::new() }
 }
 
 /// The cluster state without the members that are [`left_out`].
-pub(crate) fn without_left_out<'a>(world: &Observed<'_>, record: &'a ClusterRecord) -> Cow<'a, ClusterRecord> {
+pub(crate) fn without_left_out<'a>(world: &Observed<'_>, record: &'a ClusterState) -> Cow<'a, ClusterState> {
     let mut rest = Cow::Borrowed(record);
     for name in left_out(world, record) {
         rest.to_mut().members.remove(name);
@@ -82,14 +82,14 @@ pub(crate) fn without_left_out<'a>(world: &Observed<'_>, record: &'a ClusterReco
 }
 
 /// Whether the database reports that all data is served, by a majority. In a token ring, no member can tell that.
-pub(crate) fn majority_has_all_data(world: &Observed<'_>, record: &ClusterRecord) -> bool {
+pub(crate) fn majority_has_all_data(world: &Observed<'_>, record: &ClusterState) -> bool {
     world.traits().replacement == Replacement::RemoveThenAdd
         && world.available() == Some(true)
         && majority_serves(world, record, None)
 }
 
 /// Whether most members and most voters serve, once `leaver` is gone.
-pub(crate) fn majority_serves(world: &Observed<'_>, record: &ClusterRecord, leaver: Option<&PilotName>) -> bool {
+pub(crate) fn majority_serves(world: &Observed<'_>, record: &ClusterState, leaver: Option<&PilotName>) -> bool {
     let serves = |name: &PilotName| {
         let phase = world.live_report(name).map(|report| report.database.phase);
         matches!(phase, Some(DatabasePhase::Serving | DatabasePhase::Leaving)) && cause(world, name).is_none()
@@ -102,7 +102,7 @@ pub(crate) fn majority_serves(world: &Observed<'_>, record: &ClusterRecord, leav
 }
 
 /// Whether this pod may be down because of its template, with which any other would fail too.
-pub(crate) fn template_is_suspect(world: &Observed<'_>, record: &ClusterRecord, name: &PilotName) -> bool {
+pub(crate) fn template_is_suspect(world: &Observed<'_>, record: &ClusterState, name: &PilotName) -> bool {
     let Some(pod) = world.pods.get(name).filter(|pod| !pod.terminating) else { return false };
     let pilot_cannot_start = pod.sidecar.as_ref().is_some_and(|sidecar| sidecar.waits.is_some());
     let fails_to_start = match cause(world, name) {

@@ -3,11 +3,11 @@
 use crate::assess::down::{self, Cause};
 use crate::assess::spares;
 use crate::policy::Policy;
-use crate::world::{DatabaseFacts, Observed, World};
+use crate::world::{DatabaseFacts, Observed, ObservedState};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::internal::operation::OperationKind;
-use protocol::internal::spares::vacancies;
+use protocol::record::operation::OperationKind;
+use protocol::record::spares::vacancies;
 use protocol::time::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -37,7 +37,12 @@ struct Outage {
 
 impl Downtimes {
     /// Takes in one look at the cluster, and returns the value of `DatabaseFacts::down_for`.
-    pub fn follow(&mut self, now: Timestamp, world: &World, database: &DatabaseFacts) -> BTreeMap<PilotName, Duration> {
+    pub fn follow(
+        &mut self,
+        now: Timestamp,
+        world: &ObservedState,
+        database: &DatabaseFacts,
+    ) -> BTreeMap<PilotName, Duration> {
         let mut before = std::mem::take(&mut self.outages);
         if now.since(std::mem::replace(&mut self.last_look, now)) > LONGEST_GAP {
             before.clear();
@@ -65,7 +70,7 @@ impl Downtimes {
     }
 }
 
-fn is_starting(world: &World, name: &PilotName) -> bool {
+fn is_starting(world: &ObservedState, name: &PilotName) -> bool {
     let phase = world.live_report(name).map(|report| report.database.phase);
     matches!(phase, Some(DatabasePhase::Starting | DatabasePhase::Restarting))
 }
@@ -78,7 +83,7 @@ pub fn replace_after(policy: &Policy) -> Option<Duration> {
 /// How many pods count as unavailable in a PodDisruptionBudget, although the cluster has no member in them.
 ///
 /// With fewer than three members, no eviction leaves a majority. So none is reported, unless the cluster is meant to be that small.
-pub fn vacant_pods(world: &World) -> usize {
+pub fn vacant_pods(world: &ObservedState) -> usize {
     let Some(record) = world.record.as_ref().map(|facts| &facts.record) else { return 0 };
     let requested = world.requested_size().unwrap_or_else(|| world.wanted());
     if record.members.len() < requested.min(3) as usize {
@@ -91,7 +96,7 @@ pub fn vacant_pods(world: &World) -> usize {
 }
 
 /// Whether a member was ever retired while it was down, so that an earlier coordinator may have raised the budget.
-pub fn has_had_vacant_pods(world: &World) -> bool {
+pub fn has_had_vacant_pods(world: &ObservedState) -> bool {
     let mut retirements = world.record.iter().flat_map(|facts| facts.record.retired.values());
     retirements.any(|retirement| OperationKind::decode(&retirement.operation) == OperationKind::Retire)
 }

@@ -1,8 +1,8 @@
 //! Whether the expansion of a PVC is still pending, or has failed.
 
-use crate::world::{ClaimFacts, ExpansionStage, World};
+use crate::world::{ClaimFacts, ExpansionStage, ObservedState};
 use protocol::id::PilotName;
-use protocol::record::{ClusterRecord, ExpansionTimer};
+use protocol::record::{ClusterState, ExpansionTimer};
 use std::time::Duration;
 
 /// How long the storage driver may take.
@@ -27,7 +27,7 @@ pub(crate) fn is_infeasible(claim: &ClaimFacts) -> bool {
 }
 
 /// The timer that this pod's PVC should have. Progress restarts it, and a larger request does not.
-pub(crate) fn timer(world: &World, record: &ClusterRecord, name: &PilotName) -> Option<ExpansionTimer> {
+pub(crate) fn timer(world: &ObservedState, record: &ClusterState, name: &PilotName) -> Option<ExpansionTimer> {
     let claim = world.claims.get(name).filter(|claim| !claim.terminating)?;
     let capacity = claim.size.filter(|size| size.capacity < size.requested)?.capacity;
     let awaits_node = match claim.expansion.stage {
@@ -41,7 +41,7 @@ pub(crate) fn timer(world: &World, record: &ClusterRecord, name: &PilotName) -> 
 }
 
 /// How the expansion of this pod's PVC has failed, if it has.
-pub(crate) fn failure(world: &World, record: &ClusterRecord, name: &PilotName) -> Option<Failure> {
+pub(crate) fn failure(world: &ObservedState, record: &ClusterState, name: &PilotName) -> Option<Failure> {
     if is_infeasible(world.claims.get(name)?) {
         return Some(Failure::Infeasible);
     }

@@ -6,12 +6,12 @@
 //!
 //! Volumes and nodes belong to no namespace. Where a pilot may not read them a person says it, as in any other case.
 
-use crate::world::{Finding, Question, World};
+use crate::world::{Finding, ObservedState, Question};
 use protocol::id::Uid;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 
 /// What is not known yet: of nodes first, which somebody waits for.
-pub fn questions<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<Item = Question> + 'a {
+pub fn questions<'a>(world: &'a ObservedState, record: &'a ClusterState) -> impl Iterator<Item = Question> + 'a {
     let unknown = |question: &Question| !world.outside.contains_key(question);
     // For somebody's old process it is asked only when his data is lost: what was so before is of no use then.
     let gone = record.members.iter().filter(|(name, member)| {
@@ -22,7 +22,10 @@ pub fn questions<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterat
 }
 
 /// The volumes of members whose nodes are not recorded.
-pub(crate) fn volumes<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<Item = (&'a Uid, String)> {
+pub(crate) fn volumes<'a>(
+    world: &'a ObservedState,
+    record: &'a ClusterState,
+) -> impl Iterator<Item = (&'a Uid, String)> {
     let unrecorded = record.members.iter().filter(|(_, member)| !record.only_on.contains_key(&member.claim));
     unrecorded.filter_map(|(name, member)| {
         let claim = world.claims.get(name).filter(|claim| claim.object.uid == member.claim)?;
@@ -31,7 +34,7 @@ pub(crate) fn volumes<'a>(world: &'a World, record: &'a ClusterRecord) -> impl I
 }
 
 /// Whether nothing that ran on this claim can run any more; none where that is still being asked.
-pub(crate) fn is_fenced(world: &World, record: &ClusterRecord, claim: &Uid) -> Option<bool> {
+pub(crate) fn is_fenced(world: &ObservedState, record: &ClusterState, claim: &Uid) -> Option<bool> {
     let Some(node) = record.only_on.get(claim) else { return Some(false) };
     match world.outside.get(&Question::Node(node.clone()))? {
         Finding::OutOfService(is_out) => Some(*is_out),

@@ -6,11 +6,11 @@ use crate::world::Observed;
 use crate::world::version::Version;
 use protocol::id::PilotName;
 use protocol::named_call::MaintenanceScope;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::upgrade_pause::UpgradePause;
 
 /// The pause that begins now, because every member reports the same irreversible maintenance.
-pub(crate) fn due_pause(world: &Observed<'_>, record: &ClusterRecord) -> Option<UpgradePause> {
+pub(crate) fn due_pause(world: &Observed<'_>, record: &ClusterState) -> Option<UpgradePause> {
     if !world.traits().takes_admin_calls {
         return None;
     }
@@ -24,7 +24,7 @@ pub(crate) fn due_pause(world: &Observed<'_>, record: &ClusterRecord) -> Option<
 }
 
 /// Whether the maintenance is done, or a member has gone back. Its approval and backup then count for no later upgrade.
-pub(crate) fn is_over(world: &Observed<'_>, record: &ClusterRecord, pause: &UpgradePause) -> bool {
+pub(crate) fn is_over(world: &Observed<'_>, record: &ClusterState, pause: &UpgradePause) -> bool {
     let runs_other_line = |name| target_line(world, name).is_some_and(|line| line.to_string() != pause.line);
     let is_done =
         |name| world.admin(name).is_some_and(|report| report.available.is_some()) && !reports(world, name, pause);
@@ -34,7 +34,7 @@ pub(crate) fn is_over(world: &Observed<'_>, record: &ClusterRecord, pause: &Upgr
 }
 
 /// Whether the maintenance of this name is approved, and no member is down or about to get another image.
-pub(crate) fn may_start(world: &Observed<'_>, record: &ClusterRecord, maintenance: &str) -> bool {
+pub(crate) fn may_start(world: &Observed<'_>, record: &ClusterState, maintenance: &str) -> bool {
     let is_approved = |pause: UpgradePause| pause.approved && pause.maintenance.as_deref() == Some(maintenance);
     let is_current =
         |name| world.pods.get(name).is_some_and(|pod| world.revision_for(pod).is_some() && !world.is_outdated(pod));

@@ -1,6 +1,6 @@
 //! The progress of jobs, as members report it.
 
-use crate::world::World;
+use crate::world::ObservedState;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
 use protocol::job::{JobAssignment, JobKind, JobState, JobStatus};
 use protocol::rebuild::job_name;
@@ -16,12 +16,12 @@ pub fn ring_digest<'a>(identities: impl IntoIterator<Item = &'a DatabaseIdentity
     hash.finalize().iter().take(6).map(|byte| format!("{byte:02x}")).collect()
 }
 
-pub(crate) fn status<'a>(world: &'a World, member: &PilotName, job: &OperationId) -> Option<&'a JobStatus> {
+pub(crate) fn status<'a>(world: &'a ObservedState, member: &PilotName, job: &OperationId) -> Option<&'a JobStatus> {
     world.live_report(member)?.jobs.status_of(job)
 }
 
 /// What the assigned member is doing, for example "cleanup is running on orders-1: shop.items (2 of 5 pieces done)".
-pub(crate) fn describe(world: &World, kind: JobKind, job: &OperationId, member: &PilotName) -> String {
+pub(crate) fn describe(world: &ObservedState, kind: JobKind, job: &OperationId, member: &PilotName) -> String {
     let kind = job_name(kind, job);
     let Some(status) = status(world, member, job).filter(|status| status.pieces_total > 0 || status.error.is_some())
     else {
@@ -55,6 +55,6 @@ pub(crate) fn count(n: usize) -> u32 {
 }
 
 /// Whether this database has such a job. The deciding pilot's own report is always among these.
-pub(crate) fn is_supported(world: &World, kind: JobKind) -> bool {
+pub(crate) fn is_supported(world: &ObservedState, kind: JobKind) -> bool {
     world.pilots.values().any(|pilot| pilot.report.jobs.supports(kind))
 }

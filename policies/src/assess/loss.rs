@@ -2,10 +2,10 @@
 
 use crate::plan::record::DATA_LOST;
 use crate::world::traits::Replacement;
-use crate::world::{ClaimFacts, Observed, World};
+use crate::world::{ClaimFacts, Observed, ObservedState};
 use protocol::database::VolumeState;
 use protocol::id::{PilotName, Voter};
-use protocol::record::{ClusterRecord, MemberRecord, Missed};
+use protocol::record::{ClusterState, MemberRecord, Missed};
 use protocol::stale;
 use std::collections::BTreeSet;
 
@@ -38,8 +38,8 @@ pub(crate) enum Loss<'a> {
 }
 
 pub(crate) fn loss<'a>(
-    world: &'a World,
-    record: &ClusterRecord,
+    world: &'a ObservedState,
+    record: &ClusterState,
     name: &'a PilotName,
     member: &'a MemberRecord,
 ) -> Loss<'a> {
@@ -78,7 +78,7 @@ pub(crate) fn loss<'a>(
     }
 }
 
-pub(crate) fn all_lost<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<Item = Lost<'a>> {
+pub(crate) fn all_lost<'a>(world: &'a ObservedState, record: &'a ClusterState) -> impl Iterator<Item = Lost<'a>> {
     wanted(world, record).filter_map(|(name, member)| match loss(world, record, name, member) {
         Loss::Lost(lost) => Some(lost),
         Loss::None | Loss::Unknown(_) => None,
@@ -87,7 +87,7 @@ pub(crate) fn all_lost<'a>(world: &'a World, record: &'a ClusterRecord) -> impl 
 
 /// A member that is not started before a person has decided about its data: what waits for all to serve would wait for ever, and gives
 /// way where nothing has begun.
-pub(crate) fn undecided(world: &Observed<'_>, record: &ClusterRecord) -> Option<String> {
+pub(crate) fn undecided(world: &Observed<'_>, record: &ClusterState) -> Option<String> {
     if let Some(dead) = super::spares::awaits_takeover(world, record) {
         return Some(format!("{} is down, and its spare takes over first", dead.name));
     }
@@ -99,14 +99,14 @@ pub(crate) fn undecided(world: &Observed<'_>, record: &ClusterRecord) -> Option<
 }
 
 /// All of them.
-pub(crate) fn all_lost_names<'a>(world: &'a World, record: &'a ClusterRecord) -> BTreeSet<&'a PilotName> {
+pub(crate) fn all_lost_names<'a>(world: &'a ObservedState, record: &'a ClusterState) -> BTreeSet<&'a PilotName> {
     all_lost(world, record).map(|lost| lost.name).collect()
 }
 
 /// The members that the size asks for, by their ordinals: a thousand of them are looked through in every decision.
 pub(crate) fn wanted<'a>(
-    world: &World,
-    record: &'a ClusterRecord,
+    world: &ObservedState,
+    record: &'a ClusterState,
 ) -> impl Iterator<Item = (&'a PilotName, &'a MemberRecord)> {
     record.members.iter().filter(move |(name, _)| world.declares(name))
 }
@@ -115,11 +115,11 @@ pub(crate) fn names(lost: &[Lost<'_>], between: &str) -> String {
     lost.iter().map(|lost| lost.name.as_str()).collect::<Vec<_>>().join(between)
 }
 
-pub(crate) fn left_to_decide<'a>(record: &'a ClusterRecord, lost: &[Lost<'_>]) -> impl Iterator<Item = &'a Voter> {
+pub(crate) fn left_to_decide<'a>(record: &'a ClusterState, lost: &[Lost<'_>]) -> impl Iterator<Item = &'a Voter> {
     record.roster.iter().filter(|voter| !lost.iter().any(|l| l.name == &voter.name && l.takes_its_voice_along()))
 }
 
 /// Whether those that have not gone with their volumes are a majority.
-pub(crate) fn can_decide(record: &ClusterRecord, lost: &[Lost<'_>]) -> bool {
+pub(crate) fn can_decide(record: &ClusterState, lost: &[Lost<'_>]) -> bool {
     left_to_decide(record, lost).count() * 2 > record.roster.len()
 }

@@ -1,8 +1,8 @@
 //! The keyspaces of which one member may have the only copy of some rows.
 
 use protocol::factors::{Factors, RecordedFactors};
-use protocol::internal::replication::{FactorStep, ReplicationChange};
-use protocol::record::ClusterRecord;
+use protocol::job::replication::{FactorStep, ReplicationChange};
+use protocol::record::ClusterState;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -22,18 +22,18 @@ enum Cause {
 
 impl OnlyCopies {
     /// As far as the cluster state tells.
-    pub fn of(record: &ClusterRecord) -> Self {
+    pub fn of(record: &ClusterState) -> Self {
         Self::with(record, &RecordedFactors::of(record).unwrap_or_default())
     }
 
     /// Also counts what a member has now. The coordinator records no change while its own database is down.
-    pub fn seeing(record: &ClusterRecord, seen: &Factors) -> Self {
+    pub fn seeing(record: &ClusterState, seen: &Factors) -> Self {
         let mut copies = Self::with(record, &RecordedFactors::after_seeing(record, seen));
         copies.0.retain(|unit, _| seen.contains_key(unit));
         copies
     }
 
-    fn with(record: &ClusterRecord, recorded: &RecordedFactors) -> Self {
+    fn with(record: &ClusterState, recorded: &RecordedFactors) -> Self {
         // Each cause replaces a less certain one.
         let mut causes = BTreeMap::new();
         for (unit, unrepaired) in &recorded.unrepaired {

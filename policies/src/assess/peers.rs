@@ -1,10 +1,10 @@
 //! What the members' databases say of each other. A member is never asked about itself.
 
 use super::loss;
-use crate::world::World;
+use crate::world::ObservedState;
 use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::record::{ClusterRecord, Intent};
+use protocol::record::{ClusterState, Intent};
 use protocol::report::Report;
 use std::collections::BTreeSet;
 
@@ -31,8 +31,8 @@ pub fn line_of<'a>(ring: &'a [RingMember], identity: &DatabaseIdentity) -> Optio
 
 /// The rings of live current members, other than the one it is about.
 pub(crate) fn rings<'a>(
-    world: &'a World,
-    record: &'a ClusterRecord,
+    world: &'a ObservedState,
+    record: &'a ClusterState,
     except: &'a PilotName,
 ) -> impl Iterator<Item = (&'a PilotName, &'a [RingMember])> {
     record.members.keys().filter(move |n| *n != except).filter_map(|name| {
@@ -43,8 +43,8 @@ pub(crate) fn rings<'a>(
 
 /// What the members other than `name` say of `identity`.
 pub(crate) fn peers_say(
-    world: &World,
-    record: &ClusterRecord,
+    world: &ObservedState,
+    record: &ClusterState,
     name: &PilotName,
     identity: &DatabaseIdentity,
 ) -> PeersSay {
@@ -113,15 +113,15 @@ pub(crate) fn peers_say(
 }
 
 /// A member that no size asks for any more and whose pod is gone: its leave is unfinished.
-pub(crate) fn without_pod_beyond_the_size(world: &World, name: &PilotName) -> bool {
+pub(crate) fn without_pod_beyond_the_size(world: &ObservedState, name: &PilotName) -> bool {
     !world.pods.contains_key(name) && world.is_beyond(name)
 }
 
 /// Whether some member sees this identity as a full member, up or down, and none of more than half ([`most_have_told`]) sees it
 /// otherwise. Who does not see it at all may never hear of it: where no quorum is left, the others' list of members stands still.
 pub(crate) fn peers_see_it_own_data(
-    world: &World,
-    record: &ClusterRecord,
+    world: &ObservedState,
+    record: &ClusterState,
     identity: &DatabaseIdentity,
     lost: &BTreeSet<&PilotName>,
 ) -> bool {
@@ -133,8 +133,8 @@ pub(crate) fn peers_see_it_own_data(
 
 /// Whether some other member could be asked, and all who could see this one so.
 pub(crate) fn all_see(
-    world: &World,
-    record: &ClusterRecord,
+    world: &ObservedState,
+    record: &ClusterState,
     name: &PilotName,
     identity: &DatabaseIdentity,
     so: impl Fn(&RingMember) -> bool,
@@ -144,7 +144,7 @@ pub(crate) fn all_see(
 }
 
 /// A ring that misses others too has only just been started: that it misses one says nothing of that one.
-fn knows_the_others(ring: &[RingMember], record: &ClusterRecord, except: &PilotName) -> bool {
+fn knows_the_others(ring: &[RingMember], record: &ClusterState, except: &PilotName) -> bool {
     record
         .members
         .iter()
@@ -154,12 +154,12 @@ fn knows_the_others(ring: &[RingMember], record: &ClusterRecord, except: &PilotN
 
 /// Whoever has lost its data, or whose pod was scaled away, says something again only when it has been replaced, or leaves: no join lets
 /// that begin, so it is not waited for.
-fn is_mute(world: &World, lost: &BTreeSet<&PilotName>, name: &PilotName) -> bool {
+fn is_mute(world: &ObservedState, lost: &BTreeSet<&PilotName>, name: &PilotName) -> bool {
     lost.contains(name) || without_pod_beyond_the_size(world, name)
 }
 
 /// Whether more than half of the members that are not mute have told their ring: that none of them sees somebody says something only then.
-pub(crate) fn most_have_told(world: &World, record: &ClusterRecord, lost: &BTreeSet<&PilotName>) -> bool {
+pub(crate) fn most_have_told(world: &ObservedState, record: &ClusterState, lost: &BTreeSet<&PilotName>) -> bool {
     let told = |name: &&PilotName| world.live_report(name).is_some_and(|report| report.ring.is_some());
     let mute = record.members.keys().filter(|name| is_mute(world, lost, name)).count();
     let told = record.members.keys().filter(told).count();
@@ -167,7 +167,11 @@ pub(crate) fn most_have_told(world: &World, record: &ClusterRecord, lost: &BTree
 }
 
 /// Why it is not certain that all members have one schema; `None` where it is.
-pub(crate) fn schema_unsettled(world: &World, record: &ClusterRecord, left_out: Option<&PilotName>) -> Option<String> {
+pub(crate) fn schema_unsettled(
+    world: &ObservedState,
+    record: &ClusterState,
+    left_out: Option<&PilotName>,
+) -> Option<String> {
     record.members.keys().filter(|n| Some(*n) != left_out).find_map(|name| {
         match world.live_report(name).and_then(|r| r.database.schema_agreed) {
             Some(true) => None,
@@ -180,7 +184,7 @@ pub(crate) fn schema_unsettled(world: &World, record: &ClusterRecord, left_out: 
 /// The highest replication factor that any live member knows; `None` where none knows.
 ///
 /// It tells how many members the schema needs. `Replicas` counts the copies that exist.
-pub(crate) fn replication(world: &World, record: &ClusterRecord) -> Option<u32> {
+pub(crate) fn replication(world: &ObservedState, record: &ClusterState) -> Option<u32> {
     record.members.keys().filter_map(|name| world.live_report(name)?.database.replication).max()
 }
 

@@ -4,10 +4,10 @@
 
 use super::{primary, size};
 use crate::plan::condition::ROWS_AT_RISK;
-use crate::world::{Context, World};
+use crate::world::{Context, ObservedState};
 use protocol::id::{OperationId, PilotName};
-use protocol::internal::operation::OperationKind;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::record::operation::OperationKind;
 use protocol::unreplicated::TablesAtRisk;
 use sha2::{Digest, Sha256};
 
@@ -120,7 +120,7 @@ fn restores_redundancy(cx: &Context<'_>, name: &PilotName) -> bool {
 }
 
 /// Whether a node drain could move the primary and lose rows, and the pilots have no other member to restart.
-pub(crate) fn holds_evictions(world: &World, record: &ClusterRecord) -> bool {
+pub(crate) fn holds_evictions(world: &ObservedState, record: &ClusterState) -> bool {
     let Some(approval) = record.condition(ROWS_AT_RISK.name).and_then(|condition| condition.approval.as_ref()) else {
         return false;
     };

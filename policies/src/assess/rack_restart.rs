@@ -2,10 +2,10 @@
 
 use super::availability::{away, broken_on_the_present_template};
 use crate::policy::rollout_unit::rolls_by_rack;
-use crate::world::{DatabaseFacts, Observed, PodFacts, World};
+use crate::world::{DatabaseFacts, Observed, ObservedState, PodFacts};
 use protocol::id::{PilotName, Uid};
-use protocol::internal::rack_restart::{Placement, RackRestart};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::record::rack_restart::{Placement, RackRestart};
 
 /// What a member's database says about its rack.
 pub(crate) fn placement<'a>(world: &'a Observed<'_>, name: &PilotName) -> Option<&'a Placement> {
@@ -13,19 +13,19 @@ pub(crate) fn placement<'a>(world: &'a Observed<'_>, name: &PilotName) -> Option
 }
 
 /// A member's old pod, unless it has been evicted.
-pub(crate) fn pod_to_evict<'a>(world: &'a World, name: &PilotName, old: &Uid) -> Option<&'a PodFacts> {
+pub(crate) fn pod_to_evict<'a>(world: &'a ObservedState, name: &PilotName, old: &Uid) -> Option<&'a PodFacts> {
     world.pods.get(name).filter(|pod| pod.object.uid == *old && !pod.terminating)
 }
 
 /// Whether a member has failed to start in its new pod.
-pub(crate) fn has_failed(world: &World, record: &ClusterRecord, rack: &RackRestart) -> bool {
+pub(crate) fn has_failed(world: &ObservedState, record: &ClusterState, rack: &RackRestart) -> bool {
     let is_stuck = |(name, pod): (&PilotName, &PodFacts)| pod.stuck.is_some() && rack.includes(record, name);
     world.pods.iter().any(is_stuck) || !broken_on_the_present_template(world, record).is_empty()
 }
 
 /// How many evictions beyond the first the pilots' own PodDisruptionBudget must allow. That lasts until the last one is made,
 /// but not while they are held up.
-pub fn further_evictions(world: &World) -> usize {
+pub fn further_evictions(world: &ObservedState) -> usize {
     let Some(record) = world.record.as_ref().map(|facts| &facts.record) else { return 0 };
     let Some(rack) = RackRestart::open_in(record) else { return 0 };
     let is_evicting = rack.pods.iter().any(|(name, old)| pod_to_evict(world, name, old).is_some());
@@ -49,6 +49,6 @@ pub(crate) fn awaits_budget(world: &Observed<'_>) -> bool {
 }
 
 /// Whether a coordinator may have raised that budget for a rack.
-pub fn may_have_raised_budget(world: &World) -> bool {
+pub fn may_have_raised_budget(world: &ObservedState) -> bool {
     world.record.as_ref().is_some_and(|facts| RackRestart::has_run_in(&facts.record))
 }

@@ -5,23 +5,23 @@
 
 use super::{down, rollout, size};
 use crate::assess::size::{PoolSizes, with_whom_is_replaced};
-use crate::world::{Context, Observed, World};
+use crate::world::{Context, Observed, ObservedState};
 use protocol::id::PilotName;
-use protocol::internal::spares::vacancies;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::spares::vacancies;
+use protocol::record::{ClusterState, IntentKind};
 
 /// Whom the record needs a pod for, sooner or later.
-pub fn recorded(record: &ClusterRecord) -> impl Iterator<Item = &PilotName> {
+pub fn recorded(record: &ClusterState) -> impl Iterator<Item = &PilotName> {
     with_whom_is_replaced(record).chain(record.intent.as_ref().map(|intent| &intent.kind.subject().name))
 }
 
 /// A member whose set is not there. Whether its pod will come nobody can say, and so nothing is decided.
-pub(crate) fn without_set<'a>(world: &World, record: &'a ClusterRecord) -> Option<&'a PilotName> {
+pub(crate) fn without_set<'a>(world: &ObservedState, record: &'a ClusterState) -> Option<&'a PilotName> {
     recorded(record).find(|name| world.set_of(name).is_none())
 }
 
 /// Of those who are wanted and are no members yet, one with the lowest ordinal: its set and that ordinal.
-fn next_to_join<'a>(world: &'a Observed<'_>, record: &ClusterRecord, wanted: &PoolSizes<'_>) -> Option<(&'a str, u32)> {
+fn next_to_join<'a>(world: &'a Observed<'_>, record: &ClusterState, wanted: &PoolSizes<'_>) -> Option<(&'a str, u32)> {
     let vacancies = vacancies(record);
     // Nothing waits for the pod of a retired member that is still down.
     let needs_no_join = |name: &PilotName| {
@@ -38,7 +38,7 @@ fn next_to_join<'a>(world: &'a Observed<'_>, record: &ClusterRecord, wanted: &Po
 /// Why this one does not join yet: another rack has fewer members than its own.
 pub(crate) fn is_ahead(
     world: &Observed<'_>,
-    record: &ClusterRecord,
+    record: &ClusterState,
     wanted: &PoolSizes<'_>,
     name: &PilotName,
 ) -> Option<String> {

@@ -7,7 +7,7 @@ use crate::world::{ClaimFacts, Observed};
 use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
 use protocol::order::OrderName;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use protocol::regroup::{Group, GroupReport, RegroupRecord, Standing};
 
 /// The condition of a member whose server answers, but refuses its pilot's login or privileges.
@@ -63,20 +63,20 @@ impl Waiver<'_> {
 }
 
 /// All members that report their place in the group, including one that is being added.
-pub(crate) fn participants<'a>(world: &'a Observed<'_>, record: &'a ClusterRecord) -> Vec<Participant<'a>> {
+pub(crate) fn participants<'a>(world: &'a Observed<'_>, record: &'a ClusterState) -> Vec<Participant<'a>> {
     let names = required(record).into_iter().chain(joiner(record));
     names.filter_map(|name| participant(world, record, name)).collect()
 }
 
 /// The newest group with a majority. One that some member may not join does not count, or that member would stay out.
-pub(crate) fn running_group(world: &Observed<'_>, record: &ClusterRecord) -> Option<Group> {
+pub(crate) fn running_group(world: &Observed<'_>, record: &ClusterState) -> Option<Group> {
     let participants = participants(world, record);
     let floor = participants.iter().map(Participant::floor).max()?;
     participants.iter().filter_map(|member| member.report.active()).filter(|group| group.generation >= floor).max()
 }
 
 /// Why no member can be added: the database needs a group for that, and has none.
-pub(crate) fn why_no_join(world: &Observed<'_>, record: &ClusterRecord) -> Option<String> {
+pub(crate) fn why_no_join(world: &Observed<'_>, record: &ClusterState) -> Option<String> {
     if !world.traits().regroups || running_group(world, record).is_some() {
         return None;
     }
@@ -87,13 +87,13 @@ pub(crate) fn why_no_join(world: &Observed<'_>, record: &ClusterRecord) -> Optio
 }
 
 /// The member that serves without a group.
-pub(crate) fn standalone<'a>(world: &'a Observed<'_>, record: &'a ClusterRecord) -> Option<&'a PilotName> {
+pub(crate) fn standalone<'a>(world: &'a Observed<'_>, record: &'a ClusterState) -> Option<&'a PilotName> {
     let found = participants(world, record).into_iter().find(|member| member.report.standing == Standing::Standalone);
     found.map(|member| member.name)
 }
 
 /// Which members are present and which are missing, while no group runs.
-pub(crate) fn attendance<'a>(world: &'a Observed<'_>, record: &'a ClusterRecord) -> Attendance<'a> {
+pub(crate) fn attendance<'a>(world: &'a Observed<'_>, record: &'a ClusterState) -> Attendance<'a> {
     let state = RegroupRecord::of(record);
     let mut present = Vec::new();
     let mut missing = Vec::new();
@@ -122,7 +122,7 @@ impl<'a> Attendance<'a> {
     }
 
     /// What the user can approve, if some members are missing and some are not.
-    pub(crate) fn waiver(&self, world: &'a Observed<'_>, record: &ClusterRecord) -> Option<Waiver<'a>> {
+    pub(crate) fn waiver(&self, world: &'a Observed<'_>, record: &ClusterState) -> Option<Waiver<'a>> {
         if self.missing.is_empty() || !self.locked_out(world).is_empty() {
             return None;
         }
@@ -137,7 +137,7 @@ impl<'a> Attendance<'a> {
 }
 
 /// Whether the user has approved to start the group without the members that are missing now.
-pub(crate) fn is_approved(world: &Observed<'_>, record: &ClusterRecord) -> bool {
+pub(crate) fn is_approved(world: &Observed<'_>, record: &ClusterState) -> bool {
     if !world.traits().regroups || running_group(world, record).is_some() {
         return false;
     }
@@ -145,7 +145,7 @@ pub(crate) fn is_approved(world: &Observed<'_>, record: &ClusterRecord) -> bool 
 }
 
 /// The recorded members, and the first member of a formation.
-fn required(record: &ClusterRecord) -> Vec<&PilotName> {
+fn required(record: &ClusterState) -> Vec<&PilotName> {
     let mut names: Vec<&PilotName> = record.members.keys().collect();
     if let Some(IntentKind::Form { founder }) = record.intent.as_ref().map(|intent| &intent.kind) {
         names.push(&founder.name);
@@ -153,14 +153,14 @@ fn required(record: &ClusterRecord) -> Vec<&PilotName> {
     names
 }
 
-fn joiner(record: &ClusterRecord) -> Option<&PilotName> {
+fn joiner(record: &ClusterState) -> Option<&PilotName> {
     match &record.intent.as_ref()?.kind {
         IntentKind::Join { joiner, .. } | IntentKind::Replace { joiner, .. } => Some(&joiner.name),
         IntentKind::Form { .. } | IntentKind::Leave { .. } | IntentKind::Restart { .. } => None,
     }
 }
 
-fn participant<'a>(world: &'a Observed<'_>, record: &ClusterRecord, name: &'a PilotName) -> Option<Participant<'a>> {
+fn participant<'a>(world: &'a Observed<'_>, record: &ClusterState, name: &'a PilotName) -> Option<Participant<'a>> {
     let live = world.live_report(name)?;
     let identity = live.database.identity.as_ref()?;
     let is_itself = match record.members.get(name) {
@@ -178,7 +178,7 @@ fn participant<'a>(world: &'a Observed<'_>, record: &ClusterRecord, name: &'a Pi
 }
 
 /// A decommissioned member left a group that had all of its transactions. It is only retired once a group runs again.
-fn has_left(world: &Observed<'_>, record: &ClusterRecord, name: &PilotName) -> bool {
+fn has_left(world: &Observed<'_>, record: &ClusterState, name: &PilotName) -> bool {
     let Some(intent) = &record.intent else { return false };
     let Some(report) = world.live_report(name) else { return false };
     let database = &report.database;
@@ -209,7 +209,7 @@ fn obstacle<'a>(world: &Observed<'_>, state: &RegroupRecord, member: Participant
     None
 }
 
-fn without_report<'a>(world: &Observed<'_>, record: &ClusterRecord, name: &'a PilotName) -> Missing<'a> {
+fn without_report<'a>(world: &Observed<'_>, record: &ClusterState, name: &'a PilotName) -> Missing<'a> {
     let Some(report) = world.live_report(name) else {
         return Missing { name, why: format!("the pilot of {name} is unreachable"), is_expected: false };
     };

@@ -2,10 +2,10 @@
 
 use crate::world::{DatabaseTraits, Observed};
 use protocol::factors::RecordedFactors;
+use protocol::health::MemberHealth;
 use protocol::id::PilotName;
-use protocol::internal::health::MemberHealth;
-use protocol::internal::replication::{FactorStep, ReplicationChange};
-use protocol::record::ClusterRecord;
+use protocol::job::replication::{FactorStep, ReplicationChange};
+use protocol::record::ClusterState;
 use protocol::report::DatabaseReport;
 
 /// The copies that a guard may count on.
@@ -39,14 +39,14 @@ pub enum SingleCopies {
 impl Replicas {
     /// Counts from the cluster state, and from what each member reports.
     pub fn count<'a>(
-        record: &ClusterRecord,
+        record: &ClusterState,
         members: impl IntoIterator<Item = (Option<&'a DatabaseReport>, Option<&'a MemberHealth>)>,
     ) -> Self {
         Self::during(Self::unrepaired_step(record), members)
     }
 
     /// Of the changes of a factor that are not repaired yet, the one that may have left the fewest copies.
-    pub fn unrepaired_step(record: &ClusterRecord) -> Option<FactorStep> {
+    pub fn unrepaired_step(record: &ClusterState) -> Option<FactorStep> {
         let recorded = RecordedFactors::of(record).unwrap_or_default();
         let steps = ReplicationChange::unrepaired(&record.jobs).into_iter().chain(recorded.changes().cloned());
         steps.min_by_key(|step| (!step.may_leave_one_copy(), step.from.min(step.to)))
@@ -98,14 +98,14 @@ impl Replicas {
     }
 
     /// As all members report them.
-    pub(crate) fn of(world: &Observed<'_>, record: &ClusterRecord) -> Self {
+    pub(crate) fn of(world: &Observed<'_>, record: &ClusterState) -> Self {
         Self::reported_by(world, record, record.members.keys())
     }
 
     /// As these members report them.
     pub(crate) fn reported_by<'a>(
         world: &Observed<'_>,
-        record: &ClusterRecord,
+        record: &ClusterState,
         members: impl Iterator<Item = &'a PilotName>,
     ) -> Self {
         let database = |name: &PilotName| world.live_report(name).map(|report| &report.database);

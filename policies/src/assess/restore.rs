@@ -1,11 +1,11 @@
 //! Whether a new cluster is large enough for the restore of `restoreFrom`.
 
-use crate::world::World;
-use protocol::record::ClusterRecord;
+use crate::world::ObservedState;
+use protocol::record::ClusterState;
 use protocol::request::{PREFIX, RESTORE_MEMBERS};
 
 /// What the restore waits for, if members are missing. Fewer members would each have to hold more of the backup.
-pub(crate) fn missing_members(world: &World, record: &ClusterRecord) -> Option<String> {
+pub(crate) fn missing_members(world: &ObservedState, record: &ClusterState) -> Option<String> {
     let wanted = world.requested_size().unwrap_or_else(|| world.wanted());
     let initial = match world.set.requests.get(RESTORE_MEMBERS).map(|text| text.parse::<u32>()) {
         None => 0,

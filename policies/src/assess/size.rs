@@ -5,10 +5,10 @@ use crate::assess::removal;
 use crate::plan::Rule;
 use crate::world::declared_size::MEMBERS;
 use crate::world::traits::Quorum;
-use crate::world::{Context, SetFacts, World, spares};
+use crate::world::{Context, ObservedState, SetFacts, spares};
 use protocol::id::PilotName;
-use protocol::internal::spares::Spares;
-use protocol::record::{ClusterRecord, MemberRecord};
+use protocol::record::spares::Spares;
+use protocol::record::{ClusterState, MemberRecord};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
@@ -23,22 +23,22 @@ pub(crate) struct Refused {
 }
 
 /// The size with which all members have pods.
-pub(crate) fn of_members(world: &World, record: &ClusterRecord) -> u32 {
+pub(crate) fn of_members(world: &ObservedState, record: &ClusterState) -> u32 {
     world.sets().map(|set| held_by(record, set)).fold(0, u32::saturating_add)
 }
 
 /// The same for one StatefulSet. Spares do not count.
-pub(crate) fn held_by(record: &ClusterRecord, set: &SetFacts) -> u32 {
+pub(crate) fn held_by(record: &ClusterState, set: &SetFacts) -> u32 {
     spares::without_spares(&Spares::of(record), set, set.including(with_whom_is_replaced(record)))
 }
 
 /// The number of recorded members in this StatefulSet.
-pub(crate) fn members_of(record: &ClusterRecord, set: &str) -> u32 {
+pub(crate) fn members_of(record: &ClusterState, set: &str) -> u32 {
     record.members.keys().filter(|name| name.set() == set).count().try_into().unwrap_or(u32::MAX)
 }
 
 /// Whether with this size one rack has to grow and another to shrink.
-fn moves_members(world: &World, record: &ClusterRecord, size: u32) -> bool {
+fn moves_members(world: &ObservedState, record: &ClusterState, size: u32) -> bool {
     let compared_to_desired =
         |set: &SetFacts| held_by(record, set).cmp(&world.racks.desired_size(&set.object.name, size));
     [Ordering::Less, Ordering::Greater].into_iter().all(|so| world.sets().any(|set| compared_to_desired(set) == so))
@@ -47,7 +47,7 @@ fn moves_members(world: &World, record: &ClusterRecord, size: u32) -> bool {
 /// Whether the StatefulSet declares a size, and that may remove members.
 ///
 /// Its first one may not: `members` may be stale, because it had no effect before, or the cluster was scaled since its last installation.
-pub(crate) fn is_declared_size_accepted(world: &World, record: &ClusterRecord) -> bool {
+pub(crate) fn is_declared_size_accepted(world: &ObservedState, record: &ClusterState) -> bool {
     let Some(declared) = world.set.requests.get(MEMBERS) else { return false };
     if record.size_declared_on.as_ref() == Some(&world.set.object.uid) {
         return true;
@@ -153,7 +153,7 @@ impl PoolSizes<'_> {
     }
 
     /// Whether this member has no pod where the sets have these sizes.
-    pub(crate) fn exclude(&self, world: &World, name: &PilotName) -> bool {
+    pub(crate) fn exclude(&self, world: &ObservedState, name: &PilotName) -> bool {
         let placed = world.set_of(name).zip(name.ordinal());
         placed.is_some_and(|(set, ordinal)| set.would_be_beyond(self.of(name.set()), ordinal))
     }
@@ -172,7 +172,7 @@ pub(crate) fn wanted<'a>(cx: &Context<'a>) -> PoolSizes<'a> {
 }
 
 /// The size of this StatefulSet with its spares.
-pub(crate) fn with_spares(record: &ClusterRecord, set: &SetFacts, requested: u32) -> u32 {
+pub(crate) fn with_spares(record: &ClusterState, set: &SetFacts, requested: u32) -> u32 {
     let spares = spares::covered(&Spares::of(record), set, requested).len();
     requested.saturating_add(spares.try_into().unwrap_or(u32::MAX))
 }
@@ -208,7 +208,7 @@ pub(crate) fn requested_or_refused<'a>(cx: &Context<'a>) -> (PoolSizes<'a>, Opti
 }
 
 /// All members, and the names under which others are to take the place of some that were given up.
-pub(crate) fn with_whom_is_replaced(record: &ClusterRecord) -> impl Iterator<Item = &PilotName> {
+pub(crate) fn with_whom_is_replaced(record: &ClusterState) -> impl Iterator<Item = &PilotName> {
     let replaces = record.intent.as_ref().filter(|intent| intent.kind.replaces().is_some());
     let replaces = replaces.map(|intent| &intent.kind.subject().name);
     record.members.keys().chain(record.given_up.keys()).chain(replaces)
@@ -243,8 +243,8 @@ pub(crate) fn least(cx: &Context<'_>) -> Option<(Rule, u32)> {
 
 /// The member with the highest ordinal beyond these sizes: one of the rack that has the most.
 pub(crate) fn beyond<'a>(
-    world: &World,
-    record: &'a ClusterRecord,
+    world: &ObservedState,
+    record: &'a ClusterState,
     wanted: &PoolSizes<'_>,
 ) -> Option<(&'a PilotName, &'a MemberRecord)> {
     record.members.iter().filter(|(name, _)| wanted.exclude(world, name)).max_by_key(|(name, _)| name.ordinal())

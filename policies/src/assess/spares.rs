@@ -8,10 +8,10 @@ use super::only_copies::OnlyCopies;
 use super::replicas::{Replicas, SingleCopies};
 use super::{upgrade, upgrade_pause};
 use crate::world::spares::spare_takes_over;
-use crate::world::{Observed, PodFacts, World};
+use crate::world::{Observed, ObservedState, PodFacts};
 use protocol::id::PilotName;
-use protocol::internal::spares::{GatedMembers, Spares, vacancies};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::record::spares::{GatedMembers, Spares, vacancies};
 use std::collections::BTreeSet;
 
 /// Whether a spare takes over the member's tokens. Otherwise it joins like any new member.
@@ -21,14 +21,14 @@ pub(crate) fn take_over(world: &Observed<'_>) -> bool {
 
 /// Whether a majority serves, but some data has no copy on it. A spare then restores the replicas of the rest, and
 /// the member is not retired.
-pub(crate) fn some_data_is_unavailable(world: &Observed<'_>, record: &ClusterRecord) -> bool {
+pub(crate) fn some_data_is_unavailable(world: &Observed<'_>, record: &ClusterState) -> bool {
     world.available() == Some(false)
         && world.database_rules().lacks_replicas(world)
         && down::majority_serves(world, record, None)
 }
 
 /// What holds up both a spare and a retirement, as the end of a sentence that starts with "while".
-pub(crate) fn objection(world: &Observed<'_>, record: &ClusterRecord, name: &PilotName) -> Option<&'static str> {
+pub(crate) fn objection(world: &Observed<'_>, record: &ClusterState, name: &PilotName) -> Option<&'static str> {
     // An older pilot rejects a policy with `replace`, and keeps its last one.
     let policies: BTreeSet<&String> =
         world.pods.keys().filter_map(|name| Some(&world.live_report(name)?.about.policy)).collect();
@@ -55,7 +55,7 @@ pub(crate) fn objection(world: &Observed<'_>, record: &ClusterRecord, name: &Pil
     }
 }
 
-fn objection_in_ring(world: &Observed<'_>, record: &ClusterRecord, name: &PilotName) -> Option<&'static str> {
+fn objection_in_ring(world: &Observed<'_>, record: &ClusterState, name: &PilotName) -> Option<&'static str> {
     let is_gated = record.members.get(name).is_some_and(|member| GatedMembers::of(record).0.contains(&member.identity));
     let others = record.members.keys().filter(|other| *other != name);
     if !is_gated {
@@ -81,12 +81,12 @@ fn objection_in_ring(world: &Observed<'_>, record: &ClusterRecord, name: &PilotN
 }
 
 /// The pods of members that a spare has replaced, and that run again.
-pub(crate) fn returned<'a>(world: &Observed<'_>, record: &'a ClusterRecord) -> Vec<&'a PilotName> {
+pub(crate) fn returned<'a>(world: &Observed<'_>, record: &'a ClusterState) -> Vec<&'a PilotName> {
     vacancies(record).into_keys().filter(|name| world.declares(name) && down::cause(world, name).is_none()).collect()
 }
 
 /// Why this pod, whose member was retired, cannot copy the data again. Its old data stays on the volume.
-pub(crate) fn lacks_room(world: &Observed<'_>, record: &ClusterRecord, name: &PilotName) -> Option<&'static str> {
+pub(crate) fn lacks_room(world: &Observed<'_>, record: &ClusterState, name: &PilotName) -> Option<&'static str> {
     // Otherwise a new member starts without data, and the database gives it what fits.
     let copies_a_share = world.traits().has_primary || take_over(world);
     if !copies_a_share || !vacancies(record).contains_key(name) {
@@ -102,7 +102,11 @@ pub(crate) fn lacks_room(world: &Observed<'_>, record: &ClusterRecord, name: &Pi
 
 /// Why the pod of this retired member cannot start, if it has a new PVC. Its old one tied it to its old node. Now it takes any
 /// node that a restarting member leaves, and a member with a local volume can start nowhere else.
-pub(crate) fn competes_for_node<'a>(world: &'a World, record: &ClusterRecord, name: &PilotName) -> Option<&'a str> {
+pub(crate) fn competes_for_node<'a>(
+    world: &'a ObservedState,
+    record: &ClusterState,
+    name: &PilotName,
+) -> Option<&'a str> {
     let pod = world.pods.get(name).filter(|pod| pod.untouched && !pod.terminating)?;
     let why = pod.stuck.as_deref()?;
     let (_, retirement) = vacancies(record).remove(name)?;
@@ -110,7 +114,7 @@ pub(crate) fn competes_for_node<'a>(world: &'a World, record: &ClusterRecord, na
 }
 
 /// The pods beside a spare, such as that spare itself, whose node went silent before they had joined.
-pub(crate) fn lost_before_join<'a>(world: &'a Observed<'_>, record: &ClusterRecord) -> Vec<&'a PilotName> {
+pub(crate) fn lost_before_join<'a>(world: &'a Observed<'_>, record: &ClusterState) -> Vec<&'a PilotName> {
     let spares = Spares::of(record);
     if spares.0.is_empty() {
         return Vec::new();
@@ -137,7 +141,7 @@ pub(crate) fn needs_takeover(world: &Observed<'_>, name: &PilotName) -> bool {
 }
 
 /// The member whose spare takes over as soon as the others are cleaned up and repaired.
-pub(crate) fn awaits_takeover<'a>(world: &'a Observed<'_>, record: &'a ClusterRecord) -> Option<Lost<'a>> {
+pub(crate) fn awaits_takeover<'a>(world: &'a Observed<'_>, record: &'a ClusterState) -> Option<Lost<'a>> {
     if !take_over(world) {
         return None;
     }
@@ -153,14 +157,14 @@ pub(crate) fn awaits_takeover<'a>(world: &'a Observed<'_>, record: &'a ClusterRe
 }
 
 /// The pods that are to take over the tokens of a recorded member.
-pub(crate) fn pods_for_takeover(record: &ClusterRecord) -> Vec<PilotName> {
+pub(crate) fn pods_for_takeover(record: &ClusterState) -> Vec<PilotName> {
     let mut spares = Spares::of(record).0;
     spares.retain(|name, _| record.members.contains_key(name));
     spares.into_values().filter_map(|spare| spare.pod).collect()
 }
 
 /// The recorded member whose tokens this pod is to take over. No server has started in that pod yet.
-pub(crate) fn member_awaiting<'a>(record: &'a ClusterRecord, pod: &PilotName) -> Option<&'a PilotName> {
+pub(crate) fn member_awaiting<'a>(record: &'a ClusterState, pod: &PilotName) -> Option<&'a PilotName> {
     let mut spares = Spares::of(record).0;
     spares.retain(|_, spare| spare.pod.as_ref() == Some(pod));
     record.members.keys().find(|name| spares.contains_key(*name))

@@ -2,14 +2,14 @@
 
 use super::{datacenters, loss};
 use crate::assess::peers::{line_of, peers_see_it_own_data};
-use crate::world::{Observed, World};
+use crate::world::{Observed, ObservedState};
 use protocol::database::{RingMember, RingStatus, VolumeState};
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use std::collections::BTreeSet;
 
 /// Identities that are in some ring as joining, normal or leaving, and that the record does not know.
-pub(crate) fn strangers(world: &World, record: &ClusterRecord) -> BTreeSet<(DatabaseIdentity, RingStatus)> {
+pub(crate) fn strangers(world: &ObservedState, record: &ClusterState) -> BTreeSet<(DatabaseIdentity, RingStatus)> {
     let mut found = BTreeSet::new();
     let members: BTreeSet<&DatabaseIdentity> = record.members.values().map(|m| &m.identity).collect();
     for name in record.members.keys() {
@@ -27,7 +27,7 @@ pub(crate) fn strangers(world: &World, record: &ClusterRecord) -> BTreeSet<(Data
 }
 
 /// Why nobody who serves may be taken away: copies of their data may be where nobody is heard.
-pub(crate) fn one_owns_data(world: &Observed<'_>, record: &ClusterRecord) -> Option<String> {
+pub(crate) fn one_owns_data(world: &Observed<'_>, record: &ClusterState) -> Option<String> {
     let (identity, _) = strangers(world, record).into_iter().find(|(_, status)| status.is_of_a_member())?;
     if let Some(why) = datacenters::unlisted(world) {
         return Some(why);
@@ -36,7 +36,7 @@ pub(crate) fn one_owns_data(world: &Observed<'_>, record: &ClusterRecord) -> Opt
 }
 
 /// The only stranger there is, where members see it own data and none sees it up, or cannot tell.
-pub(crate) fn owner_that_is_down(world: &Observed<'_>, record: &ClusterRecord) -> Option<DatabaseIdentity> {
+pub(crate) fn owner_that_is_down(world: &Observed<'_>, record: &ClusterState) -> Option<DatabaseIdentity> {
     if datacenters::unlisted(world).is_some() {
         return None;
     }
@@ -50,7 +50,7 @@ pub(crate) fn owner_that_is_down(world: &Observed<'_>, record: &ClusterRecord) -
 }
 
 /// The claim is still there, and nobody who is known is on it.
-pub(crate) fn may_hold(world: &World, name: &PilotName, claim: &Uid, identity: &DatabaseIdentity) -> bool {
+pub(crate) fn may_hold(world: &ObservedState, name: &PilotName, claim: &Uid, identity: &DatabaseIdentity) -> bool {
     let lies_there = match world.live_report(name) {
         Some(report) if report.database.phase.is_down() => match &report.database.volume {
             Some(VolumeState::Holds(found)) => found == identity,

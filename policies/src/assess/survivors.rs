@@ -6,7 +6,7 @@ use super::voters;
 use crate::world::{ClaimFacts, Observed};
 use protocol::database::DatabasePhase;
 use protocol::id::{OperationId, PilotName};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::reseed::Reseed;
 use std::cmp::Reverse;
 
@@ -38,7 +38,7 @@ pub(crate) enum NoRecovery {
 /// Compares all members that have not lost their data.
 pub(crate) fn best<'a>(
     world: &'a Observed<'_>,
-    record: &'a ClusterRecord,
+    record: &'a ClusterState,
     lost: &[Lost<'_>],
 ) -> Result<Recovery<'a>, NoRecovery> {
     let recovers = world.traits().reseeds && !world.traits().regroups;
@@ -78,14 +78,14 @@ pub(crate) fn best<'a>(
 /// The recovery, if the user has approved it.
 pub(crate) fn approved<'a>(
     world: &'a Observed<'_>,
-    record: &'a ClusterRecord,
+    record: &'a ClusterState,
     lost: &[Lost<'_>],
 ) -> Option<Recovery<'a>> {
     best(world, record, lost).ok().filter(Recovery::is_approved)
 }
 
 /// The recorded members that are not lost, and a new member that votes but was not recorded in time.
-fn survivors<'a>(world: &'a Observed<'_>, record: &'a ClusterRecord, lost: &[Lost<'_>]) -> Vec<&'a PilotName> {
+fn survivors<'a>(world: &'a Observed<'_>, record: &'a ClusterState, lost: &[Lost<'_>]) -> Vec<&'a PilotName> {
     let is_lost = |name: &PilotName| lost.iter().any(|lost| lost.name == name);
     let mut names: Vec<&PilotName> = record.members.keys().filter(|name| !is_lost(name)).collect();
     if let Some(intent) = &record.intent {

@@ -3,19 +3,19 @@
 use crate::assess::loss::Lost;
 use crate::assess::peers::line_of;
 use crate::world::traits::Replacement;
-use crate::world::{Observed, World};
+use crate::world::{Observed, ObservedState};
 use protocol::database::{DatabasePhase, RingStatus, VolumeState};
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 
 /// Whether the open operation streams from every other member, so that it can neither finish without one of them nor
 /// be withdrawn. A database that rebalances itself needs only some of them.
-pub(crate) fn takes_from_all(world: &World, record: &ClusterRecord) -> bool {
+pub(crate) fn takes_from_all(world: &ObservedState, record: &ClusterState) -> bool {
     takes_over(world, record) && !world.capabilities.rebalances_itself
 }
 
 /// Whether a new member streams data under the open operation, or must. A join that has not started gives way instead.
-pub(crate) fn takes_over(world: &World, record: &ClusterRecord) -> bool {
+pub(crate) fn takes_over(world: &ObservedState, record: &ClusterState) -> bool {
     match record.intent.as_ref().map(|intent| &intent.kind) {
         Some(IntentKind::Replace { .. }) => true,
         Some(IntentKind::Join { joiner, .. }) => world.live_report(&joiner.name).is_some_and(|report| {
@@ -33,7 +33,7 @@ pub(crate) fn takes_over(world: &World, record: &ClusterRecord) -> bool {
 /// A range whose replicas were all on them has no source, and the database refuses to bootstrap without one. In
 /// Cassandra 5.0, two lost members are enough, because `system_traces` has two replicas. It also refuses while a member
 /// is leaving, which a member may have been when its disk was lost.
-pub(crate) fn in_the_way<'a, 'b>(world: &Observed<'_>, record: &ClusterRecord, lost: &'b [Lost<'a>]) -> &'b [Lost<'a>] {
+pub(crate) fn in_the_way<'a, 'b>(world: &Observed<'_>, record: &ClusterState, lost: &'b [Lost<'a>]) -> &'b [Lost<'a>] {
     if world.traits().replacement != Replacement::TakeOver {
         return &[];
     }
@@ -48,7 +48,7 @@ pub(crate) fn in_the_way<'a, 'b>(world: &Observed<'_>, record: &ClusterRecord, l
 
 /// Names a member that was declared lost and removed, but is in the ring again. A peer that was down during the removal
 /// can bring it back, and a joining member then tries to stream from it.
-pub(crate) fn is_back_in_the_ring(world: &Observed<'_>, record: &ClusterRecord) -> Option<String> {
+pub(crate) fn is_back_in_the_ring(world: &Observed<'_>, record: &ClusterState) -> Option<String> {
     if world.traits().replacement != Replacement::TakeOver {
         return None;
     }
@@ -58,7 +58,7 @@ pub(crate) fn is_back_in_the_ring(world: &Observed<'_>, record: &ClusterRecord) 
 /// Names one of `others` that still has this lost member in its ring, or has not reported its ring.
 pub(crate) fn still_in_the_ring(
     world: &Observed<'_>,
-    others: &ClusterRecord,
+    others: &ClusterState,
     name: &PilotName,
     identity: &DatabaseIdentity,
 ) -> Option<String> {

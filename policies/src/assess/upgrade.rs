@@ -1,23 +1,23 @@
 //! Members of different versions, and those that are held because theirs does not fit their data.
 
 use crate::world::version::{Version, skips_gate, to_keep_up_with};
-use crate::world::{Observed, PodFacts, World};
+use crate::world::{Observed, ObservedState, PodFacts};
 use protocol::database::Versions;
 use protocol::id::PilotName;
 use protocol::maintenance::StorageMode;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::report::Report;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Why this pod's database is held: what its image holds must not be started on what lies on its volume.
-pub(crate) fn refused(world: &World, name: &PilotName) -> Option<String> {
+pub(crate) fn refused(world: &ObservedState, name: &PilotName) -> Option<String> {
     // What runs is to be found out for those that are down alone: this is asked of every member in turn.
     let down = world.live_report(name)?.database.phase.is_down();
     down.then(|| refused_beside(world, &running(world), name)).flatten()
 }
 
 /// The same for who asks about many, and finds out once what runs.
-pub(crate) fn refused_beside(world: &World, running: &Running<'_>, name: &PilotName) -> Option<String> {
+pub(crate) fn refused_beside(world: &ObservedState, running: &Running<'_>, name: &PilotName) -> Option<String> {
     let database = &world.live_report(name)?.database;
     if !database.phase.is_down() {
         return None;
@@ -31,7 +31,7 @@ pub(crate) fn refused_beside(world: &World, running: &Running<'_>, name: &PilotN
 pub(crate) type Running<'a> = BTreeMap<&'a str, &'a PilotName>;
 
 /// Why this pod's database is not started even without any data: members could not follow it.
-pub(crate) fn goes_too_far(world: &World, name: &PilotName) -> Option<String> {
+pub(crate) fn goes_too_far(world: &ObservedState, name: &PilotName) -> Option<String> {
     let program = world.live_report(name)?.database.versions.program.clone();
     let without_data = Versions { program, ..Versions::default() };
     let others = || who_runs_what(world).filter(|(_, who)| *who != name).map(|(runs, who)| (who, runs));
@@ -40,18 +40,18 @@ pub(crate) fn goes_too_far(world: &World, name: &PilotName) -> Option<String> {
 }
 
 /// Finds that out; nothing where versions have no rules.
-pub(crate) fn running(world: &World) -> Running<'_> {
+pub(crate) fn running(world: &ObservedState) -> Running<'_> {
     if world.versions.is_none() { Running::new() } else { who_runs_what(world).collect() }
 }
 
-fn who_runs_what(world: &World) -> impl Iterator<Item = (&str, &PilotName)> {
+fn who_runs_what(world: &ObservedState) -> impl Iterator<Item = (&str, &PilotName)> {
     let record = world.record.as_ref().map(|facts| &facts.record);
     let runs = move |name| to_keep_up_with(record, name, &world.live_report(name)?.database);
     world.pods.keys().filter_map(move |name| Some((runs(name)?, name)))
 }
 
 /// The versions that the image of the set's present template holds, as pods that were made from it say.
-pub(crate) fn offered(world: &World) -> BTreeSet<&str> {
+pub(crate) fn offered(world: &ObservedState) -> BTreeSet<&str> {
     let present =
         |pod: &PodFacts| pod.revision.is_some() && world.revision_for(pod).is_some() && !world.is_outdated(pod);
     let pods = world.pods.iter().filter(|(_, pod)| world.versions.is_some() && present(pod));
@@ -59,7 +59,7 @@ pub(crate) fn offered(world: &World) -> BTreeSet<&str> {
 }
 
 /// Why this member, which serves, is not restarted with the set's present template.
-pub(crate) fn template_refused(world: &World, offered: &BTreeSet<&str>, name: &PilotName) -> Option<String> {
+pub(crate) fn template_refused(world: &ObservedState, offered: &BTreeSet<&str>, name: &PilotName) -> Option<String> {
     let (rules, now) = (world.versions?, &world.live_report(name)?.database.versions);
     let in_new_pod = |program: &&str| Versions { program: Some((*program).to_owned()), ..now.clone() };
     let others = || who_runs_what(world).map(|(runs, who)| (who, runs));
@@ -69,7 +69,7 @@ pub(crate) fn template_refused(world: &World, offered: &BTreeSet<&str>, name: &P
 }
 
 /// Whether the template's image is too old for a member that still writes the older format. Its schema is then the cause.
-pub(crate) fn schema_prevents_rollback(world: &World, record: &ClusterRecord) -> bool {
+pub(crate) fn schema_prevents_rollback(world: &ObservedState, record: &ClusterState) -> bool {
     let Some(rules) = world.versions else { return false };
     let Some(oldest) = offered(world).into_iter().filter_map(|version| rules.line_of(version)).min() else {
         return false;
@@ -82,17 +82,17 @@ pub(crate) fn schema_prevents_rollback(world: &World, record: &ClusterRecord) ->
 }
 
 /// The release line that this member runs; `None` where that is not known.
-pub(crate) fn line(world: &World, name: &PilotName) -> Option<Version> {
+pub(crate) fn line(world: &ObservedState, name: &PilotName) -> Option<Version> {
     world.versions?.line_of(world.live_report(name)?.database.version.as_deref()?)
 }
 
 /// The release lines that members run, each with one of those who do.
-fn lines<'a>(world: &World, record: &'a ClusterRecord) -> BTreeMap<Version, &'a PilotName> {
+fn lines<'a>(world: &ObservedState, record: &'a ClusterState) -> BTreeMap<Version, &'a PilotName> {
     record.members.keys().filter_map(|name| Some((line(world, name)?, name))).collect()
 }
 
 /// Why nobody joins or leaves now: data does not stream between members of different release lines, and schemas differ.
-pub(crate) fn mixed(world: &World, record: &ClusterRecord) -> Option<String> {
+pub(crate) fn mixed(world: &ObservedState, record: &ClusterState) -> Option<String> {
     let lines = lines(world, record);
     let said: Vec<String> = lines.iter().map(|(line, name)| format!("{name} runs {line}")).collect();
     if lines.len() > 1 {
@@ -103,12 +103,12 @@ pub(crate) fn mixed(world: &World, record: &ClusterRecord) -> Option<String> {
 }
 
 /// The same, unless this database exchanges data across release lines.
-pub(crate) fn blocks_streaming(world: &World, record: &ClusterRecord) -> Option<String> {
+pub(crate) fn blocks_streaming(world: &ObservedState, record: &ClusterState) -> Option<String> {
     if world.capabilities.joins_across_versions { None } else { mixed(world, record) }
 }
 
 /// Why this new member does not join: its image holds another release line than the members run.
-pub(crate) fn keeps_out(world: &Observed<'_>, record: &ClusterRecord, joiner: &Report) -> Option<String> {
+pub(crate) fn keeps_out(world: &Observed<'_>, record: &ClusterState, joiner: &Report) -> Option<String> {
     if world.capabilities.joins_across_versions {
         return None;
     }
@@ -124,7 +124,7 @@ pub(crate) fn keeps_out(world: &Observed<'_>, record: &ClusterRecord, joiner: &R
 }
 
 /// The earliest release line of the members. Who is not heard may be as far behind as the record says.
-pub(crate) fn behind(world: &World, record: &ClusterRecord) -> Option<String> {
+pub(crate) fn behind(world: &ObservedState, record: &ClusterState) -> Option<String> {
     let rules = world.versions?;
     let ran = |name| rules.line_of(world.live_report(name)?.database.runs_or_ran()?);
     let known: Vec<Version> = record.members.keys().filter_map(ran).collect();

@@ -7,9 +7,9 @@ use crate::world::Observed;
 use crate::world::traits::Quorum;
 use protocol::database::{RingMember, RingStatus};
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::internal::operation::OperationKind;
-use protocol::internal::spares::vacancies;
-use protocol::record::{ClusterRecord, Retirement};
+use protocol::record::operation::OperationKind;
+use protocol::record::spares::vacancies;
+use protocol::record::{ClusterState, Retirement};
 use std::collections::BTreeSet;
 
 fn applies(world: &Observed<'_>) -> bool {
@@ -43,7 +43,7 @@ pub(crate) fn majority_is_lost(world: &Observed<'_>, lost: &[Lost<'_>]) -> bool 
 }
 
 /// Why joins and restarts wait: the database still lists a retired member. Its vote is missing, and an empty member could get it.
-pub(crate) fn retired_member_is_listed(world: &Observed<'_>, record: &ClusterRecord) -> Option<String> {
+pub(crate) fn retired_member_is_listed(world: &Observed<'_>, record: &ClusterState) -> Option<String> {
     let (name, identity) = listed_retired_member(world, record)?;
     Some(format!("waiting until {name} no longer lists the retired member {identity}"))
 }
@@ -51,7 +51,7 @@ pub(crate) fn retired_member_is_listed(world: &Observed<'_>, record: &ClusterRec
 /// A member whose database still lists a retired one, and that one's identity.
 pub(crate) fn listed_retired_member<'a>(
     world: &'a Observed<'_>,
-    record: &'a ClusterRecord,
+    record: &'a ClusterState,
 ) -> Option<(&'a PilotName, &'a DatabaseIdentity)> {
     if spares::take_over(world) {
         return replaced_member_in_ring(world, record);
@@ -77,7 +77,7 @@ pub(crate) fn listed_retired_member<'a>(
 /// The same in a token ring. The takeover itself needs the retired member's tokens, and only waits for its server to stop.
 fn replaced_member_in_ring<'a>(
     world: &'a Observed<'_>,
-    record: &'a ClusterRecord,
+    record: &'a ClusterState,
 ) -> Option<(&'a PilotName, &'a DatabaseIdentity)> {
     let taken_over = record.intent.as_ref().and_then(|intent| intent.kind.replaces());
     vacancies(record).into_iter().find_map(|(name, (identity, _))| {
@@ -92,7 +92,7 @@ fn replaced_member_in_ring<'a>(
 }
 
 /// Why this member cannot leave: no other is known to vote and to hold data.
-pub(crate) fn needs_member(world: &Observed<'_>, record: &ClusterRecord, leaver: &PilotName) -> Option<String> {
+pub(crate) fn needs_member(world: &Observed<'_>, record: &ClusterState, leaver: &PilotName) -> Option<String> {
     let can_be_elected = |name| world.admin(name).is_some_and(|report| report.voter && !report.holds_no_data);
     if !applies(world) || record.members.keys().filter(|name| *name != leaver).any(can_be_elected) {
         return None;

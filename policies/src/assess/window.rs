@@ -1,7 +1,7 @@
 //! Whether routine maintenance may start now.
 
 use crate::policy::schedule::rfc3339;
-use crate::world::World;
+use crate::world::ObservedState;
 
 /// Why routine maintenance waits.
 #[derive(Debug, thiserror::Error)]
@@ -20,7 +20,7 @@ pub(crate) enum Closed {
 ///
 /// # Errors
 /// With the reason to wait.
-pub(crate) fn may_start(world: &World) -> Result<(), Closed> {
+pub(crate) fn may_start(world: &ObservedState) -> Result<(), Closed> {
     not_paused(world)?;
     let windows = &world.policy.windows;
     let Some(schedule) = windows.schedule() else { return Ok(()) };
@@ -33,6 +33,6 @@ pub(crate) fn may_start(world: &World) -> Result<(), Closed> {
 }
 
 /// Checks only that the cluster is not paused, for work that does not wait for a window.
-pub(crate) fn not_paused(world: &World) -> Result<(), Closed> {
+pub(crate) fn not_paused(world: &ObservedState) -> Result<(), Closed> {
     if world.is_paused() { Err(Closed::Paused) } else { Ok(()) }
 }

@@ -9,7 +9,7 @@ use crate::policy::automation::{CpuStep, Outcome, ScaleRule, Step, Truth, scale_
 use crate::policy::scaling::Millicores;
 use crate::policy::schedule::rfc3339;
 use crate::world::resize::{CPU_BY_RULE, CPU_CHANGED_AT};
-use crate::world::{Context, SetFacts, World};
+use crate::world::{Context, ObservedState, SetFacts};
 use protocol::id::PilotName;
 use serde_json::json;
 
@@ -92,7 +92,7 @@ fn request_of(set: &SetFacts) -> Result<Request<'_>, Blocked> {
     Ok(Request { set, declared, present: set.cpu_by_rule().unwrap_or(declared) })
 }
 
-fn change<'a>(world: &World, request: Request<'a>, to: u64) -> Change<'a> {
+fn change<'a>(world: &ObservedState, request: Request<'a>, to: u64) -> Change<'a> {
     let Request { set, declared, present } = request;
     let chosen = (to != declared).then(|| format!("{} to {}", Millicores(declared), Millicores(to)));
     let annotations = json!({ CPU_BY_RULE: chosen, CPU_CHANGED_AT: world.clock.map(rfc3339) });
@@ -120,7 +120,7 @@ fn last_change_arrived(cx: &Context<'_>, set: &SetFacts) -> Check {
 }
 
 /// The rule that may want to add CPU, which wins.
-fn opposing_rule(world: &World, rule: &ScaleRule) -> Option<String> {
+fn opposing_rule(world: &ObservedState, rule: &ScaleRule) -> Option<String> {
     let mut others = scale_rules(&world.policy);
     others.retain(|other| matches!(other.step, Step::AddCpu(_)) && rule.overlaps(other));
     let other = others.iter().find(|other| world.rules.outcomes.get(&other.name) != Some(&Outcome::False))?;
@@ -128,7 +128,7 @@ fn opposing_rule(world: &World, rule: &ScaleRule) -> Option<String> {
 }
 
 /// Removes the annotation once the user has chosen another request, so that it cannot apply again later.
-pub(super) fn forget_superseded(world: &World) -> Option<Change<'_>> {
+pub(super) fn forget_superseded(world: &ObservedState) -> Option<Change<'_>> {
     let set = world.sets().find(|set| set.requests.contains_key(CPU_BY_RULE) && set.cpu_by_rule().is_none())?;
     Some(Change {
         set,
@@ -138,7 +138,7 @@ pub(super) fn forget_superseded(world: &World) -> Option<Change<'_>> {
 }
 
 /// Gives a further rack the choice that is recorded on the first. Pools change separately.
-pub(super) fn align_racks(world: &World) -> Option<Change<'_>> {
+pub(super) fn align_racks(world: &ObservedState) -> Option<Change<'_>> {
     let chosen = world.set.requests.get(CPU_BY_RULE);
     let lags =
         |set: &&SetFacts| set.requests.get(CPU_BY_RULE) != chosen && set.declared_cpu() == world.set.declared_cpu();

@@ -5,8 +5,8 @@
 mod conditions;
 mod cpu;
 mod scale;
-pub(crate) mod sizes;
-pub(crate) mod status;
+pub mod sizes;
+pub mod status;
 mod tracker;
 mod volumes;
 
@@ -15,12 +15,12 @@ pub use tracker::Tracker;
 
 use crate::assess::window;
 use crate::guard::{Blocked, Check, defer_if};
-use crate::plan::{Act, Plan, Rule};
+use crate::plan::{Action, Plan, Rule};
 use crate::policy::automation::{Outcome, Sample, ScaleRule, Step, scale_rules};
 use crate::policy::scaling::{cooldown, local_time};
-use crate::world::{Context, Observed, Outranked, Owned, SetFacts, World};
+use crate::world::{Context, Observed, ObservedState, Outranked, Owned, SetFacts};
 use humantime::format_duration;
-use protocol::internal::Reading;
+use protocol::scaling::Reading;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -110,13 +110,13 @@ fn sample(world: &Observed<'_>) -> Sample {
     sample
 }
 
-fn write(world: &World, plan: &Plan, subject: &str, change: Change<'_>) -> Result<Plan, Outranked> {
+fn write(world: &ObservedState, plan: &Plan, subject: &str, change: Change<'_>) -> Result<Plan, Outranked> {
     let object = &change.set.object;
-    let act = Act::Correct(Owned::Rack(object.name.clone()), object.target(world.epoch)?, change.patch);
+    let act = Action::Correct(Owned::Rack(object.name.clone()), object.target(world.epoch)?, change.patch);
     Ok(plan.clone().act(act, subject, Rule::PolicyRule, change.description))
 }
 
-fn accepts_writes(world: &World, set: &SetFacts) -> Check {
+fn accepts_writes(world: &ObservedState, set: &SetFacts) -> Check {
     let name = &set.object.name;
     wait(
         world
@@ -127,12 +127,12 @@ fn accepts_writes(world: &World, set: &SetFacts) -> Check {
 }
 
 /// How much of this rule's cooldown is left.
-fn cooldown_left(world: &World, rule: &ScaleRule) -> Duration {
+fn cooldown_left(world: &ObservedState, rule: &ScaleRule) -> Duration {
     let (cooldown, _) = cooldown(&world.policy, &rule.step);
     cooldown.saturating_sub(world.rules.settled_for(world, &rule.step))
 }
 
-fn cooled_down(world: &World, rule: &ScaleRule) -> Check {
+fn cooled_down(world: &ObservedState, rule: &ScaleRule) -> Check {
     if cooldown_left(world, rule).is_zero() {
         return Ok(());
     }
@@ -148,6 +148,6 @@ fn refuse(why: String) -> Blocked {
     Blocked::refuse(Rule::PolicyRule, why)
 }
 
-fn set_names(world: &World) -> String {
+fn set_names(world: &ObservedState) -> String {
     world.sets().map(|set| set.object.name.as_str()).collect::<Vec<_>>().join(", ")
 }

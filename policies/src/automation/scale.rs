@@ -8,12 +8,12 @@ use crate::assess::{cleanup, rollout, size, window};
 use crate::guard::{Blocked, Check, defer_if};
 use crate::plan::Rule;
 use crate::policy::automation::{Outcome, ScaleRule, Step, scale_rules};
-use crate::world::{Context, Observed, SCALED_BY_RULE, Scaled, SetFacts, Size, WANTED_SIZE, World};
-use protocol::record::ClusterRecord;
+use crate::world::{Context, Observed, ObservedState, SCALED_BY_RULE, Scaled, SetFacts, Size, WANTED_SIZE};
+use protocol::record::ClusterState;
 use serde_json::json;
 
 /// Why the facts do not show the effect of the last change yet.
-pub(super) fn unsettled(world: &World, record: &ClusterRecord) -> Option<String> {
+pub(super) fn unsettled(world: &ObservedState, record: &ClusterState) -> Option<String> {
     if let Some(intent) = &record.intent {
         return Some(format!("waiting for operation {}", intent.operation));
     }
@@ -99,7 +99,7 @@ fn opposing_rule(world: &Observed<'_>, rule: &ScaleRule) -> Option<String> {
 
 /// Removes the annotation once the user has chosen another size, so that it cannot apply again later. If it still applies, it gets
 /// that size as its start, so that lowering the size again ends it.
-pub(super) fn forget_superseded(world: &World) -> Option<Change<'_>> {
+pub(super) fn forget_superseded(world: &ObservedState) -> Option<Change<'_>> {
     let is_superseded = |set: &&SetFacts| match (set.automation.scaled, set.automation.declared) {
         (None, _) => false,
         (Some(scaled), Some(declared)) => declared != scaled.from && world.racks.refused.is_none(),
@@ -154,7 +154,7 @@ pub(super) fn withdraw_beyond_bounds<'a>(cx: &Context<'a>) -> Option<Change<'a>>
     })
 }
 
-fn total(world: &World) -> u32 {
+fn total(world: &ObservedState) -> u32 {
     world.requested_size().unwrap_or_else(|| world.wanted())
 }
 
@@ -195,7 +195,7 @@ fn may_scale(cx: &Context<'_>, rule: &ScaleRule, set: &SetFacts) -> Check {
 }
 
 /// The work that makes the members' load say nothing about their clients.
-pub(super) fn bulk_work(world: &Observed<'_>, record: &ClusterRecord) -> Option<String> {
+pub(super) fn bulk_work(world: &Observed<'_>, record: &ClusterState) -> Option<String> {
     let running = Running::observed(world, record);
     let has = |activity: Activity| running.activities().contains(&activity);
     if running.has_restore() || has(Activity::SideRestore) || has(Activity::Promotion) {
@@ -205,7 +205,7 @@ pub(super) fn bulk_work(world: &Observed<'_>, record: &ClusterRecord) -> Option<
 }
 
 /// Nothing else would set the size back.
-fn owns_size(world: &World, set: &SetFacts) -> Check {
+fn owns_size(world: &ObservedState, set: &SetFacts) -> Check {
     let (name, automation) = (&set.object.name, &set.automation);
     let autoscaler = world.document.as_ref().and_then(|document| document.autoscaler.as_ref());
     if let Some(owner) = autoscaler.or(automation.size_owner.as_ref()) {
@@ -240,7 +240,7 @@ fn can_spare(cx: &Context<'_>, set: &SetFacts, members: u32) -> bool {
 }
 
 /// The remaining members can take over the data, if it spreads evenly. A limit of 100 turns this check off.
-fn has_room(world: &World, rule: &ScaleRule, from: u32, to: u32) -> Check {
+fn has_room(world: &ObservedState, rule: &ScaleRule, from: u32, to: u32) -> Check {
     let limit = world.policy.jobs.max_disk_percent;
     let members = world.member_reports();
     let full = members.iter().filter(|(name, _)| rule.covers(name.set())).find(|(_, report)| {

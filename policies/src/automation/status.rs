@@ -3,8 +3,8 @@
 use super::{Tracker, change, cooldown_left, cooled_down, sample};
 use crate::policy::Limits;
 use crate::policy::automation::{Sample, Timer, Truth};
-use crate::world::{Context, DatabaseFacts, Observed, World};
-use protocol::internal::{Reading, RuleState, RuleStatus};
+use crate::world::{Context, DatabaseFacts, Observed, ObservedState};
+use protocol::scaling::{Reading, RuleState, RuleStatus};
 use protocol::time::Timestamp;
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ pub fn is_rule_due(tracker: &Tracker, now: Timestamp) -> bool {
 pub fn rule_statuses(
     tracker: &Tracker,
     now: Timestamp,
-    world: &World,
+    world: &ObservedState,
     database: &DatabaseFacts,
     limits: Limits,
 ) -> Vec<RuleStatus> {

@@ -5,7 +5,7 @@ use crate::database;
 use crate::policy::automation::{RuleTimers, Truth, has_rules, scale_rules};
 use crate::policy::scaling::cooldown;
 use crate::world::automation::GROWN_AT;
-use crate::world::{DatabaseFacts, Observed, RuleFacts, World};
+use crate::world::{DatabaseFacts, Observed, ObservedState, RuleFacts};
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,12 +26,12 @@ pub struct Tracker {
 
 impl Tracker {
     /// Evaluates the rules on this pass's reports.
-    pub fn update(&mut self, now: Timestamp, world: &World) -> RuleFacts {
+    pub fn update(&mut self, now: Timestamp, world: &ObservedState) -> RuleFacts {
         self.update_with(now, world, &database::implied_by(world))
     }
 
     /// [`Self::update`] for any family of databases.
-    pub fn update_with(&mut self, now: Timestamp, world: &World, database: &DatabaseFacts) -> RuleFacts {
+    pub fn update_with(&mut self, now: Timestamp, world: &ObservedState, database: &DatabaseFacts) -> RuleFacts {
         let Some(facts) = world.record.as_ref().filter(|_| has_rules(&world.policy)) else {
             *self = Self::default();
             return RuleFacts::default();
@@ -71,7 +71,7 @@ impl Tracker {
         }
     }
 
-    fn next_due(&self, now: Timestamp, world: &World, rules: &RuleFacts) -> Option<Timestamp> {
+    fn next_due(&self, now: Timestamp, world: &ObservedState, rules: &RuleFacts) -> Option<Timestamp> {
         let mut waits = Vec::new();
         for timer in self.timers.all().iter().filter(|timer| timer.truth == Truth::True) {
             let (cooldown, _) = cooldown(&world.policy, &timer.rule.step);

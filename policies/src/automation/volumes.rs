@@ -11,9 +11,9 @@ use crate::policy::automation::{
 use crate::policy::schedule::rfc3339;
 use crate::reconcile::expansion;
 use crate::world::automation::GROWN_AT;
-use crate::world::{Context, GROWN_BY_RULE, SetFacts, World};
+use crate::world::{Context, GROWN_BY_RULE, ObservedState, SetFacts};
 use protocol::id::PilotName;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use serde_json::json;
 use std::time::Duration;
 
@@ -22,12 +22,12 @@ const GIB: u64 = 1 << 30;
 
 /// The members whose PVCs can grow. That of a member that is down may stay as it is until its node returns, and one whose
 /// expansion has failed until the user acts.
-fn growable<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<Item = &'a PilotName> {
+fn growable<'a>(world: &'a ObservedState, record: &'a ClusterState) -> impl Iterator<Item = &'a PilotName> {
     record.members.keys().filter(|name| world.live_report(name).is_some() && failure(world, record, name).is_none())
 }
 
 /// Which expansion is unfinished.
-pub(super) fn unsettled(world: &World, record: &ClusterRecord) -> Option<String> {
+pub(super) fn unsettled(world: &ObservedState, record: &ClusterState) -> Option<String> {
     growable(world, record).find_map(|name| {
         let claim = world.claims.get(name)?;
         let size = claim.size?;
@@ -125,7 +125,7 @@ pub(super) fn withdraw_infeasible<'a>(cx: &Context<'a>) -> Option<Change<'a>> {
 }
 
 /// The largest size that a rule may give the volumes of this StatefulSet.
-fn largest_size(world: &World, set: &SetFacts) -> Option<u64> {
+fn largest_size(world: &ObservedState, set: &SetFacts) -> Option<u64> {
     let mut largest = None;
     for rule in &scale_rules(&world.policy) {
         let applies = world.racks.fixed_total().is_none() || rule.covers(&set.object.name);

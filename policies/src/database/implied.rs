@@ -2,9 +2,9 @@
 
 use super::{DatabaseTraits, cassandra, search};
 use crate::assess::approval::electorate_with;
-use crate::world::{Capabilities, DatabaseFacts, World};
+use crate::world::{Capabilities, DatabaseFacts, ObservedState};
 use protocol::id::Voter;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::report::DatabaseReport;
 
 impl DatabaseTraits {
@@ -19,16 +19,16 @@ impl DatabaseTraits {
     }
 }
 
-pub(crate) fn implied_by(world: &World) -> DatabaseFacts {
+pub(crate) fn implied_by(world: &ObservedState) -> DatabaseFacts {
     DatabaseFacts::new(DatabaseTraits::of(world.capabilities))
 }
 
 /// The pilots whose votes count now. See [`electorate_with`].
-pub fn electorate(world: &World, record: &ClusterRecord) -> Vec<Voter> {
+pub fn electorate(world: &ObservedState, record: &ClusterState) -> Vec<Voter> {
     electorate_with(world, &implied_by(world), record)
 }
 
 /// What messages call a StatefulSet of this database.
-pub fn pool_noun(world: &World) -> &'static str {
+pub fn pool_noun(world: &ObservedState) -> &'static str {
     DatabaseTraits::of(world.capabilities).terms.pool
 }

@@ -6,12 +6,12 @@
 mod cassandra;
 pub mod etcd;
 mod even_size;
-pub(crate) mod families;
-pub(crate) mod implied;
+pub mod families;
+pub mod implied;
 pub mod mongodb;
 pub mod mysql;
 pub mod postgresql;
-pub(crate) mod search;
+pub mod search;
 mod size_limit;
 mod unknown_member;
 

@@ -4,18 +4,18 @@
 
 use crate::assess::peers::line_of;
 use crate::assess::stranger::{may_hold, strangers};
-use crate::world::World;
+use crate::world::ObservedState;
 use crate::world::wording::Wording;
 use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::id::DatabaseIdentity;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::report::Report;
 
 /// The condition of a cluster whose database lists a member that is down and has no pilot.
 pub const UNKNOWN_MEMBER: &str = "UnknownMember";
 
 /// The condition's message. An open operation may have added a member that it has not recorded yet.
-pub(super) fn message(world: &World, record: &ClusterRecord, wording: &Wording) -> Option<String> {
+pub(super) fn message(world: &ObservedState, record: &ClusterState, wording: &Wording) -> Option<String> {
     if record.intent.is_some() || !world.pilots_have_one_version() {
         return None;
     }
@@ -46,6 +46,6 @@ fn is_down(rings: &[&[RingMember]], identity: &DatabaseIdentity) -> bool {
 }
 
 /// Whether it may be on the PVC of an abandoned join, so that the coordinator records it as a member.
-fn may_return(world: &World, record: &ClusterRecord, identity: &DatabaseIdentity) -> bool {
+fn may_return(world: &ObservedState, record: &ClusterState, identity: &DatabaseIdentity) -> bool {
     record.abandoned.iter().any(|(name, claim)| may_hold(world, name, claim, identity))
 }

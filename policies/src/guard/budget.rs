@@ -9,8 +9,8 @@ use crate::database::Quorum;
 use crate::plan::Rule;
 use crate::world::Context;
 use protocol::database::DatabasePhase;
+use protocol::health::VolumeCondition;
 use protocol::id::PilotName;
-use protocol::internal::health::VolumeCondition;
 use std::collections::BTreeMap;
 
 const GUARDS: &[Guard] = &[

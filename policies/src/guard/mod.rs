@@ -15,10 +15,10 @@ use crate::assess::{datacenters, down, upgrade};
 use crate::database::BackupBy;
 use crate::plan::{AN_ORDER_MAY_RUN, Plan, Rule, Verdict};
 use crate::world::rules::Objection;
-use crate::world::{Context, Observed, World};
+use crate::world::{Context, Observed, ObservedState};
 use humantime::format_duration;
 use protocol::id::PilotName;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::report::Report;
 use std::time::Duration;
 
@@ -114,17 +114,17 @@ pub(crate) fn settled(cx: &Context<'_>, settle: Duration) -> Check {
 }
 
 /// The members of `record`, apart from `except`, serve and see each other up.
-pub(crate) fn all_serving(world: &World, record: &ClusterRecord, except: Option<&PilotName>) -> Check {
+pub(crate) fn all_serving(world: &ObservedState, record: &ClusterState, except: Option<&PilotName>) -> Check {
     wait_if(Rule::AllServing, not_all_serving(world, record, except))
 }
 
 /// As [`all_serving`], but without the members that stay down beside a majority that has all data.
-pub(crate) fn enough_serving(world: &Observed<'_>, record: &ClusterRecord, except: Option<&PilotName>) -> Check {
+pub(crate) fn enough_serving(world: &Observed<'_>, record: &ClusterState, except: Option<&PilotName>) -> Check {
     all_serving(world, &down::without_left_out(world, record), except)
 }
 
 /// The members of `record`, apart from `except`, have the same schema, if the database needs that.
-pub(crate) fn schema_agreed(world: &World, record: &ClusterRecord, except: Option<&PilotName>) -> Check {
+pub(crate) fn schema_agreed(world: &ObservedState, record: &ClusterState, except: Option<&PilotName>) -> Check {
     if !world.capabilities.needs_schema_agreement {
         return Ok(());
     }

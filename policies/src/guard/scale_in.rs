@@ -9,10 +9,10 @@ use crate::assess::{cleanup, down, loss, primary, racks, removal, size, voters};
 use crate::database::Quorum;
 use crate::guard;
 use crate::plan::Rule;
-use crate::world::{Context, World};
+use crate::world::{Context, ObservedState};
 use protocol::factors::RecordedFactors;
 use protocol::id::Voter;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use std::cell::LazyCell;
 
 type ClusterGuard = fn(&Context<'_>) -> Check;
@@ -161,7 +161,7 @@ fn cleanup_finished(cx: &Context<'_>) -> Check {
 }
 
 /// Whether the pods beyond the size take several members with them, or the majority of the roster, should they end before these have left.
-pub(crate) fn more_than_one_may_end(world: &World, record: &ClusterRecord) -> bool {
+pub(crate) fn more_than_one_may_end(world: &ObservedState, record: &ClusterState) -> bool {
     if record.members.keys().filter(|name| world.is_beyond(name)).count() > 1 {
         return true;
     }

@@ -2,7 +2,7 @@
 
 use super::response::Peer;
 use crate::policy::health::{FailoverMode, HealthPolicy};
-use protocol::internal::health::VolumeCondition;
+use protocol::health::VolumeCondition;
 use std::time::Duration;
 
 /// How long a majority of the voters gets to elect a leader. Until then, no member can tell whether all data is served.
@@ -43,8 +43,8 @@ pub fn may_stay_out(own: Absence, peers: &[Peer<'_>], policy: &HealthPolicy) -> 
 mod tests {
     use super::*;
     use VolumeCondition::{Ok, Slow};
+    use protocol::health::MemberHealth;
     use protocol::id::PilotName;
-    use protocol::internal::health::MemberHealth;
 
     const OUT: Absence = Absence {
         volume: Slow,

@@ -1,6 +1,6 @@
 //! Derives from the driver's checks whether commits are stalled.
 
-use protocol::internal::health::{CommitProbe, CommitState};
+use protocol::health::{CommitProbe, CommitState};
 use protocol::time::Timestamp;
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! How long a server keeps running after its pilot has decided to kill it.
 
 use crate::world::traits::DatabaseTraits;
-use protocol::internal::health::VolumeCondition;
+use protocol::health::VolumeCondition;
 use std::time::Duration;
 
 /// The time for an election, and for the secondaries to turn to its winner.

@@ -2,7 +2,7 @@
 
 use super::Peer;
 use crate::policy::health::{FailoverMode, HealthPolicy};
-use protocol::internal::health::{LoginProbe, MemberHealth};
+use protocol::health::{LoginProbe, MemberHealth};
 use protocol::time::Timestamp;
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 
 mod absence;
 mod commits;
-mod kill_delay;
+pub mod kill_delay;
 mod logins;
 mod response;
 mod roles;

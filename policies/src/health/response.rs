@@ -4,8 +4,8 @@
 //! and the database survives both as it survives a crash. So a wrong decision costs availability, and never a durable commit.
 
 use crate::policy::health::{FailoverMode, HealthPolicy};
+use protocol::health::{CommitState, MemberHealth, VolumeCondition};
 use protocol::id::PilotName;
-use protocol::internal::health::{CommitState, MemberHealth, VolumeCondition};
 use std::fmt;
 use std::time::Duration;
 

@@ -5,9 +5,9 @@
 use crate::assess::primary;
 use crate::policy::Limits;
 use crate::policy::health::FailoverMode;
-use crate::world::{Context, DatabaseFacts, Observed, PodFacts, World};
+use crate::world::{Context, DatabaseFacts, Observed, ObservedState, PodFacts};
+use protocol::health::RoleMove;
 use protocol::id::{PilotName, Uid};
-use protocol::internal::health::RoleMove;
 use protocol::primary::RoleLabel;
 use protocol::time::Timestamp;
 use std::time::Duration;
@@ -32,7 +32,7 @@ impl UnreadyPrimary {
     pub fn follow(
         &mut self,
         now: Timestamp,
-        world: &World,
+        world: &ObservedState,
         database: &DatabaseFacts,
         limits: Limits,
         is_unready: fn(&PodFacts) -> bool,
@@ -67,7 +67,7 @@ impl UnreadyPrimary {
 }
 
 /// Adds the pods that are not ready to the facts.
-pub fn note_unready_pods(world: &World, database: &mut DatabaseFacts, is_unready: fn(&PodFacts) -> bool) {
+pub fn note_unready_pods(world: &ObservedState, database: &mut DatabaseFacts, is_unready: fn(&PodFacts) -> bool) {
     database.unready = world.pods.iter().filter(|(_, pod)| is_unready(pod)).map(|(name, _)| name.clone()).collect();
 }
 
@@ -112,7 +112,7 @@ fn possible_move(cx: &Context<'_>, from: &PilotName, is_unready: fn(&PodFacts) -
     })
 }
 
-fn patience(world: &World, name: &PilotName, pod: &PodFacts) -> Duration {
+fn patience(world: &ObservedState, name: &PilotName, pod: &PodFacts) -> Duration {
     let given = pod.sidecar.as_ref().and_then(|sidecar| sidecar.given.as_ref());
     let is_upgraded = given.is_some_and(|given| world.pilots.get(name).is_none_or(|pilot| pilot.life <= given.life));
     if is_upgraded {

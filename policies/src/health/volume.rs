@@ -1,7 +1,7 @@
 //! Derives the condition of a volume from timed flushes, its free space and its device's counters.
 
 use crate::policy::health::HealthPolicy;
-use protocol::internal::health::VolumeCondition;
+use protocol::health::VolumeCondition;
 use protocol::time::Timestamp;
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -13,13 +13,13 @@ use crate::guard::scale_in;
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::Context;
 use protocol::id::PilotName;
-use protocol::internal::spares::vacancies;
 use protocol::job::{JobAssignment, JobState};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::record::spares::vacancies;
 use std::collections::BTreeSet;
 
 /// Marks every member as not cleaned. A decommission that is called off leaves streamed data on members that do not own it.
-pub(crate) fn invalidate(record: &mut ClusterRecord) {
+pub(crate) fn invalidate(record: &mut ClusterState) {
     record.jobs.cleanup = None;
 }
 
@@ -64,7 +64,7 @@ pub(super) fn advance(cx: &Context<'_>, plan: Plan) -> Decision {
         return Ok(plan);
     };
     let (done, all) = (record.members.len() - pending.len() + 1, record.members.len());
-    let change = |r: &mut ClusterRecord| {
+    let change = |r: &mut ClusterState| {
         if let Some(cleanup) = &mut r.jobs.cleanup {
             cleanup.members.insert(member.identity.clone(), true);
         }

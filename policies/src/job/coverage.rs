@@ -2,11 +2,11 @@
 
 use super::run;
 use crate::plan::{Plan, Rule};
-use crate::world::{Context, Outranked, World};
+use crate::world::{Context, ObservedState, Outranked};
 use protocol::coverage::{TableSet, is_scheduled};
 use protocol::job::{JobKind, JobsRecord};
 use protocol::maintenance::{RepairHistory, RunRecord, covers};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 
 /// Adds what the policy excludes now to what the scheduled repair has left out. The policy and the schema can change during
 /// a run, and members that have finished do not go back.
@@ -32,7 +32,7 @@ pub(super) fn reset(jobs: &mut JobsRecord) {
 }
 
 /// Why a scheduled repair waits: each member applies the exclusions of its own copy of the policy.
-pub(super) fn policies_differ(world: &World, record: &ClusterRecord) -> Option<String> {
+pub(super) fn policies_differ(world: &ObservedState, record: &ClusterState) -> Option<String> {
     let mut policies = record.members.keys().filter_map(|name| Some((name, &world.live_report(name)?.about.policy)));
     let (first, policy) = policies.next()?;
     let (other, _) = policies.find(|(_, other)| *other != policy)?;
@@ -40,7 +40,7 @@ pub(super) fn policies_differ(world: &World, record: &ClusterRecord) -> Option<S
 }
 
 /// Records a finished repair for the tables that it covered, and forgets dropped tables.
-pub(super) fn record_success(world: &World, jobs: &mut JobsRecord, run: &RunRecord) {
+pub(super) fn record_success(world: &ObservedState, jobs: &mut JobsRecord, run: &RunRecord) {
     let mut left_out = jobs.left_out();
     let skipped = if is_scheduled(&run.job) { left_out.by_scheduled_run.clone() } else { TableSet::default() };
     let history = &mut jobs.repaired;

@@ -8,10 +8,10 @@ use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
 use protocol::coverage::is_scheduled;
 use protocol::factors::{RecordedFactors, Unrepaired};
-use protocol::internal::replication::{FactorStep, ReplicationChange};
+use protocol::job::replication::{FactorStep, ReplicationChange};
 use protocol::job::{CleanupRecord, JobKind, JobsRecord};
 use protocol::maintenance::{RunState, Trigger};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 
 /// Keeps the recorded factors up to date. It runs before any step that replaces the last repair with the next.
 pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
@@ -31,7 +31,7 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     let is_lowered_by_user = changes.iter().any(|step| !step.raises() && !is_declared(record, &step.unit));
     // A spare cannot ask for an approval, so it must not have to wait for the first scheduled repair.
     let holds_up_spares = recorded.is_none() && !next.unrepaired.is_empty() && world.policy.replace.delay().is_some();
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         next.store(record);
         if is_lowered_by_user {
             owe_cleanup(cx, record);
@@ -67,14 +67,14 @@ fn changes_between(before: &RecordedFactors, after: &RecordedFactors) -> Vec<Fac
 }
 
 /// Whether the pilots themselves are changing this keyspace's factor, which has its own repair and cleanup.
-fn is_declared(record: &ClusterRecord, unit: &str) -> bool {
+fn is_declared(record: &ClusterState, unit: &str) -> bool {
     ReplicationChange::of(&record.jobs).is_some_and(|change| change.step.unit == unit)
 }
 
 /// The former replicas keep rows that miss all later deletions, so no range may return to them before a cleanup.
 ///
 /// That cleanup starts only when an operation needs it. Until then, a user who has lowered the factor by mistake can undo that.
-fn owe_cleanup(cx: &Context<'_>, record: &mut ClusterRecord) {
+fn owe_cleanup(cx: &Context<'_>, record: &mut ClusterState) {
     let was_wanted = cleanup::outstanding(record).next().is_some() && !record.jobs.cleanup_is_cancelled();
     let job = run::new_name(cx, JobKind::Cleanup);
     if !was_wanted {
@@ -103,7 +103,7 @@ pub(crate) struct Pending {
 }
 
 /// The change to repair next.
-pub(crate) fn pending(record: &ClusterRecord) -> Option<Pending> {
+pub(crate) fn pending(record: &ClusterState) -> Option<Pending> {
     let recorded = RecordedFactors::of(record)?;
     let mut all = Vec::new();
     for (unit, unrepaired) in &recorded.unrepaired {

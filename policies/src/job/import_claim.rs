@@ -5,7 +5,7 @@ use crate::assess::activity::{Activity, Running};
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
 use protocol::id::PilotName;
-use protocol::internal::import_claim::{ImportClaim, ImportReport, ImportStage, Obstacle};
+use protocol::record::import_claim::{ImportClaim, ImportReport, ImportStage, Obstacle};
 use protocol::request::SWITCHOVER;
 
 /// For how many seconds a claim outlasts its last report. A pilot restarts and reads the import well within that.

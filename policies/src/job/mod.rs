@@ -13,7 +13,7 @@ pub(crate) mod old_data;
 pub(crate) mod rebuild;
 pub(crate) mod recovery;
 pub(crate) mod removal;
-pub(crate) mod repair;
+pub mod repair;
 pub(crate) mod replication;
 pub(crate) mod request;
 pub(crate) mod run;
@@ -28,11 +28,10 @@ use crate::assess::jobs;
 use crate::database;
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::Limits;
-use crate::world::{Context, DatabaseFacts, Observed, World};
-use protocol::internal::entry;
-use protocol::internal::job::JobType;
+use crate::world::{Context, DatabaseFacts, Observed, ObservedState};
 use protocol::job::JobAssignment;
-use protocol::record::{ClusterRecord, Condition};
+use protocol::job::job_type::JobType;
+use protocol::record::{ClusterState, Condition, entry};
 
 /// The type of the condition that reports a job whose current piece keeps failing.
 pub const JOB_FAILING: &str = "JobFailing";
@@ -41,16 +40,16 @@ pub const JOB_FAILING: &str = "JobFailing";
 const FAILURES_REPORTED: u32 = 3;
 
 /// The unfinished job and the member that should work on it now. `record` is the cluster state of `world`.
-pub fn assignment(limits: Limits, world: &World, record: &ClusterRecord) -> Option<JobAssignment> {
+pub fn assignment(limits: Limits, world: &ObservedState, record: &ClusterState) -> Option<JobAssignment> {
     assignment_with(world, &database::implied_by(world), limits, record)
 }
 
 /// [`assignment`] for any family of databases.
 pub fn assignment_with(
-    world: &World,
+    world: &ObservedState,
     database: &DatabaseFacts,
     limits: Limits,
-    record: &ClusterRecord,
+    record: &ClusterState,
 ) -> Option<JobAssignment> {
     entry::check(record).ok()?;
     let world = &Observed::new(world, database);
@@ -112,7 +111,7 @@ fn report_failures(cx: &Context<'_>, plan: Plan) -> Decision {
 
 /// The rule and message for a job that keeps failing. The message leaves out the error, which may differ on every attempt and
 /// would cost a write each time.
-fn failing(world: &World, job: &JobAssignment) -> Option<(Rule, String)> {
+fn failing(world: &ObservedState, job: &JobAssignment) -> Option<(Rule, String)> {
     let member = job.member.as_ref()?;
     jobs::status(world, member, &job.job).filter(|status| status.failures >= FAILURES_REPORTED)?;
     let (rule, blocked) = match JobType::decode(job.kind, &job.job) {

@@ -9,13 +9,13 @@ use crate::plan::record::DATA_LOST;
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::schedule::rfc3339;
 use crate::world::{Context, Outranked};
+use protocol::backup::protection::Protection;
+use protocol::backup::retention::Catalog;
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::internal::old_data::{KEPT, OldDataRemoval, OldDataReport, REQUEST};
-use protocol::internal::operation::OperationKind;
-use protocol::internal::protection::Protection;
-use protocol::internal::retention::Catalog;
-use protocol::record::{ClusterRecord, IntentKind, Retirement};
+use protocol::record::operation::OperationKind;
+use protocol::record::{ClusterState, IntentKind, Retirement};
 use protocol::request::PREFIX;
+use protocol::restore::old_data::{KEPT, OldDataRemoval, OldDataReport, REQUEST};
 
 /// So many decommissions are remembered. The data of an earlier one stays until a user removes it.
 const MOST_DECOMMISSIONS: usize = 64;
@@ -57,7 +57,7 @@ impl Removable<'_> {
 }
 
 /// Records whether this host ID is being decommissioned in an orderly way, so that the other members have all of its data.
-pub(crate) fn record_decommission(record: &mut ClusterRecord, identity: &DatabaseIdentity, is_orderly: bool) {
+pub(crate) fn record_decommission(record: &mut ClusterState, identity: &DatabaseIdentity, is_orderly: bool) {
     let mut protection = Protection::of(&record.jobs);
     let decommissioned = &mut protection.decommissioned;
     decommissioned.retain(|known| known != identity);
@@ -71,7 +71,7 @@ pub(crate) fn record_decommission(record: &mut ClusterRecord, identity: &Databas
 }
 
 /// The pod whose join is open. A replacement does not count.
-pub(super) fn joiner(record: &ClusterRecord) -> Option<&PilotName> {
+pub(super) fn joiner(record: &ClusterState) -> Option<&PilotName> {
     let IntentKind::Join { joiner, .. } = &record.intent.as_ref()?.kind else { return None };
     Some(&joiner.name)
 }
@@ -94,7 +94,7 @@ fn permit(cx: &Context<'_>, plan: &Plan, copy: Option<Removable<'_>>) -> Result<
         return Ok(None);
     }
     let fact = copy.map_or_else(|| "the removal of old data has ended".to_owned(), |copy| copy.fact());
-    let change = |record: &mut ClusterRecord| Protection { removal, ..recorded }.store(&mut record.jobs);
+    let change = |record: &mut ClusterState| Protection { removal, ..recorded }.store(&mut record.jobs);
     cx.write(plan.clone(), change, Rule::JobRequested, fact).map(Some)
 }
 
@@ -168,8 +168,8 @@ fn copy_of_joiner<'a>(cx: &Context<'a>) -> Option<Removable<'a>> {
 }
 
 /// Whether this retirement and all later ones are decommissions. A restore, a recovery or the loss of a member may lose data.
-fn has_only_scaled_since(record: &ClusterRecord, first: &Retirement) -> bool {
-    let number = |retirement: &Retirement| ClusterRecord::operation_number(&retirement.operation);
+fn has_only_scaled_since(record: &ClusterState, first: &Retirement) -> bool {
+    let number = |retirement: &Retirement| ClusterState::operation_number(&retirement.operation);
     let mut since = record.retired.values().filter(|retirement| number(retirement) >= number(first));
     since.all(|retirement| OperationKind::decode(&retirement.operation) == OperationKind::Other)
 }

@@ -9,15 +9,14 @@ use crate::assess::peers::line_of;
 use crate::assess::recovery::repair_after_join;
 use crate::assess::stranger::strangers;
 use crate::plan::{Plan, Rule};
-use crate::world::{Context, Outranked, World};
+use crate::world::{Context, ObservedState, Outranked};
 use protocol::coverage::is_scheduled;
 use protocol::database::{RingStatus, VolumeState};
 use protocol::id::{OperationId, PilotName};
-use protocol::internal::earlier_starts;
 use protocol::job::JobKind;
 use protocol::maintenance::Trigger;
-use protocol::record::{ClusterRecord, IntentKind};
-use protocol::recovery::{JoinTrouble, RECOVERY_PREFIX, is_recovery};
+use protocol::record::{ClusterState, IntentKind};
+use protocol::recovery::{JoinTrouble, RECOVERY_PREFIX, earlier_starts, is_recovery};
 use protocol::report::Report;
 
 /// Peers forget a bootstrapping member after five minutes of silence. They take a while to mark it down, hence the margin.
@@ -65,11 +64,11 @@ pub(crate) fn watch_join(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, 
     } else {
         format!("its peers see the bootstrapping member {name} as up again")
     };
-    let change = |record: &mut ClusterRecord| record.jobs.change_recovery(|recovery| recovery.join = Some(seen));
+    let change = |record: &mut ClusterState| record.jobs.change_recovery(|recovery| recovery.join = Some(seen));
     cx.write(plan.clone(), change, Rule::PeersDecide, fact).map(Some)
 }
 
-fn trouble(record: &ClusterRecord, operation: &OperationId) -> JoinTrouble {
+fn trouble(record: &ClusterState, operation: &OperationId) -> JoinTrouble {
     let recorded = record.jobs.recovery().join.filter(|join| join.operation.as_ref() == Some(operation));
     let mut trouble = recorded.unwrap_or_default();
     trouble.operation = Some(operation.clone());
@@ -77,14 +76,14 @@ fn trouble(record: &ClusterRecord, operation: &OperationId) -> JoinTrouble {
 }
 
 /// Whether any member sees the bootstrapping one as down. `None` if it is in no ring.
-fn is_joiner_down(world: &World, record: &ClusterRecord) -> Option<bool> {
+fn is_joiner_down(world: &ObservedState, record: &ClusterState) -> Option<bool> {
     let (identity, _) = strangers(world, record).into_iter().find(|(_, status)| *status == RingStatus::Joining)?;
     let mut rings = record.members.keys().filter_map(|name| world.live_report(name)?.ring.as_deref());
     Some(rings.any(|ring| line_of(ring, &identity).is_some_and(|line| line.up == Some(false))))
 }
 
 /// Part of the write that completes a join: orders the repair if the join was interrupted.
-pub(crate) fn after_join(world: &World, record: &mut ClusterRecord, operation: &OperationId, name: &PilotName) {
+pub(crate) fn after_join(world: &ObservedState, record: &mut ClusterState, operation: &OperationId, name: &PilotName) {
     let trouble = trouble(record, operation);
     let starts = world.live_report(name).map_or(0, |report| starts_in_join(report, &trouble));
     // A start that follows no failed attempt may have followed one that had finished streaming.
@@ -115,7 +114,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
         return Ok(None);
     }
     let fact = format!("starting a repair of all tables: {reason}, so a member may have missed writes");
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         record.jobs.repair =
             Some(run::prefixed(RECOVERY_PREFIX, run::new(cx, JobKind::FullRepair, Trigger::Automatic, None)));
         record.jobs.change_recovery(|recovery| recovery.started = recovery.owed.take());

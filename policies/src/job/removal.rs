@@ -10,7 +10,7 @@ use protocol::coverage::is_scheduled;
 use protocol::datacenter::KeyspaceSummary;
 use protocol::job::JobKind;
 use protocol::maintenance::{RunRecord, RunState, Trigger};
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use protocol::removal::{REQUEST, Removal, RemovalRepair};
 use protocol::request::JobRequest;
 
@@ -76,7 +76,7 @@ fn apply(cx: &Context<'_>, value: &str) -> Result<Option<Removal>, Refusal> {
     }
 }
 
-fn last_member_may_be_leaving(record: &ClusterRecord) -> bool {
+fn last_member_may_be_leaving(record: &ClusterState) -> bool {
     let kind = record.intent.as_ref().map(|intent| &intent.kind);
     record.members.len() == 1 && matches!(kind, Some(IntentKind::Leave { granted: true, .. }))
 }
@@ -124,7 +124,7 @@ pub(crate) fn follow_repair(
     } else {
         return Ok(None);
     };
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         record.jobs.set_removal(Some(removal));
         if let Some(run) = started {
             record.jobs.repair = Some(run);
@@ -134,12 +134,12 @@ pub(crate) fn follow_repair(
 }
 
 /// Whether the last repair is unfinished, and will count once it has finished.
-pub(crate) fn is_repairing(record: &ClusterRecord) -> bool {
+pub(crate) fn is_repairing(record: &ClusterState) -> bool {
     run::active(record, JobKind::FullRepair).is_some_and(covers_everything)
 }
 
 /// Cancels an unfinished repair. With no user keyspace here, it would only start over after each decommission.
-pub(crate) fn cancel_repair(record: &mut ClusterRecord) {
+pub(crate) fn cancel_repair(record: &mut ClusterState) {
     if let Some(run) = record.jobs.repair.as_mut().filter(|run| run.state == RunState::Active) {
         run.state = RunState::Cancelled;
     }

@@ -10,15 +10,15 @@ use crate::assess::approval::{self, cleanup_first, repairing_operation, with_rep
 use crate::assess::jobs::{count, describe, is_supported};
 use crate::assess::loss::Lost;
 use crate::database;
-use crate::world::{DatabaseFacts, Observed, World};
+use crate::world::{DatabaseFacts, Observed, ObservedState};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
 use protocol::job::{JobAssignment, JobKind};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::repair::{RepairState, RepairWish};
 
 /// The next repair that is wanted before this operation, and how far they are; none where all of these have been repaired for it.
 pub(crate) fn next<'a>(
-    world: &World,
+    world: &ObservedState,
     others: impl Iterator<Item = &'a PilotName>,
     before: &OperationId,
     without: Vec<DatabaseIdentity>,
@@ -65,7 +65,7 @@ fn without_repair_job(member: &PilotName, before: &OperationId) -> String {
 /// The next repair that is wanted before what is approved may begin, and how far they are.
 pub(crate) fn next_repair(
     world: &Observed<'_>,
-    record: &ClusterRecord,
+    record: &ClusterState,
     lost: &[Lost<'_>],
 ) -> Option<(RepairWish, JobAssignment)> {
     if !approval::pilots_prepare(world, record, lost) || cleanup_first(world, record, lost).is_some() {
@@ -80,12 +80,16 @@ pub(crate) fn next_repair(
 }
 
 /// The repair that a coordinator asks for now: what it does otherwise does not depend on it.
-pub fn repair_wanted(world: &World, record: &ClusterRecord) -> Option<RepairWish> {
+pub fn repair_wanted(world: &ObservedState, record: &ClusterState) -> Option<RepairWish> {
     repair_wanted_with(world, &database::implied_by(world), record)
 }
 
 /// [`repair_wanted`] for any family of databases.
-pub fn repair_wanted_with(world: &World, database: &DatabaseFacts, record: &ClusterRecord) -> Option<RepairWish> {
+pub fn repair_wanted_with(
+    world: &ObservedState,
+    database: &DatabaseFacts,
+    record: &ClusterState,
+) -> Option<RepairWish> {
     let world = &Observed::new(world, database);
     if world.is_paused() {
         return None;
@@ -94,7 +98,7 @@ pub fn repair_wanted_with(world: &World, database: &DatabaseFacts, record: &Clus
 }
 
 /// The progress of that repair.
-pub(crate) fn repair_assignment(world: &Observed<'_>, record: &ClusterRecord) -> Option<JobAssignment> {
+pub(crate) fn repair_assignment(world: &Observed<'_>, record: &ClusterState) -> Option<JobAssignment> {
     if world.is_paused() {
         return None;
     }

@@ -11,7 +11,7 @@ use crate::plan::Rule;
 use crate::world::Context;
 use protocol::coverage::is_scheduled;
 use protocol::id::PilotName;
-use protocol::internal::replication::{ChangeStage, FactorStep, ReplicationChange};
+use protocol::job::replication::{ChangeStage, FactorStep, ReplicationChange};
 use protocol::job::{CleanupRecord, JobKind, JobsRecord};
 use protocol::maintenance::{RunState, Trigger};
 use protocol::record::Approval;

@@ -12,12 +12,12 @@ use crate::assess::{datacenters, upgrade, window};
 use crate::plan::condition::UPGRADE_UNFINISHED;
 use crate::plan::{Plan, Rule};
 use crate::reconcile::storage_mode;
-use crate::world::{Context, Outranked, World};
+use crate::world::{Context, ObservedState, Outranked};
 use protocol::coverage::{SCHEDULED_PREFIX, is_scheduled};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
 use protocol::job::{JobAssignment, JobKind, JobState};
 use protocol::maintenance::{RunRecord, RunState, Trigger};
-use protocol::record::{ClusterRecord, MemberRecord};
+use protocol::record::{ClusterState, MemberRecord};
 use protocol::recovery::{RECOVERY_PREFIX, is_recovery};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -59,7 +59,7 @@ fn start_over(cx: &Context<'_>, kind: JobKind, run: &RunRecord) -> RunRecord {
     prefixed(prefix.unwrap_or_default(), new(cx, kind, run.trigger, run.scope.clone()))
 }
 
-pub(super) fn active(record: &ClusterRecord, kind: JobKind) -> Option<&RunRecord> {
+pub(super) fn active(record: &ClusterState, kind: JobKind) -> Option<&RunRecord> {
     record.jobs.run(kind).filter(|run| run.state == RunState::Active)
 }
 
@@ -92,7 +92,7 @@ pub(crate) fn finish_upgrade(cx: &Context<'_>, plan: &Plan) -> Result<Option<Pla
     if !storage_mode::is_complete(cx) {
         return Ok(None);
     }
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         record.jobs.upgrade.iter_mut().for_each(|upgrade| upgrade.finished = true);
         record.jobs.sstables = Some(new(cx, JobKind::UpgradeSstables, Trigger::Automatic, None));
         record.say_no_more(UPGRADE_UNFINISHED.name);
@@ -106,7 +106,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
     let progressed = |kind| Some((kind, progress(cx, kind, active(cx.record, kind)?)?));
     let Some((kind, (run, fact))) = KINDS.into_iter().find_map(progressed) else { return Ok(None) };
     let is_repair = kind == JobKind::FullRepair;
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         if is_repair && run.state == RunState::Finished {
             coverage::record_success(cx.world, &mut record.jobs, &run);
         }
@@ -138,11 +138,11 @@ fn progress(cx: &Context<'_>, kind: JobKind, run: &RunRecord) -> Option<(RunReco
     Some((run, fact))
 }
 
-fn next_member<'a>(record: &'a ClusterRecord, run: &RunRecord) -> Option<(&'a PilotName, &'a MemberRecord)> {
+fn next_member<'a>(record: &'a ClusterState, run: &RunRecord) -> Option<(&'a PilotName, &'a MemberRecord)> {
     record.members.iter().find(|(_, member)| !run.done.contains(&member.identity))
 }
 
-pub(super) fn unsteady(world: &World, record: &ClusterRecord) -> Option<String> {
+pub(super) fn unsteady(world: &ObservedState, record: &ClusterState) -> Option<String> {
     if let Some(intent) = &record.intent {
         return Some(format!("operation {} is running", intent.operation));
     }
@@ -185,7 +185,7 @@ fn obstacle(cx: &Context<'_>, kind: JobKind, run: &RunRecord, next: &PilotName) 
         .or_else(|| record.members.keys().find_map(|name| member_obstacle(world, kind, name, name == next)))
 }
 
-pub(super) fn volume_is_full(world: &World, name: &PilotName) -> Option<String> {
+pub(super) fn volume_is_full(world: &ObservedState, name: &PilotName) -> Option<String> {
     let disk = world.live_report(name)?.database.disk?;
     let limit = world.policy.jobs.max_disk_percent;
     if disk.used.saturating_mul(100).checked_div(disk.total)? <= u64::from(limit) {
@@ -202,7 +202,7 @@ fn running_beside(cx: &Context<'_>, run: &RunRecord) -> Running {
     if run.trigger == Trigger::Automatic { running } else { running.without(&[Activity::RebuildAwaited]) }
 }
 
-fn member_obstacle(world: &World, kind: JobKind, name: &PilotName, is_next: bool) -> Option<String> {
+fn member_obstacle(world: &ObservedState, kind: JobKind, name: &PilotName, is_next: bool) -> Option<String> {
     let (report, limits) = (world.live_report(name)?, &world.policy.jobs);
     if !report.jobs.supports(kind) {
         return Some(format!("the pilot of {name} is too old to run it: upgrade the pilot image"));

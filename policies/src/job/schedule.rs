@@ -8,29 +8,29 @@ use crate::plan::condition::{REPAIR_DELEGATED, REPAIR_OVERDUE};
 use crate::plan::{Plan, Rule, Verdict};
 use crate::policy::recurrence::Recurrence;
 use crate::policy::schedule::{Schedule, rfc3339};
-use crate::world::{Context, Observed, Outranked, World};
+use crate::world::{Context, Observed, ObservedState, Outranked};
 use protocol::coverage::{SCHEDULED_PREFIX, TableFacts};
 use protocol::job::JobKind;
 use protocol::maintenance::{Tables, Trigger};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 
 /// A recorded time that is further ahead than this many seconds came from a wrong clock.
 const CLOCK_SKEW: u64 = 3_600;
 /// No schedule can keep up with a shorter `gc_grace_seconds`. Such tables usually hold only expiring data.
 const SHORTEST_GRACE: u64 = 86_400;
 
-fn schedule(world: &World) -> Option<Schedule> {
+fn schedule(world: &ObservedState) -> Option<Schedule> {
     if is_supported(world, JobKind::FullRepair) { world.policy.repair.schedule() } else { None }
 }
 
 /// When the next repair is due. All times that were missed count as one.
-pub(super) fn next_due(world: &World, record: &ClusterRecord) -> Option<u64> {
+pub(super) fn next_due(world: &ObservedState, record: &ClusterState) -> Option<u64> {
     let schedule = schedule(world).filter(|_| record.condition(REPAIR_DELEGATED.name).is_none())?;
     schedule.next_after(record.jobs.repaired.scheduled_until?)
 }
 
 /// Why the pilots leave repairs to the database.
-pub(super) fn delegated(world: &Observed<'_>, record: &ClusterRecord) -> Option<String> {
+pub(super) fn delegated(world: &Observed<'_>, record: &ClusterState) -> Option<String> {
     let is_on = record.members.keys().any(|name| world.maintenance_facts(name).is_some_and(|facts| facts.auto_repair));
     is_on.then(|| format!("{} is on, so the pilots run no scheduled repairs", world.wording().own_repairs))
 }
@@ -46,7 +46,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
     }
     let history = &record.jobs.repaired;
     let count_from = |time: Option<u64>, fact: String| {
-        let change = |record: &mut ClusterRecord| {
+        let change = |record: &mut ClusterState| {
             record.jobs.repaired.since = Some(history.since.map_or(now, |since| since.min(now)));
             record.jobs.repaired.scheduled_until = time;
         };
@@ -72,7 +72,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
         plan.note(Verdict::Wait, &world.set.object.name, Rule::RepairInTime, fact);
         return Ok(None);
     }
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         record.jobs.repaired.scheduled_until = Some(now);
         record.jobs.repair =
             Some(run::prefixed(SCHEDULED_PREFIX, run::new(cx, JobKind::FullRepair, Trigger::Automatic, None)));

@@ -5,18 +5,18 @@ use crate::assess::rebuild;
 use crate::database;
 use crate::plan::condition::{REPAIR_OVERDUE, UPGRADE_UNFINISHED};
 use crate::policy::Limits;
-use crate::world::{Context, DatabaseFacts, Observed, World};
-use protocol::internal::job::JobType;
+use crate::world::{Context, DatabaseFacts, Observed, ObservedState};
+use protocol::job::job_type::JobType;
 use protocol::job::{JobState, JobStatus};
 use protocol::maintenance::MaintenanceSummary;
 
 /// The summary, unless there is nothing to report.
-pub fn summary(limits: Limits, world: &World) -> Option<MaintenanceSummary> {
+pub fn summary(limits: Limits, world: &ObservedState) -> Option<MaintenanceSummary> {
     summary_with(world, &database::implied_by(world), limits)
 }
 
 /// [`summary`] for any family of databases.
-pub fn summary_with(world: &World, database: &DatabaseFacts, limits: Limits) -> Option<MaintenanceSummary> {
+pub fn summary_with(world: &ObservedState, database: &DatabaseFacts, limits: Limits) -> Option<MaintenanceSummary> {
     let world = &Observed::new(world, database);
     let cx = &Context::new(limits, world, world.record.as_ref()?);
     let record = cx.record;

@@ -13,9 +13,9 @@ use crate::world::{Context, Observed};
 use protocol::admin::{Drain, Goal};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::internal::spares::Spares;
 use protocol::order::OrderKind;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::spares::Spares;
+use protocol::record::{ClusterState, IntentKind};
 
 /// If the plan has no action: commands what no stage of an operation waits for. That is admitting nodes, undoing what is no longer
 /// wanted, applying settings, and maintenance.
@@ -31,7 +31,7 @@ pub(crate) fn maintain(cx: &Context<'_>, plan: Plan) -> Plan {
 }
 
 /// Whether a goal for the whole cluster is wanted now.
-type Wanted = fn(&Observed<'_>, &ClusterRecord) -> bool;
+type Wanted = fn(&Observed<'_>, &ClusterState) -> bool;
 
 /// Commands the first of the goals that concern the whole cluster.
 fn for_cluster(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
@@ -60,11 +60,11 @@ fn for_cluster(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
 }
 
 /// Whether the nodes in the cluster are exactly the recorded members.
-fn nodes_are_the_members(world: &Observed<'_>, record: &ClusterRecord) -> bool {
+fn nodes_are_the_members(world: &Observed<'_>, record: &ClusterState) -> bool {
     not_all_serving(world, record, None).is_none() && strangers(world, record).is_empty()
 }
 
-fn no_member_restarts(world: &Observed<'_>, record: &ClusterRecord) -> bool {
+fn no_member_restarts(world: &Observed<'_>, record: &ClusterState) -> bool {
     !is_restarting(world, record) && !awaits_return(world, record)
 }
 
@@ -149,7 +149,7 @@ fn wanted_for(cx: &Context<'_>, name: &PilotName) -> Option<(Goal, Rule, &'stati
 }
 
 /// Whether a restart is under way whose member is up or expected back soon. If it is not, its replicas have to be rebuilt.
-fn is_restarting(world: &Observed<'_>, record: &ClusterRecord) -> bool {
+fn is_restarting(world: &Observed<'_>, record: &ClusterState) -> bool {
     let Some(IntentKind::Restart { member, .. }) = record.intent.as_ref().map(|intent| &intent.kind) else {
         return false;
     };
@@ -172,7 +172,7 @@ fn is_restarting(world: &Observed<'_>, record: &ClusterRecord) -> bool {
 }
 
 /// Whether a member with data that a user has deleted or evicted is about to stop, or is expected back soon.
-fn awaits_return(world: &Observed<'_>, record: &ClusterRecord) -> bool {
+fn awaits_return(world: &Observed<'_>, record: &ClusterState) -> bool {
     let was_just_held = |name: &PilotName| world.told_to_administer.contains(&(name.clone(), Goal::PrepareRestart));
     let is_about_to_stop = |name: &PilotName| {
         was_just_held(name) && world.live_report(name).is_some_and(|report| report.database.terminating)

@@ -8,9 +8,9 @@ use crate::world::Context;
 use crate::world::rules::SecondMember;
 use protocol::database::DatabasePhase;
 use protocol::id::{PilotName, Voter};
-use protocol::internal::operation::OperationKind;
 use protocol::order::{OrderKind, OrderName};
-use protocol::record::{ClusterRecord, Intent, MemberRecord};
+use protocol::record::operation::OperationKind;
+use protocol::record::{ClusterState, Intent, MemberRecord};
 
 /// Plans the next step, until the first member serves.
 pub(crate) fn advance(cx: &Context<'_>, plan: Plan, intent: &Intent, first: &Voter) -> Decision {
@@ -44,7 +44,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, intent: &Intent, first: &Vot
         {
             return Ok(start_second(cx, plan, intent, name, needed));
         }
-        let change = |record: &mut ClusterRecord| {
+        let change = |record: &mut ClusterState| {
             close_with_member(record, first, identity);
             record.members.extend(second);
         };

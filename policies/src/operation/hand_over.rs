@@ -9,8 +9,8 @@ use crate::plan::{Plan, Rule};
 use crate::reconcile::sidecar::BeforeUpdate;
 use crate::world::Context;
 use protocol::id::PilotName;
-use protocol::internal::standby::Site;
 use protocol::primary::{HandOver, RoleLabel};
+use protocol::standby::Site;
 
 /// The causes of a hand-over, which are part of its command's name.
 pub(super) const RESTART: &str = "restart";
@@ -18,7 +18,7 @@ pub(super) const REMOVAL: &str = "removal";
 pub(super) const MAINTENANCE: &str = "maintenance";
 pub(super) const SPARE: &str = "spare";
 const PILOT_UPDATE: &str = "pilot";
-pub(super) const TERMINATION: &str = protocol::internal::hand_over::TERMINATION;
+pub(super) const TERMINATION: &str = protocol::order::hand_over::TERMINATION;
 
 /// Where a member stands that is to stop while it is the primary.
 pub(super) enum Progress {

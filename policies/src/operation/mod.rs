@@ -20,7 +20,7 @@ pub(crate) mod removal;
 pub(crate) mod replace;
 pub(crate) mod replication;
 pub(crate) mod reseed;
-pub(crate) mod restart;
+pub mod restart;
 pub(crate) mod retired;
 pub(crate) mod spare;
 pub(crate) mod switchover;

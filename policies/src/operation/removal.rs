@@ -13,7 +13,7 @@ use crate::world::{Context, Outranked};
 use protocol::datacenter::digest;
 use protocol::id::{OperationId, PilotName};
 use protocol::named_call::NamedCall;
-use protocol::record::{Approval, ClusterRecord, IntentKind};
+use protocol::record::{Approval, ClusterState, IntentKind};
 use protocol::removal::{Removal, RemovalCall, RemovalRepair};
 
 const RULE: Rule = Rule::LeaveByGrant;
@@ -147,7 +147,7 @@ fn await_approval(
         let mut approved = recorded.clone();
         approved.approved = true;
         approved.begun = true;
-        let change = |record: &mut ClusterRecord| {
+        let change = |record: &mut ClusterState| {
             record.jobs.set_removal(Some(approved));
             job::removal::cancel_repair(record);
             if let Some(condition) = record.conditions.iter_mut().find(|said| said.kind == DATACENTER_REMOVAL.name) {
@@ -185,7 +185,7 @@ fn prepare(cx: &Context<'_>, plan: &mut Plan, member: &PilotName) -> Option<Plan
     call(cx, plan, member, RemovalCall::Prepare, fact)
 }
 
-fn decommissioning(record: &ClusterRecord, name: &str) -> String {
+fn decommissioning(record: &ClusterState, name: &str) -> String {
     match record.members.len() {
         1 => format!(
             "the last member of datacenter {name} is being decommissioned. If it can no longer start, check the ring \

@@ -6,8 +6,8 @@ use crate::job::replication::{self, Next, RULE};
 use crate::plan::condition::REPLICATION_CHANGING;
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
-use protocol::internal::replication::FactorStep;
-use protocol::record::{Approval, ClusterRecord};
+use protocol::job::replication::FactorStep;
+use protocol::record::{Approval, ClusterState};
 
 /// Advances the change that is under way or due.
 pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {
@@ -48,10 +48,10 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
 fn void_approval(cx: &Context<'_>, plan: &Plan, wanted: Option<&Approval>) -> Result<Option<Plan>, Outranked> {
     let Some(mut condition) = cx.record.condition(REPLICATION_CHANGING.name).cloned() else { return Ok(None) };
     let Some(offered) = condition.approval.take().filter(|offered| Some(offered) != wanted) else { return Ok(None) };
-    if ClusterRecord::operation_number(&offered.operation) != Some(cx.record.next_operation) {
+    if ClusterState::operation_number(&offered.operation) != Some(cx.record.next_operation) {
         return Ok(None);
     }
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         record.say(condition);
         record.next_operation += 1;
     };

@@ -12,10 +12,10 @@ use crate::plan::{self, ClaimMarks, Decision, Plan, Rule};
 use crate::reconcile::marks;
 use crate::world::{Context, Outranked};
 use protocol::id::{PilotName, Voter};
-use protocol::internal::operation::OperationKind;
-use protocol::internal::spares::vacancies;
 use protocol::named_call::NamedCall;
 use protocol::order::{OrderKind, OrderName};
+use protocol::record::operation::OperationKind;
+use protocol::record::spares::vacancies;
 use protocol::record::{Condition, Intent};
 use protocol::reseed::Reseed;
 

@@ -12,8 +12,8 @@ use crate::reconcile::marks;
 use crate::world::{Context, Outranked};
 use protocol::database::{DatabasePhase, RingStatus, VolumeState};
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::internal::spares::vacancies;
 use protocol::order::{OrderKind, OrderName};
+use protocol::record::spares::vacancies;
 use protocol::report::Report;
 
 const RULE: Rule = Rule::RetiredStaysOut;

@@ -5,12 +5,12 @@ use super::hand_over::{self, Progress};
 use crate::assess::{availability, clients, rack_restart, size};
 use crate::guard::scale_in;
 use crate::plan::{Plan, Rule, Verdict};
-use crate::world::{Context, World};
+use crate::world::{Context, ObservedState};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::internal::rack_restart::RackRestart;
 use protocol::order::OrderKind;
 use protocol::record::IntentKind;
+use protocol::record::rack_restart::RackRestart;
 use protocol::report::Report;
 
 /// Commands the next terminating member that is still wanted to drain and restart. This also applies if only its
@@ -84,7 +84,7 @@ pub(crate) fn drain_for_restart(cx: &Context<'_>, plan: &mut Plan) -> Option<Pla
 
 /// This member and its report, if it is terminating and has not been told what to do. The database's phase counts here,
 /// because the last accepted command may belong to an earlier termination of its container.
-fn awaits_command(world: &World, name: PilotName) -> Option<(PilotName, &Report)> {
+fn awaits_command(world: &ObservedState, name: PilotName) -> Option<(PilotName, &Report)> {
     let report = world.live_report(&name).filter(|report| report.database.terminating)?;
     let phase = report.database.phase;
     let answered = phase.is_down() || phase == DatabasePhase::Draining || world.told_to_return.contains(&name);

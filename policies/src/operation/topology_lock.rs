@@ -12,12 +12,12 @@
 use super::named_calls;
 use crate::assess::{approval, datacenters};
 use crate::plan::condition::TOPOLOGY_BLOCKED;
-use crate::plan::{Act, Decision, LockWait, Plan, Rule, Verdict};
+use crate::plan::{Action, Decision, LockWait, Plan, Rule, Verdict};
 use crate::world::{Context, Outranked};
 use protocol::datacenter::{Claim, ClaimId, LockRecord, LockReport};
 use protocol::id::PilotName;
 use protocol::named_call::NamedCall;
-use protocol::record::{Approval, ClusterRecord, IntentKind};
+use protocol::record::{Approval, ClusterState, IntentKind};
 
 const RULE: Rule = Rule::OneAtATime;
 /// The seconds between a release and the next claim, in which a waiting datacenter can make its own.
@@ -49,7 +49,7 @@ enum Stage<'a> {
 
 /// Replaces a plan that would open a join, decommission or replacement with the next step towards the lock, until that is held.
 pub(crate) fn admit(cx: &Context<'_>, mut plan: Plan) -> Decision {
-    let Some(Act::WriteRecord(_, next)) = &plan.act else { return Ok(plan) };
+    let Some(Action::WriteRecord(_, next)) = &plan.act else { return Ok(plan) };
     let Some(kind) = next.intent.as_ref().map(|intent| &intent.kind) else { return Ok(plan) };
     if cx.record.intent.is_some() || !changes_topology(kind) || !datacenters::has_others(cx.world) {
         return Ok(plan);
@@ -59,7 +59,7 @@ pub(crate) fn admit(cx: &Context<'_>, mut plan: Plan) -> Decision {
     let name = kind.subject().name.clone();
     let is_isolated = without_lock(cx, kind, next, "").is_ok();
     if is_isolated
-        && let Some(Act::WriteRecord(_, next)) = &mut plan.act
+        && let Some(Action::WriteRecord(_, next)) = &mut plan.act
         && let Some(intent) = &mut next.intent
     {
         // The new member's pilot learns from the operation's name what was approved.
@@ -139,7 +139,7 @@ fn changes_topology(kind: &IntentKind) -> bool {
 }
 
 /// `next` is the cluster state that opens the operation.
-fn stage<'a>(cx: &Context<'a>, lock: &LockRecord, kind: &IntentKind, next: &ClusterRecord) -> Stage<'a> {
+fn stage<'a>(cx: &Context<'a>, lock: &LockRecord, kind: &IntentKind, next: &ClusterState) -> Stage<'a> {
     let world = cx.world;
     if lock.claim.is_some() && lock.operation != cx.record.next_operation {
         return Stage::MustRelease("its operation has ended".to_owned());
@@ -197,7 +197,7 @@ fn stage<'a>(cx: &Context<'a>, lock: &LockRecord, kind: &IntentKind, next: &Clus
 fn without_lock(
     cx: &Context<'_>,
     kind: &IntentKind,
-    next: &ClusterRecord,
+    next: &ClusterState,
     why: &str,
 ) -> Result<(), (String, Option<Approval>)> {
     let blocked = format!("the topology lock cannot be claimed: {why}");

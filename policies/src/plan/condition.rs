@@ -2,7 +2,7 @@
 
 use super::{Plan, Rule, Verdict};
 use crate::world::{Context, Outranked};
-use protocol::record::{Approval, ClusterRecord, Condition};
+use protocol::record::{Approval, ClusterState, Condition};
 
 /// A type of condition.
 #[derive(Debug, Clone, Copy)]
@@ -105,7 +105,7 @@ impl ConditionType {
     }
 
     /// Clears the condition. An approval that it has offered counts for no later one.
-    pub(crate) fn withdraw(self, record: &mut ClusterRecord) {
+    pub(crate) fn withdraw(self, record: &mut ClusterState) {
         if record.condition(self.name).is_some() {
             record.say_no_more(self.name);
             record.next_operation += 1;

@@ -1,8 +1,8 @@
 //! What a decision comes to: at most one act, and the reasons for it and for everything that waits.
 
 pub mod condition;
-pub(crate) mod pod_patch;
-pub(crate) mod record;
+pub mod pod_patch;
+pub mod record;
 pub(crate) mod reseed;
 pub(crate) mod retirement;
 
@@ -12,7 +12,7 @@ use crate::world::{DocumentStatus, GivenImage, Kept, Outranked, Owned, PilotStat
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotName, Uid};
 use protocol::order::OrderKind;
 use protocol::primary::RoleLabel;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::report::{OperationReport, Report};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -20,11 +20,11 @@ use serde_json::Value;
 
 /// One step of a coordinator. Every one of them needs a fresh majority right before it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Act {
+pub enum Action {
     /// Founds: makes the record, which can only be made once.
-    CreateRecord(Box<ClusterRecord>),
+    CreateRecord(Box<ClusterState>),
     /// Writes the record: an intent, its end, a change of roster, conditions.
-    WriteRecord(Target, Box<ClusterRecord>),
+    WriteRecord(Target, Box<ClusterState>),
     /// Writes the epoch on the set, so that whatever an earlier coordinator still has in flight is refused.
     StampSet(Target),
     /// Tells the set its size, and which one is wanted.
@@ -74,7 +74,7 @@ pub enum Act {
     },
 }
 
-impl Act {
+impl Action {
     /// Whether it only tells people something: whatever else there is to do comes before.
     pub fn only_tells(&self) -> bool {
         match self {
@@ -152,7 +152,7 @@ pub(crate) const AN_ORDER_MAY_RUN: &str =
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Plan {
     /// The one thing to do now, if any.
-    pub act: Option<Act>,
+    pub act: Option<Action>,
     /// Why, and why nothing else.
     pub reasons: Vec<Reason>,
     /// The operation under way, for people.
@@ -176,9 +176,8 @@ pub(crate) enum LockWait {
     Blocked,
 }
 
-/// A change of a pod's role label. [`Act`] cannot grow, so it is part of the write of an [`Act::StampPod`].
+/// A change of a pod's role label. [`Action`] cannot grow, so it is part of the write of an [`Action::StampPod`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Relabel {
     /// The pod, as it was read.
     pub pod: Target,
@@ -196,7 +195,7 @@ impl Plan {
     pub(crate) fn label(mut self, pod: Target, label: Option<RoleLabel>, rule: Rule, fact: &str) -> Self {
         let name = pod.name().to_owned();
         self.relabel = Some(Relabel { pod: pod.clone(), label });
-        self.act(Act::StampPod(pod), name, rule, fact)
+        self.act(Action::StampPod(pod), name, rule, fact)
     }
 
     pub(crate) fn note(&mut self, verdict: Verdict, subject: impl ToString, rule: Rule, fact: impl Into<String>) {
@@ -223,11 +222,11 @@ impl Plan {
         rule: Rule,
         fact: impl Into<String>,
     ) -> Self {
-        let act = Act::Order { to: name.clone(), pod: report.about.pod.clone(), operation: operation.clone(), kind };
+        let act = Action::Order { to: name.clone(), pod: report.about.pod.clone(), operation: operation.clone(), kind };
         self.act(act, name, rule, fact)
     }
 
-    pub(crate) fn act(mut self, act: Act, subject: impl ToString, rule: Rule, fact: impl Into<String>) -> Self {
+    pub(crate) fn act(mut self, act: Action, subject: impl ToString, rule: Rule, fact: impl Into<String>) -> Self {
         self.note(Verdict::Act, subject, rule, fact);
         self.act = Some(act);
         self
@@ -235,7 +234,10 @@ impl Plan {
 
     /// Drops the reason of a write of the cluster state that is mere bookkeeping, so that it posts no Event.
     pub(crate) fn without_event(mut self) -> Self {
-        debug_assert!(matches!(self.act, Some(Act::WriteRecord(..))), "a preview needs the reason of any other action");
+        debug_assert!(
+            matches!(self.act, Some(Action::WriteRecord(..))),
+            "a preview needs the reason of any other action"
+        );
         self.reasons.pop();
         self
     }

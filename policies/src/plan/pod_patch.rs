@@ -1,6 +1,6 @@
-//! The writes to a pod that resizing takes. [`Act`] cannot grow, so they travel with an [`Act::StampPod`].
+//! The writes to a pod that resizing takes. [`Action`] cannot grow, so they travel with an [`Action::StampPod`].
 
-use super::{Act, Plan, Rule};
+use super::{Action, Plan, Rule};
 use crate::world::amounts::{Amounts, CONTAINER, Container};
 use crate::world::{PodFacts, Target};
 use serde_json::json;
@@ -32,7 +32,7 @@ impl Plan {
     pub(crate) fn patch_pod(mut self, pod: Target, change: PodChange, rule: Rule, fact: String) -> Self {
         let name = pod.name().to_owned();
         self.pod_patch = Some(PodPatch { pod: pod.clone(), change });
-        self.act(Act::StampPod(pod), name, rule, fact)
+        self.act(Action::StampPod(pod), name, rule, fact)
     }
 }
 

@@ -1,13 +1,12 @@
 //! Updates of the cluster state.
 
-use super::{Act, Decision, Plan, Rule};
-use crate::world::{Context, World};
+use super::{Action, Decision, Plan, Rule};
+use crate::world::{Context, ObservedState};
 use protocol::database::VolumeState;
 use protocol::id::{DatabaseIdentity, PilotName, Voter};
-use protocol::internal::{earlier_starts, entry};
 use protocol::job::JobKind;
-use protocol::record::{ClusterRecord, Condition, Intent, IntentKind, MemberRecord};
-use protocol::recovery::JoinTrouble;
+use protocol::record::{ClusterState, Condition, Intent, IntentKind, MemberRecord, entry};
+use protocol::recovery::{JoinTrouble, earlier_starts};
 
 /// The type of the condition that says a size was asked for and is not carried out.
 pub const SIZE_REFUSED: &str = "SizeRefused";
@@ -23,7 +22,7 @@ impl<L> Context<'_, L> {
     pub(crate) fn write(
         &self,
         plan: Plan,
-        change: impl FnOnce(&mut ClusterRecord),
+        change: impl FnOnce(&mut ClusterState),
         rule: Rule,
         fact: impl Into<String>,
     ) -> Decision {
@@ -36,7 +35,7 @@ impl<L> Context<'_, L> {
         record.abandoned.retain(|name, _| !members.contains_key(name));
         forget_the_first_retired(&mut record);
         let subject = &self.world.set.object.name;
-        Ok(plan.act(Act::WriteRecord(target, Box::new(record)), subject, rule, fact))
+        Ok(plan.act(Action::WriteRecord(target, Box::new(record)), subject, rule, fact))
     }
 
     /// Plans a write that opens an operation.
@@ -54,16 +53,16 @@ impl<L> Context<'_, L> {
 /// it has forgotten is nobody's, and never started either.
 const RETIRED: usize = 1_000;
 
-fn forget_the_first_retired(record: &mut ClusterRecord) {
+fn forget_the_first_retired(record: &mut ClusterState) {
     while record.retired.len() > RETIRED {
-        let first = record.retired.iter().min_by_key(|(_, gone)| ClusterRecord::operation_number(&gone.operation));
+        let first = record.retired.iter().min_by_key(|(_, gone)| ClusterState::operation_number(&gone.operation));
         let Some(first) = first.map(|(identity, _)| identity.clone()) else { return };
         record.retired.remove(&first);
     }
 }
 
 /// Opens an intent under the next operation's name.
-pub(crate) fn open(record: &mut ClusterRecord, world: &World, kind: IntentKind) {
+pub(crate) fn open(record: &mut ClusterState, world: &ObservedState, kind: IntentKind) {
     let operation = record.name_operation(kind.word(), &kind.subject().name);
     record.next_operation += 1;
     // A document goes on asking for what a roll has refused: until that is over.
@@ -81,7 +80,7 @@ pub(crate) fn open(record: &mut ClusterRecord, world: &World, kind: IntentKind) 
 }
 
 /// The starts that a joiner's PVC has counted for data that the join does not use. They are no sign of an interruption.
-fn starts_before_join(record: &ClusterRecord, world: &World, kind: &IntentKind) -> Option<(Voter, u64)> {
+fn starts_before_join(record: &ClusterState, world: &ObservedState, kind: &IntentKind) -> Option<(Voter, u64)> {
     let (IntentKind::Join { joiner, .. } | IntentKind::Replace { joiner, .. }) = kind else { return None };
     let report = world.live_report(&joiner.name).filter(|report| report.jobs.supports(JobKind::FullRepair))?;
     let starts_empty = match report.database.volume.as_ref()? {
@@ -95,12 +94,12 @@ fn starts_before_join(record: &ClusterRecord, world: &World, kind: &IntentKind) 
 }
 
 /// Whether the record says already that this size was refused for this reason.
-pub(crate) fn refusal_is_recorded(record: &ClusterRecord, message: &str) -> bool {
+pub(crate) fn refusal_is_recorded(record: &ClusterState, message: &str) -> bool {
     record.condition(SIZE_REFUSED).is_some_and(|c| c.status && c.message == message)
 }
 
 /// Records that a size was refused.
-pub(crate) fn record_refusal(record: &mut ClusterRecord, rule: Rule, message: &str) {
+pub(crate) fn record_refusal(record: &mut ClusterState, rule: Rule, message: &str) {
     record.say(Condition {
         kind: SIZE_REFUSED.to_owned(),
         status: true,
@@ -111,7 +110,7 @@ pub(crate) fn record_refusal(record: &mut ClusterRecord, rule: Rule, message: &s
 }
 
 /// The roster with this voter, in order of name.
-pub(crate) fn with_voter(record: &mut ClusterRecord, voter: &Voter) {
+pub(crate) fn with_voter(record: &mut ClusterState, voter: &Voter) {
     if record.roster.contains(voter) {
         return;
     }
@@ -122,7 +121,7 @@ pub(crate) fn with_voter(record: &mut ClusterRecord, voter: &Voter) {
 }
 
 /// The roster without anyone of this name.
-pub(crate) fn without_voter(record: &mut ClusterRecord, name: &PilotName) {
+pub(crate) fn without_voter(record: &mut ClusterState, name: &PilotName) {
     let before = record.roster.len();
     record.roster.retain(|v| &v.name != name);
     if record.roster.len() != before {
@@ -131,7 +130,7 @@ pub(crate) fn without_voter(record: &mut ClusterRecord, name: &PilotName) {
 }
 
 /// Closes the open operation and records its subject as a member, without a vote.
-pub(crate) fn close_with_member(record: &mut ClusterRecord, subject: &Voter, identity: &DatabaseIdentity) {
+pub(crate) fn close_with_member(record: &mut ClusterState, subject: &Voter, identity: &DatabaseIdentity) {
     let member = MemberRecord { claim: subject.claim.clone(), identity: identity.clone() };
     record.members.insert(subject.name.clone(), member);
     record.intent = None;

@@ -1,14 +1,14 @@
 //! The write that opens a reseed.
 
 use super::record::{DATA_LOST, without_voter};
-use crate::world::World;
+use crate::world::ObservedState;
+use protocol::backup::protection::{BackupCause, DueBackup, Protection};
 use protocol::id::Voter;
-use protocol::internal::protection::{BackupCause, DueBackup, Protection};
-use protocol::record::{ClusterRecord, Intent, IntentKind, Retirement};
+use protocol::record::{ClusterState, Intent, IntentKind, Retirement};
 use protocol::reseed::Reseed;
 
 /// Retires every member, and opens the formation from the data that `first` has staged. This replaces any open operation.
-pub(crate) fn open(record: &mut ClusterRecord, world: &World, kind: Reseed, first: Voter) {
+pub(crate) fn open(record: &mut ClusterState, world: &ObservedState, kind: Reseed, first: Voter) {
     let operation = kind.operation(record, &first.name);
     for (name, member) in std::mem::take(&mut record.members) {
         // A vote belongs to its PVC. The member gets a new one after it has joined again.

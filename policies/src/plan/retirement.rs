@@ -3,11 +3,11 @@
 use super::{Decision, Plan, Rule};
 use crate::world::Context;
 use protocol::id::PilotName;
-use protocol::internal::operation::RETIRE;
-use protocol::record::{ClusterRecord, Retirement};
+use protocol::record::operation::RETIRE;
+use protocol::record::{ClusterState, Retirement};
 
 /// Retires this member, and closes an operation on it. Later steps take its votes in the mesh and in the database.
-pub(crate) fn retire(record: &mut ClusterRecord, name: &PilotName) {
+pub(crate) fn retire(record: &mut ClusterState, name: &PilotName) {
     let Some(member) = record.members.remove(name) else { return };
     let operation = record.name_operation(RETIRE, name);
     record.next_operation += 1;

@@ -43,7 +43,6 @@ pub(super) const TIME_WINDOW_TABLES: JsonSetting = JsonSetting {
 
 /// What scheduled repairs leave out. All other repairs ignore it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RepairExclusions {
     /// `repair.exclude`: keyspaces and tables.
     pub names: BTreeSet<String>,

@@ -7,7 +7,7 @@ use super::recurrence::Recurrence;
 use super::schedule::Schedule;
 use super::setting::{Bounds, Field, Kind, Setting};
 use super::text::{Syntax, TextField};
-use protocol::internal::retention::Tier;
+use protocol::backup::retention::Tier;
 use serde_json::json;
 use std::time::Duration;
 
@@ -138,7 +138,7 @@ impl Policy {
     #[must_use]
     pub fn without_queries(&self) -> Self {
         let mut shown = self.clone();
-        shown.protection.drill_queries.fill(protocol::internal::drill::WITHHELD.to_owned());
+        shown.protection.drill_queries.fill(protocol::backup::drill::WITHHELD.to_owned());
         shown
     }
 }

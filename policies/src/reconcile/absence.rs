@@ -11,10 +11,10 @@
 use crate::assess::availability::{Presence, presence};
 use crate::assess::recovery::repair_after_absence;
 use crate::plan::{Plan, Rule};
-use crate::world::{Context, Outranked, World};
+use crate::world::{Context, ObservedState, Outranked};
 use humantime::{FormattedDuration, format_duration};
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::record::{ClusterRecord, Missed};
+use protocol::record::{ClusterState, Missed};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ const HINT_STEPS: u32 = 10;
 const SHORTEST_HINT_WINDOW: Duration = Duration::from_mins(1);
 
 /// For how long the others keep the writes that a member misses, at least. `None` if no member reports that.
-fn hint_window(world: &World, record: &ClusterRecord) -> Option<Duration> {
+fn hint_window(world: &ObservedState, record: &ClusterState) -> Option<Duration> {
     let reported = record.members.keys().filter_map(|name| world.maintenance_facts(name)?.hint_window_seconds);
     Some(Duration::from_secs(reported.min()?).max(SHORTEST_HINT_WINDOW))
 }
@@ -40,14 +40,14 @@ fn has_outlived_hints(window: Duration, missed: Missed) -> bool {
 }
 
 /// Part of the write that ends a member's absence: orders a repair if its hints do not cover all of it.
-pub(crate) fn repair_if_needed(world: &World, record: &mut ClusterRecord, name: &PilotName, missed: Missed) {
+pub(crate) fn repair_if_needed(world: &ObservedState, record: &mut ClusterState, name: &PilotName, missed: Missed) {
     if hint_window(world, record).is_some_and(|window| has_outlived_hints(window, missed)) {
         repair_after_absence(world, record, name);
     }
 }
 
 /// For how long tombstones are kept at least, as live members tell; `None` where nobody does, or nothing is deleted.
-fn tombstones_kept(world: &World, record: &ClusterRecord) -> Option<Duration> {
+fn tombstones_kept(world: &ObservedState, record: &ClusterState) -> Option<Duration> {
     let told = record.members.keys().filter_map(|name| world.live_report(name)?.database.tombstones_kept);
     told.min().map(Duration::from_secs)
 }
@@ -103,7 +103,7 @@ pub(crate) fn count<L>(cx: &Context<'_, L>, plan: &Plan) -> Result<Option<Plan>,
         }
         (None, None) => "clearing the recorded downtime of a former member".to_owned(),
     };
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         record.missed = missed;
         for (name, counted) in returned {
             repair_if_needed(world, record, name, counted);

@@ -3,8 +3,8 @@
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::Context;
 use crate::world::rules::ConditionCheck;
-use protocol::internal::protection::{BackupCause, DueBackup, Protection};
-use protocol::record::{ClusterRecord, Condition};
+use protocol::backup::protection::{BackupCause, DueBackup, Protection};
+use protocol::record::{ClusterState, Condition};
 
 /// The condition of a cluster whose generated certificate cannot be renewed.
 pub const CERTIFICATE_NOT_RENEWED: &str = "CertificateNotRenewed";
@@ -58,7 +58,7 @@ pub(crate) fn report<L>(cx: &Context<'_, L>, plan: Plan) -> Decision {
         let reason = rule.word().to_owned();
         let condition =
             Condition { kind: kind.to_owned(), status: true, reason, message: message.clone(), approval: None };
-        let raise = |record: &mut ClusterRecord| {
+        let raise = |record: &mut ClusterState| {
             record.say(condition);
             if kind == IMPORTED {
                 request_backup(record, world.clock);
@@ -70,7 +70,7 @@ pub(crate) fn report<L>(cx: &Context<'_, L>, plan: Plan) -> Decision {
     Ok(plan)
 }
 
-fn request_backup(record: &mut ClusterRecord, now: Option<u64>) {
+fn request_backup(record: &mut ClusterState, now: Option<u64>) {
     if let (Some(_), Some(since)) = (&record.jobs.backups, now) {
         let due = Some(DueBackup { cause: BackupCause::Restore, since });
         Protection { due, ..Protection::of(&record.jobs) }.store(&mut record.jobs);

@@ -7,7 +7,7 @@ use crate::assess::regroup;
 use crate::plan::condition::MEMBER_DIVERGED;
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
-use protocol::record::{Approval, ClusterRecord};
+use protocol::record::{Approval, ClusterState};
 use protocol::regroup::RegroupRecord;
 use protocol::stale;
 use std::collections::BTreeSet;
@@ -42,7 +42,7 @@ pub(crate) fn record_members(cx: &Context<'_>, plan: &Plan) -> Result<Option<Pla
     } else {
         format!("the group lacks transactions of {}", names.join(" and "))
     };
-    let change = |record: &mut ClusterRecord| RegroupRecord::change(record, |state| state.diverged = identities);
+    let change = |record: &mut ClusterState| RegroupRecord::change(record, |state| state.diverged = identities);
     cx.write(plan.clone(), change, RULE, fact).map(Some)
 }
 
@@ -67,7 +67,7 @@ pub(crate) fn await_approval(cx: &Context<'_>, plan: &Plan) -> Result<Option<Pla
     let operation = record.name_operation("resync", name);
     if claim.approved.as_ref() == Some(&operation) {
         stale.insert(member.identity.clone());
-        let change = |record: &mut ClusterRecord| {
+        let change = |record: &mut ClusterState| {
             stale::store(&stale, record);
             MEMBER_DIVERGED.withdraw(record);
         };

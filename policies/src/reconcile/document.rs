@@ -4,10 +4,10 @@ use crate::assess::rebuild::is_awaited;
 use crate::plan::Rule;
 use crate::plan::condition::REBUILD_NEEDED;
 use crate::world::digests::Digests;
-use crate::world::{DocumentFacts, DocumentStatus, Observed, StatusCondition, Truth, World};
+use crate::world::{DocumentFacts, DocumentStatus, Observed, ObservedState, StatusCondition, Truth};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use protocol::report::Role;
 
 /// The types of the conditions that a document tells beside those of the record.
@@ -32,7 +32,7 @@ pub(crate) fn news<'a>(world: &'a Observed<'_>) -> Option<(&'a DocumentFacts, Do
 }
 
 /// An additional pool's StatefulSet that differs from the spec, perhaps because Kubernetes rejects the change.
-fn outdated_set(world: &World) -> Option<&String> {
+fn outdated_set(world: &ObservedState) -> Option<&String> {
     world.racks.drift.iter().find(|(_, drift)| !drift.is_of_owner_only()).map(|(set, _)| set)
 }
 
@@ -142,7 +142,7 @@ fn rendered(document: &DocumentFacts, made_of: &Digests) -> (Truth, &'static str
 }
 
 /// Why the roll stands still at this member, which is being restarted.
-fn roll_stops(world: &World, name: &PilotName) -> Option<String> {
+fn roll_stops(world: &ObservedState, name: &PilotName) -> Option<String> {
     world.pods.get(name).filter(|pod| !pod.terminating && !world.is_outdated(pod))?;
     let why = away_for_a_reason(world, name)?;
     Some(format!(
@@ -151,7 +151,7 @@ fn roll_stops(world: &World, name: &PilotName) -> Option<String> {
 }
 
 /// A rack that does not have its share of so many members.
-fn uneven(world: &World, record: &ClusterRecord, members: u32) -> Option<String> {
+fn uneven(world: &ObservedState, record: &ClusterState, members: u32) -> Option<String> {
     world.racks.named.iter().find_map(|set| {
         let (has, share) =
             (record.members.keys().filter(|name| name.set() == set).count(), world.racks.desired_size(set, members));
@@ -161,7 +161,7 @@ fn uneven(world: &World, record: &ClusterRecord, members: u32) -> Option<String>
 }
 
 /// Why this member does not serve, where that does not pass by itself.
-fn away_for_a_reason(world: &World, name: &PilotName) -> Option<String> {
+fn away_for_a_reason(world: &ObservedState, name: &PilotName) -> Option<String> {
     let phase = world.live_report(name).map(|report| report.database.phase);
     if phase == Some(DatabasePhase::CrashLooping) {
         return Some("its database is in a crash loop; check the database container's log".to_owned());

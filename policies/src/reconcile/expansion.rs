@@ -2,12 +2,12 @@
 
 use crate::assess::expansion::{self as assess, DRIVER_DEADLINE, Failure};
 use crate::plan::condition::{EXPANSION_FAILED, EXPANSION_REFUSED, VOLUMES_EXPANDING};
-use crate::plan::{Act, Plan, Rule};
+use crate::plan::{Action, Plan, Rule};
 use crate::policy::automation::format_size;
-use crate::world::{ClaimFacts, ClaimSize, Context, Outranked, Owned, SetFacts, World};
+use crate::world::{ClaimFacts, ClaimSize, Context, ObservedState, Outranked, Owned, SetFacts};
 use humantime::format_duration;
 use protocol::id::PilotName;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::request::{PREFIX, STORAGE_SIZE};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -73,7 +73,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
     Ok(Some(written.without_event()))
 }
 
-fn volumes<'a>(world: &'a World, record: &'a ClusterRecord) -> Vec<Volume<'a>> {
+fn volumes<'a>(world: &'a ObservedState, record: &'a ClusterState) -> Vec<Volume<'a>> {
     // A new member needs the room before it receives its data.
     let newcomers = world.claims.keys().filter(|name| !record.members.contains_key(*name) && world.declares(name));
     let volume = |pod: &'a PilotName| {
@@ -101,7 +101,7 @@ fn describe_wait(volume: &Volume<'_>) -> String {
 }
 
 /// Describes the first failure with its remedy, and counts the others.
-fn describe_failures(world: &World, failed: &[(&Volume<'_>, Failure)]) -> Option<String> {
+fn describe_failures(world: &ObservedState, failed: &[(&Volume<'_>, Failure)]) -> Option<String> {
     let (volume, failure) = failed.first()?;
     let claim = &volume.claim.object.name;
     let size = format_size(volume.size.requested);
@@ -127,7 +127,7 @@ fn describe_failures(world: &World, failed: &[(&Volume<'_>, Failure)]) -> Option
     Some(message)
 }
 
-fn way_to_request_less(world: &World, volume: &Volume<'_>) -> String {
+fn way_to_request_less(world: &ObservedState, volume: &Volume<'_>) -> String {
     let capacity = format_size(volume.size.capacity);
     let requested = Some(volume.size.requested);
     if grown_on(world, volume.set).automation.grown == requested {
@@ -140,13 +140,13 @@ fn way_to_request_less(world: &World, volume: &Volume<'_>) -> String {
 }
 
 /// The StatefulSet on which rules record the size of this one's PVCs. Racks grow together, and pools separately.
-pub(crate) fn grown_on<'a>(world: &'a World, set: &'a SetFacts) -> &'a SetFacts {
+pub(crate) fn grown_on<'a>(world: &'a ObservedState, set: &'a SetFacts) -> &'a SetFacts {
     if world.racks.fixed_total().is_some() { set } else { &world.set }
 }
 
 /// Why this pod should not join yet: a larger PVC is about to be requested for it. A refused request holds up nothing, and neither
 /// does the storage driver, which may need a restart of the pod.
-pub(crate) fn due_before_join(world: &World, name: &PilotName) -> Option<String> {
+pub(crate) fn due_before_join(world: &ObservedState, name: &PilotName) -> Option<String> {
     let (claim, wanted) = (world.claims.get(name)?, wanted(world, world.set_of(name)?)?);
     let was_tried = world.corrections_paused.contains_key(&Owned::Claim(claim.object.name.clone()));
     (claim.size?.requested < wanted && !was_tried)
@@ -154,7 +154,7 @@ pub(crate) fn due_before_join(world: &World, name: &PilotName) -> Option<String>
 }
 
 /// The size that the PVCs of a StatefulSet should have at least.
-pub(crate) fn wanted(world: &World, set: &SetFacts) -> Option<u64> {
+pub(crate) fn wanted(world: &ObservedState, set: &SetFacts) -> Option<u64> {
     let of_cluster = world.set.storage.max(world.document.as_ref().and_then(|document| document.storage));
     let of_pool = match world.racks.pools.get(&set.object.name) {
         Some(_) if world.has_adopted_pools() => None,
@@ -176,9 +176,9 @@ fn malformed_request(set: &SetFacts) -> Option<String> {
     })
 }
 
-fn expand(world: &World, plan: &Plan, claim: &ClaimFacts, bytes: u64) -> Result<Plan, Outranked> {
+fn expand(world: &ObservedState, plan: &Plan, claim: &ClaimFacts, bytes: u64) -> Result<Plan, Outranked> {
     let (owned, size) = (Owned::Claim(claim.object.name.clone()), format_size(bytes));
     let patch = json!({ "spec": { "resources": { "requests": { "storage": size } } } });
-    let act = Act::Correct(owned.clone(), claim.object.target(world.epoch)?, patch);
+    let act = Action::Correct(owned.clone(), claim.object.target(world.epoch)?, patch);
     Ok(plan.clone().act(act, owned, Rule::VolumesGrow, format!("requesting {size} of storage")))
 }

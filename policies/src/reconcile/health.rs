@@ -1,7 +1,7 @@
 //! The conditions for sick volumes, stalled commits and a rejected policy.
 
 use crate::world::Context;
-use protocol::internal::health::{CommitState, MAX_ERROR_BYTES, VolumeCondition};
+use protocol::health::{CommitState, MAX_ERROR_BYTES, VolumeCondition};
 
 const VOLUME_UNHEALTHY: &str = "VolumeUnhealthy";
 /// A condition names at most this many members.

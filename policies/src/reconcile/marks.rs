@@ -1,14 +1,14 @@
 //! Claims say whose data they hold, and the roster says whom to count: both follow the record.
 
 use crate::plan::record::with_voter;
-use crate::plan::{Act, ClaimMarks, Decision, Plan, Rule};
-use crate::world::{ClaimFacts, Context, Outranked, World};
+use crate::plan::{Action, ClaimMarks, Decision, Plan, Rule};
+use crate::world::{ClaimFacts, Context, ObservedState, Outranked};
 use protocol::id::{PilotName, Uid, Voter};
-use protocol::record::{ClusterRecord, MemberRecord};
+use protocol::record::{ClusterState, MemberRecord};
 use std::collections::BTreeMap;
 
 /// The next mark that is missing, if any.
-pub(crate) fn next(plan: &Plan, world: &World, record: &ClusterRecord) -> Result<Option<Plan>, Outranked> {
+pub(crate) fn next(plan: &Plan, world: &ObservedState, record: &ClusterState) -> Result<Option<Plan>, Outranked> {
     for (name, member) in &record.members {
         let Some(claim) = world.claims.get(name) else {
             continue;
@@ -44,7 +44,7 @@ pub(crate) fn stamp(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outra
     let marks =
         ClaimMarks { cluster: record.cluster.clone(), identity: claim.identity.clone(), retired: claim.retired };
     let fact = "recording the current coordinator's epoch on its PVC";
-    Ok(Some(plan.clone().act(Act::MarkClaim(target, marks), &subject.name, Rule::StampFirst, fact)))
+    Ok(Some(plan.clone().act(Action::MarkClaim(target, marks), &subject.name, Rule::StampFirst, fact)))
 }
 
 /// Whether this PVC has yet to get these annotations.
@@ -58,7 +58,7 @@ pub(crate) fn lacks(claim: &ClaimFacts, wanted: &ClaimMarks) -> bool {
 /// Annotates the PVC of this pod.
 pub(crate) fn annotate(
     plan: Plan,
-    world: &World,
+    world: &ObservedState,
     name: &PilotName,
     claim: &ClaimFacts,
     wanted: ClaimMarks,
@@ -69,7 +69,7 @@ pub(crate) fn annotate(
         (Some(identity), true) => format!("annotating its PVC: host ID {identity} is retired"),
         (None, _) => "annotating its PVC as empty".to_owned(),
     };
-    Ok(plan.act(Act::MarkClaim(target, wanted), name, Rule::PeersDecide, fact))
+    Ok(plan.act(Action::MarkClaim(target, wanted), name, Rule::PeersDecide, fact))
 }
 
 /// Lets a member count that was silent, or about to go, when it became one or moved to another claim. Also during an operation on another

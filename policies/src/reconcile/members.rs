@@ -8,7 +8,7 @@ use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::record::{ClusterRecord, MemberRecord};
+use protocol::record::{ClusterState, MemberRecord};
 
 /// A stranger that is down, as the member it is, where only one claim can be the one that it has: it returns on that, or leaves like
 /// any other.
@@ -28,7 +28,7 @@ pub(crate) fn record_as_member(cx: &Context<'_>, plan: &Plan) -> Result<Option<P
         "host ID {identity} owns data in the cluster and can only be on the PVC of {name}: recording {name} as a member"
     );
     // Its pilot counts when it is heard.
-    let change = |r: &mut ClusterRecord| {
+    let change = |r: &mut ClusterState| {
         r.members.insert(name.clone(), member);
         repair_after_join(world, r, name);
     };
@@ -60,7 +60,7 @@ pub(crate) fn record_new_pvc(
         return Ok(None);
     }
     let fact = format!("{name} is serving with host ID {} on a different PVC: recording the new PVC", member.identity);
-    let change = |r: &mut ClusterRecord| {
+    let change = |r: &mut ClusterState| {
         if let Some(member) = r.members.get_mut(name) {
             member.claim = claim.clone();
         }

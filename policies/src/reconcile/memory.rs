@@ -6,8 +6,8 @@ use crate::plan::{Plan, Rule};
 use crate::policy::schedule::rfc3339;
 use crate::world::amounts::MEMORY_LOWERED;
 use crate::world::{Context, Outranked};
+use protocol::health::MemoryReport;
 use protocol::id::PilotName;
-use protocol::internal::health::MemoryReport;
 
 /// An autoscaler makes small changes often, and every server leaves more room than this.
 const TOLERATED_PERCENT: u64 = 10;

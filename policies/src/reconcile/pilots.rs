@@ -1,12 +1,12 @@
 //! An object of the Kubernetes API for each pilot, for people: `kubectl get pilots`.
 
-use crate::plan::Act;
-use crate::world::{Outranked, PilotStatus, World};
+use crate::plan::Action;
+use crate::world::{ObservedState, Outranked, PilotStatus};
 use protocol::database::DatabasePhase;
 use protocol::report::Role;
 
 /// The first object that is missing or tells something else than is known now.
-pub(crate) fn news(world: &World) -> Result<Option<Act>, Outranked> {
+pub(crate) fn news(world: &ObservedState) -> Result<Option<Action>, Outranked> {
     let Some(objects) = &world.pilot_objects else { return Ok(None) };
     for (name, pod) in &world.pods {
         let report = world.live_report(name);
@@ -30,7 +30,7 @@ pub(crate) fn news(world: &World) -> Result<Option<Act>, Outranked> {
             None if pod.terminating => continue,
             None => None,
         };
-        return Ok(Some(Act::TellPilot { read, name: name.clone(), pod: uid.clone(), status: Box::new(status) }));
+        return Ok(Some(Action::TellPilot { read, name: name.clone(), pod: uid.clone(), status: Box::new(status) }));
     }
     Ok(None)
 }

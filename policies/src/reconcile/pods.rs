@@ -2,8 +2,8 @@
 
 use crate::assess::availability::{broken_on_the_present_template, hangs, serves_nobody};
 use crate::assess::{rollout, upgrade};
-use crate::plan::{Act, Decision, Plan, Rule};
-use crate::world::{Context, Outranked, PodFacts, World};
+use crate::plan::{Action, Decision, Plan, Rule};
+use crate::world::{Context, ObservedState, Outranked, PodFacts};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::record::IntentKind;
@@ -13,7 +13,7 @@ use protocol::record::IntentKind;
 /// The new template may fix it, and with `OnDelete` nothing else recreates it. Nothing is lost with such a pod, and the
 /// eviction names the resource version that was read, so that is still true when it happens. This is therefore also done
 /// without a majority, which may be stuck in such pods.
-pub(crate) fn recreate_idle(plan: &Plan, world: &World) -> Result<Option<Plan>, Outranked> {
+pub(crate) fn recreate_idle(plan: &Plan, world: &ObservedState) -> Result<Option<Plan>, Outranked> {
     let running = upgrade::running(world);
     for name in world.declared() {
         let idle = |pod: &PodFacts| pod.untouched || upgrade::refused_beside(world, &running, &name).is_some();
@@ -62,7 +62,7 @@ fn template_works(cx: &Context<'_>, name: &PilotName) -> bool {
 }
 
 /// This pod, if it is outdated and an eviction is neither under way, recently refused nor fatal for its volume.
-pub(crate) fn recreatable<'a>(world: &'a World, name: &PilotName) -> Option<&'a PodFacts> {
+pub(crate) fn recreatable<'a>(world: &'a ObservedState, name: &PilotName) -> Option<&'a PodFacts> {
     let pod = world.pods.get(name).filter(|pod| !pod.terminating && world.is_outdated(pod))?;
     let must_stay =
         world.evictions_refused.contains_key(&pod.object.uid) || rollout::disk_would_go(world, name).is_some();
@@ -70,16 +70,16 @@ pub(crate) fn recreatable<'a>(world: &'a World, name: &PilotName) -> Option<&'a 
 }
 
 /// Plans the next step of recreating a pod whose database is not running.
-pub(crate) fn recreate(plan: Plan, world: &World, name: &PilotName, pod: &PodFacts) -> Decision {
+pub(crate) fn recreate(plan: Plan, world: &ObservedState, name: &PilotName, pod: &PodFacts) -> Decision {
     if pod.object.stamp < world.epoch {
         return stamp_pod(plan, world, name, pod);
     }
     let fact = "recreating its pod: the database is not running and the pod template has changed";
-    Ok(plan.act(Act::Evict(pod.object.target(world.epoch)?), name, Rule::RollInBudget, fact))
+    Ok(plan.act(Action::Evict(pod.object.target(world.epoch)?), name, Rule::RollInBudget, fact))
 }
 
 /// Writes the fencing token on a pod, so that an earlier coordinator's eviction fails.
-pub(crate) fn stamp_pod(plan: Plan, world: &World, name: &PilotName, pod: &PodFacts) -> Decision {
+pub(crate) fn stamp_pod(plan: Plan, world: &ObservedState, name: &PilotName, pod: &PodFacts) -> Decision {
     let fact = "recording the current coordinator's epoch on its pod";
-    Ok(plan.act(Act::StampPod(pod.object.target(world.epoch)?), name, Rule::StampFirst, fact))
+    Ok(plan.act(Action::StampPod(pod.object.target(world.epoch)?), name, Rule::StampFirst, fact))
 }

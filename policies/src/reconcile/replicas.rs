@@ -11,12 +11,12 @@ use crate::assess::size::{self, with_whom_is_replaced};
 use crate::assess::spares::pods_for_takeover;
 use crate::guard::scale_in;
 use crate::plan::record::{SIZE_REFUSED, record_refusal, refusal_is_recorded};
-use crate::plan::{Act, Plan, Rule, Verdict};
+use crate::plan::{Action, Plan, Rule, Verdict};
 use crate::world::declared_size::MEMBERS;
-use crate::world::{Context, Outranked, SetFacts, Size, World};
+use crate::world::{Context, ObservedState, Outranked, SetFacts, Size};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::record::{ClusterRecord, Condition, IntentKind, MemberRecord};
+use protocol::record::{ClusterState, Condition, IntentKind, MemberRecord};
 use protocol::request::PREFIX;
 
 /// Tells of a size that the document asks for and the cluster never has; and no more of one when it is as the document asks.
@@ -45,7 +45,7 @@ pub(crate) fn refuse(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
             plan.note(Verdict::Refuse, &world.set.object.name, refused.rule, message);
             return Ok(None);
         }
-        let change = |record: &mut ClusterRecord| record_refusal(record, refused.rule, &message);
+        let change = |record: &mut ClusterState| record_refusal(record, refused.rule, &message);
         return cx.write(plan.clone(), change, refused.rule, message.clone()).map(Some);
     }
     let over =
@@ -57,7 +57,7 @@ pub(crate) fn refuse(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
     if world.has_adopted_pools() {
         return Ok(None);
     }
-    let change = |record: &mut ClusterRecord| record.say_no_more(SIZE_REFUSED);
+    let change = |record: &mut ClusterState| record.say_no_more(SIZE_REFUSED);
     cx.write(
         plan.clone(),
         change,
@@ -86,7 +86,7 @@ pub(crate) fn give(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Ou
     if let Some((rule, message)) = &refused
         && !refusal_is_recorded(record, message)
     {
-        let change = |r: &mut ClusterRecord| record_refusal(r, *rule, message);
+        let change = |r: &mut ClusterState| record_refusal(r, *rule, message);
         return cx.write(plan.clone(), change, *rule, message.clone()).map(Some);
     }
     // An adopted pool's replica count is the only record of its request, which has to outlast a wait for the other pools.
@@ -152,7 +152,7 @@ fn give_to(
         None => (Verdict::Act, Rule::DocumentSize, fact),
     };
     let target = set.object.target(world.epoch)?;
-    let mut plan = plan.clone().act(Act::Scale(target, size), &set.object.name, rule, fact);
+    let mut plan = plan.clone().act(Action::Scale(target, size), &set.object.name, rule, fact);
     if let Some(reason) = plan.reasons.last_mut() {
         reason.verdict = verdict;
     }
@@ -160,7 +160,7 @@ fn give_to(
 }
 
 /// Of those, who may need a pod yet: all but one without a pod whom nobody has in the ring any more.
-fn need_pods<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<Item = &'a PilotName> {
+fn need_pods<'a>(world: &'a ObservedState, record: &'a ClusterState) -> impl Iterator<Item = &'a PilotName> {
     let is_gone = |name: &PilotName, member: &MemberRecord| {
         without_pod_beyond_the_size(world, name) && peers_say(world, record, name, &member.identity) == PeersSay::Gone
     };
@@ -169,7 +169,7 @@ fn need_pods<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<I
 }
 
 /// Whose pods are of use yet: whom an operation is about, and who may be a member any moment.
-fn in_use<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<Item = &'a PilotName> {
+fn in_use<'a>(world: &'a ObservedState, record: &'a ClusterState) -> impl Iterator<Item = &'a PilotName> {
     let phase = |name: &PilotName| world.live_report(name).map(|report| report.database.phase);
     let runs = move |name: &&PilotName| {
         matches!(

@@ -11,8 +11,8 @@ use crate::policy::scaling::Millicores;
 use crate::world::amounts::{CONTAINER, Container, RESIZE, Resize};
 use crate::world::resize::{CPU_BY_RULE, NO_SUPPORT, OpenResize, ResizeStage};
 use crate::world::{Context, Observed, Outranked, PodFacts};
+use protocol::health::bottleneck::BottleneckCause;
 use protocol::id::PilotName;
-use protocol::internal::bottleneck::BottleneckCause;
 use serde_json::json;
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! Follows the pod whose pilot was restarted last, until Kubernetes sends it clients again.
 
 use super::sidecar;
-use crate::world::{DatabaseFacts, PodFacts, World};
+use crate::world::{DatabaseFacts, ObservedState, PodFacts};
 use protocol::id::PilotName;
 use protocol::time::Timestamp;
 use std::time::Duration;
@@ -24,7 +24,7 @@ impl RestartedPilot {
     pub fn follow(
         &mut self,
         now: Timestamp,
-        world: &World,
+        world: &ObservedState,
         database: &mut DatabaseFacts,
         is_unready: fn(&PodFacts) -> bool,
     ) {

@@ -10,10 +10,10 @@ use crate::world::{Context, Outranked};
 use protocol::admin::MemberRole;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::internal::entry::Entry;
-use protocol::internal::standby::Site;
 use protocol::primary::{ROLE_LABEL, RoleLabel};
 use protocol::record::IntentKind;
+use protocol::record::entry::Entry;
+use protocol::standby::Site;
 
 /// Changes one label. The former primary loses its label before the new one gets it.
 pub(crate) fn follow(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {

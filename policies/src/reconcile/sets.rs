@@ -3,12 +3,12 @@
 use super::drift;
 use crate::assess::racks::recorded;
 use crate::plan::{Plan, Rule, Verdict};
-use crate::world::{Drift, Outranked, Owned, PoolSize, World};
+use crate::world::{Drift, ObservedState, Outranked, Owned, PoolSize};
 use protocol::id::PilotName;
 use serde_json::Value;
 
 /// Makes the next set that is missing, or brings one in step with the first.
-pub(crate) fn follow(plan: &mut Plan, world: &World) -> Result<Option<Plan>, Outranked> {
+pub(crate) fn follow(plan: &mut Plan, world: &ObservedState) -> Result<Option<Plan>, Outranked> {
     if let Some(why) = &world.racks.refused {
         plan.note(Verdict::Refuse, &world.set.object.name, Rule::OneSetPerRack, why);
     }
@@ -33,7 +33,7 @@ pub(crate) fn follow(plan: &mut Plan, world: &World) -> Result<Option<Plan>, Out
 
 /// The size with which a set is made: its members return, and pods that outlived it are taken in. New members come as the size is given,
 /// which takes a majority; but before the founding all are there, since each is asked whether its volume is empty.
-fn first_size(world: &World, set: &str) -> u32 {
+fn first_size(world: &ObservedState, set: &str) -> u32 {
     let known = world.record.iter().flat_map(|facts| recorded(&facts.record)).chain(world.pods.keys());
     let last = known.filter(|name| name.set() == set).filter_map(PilotName::ordinal).max();
     let founders = match world.racks.size_of(set) {

@@ -2,11 +2,11 @@
 
 use crate::assess::activity::{Activity, Running};
 use crate::assess::availability;
-use crate::plan::{Act, Plan, Rule, Verdict};
-use crate::world::{Context, GivenImage, Outranked, PodFacts, SidecarFacts, World};
+use crate::plan::{Action, Plan, Rule, Verdict};
+use crate::world::{Context, GivenImage, ObservedState, Outranked, PodFacts, SidecarFacts};
 use protocol::id::{Generation, PilotName};
-use protocol::internal::entry;
-use protocol::internal::spares::vacancies;
+use protocol::record::entry;
+use protocol::record::spares::vacancies;
 use protocol::report::Role;
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -26,7 +26,7 @@ pub(crate) enum BeforeUpdate {
 }
 
 /// The pilots in pods that stay.
-fn sidecars(world: &World) -> impl Iterator<Item = (&PilotName, &PodFacts, &SidecarFacts)> {
+fn sidecars(world: &ObservedState) -> impl Iterator<Item = (&PilotName, &PodFacts, &SidecarFacts)> {
     let vacancies = world.record.as_ref().map(|facts| vacancies(&facts.record)).unwrap_or_default();
     // The pod of a retired member may stay on its dead node for good.
     let is_abandoned = move |name: &PilotName| vacancies.contains_key(name) && world.live_report(name).is_none();
@@ -130,13 +130,20 @@ pub(crate) fn upgrade(
 }
 
 /// A pilot that should run with the template's image and does not, with the reason.
-pub(super) fn away(world: &World) -> Option<(&PilotName, &SidecarFacts, String)> {
+pub(super) fn away(world: &ObservedState) -> Option<(&PilotName, &SidecarFacts, String)> {
     let wanted = world.set.pilot.as_ref()?;
     sidecars(world).find_map(|(name, _, sidecar)| Some((name, sidecar, why_away(world, name, sidecar, wanted)?)))
 }
 
 /// Reports why a pilot does not run. An update is named only while one is under way.
-fn explain_absence(plan: &mut Plan, world: &World, name: &PilotName, sidecar: &SidecarFacts, wanted: &str, why: &str) {
+fn explain_absence(
+    plan: &mut Plan,
+    world: &ObservedState,
+    name: &PilotName,
+    sidecar: &SidecarFacts,
+    wanted: &str,
+    why: &str,
+) {
     // The annotation stays on the pod long after its update.
     let is_being_updated = sidecar.given.as_ref().is_some_and(|given| life(world, name) <= given.life);
     if is_being_updated {
@@ -152,14 +159,17 @@ fn explain_absence(plan: &mut Plan, world: &World, name: &PilotName, sidecar: &S
 }
 
 /// The same for one that does not run: nothing is lost with it, and it may be what a majority lacks.
-pub(crate) fn mend(plan: &Plan, world: &World) -> Result<Option<Plan>, Outranked> {
+pub(crate) fn mend(plan: &Plan, world: &ObservedState) -> Result<Option<Plan>, Outranked> {
     let Some(wanted) = &world.set.pilot else { return Ok(None) };
     let down = behind(world, wanted).find(|(_, _, sidecar)| sidecar.waits.is_some());
     down.map(|down| give(plan, world, down, wanted)).transpose()
 }
 
 /// The pilots that can be given this image of the template, and have another.
-fn behind<'a>(world: &'a World, wanted: &str) -> impl Iterator<Item = (&'a PilotName, &'a PodFacts, &'a SidecarFacts)> {
+fn behind<'a>(
+    world: &'a ObservedState,
+    wanted: &str,
+) -> impl Iterator<Item = (&'a PilotName, &'a PodFacts, &'a SidecarFacts)> {
     sidecars(world).filter(move |(_, pod, sidecar)| {
         let in_place = !world.set.rolls_itself && world.revision_for(pod).is_some();
         in_place && refused(world, pod, wanted).is_none() && !has_image(world, pod, sidecar, wanted)
@@ -167,7 +177,7 @@ fn behind<'a>(world: &'a World, wanted: &str) -> impl Iterator<Item = (&'a Pilot
 }
 
 /// The pilots that have yet to get the template's image.
-pub(crate) fn awaiting_image(world: &World) -> impl Iterator<Item = &PilotName> {
+pub(crate) fn awaiting_image(world: &ObservedState) -> impl Iterator<Item = &PilotName> {
     let pilots = world.set.pilot.iter().flat_map(|wanted| behind(world, wanted));
     pilots.map(|(name, _, _)| name)
 }
@@ -176,7 +186,7 @@ pub(crate) fn awaiting_image(world: &World) -> impl Iterator<Item = &PilotName> 
 ///
 /// A webhook may rename the image, so a pod also has it if it was made from a revision with it, or was given it. A template that
 /// is changed back has its former revision, whatever its pods were given meanwhile.
-fn has_image(world: &World, pod: &PodFacts, sidecar: &SidecarFacts, wanted: &str) -> bool {
+fn has_image(world: &ObservedState, pod: &PodFacts, sidecar: &SidecarFacts, wanted: &str) -> bool {
     let origin = pod.revision.as_ref().and_then(|made| world.revisions.get(made));
     let first_image = origin.and_then(|template| template.containers.get(PILOT_OF_REVISION));
     let is_in_revision =
@@ -187,37 +197,37 @@ fn has_image(world: &World, pod: &PodFacts, sidecar: &SidecarFacts, wanted: &str
 }
 
 /// Whether a pod's spec has the pilot image of its StatefulSet.
-pub fn has_pilot_image(world: &World, pod: &PodFacts) -> bool {
+pub fn has_pilot_image(world: &ObservedState, pod: &PodFacts) -> bool {
     let Some((wanted, sidecar)) = world.set.pilot.as_ref().zip(pod.sidecar.as_ref()) else { return true };
     has_image(world, pod, sidecar, wanted)
 }
 
 /// Whether a pod's pilot runs the image of its StatefulSet. `life` is the pilot's newest generation.
-pub fn runs_pilot_image(world: &World, pod: &PodFacts, life: Generation) -> bool {
+pub fn runs_pilot_image(world: &ObservedState, pod: &PodFacts, life: Generation) -> bool {
     let has_restarted = |sidecar: &SidecarFacts| sidecar.given.as_ref().is_none_or(|given| life > given.life);
     let runs = |sidecar: &SidecarFacts| sidecar.waits.is_none() && has_restarted(sidecar);
     has_pilot_image(world, pod) && pod.sidecar.as_ref().is_none_or(runs)
 }
 
 /// Why the API did not let this pod have this image a moment ago.
-fn refused<'a>(world: &'a World, pod: &PodFacts, wanted: &str) -> Option<&'a String> {
+fn refused<'a>(world: &'a ObservedState, pod: &PodFacts, wanted: &str) -> Option<&'a String> {
     world.images_refused.get(&(pod.object.uid.clone(), wanted.to_owned()))
 }
 
 fn give(
     plan: &Plan,
-    world: &World,
+    world: &ObservedState,
     (name, pod, sidecar): (&PilotName, &PodFacts, &SidecarFacts),
     wanted: &str,
 ) -> Result<Plan, Outranked> {
     let image = GivenImage { image: wanted.to_owned(), life: life(world, name) };
-    let act = Act::GiveImage { pod: pod.object.target(world.epoch)?, image, native: sidecar.native };
+    let act = Action::GiveImage { pod: pod.object.target(world.epoch)?, image, native: sidecar.native };
     let fact = format!("updating its pilot to image {wanted} in place; the database keeps running");
     Ok(plan.clone().act(act, name, Rule::PilotsInPlace, fact))
 }
 
 /// Why a pilot does not run with this image although it is to; nothing where it does, or has another one.
-fn why_away(world: &World, name: &PilotName, sidecar: &SidecarFacts, wanted: &str) -> Option<String> {
+fn why_away(world: &ObservedState, name: &PilotName, sidecar: &SidecarFacts, wanted: &str) -> Option<String> {
     let given = sidecar.given.as_ref();
     // A webhook may have renamed the image.
     let was_given_it = given.is_some_and(|given| given.image == wanted);
@@ -234,21 +244,21 @@ fn why_away(world: &World, name: &PilotName, sidecar: &SidecarFacts, wanted: &st
 }
 
 /// A pilot that is still heard in the life in which it was given another image. Of one that is not heard the node may be away.
-pub fn image_ignored(world: &World) -> Option<&PilotName> {
+pub fn image_ignored(world: &ObservedState) -> Option<&PilotName> {
     let goes_on = |name, sidecar| is_not_restarted(world, name, sidecar) && world.live_report(name).is_some();
     sidecars(world).find_map(|(name, _, sidecar)| goes_on(name, sidecar).then_some(name))
 }
 
 /// Whatever it was given: where that is taken back before its kubelet has seen it, nothing is ever restarted.
-fn is_not_restarted(world: &World, name: &PilotName, sidecar: &SidecarFacts) -> bool {
+fn is_not_restarted(world: &ObservedState, name: &PilotName, sidecar: &SidecarFacts) -> bool {
     sidecar.waits.is_none() && sidecar.given.as_ref().is_some_and(|given| life(world, name) <= given.life)
 }
 
 /// The newest life of this pilot that is known.
-fn life(world: &World, name: &PilotName) -> Generation {
+fn life(world: &ObservedState, name: &PilotName) -> Generation {
     world.pilots.get(name).map_or(Generation(0), |pilot| pilot.life)
 }
 
-fn coordinates(world: &World, name: &PilotName) -> bool {
+fn coordinates(world: &ObservedState, name: &PilotName) -> bool {
     world.live_report(name).is_some_and(|report| matches!(report.mesh.role, Role::Coordinator { .. }))
 }

@@ -3,14 +3,14 @@
 //! None of this can wait for a majority, because most voters have no pod. No member is decommissioned by it.
 
 use crate::assess::size::{held_by, with_whom_is_replaced};
-use crate::plan::{Act, Decision, Plan, Rule};
+use crate::plan::{Action, Decision, Plan, Rule};
 use crate::world::declared_size::MEMBERS;
-use crate::world::{Outranked, Owned, SetFacts, Size, WANTED_SIZE, World};
+use crate::world::{ObservedState, Outranked, Owned, SetFacts, Size, WANTED_SIZE};
 use protocol::report::Role;
 use serde_json::json;
 
 /// Scales the next StatefulSet of a stopped cluster to zero. The coordinator's own comes last.
-pub(crate) fn stop(world: &World) -> Decision {
+pub(crate) fn stop(world: &ObservedState) -> Decision {
     let leads = |role: &Role| matches!(role, Role::Coordinator { epoch, .. } if *epoch == world.epoch);
     let own = world.pilots.iter().find(|(_, pilot)| leads(&pilot.report.mesh.role)).map(|(name, _)| name.set());
     let next = world.sets().filter(|set| set.replicas > 0).min_by_key(|set| own == Some(&set.object.name));
@@ -25,7 +25,7 @@ pub(crate) fn stop(world: &World) -> Decision {
 }
 
 /// Gives the members their pods back, if the cluster was started with too few for a majority. Helm starts it with one.
-pub(crate) fn start(world: &World) -> Result<Option<Plan>, Outranked> {
+pub(crate) fn start(world: &ObservedState) -> Result<Option<Plan>, Outranked> {
     let owns_replicas = world.was_stopped || world.set.requests.contains_key(MEMBERS);
     let Some(record) = world.record.as_ref().map(|facts| &facts.record).filter(|_| owns_replicas) else {
         return Ok(None);
@@ -40,7 +40,7 @@ pub(crate) fn start(world: &World) -> Result<Option<Plan>, Outranked> {
     }
 }
 
-fn scale(world: &World, set: &SetFacts, replicas: u32, why: &str) -> Result<Option<Plan>, Outranked> {
+fn scale(world: &ObservedState, set: &SetFacts, replicas: u32, why: &str) -> Result<Option<Plan>, Outranked> {
     let owned = Owned::Rack(set.object.name.clone());
     if world.corrections_paused.contains_key(&owned) {
         return Ok(None);
@@ -51,7 +51,7 @@ fn scale(world: &World, set: &SetFacts, replicas: u32, why: &str) -> Result<Opti
     if let Some(note) = (Size { now: replicas, wanted: requested }).annotation() {
         patch["metadata"] = json!({ "annotations": { WANTED_SIZE: note } });
     }
-    let act = Act::Correct(owned, set.object.target(world.epoch)?, patch);
+    let act = Action::Correct(owned, set.object.target(world.epoch)?, patch);
     Ok(Some(Plan::default().act(
         act,
         &set.object.name,

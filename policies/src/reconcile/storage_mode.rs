@@ -9,10 +9,10 @@ use crate::assess::{rollout, window};
 use crate::plan::condition::UPGRADE_UNFINISHED;
 use crate::plan::{Plan, Rule};
 use crate::world::version::Version;
-use crate::world::{Context, Outranked, World};
+use crate::world::{Context, ObservedState, Outranked};
 use protocol::job::JobKind;
 use protocol::maintenance::{StorageMode, UpgradeRecord};
-use protocol::record::{Approval, ClusterRecord};
+use protocol::record::{Approval, ClusterState};
 
 enum Stage {
     /// Members are restarting or down.
@@ -28,7 +28,7 @@ enum Stage {
 }
 
 /// Opens an upgrade when the last member reaches a new release line, and withdraws it after a rollback.
-pub(super) fn follow_release_line(world: &World, record: &mut ClusterRecord, oldest: Option<&str>) {
+pub(super) fn follow_release_line(world: &ObservedState, record: &mut ClusterState, oldest: Option<&str>) {
     let (Some(old), Some(new)) = (record.behind.as_deref().and_then(Version::parse), oldest.and_then(Version::parse))
     else {
         return;
@@ -42,7 +42,7 @@ pub(super) fn follow_release_line(world: &World, record: &mut ClusterRecord, old
     }
 }
 
-fn open(world: &World, record: &mut ClusterRecord, mode: Option<StorageMode>) {
+fn open(world: &ObservedState, record: &mut ClusterState, mode: Option<StorageMode>) {
     let operation = record.name_operation("finalize-upgrade", &world.set.object.name);
     record.jobs.upgrade = Some(UpgradeRecord { operation, mode, finished: false });
 }
@@ -75,7 +75,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
             cx.update_condition(plan, UPGRADE_UNFINISHED, Some(message), Some(approval))
         }
         Stage::Ready(mode) => {
-            let change = |record: &mut ClusterRecord| {
+            let change = |record: &mut ClusterState| {
                 record.jobs.upgrade = Some(UpgradeRecord { mode: Some(mode), ..upgrade.clone() });
                 for condition in record.conditions.iter_mut().filter(|c| c.kind == UPGRADE_UNFINISHED.name) {
                     (condition.message, condition.approval) = (restarting(world, mode), None);
@@ -86,11 +86,11 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
     }
 }
 
-fn unfinished(record: &ClusterRecord) -> Option<&UpgradeRecord> {
+fn unfinished(record: &ClusterState) -> Option<&UpgradeRecord> {
     record.jobs.upgrade.as_ref().filter(|upgrade| !upgrade.finished)
 }
 
-fn restarting(world: &World, mode: StorageMode) -> String {
+fn restarting(world: &ObservedState, mode: StorageMode) -> String {
     if world.set.rolls_itself {
         format!(
             "the StatefulSet restarts its own pods: run `kubectl rollout restart` to move them to storage mode {mode}"

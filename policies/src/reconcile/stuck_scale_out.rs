@@ -4,11 +4,11 @@
 //! just left. The requested size is noted beside the replica count meanwhile, and applies again after the rollout.
 
 use crate::assess::{rollout, size};
-use crate::plan::{Act, Plan, Rule, Verdict};
+use crate::plan::{Action, Plan, Rule, Verdict};
 use crate::world::{Context, Outranked, Owned, PodFacts, SetFacts, Size, WANTED_SIZE};
 use protocol::id::PilotName;
-use protocol::internal::spares::{Spares, vacancies};
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::spares::{Spares, vacancies};
+use protocol::record::{ClusterState, IntentKind};
 use serde_json::json;
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
         {
             return Ok(None);
         }
-        let postpone = |record: &mut ClusterRecord| _ = record.later.insert(POSTPONED.to_owned(), true.into());
+        let postpone = |record: &mut ClusterState| _ = record.later.insert(POSTPONED.to_owned(), true.into());
         return cx
             .write(plan.clone(), postpone, Rule::RollInBudget, format!("postponing the scale-out: {WHY}"))
             .map(Some);
@@ -44,7 +44,7 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     if (is_restarting || is_between_restarts) && is_complete() {
         return Ok(None);
     }
-    let resume = |record: &mut ClusterRecord| _ = record.later.remove(POSTPONED);
+    let resume = |record: &mut ClusterState| _ = record.later.remove(POSTPONED);
     cx.write(plan.clone(), resume, Rule::RollInBudget, "scaling no longer waits for the rolling restart").map(Some)
 }
 
@@ -76,6 +76,6 @@ pub(super) fn hold(cx: &Context<'_>, plan: &mut Plan, set: &SetFacts, size: Size
         "metadata": { "annotations": { WANTED_SIZE: format!("{} of {}", size.wanted, size.now) } },
         "spec": { "replicas": size.now },
     });
-    let act = Act::Correct(owned, set.object.target(cx.world.epoch)?, patch);
+    let act = Action::Correct(owned, set.object.target(cx.world.epoch)?, patch);
     Ok(Some(plan.clone().act(act, &set.object.name, Rule::RollInBudget, fact)))
 }

@@ -5,10 +5,10 @@ use crate::assess::upgrade_pause::{Progress, awaits_backup, progress};
 use crate::plan::condition::UPGRADE_PAUSED;
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
+use protocol::backup::retention::Catalog;
 use protocol::backup::{Action, Step};
 use protocol::id::{OperationId, PilotName};
-use protocol::internal::retention::Catalog;
-use protocol::record::{Approval, ClusterRecord};
+use protocol::record::{Approval, ClusterState};
 use protocol::upgrade_pause::UpgradePause;
 
 /// Returns a plan if the cluster state has to be written.
@@ -127,7 +127,7 @@ fn message(cx: &Context<'_>, last: &PilotName, pause: &UpgradePause, operation: 
 }
 
 /// A backup that a wrong clock has dated in the future would count as that of a pause that begins now.
-fn correct_future_outcomes(record: &mut ClusterRecord, clock: Option<u64>) {
+fn correct_future_outcomes(record: &mut ClusterState, clock: Option<u64>) {
     let (Some(backups), Some(now)) = (&mut record.jobs.backups, clock) else { return };
     for outcome in backups.outcomes.iter_mut().filter(|outcome| outcome.ended > now) {
         outcome.ended = now.saturating_sub(1);
@@ -135,7 +135,7 @@ fn correct_future_outcomes(record: &mut ClusterRecord, clock: Option<u64>) {
 }
 
 fn store(cx: &Context<'_>, plan: &Plan, pause: Option<UpgradePause>, fact: String) -> Result<Option<Plan>, Outranked> {
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         if pause.as_ref().is_some_and(|pause| !pause.approved) {
             correct_future_outcomes(record, cx.world.clock);
         }

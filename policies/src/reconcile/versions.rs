@@ -4,7 +4,7 @@ use crate::assess::upgrade::{self, offered, refused_beside, running, template_re
 use crate::plan::{Plan, Rule, Verdict};
 use crate::world::{Context, Outranked};
 use protocol::id::PilotName;
-use protocol::record::{ClusterRecord, Condition};
+use protocol::record::{ClusterState, Condition};
 
 /// The type of the condition that says whose database is not started, or not restarted, with the image that its set has now.
 pub const VERSION_REFUSED: &str = "VersionRefused";
@@ -48,7 +48,7 @@ pub(crate) fn tell(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Ou
         (_, true) => "every member's image is compatible with its data".to_owned(),
         (_, false) => message.clone(),
     };
-    let change = |r: &mut ClusterRecord| {
+    let change = |r: &mut ClusterState| {
         super::storage_mode::follow_release_line(world, r, behind.as_deref());
         r.behind = behind;
         if said_already {

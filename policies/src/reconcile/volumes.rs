@@ -3,7 +3,7 @@
 use crate::assess::fence;
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Finding, Outranked, Question};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use std::collections::BTreeMap;
 
 /// Records where volumes are, as soon as all that can be known is, and forgets those that hold no member.
@@ -20,7 +20,7 @@ pub(crate) fn note(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outran
     if found.is_empty() {
         return Ok(None);
     }
-    let change = |r: &mut ClusterRecord| {
+    let change = |r: &mut ClusterState| {
         r.only_on.extend(found);
         r.only_on.retain(|claim, _| r.members.values().any(|member| member.claim == *claim));
     };

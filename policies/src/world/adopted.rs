@@ -1,7 +1,7 @@
 //! A cluster that was adopted as several StatefulSets. Each is a pool, and its replica count is the pool's desired size.
 
-use super::{PoolSize, SetFacts, World, spares};
-use protocol::internal::spares::Spares;
+use super::{ObservedState, PoolSize, SetFacts, spares};
+use protocol::record::spares::Spares;
 use protocol::request::{POOLS, REMOVE_POOL};
 
 impl SetFacts {
@@ -12,7 +12,7 @@ impl SetFacts {
     }
 }
 
-impl World {
+impl ObservedState {
     /// Whether the cluster was adopted as several StatefulSets.
     pub fn has_adopted_pools(&self) -> bool {
         self.set.requests.contains_key(POOLS)

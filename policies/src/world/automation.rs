@@ -1,7 +1,7 @@
 //! What decisions know about the policy's rules, and what rules have left on the StatefulSets.
 
 use super::resize::CPU_CHANGED_AT;
-use super::{PoolSize, SetFacts, World};
+use super::{ObservedState, PoolSize, SetFacts};
 use crate::policy::automation::{Members, Outcome, Step};
 use crate::policy::schedule::parse_rfc3339;
 use std::collections::BTreeMap;
@@ -29,7 +29,7 @@ pub struct RuleFacts {
 
 impl RuleFacts {
     /// The time that counts towards the cooldown of this step.
-    pub(crate) fn settled_for(&self, world: &World, step: &Step) -> Duration {
+    pub(crate) fn settled_for(&self, world: &ObservedState, step: &Step) -> Duration {
         match step {
             Step::AddCpu(_) | Step::RemoveCpu(_) => world.since_annotated(CPU_CHANGED_AT),
             Step::Grow(_) => self.volumes_settled_for,
@@ -47,7 +47,7 @@ pub struct SetAutomation {
     pub grown: Option<u64>,
     /// The autoscaler or deployment tool that sets its replica count, if one does.
     pub size_owner: Option<String>,
-    /// The size in the cluster resource, before [`World::apply_rule_sizes`] replaced it.
+    /// The size in the cluster resource, before [`ObservedState::apply_rule_sizes`] replaced it.
     pub declared: Option<u32>,
 }
 
@@ -84,7 +84,7 @@ impl fmt::Display for Scaled {
     }
 }
 
-impl World {
+impl ObservedState {
     /// The time since the latest time in this annotation of the StatefulSets. One in the future comes from a wrong clock, and holds nothing up.
     pub(crate) fn since_annotated(&self, annotation: &str) -> Duration {
         let age = |set: &SetFacts| self.clock?.checked_sub(parse_rfc3339(set.requests.get(annotation)?)?);

@@ -2,7 +2,7 @@
 
 use super::{ObjectRead, Observed, RecordFacts};
 use crate::policy::Limits;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 
 /// Everything that a decision reads.
 ///
@@ -10,7 +10,7 @@ use protocol::record::ClusterRecord;
 pub(crate) struct Context<'a, L = Limits> {
     pub(crate) world: &'a Observed<'a>,
     /// The cluster state.
-    pub(crate) record: &'a ClusterRecord,
+    pub(crate) record: &'a ClusterState,
     /// The ConfigMap that `record` was read from.
     pub(crate) object: &'a ObjectRead,
     pub(crate) limits: L,

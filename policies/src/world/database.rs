@@ -1,12 +1,12 @@
-//! What decisions know about the database, beside the [`World`].
+//! What decisions know about the database, beside the [`ObservedState`].
 
 use super::resize::ResizeRefusal;
 use super::wording::Wording;
-use super::{DatabaseRules, DatabaseTraits, World};
+use super::{DatabaseRules, DatabaseTraits, ObservedState};
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::factors::Factors;
+use protocol::health::{HealthReports, MemberHealth, VolumeCondition};
 use protocol::id::{PilotName, Uid};
-use protocol::internal::health::{HealthReports, MemberHealth, VolumeCondition};
 use protocol::primary::RoleLabel;
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +16,6 @@ use std::time::Duration;
 
 /// The database's family, and what its pilots report in neutral terms.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct DatabaseFacts {
     /// The family.
     pub traits: &'static DatabaseTraits,
@@ -26,11 +25,9 @@ pub struct DatabaseFacts {
     pub labels: BTreeMap<PilotName, RoleLabel>,
     /// The pods whose role label could not be written a moment ago, and why.
     pub labels_refused: BTreeMap<Uid, String>,
-    /// The volumes and commits of the reachable members. Unstable, like all of [`protocol::internal`].
-    #[doc(hidden)]
+    /// The volumes and commits of the reachable members.
     pub health: HealthReports,
-    /// For how long each member that is down has been so. Unstable too.
-    #[doc(hidden)]
+    /// For how long each member that is down has been so.
     pub down_for: BTreeMap<PilotName, Duration>,
     /// The replication factor of each keyspace, if the coordinator's own database serves.
     pub factors: Option<Factors>,
@@ -66,16 +63,16 @@ impl DatabaseFacts {
     }
 }
 
-/// A [`World`] with its [`DatabaseFacts`]. Queries that depend on the database take this.
+/// A [`ObservedState`] with its [`DatabaseFacts`]. Queries that depend on the database take this.
 pub(crate) struct Observed<'a> {
-    world: &'a World,
+    world: &'a ObservedState,
     pub(crate) database: &'a DatabaseFacts,
     /// The reports that follow from the pilots' main reports, derived on first use.
     derived: OnceCell<BTreeMap<PilotName, AdminReport>>,
 }
 
 impl<'a> Observed<'a> {
-    pub(crate) fn new(world: &'a World, database: &'a DatabaseFacts) -> Self {
+    pub(crate) fn new(world: &'a ObservedState, database: &'a DatabaseFacts) -> Self {
         Self { world, database, derived: OnceCell::new() }
     }
 
@@ -128,15 +125,15 @@ impl<'a> Observed<'a> {
 }
 
 impl Deref for Observed<'_> {
-    type Target = World;
+    type Target = ObservedState;
 
-    fn deref(&self) -> &World {
+    fn deref(&self) -> &ObservedState {
         self.world
     }
 }
 
 /// Such a pilot sends an admin report only to raise conditions, and leaves its other fields empty.
-fn derive(world: &World, database: &DatabaseFacts) -> BTreeMap<PilotName, AdminReport> {
+fn derive(world: &ObservedState, database: &DatabaseFacts) -> BTreeMap<PilotName, AdminReport> {
     let mut derived = BTreeMap::new();
     for (name, pilot) in &world.pilots {
         if let Some(mut report) = AdminReport::derived_facts(&pilot.report.database) {

@@ -1,11 +1,11 @@
 //! The member count that a deployment tool declares in an annotation, so that it need not own `replicas`.
 
-use super::World;
+use super::ObservedState;
 
 /// The request with that count. With it, the pilots also own the limit of the PodDisruptionBudget.
 pub const MEMBERS: &str = "members";
 
-impl World {
+impl ObservedState {
     /// The declared count, if it is valid. A cluster resource outranks it, also while that cannot be read.
     pub(crate) fn annotated_size(&self) -> Option<u32> {
         if self.has_resource() {

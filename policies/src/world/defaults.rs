@@ -1,11 +1,11 @@
 //! What the StatefulSet says about the defaults in its values.
 
-use super::World;
+use super::ObservedState;
 use protocol::defaults::{self, Field, WouldChange};
 use protocol::request::{DEFAULTS, OMITTED};
 use std::collections::BTreeSet;
 
-impl World {
+impl ObservedState {
     /// The paths of the fields that have their default value in the last deployment.
     pub fn selected_defaults(&self) -> BTreeSet<String> {
         defaults::paths(&self.fields(DEFAULTS))

@@ -4,22 +4,22 @@
 //! stamp is not above the writer's epoch. So a coordinator cannot build a write to something it has not read.
 
 mod adopted;
-pub(crate) mod amounts;
-pub(crate) mod automation;
+pub mod amounts;
+pub mod automation;
 mod capabilities;
 mod context;
 mod database;
-pub(crate) mod declared_size;
+pub mod declared_size;
 mod defaults;
 pub mod digests;
 mod document;
 mod drift;
 mod expansion;
 mod fence;
-pub(crate) mod measures;
+pub mod measures;
 mod pilots;
 mod pool;
-pub(crate) mod resize;
+pub mod resize;
 pub(crate) mod rules;
 pub(crate) mod spares;
 pub(crate) mod traits;
@@ -47,7 +47,7 @@ use protocol::database::DatabasePhase;
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, PilotName, Uid};
 use protocol::maintenance::{MaintenanceFacts, StorageMode, Tables};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::report::Report;
 use protocol::request;
 use protocol::view::Liveness;
@@ -347,7 +347,7 @@ pub struct DocumentFacts {
     pub storage: Option<u64>,
     /// The racks that it names.
     pub racks: Vec<Rack>,
-    /// The fields of its spec that describe pools, unparsed. Null if it lists none. Decisions read [`World::racks`] instead.
+    /// The fields of its spec that describe pools, unparsed. Null if it lists none. Decisions read [`ObservedState::racks`] instead.
     pub pools: serde_json::Value,
     /// Those of all else that it says.
     pub rest: Digests,
@@ -363,7 +363,7 @@ pub struct RecordFacts {
     /// The object.
     pub object: ObjectRead,
     /// Its content.
-    pub record: ClusterRecord,
+    pub record: ClusterState,
 }
 
 /// One pilot, as the coordinator's view has it.
@@ -388,7 +388,7 @@ pub struct Told {
 
 /// All a decision knows, read at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct World {
+pub struct ObservedState {
     /// The decider's epoch.
     pub epoch: Epoch,
     /// The first set: it has the cluster's name, and most clusters have no other.
@@ -462,7 +462,7 @@ pub struct World {
     pub was_stopped: bool,
 }
 
-impl World {
+impl ObservedState {
     /// A world in which only this StatefulSet is known.
     pub fn of(set: SetFacts) -> Self {
         Self {

@@ -104,7 +104,7 @@ impl PoolFacts {
 /// The key of [`super::DocumentFacts::pools`] that is true if the server spreads the copies of a shard over the pools' zones.
 pub const ZONE_AWARENESS: &str = "zoneAwareness";
 
-impl super::World {
+impl super::ObservedState {
     /// Whether the cluster resource turns on zone awareness.
     pub(crate) fn balances_zones(&self) -> bool {
         self.document.as_ref().is_some_and(|document| document.pools[ZONE_AWARENESS] == true)

@@ -1,7 +1,7 @@
 //! Which CPU and memory a pod should have, and whether it can get them while it runs.
 
 use super::amounts::{AMOUNTS, Amounts, CONTAINER, Container, MEMORY_LOWERED, RESIZE, Resize};
-use super::{DatabaseFacts, Observed, PodFacts, SetFacts, Template, World};
+use super::{DatabaseFacts, Observed, ObservedState, PodFacts, SetFacts, Template};
 use crate::policy::scaling::Millicores;
 use protocol::id::Uid;
 use std::collections::BTreeMap;
@@ -95,7 +95,7 @@ impl OpenResize {
     }
 }
 
-impl World {
+impl ObservedState {
     /// The template that this pod was created from. If that cannot be read, the pod itself has to do.
     fn origin<'a>(&'a self, set: &'a SetFacts, pod: &'a PodFacts) -> &'a Template {
         if pod.revision == set.revision {
@@ -187,7 +187,7 @@ pub fn set_refusals(facts: &mut DatabaseFacts, refusals: BTreeMap<Uid, ResizeRef
 }
 
 /// The change of the template's CPU or memory that this pod still lacks. What only a rule wants does not count.
-pub fn lacking_resources(world: &World, pod: &PodFacts) -> Option<String> {
+pub fn lacking_resources(world: &ObservedState, pod: &PodFacts) -> Option<String> {
     let open = world.open_resize(pod).filter(|open| !open.is_by_rule && open.resize.to() != open.resize.from)?;
     Some(open.resize.to_string())
 }

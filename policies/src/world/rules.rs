@@ -2,12 +2,12 @@
 
 use super::traits::Predicted;
 use super::wording::Wording;
-use super::{DocumentStatus, Observed, Truth, World};
+use super::{DocumentStatus, Observed, ObservedState, Truth};
 use crate::policy::automation::Measure;
 use crate::rule::Rule;
 use protocol::admin::{AdminReport, Drain, Goal, Lag, MemberRole};
 use protocol::id::PilotName;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::report::DatabaseReport;
 
 /// Why a step cannot be taken now: the rule, and the message.
@@ -42,7 +42,7 @@ pub(crate) trait DatabaseRules: Sync {
     }
 
     /// The members that vote in the database's elections.
-    fn voters<'a>(&self, world: &Observed<'_>, record: &'a ClusterRecord) -> Vec<&'a PilotName> {
+    fn voters<'a>(&self, world: &Observed<'_>, record: &'a ClusterState) -> Vec<&'a PilotName> {
         // The group's own majority shrinks with each member that stops, so all recorded members count.
         if world.traits().regroups {
             return record.members.keys().collect();
@@ -58,12 +58,17 @@ pub(crate) trait DatabaseRules: Sync {
     }
 
     /// Whether the members of this StatefulSet hold data.
-    fn holds_data(&self, _world: &World, _set: &str) -> bool {
+    fn holds_data(&self, _world: &ObservedState, _set: &str) -> bool {
         true
     }
 
     /// Why the cluster cannot shrink to `size(set)` members in each StatefulSet.
-    fn shortfall(&self, _world: &World, _record: &ClusterRecord, _size: &dyn Fn(&str) -> u32) -> Option<Objection> {
+    fn shortfall(
+        &self,
+        _world: &ObservedState,
+        _record: &ClusterState,
+        _size: &dyn Fn(&str) -> u32,
+    ) -> Option<Objection> {
         None
     }
 
@@ -73,7 +78,7 @@ pub(crate) trait DatabaseRules: Sync {
     }
 
     /// Why no join or decommission is opened now.
-    fn membership_objection(&self, _world: &World, _record: &ClusterRecord) -> Option<Objection> {
+    fn membership_objection(&self, _world: &ObservedState, _record: &ClusterState) -> Option<Objection> {
         None
     }
 
@@ -133,7 +138,7 @@ pub(crate) trait DatabaseRules: Sync {
     }
 
     /// Why the policy's rules do not change the size now.
-    fn autoscaling_objection(&self, _world: &World) -> Option<String> {
+    fn autoscaling_objection(&self, _world: &ObservedState) -> Option<String> {
         None
     }
 
@@ -151,7 +156,7 @@ pub(crate) trait DatabaseRules: Sync {
     }
 
     /// A member's place in a rolling restart. Lower ranks go first, and the leader is the last of its rank.
-    fn restart_rank(&self, _world: &World, _name: &PilotName) -> usize {
+    fn restart_rank(&self, _world: &ObservedState, _name: &PilotName) -> usize {
         0
     }
 
@@ -161,32 +166,42 @@ pub(crate) trait DatabaseRules: Sync {
     }
 
     /// Why no serving member's restart is opened now.
-    fn rollout_objection(&self, _world: &World) -> Option<Objection> {
+    fn rollout_objection(&self, _world: &ObservedState) -> Option<Objection> {
         None
     }
 
     /// Why this member may not go down, although the disruption budget allows it.
-    fn disruption_objection(&self, _world: &World, _record: &ClusterRecord, _name: &PilotName) -> Option<Objection> {
+    fn disruption_objection(
+        &self,
+        _world: &ObservedState,
+        _record: &ClusterState,
+        _name: &PilotName,
+    ) -> Option<Objection> {
         None
     }
 
     /// Whether writes could stop if any member left now, although all members serve.
-    fn needs_all_members(&self, _world: &World) -> bool {
+    fn needs_all_members(&self, _world: &ObservedState) -> bool {
         false
     }
 
     /// Why a switchover that could wait would interrupt writes for long now.
-    fn switchover_objection(&self, _world: &World, _record: &ClusterRecord, _primary: &PilotName) -> Option<String> {
+    fn switchover_objection(
+        &self,
+        _world: &ObservedState,
+        _record: &ClusterState,
+        _primary: &PilotName,
+    ) -> Option<String> {
         None
     }
 
     /// Why a member that reports `dispensable: false` is not restarted.
-    fn why_indispensable(&self, _world: &World, name: &PilotName) -> String {
+    fn why_indispensable(&self, _world: &ObservedState, name: &PilotName) -> String {
         format!("some data is served only by {name}, or by no member: waiting for its replicas")
     }
 
     /// Whether a terminating member keeps serving until the database has copied data that only it has.
-    fn holds_last_copy(&self, _world: &World, _name: &PilotName) -> bool {
+    fn holds_last_copy(&self, _world: &ObservedState, _name: &PilotName) -> bool {
         false
     }
 
@@ -196,12 +211,12 @@ pub(crate) trait DatabaseRules: Sync {
     }
 
     /// Whether the database has copies to rebuild that a prepared restart holds back.
-    fn lacks_replicas(&self, _world: &World) -> bool {
+    fn lacks_replicas(&self, _world: &ObservedState) -> bool {
         false
     }
 
     /// What the user can do about data that went with lost members. It ends in the request to approve the replacement.
-    fn unavailable_data_advice(&self, _world: &World) -> String {
+    fn unavailable_data_advice(&self, _world: &ObservedState) -> String {
         "Some data is unavailable. Restore the volume, or bring back the other members that hold it. To continue \
          without that data, approve the replacement"
             .to_owned()
@@ -228,12 +243,12 @@ pub(crate) trait DatabaseRules: Sync {
     }
 
     /// The cluster resource's condition for the database's own health.
-    fn health_condition(&self, _world: &World) -> Option<HealthCondition> {
+    fn health_condition(&self, _world: &ObservedState) -> Option<HealthCondition> {
         None
     }
 
     /// Fills in the family's section of the cluster resource's status.
-    fn extend_status(&self, _world: &World, _status: &mut DocumentStatus) {}
+    fn extend_status(&self, _world: &ObservedState, _status: &mut DocumentStatus) {}
 
     /// See [`DatabaseTraits::predict`](super::DatabaseTraits::predict).
     fn predict(&self, event: Predicted<'_>, database: &mut DatabaseReport, admin: Option<&mut AdminReport>) {
@@ -269,7 +284,7 @@ pub(crate) struct ConditionCheck {
     pub(crate) kind: &'static str,
     pub(crate) rule: Rule,
     /// Returns its message, or `None` if it does not hold. Every change of the message is a write.
-    pub(crate) check: fn(&World, &ClusterRecord) -> Option<String>,
+    pub(crate) check: fn(&ObservedState, &ClusterState) -> Option<String>,
 }
 
 /// A condition of the cluster resource that is always present.
@@ -286,7 +301,7 @@ pub(crate) struct SecondMember {
     /// Whether the first member, which made this report, waits for it.
     pub(crate) is_awaited: fn(&DatabaseReport) -> bool,
     /// Whether this pod can be it.
-    pub(crate) fits: fn(&World, &PilotName) -> bool,
+    pub(crate) fits: fn(&ObservedState, &PilotName) -> bool,
     /// What it is called.
     pub(crate) noun: &'static str,
     /// Why it is started, after the first member's name.

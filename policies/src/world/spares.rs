@@ -3,7 +3,7 @@
 use super::traits::Replacement;
 use super::{Capabilities, DatabaseTraits, SetFacts};
 use protocol::id::PilotName;
-use protocol::internal::spares::Spares;
+use protocol::record::spares::Spares;
 
 /// Whether a spare in this database takes over the tokens of the member that it replaces.
 pub fn spare_takes_over(traits: &DatabaseTraits, capabilities: Capabilities) -> bool {

@@ -11,7 +11,6 @@ use std::fmt;
 ///
 /// A family has one static value, built from [`DatabaseTraits::neutral`]. Values are equal if their names are.
 #[derive(Clone, Copy)]
-#[non_exhaustive]
 pub struct DatabaseTraits {
     /// The family's name, such as `cassandra`.
     pub name: &'static str,
@@ -107,7 +106,6 @@ impl fmt::Debug for DatabaseTraits {
 
 /// What must stay up for a database to serve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Quorum {
     /// A majority of the replicas of each piece of data. Sizes and restarts depend on the reported replication factor.
     Replicas,
@@ -117,7 +115,6 @@ pub enum Quorum {
 
 /// How a member that has lost its data is replaced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Replacement {
     /// The new member takes over the old one's place and streams from the other replicas. This needs an approval, because the old
     /// process could take its place back.
@@ -129,7 +126,6 @@ pub enum Replacement {
 
 /// Who takes a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum BackupBy {
     /// Each member saves its own data, so membership must not change meanwhile.
     EveryMember,
@@ -139,7 +135,6 @@ pub enum BackupBy {
 
 /// What happens to a member in a forecast.
 #[derive(Debug, Clone, Copy)]
-#[non_exhaustive]
 pub enum Predicted<'a> {
     /// A pod is created in this pool. Its reports are copies of a serving member's.
     NewPod(Option<&'a Pool>),
@@ -153,7 +148,6 @@ pub enum Predicted<'a> {
 
 /// A family's words in messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Terms {
     /// A StatefulSet of the cluster, such as `pool` or `rack`.
     pub pool: &'static str,

@@ -2,7 +2,7 @@
 
 use protocol::database::Versions;
 use protocol::id::PilotName;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::report::DatabaseReport;
 use std::cmp::Ordering;
 use std::fmt;
@@ -34,11 +34,11 @@ impl fmt::Display for Version {
 /// The version of this pod's database that no other member goes too far ahead of: the one that runs, or ran last on a member's data.
 /// What lies where nothing runs and nobody is a member, or about to be one, was left there by one who is gone.
 pub fn to_keep_up_with<'a>(
-    record: Option<&ClusterRecord>,
+    record: Option<&ClusterState>,
     name: &PilotName,
     database: &'a DatabaseReport,
 ) -> Option<&'a str> {
-    let belongs = |record: &ClusterRecord| {
+    let belongs = |record: &ClusterState| {
         let subject = record.intent.as_ref().map(|intent| &intent.kind.subject().name);
         record.members.contains_key(name) || subject == Some(name)
     };

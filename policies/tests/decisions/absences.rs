@@ -4,21 +4,21 @@ use crate::world::{
     add, approve, claim, healthy, identity, kept_for, leaving, marked, name, newcomer, pilot, plan, record, report,
     rewritten, ring, sees,
 };
-use policies::absence::{Presence, presence};
+use policies::assess::availability::{Presence, presence};
 use policies::decide::without_majority;
 use policies::plan::Rule;
-use policies::replace::DATA_LOST;
-use policies::world::World;
+use policies::plan::record::DATA_LOST;
+use policies::world::ObservedState;
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::Uid;
-use protocol::record::{ClusterRecord, MemberRecord, Missed};
+use protocol::record::{ClusterState, MemberRecord, Missed};
 use std::time::Duration;
 
 /// Tombstones are kept for ten days, as Cassandra does by default.
 const KEPT: u64 = 864_000;
 
 /// Member 2 of three is not there; `uncounted` is for how long that was seen and not written down.
-fn without_one(uncounted: u64) -> World {
+fn without_one(uncounted: u64) -> ObservedState {
     let mut world = healthy(&[0, 1, 2], 3);
     world.pilots.remove(&name(2));
     for other in [0, 1] {
@@ -33,7 +33,7 @@ fn missed(seconds: u64, too_long: bool) -> Missed {
     Missed { time: Duration::from_secs(seconds).into(), too_long }
 }
 
-fn counted(world: &World) -> Option<Missed> {
+fn counted(world: &ObservedState) -> Option<Missed> {
     rewritten(&plan(world))?.missed.get(&identity(2)).copied()
 }
 
@@ -67,7 +67,7 @@ fn whoever_serves_again_has_missed_nothing() {
 #[test]
 fn away_is_who_is_seen_down_by_all_that_can_be_asked() {
     let mut world = without_one(0);
-    let of = |world: &World| {
+    let of = |world: &ObservedState| {
         let record = world.record.as_ref().expect("there").record.clone();
         presence(world, &record, &name(2), &record.members[&name(2)])
     };
@@ -83,7 +83,7 @@ fn away_is_who_is_seen_down_by_all_that_can_be_asked() {
 }
 
 /// It is there again, and holds what it had.
-fn returned() -> World {
+fn returned() -> ObservedState {
     let mut world = without_one(0);
     newcomer(&mut world, 2, VolumeState::Holds(identity(2)));
     marked(&mut world, 2);
@@ -91,7 +91,7 @@ fn returned() -> World {
     world
 }
 
-fn awaited(record: &ClusterRecord) -> (&str, &str) {
+fn awaited(record: &ClusterState) -> (&str, &str) {
     let condition = record.condition(DATA_LOST).expect("told");
     (condition.approval.as_ref().expect("may be approved").operation.as_str(), &condition.message)
 }

@@ -1,8 +1,8 @@
 //! The table of running work: what must hold for all of it, and its page in the manual.
 
 use crate::reference::check;
-use policies::internal::{Activity, Admission, RestorePhase, admit};
-use policies::reference::REGENERATE;
+use policies::assess::activity::{Activity, Admission, RestorePhase, admit};
+use policies::policy::reference::REGENERATE;
 
 const INTRODUCTION: &str = "\
 # What can run at the same time

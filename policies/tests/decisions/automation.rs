@@ -3,10 +3,10 @@
 use crate::world::*;
 use policies::automation::Tracker;
 use policies::decide::Limits;
-use policies::plan::{Act, Plan, Rule};
+use policies::plan::{Action, Plan, Rule};
 use policies::policy::Policy;
 use policies::policy::automation::{Expression, Outcome};
-use policies::world::{ClaimSize, GROWN_BY_RULE, Pool, PoolSize, SCALED_BY_RULE, Scaled, WANTED_SIZE, World};
+use policies::world::{ClaimSize, GROWN_BY_RULE, ObservedState, Pool, PoolSize, SCALED_BY_RULE, Scaled, WANTED_SIZE};
 use proptest::prelude::*;
 use protocol::database::{DatabasePhase, Disk};
 use protocol::job::JobKind;
@@ -27,7 +27,7 @@ fn parse(rules: &str) -> Result<Policy, String> {
 }
 
 /// Four members whose 10 GiB volumes are 10, 20, 30 and 40 % full.
-fn cluster(rules: &str) -> World {
+fn cluster(rules: &str) -> ObservedState {
     let mut world = healthy(&[0, 1, 2, 3], 4);
     world.policy = parse(rules).expect("valid").into();
     for n in 0..4 {
@@ -37,7 +37,7 @@ fn cluster(rules: &str) -> World {
     world
 }
 
-fn resize_volumes(world: &mut World, gib: u64) {
+fn resize_volumes(world: &mut ObservedState, gib: u64) {
     world
         .claims
         .values_mut()
@@ -49,7 +49,7 @@ fn minute(minutes: u64) -> Timestamp {
 }
 
 /// The plan of a coordinator that has seen this world for so many minutes.
-fn after(minutes: u64, world: &World) -> Plan {
+fn after(minutes: u64, world: &ObservedState) -> Plan {
     let (mut world, mut tracker) = (world.clone(), Tracker::default());
     world.apply_rule_sizes();
     tracker.update(minute(0), &world);
@@ -57,15 +57,15 @@ fn after(minutes: u64, world: &World) -> Plan {
     plan_under(Limits::from(&*world.policy), &world)
 }
 
-fn patch(world: &World) -> Value {
-    if let Some(Act::Correct(_, _, patch)) = after(30, world).act { patch } else { Value::Null }
+fn patch(world: &ObservedState) -> Value {
+    if let Some(Action::Correct(_, _, patch)) = after(30, world).act { patch } else { Value::Null }
 }
 
 #[track_caller]
-fn assert_held_back(world: &World, why: &str) {
+fn assert_held_back(world: &ObservedState, why: &str) {
     let plan = after(30, world);
     assert!(
-        !matches!(plan.act, Some(Act::Correct(..))) && plan.reasons.iter().any(|reason| reason.fact.contains(why)),
+        !matches!(plan.act, Some(Action::Correct(..))) && plan.reasons.iter().any(|reason| reason.fact.contains(why)),
         "{plan:?}"
     );
 }
@@ -204,7 +204,7 @@ fn declared_count_removes_members_before_their_pods() {
         world.set.requests.insert("members".into(), members.into());
         record(&mut world).size_declared_on = Some(world.set.object.uid.clone());
         match after(0, &world).act {
-            Some(Act::Scale(_, size)) => Some((size.now, size.wanted)),
+            Some(Action::Scale(_, size)) => Some((size.now, size.wanted)),
             _ => None,
         }
     };
@@ -215,7 +215,7 @@ fn declared_count_removes_members_before_their_pods() {
 
 #[test]
 fn rule_waits_for_a_steady_cluster_and_yields_to_other_owners() {
-    let held_back = |why, change: fn(&mut World)| {
+    let held_back = |why, change: fn(&mut ObservedState)| {
         let mut world = cluster(ADD);
         change(&mut world);
         assert_held_back(&world, why);
@@ -254,7 +254,7 @@ fn rule_overrides_a_cluster_resource_until_its_size_changes() {
     asks(&mut world, 4);
     assert_eq!(patch(&world), json!({ "metadata": { "annotations": { SCALED_BY_RULE: "4 to 6" } } }));
     world.set.automation.scaled = Some(Scaled { from: 4, to: 6 });
-    assert!(matches!(after(30, &world).act, Some(Act::Scale(_, size)) if size == plainly(6)));
+    assert!(matches!(after(30, &world).act, Some(Action::Scale(_, size)) if size == plainly(6)));
     world.set.automation.scaled = Some(Scaled { from: 5, to: 6 });
     assert_eq!(patch(&world), json!({ "metadata": { "annotations": { SCALED_BY_RULE: null } } }));
 }
@@ -278,7 +278,7 @@ fn lower_maximum_takes_back_what_has_not_joined() {
         asks(&mut world, from);
         world.set.automation.scaled = Some(Scaled { from, to: 6 });
         Arc::make_mut(&mut world.policy).scale.bounds.max = most;
-        let Some(Act::WriteRecord(_, refused)) = after(30, &world).act else { panic!("the size is not refused") };
+        let Some(Action::WriteRecord(_, refused)) = after(30, &world).act else { panic!("the size is not refused") };
         *record(&mut world) = *refused;
         assert_eq!(patch(&world), json!({ "metadata": { "annotations": { SCALED_BY_RULE: annotation } } }));
     }
@@ -321,7 +321,7 @@ fn rule_must_name_one_of_several_pools() {
     let mut world = with_pools(&ADD.replace("add", "statefulSet: c, add"));
     world.set.automation.scaled =
         patch(&world)["metadata"]["annotations"][SCALED_BY_RULE].as_str().and_then(Scaled::parse);
-    assert!(matches!(after(30, &world).act, Some(Act::Scale(set, size)) if set.name() == "c" && size == plainly(6)));
+    assert!(matches!(after(30, &world).act, Some(Action::Scale(set, size)) if set.name() == "c" && size == plainly(6)));
 }
 
 #[test]
@@ -349,7 +349,7 @@ fn condition_stays_until_its_rule_is_false_or_removed() {
     assert_eq!(after(0, &world).act, None);
     pilot(&mut world, 3).database.disk = None;
     assert_eq!(after(5, &world).act, None);
-    let without_rule = World { policy: Arc::default(), ..world.clone() };
+    let without_rule = ObservedState { policy: Arc::default(), ..world.clone() };
     pilot(&mut world, 3).database.disk = Some(Disk { used: 0, total: 1 });
     for world in [world, without_rule] {
         assert_eq!(rewritten(&after(0, &world)).unwrap().conditions, []);

@@ -2,16 +2,18 @@
 
 use crate::world::*;
 use policies::automation::Tracker;
+use policies::automation::status::{is_rule_due, rule_statuses};
 use policies::database::{DatabaseTraits, etcd, mongodb, postgresql};
 use policies::decide::{Limits, decide_with};
-use policies::internal::{GROWN_AT, is_rule_due, rule_statuses, scale_rules};
-use policies::plan::{Act, Plan, Rule};
+use policies::plan::{Action, Plan, Rule};
 use policies::policy::Policy;
+use policies::policy::automation::short_forms::scale_rules;
 use policies::policy::schedule::{Cron, rfc3339};
-use policies::world::{ClaimSize, DatabaseFacts, GROWN_BY_RULE, SCALED_BY_RULE, Scaled, World};
+use policies::world::automation::GROWN_AT;
+use policies::world::{ClaimSize, DatabaseFacts, GROWN_BY_RULE, ObservedState, SCALED_BY_RULE, Scaled};
 use protocol::admin::{AdminReport, Lag, MemberRole};
 use protocol::database::Disk;
-use protocol::internal::{Reading, RuleState, RuleStatus};
+use protocol::scaling::{Reading, RuleState, RuleStatus};
 use protocol::time::Timestamp;
 use serde_json::Value;
 use std::sync::Arc;
@@ -32,7 +34,7 @@ fn parse(scale: &str) -> Result<Policy, String> {
 
 #[derive(Clone)]
 struct Cluster {
-    world: World,
+    world: ObservedState,
     database: DatabaseFacts,
 }
 
@@ -98,7 +100,7 @@ impl Cluster {
             if let Some(relabel) = plan.relabel() {
                 let pod = protocol::id::PilotName::parse(relabel.pod.name()).expect("a pod");
                 database.labels.extend(relabel.label.map(|label| (pod, label)));
-            } else if matches!(plan.act, None | Some(Act::Correct(..))) {
+            } else if matches!(plan.act, None | Some(Action::Correct(..))) {
                 return Pass { plan, statuses };
             } else {
                 *record(&mut world) = rewritten(&plan).expect("a write").clone();
@@ -110,7 +112,7 @@ impl Cluster {
 
 impl Pass {
     fn annotation(&self, key: &str) -> Option<String> {
-        let Some(Act::Correct(_, _, patch)) = &self.plan.act else { return None };
+        let Some(Action::Correct(_, _, patch)) = &self.plan.act else { return None };
         patch["metadata"]["annotations"][key].as_str().map(str::to_owned)
     }
 

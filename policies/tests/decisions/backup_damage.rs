@@ -4,15 +4,14 @@ use crate::log_archive::{NOW, add_backup, backups, has_condition, surveys, task}
 use crate::protection::{cluster, named, policy_text, request, step_ends};
 use crate::retention::run_until;
 use crate::voters::Cluster;
-use policies::internal::backup_exclusions;
 use policies::job::backup::overview;
 use policies::policy::Policy;
-use protocol::backup::{Action, Failure, Summary};
-use protocol::internal::backup_scope::Scope;
-use protocol::internal::cause::{bad_data, bad_object};
-use protocol::internal::findings;
-use protocol::internal::holdings::Holdings;
-use protocol::internal::replication::{ChangeStage, FactorStep, ReplicationChange};
+use policies::policy::backup_exclusions::backup_exclusions;
+use protocol::backup::holdings::Holdings;
+use protocol::backup::scope::Scope;
+use protocol::backup::{Action, Failure, Summary, findings};
+use protocol::cause::{bad_data, bad_object};
+use protocol::job::replication::{ChangeStage, FactorStep, ReplicationChange};
 use protocol::restore::with_notes;
 
 fn running(cluster: &mut Cluster) -> Option<(Action, String)> {

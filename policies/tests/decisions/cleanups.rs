@@ -2,10 +2,11 @@
 
 use crate::world::*;
 use policies::job::cleanup::{new_record, outstanding};
+use policies::job::repair::repair_wanted;
 use policies::job::{JOB_FAILING, assignment};
-use policies::plan::{Act, Rule};
-use policies::replace::{DATA_LOST, repair_wanted};
-use policies::world::{Size, World};
+use policies::plan::record::DATA_LOST;
+use policies::plan::{Action, Rule};
+use policies::world::{ObservedState, Size};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::{OperationId, PilotName};
 use protocol::job::{JobAssignment, JobKind, JobState, JobStatus};
@@ -13,34 +14,34 @@ use protocol::record::{Intent, IntentKind, MemberRecord};
 use std::sync::Arc;
 
 /// The same cluster with pilots that run jobs. Its record has no cleanup, as after an adoption or an earlier release.
-fn with_jobs(mut world: World) -> World {
+fn with_jobs(mut world: ObservedState) -> ObservedState {
     for pilot in world.pilots.values_mut() {
         Arc::make_mut(&mut pilot.report).jobs.supported = vec![JobKind::Cleanup, JobKind::Repair];
     }
     world
 }
 
-fn cleaned(world: &mut World, ordinals: &[u32]) {
+fn cleaned(world: &mut ObservedState, ordinals: &[u32]) {
     let mut cleanup = new_record(record(world));
     cleanup.members.extend(ordinals.iter().map(|ordinal| (identity(*ordinal), true)));
     record(world).jobs.cleanup = Some(cleanup);
 }
 
-fn job(world: &World) -> Option<JobAssignment> {
+fn job(world: &ObservedState) -> Option<JobAssignment> {
     assignment(LIMITS, world, &world.record.as_ref().expect("a record").record)
 }
 
-fn assigned(world: &World) -> Option<PilotName> {
+fn assigned(world: &ObservedState) -> Option<PilotName> {
     job(world)?.member
 }
 
-fn paused_because(world: &World) -> String {
+fn paused_because(world: &ObservedState) -> String {
     let job = job(world).expect("the cleanup is outstanding");
     assert_eq!(job.member, None, "{job:?}");
     job.step
 }
 
-fn reports(world: &mut World, ordinal: u32, state: JobState, failures: u32) {
+fn reports(world: &mut ObservedState, ordinal: u32, state: JobState, failures: u32) {
     let job = record(world).jobs.cleanup.as_ref().expect("started").job.clone();
     let (piece, error) = (Some("table shop.items".to_owned()), (failures > 0).then(|| "no space left".to_owned()));
     let status =
@@ -49,7 +50,7 @@ fn reports(world: &mut World, ordinal: u32, state: JobState, failures: u32) {
 }
 
 /// Four members, of which three are wanted.
-fn scaling_in() -> World {
+fn scaling_in() -> ObservedState {
     let mut world = with_jobs(healthy(&[0, 1, 2, 3], 4));
     kept_for(&mut world, 3);
     world
@@ -231,7 +232,7 @@ fn repeated_failures_raise_a_condition_until_a_piece_succeeds() {
     written(&mut world);
     assert!(record(&mut world).condition(JOB_FAILING).is_some_and(|condition| condition.message.contains("c-0")));
     assert!(job(&world).is_some_and(|job| job.step.ends_with("no space left")));
-    assert!(!matches!(plan(&world).act, Some(Act::WriteRecord(..))), "it is written once");
+    assert!(!matches!(plan(&world).act, Some(Action::WriteRecord(..))), "it is written once");
     reports(&mut world, 0, JobState::Running, 0);
     written(&mut world);
     assert_eq!(record(&mut world).condition(JOB_FAILING), None);

@@ -3,21 +3,21 @@
 use crate::world::*;
 use policies::database::DatabaseTraits;
 use policies::decide::decide_with;
-use policies::plan::{Act, Plan, Rule};
-use policies::world::{DatabaseFacts, World};
+use policies::plan::{Action, Plan, Rule};
+use policies::world::{DatabaseFacts, ObservedState};
 use protocol::admin::AdminReport;
 use protocol::database::{RingMember, RingStatus, VolumeState};
 use protocol::datacenter::{
     Claim, ClaimId, DatacenterReport, LockObstacle, LockRecord, LockReport, NodeCounts, OtherDatacenter,
 };
 use protocol::id::PilotName;
-use protocol::internal::command::AdminCommand;
 use protocol::named_call::NamedCall;
+use protocol::order::command::AdminCommand;
 use protocol::record::IntentKind;
 use std::sync::Arc;
 
 struct Ring {
-    world: World,
+    world: ObservedState,
     other: OtherDatacenter,
     lock: LockReport,
     /// The member whose pilot sends no admin report.
@@ -25,7 +25,7 @@ struct Ring {
 }
 
 impl Ring {
-    fn new(mut world: World) -> Self {
+    fn new(mut world: ObservedState) -> Self {
         world.clock = Some(1_000);
         let other = OtherDatacenter::new("a", true, NodeCounts::new(3, 0));
         Self { world, other, lock: LockReport::default(), older: None }
@@ -54,7 +54,7 @@ impl Ring {
     fn settle(&mut self) -> Plan {
         for _ in 0..20 {
             let plan = self.plan();
-            let Some(Act::WriteRecord(_, next)) = plan.act.clone() else { return plan };
+            let Some(Action::WriteRecord(_, next)) = plan.act.clone() else { return plan };
             let opens = next.intent != record(&mut self.world).intent;
             *record(&mut self.world) = *next;
             if opens {
@@ -65,7 +65,7 @@ impl Ring {
     }
 
     fn call(&mut self) -> Option<NamedCall> {
-        let Some(Act::Order { operation, .. }) = self.settle().act else { return None };
+        let Some(Action::Order { operation, .. }) = self.settle().act else { return None };
         let AdminCommand::Call(call) = AdminCommand::named(&operation) else { return None };
         Some(call)
     }

@@ -2,16 +2,16 @@
 
 use crate::world::*;
 use policies::decide::{Limits, SIZE_REFUSED};
-use policies::plan::{Act, Rule};
+use policies::plan::{Action, Rule};
 use policies::policy::Policy;
-use policies::world::{Size, World};
+use policies::world::{ObservedState, Size};
 use protocol::defaults::{Field, hold};
 use protocol::id::Uid;
 
 const ALL: [Field; 3] = [Field::Secure, Field::FollowMembers, Field::SpreadNodes];
 
 /// Sets the annotations of a manifest for `kubectl apply`.
-fn deploy(world: &mut World, defaults: &[Field], omitted: &[Field]) {
+fn deploy(world: &mut ObservedState, defaults: &[Field], omitted: &[Field]) {
     let requests = &mut world.set.requests;
     requests.insert("defaults".to_owned(), Field::list(defaults));
     requests.insert("omitted".to_owned(), Field::list(omitted));
@@ -21,22 +21,22 @@ fn deploy(world: &mut World, defaults: &[Field], omitted: &[Field]) {
     }
 }
 
-fn declare(world: &mut World, members: u32) {
+fn declare(world: &mut ObservedState, members: u32) {
     world.set.requests.insert("members".to_owned(), members.to_string());
 }
 
 /// Makes the writes of the cluster state that only record or report, and returns the next action.
-fn settle(limits: Limits, world: &mut World) -> Option<Act> {
+fn settle(limits: Limits, world: &mut ObservedState) -> Option<Action> {
     for _ in 0..10 {
         match plan_under(limits, world).act {
-            Some(Act::WriteRecord(_, written)) if written.intent.is_none() => *record(world) = *written,
+            Some(Action::WriteRecord(_, written)) if written.intent.is_none() => *record(world) = *written,
             other => return other,
         }
     }
     panic!("the writes do not end");
 }
 
-fn message(world: &mut World, condition: &str) -> String {
+fn message(world: &mut ObservedState, condition: &str) -> String {
     record(world).condition(condition).map(|said| said.message.clone()).unwrap_or_default()
 }
 
@@ -99,7 +99,7 @@ fn first_declared_size_removes_no_member() {
     assert_eq!(settle(LIMITS, &mut world), None);
     assert_eq!(message(&mut world, SIZE_REFUSED), "");
     declare(&mut world, 3);
-    assert!(matches!(settle(LIMITS, &mut world), Some(Act::Scale(_, Size { now: 5, wanted: 3 }))));
+    assert!(matches!(settle(LIMITS, &mut world), Some(Action::Scale(_, Size { now: 5, wanted: 3 }))));
 }
 
 #[test]
@@ -107,7 +107,7 @@ fn reinstallation_with_a_stale_size_gets_all_members_back() {
     let mut world = healthy(&[0, 1, 2, 3, 4], 1);
     record(&mut world).size_declared_on = Some(Uid::new("the earlier StatefulSet"));
     declare(&mut world, 3);
-    assert!(matches!(settle(LIMITS, &mut world), Some(Act::Scale(_, Size { now: 5, wanted: 5 }))));
+    assert!(matches!(settle(LIMITS, &mut world), Some(Action::Scale(_, Size { now: 5, wanted: 5 }))));
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn scale_in_that_an_older_coordinator_began_goes_on() {
     let mut world = healthy(&[0, 1, 2, 3, 4], 5);
     declare(&mut world, 3);
     kept_for(&mut world, 3);
-    assert!(matches!(settle(LIMITS, &mut world), Some(Act::WriteRecord(_, written)) if written.intent.is_some()));
+    assert!(matches!(settle(LIMITS, &mut world), Some(Action::WriteRecord(_, written)) if written.intent.is_some()));
 }
 
 #[test]
@@ -124,7 +124,7 @@ fn three_members_stay_unless_the_policy_has_a_lower_minimum() {
         let mut world = healthy(&[0, 1, 2], size);
         one_copy(&mut world);
         let mut allowed = world.clone();
-        assert!(matches!(settle(limits_of("{}"), &mut world), Some(Act::Scale(_, Size { now: 3, wanted: 3 }))));
+        assert!(matches!(settle(limits_of("{}"), &mut world), Some(Action::Scale(_, Size { now: 3, wanted: 3 }))));
         assert!(message(&mut world, SIZE_REFUSED).contains(&format!("set `scale.bounds.min` to {size}")));
 
         settle(limits_of("{ scale: { bounds: { min: 1 } } }"), &mut allowed);

@@ -2,10 +2,9 @@
 
 use crate::world::*;
 use policies::decide::{Limits, SIZE_REFUSED, without_majority};
-use policies::digests::Digests;
-use policies::document::{DocumentStatus, Kept, StatusCondition, Truth};
-use policies::plan::{Act, Rule, Verdict};
-use policies::world::{Size, World};
+use policies::plan::{Action, Rule, Verdict};
+use policies::world::digests::Digests;
+use policies::world::{DocumentStatus, Kept, ObservedState, Size, StatusCondition, Truth};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::OperationId;
 use protocol::rebuild::RebuildStage;
@@ -17,7 +16,7 @@ fn a_set_gets_the_size_that_the_document_asks_for_whatever_somebody_set_there() 
     for stands in [3, 6] {
         let mut world = healthy(&[0, 1, 2], stands);
         asks(&mut world, 4);
-        assert!(matches!(plan(&world).act, Some(Act::Scale(_, Size { now: 4, .. }))), "{:?}", plan(&world));
+        assert!(matches!(plan(&world).act, Some(Action::Scale(_, Size { now: 4, .. }))), "{:?}", plan(&world));
     }
 }
 
@@ -26,9 +25,9 @@ fn a_document_may_ask_for_as_many_as_the_policy_allows_and_no_more() {
     let limits = Limits { max: 5, ..LIMITS };
     let mut world = healthy(&[0, 1, 2], 3);
     asks(&mut world, 5);
-    assert!(matches!(plan_under(limits, &world).act, Some(Act::Scale(_, Size { now: 5, .. }))));
+    assert!(matches!(plan_under(limits, &world).act, Some(Action::Scale(_, Size { now: 5, .. }))));
     asks(&mut world, 6);
-    let Some(Act::WriteRecord(_, written)) = plan_under(limits, &world).act else { panic!("it is not refused") };
+    let Some(Action::WriteRecord(_, written)) = plan_under(limits, &world).act else { panic!("it is not refused") };
     assert!(written.condition(SIZE_REFUSED).is_some_and(|said| said.message.contains("at most 5")));
 }
 
@@ -94,7 +93,7 @@ fn a_size_that_the_document_may_not_have_ends_nothing_and_is_told_until_it_is_wi
     asks(&mut world, 2);
     written(&mut world);
     assert!(record(&mut world).condition(SIZE_REFUSED).is_some_and(|said| said.message.contains("at least 3")));
-    let Some(Act::Tell(_, _, status)) = plan(&world).act else { panic!("{:?}", plan(&world)) };
+    let Some(Action::Tell(_, _, status)) = plan(&world).act else { panic!("{:?}", plan(&world)) };
     assert!(status.conditions.iter().any(|one| one.kind == SIZE_REFUSED && one.status == Truth::True));
     world.document.as_mut().expect("there").status = Some(*status);
     assert_eq!(plan(&world).act, None, "it is told once");
@@ -107,8 +106,8 @@ fn a_size_that_the_document_may_not_have_ends_nothing_and_is_told_until_it_is_wi
 fn a_document_tells_who_serves_and_what_is_under_way_and_when_a_condition_changed() {
     let mut world = healthy(&[0, 1, 2], 3);
     asks(&mut world, 3);
-    let told = |world: &World| match plan(world).act {
-        Some(Act::Tell(_, _, status)) => *status,
+    let told = |world: &ObservedState| match plan(world).act {
+        Some(Action::Tell(_, _, status)) => *status,
         other => panic!("nothing is told: {other:?}"),
     };
     let mut first = told(&world);
@@ -139,14 +138,14 @@ fn a_document_that_cannot_be_read_says_so_and_the_set_keeps_its_size() {
     asks(&mut world, 3);
     let document = world.document.as_mut().expect("there");
     (document.size, document.faults) = (None, Some("line 3: spec.members is `many`".to_owned()));
-    let Some(Act::Tell(_, _, status)) = plan(&world).act else { panic!("{:?}", plan(&world)) };
+    let Some(Action::Tell(_, _, status)) = plan(&world).act else { panic!("{:?}", plan(&world)) };
     let rendered = status.conditions.iter().find(|one| one.kind == "Rendered").expect("told");
     assert_eq!((rendered.status, rendered.reason.as_str()), (Truth::False, "Unreadable"));
     assert!(rendered.message.contains("line 3"));
 }
 
 /// A size was refused for this.
-fn was_refused(world: &mut World, rule: Rule) {
+fn was_refused(world: &mut ObservedState, rule: Rule) {
     let (kind, reason) = (SIZE_REFUSED.to_owned(), rule.word().to_owned());
     record(world).say(Condition { kind, status: true, reason, message: String::new(), approval: None });
 }
@@ -167,9 +166,9 @@ fn a_size_that_gave_way_to_a_roll_is_refused_until_that_is_over_and_every_other_
     assert_eq!([refused(Rule::Bounds, true), refused(Rule::Bounds, false)], [false, false]);
 }
 
-fn rewritten_by_size(world: &World) -> Option<protocol::record::ClusterRecord> {
+fn rewritten_by_size(world: &ObservedState) -> Option<protocol::record::ClusterState> {
     match plan(world).act {
-        Some(Act::WriteRecord(_, record)) => Some(*record),
+        Some(Action::WriteRecord(_, record)) => Some(*record),
         _ => None,
     }
 }
@@ -181,7 +180,7 @@ fn while_members_run_two_release_lines_a_document_gets_no_more_pods_and_may_have
         runs(&mut world, 0, "4.1.10");
         runs(&mut world, 1, "5.0.9");
         asks(&mut world, asked);
-        assert_eq!(matches!(plan(&world).act, Some(Act::Scale(..))), scales, "{asked}: {:?}", plan(&world));
+        assert_eq!(matches!(plan(&world).act, Some(Action::Scale(..))), scales, "{asked}: {:?}", plan(&world));
     }
 }
 
@@ -220,8 +219,8 @@ fn who_is_beyond_the_set_already_leaves_as_its_pod_ends_where_the_document_asks_
 }
 
 /// What a document is told under this type.
-fn told(world: &World, kind: &str) -> Option<(Truth, String)> {
-    let Some(Act::Tell(_, _, status)) = without_majority(world).expect("coordinates").act else {
+fn told(world: &ObservedState, kind: &str) -> Option<(Truth, String)> {
+    let Some(Action::Tell(_, _, status)) = without_majority(world).expect("coordinates").act else {
         panic!("nothing is told")
     };
     let said = |one: StatusCondition| (one.status, one.reason);
@@ -253,7 +252,7 @@ fn a_document_names_the_fields_that_are_not_applied_and_tells_to_render_it_to_wh
     world.set.document = Some(Digests::read("grace=0,heap=0,image=2"));
     for kept in Kept::ALL {
         world.document.as_mut().expect("there").kept = kept;
-        let Some(Act::Tell(_, _, status)) = without_majority(&world).expect("coordinates").act else {
+        let Some(Action::Tell(_, _, status)) = without_majority(&world).expect("coordinates").act else {
             panic!("nothing is told")
         };
         let remedy = format!("`pilot render --document={} -f FILE", kept.word());
@@ -268,7 +267,7 @@ fn a_document_tells_that_a_roll_stops_at_a_member_whose_new_pod_does_not_come_up
     asks(&mut world, 3);
     outdated(&mut world, &[2]);
     written(&mut world);
-    let reason = |world: &World| told(world, "Progressing").map(|(_, reason)| reason).unwrap_or_default();
+    let reason = |world: &ObservedState| told(world, "Progressing").map(|(_, reason)| reason).unwrap_or_default();
     let pod = world.pods.get_mut(&name(2)).expect("there");
     pod.stuck = Some("its image cannot be had".to_owned());
     assert_eq!(reason(&world), "Operation", "it is still its old pod");
@@ -307,5 +306,5 @@ fn fewer_members_are_not_followed_before_it_is_known_whether_they_are_enough() {
     for ordinal in 0..6 {
         pilot(&mut world, ordinal).database.replication = None;
     }
-    assert!(!matches!(plan(&world).act, Some(Act::Scale(..))), "{:?}", plan(&world));
+    assert!(!matches!(plan(&world).act, Some(Action::Scale(..))), "{:?}", plan(&world));
 }

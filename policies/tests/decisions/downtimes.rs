@@ -2,8 +2,8 @@
 
 use crate::voters::Cluster;
 use crate::world::*;
+use policies::assess::downtime::Downtimes;
 use policies::database::mongodb::{CAPABILITIES, TRAITS, VERSION_RULES};
-use policies::internal::down::Downtimes;
 use protocol::database::DatabasePhase;
 use protocol::time::Timestamp;
 

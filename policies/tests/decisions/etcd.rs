@@ -2,20 +2,20 @@
 
 use crate::voters::{Cluster, serving};
 use crate::world::*;
+use policies::assess::evictions::holds_evictions;
 use policies::database::etcd::{CAPABILITIES, TRAITS, VERSION_RULES};
-use policies::holds_evictions;
+use policies::plan::record::DATA_LOST;
 use policies::plan::{Plan, Rule};
-use policies::replace::DATA_LOST;
-use policies::world::World;
+use policies::world::ObservedState;
 use protocol::admin::{AdminReport, Goal};
 use protocol::backup::{Action, BackupReport, BackupsRecord, StepStatus, Summary, Task, Work};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
-use protocol::internal::command::AdminCommand;
-use protocol::internal::operation::OperationKind;
 use protocol::named_call::{Maintenance, MaintenanceScope, NamedCall};
+use protocol::order::command::AdminCommand;
 use protocol::order::{OrderKind, OrderName};
 use protocol::record::IntentKind;
+use protocol::record::operation::OperationKind;
 use protocol::restore::{BackupDetails, Restore, RestoreStep};
 use protocol::upgrade_pause::UpgradePause;
 use protocol::view::Liveness;
@@ -25,7 +25,7 @@ const UPGRADE_PAUSED: &str = "UpgradePaused";
 const NOW: u64 = 1_000;
 
 impl Cluster {
-    fn of(world: World) -> Self {
+    fn of(world: ObservedState) -> Self {
         Self::new(world, &TRAITS, CAPABILITIES, VERSION_RULES)
     }
 

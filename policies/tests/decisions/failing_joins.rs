@@ -2,12 +2,12 @@
 
 use crate::world::*;
 use policies::decide::JOIN_FAILING;
-use policies::world::World;
+use policies::world::ObservedState;
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::OperationId;
 
 /// A join of member 3, whose pilot reports this many failures of this operation.
-fn failing(operation: &str, failures: u32) -> World {
+fn failing(operation: &str, failures: u32) -> ObservedState {
     let mut world = healthy(&[0, 1, 2], 4);
     newcomer(&mut world, 3, VolumeState::Empty);
     joining(&mut world, 3);
@@ -19,8 +19,8 @@ fn failing(operation: &str, failures: u32) -> World {
 }
 
 /// The condition's message after the coordinator's next step.
-fn condition_after_a_step(world: &mut World) -> Option<String> {
-    if let Some(policies::plan::Act::WriteRecord(_, next)) = plan(world).act {
+fn condition_after_a_step(world: &mut ObservedState) -> Option<String> {
+    if let Some(policies::plan::Action::WriteRecord(_, next)) = plan(world).act {
         *record(world) = *next;
     }
     record(world).condition(JOIN_FAILING).map(|condition| condition.message.clone())
@@ -32,7 +32,7 @@ fn second_failure_sets_the_condition_once() {
     let mut world = failing("9-join", 2);
     let message = condition_after_a_step(&mut world).expect("set");
     assert!(message.starts_with(&format!("{} has failed to bootstrap 2 times", name(3))), "{message}");
-    assert!(!matches!(plan(&world).act, Some(policies::plan::Act::WriteRecord(..))));
+    assert!(!matches!(plan(&world).act, Some(policies::plan::Action::WriteRecord(..))));
 }
 
 #[test]

@@ -4,9 +4,9 @@ use crate::log_archive::{NOW, backed_up, backups, task};
 use crate::voters::Cluster;
 use crate::world::*;
 use policies::plan::Rule;
-use protocol::internal::health::MemberHealth;
-use protocol::internal::import_claim::ImportStage::{self, CutOver, Import};
-use protocol::internal::import_claim::{Answer, ImportClaim, ImportReport};
+use protocol::health::MemberHealth;
+use protocol::record::import_claim::ImportStage::{CutOver, Import};
+use protocol::record::import_claim::{Answer, ImportClaim, ImportReport, ImportStage};
 use protocol::request::PAUSE;
 use serde_json::json;
 

@@ -2,9 +2,9 @@
 
 use crate::world::*;
 use policies::decide::{Limits, SIZE_REFUSED, decide};
-use policies::plan::{Act, Plan, Rule, Verdict};
-use policies::replace::DATA_LOST;
-use policies::world::World;
+use policies::plan::record::DATA_LOST;
+use policies::plan::{Action, Plan, Rule, Verdict};
+use policies::world::ObservedState;
 use protocol::database::{DatabasePhase, RingStatus, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, OperationId, Uid, Voter};
@@ -117,7 +117,7 @@ fn data_whose_identity_was_never_heard_is_moved_aside_if_this_clusters_join_bega
 
 #[test]
 fn who_left_or_whose_join_was_given_up_joins_anew_although_its_pilot_has_forgotten_whose_data_lies_there() {
-    let happened: [fn(&mut World); 2] =
+    let happened: [fn(&mut ObservedState); 2] =
         [|world| retired(world, 3, "4-leave"), |world| drop(record(world).abandoned.insert(name(3), claim(3)))];
     for happens in happened {
         let mut world = healthy(&[0, 1, 2], 4);
@@ -142,8 +142,8 @@ fn what_a_join_began_is_moved_aside_when_its_pilot_has_lost_its_memory_and_nobod
     let operation = OperationId::new("8-join-c-3");
     let kind = IntentKind::Join { joiner: voter(3), move_aside: None };
     record(&mut world).intent = Some(Intent { operation: operation.clone(), begun: EPOCH, kind });
-    let ordered = |world: &World| match plan(world).act {
-        Some(Act::Order { kind: OrderKind::Join { move_aside, .. }, .. }) => move_aside,
+    let ordered = |world: &ObservedState| match plan(world).act {
+        Some(Action::Order { kind: OrderKind::Join { move_aside, .. }, .. }) => move_aside,
         other => {
             assert_eq!(other, None);
             None
@@ -196,7 +196,7 @@ fn what_a_joiners_pilot_says_of_old_data_is_not_believed_while_nobody_else_has_w
         assert!(waits_for(&plan(&world), Rule::UnknownDataStays), "{data:?}");
         pilot(&mut world, 4).database.volume = Some(VolumeState::Holds(identity(42)));
         match plan(&world).act {
-            Some(Act::Order { kind: OrderKind::Join { move_aside, .. }, .. }) => assert_eq!(move_aside, Some(data)),
+            Some(Action::Order { kind: OrderKind::Join { move_aside, .. }, .. }) => assert_eq!(move_aside, Some(data)),
             other => panic!("{data:?}: {other:?}"),
         }
     }
@@ -212,7 +212,7 @@ fn a_joiner_that_ended_while_only_some_saw_it_own_data_starts_again_on_it() {
         pilot(&mut world, n).ring = Some(ring(&[0, 1, 2, 42]).into());
         sees(&mut world, n, 42, |line| (line.status, line.up) = (status, Some(false)));
     }
-    assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::Join { move_aside: None, .. }, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::Join { move_aside: None, .. }, .. })));
 }
 
 #[test]
@@ -245,7 +245,7 @@ fn a_joiner_becomes_a_member_only_when_peers_see_it_normal_and_up() {
         pilot(&mut world, n).ring = Some(ring(&[0, 1, 2, 3]).into());
     }
     match plan(&world).act {
-        Some(Act::WriteRecord(_, record)) => {
+        Some(Action::WriteRecord(_, record)) => {
             assert!(record.members.contains_key(&name(3)));
             assert!(record.roster.contains(&voter(3)));
             assert_eq!(record.intent, None);
@@ -291,7 +291,7 @@ fn a_member_that_does_not_count_yet_is_counted_before_and_during_the_leave_of_an
         assert_eq!(record(&mut world).roster, [voter(0), voter(1), voter(2), voter(3)], "{leaver:?} leaves");
         assert_eq!(record(&mut world).intent.is_some(), leaver.is_some(), "nothing else has changed");
     }
-    let counts = |world: &mut World| {
+    let counts = |world: &mut ObservedState| {
         written(world);
         record(world).roster.contains(&voter(1))
     };
@@ -385,7 +385,7 @@ fn a_joiner_that_came_to_own_data_and_lost_it_before_anybody_recorded_that_is_a_
     for n in 0..3 {
         sees(&mut begun, n, 3, |line| line.status = RingStatus::Joining);
     }
-    assert!(matches!(plan(&begun).act, Some(Act::Order { .. })), "it owned nothing yet, and begins anew");
+    assert!(matches!(plan(&begun).act, Some(Action::Order { .. })), "it owned nothing yet, and begins anew");
     written(&mut world);
     assert_eq!(record(&mut world).intent, None);
     assert_eq!(record(&mut world).members.get(&name(3)).map(|m| m.identity.clone()), Some(identity(3)));
@@ -443,7 +443,7 @@ fn a_joiner_that_lost_its_disk_as_it_had_joined_is_nobody_else_before_its_peers_
     let mut world = healthy(&[0, 1, 2], 4);
     newcomer(&mut world, 3, VolumeState::Empty);
     joining(&mut world, 3);
-    assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::Join { .. }, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::Join { .. }, .. })));
     for n in 0..3 {
         pilot(&mut world, n).ring = Some(ring(&[0, 1, 2, 3]).into());
     }
@@ -529,7 +529,7 @@ fn a_joiner_whose_start_failed_is_ordered_again() {
     newcomer(&mut world, 3, VolumeState::Empty);
     joining(&mut world, 3);
     pilot(&mut world, 3).mesh.obeyed = Some((OperationId::new("9-join"), OrderName::Join));
-    assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::Join { .. }, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::Join { .. }, .. })));
     pilot(&mut world, 3).database.wants_start = false;
     assert!(plan(&world).act.is_none(), "while it tries, it is not told again");
 }
@@ -546,13 +546,13 @@ fn the_epoch_is_stamped_on_the_record_and_then_on_the_set_before_anything_else()
     let mut world = healthy(&[0, 1, 2], 2);
     world.epoch = Epoch(6);
     match plan(&world).act {
-        Some(Act::WriteRecord(_, written)) => {
+        Some(Action::WriteRecord(_, written)) => {
             assert_eq!(written.epoch, Epoch(6));
             *record(&mut world) = *written;
         }
         other => panic!("{other:?}"),
     }
-    assert!(matches!(plan(&world).act, Some(Act::StampSet(target)) if target.epoch() == Epoch(6)));
+    assert!(matches!(plan(&world).act, Some(Action::StampSet(target)) if target.epoch() == Epoch(6)));
 }
 
 #[test]
@@ -572,7 +572,7 @@ fn a_size_beyond_the_most_members_is_set_back_with_the_rule_on_record_and_one_at
         newcomer(&mut world, 4, VolumeState::Empty);
         let plan = plan_within(Limits { min: 1, max, ..LIMITS }, &mut world);
         assert_eq!(intent_of(&plan).is_some(), joins, "at most {max}: {plan:?}");
-        assert_eq!(matches!(plan.act, Some(Act::Scale(_, size)) if size == plainly(3)), !joins, "{plan:?}");
+        assert_eq!(matches!(plan.act, Some(Action::Scale(_, size)) if size == plainly(3)), !joins, "{plan:?}");
         let said = plan.reasons.iter().any(|r| r.verdict == Verdict::Refuse && r.rule == Rule::Bounds);
         assert_eq!(said, !joins);
         let condition = record(&mut world).conditions.iter().find(|c| c.kind == SIZE_REFUSED).cloned();
@@ -592,7 +592,7 @@ fn whoever_founds_does_so_on_the_claim_that_was_named_and_is_the_first_member_wh
     newcomer(&mut world, 0, VolumeState::Empty);
     let kind = IntentKind::Form { founder: voter(0) };
     record(&mut world).intent = Some(Intent { operation: OperationId::new("1-form"), begun: EPOCH, kind });
-    assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::Found { .. }, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::Found { .. }, .. })));
     let mut another = world.clone();
     pilot(&mut another, 0).about.claim = Some(claim(7));
     assert!(waits_for(&plan(&another), Rule::FoundOnce), "{:?}", plan(&another));
@@ -728,7 +728,7 @@ fn half_of_the_members_are_not_most_of_them() {
 
 #[test]
 fn what_a_joiner_finds_is_moved_aside_only_where_it_is_nobodys() {
-    let ordered = |change: fn(&mut World)| {
+    let ordered = |change: fn(&mut ObservedState)| {
         let mut world = healthy(&[0, 1, 2], 4);
         newcomer(&mut world, 3, VolumeState::Empty);
         joining(&mut world, 3);
@@ -738,11 +738,11 @@ fn what_a_joiner_finds_is_moved_aside_only_where_it_is_nobodys() {
         holds(&mut world, 3, "5.0.9");
         change(&mut world);
         match plan(&world).act {
-            Some(Act::Order { kind: OrderKind::Join { move_aside, .. }, .. }) => move_aside,
+            Some(Action::Order { kind: OrderKind::Join { move_aside, .. }, .. }) => move_aside,
             other => panic!("{other:?}"),
         }
     };
-    fn finds(world: &mut World, volume: VolumeState) {
+    fn finds(world: &mut ObservedState, volume: VolumeState) {
         pilot(world, 3).database.volume = Some(volume);
     }
     fn begun() -> OperationId {
@@ -776,7 +776,7 @@ fn a_member_whose_volume_was_bound_to_another_claim_counts_there_as_soon_as_its_
     written(&mut world);
     assert_eq!(record(&mut world).roster, [voter(0), voter(1), there]);
 
-    type Change = fn(&mut World);
+    type Change = fn(&mut ObservedState);
     let cases: [(&str, Change); 4] = [
         ("it does not serve", |world| pilot(world, 2).database.phase = DatabasePhase::Starting),
         ("it is somebody else", |world| pilot(world, 2).database.identity = Some(identity(7))),
@@ -795,7 +795,7 @@ fn a_new_pod_of_an_older_template_is_made_anew_before_it_joins() {
     let mut world = healthy(&[0, 1, 2], 4);
     newcomer(&mut world, 3, VolumeState::Empty);
     outdated(&mut world, &[3]);
-    assert!(matches!(plan(&world).act, Some(Act::Evict(target)) if target.name() == "c-3"));
+    assert!(matches!(plan(&world).act, Some(Action::Evict(target)) if target.name() == "c-3"));
     world.set.rolls_itself = true;
     assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Join { .. })), "the set's controller does that");
 }

@@ -3,10 +3,10 @@
 use crate::log_archive::{NOW, backed_up, backups, surveys};
 use crate::voters::Cluster;
 use crate::world::*;
+use protocol::backup::protection::Protection;
 use protocol::backup::{Action, BackupReport, StepStatus, Summary, Task, Work};
 use protocol::database::DatabasePhase;
 use protocol::id::OperationId;
-use protocol::internal::protection::Protection;
 use protocol::restore::{BackupDetails, Restore, RestoreStep};
 
 const CLOSED_AT: u64 = 5_000_000;

@@ -2,8 +2,8 @@
 
 use crate::world::*;
 use policies::decide::{Limits, SIZE_REFUSED};
-use policies::plan::{Act, ClaimMarks, Rule, Verdict};
-use policies::world::{Size, World};
+use policies::plan::{Action, ClaimMarks, Rule, Verdict};
+use policies::world::{ObservedState, Size};
 use protocol::database::{DatabasePhase, RingStatus, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, OperationId};
@@ -19,7 +19,7 @@ fn one_that_stayed_after_its_leave_and_is_wanted_again_is_told_to_end() {
     pilot(&mut world, 3).database.identity = Some(identity(3));
     pilot(&mut world, 3).database.phase = DatabasePhase::Left;
     pilot(&mut world, 3).database.wants_start = false;
-    let Some(Act::Order { operation, kind: OrderKind::EndAfterLeave, .. }) = plan(&world).act else {
+    let Some(Action::Order { operation, kind: OrderKind::EndAfterLeave, .. }) = plan(&world).act else {
         panic!("it is not told: {:?}", plan(&world));
     };
     pilot(&mut world, 3).mesh.obeyed = Some((operation, OrderName::EndAfterLeave));
@@ -28,14 +28,14 @@ fn one_that_stayed_after_its_leave_and_is_wanted_again_is_told_to_end() {
 
 #[test]
 fn whose_pod_ended_before_it_left_is_brought_back_whatever_is_under_way() {
-    let nothing = |_: &mut World| {};
-    let it_leaves = |world: &mut World| broke_off(world, 4);
-    let one_restarts = |world: &mut World| restarting(world);
+    let nothing = |_: &mut ObservedState| {};
+    let it_leaves = |world: &mut ObservedState| broke_off(world, 4);
+    let one_restarts = |world: &mut ObservedState| restarting(world);
     for under_way in [nothing, it_leaves, one_restarts] {
         let mut world = healthy(&[0, 1, 2, 3, 4], 4);
         one_copy(&mut world);
         under_way(&mut world);
-        assert!(!matches!(plan(&world).act, Some(Act::Scale(..))), "as long as it has a pod it may leave");
+        assert!(!matches!(plan(&world).act, Some(Action::Scale(..))), "as long as it has a pod it may leave");
         world.pods.remove(&name(4));
         world.pilots.remove(&name(4));
         sees(&mut world, 0, 4, |line| (line.status, line.up) = (RingStatus::Shutdown, Some(false)));
@@ -126,14 +126,14 @@ fn of_several_surplus_members_the_highest_ordinal_leaves_first_also_beyond_nine(
 #[test]
 fn a_scale_in_below_the_replication_factor_is_recorded_then_undone_and_nobody_leaves() {
     let mut world = healthy(&[0, 1, 2], 2);
-    let Some(Act::WriteRecord(_, written)) = plan(&world).act else {
+    let Some(Action::WriteRecord(_, written)) = plan(&world).act else {
         panic!("the refusal is recorded first");
     };
     assert!(written.conditions.iter().any(|c| c.kind == SIZE_REFUSED && c.status));
     assert_eq!(written.intent, None);
     *record(&mut world) = *written;
     let plan = plan(&world);
-    assert!(matches!(plan.act, Some(Act::Scale(_, Size { now: 3, .. }))));
+    assert!(matches!(plan.act, Some(Action::Scale(_, Size { now: 3, .. }))));
     assert!(plan.reasons.iter().any(|r| r.verdict == Verdict::Refuse && r.rule == Rule::ReplicasKeepHomes));
 }
 
@@ -152,7 +152,7 @@ fn a_terminating_member_that_is_wanted_is_told_to_return() {
     world.pods.get_mut(&name(1)).expect("there").terminating = true;
     pilot(&mut world, 1).database.terminating = true;
     match plan(&world).act {
-        Some(Act::Order { to, kind: OrderKind::EndAndReturn, .. }) => assert_eq!(to, name(1)),
+        Some(Action::Order { to, kind: OrderKind::EndAndReturn, .. }) => assert_eq!(to, name(1)),
         other => panic!("{other:?}"),
     }
 }
@@ -164,8 +164,8 @@ fn of_several_that_end_at_once_one_returns_after_the_other_and_that_holds_nothin
         world.pods.get_mut(&name(n)).expect("there").terminating = true;
         pilot(&mut world, n).database.terminating = true;
     }
-    let told = |world: &World| match plan(world).act {
-        Some(Act::Order { to, kind: OrderKind::EndAndReturn, .. }) => Some(to),
+    let told = |world: &ObservedState| match plan(world).act {
+        Some(Action::Order { to, kind: OrderKind::EndAndReturn, .. }) => Some(to),
         Some(_) | None => None,
     };
     assert_eq!(told(&world), Some(name(0)));
@@ -184,7 +184,7 @@ fn of_several_that_end_at_once_one_returns_after_the_other_and_that_holds_nothin
         assert_eq!(told(world), next, "{case}");
     }
     world.claims.get_mut(&name(2)).expect("there").identity = None;
-    assert!(matches!(plan(&world).act, Some(Act::MarkClaim(..))));
+    assert!(matches!(plan(&world).act, Some(Action::MarkClaim(..))));
 }
 
 #[test]
@@ -193,9 +193,9 @@ fn a_member_that_obeyed_an_earlier_ending_is_told_again_in_the_next() {
     world.pods.get_mut(&name(1)).expect("there").terminating = true;
     pilot(&mut world, 1).database.terminating = true;
     pilot(&mut world, 1).mesh.obeyed = Some((OperationId::new("9-return"), OrderName::EndAndReturn));
-    assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::EndAndReturn, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAndReturn, .. })));
     pilot(&mut world, 1).database.phase = DatabasePhase::Draining;
-    assert!(!matches!(plan(&world).act, Some(Act::Order { .. })));
+    assert!(!matches!(plan(&world).act, Some(Action::Order { .. })));
 }
 
 #[test]
@@ -206,7 +206,7 @@ fn a_claim_touched_by_an_operation_carries_our_epoch_before_anything_is_aimed_at
     claim.object.stamp = Epoch(4);
     let (cluster, identity) = (ClusterId::new("k"), claim.identity.clone());
     match plan(&world).act {
-        Some(Act::MarkClaim(_, marks)) => assert_eq!(marks, ClaimMarks { cluster, identity, retired: false }),
+        Some(Action::MarkClaim(_, marks)) => assert_eq!(marks, ClaimMarks { cluster, identity, retired: false }),
         other => panic!("{other:?}"),
     }
 }
@@ -220,7 +220,7 @@ fn a_leave_is_granted_once_and_then_only_watched() {
         record(&mut world).intent.as_ref().map(|i| &i.kind),
         Some(IntentKind::Leave { granted: true, .. })
     ));
-    assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::Leave { .. }, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::Leave { .. }, .. })));
     pilot(&mut world, 3).mesh.obeyed = Some((OperationId::new("9-leave"), OrderName::Leave));
     pilot(&mut world, 3).database.phase = DatabasePhase::Leaving;
     assert!(waits_for(&plan(&world), Rule::PeersDecide));
@@ -248,7 +248,7 @@ fn a_granted_leave_of_who_serves_is_withdrawn_only_where_it_is_needed_and_no_ord
     leaving(&mut world, 3);
     written(&mut world);
     world.set.replicas = 4;
-    assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::Leave { .. }, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::Leave { .. }, .. })));
     for n in 0..4 {
         pilot(&mut world, n).database.replication = Some(4);
     }
@@ -287,7 +287,7 @@ fn a_granted_leave_is_withdrawn_where_too_few_would_stay_and_its_leaver_is_held_
     written(&mut world);
     assert_eq!(record(&mut world).intent, None, "nobody else would let it start, and it is needed");
 
-    type Change = fn(&mut World);
+    type Change = fn(&mut ObservedState);
     let begun: [(&str, Change); 6] = [
         ("its database was started in this pod", |world| pilot(world, 3).database.phase = DatabasePhase::Restarting),
         ("its pod ends", |world| pilot(world, 3).database.terminating = true),
@@ -335,7 +335,7 @@ fn a_member_seen_gone_that_cannot_start_any_more_is_told_to_end_and_then_retired
         let mut starts = world.clone();
         pilot(&mut starts, 3).database.phase = DatabasePhase::Starting;
         assert_eq!(plan(&starts).act, None, "it may come up as a member");
-        assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::EndAfterLeave, .. })));
+        assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAfterLeave, .. })));
         pilot(&mut world, 3).database.phase = DatabasePhase::Stopped;
         written(&mut world);
         assert!(record(&mut world).retired.contains_key(&identity(3)));
@@ -353,7 +353,7 @@ fn a_leave_is_done_when_peers_say_so_and_not_when_the_leaver_says_so() {
         pilot(&mut world, n).ring = Some(ring(&[0, 1, 2]).into());
     }
     match plan(&world).act {
-        Some(Act::WriteRecord(_, record)) => {
+        Some(Action::WriteRecord(_, record)) => {
             assert!(record.retired.contains_key(&identity(3)));
             assert!(!record.members.contains_key(&name(3)));
             assert!(record.intent.is_some(), "the pod and the size still have to follow");
@@ -387,7 +387,11 @@ fn the_pod_of_who_has_left_stays_until_its_leave_is_over() {
     record(&mut world).members.remove(&name(3));
     world.claims.remove(&name(3));
     pilot(&mut world, 3).database.phase = DatabasePhase::Left;
-    assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::EndAfterLeave, .. })), "{:?}", plan(&world));
+    assert!(
+        matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAfterLeave, .. })),
+        "{:?}",
+        plan(&world)
+    );
     record(&mut world).intent = None;
     assert_eq!(scaled(&mut world), plainly(3));
 }
@@ -417,7 +421,11 @@ fn one_whose_database_ended_by_itself_after_its_leave_is_told_to_end_before_the_
     let left = pilot(&mut world, 4);
     (left.database.phase, left.mesh.obeyed) = (DatabasePhase::Stopped, Some((operation.clone(), OrderName::Leave)));
     retired(&mut world, 4, "9-leave");
-    assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::EndAfterLeave, .. })), "{:?}", plan(&world));
+    assert!(
+        matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAfterLeave, .. })),
+        "{:?}",
+        plan(&world)
+    );
     pilot(&mut world, 4).mesh.obeyed = Some((operation, OrderName::EndAfterLeave));
     assert_eq!(rewritten(&plan(&world)).map(|record| record.intent.is_none()), Some(true), "{:?}", plan(&world));
 }
@@ -432,7 +440,11 @@ fn one_that_is_given_a_part_again_after_its_leave_hands_that_over_before_it_is_t
     pilot(&mut world, 3).database.phase = DatabasePhase::Leaving;
     assert!(waits_for(&plan(&world), Rule::PeersDecide), "{:?}", plan(&world));
     pilot(&mut world, 3).database.phase = DatabasePhase::Left;
-    assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::EndAfterLeave, .. })), "{:?}", plan(&world));
+    assert!(
+        matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAfterLeave, .. })),
+        "{:?}",
+        plan(&world)
+    );
 }
 
 #[test]
@@ -448,7 +460,7 @@ fn members_whose_pods_end_together_leave_in_turn_while_the_size_is_kept() {
         assert_eq!(scaled(&mut world), Size { now: size, wanted: after });
         written(&mut world);
         let next = plan(&world);
-        assert!(!matches!(next.act, Some(Act::Order { kind: OrderKind::EndAndReturn, .. })), "{next:?}");
+        assert!(!matches!(next.act, Some(Action::Order { kind: OrderKind::EndAndReturn, .. })), "{next:?}");
         assert!(
             matches!(intent_of(&next), Some(IntentKind::Leave { leaver, granted: true, .. }) if leaver == voter(size - 1))
         );
@@ -466,7 +478,7 @@ fn after_a_size_that_was_a_slip_those_that_stay_return_one_by_one_before_anybody
         sized(&mut world);
         assert_eq!(world.set.wanted(), wanted);
         assert!(
-            matches!(plan(&world).act, Some(Act::Order { to, kind: OrderKind::EndAndReturn, .. }) if to == name(1))
+            matches!(plan(&world).act, Some(Action::Order { to, kind: OrderKind::EndAndReturn, .. }) if to == name(1))
         );
         world.told_to_return.insert(name(1));
         assert_eq!(plan(&world).act, None, "the others serve on");
@@ -484,7 +496,7 @@ fn who_is_to_leave_next_is_not_restarted_when_the_first_has_left_and_its_pod_is_
     world.pilots.remove(&name(4));
     world.pods.get_mut(&name(3)).expect("a pod").terminating = true;
     pilot(&mut world, 3).database.terminating = true;
-    assert!(!matches!(plan(&world).act, Some(Act::Order { .. })), "{:?}", plan(&world));
+    assert!(!matches!(plan(&world).act, Some(Action::Order { .. })), "{:?}", plan(&world));
 }
 
 #[test]
@@ -523,7 +535,7 @@ fn a_size_that_the_api_refuses_keeps_nobody_else_waiting() {
     world.set.replicas = 4;
     let set = world.set.object.uid.clone();
     world.sizes_refused.insert(set, "denied by a webhook".to_owned());
-    assert!(!matches!(plan(&world).act, Some(Act::Scale(..))), "{:?}", plan(&world));
+    assert!(!matches!(plan(&world).act, Some(Action::Scale(..))), "{:?}", plan(&world));
     assert!(plan(&world).act.is_some(), "{:?}", plan(&world));
 }
 
@@ -541,14 +553,18 @@ fn one_that_ends_does_not_wait_for_another_one_that_is_away_for_long() {
     let mut world = with_a_lost_disk();
     world.pods.get_mut(&name(1)).expect("there").terminating = true;
     pilot(&mut world, 1).database.terminating = true;
-    assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::EndAndReturn, .. })), "{:?}", plan(&world));
+    assert!(
+        matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAndReturn, .. })),
+        "{:?}",
+        plan(&world)
+    );
 }
 
 #[test]
 fn a_member_whose_container_ends_alone_is_told_to_return() {
     let mut world = healthy(&[0, 1, 2], 3);
     pilot(&mut world, 1).database.terminating = true;
-    assert!(matches!(plan(&world).act, Some(Act::Order { to, kind: OrderKind::EndAndReturn, .. }) if to == name(1)));
+    assert!(matches!(plan(&world).act, Some(Action::Order { to, kind: OrderKind::EndAndReturn, .. }) if to == name(1)));
 }
 
 #[test]
@@ -568,7 +584,7 @@ fn who_is_to_leave_later_returns_at_once_where_its_pod_alone_ends() {
     kept_for(&mut world, 3);
     world.pods.get_mut(&name(3)).expect("a pod").terminating = true;
     pilot(&mut world, 3).database.terminating = true;
-    assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::EndAndReturn, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAndReturn, .. })));
 }
 
 #[test]
@@ -599,7 +615,7 @@ fn a_member_that_is_wanted_again_before_its_grant_stays() {
     let mut world = healthy(&[0, 1, 2, 3], 4);
     leaving(&mut world, 3);
     match plan(&world).act {
-        Some(Act::WriteRecord(_, record)) => assert_eq!(record.intent, None),
+        Some(Action::WriteRecord(_, record)) => assert_eq!(record.intent, None),
         other => panic!("{other:?}"),
     }
 }
@@ -610,7 +626,11 @@ fn a_size_below_the_fewest_members_is_raised_back_with_the_rule_on_record_and_on
         let mut world = healthy(&[0, 1, 2, 3, 4], 4);
         let plan = plan_within(Limits { min, max: 100, ..LIMITS }, &mut world);
         assert_eq!(matches!(intent_of(&plan), Some(IntentKind::Leave { .. })), leaves, "at least {min}: {plan:?}");
-        assert_eq!(matches!(plan.act, Some(Act::Scale(_, Size { now: 5, .. }))), !leaves, "at least {min}: {plan:?}");
+        assert_eq!(
+            matches!(plan.act, Some(Action::Scale(_, Size { now: 5, .. }))),
+            !leaves,
+            "at least {min}: {plan:?}"
+        );
         let condition = record(&mut world).conditions.iter().find(|c| c.kind == SIZE_REFUSED).cloned();
         assert_eq!(condition.is_some_and(|c| c.reason == Rule::Bounds.word()), !leaves);
     }
@@ -643,7 +663,7 @@ fn who_leaves_is_not_told_to_return_although_its_pod_ends_and_is_wanted() {
     kept_for(&mut world, 3);
     world.pods.get_mut(&name(3)).expect("there").terminating = true;
     pilot(&mut world, 3).database.terminating = true;
-    assert!(!matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::EndAndReturn, .. })));
+    assert!(!matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAndReturn, .. })));
 }
 
 #[test]
@@ -660,7 +680,7 @@ fn a_leaver_that_is_not_heard_is_retired_only_when_its_pod_is_gone_as_well() {
 }
 
 /// Member 3 has left under this operation, which is not over.
-fn has_left(size: u32) -> World {
+fn has_left(size: u32) -> ObservedState {
     let mut world = healthy(&[0, 1, 2, 3], size);
     leaving(&mut world, 3);
     retired(&mut world, 3, "9-leave");
@@ -674,9 +694,9 @@ fn the_claim_of_who_has_left_is_marked_as_retired_and_a_new_one_under_its_name_i
     let mut world = has_left(3);
     let cluster = ClusterId::new("k");
     let marks = ClaimMarks { cluster, identity: Some(identity(3)), retired: true };
-    assert!(matches!(plan(&world).act, Some(Act::MarkClaim(_, marked)) if marked == marks));
+    assert!(matches!(plan(&world).act, Some(Action::MarkClaim(_, marked)) if marked == marks));
     world.claims.get_mut(&name(3)).expect("there").object.uid = claim(33);
-    assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::EndAfterLeave, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAfterLeave, .. })));
 }
 
 #[test]
@@ -690,7 +710,7 @@ fn after_a_leave_only_what_waits_for_the_word_is_told_to_end_and_the_pods_end_is
     assert!(waits_for(&plan(&world), Rule::LeaveByGrant));
     // Its launcher was told to end, and asks.
     pilot(&mut world, 3).database.terminating = true;
-    assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::EndAfterLeave, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAfterLeave, .. })));
 }
 
 #[test]
@@ -701,7 +721,7 @@ fn a_claim_that_is_going_or_is_another_one_is_not_stamped() {
         let claim = world.claims.get_mut(&name(3)).expect("there");
         claim.object.stamp = Epoch(4);
         change(claim);
-        matches!(plan(&world).act, Some(Act::MarkClaim(..)))
+        matches!(plan(&world).act, Some(Action::MarkClaim(..)))
     };
     assert!(stamps(|_| {}));
     assert!(!stamps(|claim| claim.terminating = true));

@@ -1,16 +1,17 @@
 //! The data of several members is lost at once, and with it, perhaps, the majority of those who decide.
 
 use crate::world::*;
+use policies::database::implied::electorate;
 use policies::decide::without_majority;
-use policies::plan::{Act, Rule};
-use policies::replace::{DATA_LOST, electorate};
-use policies::world::{Size, World};
+use policies::plan::record::DATA_LOST;
+use policies::plan::{Action, Rule};
+use policies::world::{ObservedState, Size};
 use protocol::database::{DatabasePhase, RingStatus, VolumeState};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid, Voter};
-use protocol::record::{Approval, ClusterRecord, IntentKind};
+use protocol::record::{Approval, ClusterState, IntentKind};
 
 /// Members 1 and 2 of three have nothing on their volumes any more, and 2 was taken out of the ring.
-fn two_of_three() -> World {
+fn two_of_three() -> ObservedState {
     let mut world = with_a_lost_disk();
     newcomer(&mut world, 1, VolumeState::Empty);
     marked(&mut world, 1);
@@ -20,7 +21,7 @@ fn two_of_three() -> World {
 }
 
 /// Their claims were deleted, too.
-fn with_their_claims(mut world: World, lost: &[u32]) -> World {
+fn with_their_claims(mut world: ObservedState, lost: &[u32]) -> ObservedState {
     for ordinal in lost {
         let other = another(*ordinal);
         let claim = world.claims.get_mut(&name(*ordinal)).expect("there");
@@ -34,21 +35,21 @@ fn another(ordinal: u32) -> Uid {
     Uid::new(format!("another-{ordinal}"))
 }
 
-fn approves(world: &mut World, ordinal: u32, operation: &str) {
+fn approves(world: &mut ObservedState, ordinal: u32, operation: &str) {
     world.claims.get_mut(&name(ordinal)).expect("there").approved = Some(OperationId::new(operation));
 }
 
-fn given_up(record: &ClusterRecord) -> Vec<(PilotName, DatabaseIdentity)> {
+fn given_up(record: &ClusterState) -> Vec<(PilotName, DatabaseIdentity)> {
     record.given_up.iter().map(|(name, identity)| (name.clone(), identity.clone())).collect()
 }
 
 /// Those whose promises count.
-fn counted(world: &World) -> Vec<Voter> {
+fn counted(world: &ObservedState) -> Vec<Voter> {
     electorate(world, &world.record.as_ref().expect("there").record)
 }
 
 /// What is told without a majority: the record after it.
-fn told(world: &World) -> Option<ClusterRecord> {
+fn told(world: &ObservedState) -> Option<ClusterState> {
     let plan = without_majority(world).expect("coordinates");
     rewritten(&plan).cloned()
 }
@@ -97,7 +98,7 @@ fn a_third_that_is_lost_after_the_word_was_given_for_two_needs_another_one() {
 
 #[test]
 fn nothing_is_given_up_before_those_that_are_left_serve_and_all_but_one_of_the_lost_are_out_of_their_ring() {
-    let refuses = |rule: Rule, change: fn(&mut World)| {
+    let refuses = |rule: Rule, change: fn(&mut ObservedState)| {
         let mut world = two_of_three();
         approves(&mut world, 1, "9-replace-c-1+c-2");
         change(&mut world);
@@ -147,7 +148,7 @@ fn that_the_majority_went_with_its_volumes_is_told_without_one_and_only_then() {
         after.awaited().map(|(_, awaited)| awaited.operation.as_str()).collect::<Vec<_>>(),
         ["9-repair-and-replace-c-1+c-2"]
     );
-    let before = ClusterRecord { conditions: vec![], ..after.clone() };
+    let before = ClusterState { conditions: vec![], ..after.clone() };
     assert_eq!(before, *record(&mut world), "and nothing else is changed");
     *record(&mut world) = after;
     assert_eq!(told(&world), None, "once");
@@ -210,7 +211,7 @@ fn where_nobody_is_left_who_has_any_data_there_is_nothing_to_approve() {
     let told = told(&world).expect("told");
     assert_eq!(told.awaited().count(), 0);
     assert!(told.condition(DATA_LOST).is_some_and(|condition| condition.message.contains("Restore a backup")));
-    assert!(!matches!(plan(&world).act, Some(Act::Order { .. })));
+    assert!(!matches!(plan(&world).act, Some(Action::Order { .. })));
     assert_eq!(electorate(&world, &told).len(), 3);
 }
 
@@ -267,7 +268,7 @@ fn who_is_lost_while_another_is_replaced_is_given_up_out_of_the_ring_and_comes_n
     let operation = told.approval.expect("can be approved").operation;
     approves(&mut world, 1, operation.as_str());
     repaired(&mut world, operation.as_str());
-    assert!(!matches!(plan(&world).act, Some(Act::WriteRecord(..))), "it is in the ring still");
+    assert!(!matches!(plan(&world).act, Some(Action::WriteRecord(..))), "it is in the ring still");
     // The one that joins for member 2 is there already, and in no record.
     pilot(&mut world, 0).ring = Some(ring(&[0, 2, 7]).into());
     written(&mut world);
@@ -277,7 +278,7 @@ fn who_is_lost_while_another_is_replaced_is_given_up_out_of_the_ring_and_comes_n
     let joiner = &mut pilot(&mut world, 2).database;
     (joiner.phase, joiner.wants_start) = (DatabasePhase::Joining, false);
     sees(&mut world, 0, 7, |line| line.status = RingStatus::Joining);
-    let says = |world: &World| {
+    let says = |world: &ObservedState| {
         plan(world).reasons.iter().any(|r| r.fact.contains("in its ring: run `nodetool removenode host-"))
     };
     assert!(!says(&world));

@@ -3,14 +3,14 @@
 use crate::voters::{Cluster, serving};
 use crate::world::*;
 use policies::database::mongodb::{CAPABILITIES, EVEN_SIZE, OpTime, TRAITS, VERSION_RULES};
+use policies::plan::record::DATA_LOST;
 use policies::plan::{Plan, Rule};
-use policies::replace::DATA_LOST;
-use policies::world::World;
+use policies::world::ObservedState;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::OperationId;
-use protocol::internal::command::AdminCommand;
 use protocol::named_call::{Maintenance, MaintenanceScope, NamedCall};
+use protocol::order::command::AdminCommand;
 use protocol::order::{OldData, OrderKind, OrderName};
 use protocol::record::{Intent, IntentKind};
 use protocol::stale;
@@ -19,7 +19,7 @@ use protocol::upgrade_pause::UpgradePause;
 const UPGRADE_PAUSED: &str = "UpgradePaused";
 const FINALIZE: &str = "set-fcv-8.0";
 
-fn of(world: World) -> Cluster {
+fn of(world: ObservedState) -> Cluster {
     Cluster::new(world, &TRAITS, CAPABILITIES, VERSION_RULES)
 }
 

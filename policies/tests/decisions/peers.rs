@@ -1,14 +1,14 @@
 //! What peers must say before anything is believed of a member.
 
 use crate::world::*;
-use policies::plan::{Act, Rule};
+use policies::plan::{Action, Rule};
 use protocol::database::{DatabasePhase, RingStatus};
 use protocol::id::OperationId;
 use protocol::order::OrderName;
 use protocol::record::IntentKind;
 
 /// The leaver has done what it was told, by its own account, and these of its peers see it gone.
-fn left(members: &[u32], leaver: u32, seen_gone_by: &[u32]) -> policies::world::World {
+fn left(members: &[u32], leaver: u32, seen_gone_by: &[u32]) -> policies::world::ObservedState {
     let mut world = healthy(members, u32::try_from(members.len() - 1).expect("few"));
     one_copy(&mut world);
     leaving(&mut world, leaver);
@@ -20,7 +20,7 @@ fn left(members: &[u32], leaver: u32, seen_gone_by: &[u32]) -> policies::world::
     world
 }
 
-fn is_retired(world: &policies::world::World, leaver: u32) -> bool {
+fn is_retired(world: &policies::world::ObservedState, leaver: u32) -> bool {
     let mut world = world.clone();
     sized(&mut world);
     rewritten(&plan(&world)).is_some_and(|record| record.retired.contains_key(&identity(leaver)))
@@ -166,11 +166,11 @@ fn what_a_join_began_itself_is_gone_on_with() {
     joining(&mut world, 3);
     for _ in 0..3 {
         match plan(&world).act {
-            Some(Act::Order { kind: protocol::order::OrderKind::Join { move_aside, .. }, .. }) => {
+            Some(Action::Order { kind: protocol::order::OrderKind::Join { move_aside, .. }, .. }) => {
                 assert_eq!(move_aside, None);
                 return;
             }
-            Some(Act::MarkClaim(..) | Act::StampPod(_)) => {
+            Some(Action::MarkClaim(..) | Action::StampPod(_)) => {
                 let claim = world.claims.get_mut(&name(3)).expect("there");
                 claim.cluster = Some(protocol::id::ClusterId::new("k"));
             }

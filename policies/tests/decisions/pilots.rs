@@ -2,10 +2,9 @@
 
 use crate::world::*;
 use policies::decide::without_majority;
-use policies::pilots::PilotObject;
-use policies::plan::{Act, Verdict};
-use policies::sidecar::KUBELET_FOLLOWS_WITHIN;
-use policies::world::{GivenImage, World};
+use policies::plan::{Action, Verdict};
+use policies::reconcile::sidecar::KUBELET_FOLLOWS_WITHIN;
+use policies::world::{GivenImage, ObservedState, PilotObject};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::{Generation, Uid};
 use protocol::record::IntentKind;
@@ -33,7 +32,7 @@ fn a_kubelet_that_ignores_a_pilots_image_is_warned_of_unless_its_node_may_be_awa
     let mut world = with_pilots(&[0, 1, 2], "pilot:1", "pilot:2");
     let image = GivenImage { image: "pilot:2".to_owned(), life: Generation(1) };
     (sidecar(&mut world, 2).image, sidecar(&mut world, 2).given) = ("pilot:2".to_owned(), Some(image));
-    let warned = |world: &World| {
+    let warned = |world: &ObservedState| {
         let plan = plan(world);
         assert_eq!(plan.act, None);
         plan.reasons.iter().any(|reason| reason.verdict == Verdict::Refuse && reason.fact.contains("1.33"))
@@ -91,10 +90,10 @@ fn a_pilot_whose_image_a_webhook_names_otherwise_is_given_it_once() {
 #[test]
 fn a_pilot_that_does_not_run_gets_another_image_without_a_majority_and_one_that_runs_does_not() {
     let mut world = with_pilots(&[0, 1, 2], "pilot:99", "pilot:1");
-    let alone = |world: &World| without_majority(world).expect("coordinates").act;
+    let alone = |world: &ObservedState| without_majority(world).expect("coordinates").act;
     assert_eq!(alone(&world), None);
     sidecar(&mut world, 1).waits = Some("ImagePullBackOff".to_owned());
-    assert!(matches!(alone(&world), Some(Act::GiveImage { pod, .. }) if pod.name() == "c-1"));
+    assert!(matches!(alone(&world), Some(Action::GiveImage { pod, .. }) if pod.name() == "c-1"));
 }
 
 #[test]
@@ -102,7 +101,7 @@ fn each_pilot_has_an_object_that_is_written_when_nothing_else_is_to_be_done_and_
     let mut world = healthy(&[0, 1], 2);
     world.pilot_objects = Some(BTreeMap::new());
     let mut told = BTreeMap::new();
-    while let Some(Act::TellPilot { read, name, pod, status }) = plan(&world).act {
+    while let Some(Action::TellPilot { read, name, pod, status }) = plan(&world).act {
         assert!(told.insert(name.clone(), *status.clone()).is_none(), "{name} is told twice");
         assert_eq!(read, None);
         let written = PilotObject { object: object(&name.to_string()), pod: Some(pod), status: Some(*status) };
@@ -116,11 +115,13 @@ fn each_pilot_has_an_object_that_is_written_when_nothing_else_is_to_be_done_and_
 
     // One that is not heard any more, and one whose pod is another one now.
     world.pilots.get_mut(&name(1)).expect("there").liveness = Liveness::Silent;
-    let Some(Act::TellPilot { read: Some(read), status, .. }) = plan(&world).act else { panic!("{:?}", plan(&world)) };
+    let Some(Action::TellPilot { read: Some(read), status, .. }) = plan(&world).act else {
+        panic!("{:?}", plan(&world))
+    };
     assert_eq!((read.name(), status.heard, status.database), ("c-1", false, DatabasePhase::Unknown));
     world.pilots.get_mut(&name(1)).expect("there").liveness = Liveness::Live;
     world.pilot_objects.as_mut().expect("kept").get_mut(&name(0)).expect("there").pod = Some(Uid::new("before"));
-    assert!(matches!(plan(&world).act, Some(Act::TellPilot { name: whose, .. }) if whose == name(0)));
+    assert!(matches!(plan(&world).act, Some(Action::TellPilot { name: whose, .. }) if whose == name(0)));
 }
 
 #[test]

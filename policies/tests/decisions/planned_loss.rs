@@ -2,8 +2,9 @@
 
 use crate::primary::Cluster;
 use crate::world::*;
-use policies::plan::Act;
-use policies::{holds_evictions, tables_at_risk};
+use policies::assess::evictions::holds_evictions;
+use policies::assess::planned_loss::tables_at_risk;
+use policies::plan::Action;
 use protocol::id::OperationId;
 
 const CARTS: &str = "shop.public.carts";
@@ -110,7 +111,7 @@ fn terminating_primary_hands_over_and_names_the_loss() {
     let (mut cluster, _) = with_rows(&[0, 1, 2]);
     pilot(&mut cluster.world, 2).database.terminating = true;
     let plan = cluster.plan();
-    assert!(matches!(plan.act, Some(Act::Order { .. })), "{plan:?}");
+    assert!(matches!(plan.act, Some(Action::Order { .. })), "{plan:?}");
     assert!(plan.reasons.iter().any(|reason| reason.fact.contains(CARTS)), "{plan:?}");
 }
 

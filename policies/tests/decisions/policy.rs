@@ -1,8 +1,8 @@
 //! Policy files as users meet them: presets, faults with their places, reload.
 
-use policies::fault::{FaultKind, Faults};
+use policies::policy::fault::{FaultKind, Faults};
+use policies::policy::setting::{Decimal, Kind, all};
 use policies::policy::{Policy, Preset, RULES};
-use policies::setting::{Decimal, Kind, all};
 use proptest::prelude::*;
 use std::time::Duration;
 

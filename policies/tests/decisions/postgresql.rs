@@ -3,7 +3,7 @@
 use crate::voters::Cluster;
 use crate::world::*;
 use policies::database::postgresql::{CAPABILITIES, TRAITS, VERSION_RULES, position};
-use policies::replace::DATA_LOST;
+use policies::plan::record::DATA_LOST;
 use protocol::admin::AdminReport;
 use protocol::database::{Versions, VolumeState};
 use protocol::named_call::{Maintenance, MaintenanceScope, NamedCall};

@@ -1,19 +1,20 @@
 //! A database with a primary: its labels, hand-overs and switchovers.
 
 use crate::world::*;
+use policies::assess::clients::OutOfService;
 use policies::database::{DatabaseTraits, Quorum};
 use policies::decide::decide_with;
-use policies::internal::health::{SilentAgents, UnreadyPrimary, note_unready_pods};
-use policies::internal::{OutOfService, PILOT_OF_REVISION};
+use policies::health::{SilentAgents, UnreadyPrimary, note_unready_pods};
 use policies::job::outcome;
-use policies::plan::{Act, Plan, Rule, Verdict};
-use policies::world::{DatabaseFacts, GivenImage, SidecarFacts, World};
+use policies::plan::{Action, Plan, Rule, Verdict};
+use policies::reconcile::sidecar::PILOT_OF_REVISION;
+use policies::world::{DatabaseFacts, GivenImage, ObservedState, SidecarFacts};
 use protocol::admin::{AdminReport, Lag, MemberRole};
+use protocol::backup::protection::Protection;
 use protocol::database::DatabasePhase;
 use protocol::id::OperationId;
-use protocol::internal::command::AdminCommand;
-use protocol::internal::protection::Protection;
 use protocol::order::OrderKind;
+use protocol::order::command::AdminCommand;
 use protocol::primary::{HandOver, HandOverStatus, RoleLabel};
 use protocol::record::IntentKind;
 use protocol::request::{PAUSE, SWITCHOVER};
@@ -30,7 +31,7 @@ static TRAITS: DatabaseTraits = {
 };
 
 pub(crate) struct Cluster {
-    pub(crate) world: World,
+    pub(crate) world: ObservedState,
     facts: DatabaseFacts,
 }
 
@@ -72,7 +73,7 @@ impl Cluster {
     fn relabel(&mut self) -> Vec<(u32, Option<RoleLabel>)> {
         let mut changes = Vec::new();
         while let Some(change) = self.plan().relabel().cloned() {
-            assert_eq!(self.plan().act, Some(Act::StampPod(change.pod.clone())));
+            assert_eq!(self.plan().act, Some(Action::StampPod(change.pod.clone())));
             let member: u32 = change.pod.name().trim_start_matches("c-").parse().expect("an ordinal");
             match change.label {
                 Some(label) => self.facts.labels.insert(name(member), label),
@@ -87,7 +88,7 @@ impl Cluster {
     /// The hand-over that the plan commands this member to make.
     pub(crate) fn hand_over(&self, from: u32) -> HandOver {
         let plan = self.plan();
-        let Some(Act::Order { to, operation, kind, .. }) = &plan.act else { panic!("no command: {plan:?}") };
+        let Some(Action::Order { to, operation, kind, .. }) = &plan.act else { panic!("no command: {plan:?}") };
         let hand_over = AdminCommand::named(operation).into_hand_over().expect("a hand-over");
         assert_eq!((to, kind), (&name(from), &hand_over.order()));
         hand_over
@@ -199,7 +200,7 @@ fn primary_is_evicted_only_after_another_has_taken_over() {
     cluster.relabel();
     assert!(waits_for(&cluster.plan(), Rule::RollInBudget));
     cluster.elects(0, 2);
-    assert!(matches!(cluster.plan().act, Some(Act::Evict(_))));
+    assert!(matches!(cluster.plan().act, Some(Action::Evict(_))));
 }
 
 #[test]
@@ -232,7 +233,7 @@ fn primary_whose_role_is_unknown_is_not_evicted() {
 fn primary_that_cannot_hand_over_is_evicted_without() {
     let mut cluster = Cluster::restarting_primary();
     cluster.admin(2).cannot_hand_over = true;
-    assert!(matches!(cluster.plan().act, Some(Act::Evict(_))));
+    assert!(matches!(cluster.plan().act, Some(Action::Evict(_))));
 }
 
 #[test]
@@ -297,7 +298,7 @@ fn only_voter_restarts_without_a_hand_over() {
     cluster.admin(0).holds_no_data = true;
     cluster.admin(1).voter = false;
     assert_eq!(cluster.relabel(), [(0, None)]);
-    assert!(matches!(cluster.plan().act, Some(Act::Evict(_))));
+    assert!(matches!(cluster.plan().act, Some(Action::Evict(_))));
 }
 
 #[test]
@@ -308,7 +309,7 @@ fn terminating_primary_drains_even_if_its_hand_over_fails() {
         let hand_over = cluster.hand_over(2);
         cluster.attempts(2, &hand_over.operation, Some("refused"));
     }
-    assert!(matches!(cluster.plan().act, Some(Act::Order { kind: OrderKind::EndAndReturn, .. })));
+    assert!(matches!(cluster.plan().act, Some(Action::Order { kind: OrderKind::EndAndReturn, .. })));
 }
 
 #[test]
@@ -431,7 +432,7 @@ fn switchover_runs_once_however_often_it_is_written() {
     assert_eq!(cluster.records(), Ok(()));
     cluster.requests("a to=c-1");
     assert!(cluster.records().is_err_and(|why| why.contains("handled before")));
-    assert!(!matches!(cluster.plan().act, Some(Act::Order { .. })));
+    assert!(!matches!(cluster.plan().act, Some(Action::Order { .. })));
 }
 
 #[test]
@@ -514,7 +515,7 @@ fn agent_that_stays_down_in_a_ready_pod_costs_its_label_and_gets_a_reverted_imag
     for (millis, is_down) in [(0, false), (59_000, false), (60_000, true)] {
         silent.follow(Timestamp::from_millis(millis), &mut cluster.world, |_| true);
         assert_eq!(cluster.relabel() == [(2, None)], is_down);
-        assert_eq!(matches!(cluster.plan().act, Some(Act::GiveImage { .. })), is_down);
+        assert_eq!(matches!(cluster.plan().act, Some(Action::GiveImage { .. })), is_down);
     }
 }
 
@@ -527,7 +528,7 @@ fn new_pilot_image_reaches_the_primary_last_and_after_a_switchover() {
         pod.sidecar = Some(SidecarFacts { image: "pilot:1".to_owned(), native: true, given: None, waits: None });
     }
     let mut order = Vec::new();
-    while let Some(Act::GiveImage { pod, image, .. }) = cluster.plan().act {
+    while let Some(Action::GiveImage { pod, image, .. }) = cluster.plan().act {
         let member = protocol::id::PilotName::parse(pod.name()).unwrap();
         cluster.world.pods.get_mut(&member).unwrap().sidecar.as_mut().unwrap().image = image.image;
         order.push(member);
@@ -545,7 +546,7 @@ fn new_pilot_image_reaches_the_primary_last_and_after_a_switchover() {
     assert_eq!(cluster.plan().act, None);
     assert!(waits_for(&cluster.plan(), Rule::PilotsInPlace));
     cluster.elects(0, 2);
-    assert!(matches!(cluster.plan().act, Some(Act::GiveImage { pod, .. }) if pod.name() == "c-2"));
+    assert!(matches!(cluster.plan().act, Some(Action::GiveImage { pod, .. }) if pod.name() == "c-2"));
 }
 
 #[test]
@@ -561,7 +562,7 @@ fn renamed_pilot_image_is_not_given_again_after_another_change_of_the_template()
     cluster.world.set.pilot = Some("pilot:1".to_owned());
     assert_eq!(cluster.plan().act, None);
     cluster.world.set.pilot = Some("pilot:2".to_owned());
-    assert!(matches!(cluster.plan().act, Some(Act::GiveImage { .. })));
+    assert!(matches!(cluster.plan().act, Some(Action::GiveImage { .. })));
 }
 
 #[test]
@@ -572,7 +573,7 @@ fn renamed_pilot_image_that_does_not_run_reaches_no_second_pod() {
     for pod in cluster.world.pods.values_mut() {
         pod.sidecar = Some(SidecarFacts { image: "mirror/pilot:1".to_owned(), native: true, given: None, waits: None });
     }
-    let Some(Act::GiveImage { pod, image, .. }) = cluster.plan().act else { panic!("no update") };
+    let Some(Action::GiveImage { pod, image, .. }) = cluster.plan().act else { panic!("no update") };
     let first = cluster.world.pods.values_mut().find(|found| found.object.name == pod.name()).expect("a pod");
     // The others have not noticed yet that its pilot has stopped.
     let waits = Some("ErrImagePull".to_owned());

@@ -3,20 +3,20 @@
 use crate::log_archive::{NOW, add_backup, backed_up, backups, has_condition, surveys, task};
 use crate::voters::Cluster;
 use crate::world::*;
-use policies::internal::{drill_queries, protection_report};
+use policies::job::backup::automatic::protection_report;
 use policies::job::backup::request::ExtendedRequest;
-use policies::plan::Act;
+use policies::plan;
 use policies::policy::Policy;
+use policies::policy::protection::drill_queries;
 use protocol::admin::Lag;
 use protocol::archive::target_time;
-use protocol::backup::{Action, BackupReport, Failure, Step, StepStatus, Summary};
+use protocol::backup::protection::{BackupCause, DueBackup, Protection};
+use protocol::backup::task::TaskKind;
+use protocol::backup::{Action, BackupReport, Failure, Step, StepStatus, Summary, drill};
 use protocol::database::{DatabasePhase, VolumeState};
-use protocol::internal::drill;
-use protocol::internal::health::MemberHealth;
-use protocol::internal::old_data::{OldDataReport, REQUEST};
-use protocol::internal::protection::{BackupCause, DueBackup, Protection};
-use protocol::internal::restore_target::pinned_until;
-use protocol::internal::task::TaskKind;
+use protocol::health::MemberHealth;
+use protocol::restore::old_data::{OldDataReport, REQUEST};
+use protocol::restore::target::pinned_until;
 use protocol::restore::{BackupDetails, pinned};
 
 const DRILL: &str = r#""action": "drill""#;
@@ -357,7 +357,7 @@ fn joining_on_a_retired_volume() -> Cluster {
 /// The ID of the copy that the coordinator's gossip lets the new member remove.
 fn permitted_during_join(cluster: &mut Cluster) -> Option<String> {
     for _ in 0..10 {
-        let Some(Act::WriteRecord(_, written)) = cluster.plan().act else { break };
+        let Some(plan::Action::WriteRecord(_, written)) = cluster.plan().act else { break };
         *cluster.record() = *written;
     }
     let record = cluster.record().clone();

@@ -1,16 +1,16 @@
 //! `rollout.by: rack`.
 
 use crate::world::*;
+use policies::assess::rack_restart::{further_evictions, set_budget_raised_for};
 use policies::database::DatabaseTraits;
 use policies::decide::decide_with;
-use policies::internal::{further_evictions, set_budget_raised_for};
-use policies::plan::{Act, Plan, Rule};
+use policies::plan::{Action, Plan, Rule};
 use policies::policy::Policy;
-use policies::world::{Capabilities, DatabaseFacts, World};
+use policies::world::{Capabilities, DatabaseFacts, ObservedState};
 use protocol::database::DatabasePhase;
+use protocol::health::{MemberHealth, is_news};
 use protocol::id::Uid;
-use protocol::internal::health::{MemberHealth, is_news};
-use protocol::internal::rack_restart::{Placement, RackRestart, label_step, split_step};
+use protocol::record::rack_restart::{Placement, RackRestart, label_step, split_step};
 use protocol::search::{Health, HealthStatus, SearchReport};
 use std::sync::Arc;
 
@@ -19,11 +19,11 @@ const BY_RACK: &str =
 const RACK_A: [u32; 4] = [0, 1, 2, 3];
 
 /// A cluster that has opened the restart of rack `a`. The members of its other racks serve on the new template.
-fn restarting_rack(size: u32) -> (World, DatabaseFacts) {
+fn restarting_rack(size: u32) -> (ObservedState, DatabaseFacts) {
     restarting(&RACK_A, size)
 }
 
-fn restarting(rack_a: &[u32], size: u32) -> (World, DatabaseFacts) {
+fn restarting(rack_a: &[u32], size: u32) -> (ObservedState, DatabaseFacts) {
     let members: Vec<u32> = (0..size).collect();
     let mut world = healthy(&members, size);
     world.policy = Arc::new(Policy::parse(BY_RACK, "test").expect("a valid policy"));
@@ -39,7 +39,7 @@ fn restarting(rack_a: &[u32], size: u32) -> (World, DatabaseFacts) {
     (world, database)
 }
 
-fn decided(world: &World, database: &DatabaseFacts) -> Plan {
+fn decided(world: &ObservedState, database: &DatabaseFacts) -> Plan {
     decide_with(world, database, LIMITS, world.record.as_ref().expect("a record")).expect("not outranked")
 }
 
@@ -123,7 +123,7 @@ fn evictions_resume_only_after_the_budget_is_raised_again() {
     assert!(waits_for(&decided(&world, &database), Rule::RollInBudget));
 
     set_budget_raised_for(&mut database, 3);
-    assert!(matches!(decided(&world, &database).act, Some(Act::Evict(target)) if target.name() == "c-2"));
+    assert!(matches!(decided(&world, &database).act, Some(Action::Evict(target)) if target.name() == "c-2"));
 }
 
 #[test]

@@ -4,10 +4,8 @@ use crate::world::{
     LIMITS, asks, healthy, intent_of, name, newcomer, object, pilot, plan, record, template, waits_for, written,
 };
 use policies::decide::{Limits, SIZE_REFUSED, decide, without_majority};
-use policies::drift::{Drift, Owned};
-use policies::plan::{Act, Plan, Rule};
-use policies::racks::share;
-use policies::world::{Pool, PoolFacts, PoolSize, SetFacts, World};
+use policies::plan::{Action, Plan, Rule};
+use policies::world::{Drift, ObservedState, Owned, Pool, PoolFacts, PoolSize, SetFacts, share};
 use protocol::database::VolumeState;
 use protocol::epoch::Epoch;
 use protocol::id::PilotName;
@@ -19,17 +17,17 @@ use std::collections::BTreeMap;
 const SECOND: &str = "c-b";
 
 /// Of two racks each has so many members and so many pods; the document asks for so many.
-fn two(members: [u32; 2], pods: [u32; 2], asked: u32) -> World {
+fn two(members: [u32; 2], pods: [u32; 2], asked: u32) -> ObservedState {
     two_from(0, members, pods, asked)
 }
 
 /// The same, where the ordinals of the first set begin with `start`.
-fn two_from(start: u32, members: [u32; 2], pods: [u32; 2], asked: u32) -> World {
+fn two_from(start: u32, members: [u32; 2], pods: [u32; 2], asked: u32) -> ObservedState {
     two_with(start, &(start..start + members[0]).chain(10..10 + members[1]).collect::<Vec<_>>(), pods, asked)
 }
 
 /// The same with just these members.
-fn two_with(start: u32, members: &[u32], pods: [u32; 2], asked: u32) -> World {
+fn two_with(start: u32, members: &[u32], pods: [u32; 2], asked: u32) -> ObservedState {
     fn rename<T>(of: &mut BTreeMap<PilotName, T>) {
         *of = std::mem::take(of).into_iter().map(|(name, value)| (moved(&name), value)).collect();
     }
@@ -59,16 +57,16 @@ fn two_with(start: u32, members: &[u32], pods: [u32; 2], asked: u32) -> World {
     world
 }
 
-fn second(world: &mut World) -> &mut SetFacts {
+fn second(world: &mut ObservedState) -> &mut SetFacts {
     world.racks.sets.get_mut(SECOND).expect("there")
 }
 
 /// The sizes that are given one after the other, as `set now/wanted`, and the plan after them.
-fn sized(world: &mut World) -> (Vec<String>, Plan) {
+fn sized(world: &mut ObservedState) -> (Vec<String>, Plan) {
     let mut given = Vec::new();
     loop {
         let plan = plan(world);
-        let Some(Act::Scale(target, size)) = &plan.act else {
+        let Some(Action::Scale(target, size)) = &plan.act else {
             return (given, plan);
         };
         given.push(format!("{} {}/{}", target.name(), size.now, size.wanted));
@@ -104,7 +102,7 @@ fn each_set_is_stamped_and_gets_its_share_whatever_somebody_has_set_there() {
     second(&mut world).replicas = 1;
     assert_eq!(sized(&mut world).0, ["c-b 3/3"]);
     second(&mut world).object.stamp = Epoch(1);
-    assert!(matches!(plan(&world).act, Some(Act::StampSet(target)) if target.name() == SECOND));
+    assert!(matches!(plan(&world).act, Some(Action::StampSet(target)) if target.name() == SECOND));
 }
 
 #[test]
@@ -118,18 +116,20 @@ fn sizes_come_to_rest_while_no_member_tells_its_replication() {
 fn racks_keep_their_members_without_a_document_or_where_its_racks_are_refused() {
     let mut world = two([3, 1], [4, 2], 6);
     world.racks.named.clear();
-    assert_eq!(sized(&mut World { document: None, ..world.clone() }).0, ["c 3/3", "c-b 1/1"]);
+    assert_eq!(sized(&mut ObservedState { document: None, ..world.clone() }).0, ["c 3/3", "c-b 1/1"]);
     let mut world = healthy(&[0, 1, 2], 3);
     asks(&mut world, 9);
     world.racks.refused = Some("no".to_owned());
-    let Some(Act::Tell(_, _, status)) = plan(&world).act else { panic!("the first set gets the members of all racks") };
+    let Some(Action::Tell(_, _, status)) = plan(&world).act else {
+        panic!("the first set gets the members of all racks")
+    };
     assert!(status.conditions.iter().any(|told| told.kind == "RacksRefused" && told.message == "no"));
 }
 
 #[test]
 fn a_rack_without_a_member_is_refused() {
     let refusal = |asked| match plan(&two([1, 1], [1, 1], asked)).act {
-        Some(Act::WriteRecord(_, record)) => record.condition(SIZE_REFUSED).map(|told| told.reason.clone()),
+        Some(Action::WriteRecord(_, record)) => record.condition(SIZE_REFUSED).map(|told| told.reason.clone()),
         _ => None,
     };
     assert_eq!((refusal(1).as_deref(), refusal(2)), (Some("RacksBalanced"), None));
@@ -182,7 +182,7 @@ fn nobody_is_told_to_lower_the_replication_while_a_member_joins_in_the_place_of_
 fn a_member_leaves_for_another_rack_only_after_as_many_have_joined_as_there_is_room_for() {
     let mut world = two([4, 0], [4, 2], 4);
     assert_eq!(begun(&sized(&mut world).1).as_deref(), Some("join c-b-0"));
-    let at_most = |max, world: &World| {
+    let at_most = |max, world: &ObservedState| {
         decide(Limits { max, ..LIMITS }, world, world.record.as_ref().expect("there")).expect("coordinates")
     };
     let mut full = two([4, 1], [4, 2], 4);
@@ -192,7 +192,7 @@ fn a_member_leaves_for_another_rack_only_after_as_many_have_joined_as_there_is_r
     assert!(begun(&refused).is_none() && refused.reasons[0].fact.contains("raise `scale.bounds.max`"), "{refused:?}");
     assert_eq!(begun(&at_most(4, &two([2, 1], [2, 2], 4))).as_deref(), Some("join c-b-1"), "nobody moves");
     world.pilots.retain(|name, _| name.set() != SECOND);
-    let Some(Act::Tell(_, _, status)) = plan(&world).act else { panic!("something is begun") };
+    let Some(Action::Tell(_, _, status)) = plan(&world).act else { panic!("something is begun") };
     assert!(
         status.conditions.iter().any(|told| told.message == "StatefulSet c has 4 members and should have 2"),
         "{status:?}"
@@ -200,7 +200,7 @@ fn a_member_leaves_for_another_rack_only_after_as_many_have_joined_as_there_is_r
 }
 
 /// The second rack lacks a member, whose pod has given way to a roll that is due there.
-fn after_giving_way(members: &[u32], pods: [u32; 2], asked: u32) -> World {
+fn after_giving_way(members: &[u32], pods: [u32; 2], asked: u32) -> ObservedState {
     let mut world = two_with(0, members, pods, asked);
     (second(&mut world).revision, second(&mut world).template) = (Some("newer".to_owned()), template("newer"));
     let (kind, reason) = (SIZE_REFUSED.to_owned(), Rule::OneVersion.word().to_owned());
@@ -210,7 +210,7 @@ fn after_giving_way(members: &[u32], pods: [u32; 2], asked: u32) -> World {
 
 #[test]
 fn a_member_leaves_first_where_the_join_waits_for_a_roll_and_that_for_a_pod_below_the_member() {
-    let next = |mut world: World| begun(&sized(&mut world).1);
+    let next = |mut world: ObservedState| begun(&sized(&mut world).1);
     let mut world = after_giving_way(&[0, 1, 3, 10], [4, 1], 4);
     assert_eq!(next(world.clone()).as_deref(), Some("leave c-3"));
     let mut never_gave_way = world.clone();
@@ -240,7 +240,7 @@ fn pods_are_rolled_to_the_template_of_their_own_set_once_that_is_known() {
     assert_eq!(begun(&plan(&world)).as_deref(), Some("restart c-b-1"));
 }
 
-fn without_second(mut world: World) -> World {
+fn without_second(mut world: ObservedState) -> ObservedState {
     world.racks.sets.clear();
     world.racks.drift.insert(SECOND.to_owned(), Drift::Missing(json!({ "spec": {} })));
     world
@@ -248,21 +248,21 @@ fn without_second(mut world: World) -> World {
 
 #[test]
 fn a_missing_set_is_made_without_a_majority_for_its_members_its_pods_or_its_founders() {
-    let made = |world: World, replicas: u32| {
-        let act = Act::Make(Owned::Rack(SECOND.to_owned()), json!({ "spec": { "replicas": replicas } }));
+    let made = |world: ObservedState, replicas: u32| {
+        let act = Action::Make(Owned::Rack(SECOND.to_owned()), json!({ "spec": { "replicas": replicas } }));
         assert_eq!(without_majority(&without_second(world)).expect("coordinates").act, Some(act));
     };
-    made(World { pods: BTreeMap::new(), ..two([3, 2], [3, 2], 9) }, 2);
+    made(ObservedState { pods: BTreeMap::new(), ..two([3, 2], [3, 2], 9) }, 2);
     made(two([3, 2], [3, 3], 9), 3);
     made(two([3, 0], [3, 0], 9), 0);
-    made(World { record: None, ..two([3, 0], [3, 0], 9) }, 4);
-    made(World { record: None, document: None, ..two([3, 0], [3, 0], 9) }, 1);
+    made(ObservedState { record: None, ..two([3, 0], [3, 0], 9) }, 4);
+    made(ObservedState { record: None, document: None, ..two([3, 0], [3, 0], 9) }, 1);
 }
 
 #[test]
 fn nothing_is_decided_while_the_set_of_a_member_cannot_be_made() {
     let mut world = without_second(two([3, 2], [3, 2], 3));
-    assert!(matches!(plan(&world).act, Some(Act::Make(..))));
+    assert!(matches!(plan(&world).act, Some(Action::Make(..))));
     world.corrections_paused.insert(Owned::Rack(SECOND.to_owned()), "a quota".to_owned());
     let plan = untold(plan(&world));
     assert!(
@@ -277,7 +277,7 @@ fn resource_names_a_set_whose_change_is_rejected() {
     let change = Drift::Changed { object: object(SECOND), fields: vec!["spec.template".to_owned()], patch: json!({}) };
     world.racks.drift.insert(SECOND.to_owned(), change);
     world.corrections_paused.insert(Owned::Rack(SECOND.to_owned()), "invalid".to_owned());
-    let Some(Act::Tell(_, _, status)) = plan(&world).act else { panic!("the status changes") };
+    let Some(Action::Tell(_, _, status)) = plan(&world).act else { panic!("the status changes") };
     let reason = status.conditions.iter().find(|told| told.kind == "Progressing").map(|told| told.reason.as_str());
     assert_eq!(reason, Some(Rule::OneSetPerRack.word()));
 }
@@ -297,7 +297,7 @@ fn drift_is_corrected_by_name_and_one_object_that_is_refused_holds_no_other_up()
         (budget, "poddisruptionbudget/c updating a, b, c, d, e to match"),
     ] {
         let plan = plan(&world);
-        assert!(matches!(&plan.act, Some(Act::Correct(which, ..)) if *which == owned), "{plan:?}");
+        assert!(matches!(&plan.act, Some(Action::Correct(which, ..)) if *which == owned), "{plan:?}");
         assert!(format!("{} {}", plan.reasons[0].subject, plan.reasons[0].fact).starts_with(told), "{plan:?}");
         world.corrections_paused.insert(owned, "refused".to_owned());
     }
@@ -365,7 +365,7 @@ fn adopted_pool_keeps_its_request_while_the_pools_are_refused() {
     world.set.requests.insert(protocol::request::POOLS.to_owned(), SECOND.to_owned());
     world.racks.named.clear();
     world.racks.refused = Some("the versions differ".to_owned());
-    while matches!(plan(&world).act, Some(Act::WriteRecord { .. })) {
+    while matches!(plan(&world).act, Some(Action::WriteRecord { .. })) {
         written(&mut world);
     }
     let (sizes, plan) = sized(&mut world);

@@ -1,6 +1,7 @@
 //! The generated reference is the one that is committed.
 
-use policies::reference::{self, REGENERATE};
+use policies::policy::reference;
+use policies::policy::reference::REGENERATE;
 use std::path::{Path, PathBuf};
 
 fn docs(name: &str) -> PathBuf {
@@ -33,7 +34,7 @@ fn the_policy_schema_is_not_stale() {
 fn the_reference_names_every_setting_and_the_schema_knows_its_place() {
     let page = reference::markdown();
     let schema: serde_json::Value = serde_json::from_str(&reference::schema()).unwrap();
-    for setting in policies::setting::all() {
+    for setting in policies::policy::setting::all() {
         let heading = format!("\n### {}\n", setting.path.trim_start_matches("spec."));
         assert_eq!(page.matches(&heading).count(), 1, "{}", setting.path);
         let pointer = format!("/properties/{}", setting.path.replace('.', "/properties/"));
@@ -44,7 +45,9 @@ fn the_reference_names_every_setting_and_the_schema_knows_its_place() {
 #[test]
 #[allow(clippy::disallowed_methods, reason = "a test may read files; the crate may not")]
 fn table_of_facts_by_database_is_not_stale() {
-    use policies::internal::{FAMILIES, Measure, has_measure};
+    use policies::database::families::FAMILIES;
+    use policies::policy::automation::measure::Measure;
+    use policies::world::measures::has_measure;
     let mut table = "| Fact | PostgreSQL | MySQL | MongoDB | Cassandra | Search | etcd |\n".to_owned();
     table.push_str("| --- | --- | --- | --- | --- | --- | --- |\n");
     assert_eq!(FAMILIES.map(|traits| traits.name), ["postgresql", "mysql", "mongodb", "cassandra", "search", "etcd"]);

@@ -2,12 +2,12 @@
 
 use crate::voters::Cluster;
 use crate::world::*;
+use policies::assess::approval::electorate_with;
+use policies::assess::regroup::LOGIN_REFUSED;
 use policies::database::mysql::{CAPABILITIES, TRAITS, VERSION_RULES};
 use policies::decide::without_majority_with;
-use policies::internal::LOGIN_REFUSED;
 use policies::plan::condition::{GROUP_DOWN, GROUP_TOO_SMALL, MEMBER_DIVERGED};
-use policies::replace::electorate_with;
-use policies::world::World;
+use policies::world::ObservedState;
 use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::OperationId;
@@ -21,7 +21,7 @@ use protocol::{request, stale};
 const OLD: Group = Group { generation: 4, lineage: 77 };
 const NEXT: u32 = 5;
 
-fn of(world: World) -> Cluster {
+fn of(world: ObservedState) -> Cluster {
     let mut cluster = Cluster::new(world, &TRAITS, CAPABILITIES, VERSION_RULES);
     let members: Vec<u32> = cluster.facts.admin.keys().filter_map(|name| name.ordinal()).collect();
     for member in members {
@@ -518,7 +518,7 @@ fn no_approval_is_offered_while_only_a_departed_member_is_unreachable() {
         cluster.world.pilots.remove(&name(2));
         group(&mut cluster, 1).standing = Standing::Changing;
         let departures = group(&mut cluster, 0).departures.get_or_insert_default();
-        departures.members.extend(has_departed.then(|| policies::internal::member_token(&identity(2))));
+        departures.members.extend(has_departed.then(|| policies::assess::departures::member_token(&identity(2))));
         cluster.settle();
         assert_eq!(cluster.record().condition(GROUP_DOWN.name).is_none(), has_departed);
     }
@@ -528,7 +528,8 @@ fn no_approval_is_offered_while_only_a_departed_member_is_unreachable() {
 fn scale_out_waits_for_rows_that_a_clone_skips_but_a_replacement_does_not() {
     let mut cluster = of(healthy(&[0, 1, 2], 4));
     for member in 0..3 {
-        cluster.admin(member).tables_at_risk = Some(policies::tables_at_risk(&["shop.old".to_owned()], &[]));
+        cluster.admin(member).tables_at_risk =
+            Some(policies::assess::planned_loss::tables_at_risk(&["shop.old".to_owned()], &[]));
     }
     newcomer(&mut cluster.world, 3, VolumeState::Empty);
     for condition in ["RowsAtRisk", "EvenSize"] {

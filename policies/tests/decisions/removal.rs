@@ -4,17 +4,17 @@ use crate::world::*;
 use policies::database::DatabaseTraits;
 use policies::decide::decide_with;
 use policies::job::outcome;
-use policies::plan::{Act, Plan};
-use policies::world::{DatabaseFacts, World};
+use policies::plan::{Action, Plan};
+use policies::world::{DatabaseFacts, ObservedState};
 use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::datacenter::{DatacenterReport, KeyspaceSet, KeyspaceSummary, LockReport, NodeCounts, OtherDatacenter};
 use protocol::id::OperationId;
-use protocol::internal::command::AdminCommand;
 use protocol::maintenance::RunState;
 use protocol::named_call::NamedCall;
+use protocol::order::command::AdminCommand;
 use protocol::order::{OrderKind, OrderName};
-use protocol::record::{ClusterRecord, Condition, IntentKind};
+use protocol::record::{ClusterState, Condition, IntentKind};
 use protocol::removal::{REQUEST, RemovalCall, RemovalReport};
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ const LAST_STATEMENT: &str = "ALTER KEYSPACE system_auth WITH replication = {};"
 
 /// The datacenter `old`, beside `new`. Its members obey every command at once.
 struct Datacenter {
-    world: World,
+    world: ObservedState,
     /// What every member reports.
     admin: AdminReport,
     /// The members in the order of their decommissions.
@@ -59,7 +59,7 @@ impl Datacenter {
         self.admin.datacenters.as_mut().expect("reported")
     }
 
-    fn record(&mut self) -> &mut ClusterRecord {
+    fn record(&mut self) -> &mut ClusterState {
         record(&mut self.world)
     }
 
@@ -76,7 +76,7 @@ impl Datacenter {
         placement.clone_into(&mut summary.placement);
     }
 
-    fn recorded(&self) -> &ClusterRecord {
+    fn recorded(&self) -> &ClusterState {
         &self.world.record.as_ref().expect("a cluster state").record
     }
 
@@ -125,13 +125,13 @@ impl Datacenter {
         panic!("it never settles: {:?}", self.plan());
     }
 
-    fn apply(&mut self, act: Act) {
-        if let Act::WriteRecord(_, written) = act {
+    fn apply(&mut self, act: Action) {
+        if let Action::WriteRecord(_, written) = act {
             *self.record() = *written;
-        } else if let Act::MarkClaim(target, marks) = act {
+        } else if let Action::MarkClaim(target, marks) = act {
             let claim = self.world.claims.values_mut().find(|claim| claim.object.name == target.name());
             claim.expect("a PVC").retired = marks.retired;
-        } else if let Act::Order { to, operation, kind, .. } = act {
+        } else if let Action::Order { to, operation, kind, .. } = act {
             self.obey(to.ordinal().expect("an ordinal"), operation, &kind);
         } else {
             panic!("unexpected action: {act:?}");

@@ -1,15 +1,17 @@
 //! Members whose data is lost.
 
 use crate::world::*;
+use policies::assess::approval::with_repairs_done;
+use policies::assess::fence::questions;
 use policies::decide::Limits;
-use policies::fence::{Finding, Question, questions};
-use policies::plan::{Act, Rule};
-use policies::replace::{DATA_LOST, repair_wanted, with_repairs_done};
-use policies::world::World;
+use policies::job::repair::repair_wanted;
+use policies::plan::record::DATA_LOST;
+use policies::plan::{Action, Rule};
+use policies::world::{Finding, ObservedState, Question};
 use protocol::database::{DatabasePhase, RingMember, RingStatus, VolumeState};
 use protocol::id::{ClusterId, OperationId, Uid, Voter};
-use protocol::internal::replication::{ChangeStage, FactorStep, ReplicationChange};
 use protocol::job::JobKind;
+use protocol::job::replication::{ChangeStage, FactorStep, ReplicationChange};
 use protocol::order::OrderKind;
 use protocol::record::{Approval, Intent, IntentKind, MemberRecord};
 use protocol::repair::{RepairState, RepairWish};
@@ -47,7 +49,7 @@ fn an_approval_names_the_operation_and_another_one_approves_nothing() {
 #[test]
 fn before_a_replacement_the_others_are_repaired_one_after_the_other_each_for_just_this_operation() {
     let mut world = with_a_lost_disk();
-    let wanted = |world: &World| repair_wanted(world, &world.record.as_ref().expect("there").record);
+    let wanted = |world: &ObservedState| repair_wanted(world, &world.record.as_ref().expect("there").record);
     assert_eq!(wanted(&world), None, "nobody has approved anything");
     let operation = OperationId::new("9-repair-and-replace-c-2");
     approve(&mut world, operation.as_str());
@@ -68,7 +70,7 @@ fn before_a_replacement_the_others_are_repaired_one_after_the_other_each_for_jus
 
 #[test]
 fn without_a_repair_job_the_wait_names_the_approval_that_ends_it() {
-    let says = |world: &World, text: &str| plan(world).reasons.iter().any(|reason| reason.fact.contains(text));
+    let says = |world: &ObservedState, text: &str| plan(world).reasons.iter().any(|reason| reason.fact.contains(text));
     let mut world = with_a_lost_disk();
     approve(&mut world, "9-repair-and-replace-c-2");
     assert!(waits_for(&plan(&world), Rule::ReplaceByApproval));
@@ -103,7 +105,7 @@ fn nobody_is_repaired_where_a_person_has_done_it_or_the_database_reads_no_copy_t
 }
 
 /// Its volume was on a node of its own, and its claim has been deleted since.
-fn with_a_deleted_claim() -> World {
+fn with_a_deleted_claim() -> ObservedState {
     let mut world = with_a_lost_disk();
     record(&mut world).only_on.insert(claim(2), "worker-3".to_owned());
     let another = Uid::new("another");
@@ -202,7 +204,7 @@ fn a_replacement_on_another_claim_is_no_voter_before_it_has_joined() {
 
 #[test]
 fn nothing_is_replaced_while_anything_else_is_not_as_it_should_be() {
-    let refuses = |rule: Rule, change: fn(&mut World)| {
+    let refuses = |rule: Rule, change: fn(&mut ObservedState)| {
         let mut world = with_a_lost_disk();
         approve(&mut world, "9-replace-c-2");
         change(&mut world);
@@ -231,7 +233,7 @@ fn nothing_is_replaced_while_anything_else_is_not_as_it_should_be() {
 #[test]
 fn a_replacement_is_told_whose_part_it_takes_over_and_is_a_member_when_its_peers_see_it() {
     let mut world = replacing();
-    let Some(Act::Order { to, kind, .. }) = plan(&world).act else { panic!("{:?}", plan(&world)) };
+    let Some(Action::Order { to, kind, .. }) = plan(&world).act else { panic!("{:?}", plan(&world)) };
     let cluster = ClusterId::new("k");
     assert_eq!((to, kind), (name(2), OrderKind::Replace { cluster, identity: identity(2), move_aside: None }));
     pilot(&mut world, 2).database.wants_start = false;
@@ -287,7 +289,7 @@ fn what_has_not_begun_gives_way_to_a_member_whose_data_is_lost() {
 
 #[test]
 fn nothing_is_lost_where_a_pod_ends_or_its_database_runs_or_nobody_wants_the_member() {
-    let told = |change: fn(&mut World)| {
+    let told = |change: fn(&mut ObservedState)| {
         let mut world = with_a_lost_disk();
         change(&mut world);
         rewritten(&plan(&world)).is_some_and(|record| record.condition(DATA_LOST).is_some())
@@ -358,7 +360,7 @@ fn who_has_lost_its_disk_and_is_wanted_no_more_leaves_when_a_person_has_taken_it
     assert_eq!(record(&mut world).intent.as_ref().map(|intent| intent.kind.subject()), Some(&voter(3)));
     written(&mut world);
     assert!(record(&mut world).retired.contains_key(&identity(3)));
-    assert!(matches!(plan(&world).act, Some(Act::MarkClaim(_, marks)) if marks.retired));
+    assert!(matches!(plan(&world).act, Some(Action::MarkClaim(_, marks)) if marks.retired));
     world.claims.get_mut(&name(3)).expect("there").retired = true;
     written(&mut world);
     assert_eq!(record(&mut world).intent, None);
@@ -468,5 +470,5 @@ fn data_of_who_was_replaced_is_no_data_of_its_replacement() {
 fn who_replaces_the_last_of_more_members_than_are_allowed_by_now_stays() {
     let world = replacing();
     let limits = Limits { max: 2, ..LIMITS };
-    assert!(!matches!(plan_under(limits, &world).act, Some(Act::Scale(..))), "{:?}", plan_under(limits, &world));
+    assert!(!matches!(plan_under(limits, &world).act, Some(Action::Scale(..))), "{:?}", plan_under(limits, &world));
 }

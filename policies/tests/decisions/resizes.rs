@@ -4,17 +4,16 @@ use crate::world::*;
 use policies::automation::Tracker;
 use policies::database::DatabaseTraits;
 use policies::decide::{Limits, decide_with};
-use policies::internal::resize::{
-    AMOUNTS, Amount, Amounts, CONTAINER, CPU_BY_RULE, Container, PodChange, ResizeRefusal, assume, lacking_resources,
-    pod_patch, set_refusals,
-};
-use policies::plan::Act;
+use policies::plan::Action;
+use policies::plan::pod_patch::{PodChange, assume, pod_patch};
 use policies::policy::Policy;
-use policies::world::{DatabaseFacts, PodFacts, World};
-use protocol::internal::Reading;
-use protocol::internal::bottleneck::{Bottleneck, BottleneckCause};
-use protocol::internal::health::MemoryReport;
+use policies::world::amounts::{AMOUNTS, Amount, Amounts, CONTAINER, Container};
+use policies::world::resize::{CPU_BY_RULE, ResizeRefusal, lacking_resources, set_refusals};
+use policies::world::{DatabaseFacts, ObservedState, PodFacts};
+use protocol::health::MemoryReport;
+use protocol::health::bottleneck::{Bottleneck, BottleneckCause};
 use protocol::record::IntentKind;
+use protocol::scaling::Reading;
 use protocol::time::Timestamp;
 use serde_json::json;
 
@@ -37,7 +36,7 @@ fn parse(scale: &str) -> Result<Policy, String> {
 }
 
 struct Cluster {
-    world: World,
+    world: ObservedState,
     database: DatabaseFacts,
     /// The reason of the restart that was opened.
     restart: Option<String>,
@@ -124,7 +123,7 @@ impl Cluster {
             if let Some(patch) = pod_patch(&plan) {
                 let pod = self.world.pods.values_mut().find(|pod| pod.object.uid == *patch.pod.uid());
                 assume(pod.expect("a pod"), &patch.change);
-            } else if let Some(Act::Correct(_, _, patch)) = &plan.act {
+            } else if let Some(Action::Correct(_, _, patch)) = &plan.act {
                 for (name, value) in patch["metadata"]["annotations"].as_object().expect("annotations") {
                     self.world.set.requests.remove(name);
                     self.world.set.requests.extend(value.as_str().map(|value| (name.clone(), value.to_owned())));

@@ -2,13 +2,13 @@
 
 use crate::world::*;
 use policies::decide::{Limits, Roll};
-use policies::plan::{Act, Rule, Verdict};
-use policies::replace::DATA_LOST;
-use policies::world::World;
+use policies::plan::record::DATA_LOST;
+use policies::plan::{Action, Rule, Verdict};
+use policies::world::ObservedState;
 use protocol::database::{DatabasePhase, RingMember, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{OperationId, Uid};
-use protocol::internal::replication::{ChangeStage, FactorStep, ReplicationChange};
+use protocol::job::replication::{ChangeStage, FactorStep, ReplicationChange};
 use protocol::record::{Intent, IntentKind};
 use protocol::view::Liveness;
 use std::time::Duration;
@@ -115,14 +115,14 @@ fn a_member_that_alone_serves_some_data_is_restarted_only_when_another_has_a_cop
         "it was so only after its restart had been written down: that is put off"
     );
     pilot(&mut world, 2).database.dispensable = Some(true);
-    assert!(matches!(plan(&world).act, Some(Act::Evict(target)) if target.name() == "c-2"));
+    assert!(matches!(plan(&world).act, Some(Action::Evict(target)) if target.name() == "c-2"));
 }
 
 #[test]
 fn self_rebalancing_member_is_not_restarted_before_it_reports() {
     let mut world = healthy(&[0, 1, 2], 3);
     outdated(&mut world, &[2]);
-    let begins = |world: &World| intent_of(&plan(world)).is_some();
+    let begins = |world: &ObservedState| intent_of(&plan(world)).is_some();
     assert!(begins(&world), "this database has no word for it");
     world.capabilities.rebalances_itself = true;
     assert!(waits_for(&plan(&world), Rule::RollInBudget), "it serves, and has not been asked yet");
@@ -142,9 +142,9 @@ fn a_pod_is_stamped_then_evicted_and_the_restart_ends_when_peers_see_the_member_
     outdated(&mut world, &[2]);
     restarting(&mut world);
     world.pods.get_mut(&name(2)).expect("a pod").object.stamp = Epoch(4);
-    assert!(matches!(plan(&world).act, Some(Act::StampPod(_))));
+    assert!(matches!(plan(&world).act, Some(Action::StampPod(_))));
     world.pods.get_mut(&name(2)).expect("a pod").object.stamp = EPOCH;
-    assert!(matches!(plan(&world).act, Some(Act::Evict(target)) if target.name() == "c-2"));
+    assert!(matches!(plan(&world).act, Some(Action::Evict(target)) if target.name() == "c-2"));
     world.pods.get_mut(&name(2)).expect("a pod").terminating = true;
     assert_eq!(plan(&world).act, None);
 
@@ -199,7 +199,8 @@ fn second_budget_needs_the_user() {
 #[test]
 fn scale_out_stays_postponed_while_the_revision_is_unknown() {
     const POSTPONED: &str = "scaleOutPostponed";
-    let resumes = |world: &World| rewritten(&plan(world)).is_some_and(|record| !record.later.contains_key(POSTPONED));
+    let resumes =
+        |world: &ObservedState| rewritten(&plan(world)).is_some_and(|record| !record.later.contains_key(POSTPONED));
     let mut world = healthy(&[0, 1, 2], 3);
     world.quiet_for = Duration::ZERO;
     record(&mut world).later.insert(POSTPONED.to_owned(), true.into());
@@ -229,11 +230,11 @@ fn a_new_pod_that_has_never_run_holds_up_no_restart_and_is_made_anew_when_the_te
     assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Restart { .. })), "a restart has its turn");
     outdated(&mut world, &[3]);
     world.pods.get_mut(&name(3)).expect("a pod").object.stamp = Epoch(4);
-    assert!(matches!(plan(&world).act, Some(Act::StampPod(target)) if target.name() == "c-3"));
+    assert!(matches!(plan(&world).act, Some(Action::StampPod(target)) if target.name() == "c-3"));
     world.pods.get_mut(&name(3)).expect("a pod").object.stamp = EPOCH;
-    assert!(matches!(plan(&world).act, Some(Act::Evict(target)) if target.name() == "c-3"));
+    assert!(matches!(plan(&world).act, Some(Action::Evict(target)) if target.name() == "c-3"));
     world.pods.get_mut(&name(3)).expect("a pod").untouched = false;
-    assert!(!matches!(plan(&world).act, Some(Act::Evict(_))), "one that runs is left alone");
+    assert!(!matches!(plan(&world).act, Some(Action::Evict(_))), "one that runs is left alone");
 }
 
 #[test]
@@ -272,8 +273,8 @@ fn a_member_scaled_away_while_it_restarts_is_free_to_leave() {
 
 #[test]
 fn a_member_that_does_not_come_back_from_its_restart_and_is_wanted_no_more_is_free_to_leave() {
-    let crashes = |world: &mut World| in_a_new_pod(world, 3, DatabasePhase::CrashLooping);
-    let is_stuck = |world: &mut World| {
+    let crashes = |world: &mut ObservedState| in_a_new_pod(world, 3, DatabasePhase::CrashLooping);
+    let is_stuck = |world: &mut ObservedState| {
         in_a_new_pod(world, 3, DatabasePhase::Held);
         world.pods.get_mut(&name(3)).expect("a pod").stuck = Some("no node takes it".to_owned());
     };
@@ -416,7 +417,7 @@ fn the_restart_of_an_only_member_ends_without_anybody_who_sees_it() {
 #[test]
 fn of_all_that_is_due_the_first_has_its_turn_and_nothing_takes_its_place() {
     /// Whoever has nothing else to do counts this one no more.
-    fn counts_a_stranger(world: &mut World) {
+    fn counts_a_stranger(world: &mut ObservedState) {
         record(world).roster.push(voter(9));
     }
     let mut broken = with_a_lost_disk();
@@ -445,7 +446,7 @@ fn of_all_that_is_due_the_first_has_its_turn_and_nothing_takes_its_place() {
 
 #[test]
 fn who_is_away_is_made_anew_before_anybody_who_serves() {
-    type Change = fn(&mut World);
+    type Change = fn(&mut ObservedState);
     let away: [(&str, Change); 2] = [
         ("it hangs", |world| pilot(world, 1).database.phase = DatabasePhase::Unresponsive),
         ("it is cut off", |world| sees(world, 0, 1, |line| line.up = Some(false))),
@@ -476,8 +477,8 @@ fn a_member_that_hangs_in_its_new_pod_is_made_anew_when_the_template_has_changed
 
 #[test]
 fn who_crashes_again_and_again_under_an_operation_is_made_anew_when_the_template_has_changed() {
-    let evicted = |world: &World| match plan(world).act {
-        Some(Act::Evict(target)) => Some(target.name().to_owned()),
+    let evicted = |world: &ObservedState| match plan(world).act {
+        Some(Action::Evict(target)) => Some(target.name().to_owned()),
         _ => None,
     };
     for phase in [DatabasePhase::CrashLooping, DatabasePhase::JoinFailed] {
@@ -546,7 +547,7 @@ fn who_starts_for_ever_under_an_operation_is_made_anew_when_the_template_has_cha
     }
     assert_eq!(plan(&world).act, None, "it may come up in a moment");
     pilot(&mut world, 1).database.hangs = true;
-    assert!(matches!(plan(&world).act, Some(Act::Evict(target)) if target.name() == "c-1"));
+    assert!(matches!(plan(&world).act, Some(Action::Evict(target)) if target.name() == "c-1"));
 }
 
 #[test]
@@ -561,14 +562,14 @@ fn where_all_hang_one_is_made_anew_and_the_others_when_that_one_has_come_up() {
         }
         world
     };
-    let begins = |world: &World| intent_of(&plan(world)).is_some();
+    let begins = |world: &ObservedState| intent_of(&plan(world)).is_some();
     let mut world = all_hang();
     assert!(begins(&world), "nobody is left to say that any of them is down");
     pilot(&mut world, 0).database.hangs = false;
     assert!(!begins(&world), "it may go on in a moment");
 
-    let evicted = |world: &World| match plan(world).act {
-        Some(Act::Evict(target)) => Some(target.name().to_owned()),
+    let evicted = |world: &ObservedState| match plan(world).act {
+        Some(Action::Evict(target)) => Some(target.name().to_owned()),
         _ => None,
     };
     let mut world = all_hang();
@@ -607,7 +608,7 @@ fn who_hangs_under_an_operation_keeps_its_pod_while_the_present_template_is_as_b
     pilot(&mut world, 2).ring = None;
     assert_eq!(plan(&world).act, None, "c-2 does not come up on it");
     pilot(&mut world, 2).database.phase = DatabasePhase::Starting;
-    assert!(matches!(plan(&world).act, Some(Act::Evict(target)) if target.name() == "c-1"));
+    assert!(matches!(plan(&world).act, Some(Action::Evict(target)) if target.name() == "c-1"));
 }
 
 #[test]
@@ -617,7 +618,7 @@ fn a_new_pod_that_the_set_keeps_on_the_template_before_is_left_alone() {
         (world.set.rolls_itself, world.set.kept_back) = (true, kept_back);
         outdated(&mut world, &[2]);
         world.pods.get_mut(&name(2)).expect("a pod").untouched = true;
-        assert_eq!(matches!(plan(&world).act, Some(Act::Evict(_))), anew, "{kept_back}: {:?}", plan(&world));
+        assert_eq!(matches!(plan(&world).act, Some(Action::Evict(_))), anew, "{kept_back}: {:?}", plan(&world));
     }
 }
 

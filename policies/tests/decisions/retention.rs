@@ -6,9 +6,9 @@ use crate::voters::Cluster;
 use crate::world::name;
 use policies::job::backup::{overview, time};
 use policies::policy::Policy;
+use protocol::backup::findings::nothing_deleted;
+use protocol::backup::retention::{Catalog, KeySurvey, MissingKey, thinned_by};
 use protocol::backup::{Action, Failure, Summary};
-use protocol::internal::findings::nothing_deleted;
-use protocol::internal::retention::{Catalog, KeySurvey, MissingKey, thinned_by};
 
 const HOUR: u64 = 3_600;
 const DAY: u64 = 24 * HOUR;

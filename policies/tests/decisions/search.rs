@@ -1,14 +1,14 @@
 //! OpenSearch and Elasticsearch: admissions, drains, allocation holds and conditions.
 
 use crate::world::*;
-use policies::plan::{Act, Rule};
-use policies::replace::DATA_LOST;
-use policies::search::{
+use policies::database::search::conditions::{
     DISK_PRESSURE, DRAIN_BLOCKED, FOREIGN_VOLUME, INDEX_CREATION_BLOCKED, NO_MANAGER, SETTINGS_REJECTED,
     SHARDS_UNAVAILABLE,
 };
-use policies::version::VersionRules;
-use policies::world::{Capabilities, Truth, World};
+use policies::plan::record::DATA_LOST;
+use policies::plan::{Action, Rule};
+use policies::world::version::VersionRules;
+use policies::world::{Capabilities, ObservedState, Truth};
 use protocol::database::{DatabasePhase, Disk, VolumeState};
 use protocol::id::{OperationId, PilotName};
 use protocol::order::{OrderKind, OrderName};
@@ -16,7 +16,7 @@ use protocol::record::{Intent, IntentKind};
 use protocol::search::{Goal, Health, HealthStatus, SearchReport};
 
 /// A green cluster whose manager is member 0.
-fn cluster(members: &[u32], replicas: u32) -> World {
+fn cluster(members: &[u32], replicas: u32) -> ObservedState {
     let mut world = healthy(members, replicas);
     world.capabilities = Capabilities::SEARCH;
     for ordinal in members {
@@ -37,22 +37,22 @@ fn health(status: HealthStatus) -> Health {
     Health { status, unassigned: 0, initializing: 0, relocating: 0, red_indices: vec!["items".into()] }
 }
 
-fn node(world: &mut World, ordinal: u32) -> &mut SearchReport {
+fn node(world: &mut ObservedState, ordinal: u32) -> &mut SearchReport {
     pilot(world, ordinal).database.search.get_or_insert_default()
 }
 
-fn commanded(world: &World) -> Option<(PilotName, Goal)> {
-    let Some(Act::Order { to, kind: OrderKind::Administer { goal }, .. }) = plan(world).act else { return None };
+fn commanded(world: &ObservedState) -> Option<(PilotName, Goal)> {
+    let Some(Action::Order { to, kind: OrderKind::Administer { goal }, .. }) = plan(world).act else { return None };
     Some((to, goal))
 }
 
 /// The message of the condition that the next plan writes.
-fn raised(world: &mut World, kind: &str) -> String {
+fn raised(world: &mut ObservedState, kind: &str) -> String {
     written(world);
     record(world).condition(kind).map(|condition| condition.message.clone()).expect("the condition")
 }
 
-fn draining() -> World {
+fn draining() -> ObservedState {
     let mut world = cluster(&[0, 1, 2, 3], 4);
     kept_for(&mut world, 3);
     leaving(&mut world, 3);
@@ -126,7 +126,7 @@ fn allocation_is_held_from_before_the_eviction_until_the_member_fails() {
         let node = node(&mut world, ordinal);
         (node.allocation_restricted, node.due) = (true, vec![Goal::FinishRestart]);
     }
-    assert!(matches!(plan(&world).act, Some(Act::Evict(_))));
+    assert!(matches!(plan(&world).act, Some(Action::Evict(_))));
     in_a_new_pod(&mut world, 2, DatabasePhase::Starting);
     world.pods.get_mut(&name(2)).expect("a pod").revision = Some("new".into());
     assert_eq!(commanded(&world), None);
@@ -171,7 +171,7 @@ fn terminating_member_serves_on_while_it_has_a_last_copy() {
     assert_eq!(plan(&world).act, None);
     node(&mut world, 1).needed_by = None;
     node(&mut world, 1).allocation_restricted = true;
-    assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::EndAndReturn, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAndReturn, .. })));
 }
 
 #[test]
@@ -202,7 +202,7 @@ fn foreign_volume_is_reported_with_both_uuids() {
 #[test]
 fn disk_pressure_ends_below_the_level_that_raised_it() {
     let mut world = cluster(&[0, 1, 2], 3);
-    let fill = |world: &mut World, used| pilot(world, 1).database.disk = Some(Disk { used, total: 100 });
+    let fill = |world: &mut ObservedState, used| pilot(world, 1).database.disk = Some(Disk { used, total: 100 });
     fill(&mut world, 80);
     assert!(raised(&mut world, DISK_PRESSURE).contains("c-1"));
     fill(&mut world, 77);
@@ -235,7 +235,7 @@ fn dedicated_manager_is_recorded_together_with_its_first_data_node() {
     pilot(&mut world, 0).database.phase = DatabasePhase::Starting;
     assert_eq!(plan(&world).act, None);
     node(&mut world, 0).awaits_data_node = true;
-    assert!(matches!(plan(&world).act, Some(Act::Order { to, kind: OrderKind::Join { .. }, .. }) if to == name(1)));
+    assert!(matches!(plan(&world).act, Some(Action::Order { to, kind: OrderKind::Join { .. }, .. }) if to == name(1)));
 
     pilot(&mut world, 0).database.phase = DatabasePhase::Serving;
     let second = pilot(&mut world, 1);
@@ -307,7 +307,7 @@ fn no_restart_begins_while_the_revision_of_another_pool_is_unknown() {
     assert!(plan.reasons.iter().any(|reason| reason.fact.contains("StatefulSet c-b has the latest")), "{plan:?}");
 }
 
-fn with_a_lost_member(status: HealthStatus) -> World {
+fn with_a_lost_member(status: HealthStatus) -> ObservedState {
     let mut world = cluster(&[0, 1, 2], 3);
     newcomer(&mut world, 2, VolumeState::Empty);
     marked(&mut world, 2);
@@ -384,7 +384,7 @@ fn status_is_not_ready_while_the_cluster_is_red() {
     asks(&mut world, 3);
     node(&mut world, 1).health = Some(Health { unassigned: 2, ..health(HealthStatus::Red) });
     written(&mut world);
-    let Some(Act::Tell(_, _, status)) = plan(&world).act else { panic!("the status is not written") };
+    let Some(Action::Tell(_, _, status)) = plan(&world).act else { panic!("the status is not written") };
     let holds = |kind| status.conditions.iter().find(|condition| condition.kind == kind).map(|found| found.status);
     assert_eq!((holds("Ready"), holds("Healthy")), (Some(Truth::False), Some(Truth::False)));
     let search = status.search.as_ref().expect("status.search");
@@ -392,7 +392,7 @@ fn status_is_not_ready_while_the_cluster_is_red() {
 }
 
 /// This member of five is back on an empty volume, and the others see it down.
-fn loses_its_data(world: &mut World, ordinal: u32) {
+fn loses_its_data(world: &mut ObservedState, ordinal: u32) {
     newcomer(world, ordinal, VolumeState::Empty);
     marked(world, ordinal);
     for other in 0..5 {
@@ -410,7 +410,9 @@ fn second_loss_does_not_block_an_open_replacement() {
     loses_its_data(&mut world, 3);
     written(&mut world);
     assert!(record(&mut world).given_up.contains_key(&name(3)));
-    assert!(matches!(plan(&world).act, Some(Act::Order { to, kind: OrderKind::Replace { .. }, .. }) if to == name(2)));
+    assert!(
+        matches!(plan(&world).act, Some(Action::Order { to, kind: OrderKind::Replace { .. }, .. }) if to == name(2))
+    );
 }
 
 #[test]
@@ -434,7 +436,7 @@ fn deleted_pod_stops_only_under_a_hold_that_lasts_until_it_is_back() {
         node(&mut world, ordinal).allocation_restricted = true;
         node(&mut world, ordinal).due = vec![Goal::FinishRestart];
     }
-    assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::EndAndReturn, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAndReturn, .. })));
     pilot(&mut world, 2).database.terminating = false;
     pilot(&mut world, 2).database.phase = DatabasePhase::Starting;
     assert_eq!(commanded(&world), None);

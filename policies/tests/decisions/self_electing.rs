@@ -4,11 +4,11 @@ use crate::world::*;
 use policies::automation::Tracker;
 use policies::database::DatabaseTraits;
 use policies::decide::{Limits, Roll, decide_with};
-use policies::plan::{Act, Plan, Rule};
+use policies::plan::record::DATA_LOST;
+use policies::plan::{Action, Plan, Rule};
 use policies::policy::Policy;
 use policies::policy::automation::Outcome;
-use policies::replace::DATA_LOST;
-use policies::world::{Capabilities, DatabaseFacts, World};
+use policies::world::{Capabilities, DatabaseFacts, ObservedState};
 use protocol::admin::{AdminReport, Drain, Goal, Lag, MemberRole};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::PilotName;
@@ -28,14 +28,14 @@ static LEDGER: DatabaseTraits = {
 const FOREIGN_WORDS: [&str; 7] = ["nodetool", "keyspace", "shard", "_cat", "manager", "allocation", "index"];
 
 struct Cluster {
-    world: World,
+    world: ObservedState,
     database: DatabaseFacts,
     limits: Limits,
 }
 
 impl Cluster {
     /// Member 0 is the leader. No member reports a replication factor.
-    fn of(mut world: World) -> Self {
+    fn of(mut world: ObservedState) -> Self {
         world.capabilities =
             Capabilities { rebalances_itself: true, needs_schema_agreement: false, ..Capabilities::default() };
         let mut database = DatabaseFacts::new(&LEDGER);
@@ -70,7 +70,7 @@ impl Cluster {
     }
 
     fn commanded(&self) -> Option<(PilotName, Goal)> {
-        let Some(Act::Order { to, kind: OrderKind::Administer { goal }, .. }) = self.plan().act else { return None };
+        let Some(Action::Order { to, kind: OrderKind::Administer { goal }, .. }) = self.plan().act else { return None };
         Some((to, goal))
     }
 
@@ -139,7 +139,7 @@ fn restart_is_prepared_only_while_that_is_due() {
     cluster.admin(2).due = vec![Goal::PrepareRestart];
     assert_eq!(cluster.commanded(), Some((name(2), Goal::PrepareRestart)));
     cluster.admin(2).due.clear();
-    assert!(matches!(cluster.plan().act, Some(Act::Evict(_))));
+    assert!(matches!(cluster.plan().act, Some(Action::Evict(_))));
 }
 
 #[test]
@@ -229,7 +229,7 @@ fn lost_member_is_removed_before_its_replacement_starts() {
         pilot(&mut cluster.world, survivor).ring = Some(ring(&[0, 1]).into());
     }
     let plan = cluster.plan();
-    assert!(matches!(plan.act, Some(Act::Order { kind: OrderKind::Replace { .. }, .. })), "{plan:?}");
+    assert!(matches!(plan.act, Some(Action::Order { kind: OrderKind::Replace { .. }, .. })), "{plan:?}");
 }
 
 #[test]

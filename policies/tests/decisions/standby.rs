@@ -3,7 +3,7 @@
 use crate::log_archive::{backed_up, has_condition, surveys, task};
 use crate::voters::Cluster;
 use crate::world::*;
-use protocol::internal::standby::{Change, CopyReport, PromotionGoal, REQUEST_KEY, Request, Site, SiteRole};
+use protocol::standby::{Change, CopyReport, PromotionGoal, REQUEST_KEY, Request, Site, SiteRole};
 
 const PROMOTE: Change = Change::Promote(PromotionGoal::AtLeast(5));
 

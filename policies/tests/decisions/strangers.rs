@@ -1,14 +1,14 @@
 //! Whoever owns data and is in no record.
 
 use crate::world::*;
-use policies::plan::{Act, Rule};
-use policies::world::World;
+use policies::plan::{Action, Rule};
+use policies::world::ObservedState;
 use protocol::database::{RingStatus, VolumeState};
 use protocol::id::Uid;
 use protocol::record::IntentKind;
 
 /// Two members, outdated, who see a third own data that is down. Its join was given up, and its pod is gone.
-fn with_a_stranger() -> World {
+fn with_a_stranger() -> ObservedState {
     let mut world = healthy(&[0, 1], 2);
     add(&mut world, 2, report(2, ring(&[0, 1, 2])));
     world.pods.remove(&name(2));
@@ -56,7 +56,7 @@ fn where_a_stranger_may_be_anybody_no_member_is_restarted_beside_it() {
     }
     for world in [two, on_another_claim, empty, up, stopped_in_order, leaving] {
         let plan = plan(&world);
-        assert!(!matches!(plan.act, Some(Act::WriteRecord(..) | Act::Evict(_))), "{plan:?}");
+        assert!(!matches!(plan.act, Some(Action::WriteRecord(..) | Action::Evict(_))), "{plan:?}");
         assert!(waits_for(&plan, Rule::RollInBudget), "{plan:?}");
     }
 }

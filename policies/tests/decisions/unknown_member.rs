@@ -4,10 +4,10 @@ use crate::log_archive::has_condition;
 use crate::voters::Cluster;
 use crate::world::*;
 use policies::database::{UNKNOWN_MEMBER, etcd, mongodb};
-use policies::world::World;
+use policies::world::ObservedState;
 use protocol::database::DatabasePhase;
 
-fn with_fourth_member() -> World {
+fn with_fourth_member() -> ObservedState {
     let mut world = healthy(&[0, 1, 2], 3);
     for ordinal in 0..3 {
         pilot(&mut world, ordinal).ring = Some(ring(&[0, 1, 2, 3]).into());
@@ -16,7 +16,7 @@ fn with_fourth_member() -> World {
     world
 }
 
-fn clusters(world: &World) -> [Cluster; 2] {
+fn clusters(world: &ObservedState) -> [Cluster; 2] {
     [
         Cluster::new(world.clone(), &etcd::TRAITS, etcd::CAPABILITIES, etcd::VERSION_RULES),
         Cluster::new(world.clone(), &mongodb::TRAITS, mongodb::CAPABILITIES, mongodb::VERSION_RULES),

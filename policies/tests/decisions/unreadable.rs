@@ -4,8 +4,8 @@ use crate::log_archive::{backed_up, has_condition, surveys, task};
 use crate::voters::{Cluster, serving};
 use crate::world::{given, name, pilot, plan, record, rewritten, with_pilots};
 use policies::job::backup::overview;
-use protocol::internal::standby::{Site, SiteRole};
 use protocol::primary::RoleLabel;
+use protocol::standby::{Site, SiteRole};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 

@@ -2,9 +2,9 @@
 
 use crate::world::*;
 use policies::decide::SIZE_REFUSED;
-use policies::plan::{Act, Rule, Verdict};
-use policies::upgrade::VERSION_REFUSED;
-use policies::world::{Size, World};
+use policies::plan::{Action, Rule, Verdict};
+use policies::reconcile::versions::VERSION_REFUSED;
+use policies::world::{ObservedState, Size};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::{OperationId, Uid};
 use protocol::record::{Intent, IntentKind};
@@ -46,7 +46,7 @@ fn a_pod_that_waits_for_a_roll_which_a_budget_stops_because_of_it_gives_way() {
     world.evictions_refused.insert(Uid::new("uid-c-1"), "the budget lets one pod be away".to_owned());
     written(&mut world);
     assert!(record(&mut world).conditions.iter().any(|c| c.kind == SIZE_REFUSED && c.message.contains("c-3")));
-    assert!(matches!(plan(&world).act, Some(Act::Scale(_, Size { now: 3, .. }))), "{:?}", plan(&world));
+    assert!(matches!(plan(&world).act, Some(Action::Scale(_, Size { now: 3, .. }))), "{:?}", plan(&world));
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn a_pod_whose_image_is_older_than_the_members_is_made_anew_before_it_joins() {
     }
     assert!(waits_for(&plan(&world), Rule::OneVersion), "the present template holds it: nothing is gained");
     outdated(&mut world, &[3]);
-    assert!(matches!(plan(&world).act, Some(Act::Evict(pod)) if pod.name() == "c-3"));
+    assert!(matches!(plan(&world).act, Some(Action::Evict(pod)) if pod.name() == "c-3"));
 }
 
 #[test]
@@ -112,7 +112,7 @@ fn a_member_held_for_its_version_is_on_record_and_another_template_makes_its_pod
     world.pilots.remove(&name(0));
     outdated(&mut world, &[2]);
     written(&mut world);
-    assert!(matches!(plan(&world).act, Some(Act::Evict(pod)) if pod.name() == "c-2"));
+    assert!(matches!(plan(&world).act, Some(Action::Evict(pod)) if pod.name() == "c-2"));
     let mut healed = healthy(&[0, 1, 2], 3);
     record(&mut healed).conditions = record(&mut world).conditions.clone();
     written(&mut healed);
@@ -137,8 +137,9 @@ fn what_lies_in_a_pod_that_has_left_keeps_no_member_from_the_next_version() {
     newcomer(&mut world, 3, VolumeState::HoldsUnknown);
     pilot(&mut world, 3).database.versions.last = Some("4.1.10".to_owned());
     holds(&mut world, 2, "6.0.1");
-    let held =
-        |world: &World| plan(world).reasons.iter().any(|r| r.fact.contains("c-2 is blocked from starting: its image"));
+    let held = |world: &ObservedState| {
+        plan(world).reasons.iter().any(|r| r.fact.contains("c-2 is blocked from starting: its image"))
+    };
     assert!(!held(&world), "{:?}", plan(&world));
     joining(&mut world, 3);
     assert!(held(&world), "what joins may be a member whom nobody has recorded yet");
@@ -146,13 +147,13 @@ fn what_lies_in_a_pod_that_has_left_keeps_no_member_from_the_next_version() {
 
 #[test]
 fn nobody_takes_a_lost_members_part_over_with_a_version_that_the_others_could_not_follow() {
-    let with_image = |mut world: World, version: &str| {
+    let with_image = |mut world: ObservedState, version: &str| {
         holds(&mut world, 2, version);
         [0, 1].into_iter().for_each(|ordinal| runs(&mut world, ordinal, "4.1.10"));
         // What it began with the same version as the others is moved aside.
         pilot(&mut world, 2).database.versions.last = Some("4.1.10".to_owned());
         // What is only told comes first.
-        while let Some(Act::WriteRecord(_, told)) = plan(&world).act
+        while let Some(Action::WriteRecord(_, told)) = plan(&world).act
             && told.members == self::record(&mut world).members
         {
             *self::record(&mut world) = *told;
@@ -164,9 +165,9 @@ fn nobody_takes_a_lost_members_part_over_with_a_version_that_the_others_could_no
         approve(&mut world, "9-replace-c-2");
         world
     };
-    assert!(matches!(with_image(lost(), "5.0.9"), Some(Act::WriteRecord(..))), "it begins");
+    assert!(matches!(with_image(lost(), "5.0.9"), Some(Action::WriteRecord(..))), "it begins");
     assert_eq!(with_image(lost(), "6.0.1"), None, "before it is retired");
-    assert!(matches!(with_image(replacing(), "5.0.9"), Some(Act::Order { .. })), "it starts");
+    assert!(matches!(with_image(replacing(), "5.0.9"), Some(Action::Order { .. })), "it starts");
     assert_eq!(with_image(replacing(), "6.0.1"), None, "the template has changed since");
 }
 

@@ -3,27 +3,27 @@
 use crate::world::*;
 use policies::database::DatabaseTraits;
 use policies::decide::decide_with;
-use policies::plan::{Act, Plan};
-use policies::version::VersionRules;
-use policies::world::{Capabilities, DatabaseFacts, World};
+use policies::plan::{Action, Plan};
+use policies::world::version::VersionRules;
+use policies::world::{Capabilities, DatabaseFacts, ObservedState};
 use protocol::admin::{AdminReport, Lag, MemberRole};
 use protocol::database::DatabasePhase;
 use protocol::id::{OperationId, PilotName};
-use protocol::internal::command::AdminCommand;
 use protocol::named_call::NamedCall;
 use protocol::order::OrderKind;
-use protocol::record::{ClusterRecord, Condition};
+use protocol::order::command::AdminCommand;
+use protocol::record::{ClusterState, Condition};
 use std::sync::Arc;
 
 pub(crate) struct Cluster {
-    pub(crate) world: World,
+    pub(crate) world: ObservedState,
     pub(crate) facts: DatabaseFacts,
 }
 
 impl Cluster {
     /// Member 0 is the leader, and every other serving member has caught up.
     pub(crate) fn new(
-        mut world: World,
+        mut world: ObservedState,
         traits: &'static DatabaseTraits,
         capabilities: Capabilities,
         versions: VersionRules,
@@ -42,7 +42,7 @@ impl Cluster {
         Self { world, facts }
     }
 
-    pub(crate) fn record(&mut self) -> &mut ClusterRecord {
+    pub(crate) fn record(&mut self) -> &mut ClusterState {
         record(&mut self.world)
     }
 
@@ -59,7 +59,7 @@ impl Cluster {
         for _ in 0..10 {
             let state = self.world.record.as_ref().expect("a cluster state");
             let plan = decide_with(&self.world, &self.facts, LIMITS, state).expect("not outranked");
-            if let Some(Act::MarkClaim(target, marks)) = &plan.act {
+            if let Some(Action::MarkClaim(target, marks)) = &plan.act {
                 let claim = self.world.claims.values_mut().find(|claim| claim.object.name == target.name());
                 let claim = claim.expect("a PVC");
                 claim.cluster = Some(marks.cluster.clone());
@@ -88,7 +88,7 @@ impl Cluster {
     pub(crate) fn settle(&mut self) -> Plan {
         for _ in 0..10 {
             let plan = self.plan();
-            let Some(Act::WriteRecord(_, written)) = &plan.act else { return plan };
+            let Some(Action::WriteRecord(_, written)) = &plan.act else { return plan };
             if written.intent.is_some() {
                 return plan;
             }
@@ -98,7 +98,7 @@ impl Cluster {
     }
 
     pub(crate) fn command(&mut self) -> Option<(PilotName, OperationId, OrderKind)> {
-        let Some(Act::Order { to, operation, kind, .. }) = self.plan().act else { return None };
+        let Some(Action::Order { to, operation, kind, .. }) = self.plan().act else { return None };
         Some((to, operation, kind))
     }
 

@@ -1,19 +1,17 @@
 //! A healthy cluster, and what may have happened to it.
 
 use policies::decide::{Limits, Roll, SIZE_REFUSED, decide};
-use policies::document::Kept;
-use policies::plan::{Act, Plan, Rule, Verdict};
-use policies::racks::RackFacts;
-use policies::version::VersionRules;
+use policies::plan::{Action, Plan, Rule, Verdict};
+use policies::world::version::VersionRules;
 use policies::world::{
-    ClaimFacts, DocumentFacts, GivenImage, ObjectRead, PilotFacts, PodFacts, RecordFacts, ResourceVersion, SetFacts,
-    SidecarFacts, Size, Template, Told, World,
+    ClaimFacts, DocumentFacts, GivenImage, Kept, ObjectRead, ObservedState, PilotFacts, PodFacts, RackFacts,
+    RecordFacts, ResourceVersion, SetFacts, SidecarFacts, Size, Template, Told,
 };
 use protocol::database::{DatabasePhase, RingMember, RingStatus, Versions, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, PilotName, Uid, Voter};
 use protocol::order::OrderName;
-use protocol::record::{ClusterRecord, Intent, IntentKind, MemberRecord, Retirement};
+use protocol::record::{ClusterState, Intent, IntentKind, MemberRecord, Retirement};
 use protocol::repair::RepairState;
 use protocol::report::{About, ApiReach, DatabaseReport, MeshReport, Report, Role};
 use protocol::view::Liveness;
@@ -126,7 +124,7 @@ pub(crate) fn ring(members: &[u32]) -> Vec<RingMember> {
 }
 
 /// Changes what one member sees of another.
-pub(crate) fn sees(world: &mut World, ordinal: u32, other: u32, change: impl FnOnce(&mut RingMember)) {
+pub(crate) fn sees(world: &mut ObservedState, ordinal: u32, other: u32, change: impl FnOnce(&mut RingMember)) {
     let ring = pilot(world, ordinal).ring.as_mut().expect("told");
     let mut lines = ring.to_vec();
     change(lines.iter_mut().find(|line| line.identity == identity(other)).expect("seen"));
@@ -134,8 +132,8 @@ pub(crate) fn sees(world: &mut World, ordinal: u32, other: u32, change: impl FnO
 }
 
 /// A healthy cluster of these members, with a set of `replicas`.
-pub(crate) fn healthy(members: &[u32], replicas: u32) -> World {
-    let record = ClusterRecord {
+pub(crate) fn healthy(members: &[u32], replicas: u32) -> ObservedState {
+    let record = ClusterState {
         cluster: ClusterId::new("k"),
         epoch: EPOCH,
         roster: members.iter().map(|n| voter(*n)).collect(),
@@ -159,7 +157,7 @@ pub(crate) fn healthy(members: &[u32], replicas: u32) -> World {
         jobs: Default::default(),
         later: BTreeMap::new(),
     };
-    let mut world = World {
+    let mut world = ObservedState {
         racks: RackFacts::default(),
         drift: BTreeMap::new(),
         corrections_paused: BTreeMap::new(),
@@ -219,7 +217,7 @@ pub(crate) fn healthy(members: &[u32], replicas: u32) -> World {
     world
 }
 
-pub(crate) fn add(world: &mut World, ordinal: u32, report: Report) {
+pub(crate) fn add(world: &mut ObservedState, ordinal: u32, report: Report) {
     let pod = PodFacts {
         object: object(&format!("c-{ordinal}")),
         terminating: false,
@@ -252,7 +250,7 @@ pub(crate) fn add(world: &mut World, ordinal: u32, report: Report) {
         .insert(name(ordinal), PilotFacts { life: Generation(1), liveness: Liveness::Live, report: Arc::new(report) });
 }
 
-pub(crate) fn newcomer(world: &mut World, ordinal: u32, volume: VolumeState) {
+pub(crate) fn newcomer(world: &mut ObservedState, ordinal: u32, volume: VolumeState) {
     let mut new = report(ordinal, vec![]);
     new.ring = None;
     new.database.phase = DatabasePhase::Held;
@@ -262,34 +260,34 @@ pub(crate) fn newcomer(world: &mut World, ordinal: u32, volume: VolumeState) {
     add(world, ordinal, new);
 }
 
-pub(crate) fn pilot(world: &mut World, ordinal: u32) -> &mut Report {
+pub(crate) fn pilot(world: &mut ObservedState, ordinal: u32) -> &mut Report {
     Arc::make_mut(&mut world.pilots.get_mut(&name(ordinal)).expect("there").report)
 }
 
-pub(crate) fn record(world: &mut World) -> &mut ClusterRecord {
+pub(crate) fn record(world: &mut ObservedState) -> &mut ClusterState {
     &mut world.record.as_mut().expect("there").record
 }
 
-pub(crate) fn plan(world: &World) -> Plan {
+pub(crate) fn plan(world: &ObservedState) -> Plan {
     decide(LIMITS, world, world.record.as_ref().expect("there")).expect("coordinates")
 }
 
 pub(crate) fn intent_of(plan: &Plan) -> Option<IntentKind> {
     match &plan.act {
-        Some(Act::WriteRecord(_, record)) => record.intent.as_ref().map(|i| i.kind.clone()),
+        Some(Action::WriteRecord(_, record)) => record.intent.as_ref().map(|i| i.kind.clone()),
         Some(
-            Act::CreateRecord(_)
-            | Act::StampSet(_)
-            | Act::Scale(..)
-            | Act::MarkClaim(..)
-            | Act::StampPod(_)
-            | Act::Evict(_)
-            | Act::GiveImage { .. }
-            | Act::Tell(..)
-            | Act::TellPilot { .. }
-            | Act::Make(..)
-            | Act::Correct(..)
-            | Act::Order { .. },
+            Action::CreateRecord(_)
+            | Action::StampSet(_)
+            | Action::Scale(..)
+            | Action::MarkClaim(..)
+            | Action::StampPod(_)
+            | Action::Evict(_)
+            | Action::GiveImage { .. }
+            | Action::Tell(..)
+            | Action::TellPilot { .. }
+            | Action::Make(..)
+            | Action::Correct(..)
+            | Action::Order { .. },
         )
         | None => None,
     }
@@ -300,21 +298,21 @@ pub(crate) fn waits_for(plan: &Plan, rule: Rule) -> bool {
 }
 
 /// Every member says that there is one copy of everything: any size is enough.
-pub(crate) fn one_copy(world: &mut World) {
+pub(crate) fn one_copy(world: &mut ObservedState) {
     for pilot in world.pilots.values_mut() {
         Arc::make_mut(&mut pilot.report).database.replication = Some(1);
     }
 }
 
 /// The identity of this ordinal has been retired by this operation.
-pub(crate) fn retired(world: &mut World, ordinal: u32, operation: &str) {
+pub(crate) fn retired(world: &mut ObservedState, ordinal: u32, operation: &str) {
     let (name, claim) = (name(ordinal), claim(ordinal));
     let retirement = Retirement { name, claim, operation: OperationId::new(operation) };
     record(world).retired.insert(identity(ordinal), retirement);
 }
 
 /// It has left: nobody counts it, and its pilot and its claim are gone.
-pub(crate) fn gone(world: &mut World, ordinal: u32) {
+pub(crate) fn gone(world: &mut ObservedState, ordinal: u32) {
     let record = record(world);
     record.members.remove(&name(ordinal));
     record.roster.retain(|voter| voter.name != name(ordinal));
@@ -322,20 +320,20 @@ pub(crate) fn gone(world: &mut World, ordinal: u32) {
     world.pilots.remove(&name(ordinal));
 }
 
-pub(crate) fn leaving(world: &mut World, ordinal: u32) {
+pub(crate) fn leaving(world: &mut ObservedState, ordinal: u32) {
     let kind = IntentKind::Leave { leaver: voter(ordinal), identity: identity(ordinal), granted: false };
     record(world).intent = Some(Intent { operation: OperationId::new("9-leave"), begun: EPOCH, kind });
 }
 
 /// The set is kept at the size that it has until all members beyond this one have left.
-pub(crate) fn kept_for(world: &mut World, wanted: u32) {
+pub(crate) fn kept_for(world: &mut ObservedState, wanted: u32) {
     world.set.noted = Some(Size { now: world.set.replicas, wanted });
 }
 
 /// Gives the set the size that a plan gives it.
-pub(crate) fn scaled(world: &mut World) -> Size {
+pub(crate) fn scaled(world: &mut ObservedState) -> Size {
     match plan(world).act {
-        Some(Act::Scale(_, size)) => {
+        Some(Action::Scale(_, size)) => {
             (world.set.replicas, world.set.noted) = (size.now, size.note());
             size
         }
@@ -344,19 +342,19 @@ pub(crate) fn scaled(world: &mut World) -> Size {
 }
 
 /// What is decided about the size is done, and told.
-pub(crate) fn sized(world: &mut World) {
+pub(crate) fn sized(world: &mut ObservedState) {
     for _ in 0..4 {
         match plan(world).act {
-            Some(Act::Scale(..)) => _ = scaled(world),
-            Some(Act::WriteRecord(_, written)) if told_of_size(record(world), &written) => *record(world) = *written,
+            Some(Action::Scale(..)) => _ = scaled(world),
+            Some(Action::WriteRecord(_, written)) if told_of_size(record(world), &written) => *record(world) = *written,
             _ => return,
         }
     }
     panic!("the set never has its size");
 }
 
-fn told_of_size(before: &ClusterRecord, after: &ClusterRecord) -> bool {
-    let but_for_conditions = |record: &ClusterRecord| ClusterRecord { conditions: vec![], ..record.clone() };
+fn told_of_size(before: &ClusterState, after: &ClusterState) -> bool {
+    let but_for_conditions = |record: &ClusterState| ClusterState { conditions: vec![], ..record.clone() };
     before.condition(SIZE_REFUSED) != after.condition(SIZE_REFUSED)
         && but_for_conditions(before) == but_for_conditions(after)
 }
@@ -366,7 +364,7 @@ pub(crate) fn plainly(now: u32) -> Size {
     Size { now, wanted: now }
 }
 
-pub(crate) fn joining(world: &mut World, ordinal: u32) {
+pub(crate) fn joining(world: &mut ObservedState, ordinal: u32) {
     record(world).intent = Some(Intent {
         operation: OperationId::new("9-join"),
         begun: EPOCH,
@@ -375,7 +373,7 @@ pub(crate) fn joining(world: &mut World, ordinal: u32) {
 }
 
 /// Its leave was granted and begun, and its streams broke off.
-pub(crate) fn broke_off(world: &mut World, ordinal: u32) {
+pub(crate) fn broke_off(world: &mut ObservedState, ordinal: u32) {
     leaving(world, ordinal);
     let operation = OperationId::new("9-leave");
     if let Some(Intent { kind: IntentKind::Leave { granted, .. }, .. }) = &mut record(world).intent {
@@ -385,15 +383,15 @@ pub(crate) fn broke_off(world: &mut World, ordinal: u32) {
 }
 
 /// Takes the record that a plan writes as written.
-pub(crate) fn written(world: &mut World) {
+pub(crate) fn written(world: &mut ObservedState) {
     match plan(world).act {
-        Some(Act::WriteRecord(_, written)) => *record(world) = *written,
+        Some(Action::WriteRecord(_, written)) => *record(world) = *written,
         other => panic!("the record is not written: {other:?}"),
     }
 }
 
 /// A document in the API asks for so many members.
-pub(crate) fn asks(world: &mut World, members: u32) {
+pub(crate) fn asks(world: &mut ObservedState, members: u32) {
     let object = ObjectRead { stamp: Epoch::NONE, ..object("c") };
     world.document = Some(DocumentFacts {
         racks: Vec::new(),
@@ -403,7 +401,7 @@ pub(crate) fn asks(world: &mut World, members: u32) {
         generation: 2,
         size: Some(members),
         storage: None,
-        rest: policies::digests::Digests::read("heap=1,image=2"),
+        rest: policies::world::digests::Digests::read("heap=1,image=2"),
         faults: None,
         autoscaler: None,
         status: None,
@@ -411,12 +409,12 @@ pub(crate) fn asks(world: &mut World, members: u32) {
 }
 
 /// The plan under other limits.
-pub(crate) fn plan_under(limits: Limits, world: &World) -> Plan {
+pub(crate) fn plan_under(limits: Limits, world: &ObservedState) -> Plan {
     decide(limits, world, world.record.as_ref().expect("a record")).expect("not outranked")
 }
 
 /// The pods of these members were made from an older template.
-pub(crate) fn outdated(world: &mut World, members: &[u32]) {
+pub(crate) fn outdated(world: &mut ObservedState, members: &[u32]) {
     for n in members {
         let pod = world.pods.get_mut(&name(*n)).expect("a pod");
         pod.revision = Some("old".into());
@@ -425,9 +423,9 @@ pub(crate) fn outdated(world: &mut World, members: &[u32]) {
 }
 
 /// The record as a plan writes it.
-pub(crate) fn rewritten(plan: &Plan) -> Option<&ClusterRecord> {
+pub(crate) fn rewritten(plan: &Plan) -> Option<&ClusterState> {
     match &plan.act {
-        Some(Act::WriteRecord(_, record)) => Some(record),
+        Some(Action::WriteRecord(_, record)) => Some(record),
         other => {
             assert!(other.is_none(), "no other act is expected: {other:?}");
             None
@@ -436,20 +434,20 @@ pub(crate) fn rewritten(plan: &Plan) -> Option<&ClusterRecord> {
 }
 
 /// A restart of member 2 under way.
-pub(crate) fn restarting(world: &mut World) {
+pub(crate) fn restarting(world: &mut ObservedState) {
     let kind = IntentKind::Restart { member: voter(2), pod: Uid::new("uid-c-2") };
     record(world).intent = Some(Intent { operation: OperationId::new("8-restart-c-2"), begun: EPOCH, kind });
 }
 
 /// Its new pod, with this phase of its database.
-pub(crate) fn in_a_new_pod(world: &mut World, ordinal: u32, phase: DatabasePhase) {
+pub(crate) fn in_a_new_pod(world: &mut ObservedState, ordinal: u32, phase: DatabasePhase) {
     world.pods.get_mut(&name(ordinal)).expect("a pod").object.uid = Uid::new("anew");
     pilot(world, ordinal).about.pod = Uid::new("anew");
     pilot(world, ordinal).database.phase = phase;
 }
 
 /// Member 1 joins again, and takes its data from 0, 2 and 4; the pod of 4 was scaled away meanwhile.
-pub(crate) fn joining_without_a_source() -> World {
+pub(crate) fn joining_without_a_source() -> ObservedState {
     let mut world = healthy(&[0, 2, 4], 3);
     one_copy(&mut world);
     add(&mut world, 1, report(1, vec![]));
@@ -465,11 +463,11 @@ pub(crate) fn joining_without_a_source() -> World {
 }
 
 /// What is decided until nothing more is, or the size is set: each record that is written counts as written.
-pub(crate) fn plan_within(limits: Limits, world: &mut World) -> Plan {
+pub(crate) fn plan_within(limits: Limits, world: &mut ObservedState) -> Plan {
     for _ in 0..5 {
         let plan = decide(limits, world, world.record.as_ref().expect("there")).expect("coordinates");
         match plan.act {
-            Some(Act::WriteRecord(_, written)) if written.intent.is_none() => *record(world) = *written,
+            Some(Action::WriteRecord(_, written)) if written.intent.is_none() => *record(world) = *written,
             _ => return plan,
         }
     }
@@ -477,7 +475,7 @@ pub(crate) fn plan_within(limits: Limits, world: &mut World) -> Plan {
 }
 
 /// Member 2 of three is there again on an empty volume, and the others see it down.
-pub(crate) fn with_a_lost_disk() -> World {
+pub(crate) fn with_a_lost_disk() -> ObservedState {
     let mut world = healthy(&[0, 1, 2], 3);
     newcomer(&mut world, 2, VolumeState::Empty);
     marked(&mut world, 2);
@@ -488,18 +486,18 @@ pub(crate) fn with_a_lost_disk() -> World {
 }
 
 /// The claim carries what was written on it when its member joined.
-pub(crate) fn marked(world: &mut World, ordinal: u32) {
+pub(crate) fn marked(world: &mut ObservedState, ordinal: u32) {
     let claim = world.claims.get_mut(&name(ordinal)).expect("there");
     claim.cluster = Some(ClusterId::new("k"));
     claim.identity = Some(identity(ordinal));
 }
 
-pub(crate) fn approve(world: &mut World, operation: &str) {
+pub(crate) fn approve(world: &mut ObservedState, operation: &str) {
     world.claims.get_mut(&name(2)).expect("there").approved = Some(OperationId::new(operation));
 }
 
 /// Everybody has been repaired for this operation.
-pub(crate) fn repaired(world: &mut World, operation: &str) {
+pub(crate) fn repaired(world: &mut ObservedState, operation: &str) {
     for ordinal in world.pilots.keys().filter_map(PilotName::ordinal).collect::<Vec<_>>() {
         pilot(world, ordinal).database.repair = Some(RepairState::Done(OperationId::new(operation)));
     }
@@ -509,7 +507,7 @@ pub(crate) fn replacement() -> IntentKind {
     IntentKind::Replace { joiner: voter(2), identity: identity(2) }
 }
 
-pub(crate) fn replacing() -> World {
+pub(crate) fn replacing() -> ObservedState {
     let mut world = with_a_lost_disk();
     approve(&mut world, "9-replace-c-2");
     written(&mut world);
@@ -517,7 +515,7 @@ pub(crate) fn replacing() -> World {
 }
 
 /// This member serves with this version, which has written its data.
-pub(crate) fn runs(world: &mut World, ordinal: u32, version: &str) {
+pub(crate) fn runs(world: &mut ObservedState, ordinal: u32, version: &str) {
     let known = || Some(version.to_owned());
     let database = &mut pilot(world, ordinal).database;
     database.version = known();
@@ -528,7 +526,7 @@ pub(crate) fn runs(world: &mut World, ordinal: u32, version: &str) {
 }
 
 /// The image in this pod holds this version, and nothing runs.
-pub(crate) fn holds(world: &mut World, ordinal: u32, version: &str) {
+pub(crate) fn holds(world: &mut ObservedState, ordinal: u32, version: &str) {
     let database = &mut pilot(world, ordinal).database;
     database.phase = DatabasePhase::Held;
     database.version = None;
@@ -536,7 +534,7 @@ pub(crate) fn holds(world: &mut World, ordinal: u32, version: &str) {
 }
 
 /// Three members in the middle of an upgrade, and a fourth pod.
-pub(crate) fn half_upgraded() -> World {
+pub(crate) fn half_upgraded() -> ObservedState {
     let mut world = healthy(&[0, 1, 2], 4);
     newcomer(&mut world, 3, VolumeState::Empty);
     holds(&mut world, 3, "5.0.9");
@@ -548,7 +546,7 @@ pub(crate) fn half_upgraded() -> World {
 }
 
 /// Each pod has a pilot of this image; the template has another one, which is a new revision.
-pub(crate) fn with_pilots(members: &[u32], image: &str, wanted: &str) -> World {
+pub(crate) fn with_pilots(members: &[u32], image: &str, wanted: &str) -> ObservedState {
     let mut world = healthy(members, u32::try_from(members.len()).expect("few"));
     (world.set.revision, world.set.pilot) = (Some("newer".into()), Some(wanted.to_owned()));
     for pod in world.pods.values_mut() {
@@ -558,14 +556,14 @@ pub(crate) fn with_pilots(members: &[u32], image: &str, wanted: &str) -> World {
     world
 }
 
-pub(crate) fn sidecar(world: &mut World, ordinal: u32) -> &mut SidecarFacts {
+pub(crate) fn sidecar(world: &mut ObservedState, ordinal: u32) -> &mut SidecarFacts {
     world.pods.get_mut(&name(ordinal)).expect("there").sidecar.as_mut().expect("one")
 }
 
 /// Whose pilot gets which image.
-pub(crate) fn given(world: &World) -> Option<(String, GivenImage)> {
+pub(crate) fn given(world: &ObservedState) -> Option<(String, GivenImage)> {
     match plan(world).act {
-        Some(Act::GiveImage { pod, image, native: true }) => Some((pod.name().to_owned(), image)),
+        Some(Action::GiveImage { pod, image, native: true }) => Some((pod.name().to_owned(), image)),
         _ => None,
     }
 }

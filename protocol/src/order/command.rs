@@ -94,11 +94,11 @@ mod tests {
     use crate::epoch::Epoch;
     use crate::id::{ClusterId, PilotName, Uid};
     use crate::order::{Order, OrderKind};
-    use crate::record::ClusterRecord;
+    use crate::record::ClusterState;
     use std::collections::BTreeMap;
 
-    fn record() -> ClusterRecord {
-        let mut record = ClusterRecord::of_members(ClusterId::new("c"), Epoch(1), BTreeMap::new());
+    fn record() -> ClusterState {
+        let mut record = ClusterState::of_members(ClusterId::new("c"), Epoch(1), BTreeMap::new());
         record.next_operation = 7;
         record
     }

@@ -1,7 +1,7 @@
 //! What the cluster state keeps of the approval that made restored volumes a cluster of their own.
 
 use crate::id::{ClusterId, Uid};
-use crate::record::ClusterRecord;
+use crate::record::ClusterState;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -21,12 +21,12 @@ pub struct AcceptedCopies {
 
 impl AcceptedCopies {
     /// The recorded field. It is empty if the cluster is no copy.
-    pub fn of(record: &ClusterRecord) -> Self {
+    pub fn of(record: &ClusterState) -> Self {
         record.later.get(KEY).and_then(|value| Self::deserialize(value).ok()).unwrap_or_default()
     }
 
     /// Records this value.
-    pub fn store(&self, record: &mut ClusterRecord) {
+    pub fn store(&self, record: &mut ClusterState) {
         record.later.insert(KEY.to_owned(), serde_json::json!(self));
     }
 }

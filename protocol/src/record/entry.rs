@@ -13,7 +13,7 @@ use crate::handled::{self, Handled};
 use crate::id::DatabaseIdentity;
 use crate::job::replication::{self, ReplicationChange};
 use crate::rebuild::{REBUILD, RebuildRecord};
-use crate::record::ClusterRecord;
+use crate::record::ClusterState;
 use crate::record::copies::{self, AcceptedCopies};
 use crate::record::rack_restart::{self, RackRestart};
 use crate::record::spares::{self, GatedMembers, Spares};
@@ -87,11 +87,11 @@ impl Entry {
     }
 
     /// Whether the entry is absent, or has a form that this pilot knows.
-    pub fn is_readable(self, record: &ClusterRecord) -> bool {
+    pub fn is_readable(self, record: &ClusterState) -> bool {
         self.unreadable_value(record).is_none()
     }
 
-    fn unreadable_value(self, record: &ClusterRecord) -> Option<&Value> {
+    fn unreadable_value(self, record: &ClusterState) -> Option<&Value> {
         let entries = match self.place {
             Place::Top => &record.later,
             Place::Jobs => &record.jobs.later,
@@ -118,14 +118,14 @@ pub struct Unreadable {
 ///
 /// # Errors
 /// If any entry is unreadable.
-pub fn check(record: &ClusterRecord) -> Result<(), Unreadable> {
+pub fn check(record: &ClusterState) -> Result<(), Unreadable> {
     let unreadable = Entry::ALL.iter().filter(|entry| !entry.is_readable(record));
     let paths: Vec<String> = unreadable.map(|entry| entry.path()).collect();
     if paths.is_empty() { Ok(()) } else { Err(Unreadable { paths }) }
 }
 
 /// Carries the unreadable entries of a cluster state over to the one that replaces it.
-pub fn keep_unreadable(read: &ClusterRecord, next: &mut ClusterRecord) {
+pub fn keep_unreadable(read: &ClusterState, next: &mut ClusterState) {
     for entry in Entry::ALL {
         let Some(value) = entry.unreadable_value(read) else { continue };
         let entries = match entry.place {

@@ -3,7 +3,7 @@
 //! An import has its state in a ConfigMap of its own, so no write there can exclude one to the cluster state. The pilots
 //! therefore report what the import needs, and it goes on once the coordinator has recorded that beside all other work.
 
-use crate::record::ClusterRecord;
+use crate::record::ClusterState;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -72,7 +72,7 @@ pub enum Answer {
 
 impl ImportClaim {
     /// The recorded claim. One that cannot be read holds everything and answers no report, until it lapses.
-    pub fn of(record: &ClusterRecord) -> Option<Self> {
+    pub fn of(record: &ClusterState) -> Option<Self> {
         let stored = record.later.get(KEY)?;
         Some(Self::deserialize(stored).unwrap_or(Self::holding(u64::MAX, Some(ImportStage::CutOver))))
     }
@@ -83,7 +83,7 @@ impl ImportClaim {
     }
 
     /// Records a claim, or that there is none.
-    pub fn store(claim: Option<&Self>, record: &mut ClusterRecord) {
+    pub fn store(claim: Option<&Self>, record: &mut ClusterState) {
         match claim {
             Some(claim) => record.later.insert(KEY.to_owned(), serde_json::json!(claim)),
             None => record.later.remove(KEY),
@@ -93,7 +93,7 @@ impl ImportClaim {
 
 impl ImportReport {
     /// The coordinator's answer to this report.
-    pub fn answer(self, record: &ClusterRecord) -> Answer {
+    pub fn answer(self, record: &ClusterState) -> Answer {
         if self.begun || self.stage.is_none() {
             return Answer::Granted;
         }

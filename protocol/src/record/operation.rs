@@ -2,7 +2,7 @@
 //! identifies it.
 
 use crate::id::OperationId;
-use crate::record::ClusterRecord;
+use crate::record::ClusterState;
 use crate::reseed::Reseed;
 
 /// The word in the name of [`OperationKind::Retire`].
@@ -39,7 +39,7 @@ impl OperationKind {
     }
 
     /// The kind of the open operation, if there is one.
-    pub fn open_in(record: &ClusterRecord) -> Option<Self> {
+    pub fn open_in(record: &ClusterState) -> Option<Self> {
         Some(Self::decode(&record.intent.as_ref()?.operation))
     }
 
@@ -67,7 +67,7 @@ mod tests {
 
     #[test]
     fn every_reseed_keeps_its_released_name_and_reads_back() {
-        let mut record = ClusterRecord::of_members(ClusterId::new("c"), Epoch(1), BTreeMap::new());
+        let mut record = ClusterState::of_members(ClusterId::new("c"), Epoch(1), BTreeMap::new());
         record.next_operation = 7;
         let first = PilotName::parse("orders-1").unwrap();
         for (reseed, name) in [(Reseed::Recover, "7-recover-orders-1"), (Reseed::Restore, "7-restore-orders-1")] {

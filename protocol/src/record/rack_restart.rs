@@ -1,7 +1,7 @@
 //! The members that a rollout restarts together, and what their database says about that.
 
 use crate::id::{OperationId, PilotName, Uid};
-use crate::record::{ClusterRecord, IntentKind};
+use crate::record::{ClusterState, IntentKind};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -36,30 +36,30 @@ pub struct RackRestart {
 
 impl RackRestart {
     /// The field, if its restart is open.
-    pub fn open_in(record: &ClusterRecord) -> Option<Self> {
+    pub fn open_in(record: &ClusterState) -> Option<Self> {
         let intent = record.intent.as_ref().filter(|intent| matches!(intent.kind, IntentKind::Restart { .. }))?;
         let stored = record.later.get(KEY).filter(|stored| stored["operation"] == intent.operation.as_str())?;
         Self::deserialize(stored).ok()
     }
 
     /// Whether the cluster has ever restarted a rack at once.
-    pub fn has_run_in(record: &ClusterRecord) -> bool {
+    pub fn has_run_in(record: &ClusterState) -> bool {
         record.later.contains_key(KEY)
     }
 
     /// Writes the field.
-    pub fn store(&self, record: &mut ClusterRecord) {
+    pub fn store(&self, record: &mut ClusterState) {
         record.later.insert(KEY.to_owned(), serde_json::json!(self));
     }
 
     /// Whether this member is one of those that restart.
-    pub fn includes(&self, record: &ClusterRecord, name: &PilotName) -> bool {
+    pub fn includes(&self, record: &ClusterState, name: &PilotName) -> bool {
         self.pods.contains_key(name) || record.intent.as_ref().is_some_and(|intent| intent.kind.subject().name == *name)
     }
 }
 
 /// The open operation's step as it is reported. The restart of a rack puts `rack a (c-0, c-3): ` before it.
-pub fn label_step(record: &ClusterRecord, step: &str) -> String {
+pub fn label_step(record: &ClusterState, step: &str) -> String {
     let Some(restart) = RackRestart::open_in(record) else { return step.to_owned() };
     let mut members: Vec<&PilotName> = restart.pods.keys().collect();
     members.extend(record.intent.as_ref().map(|intent| &intent.kind.subject().name));

@@ -2,7 +2,7 @@
 
 use crate::id::{DatabaseIdentity, PilotName};
 use crate::record::operation::OperationKind;
-use crate::record::{ClusterRecord, Retirement};
+use crate::record::{ClusterState, Retirement};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,12 +26,12 @@ pub struct Spare {
 
 impl Spares {
     /// Reads the field.
-    pub fn of(record: &ClusterRecord) -> Self {
+    pub fn of(record: &ClusterState) -> Self {
         record.later.get(KEY).and_then(|value| Self::deserialize(value).ok()).unwrap_or_default()
     }
 
     /// Writes the field.
-    pub fn store(&self, record: &mut ClusterRecord) {
+    pub fn store(&self, record: &mut ClusterState) {
         if self.0.is_empty() {
             record.later.remove(KEY);
         } else {
@@ -46,12 +46,12 @@ pub struct GatedMembers(pub BTreeSet<DatabaseIdentity>);
 
 impl GatedMembers {
     /// Reads the field.
-    pub fn of(record: &ClusterRecord) -> Self {
+    pub fn of(record: &ClusterState) -> Self {
         record.later.get(GATED_KEY).and_then(|value| Self::deserialize(value).ok()).unwrap_or_default()
     }
 
     /// Writes the field.
-    pub fn store(&self, record: &mut ClusterRecord) {
+    pub fn store(&self, record: &mut ClusterState) {
         if self.0.is_empty() {
             record.later.remove(GATED_KEY);
         } else {
@@ -61,9 +61,9 @@ impl GatedMembers {
 }
 
 /// The pods whose last member was retired while it was down, and that have not joined again.
-pub fn vacancies(record: &ClusterRecord) -> BTreeMap<&PilotName, (&DatabaseIdentity, &Retirement)> {
+pub fn vacancies(record: &ClusterState) -> BTreeMap<&PilotName, (&DatabaseIdentity, &Retirement)> {
     let is_retire = |retirement: &Retirement| OperationKind::decode(&retirement.operation) == OperationKind::Retire;
-    let number = |retirement: &Retirement| ClusterRecord::operation_number(&retirement.operation);
+    let number = |retirement: &Retirement| ClusterState::operation_number(&retirement.operation);
     let mut found = BTreeMap::new();
     for (identity, retirement) in &record.retired {
         let name = &retirement.name;
@@ -84,8 +84,8 @@ mod tests {
     use crate::epoch::Epoch;
     use crate::id::{ClusterId, OperationId, Uid};
 
-    fn record() -> ClusterRecord {
-        ClusterRecord::of_members(ClusterId::new("c"), Epoch(1), BTreeMap::new())
+    fn record() -> ClusterState {
+        ClusterState::of_members(ClusterId::new("c"), Epoch(1), BTreeMap::new())
     }
 
     #[test]

@@ -51,7 +51,7 @@ fn errors_in_example(files: &[(&str, &str)]) -> Vec<String> {
 fn every_form_of_upward_import_is_found() {
     for text in [
         "use crate::job::join;",
-        "use crate::{plan::{Act, Plan}, job};",
+        "use crate::{plan::{Action, Plan}, job};",
         "use crate::{\n    world,\n    job::Blocked,\n};",
         "fn f() { crate::job::decide() }",
         "use super::super::job;",
@@ -65,7 +65,7 @@ fn every_form_of_upward_import_is_found() {
 
 #[test]
 fn lower_layers_siblings_and_other_crates_are_allowed() {
-    let text = "use crate::{plan::{Act, Plan}, time, world};\nuse super::job;\n// crate::job";
+    let text = "use crate::{plan::{Action, Plan}, time, world};\nuse super::job;\n// crate::job";
     assert_eq!(errors_in_example(&[("assess/size.rs", text), ("plan.rs", "use crate::world;")]), [""; 0]);
 }
 

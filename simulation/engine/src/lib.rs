@@ -3,7 +3,6 @@
 //! A package of its own, so that what is built around it (sandbox, stories, benchmarks) need not be.
 
 /// Items that only pilotmesh's own tests use. **Unstable:** any release may change them.
-#[doc(hidden)]
 pub mod internal {
     pub use crate::world::fault::volumes::{break_volume, coordinator, damage_data, measure_health, primary};
     pub use crate::world::load::{Resize, resizes, set_data_size, set_load, volume_capacity};

@@ -249,7 +249,7 @@ impl Mesh {
     }
 
     /// The cluster state, read without asking the pilots.
-    pub(crate) fn record(&self) -> Option<protocol::record::ClusterRecord> {
+    pub(crate) fn record(&self) -> Option<protocol::record::ClusterState> {
         let api = self.sandbox.api().lock().unwrap_or_else(PoisonError::into_inner);
         read_objects(&api, self.sandbox.set_name()).0
     }
@@ -350,7 +350,7 @@ fn at_rest(seen: &Snapshot, size: usize) -> Option<Rest> {
 }
 
 /// This member is live, in the life that its own pilot tells.
-fn is_current(seen: &Snapshot, member: &agent::pilot::state::MemberState) -> bool {
+fn is_current(seen: &Snapshot, member: &steps::pilot::state::MemberState) -> bool {
     let own = seen.states.get(member.name.as_str());
     member.liveness == Liveness::Live && own.is_some_and(|s| s.me.generation == member.generation)
 }

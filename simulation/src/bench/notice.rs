@@ -4,10 +4,10 @@ use super::figures::{Figure, Load, Subject};
 use super::mesh::{BenchError, Mesh};
 use super::watching::watch;
 use crate::sandbox::process::Signal;
-use agent::pilot::state::StateDocument;
 use protocol::id::PilotId;
 use protocol::view::Liveness;
 use std::time::{Duration, Instant};
+use steps::pilot::state::StateDocument;
 use tokio::sync::mpsc;
 
 /// A notice that has not come within this is given up.

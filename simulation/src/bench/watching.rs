@@ -1,10 +1,10 @@
 //! Watches a pilot's `/state/watch`.
 
 use crate::sandbox::manifests::PORTS;
-use agent::pilot::state::StateDocument;
 use http_body_util::BodyExt;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use steps::pilot::state::StateDocument;
 
 /// A watch lasts at most one line of so many bytes: nothing a mesh of ours tells comes near.
 const LONGEST: usize = 16 << 20;

@@ -4,10 +4,10 @@ use super::workload::Workload;
 use crate::sandbox::disk::Machines;
 use crate::scenario::sandbox::Stage;
 use crate::scenario::{ScenarioError, Snapshot};
-use agent::pilot::state::StateDocument;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use steps::pilot::state::StateDocument;
 
 /// The size of a new cluster. Every database survives the loss of one member in three.
 pub(super) const MEMBERS: usize = 3;

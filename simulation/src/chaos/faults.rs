@@ -26,7 +26,7 @@ use crate::sandbox::process::{self, Signal};
 use crate::sandbox::process_tree::{self, Frozen};
 use crate::scenario::sandbox::replacement::{approve, lose_volume};
 use crate::scenario::{ScenarioError, Snapshot, Target};
-use policies::replace::with_repairs_done;
+use policies::assess::approval::with_repairs_done;
 use std::cell::{Cell, RefCell};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;

@@ -17,7 +17,6 @@ use std::sync::Arc;
 
 /// The pod that driver settings are written for.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Pod<'a> {
     /// What the sandbox was started with.
     pub options: &'a Options,

@@ -3,25 +3,24 @@
 use super::input::Input;
 use super::keys::{cluster, life};
 use super::{KIB, Outcome, Target};
-use agent::kubernetes::call::{Answer, Call, EventContent, Failure, LeaseContent};
-use agent::kubernetes::translate::{self, CLUSTER, EPOCH, IDENTITY, Names};
 use bootstrap::cluster;
 use bootstrap::owned::racks::RACK_OF;
 use bootstrap::owned::rendered;
 use bootstrap::pod::DEFAULT_RACK;
-use policies::document::{DocumentStatus, Kept};
-use policies::drift::{Drift, Owned};
-use policies::fence::{OUT_OF_SERVICE, Question};
-use policies::pilots::PilotStatus;
 use policies::plan::ClaimMarks;
-use policies::racks::Rack;
-use policies::world::{GivenImage, ObjectRead, ResourceVersion, Size, Target as WriteTarget};
+use policies::world::{
+    DocumentStatus, Drift, GivenImage, Kept, OUT_OF_SERVICE, ObjectRead, Owned, PilotStatus, Question, Rack,
+    ResourceVersion, Size, Target as WriteTarget,
+};
 use protocol::database::DatabasePhase;
 use protocol::epoch::Epoch;
 use protocol::id::{DatabaseIdentity, Generation, Uid, Voter};
-use protocol::record::{ClusterRecord, MemberRecord};
+use protocol::record::{ClusterState, MemberRecord};
 use protocol::time::Millis;
 use serde_json::{Value, json};
+use steps::kubernetes::call::{Answer, Call, EventContent, Failure, LeaseContent};
+use steps::kubernetes::translate;
+use steps::kubernetes::translate::{CLUSTER, EPOCH, IDENTITY, Names};
 
 pub(super) const TARGETS: &[Target] = &[Target {
     name: "kubernetes-answer",
@@ -180,10 +179,10 @@ fn told() -> DocumentStatus {
     }
 }
 
-fn record() -> ClusterRecord {
+fn record() -> ClusterState {
     let claim = |n: u32| Uid::new(format!("claim-{n}"));
     let member = |n: u32| MemberRecord { claim: claim(n), identity: DatabaseIdentity::new(format!("host-{n}")) };
-    ClusterRecord {
+    ClusterState {
         cluster: cluster(),
         epoch: Epoch(1),
         roster: (0..3).map(|n| Voter { name: life(n).name, claim: claim(n) }).collect(),
@@ -240,7 +239,7 @@ pub(super) struct Written {
     /// The Lease.
     pub(super) lease: LeaseContent,
     /// The record.
-    pub(super) record: ClusterRecord,
+    pub(super) record: ClusterState,
     /// The epoch that everything is stamped with.
     pub(super) stamp: Epoch,
 }

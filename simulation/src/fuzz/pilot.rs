@@ -5,14 +5,9 @@ use super::gossip::sample;
 use super::input::{Input, chunk, chunks};
 use super::keys::{cluster, life};
 use super::{MIB, Outcome, Target, kubernetes, messages};
-use agent::effect::Effect;
-use agent::event::Event;
-use agent::kubernetes::call::Call;
-use agent::pilot::durable::{Durable, Obeyed};
-use agent::pilot::{Pilot, Rules, Setup};
 use policies::decide::Limits;
-use policies::document::Kept;
 use policies::policy::Policy;
+use policies::world::Kept;
 use protocol::codec::{decode, encode};
 use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
 use protocol::epoch::Epoch;
@@ -28,6 +23,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
+use steps::effect::Effect;
+use steps::event::Event;
+use steps::kubernetes::call::Call;
+use steps::pilot::durable::{Durable, Obeyed};
+use steps::pilot::{Pilot, Rules, Setup};
 
 pub(super) const TARGETS: &[Target] = &[
     Target {
@@ -180,7 +180,7 @@ impl Story {
         }
     }
 
-    fn answer(&mut self, call: &Call) -> Result<agent::kubernetes::call::Answer, agent::kubernetes::call::Failure> {
+    fn answer(&mut self, call: &Call) -> Result<steps::kubernetes::call::Answer, steps::kubernetes::call::Failure> {
         let of_kind = self.answers.entry(kubernetes::kind(call)).or_default();
         let answer = if of_kind.len() > 1 { of_kind.pop_front() } else { of_kind.front().cloned() };
         match answer {

@@ -13,7 +13,6 @@ pub use crate::database::released::Database;
 use crate::kubernetes::kubelet::{ContainerRun, Kubelet, KubeletCommand, KubeletSettings, LoopbackPool};
 use crate::kubernetes::server::{self, ServerHandle};
 use crate::kubernetes::{ModelApi, ModelTime, Request, controllers};
-use agent::pilot::state::{DecisionsDocument, StateDocument};
 pub use beat::DATABASE_SETTINGS;
 pub(crate) use beat::pilot_command;
 use beat::{beat, variable};
@@ -24,6 +23,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
+use steps::pilot::state::{DecisionsDocument, StateDocument};
 use tokio::sync::watch;
 
 /// How often controllers and kubelet look, when nothing wakes them.

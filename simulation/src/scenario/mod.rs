@@ -15,10 +15,10 @@ pub use database::Database;
 pub use observer::Snapshot;
 
 use crate::sandbox::engine::SandboxError;
-use agent::pilot::state::StateDocument;
 use protocol::database::DatabasePhase;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
+use steps::pilot::state::StateDocument;
 use tokio::sync::watch;
 
 /// A running cluster that scenarios can observe and act on.

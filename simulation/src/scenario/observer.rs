@@ -4,18 +4,18 @@ use super::{ScenarioError, must, own_phase};
 use crate::kubernetes::ModelApi;
 use crate::sandbox::engine::{PodView, PodsReader, get};
 use crate::sandbox::process::runs;
-use agent::pilot::state::StateDocument;
 use policies::job::cleanup;
 use protocol::database::{DatabasePhase, RingStatus};
 use protocol::epoch::Epoch;
 use protocol::job::{JobKind, JobsReport};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::report::Brief;
 use protocol::report::Role;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use steps::pilot::state::StateDocument;
 use tokio::sync::watch;
 
 /// Between two looks, for each [`MESH`] pods: every document tells of all pilots, so the work grows with the square.
@@ -31,7 +31,7 @@ pub struct Snapshot {
     /// What their pilots say, by pod name; those that answered.
     pub states: BTreeMap<String, StateDocument>,
     /// The record, if there is one.
-    pub record: Option<ClusterRecord>,
+    pub record: Option<ClusterState>,
     /// The size the set is told.
     pub replicas: u32,
     /// The API serves.
@@ -287,7 +287,7 @@ impl Drop for Observer {
     }
 }
 
-pub(crate) fn read_objects(api: &ModelApi, set: &str) -> (Option<ClusterRecord>, u32, bool) {
+pub(crate) fn read_objects(api: &ModelApi, set: &str) -> (Option<ClusterState>, u32, bool) {
     use crate::sandbox::manifests::NAMESPACE;
     let record = api
         .kind("", "configmaps")
@@ -309,7 +309,7 @@ mod tests {
 
     #[test]
     fn raised_replica_count_is_not_settled() {
-        let record = Some(ClusterRecord::of_members(ClusterId::new("orders"), Epoch(1), BTreeMap::new()));
+        let record = Some(ClusterState::of_members(ClusterId::new("orders"), Epoch(1), BTreeMap::new()));
         let mut snapshot = Snapshot { record, replicas: 1, ..Snapshot::default() };
         assert!(snapshot.has_members(0));
         assert!(!snapshot.is_settled(0));

@@ -3,9 +3,6 @@
 //! Each test binary is a process of its own, so the records go to a file in the target directory that is named after their
 //! common parent, the `cargo test` process.
 
-#[doc(hidden)]
-pub mod internal;
-
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
@@ -48,6 +45,22 @@ pub fn report() -> io::Result<String> {
         }
     }
     Ok(render(&records))
+}
+
+/// The first `count` cases of a repeated test, or all if `PILOT_ALL_CASES` is set, as it is by the suites of `cargo e2e`.
+pub fn sample<I: IntoIterator>(count: usize, cases: I) -> std::iter::Take<I::IntoIter> {
+    let wants_all = std::env::var_os("PILOT_ALL_CASES").is_some();
+    cases.into_iter().take(if wants_all { usize::MAX } else { count })
+}
+
+/// Reports a test of `what` as [skipped](skipped), because a program that it needs is missing.
+///
+/// # Panics
+/// If `CI` is `true`, so that an incomplete installation cannot pass the checks.
+pub fn missing_tool(what: &str, why: &str) {
+    let is_required = std::env::var_os("CI").is_some_and(|value| value == "true");
+    assert!(!is_required, "cannot test {what}, and CI=true forbids skipping it: {why}");
+    skipped(1, what, why);
 }
 
 /// One line, whatever a tool has printed as the reason.

@@ -106,7 +106,7 @@ fn directory_for_disks() -> Option<tempfile::TempDir> {
         return None;
     }
     if Command::new("mkfs.ext4").arg("-V").output().is_err() {
-        summary::internal::missing_tool("disk faults", "install e2fsprogs, which has `mkfs.ext4`");
+        summary::missing_tool("disk faults", "install e2fsprogs, which has `mkfs.ext4`");
         return None;
     }
     Some(tempfile::Builder::new().permissions(PermissionsExt::from_mode(0o755)).tempdir().expect("a directory"))

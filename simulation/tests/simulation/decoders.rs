@@ -8,7 +8,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use summary::internal::sample;
+use summary::sample;
 
 /// The kept inputs of a target, in order of name.
 fn kept(target: &Target) -> Vec<(String, Vec<u8>)> {

@@ -1,11 +1,10 @@
 //! What releases have stored, in `assets/released`, still opens whole.
 
 use agent::state_file::{DEFAULT_CAPACITY, Loaded, StateFile};
-use protocol::internal::{
-    copies, entry, import_claim, protection, rack_restart, replication, retention, spares, standby,
-};
-use protocol::record::ClusterRecord;
-use protocol::{coverage, datacenter, handled, rebuild, recovery, regroup, removal, restore, upgrade_pause};
+use protocol::backup::{protection, retention};
+use protocol::job::replication;
+use protocol::record::{ClusterState, copies, entry, import_claim, rack_restart, spares};
+use protocol::{coverage, datacenter, handled, rebuild, recovery, regroup, removal, restore, standby, upgrade_pause};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -93,7 +92,7 @@ fn assert_entry_round_trip(key: &str, stored: &Value) {
 #[test]
 fn cluster_states_are_read_whole_and_written_back() {
     for stored in recorded("cluster") {
-        let mut state: ClusterRecord = serde_json::from_value(stored.clone()).expect("a cluster state");
+        let mut state: ClusterState = serde_json::from_value(stored.clone()).expect("a cluster state");
         assert_eq!(entry::check(&state), Ok(()));
         for (key, value) in state.later.iter().chain(&state.jobs.later) {
             assert_entry_round_trip(key, value);

@@ -5,12 +5,12 @@ use crate::figures::SYSTEM;
 use crate::wire::{Connection, CqlError};
 use crate::{Cassandra, access};
 use driver_core::BoxFuture;
-use driver_core::internal::crashes::CrashSigns;
-use driver_core::internal::health::{HealthDriver, broken_login, timed_login};
-use policies::internal::health::FailoverMode;
+use driver_core::health::crashes::CrashSigns;
+use driver_core::health::{HealthDriver, broken_login, timed_login};
+use policies::health::FailoverMode;
 use protocol::database::{DatabasePhase, DatabaseState, RingStatus};
-use protocol::internal::health::{CommitProbe, HealthReports, LoginProbe, MemberHealth, VolumeCondition};
-use protocol::internal::rack_restart::Placement;
+use protocol::health::{CommitProbe, HealthReports, LoginProbe, MemberHealth, VolumeCondition};
+use protocol::record::rack_restart::Placement;
 use protocol::tolerance::Tolerance;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -123,11 +123,11 @@ impl HealthDriver for Cassandra {
         &crate::crashes::SIGNS
     }
 
-    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
+    fn top(&self) -> Option<&dyn driver_core::top::TopDriver> {
         Some(self)
     }
 
-    fn vital_signs(&self) -> driver_core::internal::signs::Sources {
+    fn vital_signs(&self) -> driver_core::health::signs::Sources {
         crate::figures::SIGNS
     }
 
@@ -136,7 +136,7 @@ impl HealthDriver for Cassandra {
     }
 
     fn old_data_directory(&self) -> Option<PathBuf> {
-        Some(driver_core::internal::old_data::directory(&self.settings.volume))
+        Some(driver_core::volume::old_data::directory(&self.settings.volume))
     }
 
     fn probe_login(&self, address: IpAddr) -> BoxFuture<'_, LoginProbe> {

@@ -2,7 +2,7 @@
 //!
 //! `system_views.clients` has the same number, but reading it makes Cassandra look up every new client in reverse DNS.
 
-use driver_core::internal::tcp_table;
+use driver_core::tcp_table;
 use std::net::SocketAddr;
 
 /// The connections that a server listening at `listener` has accepted. `None` if the system has no such table.

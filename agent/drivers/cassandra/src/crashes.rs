@@ -1,6 +1,6 @@
 //! The usual reasons why Cassandra exits at every start.
 
-use driver_core::internal::crashes::{Cause, CrashSigns, DAMAGED, MEMORY, SETTING, VERSION};
+use driver_core::health::crashes::{Cause, CrashSigns, DAMAGED, MEMORY, SETTING, VERSION};
 
 const TRANSACTION_LOG: &str = "An SSTable differs from the log of an interrupted compaction, which the next start tries to \
                                repair. If it fails too, use `pilot replace`. If you have copied SSTables into that folder, \
@@ -47,7 +47,7 @@ pub(crate) const SIGNS: CrashSigns = CrashSigns {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use driver_core::internal::crashes::diagnose_exit;
+    use driver_core::health::crashes::diagnose_exit;
 
     #[test]
     fn servers_errors_get_their_remedies() {

@@ -6,8 +6,8 @@
 use crate::tools;
 use driver_core::ToolRunner;
 use driver_core::volume::{ORDINARY, Volume};
-use policies::internal::health::FailoverMode;
-use protocol::internal::health::VolumeCondition;
+use policies::health::FailoverMode;
+use protocol::health::VolumeCondition;
 use std::io;
 use std::path::Path;
 use std::time::Duration;

@@ -4,7 +4,7 @@ use super::connections;
 use super::cql::rows;
 use super::settings::Settings;
 use super::wire::{Connection, CqlError};
-use driver_core::internal::signs::{Sign, Source, Sources, gauge};
+use driver_core::health::signs::{Sign, Source, Sources, gauge};
 use driver_core::volume::Volume;
 use driver_core::{Figure, FigureKind, traffic};
 use std::net::SocketAddr;

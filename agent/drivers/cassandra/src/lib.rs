@@ -68,18 +68,19 @@ pub use tls::{ClientTls, InternodeTls, PlainText, Tls};
 use certificates::Certificates;
 use cql::Node;
 use datacenters::Datacenters;
+use driver_core::accounts::{PasswordDriver, UsersDriver};
 use driver_core::backup::BackupSettings;
-use driver_core::internal::accounts::{PasswordDriver, UsersDriver};
-use driver_core::internal::{HealthDriver, VolumeReading};
+use driver_core::health::HealthDriver;
 use driver_core::protection::{Level, Protection};
+use driver_core::volume::reading::VolumeReading;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, Figure, JobDriver, Look, MovedAside, RenderError, RingDriver,
     RingError, StartContext, ToolError, ToolRunner, UpgradeDriver, UpgradeError, VolumeError,
 };
 use facts::Door;
 use modes::Modes;
-use policies::version::VersionRules;
 use policies::world::Capabilities;
+use policies::world::version::VersionRules;
 use protocol::database::{DatabasePhase, DatabaseState, Disk, Versions, VolumeState};
 use protocol::datacenter::RingDetails;
 use protocol::id::DatabaseIdentity;

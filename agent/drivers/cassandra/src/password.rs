@@ -4,8 +4,8 @@ use crate::cql::has_other_datacenters;
 use crate::roles::{literal, name};
 use crate::wire::{Connection, CqlError};
 use crate::{Cassandra, access};
+use driver_core::accounts::{AccountCall, PasswordDriver};
 use driver_core::credentials::Credentials;
-use driver_core::internal::accounts::{AccountCall, PasswordDriver};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 

@@ -7,7 +7,7 @@ use crate::datacenters::View;
 use crate::replication::{AUTH, Replication, is_system};
 use crate::rows::Keyspace;
 use protocol::database::RingStatus;
-use protocol::internal::rack_restart::Placement;
+use protocol::record::rack_restart::Placement;
 use std::collections::BTreeMap;
 
 /// The placement of the node in `rack`. Of Cassandra's own keyspaces, clients need only that of the roles, and only with passwords.

@@ -9,7 +9,7 @@ use super::settings::Settings;
 use super::wire::{Connection, CqlError};
 use super::{access, notes, shown};
 use anyhow::{Error, anyhow};
-use policies::version::Version;
+use policies::world::version::Version;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;

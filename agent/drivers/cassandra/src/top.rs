@@ -4,7 +4,7 @@ use crate::figures::SYSTEM;
 use crate::wire::Connection;
 use crate::{Cassandra, access, cql};
 use driver_core::BoxFuture;
-use driver_core::internal::top::{Session, Snapshot, Table, TopDriver, TopResult, shortened};
+use driver_core::top::{Session, Snapshot, Table, TopDriver, TopResult, shortened};
 use serde_json::{Value, json};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;

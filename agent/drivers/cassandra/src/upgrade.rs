@@ -5,7 +5,7 @@ use super::{Cassandra, notes, tools, versions};
 use anyhow::{Context, Error, bail};
 use driver_core::volume::Volume;
 use driver_core::{Driver, ToolRunner, VolumeError};
-use policies::version::Version;
+use policies::world::version::Version;
 use protocol::maintenance::StorageMode;
 use std::path::Path;
 use std::sync::{Arc, PoisonError};

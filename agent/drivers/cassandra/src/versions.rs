@@ -3,7 +3,7 @@
 use super::settings::{Run, Settings, text};
 use super::{notes, rollback, tools};
 use driver_core::volume::{LEADS_OUTSIDE, Volume};
-use policies::version::{Version, VersionRules};
+use policies::world::version::{Version, VersionRules};
 use protocol::database::Versions;
 use protocol::launcher::Program;
 use std::collections::BTreeSet;

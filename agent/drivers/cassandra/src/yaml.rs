@@ -10,8 +10,8 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-pub use bootstrap::cassandra::OWNED;
-use bootstrap::cassandra::{CLIENT_TLS as CLIENT, INTERNODE_TLS as INTERNODE, SET_BY_TLS};
+pub use bootstrap::database::cassandra::OWNED;
+use bootstrap::database::cassandra::{CLIENT_TLS as CLIENT, INTERNODE_TLS as INTERNODE, SET_BY_TLS};
 
 /// The folders of the volume that hold what belongs to one identity.
 pub(super) const DATA_FOLDERS: [&str; 5] = ["data", "commitlog", "saved_caches", "hints", "cdc_raw"];

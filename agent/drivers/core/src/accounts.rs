@@ -2,7 +2,8 @@
 
 use crate::BoxFuture;
 use crate::credentials::Credentials;
-use bootstrap::internal::{AccessLevel, DeclaredSchema, DeclaredUser, SchemaObject};
+use bootstrap::access::declared::{AccessLevel, DeclaredUser};
+use bootstrap::access::schema::{DeclaredSchema, SchemaObject};
 use serde::{Deserialize, Serialize};
 use std::error::Error;
 use std::net::IpAddr;

@@ -74,7 +74,6 @@ pub trait AdminDriver: Send + Sync {
 
 /// Why an admin call did not succeed. Users see the message in `pilot status`.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum AdminError {
     /// The driver has no call for this goal.
     #[error("the {driver} driver does not support `{goal}`")]

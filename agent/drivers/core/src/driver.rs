@@ -4,8 +4,8 @@ use crate::mesh::MeshDriver;
 use crate::protection::{Level, Protection};
 use crate::{AdminDriver, AdminError, BackupDriver, Figure, JobDriver, RingDriver, UpgradeDriver};
 use policies::database::DatabaseTraits;
-use policies::version::VersionRules;
 use policies::world::Capabilities;
+use policies::world::version::VersionRules;
 use protocol::admin::Goal;
 use protocol::database::{DatabasePhase, DatabaseState, Versions, VolumeState};
 use protocol::datacenter::RingDetails;
@@ -197,26 +197,22 @@ pub trait Driver: Send + Sync {
         None
     }
 
-    /// Imports from another server. Unstable, like all of [`crate::internal`].
-    #[doc(hidden)]
+    /// Imports from another server.
     fn imports(&self) -> Option<&dyn crate::import::agent::ImportDriver> {
         None
     }
 
-    /// Declared users and databases. Unstable, like all of [`crate::internal`].
-    #[doc(hidden)]
+    /// Declared users and databases.
     fn users(&self) -> Option<&dyn crate::accounts::UsersDriver> {
         None
     }
 
-    /// The administrator's password, unless the driver follows that Secret by itself. Unstable too.
-    #[doc(hidden)]
+    /// The administrator's password, unless the driver follows that Secret by itself.
     fn passwords(&self) -> Option<&dyn crate::accounts::PasswordDriver> {
         None
     }
 
-    /// The check for commits. Unstable, like all of [`crate::internal`].
-    #[doc(hidden)]
+    /// The check for commits.
     fn health(&self) -> Option<&dyn crate::health::HealthDriver> {
         None
     }

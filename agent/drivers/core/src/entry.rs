@@ -5,8 +5,8 @@ use crate::backup::BackupSettings;
 use crate::backup::offline::OfflineBackups;
 use futures_util::future::LocalBoxFuture;
 use policies::database::DatabaseTraits;
-use policies::version::VersionRules;
 use policies::world::Capabilities;
+use policies::world::version::VersionRules;
 use protocol::admin::Roles;
 use serde::de::DeserializeOwned;
 use std::error::Error;
@@ -60,7 +60,6 @@ pub trait DriverEntry: Sync {
 
 /// A flag of `pilot agent` that only some databases have a use for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum DriverFlag {
     /// `--roles`.
     Roles,
@@ -83,7 +82,6 @@ impl DriverFlag {
 
 /// The arguments of `pilot agent` that concern a driver.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct DriverArgs {
     /// The pod's name.
     pub pod: String,
@@ -144,7 +142,6 @@ impl DriverArgs {
 
 /// Why a driver cannot be created.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum BuildError {
     /// The settings file cannot be read.
     #[error("cannot read {}: {source}", path.display())]

@@ -5,8 +5,8 @@ use crate::{BuildError, ContainerCommand, Driver, DriverArgs, DriverEntry, Drive
 use clap::{ArgMatches, Command, Subcommand};
 use futures_util::future::LocalBoxFuture;
 use policies::database::DatabaseTraits;
-use policies::version::VersionRules;
 use policies::world::Capabilities;
+use policies::world::version::VersionRules;
 use std::error::Error;
 use std::sync::Arc;
 

@@ -1,17 +1,17 @@
 //! The part of a driver that checks whether clients can commit.
 
-pub(crate) mod crashes;
-pub(crate) mod scan_pace;
-pub(crate) mod signs;
-pub(crate) mod sizes;
-pub(crate) mod waits;
+pub mod crashes;
+pub mod scan_pace;
+pub mod signs;
+pub mod sizes;
+pub mod waits;
 
 use crate::health::crashes::CrashSigns;
 use crate::{AdminError, BoxFuture};
-use policies::internal::health::FailoverMode;
+use policies::health::FailoverMode;
+use protocol::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth};
 use protocol::id::{ClusterId, DatabaseIdentity};
-use protocol::internal::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth};
-use protocol::internal::rack_restart::Placement;
+use protocol::record::rack_restart::Placement;
 use protocol::tolerance::Tolerance;
 use std::net::IpAddr;
 use std::path::PathBuf;

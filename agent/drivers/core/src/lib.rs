@@ -3,7 +3,7 @@
 //!
 //! Each database family has a crate beside this one. It depends on this crate, and never on another family.
 
-mod accounts;
+pub mod accounts;
 mod admin;
 pub mod backup;
 pub mod credentials;
@@ -11,12 +11,10 @@ mod driver;
 mod entry;
 pub mod family;
 mod figure;
-mod headroom;
-mod health;
-mod http1;
-mod import;
-#[doc(hidden)]
-pub mod internal;
+pub mod headroom;
+pub mod health;
+pub mod http1;
+pub mod import;
 mod job;
 pub mod layout;
 pub mod member;
@@ -30,17 +28,17 @@ mod ring;
 pub mod server_text;
 pub mod socket;
 pub mod staging;
-mod standby;
-mod system;
+pub mod standby;
+pub mod system;
 pub mod task;
 pub mod task_failure;
-mod tcp_table;
+pub mod tcp_table;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 pub mod tls;
-mod top;
+pub mod top;
 pub mod traffic;
-mod transition;
+pub mod transition;
 mod upgrade;
 pub mod volume;
 

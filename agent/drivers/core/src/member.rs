@@ -19,7 +19,6 @@ pub const RESERVED: [&str; 4] = ["pilot", "launcher", "retired", "staged"];
 /// A certificate with its key and authority.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Certificate {
     /// A mounted Secret with `tls.crt`, `tls.key` and `ca.crt`.
     pub secret: PathBuf,

@@ -21,7 +21,6 @@ pub trait MeshDriver: Send + Sync {
 
 /// The driver's end of the mesh.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Mesh {
     /// The address of this pod.
     pub address: IpAddr,
@@ -37,7 +36,6 @@ pub struct Mesh {
 
 /// The pilot's end of the mesh.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Carrier {
     /// Feeds [`Mesh::surroundings`].
     pub surroundings: watch::Sender<Surroundings>,
@@ -60,7 +58,6 @@ impl Mesh {
 
 /// What a pilot knows about its own pod and the others.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Surroundings {
     /// The other pods, as gossip last showed them.
     pub peers: Vec<Peer>,
@@ -70,7 +67,6 @@ pub struct Surroundings {
 
 /// Something that has arrived from another pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum MeshEvent {
     /// There is a new connection to this pod's pilot. What was sent without one is lost.
     Connected(PilotName),

@@ -2,7 +2,7 @@
 
 use crate::VolumeError;
 use crate::volume::{ORDINARY, Volume, if_found};
-use policies::version::Version;
+use policies::world::version::Version;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 

@@ -49,7 +49,6 @@ pub trait RingDriver: Send + Sync {
 
 /// Why a replacement cannot start.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum RingError {
     /// No member has reported the lost member's address. The start is retried.
     #[error(

@@ -5,7 +5,7 @@
 
 use crate::server_text::withhold;
 use protocol::backup::Failure;
-use protocol::internal::cause::Cause;
+use protocol::cause::Cause;
 use protocol::launcher::ToolOutcome;
 
 /// Starts the line that a task prints, instead of failing, if another attempt would end alike.
@@ -37,8 +37,8 @@ pub(crate) fn refusal(stdout: &str) -> Option<Failure> {
     let Some(cause) = cause(stdout) else {
         let failure = Failure::permanent(format!("the task was refused: {}", withhold(message)));
         let marked = match Cause::of_older_release(message) {
-            Cause::BadObject => protocol::internal::cause::bad_object(failure),
-            Cause::BadData => protocol::internal::cause::bad_data(failure),
+            Cause::BadObject => protocol::cause::bad_object(failure),
+            Cause::BadData => protocol::cause::bad_data(failure),
             Cause::NoRoom | Cause::Other => failure,
         };
         return Some(marked);
@@ -66,7 +66,7 @@ fn cause(stdout: &str) -> Option<Cause> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::internal::cause::Damage;
+    use protocol::cause::Damage;
 
     fn damage(stdout: &str) -> Option<Damage> {
         refusal(stdout).unwrap().damage()

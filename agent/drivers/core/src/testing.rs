@@ -12,7 +12,6 @@ use std::path::PathBuf;
 
 impl StartContext {
     /// A start of the member at 10.0.0.2 beside these others, for tests to change in what they are about.
-    #[doc(hidden)]
     pub fn example(kind: StartKind, seeds: &[&str]) -> Self {
         Self {
             kind,

@@ -1,6 +1,6 @@
 //! The steps by which a running cluster turns TLS or passwords on. Members work together only if they are at most one step apart.
 
-use bootstrap::internal::TlsMode;
+use bootstrap::access::tls_mode::TlsMode;
 use std::path::PathBuf;
 
 /// The steps of TLS, as a note on the volume has them.

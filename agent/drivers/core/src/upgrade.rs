@@ -1,7 +1,7 @@
 //! The part of a driver that knows the versions of the server and of its data.
 
 use crate::{BoxFuture, ToolError, ToolRunner, VolumeError};
-use policies::version::VersionRules;
+use policies::world::version::VersionRules;
 use protocol::database::Versions;
 use protocol::maintenance::StorageMode;
 use std::sync::Arc;
@@ -52,7 +52,6 @@ pub trait UpgradeDriver: Send + Sync {
 
 /// Why the data is not ready for the installed version.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum UpgradeError {
     /// A preparation has not succeeded. The message names the problem and the remedy.
     #[error("{0}")]

@@ -4,8 +4,8 @@
 //! block a reader forever. So every path is resolved from a handle of the volume's root, and only regular files are opened.
 
 pub(crate) mod directory;
-pub(crate) mod old_data;
-pub(crate) mod reading;
+pub mod old_data;
+pub mod reading;
 
 pub(crate) use directory::Directory;
 

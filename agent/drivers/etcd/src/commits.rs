@@ -5,9 +5,9 @@ use crate::gateway::Gateway;
 use crate::http::{ApiError, within};
 use crate::probe::Probe;
 use driver_core::BoxFuture;
-use driver_core::internal::crashes::CrashSigns;
-use driver_core::internal::health::{HealthDriver, broken_login, timed_login};
-use protocol::internal::health::{CommitProbe, CommitState, HealthReports, LoginProbe, MemberHealth};
+use driver_core::health::crashes::CrashSigns;
+use driver_core::health::{HealthDriver, broken_login, timed_login};
+use protocol::health::{CommitProbe, CommitState, HealthReports, LoginProbe, MemberHealth};
 use serde_json::json;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -64,16 +64,16 @@ impl HealthDriver for Etcd {
         &crate::crashes::SIGNS
     }
 
-    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
+    fn top(&self) -> Option<&dyn driver_core::top::TopDriver> {
         Some(self)
     }
 
-    fn vital_signs(&self) -> driver_core::internal::signs::Sources {
+    fn vital_signs(&self) -> driver_core::health::signs::Sources {
         crate::metrics::SIGNS
     }
 
     fn old_data_directory(&self) -> Option<PathBuf> {
-        Some(driver_core::internal::old_data::directory(&self.files.root))
+        Some(driver_core::volume::old_data::directory(&self.files.root))
     }
 
     fn probe_login(&self, address: IpAddr) -> BoxFuture<'_, LoginProbe> {

@@ -1,6 +1,6 @@
 //! The usual reasons why etcd exits at every start.
 
-use driver_core::internal::crashes::{Cause, CrashSigns, DAMAGED, SETTING, VERSION};
+use driver_core::health::crashes::{Cause, CrashSigns, DAMAGED, SETTING, VERSION};
 
 const REMOVED: &str = "It was removed through etcd's API, and its data cannot join again. Run `pilot replace` for it, and \
                        stop any hook or script that removes members";
@@ -42,7 +42,7 @@ pub(crate) const SIGNS: CrashSigns = CrashSigns {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use driver_core::internal::crashes::diagnose_exit;
+    use driver_core::health::crashes::diagnose_exit;
 
     #[test]
     fn servers_errors_get_their_remedies() {

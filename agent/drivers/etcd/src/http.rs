@@ -1,6 +1,6 @@
 //! HTTP/1 to one port of a member.
 
-use driver_core::internal::http1;
+use driver_core::http1;
 use driver_core::server_text::withhold;
 use driver_core::tls::connect::{Connected, connect};
 use driver_core::tls::mounted::Mounted;

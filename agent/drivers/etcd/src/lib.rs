@@ -40,8 +40,8 @@ pub use entry::ETCD;
 pub use settings::{Certificate, Settings, Tls};
 
 use bootstrap::database::etcd::{CLIENT_PORT, METRICS_PORT};
-use driver_core::internal::HealthDriver;
-use driver_core::internal::accounts::PasswordDriver;
+use driver_core::accounts::PasswordDriver;
+use driver_core::health::HealthDriver;
 use driver_core::layout::Layout;
 use driver_core::protection::Protection;
 use driver_core::{
@@ -54,8 +54,8 @@ use launch::WithoutLog;
 use peers::PeerPorts;
 use policies::database::DatabaseTraits;
 use policies::database::etcd::{CAPABILITIES, TRAITS};
-use policies::version::Version;
 use policies::world::Capabilities;
+use policies::world::version::Version;
 use probe::Prober;
 use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, DatabaseState, Disk, VolumeState};

@@ -1,7 +1,7 @@
 //! What a member's metrics port tells. It needs no login, and answers without a leader, when the client port hangs.
 
 use crate::http::{ApiError, Connection};
-use driver_core::internal::signs::{Sign, Source, Sources, counter, gauge};
+use driver_core::health::signs::{Sign, Source, Sources, counter, gauge};
 use driver_core::{Figure, FigureKind};
 use protocol::id::DatabaseIdentity;
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,8 +3,8 @@
 use crate::Etcd;
 use crate::http::ApiError;
 use crate::users::ROOT;
+use driver_core::accounts::{AccountCall, PasswordDriver};
 use driver_core::credentials::Credentials;
-use driver_core::internal::accounts::{AccountCall, PasswordDriver};
 use serde_json::json;
 use std::net::IpAddr;
 use std::path::Path;

@@ -17,7 +17,6 @@ pub(crate) type Flags = BTreeMap<String, String>;
 /// The content of `driver.yaml`. Start from `default()`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Settings {
     /// The mount path of the data volume, which is the same in both containers.
     pub volume: PathBuf,
@@ -71,7 +70,6 @@ impl Default for Settings {
 /// Which connections are encrypted. Start from `default()`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Tls {
     /// The client port.
     pub client: Option<Certificate>,

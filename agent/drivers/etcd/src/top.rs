@@ -5,7 +5,7 @@ use crate::http::Connection;
 use crate::metrics::label;
 use bootstrap::database::etcd::METRICS_PORT;
 use driver_core::BoxFuture;
-use driver_core::internal::top::{Snapshot, Table, TopDriver, TopResult};
+use driver_core::top::{Snapshot, Table, TopDriver, TopResult};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};

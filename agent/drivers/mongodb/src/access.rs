@@ -3,10 +3,10 @@
 use crate::certificate::Bundle;
 use crate::role;
 use crate::wire::{Client, Endpoint, WireError};
-use bootstrap::internal::TlsMode;
+use bootstrap::access::tls_mode::TlsMode;
 use bson::doc;
 use driver_core::credentials::Credentials;
-use driver_core::internal::transition;
+use driver_core::transition;
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::{self, Read};

@@ -3,10 +3,10 @@
 use crate::wire::{Client, WireError, code, integer, within};
 use crate::{Mongo, endpoint, probe};
 use bson::{Document, Timestamp, doc};
-use driver_core::internal::crashes::CrashSigns;
-use driver_core::internal::health::{HealthDriver, broken_login, timed_login};
+use driver_core::health::crashes::CrashSigns;
+use driver_core::health::{HealthDriver, broken_login, timed_login};
 use driver_core::{AdminError, BoxFuture};
-use protocol::internal::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth};
+use protocol::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth};
 use protocol::tolerance::Tolerance;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -42,11 +42,11 @@ impl HealthDriver for Mongo {
         &crate::crashes::SIGNS
     }
 
-    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
+    fn top(&self) -> Option<&dyn driver_core::top::TopDriver> {
         Some(self)
     }
 
-    fn vital_signs(&self) -> driver_core::internal::signs::Sources {
+    fn vital_signs(&self) -> driver_core::health::signs::Sources {
         crate::details::SIGNS
     }
 
@@ -59,7 +59,7 @@ impl HealthDriver for Mongo {
     }
 
     fn old_data_directory(&self) -> Option<PathBuf> {
-        Some(driver_core::internal::old_data::directory(&self.files.root))
+        Some(driver_core::volume::old_data::directory(&self.files.root))
     }
 
     fn probe_login(&self, address: IpAddr) -> BoxFuture<'_, LoginProbe> {

@@ -1,6 +1,6 @@
 //! The usual reasons why MongoDB exits at every start.
 
-use driver_core::internal::crashes::{Cause, CrashSigns, DAMAGED, LOCKED, SETTING, VERSION};
+use driver_core::health::crashes::{Cause, CrashSigns, DAMAGED, LOCKED, SETTING, VERSION};
 
 pub(crate) const SIGNS: CrashSigns = CrashSigns {
     errors: &["\"s\":\"F\"", "\"s\":\"E\"", "Unrecognized option", "Error parsing", "BadValue"],
@@ -34,7 +34,7 @@ pub(crate) const SIGNS: CrashSigns = CrashSigns {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use driver_core::internal::crashes::diagnose_exit;
+    use driver_core::health::crashes::diagnose_exit;
 
     #[test]
     fn servers_errors_get_their_remedies() {

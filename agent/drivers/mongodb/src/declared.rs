@@ -3,13 +3,13 @@
 use crate::users::durable;
 use crate::wire::{Client, Endpoint, WireError, documents};
 use crate::{Mongo, endpoint};
-use bootstrap::internal::{AccessLevel, DeclaredUser};
+use bootstrap::access::declared::{AccessLevel, DeclaredUser};
 use bson::{Document, doc};
-use driver_core::credentials::Credentials;
-use driver_core::internal::accounts::{
+use driver_core::accounts::{
     AccountCall, Grant, OpenAccount, PasswordDriver, Refusal, UsersDriver, refuse_own_account, unknown_password,
     without_own_accounts,
 };
+use driver_core::credentials::Credentials;
 use std::net::IpAddr;
 use std::path::Path;
 

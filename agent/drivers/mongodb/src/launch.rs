@@ -5,7 +5,7 @@ use crate::settings::Overrides;
 use crate::volume::Files;
 use crate::{Mongo, NAME};
 use bootstrap::database::mongodb::PORT;
-use driver_core::internal::transition::{PASSWORD_STEPS, TLS_STEPS, is_within_one_step};
+use driver_core::transition::{PASSWORD_STEPS, TLS_STEPS, is_within_one_step};
 use driver_core::{RenderError, task};
 use protocol::launcher::Program;
 use serde::{Deserialize, Serialize};

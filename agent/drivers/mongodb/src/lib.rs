@@ -14,13 +14,11 @@ mod container;
 mod crashes;
 mod declared;
 mod details;
-mod drop_scanner;
+pub mod drop_scanner;
 mod election;
 mod entry;
 mod former;
 mod import;
-#[doc(hidden)]
-pub mod internal;
 mod launch;
 mod own_entry;
 mod prepare;
@@ -47,19 +45,19 @@ pub use settings::{Certificate, Settings, Tls};
 
 use access::Access;
 use bootstrap::database::mongodb::PORT;
-use driver_core::internal::HealthDriver;
-use driver_core::internal::accounts::{PasswordDriver, UsersDriver};
-use driver_core::internal::import::agent::ImportDriver;
-use driver_core::internal::restored_users::RestoredUsers;
-use driver_core::internal::transition::mounted_certificate;
+use driver_core::accounts::{PasswordDriver, UsersDriver};
+use driver_core::backup::restored_users::RestoredUsers;
+use driver_core::health::HealthDriver;
+use driver_core::import::agent::ImportDriver;
+use driver_core::transition::mounted_certificate;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
     UpgradeDriver, VolumeError, member, task,
 };
 use policies::database::DatabaseTraits;
 use policies::database::mongodb::{CAPABILITIES, TRAITS};
-use policies::version::Version;
 use policies::world::Capabilities;
+use policies::world::version::Version;
 use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
 use protocol::id::{DatabaseIdentity, OperationId};

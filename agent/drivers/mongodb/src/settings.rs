@@ -1,7 +1,7 @@
 //! The driver's settings, and the user's `mongod.conf` within them.
 
+use bootstrap::access::tls_mode::TlsMode;
 use bootstrap::database::mongodb::is_owned;
-use bootstrap::internal::TlsMode;
 use driver_core::member;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -16,7 +16,6 @@ pub(crate) type Overrides = Map<String, Value>;
 /// The content of `driver.yaml`. Start from `default()`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Settings {
     /// The mount path of the data volume, which is the same in both containers.
     pub volume: PathBuf,
@@ -78,7 +77,6 @@ impl Default for Settings {
 /// Whether connections are encrypted. Start from `default()`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Tls {
     /// The one port, which clients and members share.
     pub client: Option<Certificate>,

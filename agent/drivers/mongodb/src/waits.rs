@@ -3,7 +3,7 @@
 use crate::top::MEMBER_DRIVERS;
 use crate::wire::integer;
 use bson::{Document, doc};
-use driver_core::internal::waits::{LONG_SECONDS, Sample, Wait};
+use driver_core::health::waits::{LONG_SECONDS, Sample, Wait};
 
 pub(crate) const WAIT_SECONDS: &str = "mongodb_wait_seconds";
 pub(crate) const LONG_STATEMENTS: &str = "mongodb_long_operations";

@@ -1,9 +1,9 @@
 //! How the pilot logs in.
 
 use crate::sql::{Connection, Endpoint, Security, SqlError};
-use bootstrap::internal::TlsMode;
+use bootstrap::access::tls_mode::TlsMode;
 use driver_core::credentials::Credentials;
-use driver_core::internal::transition;
+use driver_core::transition;
 use driver_core::volume::Volume;
 use ring::hmac;
 use serde::{Deserialize, Serialize};

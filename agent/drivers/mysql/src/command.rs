@@ -4,7 +4,7 @@ use crate::container::{TaskError, clone, failed, restore, start};
 use crate::launch::{Launch, VARIABLE};
 use crate::leave;
 use crate::live::shutdown;
-use driver_core::internal::import::container::serve;
+use driver_core::import::container::serve;
 use driver_core::task;
 
 /// A task of `pilot mysql`.

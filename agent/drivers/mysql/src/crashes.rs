@@ -1,6 +1,6 @@
 //! The usual reasons why MySQL exits at every start.
 
-use driver_core::internal::crashes::{Cause, CrashSigns, DAMAGED, LOCKED, SETTING, VERSION};
+use driver_core::health::crashes::{Cause, CrashSigns, DAMAGED, LOCKED, SETTING, VERSION};
 
 const BINARY_LOG: &str = "A binary log or its index is missing or damaged. If the other members serve, use `pilot replace`. \
                           Otherwise create a new cluster with `restoreFrom`. Never delete those files by hand";
@@ -52,7 +52,7 @@ pub(crate) const SIGNS: CrashSigns = CrashSigns {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use driver_core::internal::crashes::diagnose_exit;
+    use driver_core::health::crashes::diagnose_exit;
 
     #[test]
     fn servers_errors_get_their_remedies() {

@@ -10,8 +10,8 @@ use crate::sql::{Endpoint, SqlError, within};
 use crate::volume::LEFT;
 use bootstrap::database::mysql::PORT;
 use std::time::Duration;
-use steps::database::mysql::internal::can_step_down;
 use steps::database::mysql::join;
+use steps::database::mysql::step_down::can_step_down;
 use steps::database::mysql::view::{self, Peer};
 use tokio::time::{Instant, sleep};
 

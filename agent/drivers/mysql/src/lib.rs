@@ -10,11 +10,9 @@ mod backup;
 mod command;
 mod container;
 mod crashes;
-mod drop_scanner;
+pub mod drop_scanner;
 mod entry;
 mod import;
-#[doc(hidden)]
-pub mod internal;
 mod launch;
 mod leave;
 mod live;
@@ -34,11 +32,11 @@ pub use entry::MYSQL;
 pub use settings::{Settings, Tls};
 
 use access::Access;
-use driver_core::internal::HealthDriver;
-use driver_core::internal::accounts::UsersDriver;
-use driver_core::internal::import::agent::ImportDriver;
-use driver_core::internal::restored_users::RestoredUsers;
-use driver_core::internal::transition::mounted_certificate;
+use driver_core::accounts::UsersDriver;
+use driver_core::backup::restored_users::RestoredUsers;
+use driver_core::health::HealthDriver;
+use driver_core::import::agent::ImportDriver;
+use driver_core::transition::mounted_certificate;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
     UpgradeDriver, VolumeError, member,
@@ -46,8 +44,8 @@ use driver_core::{
 use overrides::Overrides;
 use policies::database::DatabaseTraits;
 use policies::database::mysql::{CAPABILITIES, TRAITS};
-use policies::version::Version;
 use policies::world::Capabilities;
+use policies::world::version::Version;
 use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::DatabaseProgram;

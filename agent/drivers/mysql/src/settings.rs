@@ -1,7 +1,7 @@
 //! The driver's settings.
 
 use crate::overrides::{self, Overrides};
-use bootstrap::internal::TlsMode;
+use bootstrap::access::tls_mode::TlsMode;
 use driver_core::member::{self, Certificate};
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -10,7 +10,6 @@ use std::path::PathBuf;
 /// The content of `driver.yaml`. Start from `default()`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Settings {
     /// Where both containers mount the data volume.
     pub volume: PathBuf,
@@ -65,7 +64,6 @@ impl Default for Settings {
 /// Whether certificates are verified, and clients must use TLS. Start from `default()`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Tls {
     /// The certificate of the port that clients and members share. Default: the server generates one.
     pub client: Option<Certificate>,

@@ -5,7 +5,7 @@ use crate::container::{parse_version, program_path};
 use crate::volume::{Files, VERSION};
 use driver_core::{BoxFuture, ToolError, ToolRunner, UpgradeDriver, UpgradeError, VolumeError, notes};
 use policies::database::mysql::VERSION_RULES;
-use policies::version::{Version, VersionRules};
+use policies::world::version::{Version, VersionRules};
 use protocol::database::Versions;
 use protocol::launcher::Program;
 use protocol::maintenance::StorageMode;

@@ -2,10 +2,10 @@
 
 use crate::dialect;
 use crate::sql::{Connection, Endpoint, Login, SqlError};
+use bootstrap::access::tls_mode::TlsMode;
 use bootstrap::database::postgresql::PORT;
-use bootstrap::internal::TlsMode;
 use driver_core::credentials::Credentials;
-use driver_core::internal::transition;
+use driver_core::transition;
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};

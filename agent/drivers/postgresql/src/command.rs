@@ -3,7 +3,7 @@
 use crate::container::{TaskError, exec, failed, provide, restore};
 use crate::launch::{Launch, VARIABLE};
 use crate::{leave, pooler, supervisor};
-use driver_core::internal::import::container::serve;
+use driver_core::import::container::serve;
 use driver_core::task;
 
 /// A task of `pilot postgresql`.

@@ -1,6 +1,6 @@
 //! The usual reasons why PostgreSQL exits at every start.
 
-use driver_core::internal::crashes::{Cause, CrashSigns, DAMAGED, LOCKED, MEMORY, SETTING, VERSION};
+use driver_core::health::crashes::{Cause, CrashSigns, DAMAGED, LOCKED, MEMORY, SETTING, VERSION};
 
 const LIBRARY: &str = "The image lacks a library. Use one that has it, or remove it from `shared_preload_libraries`";
 const DIRECTORY: &str = "If the volume was copied without its empty directories, create that one. Otherwise use `pilot replace` \
@@ -63,7 +63,7 @@ pub(crate) const SIGNS: CrashSigns = CrashSigns {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use driver_core::internal::crashes::diagnose_exit;
+    use driver_core::health::crashes::diagnose_exit;
 
     #[test]
     fn servers_errors_get_their_remedies() {

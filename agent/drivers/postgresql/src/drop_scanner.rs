@@ -2,10 +2,10 @@
 
 use crate::archive::WalScanner;
 use crate::backup::Offline;
+use driver_core::backup::drops::Scanner;
 use driver_core::backup::format::Marker;
 use driver_core::backup::offline::OfflineBackups;
 use driver_core::backup::single::only_member;
-use driver_core::internal::drops::Scanner;
 
 /// What finds drops in the log that belongs to a backup, if this database wrote it.
 pub fn drop_scanner(marker: &Marker) -> Option<Box<dyn Scanner>> {

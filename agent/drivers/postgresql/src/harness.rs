@@ -1,6 +1,6 @@
 //! Lets a test stand in for a member's pilot, beside a real supervisor. Any of this may change.
 
-mod requests;
+pub mod requests;
 
 pub use steps::database::postgresql::observation::{Observation, Work};
 
@@ -9,11 +9,11 @@ use crate::link::{self, Peer, Reader, Report, Request};
 use crate::sql::{SqlError, UNLIMITED};
 use crate::volume::CLONE;
 use crate::{Postgresql, Settings};
+use bootstrap::access::declared::AccessLevel;
 use bootstrap::database::postgresql::PORT;
-use bootstrap::internal::AccessLevel;
 use driver_core::DriverArgs;
+use driver_core::accounts::{AccountError, Grant, UsersDriver};
 use driver_core::credentials::Credentials;
-use driver_core::internal::accounts::{AccountError, Grant, UsersDriver};
 use driver_core::socket::SocketPath;
 use election::command::{Command, Status};
 use election::{Lsn, Stamp, Term, VoterId};
@@ -30,7 +30,6 @@ use tokio::sync::{mpsc, watch};
 
 /// Why a call has failed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// The settings are invalid.
     #[error("{0}")]
@@ -144,7 +143,6 @@ impl Pod {
 
 /// What a supervisor has reported on one connection.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct Reports {
     /// The gate's last status.
     pub status: Status,
@@ -236,10 +234,4 @@ impl Reports {
             self.works.push(activity.work);
         }
     }
-}
-
-/// Items that only pilotmesh's own tests use. **Unstable:** any release may change them.
-#[doc(hidden)]
-pub mod internal {
-    pub use super::requests::election_due;
 }

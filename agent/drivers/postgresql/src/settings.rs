@@ -1,7 +1,7 @@
 //! The driver's settings.
 
+use bootstrap::access::tls_mode::TlsMode;
 use bootstrap::database::postgresql::{is_owned, server_settings};
-use bootstrap::internal::TlsMode;
 use driver_core::DriverArgs;
 use driver_core::member::{self, Certificate};
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,6 @@ const FAILOVER_TIMEOUTS: RangeInclusive<Duration> = Duration::from_secs(2)..=Dur
 /// The content of `driver.yaml`. Start from `default()`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Settings {
     /// Where both containers mount the data volume.
     pub volume: PathBuf,
@@ -57,7 +56,6 @@ pub struct Settings {
 /// Whether clients and members must use TLS. Start from `default()`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Tls {
     /// The certificate of the port that clients and members share. Default: there is no TLS.
     pub client: Option<Certificate>,

@@ -6,7 +6,7 @@ use crate::dialect::OLDEST;
 use crate::volume::{Files, VERSION};
 use driver_core::{BoxFuture, ToolError, ToolRunner, UpgradeDriver, UpgradeError, VolumeError, notes};
 use policies::database::postgresql::VERSION_RULES;
-use policies::version::{Version, VersionRules};
+use policies::world::version::{Version, VersionRules};
 use protocol::database::Versions;
 use protocol::launcher::{Program, ToolOutcome};
 use protocol::maintenance::StorageMode;

@@ -1,7 +1,7 @@
 //! The indices for which a template of the cluster's values chooses a setting. Pure.
 
 use crate::filters::is_match;
-use bootstrap::internal::DeclaredSchema;
+use bootstrap::access::schema::DeclaredSchema;
 use serde_json::Value;
 
 /// The name patterns of those indices.
@@ -52,7 +52,7 @@ fn has_setting(settings: &Value, name: &str, value: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use bootstrap::internal::DeclaredJson;
+    use bootstrap::access::schema::DeclaredJson;
     use serde_json::json;
 
     fn entry(name: &str, body: Value) -> DeclaredJson {

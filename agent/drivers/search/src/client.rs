@@ -2,7 +2,7 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use driver_core::credentials::Credentials;
-use driver_core::internal::http1;
+use driver_core::http1;
 use driver_core::server_text::withhold;
 use driver_core::tls::connect::{Connected, connect};
 use driver_core::tls::mounted::Mounted;

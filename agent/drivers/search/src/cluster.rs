@@ -6,14 +6,14 @@ use super::routing::{self, RoutingTable};
 use super::{Product, active_shards, cluster_filters, placement};
 use hyper::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use policies::version::Version;
+use policies::world::version::Version;
 use protocol::id::DatabaseIdentity;
 use protocol::search::{Health, HealthStatus, Roles, holds_data, is_manager_eligible};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use steps::database::search::internal::Zones;
+use steps::database::search::zone::Zones;
 use steps::database::search::{AdminView, DynamicSettings, Node};
 
 /// The ID of the block that is in place until the manager has loaded the cluster state from disk.

@@ -4,10 +4,10 @@ use crate::Search;
 use crate::client::{ApiError, Client};
 use crate::cluster::Reader;
 use driver_core::BoxFuture;
-use driver_core::internal::crashes::CrashSigns;
-use driver_core::internal::health::{HealthDriver, broken_login, timed_login};
-use protocol::internal::health::{CommitProbe, HealthReports, LoginProbe, MemberHealth};
-use protocol::internal::rack_restart::Placement;
+use driver_core::health::crashes::CrashSigns;
+use driver_core::health::{HealthDriver, broken_login, timed_login};
+use protocol::health::{CommitProbe, HealthReports, LoginProbe, MemberHealth};
+use protocol::record::rack_restart::Placement;
 use protocol::tolerance::Tolerance;
 use serde_json::Value;
 use std::net::IpAddr;
@@ -77,11 +77,11 @@ impl HealthDriver for Search {
         &crate::crashes::SIGNS
     }
 
-    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
+    fn top(&self) -> Option<&dyn driver_core::top::TopDriver> {
         Some(self)
     }
 
-    fn vital_signs(&self) -> driver_core::internal::signs::Sources {
+    fn vital_signs(&self) -> driver_core::health::signs::Sources {
         crate::load::SIGNS
     }
 
@@ -90,7 +90,7 @@ impl HealthDriver for Search {
     }
 
     fn old_data_directory(&self) -> Option<PathBuf> {
-        Some(driver_core::internal::old_data::directory(&self.settings.volume))
+        Some(driver_core::volume::old_data::directory(&self.settings.volume))
     }
 
     fn probe_login(&self, address: IpAddr) -> BoxFuture<'_, LoginProbe> {

@@ -1,6 +1,6 @@
 //! The usual reasons why OpenSearch or Elasticsearch exits at every start.
 
-use driver_core::internal::crashes::{Cause, CrashSigns, DAMAGED, LOCKED, MEMORY, SETTING, VERSION};
+use driver_core::health::crashes::{Cause, CrashSigns, DAMAGED, LOCKED, MEMORY, SETTING, VERSION};
 
 const BOOTSTRAP_CHECK: &str = "Change on the node, or in the settings, what that check names";
 const KEYSTORE: &str = "Its keystore is unusable, which does not affect its data. Delete the pod. If you mount the \
@@ -54,7 +54,7 @@ pub(crate) const SIGNS: CrashSigns = CrashSigns {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use driver_core::internal::crashes::diagnose_exit;
+    use driver_core::health::crashes::diagnose_exit;
 
     #[test]
     fn servers_errors_get_their_remedies() {

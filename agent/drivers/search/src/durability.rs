@@ -6,8 +6,8 @@ use crate::client::{ApiError, Client};
 use crate::cluster::{Reader, Snapshot};
 use crate::overrides::withheld_replicas;
 use crate::{CALL_WITHIN, Product, Search, lock};
-use bootstrap::internal::DeclaredSchema;
-use driver_core::internal::ScanPace;
+use bootstrap::access::schema::DeclaredSchema;
+use driver_core::health::scan_pace::ScanPace;
 use protocol::tolerance::{Tolerance, Underreplicated, WeakSetting};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -134,7 +134,7 @@ fn is_users(index: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use bootstrap::internal::DeclaredJson;
+    use bootstrap::access::schema::DeclaredJson;
     use serde_json::json;
 
     fn state(index: &str, settings: &Value) -> Value {

@@ -5,8 +5,8 @@ use clap::{ArgMatches, Command, FromArgMatches, Subcommand};
 use driver_core::{BuildError, ContainerCommand, Driver, DriverArgs, DriverEntry, DriverFlag};
 use futures_util::future::LocalBoxFuture;
 use policies::database::DatabaseTraits;
-use policies::version::VersionRules;
 use policies::world::Capabilities;
+use policies::world::version::VersionRules;
 use std::error::Error;
 use std::sync::Arc;
 

@@ -23,10 +23,8 @@ mod figures;
 mod files;
 mod filters;
 mod history;
-#[doc(hidden)]
-pub mod internal;
 mod launch;
-mod load;
+pub mod load;
 mod overrides;
 mod partial_results;
 mod password;
@@ -51,25 +49,26 @@ use anyhow::bail;
 use bootstrap::pod::SUPERUSER_AT;
 use client::{ApiError, Client};
 use cluster::Reader;
+use driver_core::accounts::{PasswordDriver, UsersDriver};
 use driver_core::backup::BackupSettings;
-use driver_core::internal::accounts::{PasswordDriver, UsersDriver};
-use driver_core::internal::{HealthDriver, VolumeReading};
+use driver_core::health::HealthDriver;
 use driver_core::protection::Protection;
 use driver_core::server_text::withhold;
+use driver_core::volume::reading::VolumeReading;
 use driver_core::{
     AdminDriver, AdminError, BackupDriver, BoxFuture, Driver, Figure, JobContext, Look, MovedAside, RenderError,
     StartContext, ToolError, ToolRunner, UpgradeDriver, VolumeError, notes,
 };
 use history::History;
 use hyper::StatusCode;
-use policies::version::{Version, VersionRules};
 use policies::world::Capabilities;
+use policies::world::version::{Version, VersionRules};
 use probe::{Contact, Prober};
 use protocol::database::{DatabasePhase, DatabaseState, Disk, Versions, VolumeState};
 use protocol::id::DatabaseIdentity;
-use protocol::internal::command::Call;
 use protocol::launcher::{DatabaseProgram, ProcessState, Program};
 use protocol::named_call::NamedCall;
+use protocol::order::command::Call;
 use protocol::search::{Goal, SearchReport, holds_data};
 use security::Security;
 use std::collections::BTreeMap;
@@ -129,7 +128,7 @@ struct Shared {
     /// Whether it found a shard whose only active copy is on this node.
     has_only_copy: bool,
     /// The node's zone, if it was in a cluster with a manager.
-    placement: Option<protocol::internal::rack_restart::Placement>,
+    placement: Option<protocol::record::rack_restart::Placement>,
     /// The number of members whose volume is sick.
     sick_volumes: usize,
     /// Whether any member's volume is unwritable.

@@ -1,8 +1,8 @@
 //! The node's load, and the cluster's room for shards, as metrics.
 
 use driver_core::Figure;
-use driver_core::internal::signs::{DeclaredLimit, Sign, Source, Sources, counter, gauge};
-use protocol::internal::bottleneck::{Bottleneck, BottleneckCause};
+use driver_core::health::signs::{DeclaredLimit, Sign, Source, Sources, counter, gauge};
+use protocol::health::bottleneck::{Bottleneck, BottleneckCause};
 use serde_json::Value;
 
 pub(crate) const SIGNS: Sources = &[

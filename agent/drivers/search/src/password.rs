@@ -2,8 +2,8 @@
 
 use crate::client::{ApiError, Client};
 use crate::{Product, Search};
+use driver_core::accounts::{AccountCall, PasswordDriver};
 use driver_core::credentials::Credentials;
-use driver_core::internal::accounts::{AccountCall, PasswordDriver};
 use hyper::Method;
 use serde_json::json;
 use std::net::IpAddr;

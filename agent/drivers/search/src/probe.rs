@@ -9,7 +9,7 @@ use super::{Product, explain, load, overrides, watermark};
 use driver_core::Figure;
 use driver_core::traffic::{Counter, Latency, Meter};
 use protocol::database::{DatabasePhase, DatabaseState, Disk};
-use protocol::internal::rack_restart::Placement;
+use protocol::record::rack_restart::Placement;
 use protocol::search::SearchReport;
 use serde_json::Value;
 use std::time::Duration;
@@ -200,7 +200,7 @@ impl Prober {
     /// This node's zone, by the last cluster state that it has read.
     pub(super) fn placement(&self) -> Option<Placement> {
         let (reader, snapshot) = (self.reader.as_ref()?, self.snapshot.as_ref()?);
-        Some(steps::database::search::internal::placement(&reader.node, &snapshot.view, &snapshot.zones))
+        Some(steps::database::search::zone::placement(&reader.node, &snapshot.view, &snapshot.zones))
     }
 
     /// Logs each error once. Some are expected until the server has started.

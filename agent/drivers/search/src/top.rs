@@ -3,7 +3,7 @@
 use crate::Search;
 use crate::client::{ApiError, Client};
 use driver_core::BoxFuture;
-use driver_core::internal::top::{RANKED, Session, Snapshot, Table, TopDriver, TopResult, shortened};
+use driver_core::top::{RANKED, Session, Snapshot, Table, TopDriver, TopResult, shortened};
 use hyper::Method;
 use serde_json::{Value, json};
 use std::net::IpAddr;

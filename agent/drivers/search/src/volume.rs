@@ -4,7 +4,7 @@ use super::Product;
 use driver_core::layout::Layout;
 use driver_core::notes;
 use driver_core::volume::Volume;
-use policies::version::Version;
+use policies::world::version::Version;
 use protocol::database::{Disk, VolumeState};
 use protocol::id::DatabaseIdentity;
 use std::path::Path;

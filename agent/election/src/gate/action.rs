@@ -4,7 +4,6 @@ use crate::{History, Position, Term, VoterId, Voters};
 
 /// One piece of work, answered by one [`Outcome`]. Any action may end as [`Outcome::Failed`].
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub enum Action {
     /// Fence any running server, remove the files of unreached timelines, and start a disconnected standby that admits
     /// no clients and whose `synchronous_standby_names` matches no standby. Ends as [`Action::Disconnect`] does.
@@ -66,7 +65,6 @@ pub struct Upstream {
 
 /// How an [`Action`] ended. None of its processes is still working.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub enum Outcome {
     /// It succeeded.
     Done,

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 /// The gate's state on the member's volume, outside the data directory.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Memory {
     /// Commands of lower terms are ignored.
     pub term: Term,

@@ -16,7 +16,6 @@ use crate::{History, Position, Stamp, Voters};
 
 /// An input of the [`Gate`].
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub enum Event {
     /// The pilot sent a command.
     Command(Command),
@@ -32,7 +31,6 @@ pub enum Event {
 
 /// An output of the [`Gate`]. See the [crate] for the order of effects.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Effect {
     /// Write this durably.
     Persist(Memory),

@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The members that a cluster should have.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub struct Goal {
     /// The voters to reach, one change at a time. A primary that is not among them stays until a switchover.
     pub voters: BTreeSet<VoterId>,

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 /// A pilot's state on the member's volume, outside the data directory.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Memory {
     /// This volume.
     pub id: VoterId,

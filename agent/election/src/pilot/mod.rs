@@ -21,7 +21,6 @@ use std::collections::BTreeSet;
 
 /// An input of the [`Pilot`]. None of them needs to be timely for commits to be safe.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub enum Event {
     /// A peer sent a message.
     Message(Message),
@@ -44,7 +43,6 @@ pub enum Event {
 
 /// An output of the [`Pilot`]. See the [crate] for the order of effects.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Effect {
     /// Write this durably.
     Persist(Memory),

@@ -3,7 +3,7 @@
 use super::run::{describe, formed};
 use super::walk::{shorten, walk};
 use super::world::{Milestone, has};
-use summary::internal::sample;
+use summary::sample;
 
 fn holds(voters: usize, nodes: usize, seeds: impl Iterator<Item = u64>) {
     let start = formed(voters, nodes, None);

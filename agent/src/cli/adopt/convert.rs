@@ -8,8 +8,10 @@ use super::object::{
 use super::refusal::Refusal;
 use super::services;
 use crate::cli::objects::{items, name_of};
+use bootstrap::access::Generated;
+use bootstrap::accessors::set_applied;
+use bootstrap::inject::survey::{Survey, survey};
 use bootstrap::inject::{Companions, Extras, Options, inject_file_with};
-use bootstrap::internal::{self, Generated, Survey};
 use bootstrap::manifest::{Map, read};
 use serde_json::{Value, json};
 
@@ -54,7 +56,7 @@ pub(super) fn survey(workload: &Value, seen: &Objects, request: &Request) -> Res
     objects.push(stateful_set(workload, seen, None));
     let mut trees = trees(&objects)?;
     let set = trees.pop().unwrap_or_default();
-    internal::survey(&set, &Vec::from_iter(&trees), &request.options, &request.extras).map_err(Refusal::Injection)
+    survey(&set, &Vec::from_iter(&trees), &request.options, &request.extras).map_err(Refusal::Injection)
 }
 
 pub(super) fn convert(
@@ -86,7 +88,7 @@ pub(super) fn convert(
 
     let mut extras = request.extras.clone();
     extras.companions = Companions::All;
-    internal::set_applied(&mut extras);
+    set_applied(&mut extras);
     input.0.push(set);
     let injected = inject_file_with(&documents(&input.0), SOURCE, &options, &extras);
     let injected = injected.map_err(|found| Refusal::Injection(found.faults))?;

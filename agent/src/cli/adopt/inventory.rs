@@ -9,7 +9,7 @@ use super::running;
 use crate::cli::deploy;
 use crate::cli::objects::items;
 use anyhow::{Context, Error};
-use bootstrap::internal::Generated;
+use bootstrap::access::Generated;
 use bootstrap::manifest::read;
 use bootstrap::names;
 use serde_json::{Value, json};

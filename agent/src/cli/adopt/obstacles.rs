@@ -12,7 +12,7 @@ use crate::cli::cluster::is_ready;
 use crate::cli::objects::{items, name_of};
 use bootstrap::names;
 use bootstrap::pod::{CLIENT_TLS, CREDENTIALS, INTERNODE_TLS, SUPERUSER};
-use driver_core::internal::{certificate_problem, certificate_secret};
+use driver_core::tls::preflight::{certificate_problem, certificate_secret};
 use serde_json::Value;
 
 /// The objects that must not exist yet.

@@ -10,8 +10,9 @@ use super::object::{
 use super::refusal::Refusal;
 use super::{services, task, warnings};
 use crate::cli::objects::{items, name_of};
-use bootstrap::internal::{Survey, is_floating_image};
+use bootstrap::inject::survey::Survey;
 use bootstrap::names;
+use bootstrap::profile::image::is_floating_image;
 use serde_json::{Value, json};
 
 pub(super) struct Plan {

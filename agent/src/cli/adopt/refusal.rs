@@ -2,7 +2,7 @@
 
 use super::object::Key;
 use super::running::Busy;
-use policies::fault::Fault;
+use policies::policy::fault::Fault;
 
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub(super) enum Refusal {

@@ -1,11 +1,10 @@
 //! The work that an undo must not cut short.
 
 use super::object::{CONFIG_MAP, Key, Objects, text};
-use bootstrap::internal::follow_state_name;
+use bootstrap::access::follow::follow_state_name;
 use bootstrap::names;
-use policies::internal::{Activity, Conflict, Running};
-use protocol::internal::entry;
-use protocol::record::ClusterRecord;
+use policies::assess::activity::{Activity, Conflict, Running};
+use protocol::record::{ClusterState, entry};
 
 /// Why the pilots cannot be removed now.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -25,7 +24,7 @@ pub(super) fn admit_undo(cluster: &str, seen: &Objects) -> Result<(), Busy> {
     let [state, import] = inputs(cluster);
     // Without a cluster state, the pilots have begun nothing.
     let Some(stored) = seen.find(&state) else { return Ok(()) };
-    let record: ClusterRecord = serde_json::from_str(text(&stored["data"]["record"]))
+    let record: ClusterState = serde_json::from_str(text(&stored["data"]["record"]))
         .map_err(|error| Busy::Unreadable(state.clone(), error.to_string()))?;
     entry::check(&record).map_err(|error| Busy::Unreadable(state.clone(), error.to_string()))?;
     // An import holds no claim under an older coordinator, or while it cleans up its source. It still needs its pilot.

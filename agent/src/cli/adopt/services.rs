@@ -3,7 +3,7 @@
 use super::journal::Step;
 use super::object::{Key, Objects, SERVICE, container, named, remove, replicas, selects, template, text};
 use crate::cli::objects::{items, name_of};
-use bootstrap::internal::Survey;
+use bootstrap::inject::survey::Survey;
 use bootstrap::names;
 use protocol::primary::{ROLE_LABEL, RoleLabel};
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@ use super::{AgentArgs, DatabaseKind};
 use crate::driver::{Driver, registry};
 use crate::runtime::settings::AgentSettings;
 use driver_core::{DriverEntry, DriverFlag};
-use policies::document::Kept;
+use policies::world::Kept;
 use protocol::admin::Roles;
 use protocol::id::{PilotName, Uid};
 use std::fmt;

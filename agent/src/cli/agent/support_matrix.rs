@@ -1,11 +1,11 @@
 //! Generates the manual's tables of features, and our side of its comparison, from the profiles and the drivers.
 
 use super::driver_args;
-use crate::backup::{BackupSettings, StorageArgs};
 use crate::cli::{Cli, Command};
 use crate::driver::{Driver, JobDriver};
 use bootstrap::database::{ALL, Profile, mongodb, postgresql};
 use clap::Parser;
+use driver_core::backup::{BackupSettings, StorageArgs};
 use policies::database::Quorum;
 use protocol::job::JobKind;
 use std::path::Path;

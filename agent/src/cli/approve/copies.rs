@@ -1,4 +1,4 @@
-//! The approval of a [restored namespace](policies::internal::copies). It is one conditional write of the cluster state.
+//! The approval of a [restored namespace](policies::assess::copies). It is one conditional write of the cluster state.
 
 use super::{Awaited, TRIES};
 use crate::cli::cluster::{self, Cluster};
@@ -6,10 +6,11 @@ use crate::cli::objects::{change, text};
 use crate::cli::source::Source;
 use crate::cli::text::quiet;
 use anyhow::{Context, Error, anyhow, bail};
-use policies::internal::copies::{self, GUIDE, RECOGNIZED, describe};
+use policies::assess::copies;
+use policies::assess::copies::{GUIDE, RECOGNIZED, describe};
 use protocol::id::{PilotName, Uid};
-use protocol::internal::copies::AcceptedCopies;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::record::copies::AcceptedCopies;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
@@ -63,7 +64,7 @@ pub(super) fn helm_warning(cluster: &Cluster) -> Option<String> {
 /// The cluster state, and the PVCs that its members have now.
 struct Found {
     object: Value,
-    record: ClusterRecord,
+    record: ClusterState,
     claims: BTreeMap<PilotName, Uid>,
 }
 
@@ -71,7 +72,7 @@ impl Found {
     async fn read(cluster: &Cluster) -> anyhow::Result<Self> {
         let resource = state_resource(cluster);
         let object = require(cluster, &resource).await?;
-        let record: ClusterRecord = serde_json::from_str(&text(&object, "/data/record")?)
+        let record: ClusterState = serde_json::from_str(&text(&object, "/data/record")?)
             .with_context(|| format!("cannot parse the cluster state in {resource}"))?;
         let mut claims = BTreeMap::new();
         for (name, member) in &record.members {
@@ -160,7 +161,7 @@ fn claim_name(cluster: &Cluster, member: &PilotName) -> String {
 mod tests {
     use super::*;
     use crate::answered::answered;
-    use policies::internal::copies::Obstacle;
+    use policies::assess::copies::Obstacle;
     use std::sync::{Arc, Mutex};
 
     /// A cluster of one member that was recorded on the PVC `old`, and each version of its cluster state.

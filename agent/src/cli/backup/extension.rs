@@ -5,10 +5,9 @@ use super::{BackupCommand, Target, Wait, requests, run_with};
 use crate::cli::Done;
 use anyhow::anyhow;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
-use policies::internal::{format_mark, parse_mark};
+use policies::job::backup::mark::{format_mark, parse_mark};
 use policies::job::backup::time;
-use protocol::backup::{Action, LATEST};
-use protocol::internal::{drill, retention};
+use protocol::backup::{Action, LATEST, drill, retention};
 use serde_json::json;
 
 const RENAME: &str = "as";

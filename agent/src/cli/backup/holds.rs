@@ -1,7 +1,7 @@
 //! Why each backup stays, for `pilot backup list`.
 
 use protocol::backup::Summary;
-use protocol::internal::retention::{Hold, Retention};
+use protocol::backup::retention::{Hold, Retention};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -12,9 +12,9 @@ pub(super) use extension::Extension;
 
 use super::cluster::Cluster;
 use super::{Done, KubeArgs, Output};
-use crate::backup::StorageArgs;
 use clap::builder::ArgPredicate;
 use clap::{Args, Subcommand};
+use driver_core::backup::StorageArgs;
 use policies::job::backup::request::{ExtendedRequest, Request};
 use protocol::backup::{Action, LATEST};
 use restorable::Restorable;

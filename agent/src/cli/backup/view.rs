@@ -3,7 +3,6 @@
 use super::holds::Holds;
 use super::requests::State;
 use super::restorable::Restorable;
-use crate::backup::format::Marker;
 use crate::cli::cluster::Cluster;
 use crate::cli::paint::{Paint, Tone};
 use crate::cli::table::{self, Cell};
@@ -11,15 +10,15 @@ use crate::cli::text::{bytes, duration, quiet};
 use crate::cli::{Done, Output, document, say};
 use crate::runtime::late_target::LATE_TARGET;
 use anyhow::bail;
+use driver_core::backup::format::Marker;
 use driver_core::backup::offline::Detail;
 use policies::job::backup::{describe, time};
 use policies::policy::schedule::rfc3339;
 use protocol::archive::target_time;
-use protocol::backup::{Action, BackupsRecord, Outcome, Summary, Task};
-use protocol::internal::restore_target::left_out_note;
-use protocol::internal::retention::keeps;
-use protocol::internal::task::TaskKind;
-use protocol::internal::{drill, findings};
+use protocol::backup::retention::keeps;
+use protocol::backup::task::TaskKind;
+use protocol::backup::{Action, BackupsRecord, Outcome, Summary, Task, drill, findings};
+use protocol::restore::target::left_out_note;
 use protocol::restore::{BackupDetails, Restore, Source};
 use serde_json::{Value, json};
 

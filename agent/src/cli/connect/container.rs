@@ -1,7 +1,7 @@
 //! `pilot client`: the part of `pilot connect` that runs in the database's container, which may have no shell.
 
 use anyhow::Context;
-use bootstrap::internal::ClientProgram;
+use bootstrap::access::client::ClientProgram;
 use clap::Subcommand;
 use driver_core::volume::Volume;
 use std::fs::{self, DirBuilder};

@@ -9,14 +9,15 @@ use super::cluster::{self, Cluster, KubeArgs};
 use super::live_state::LiveState;
 use super::objects::{items, name_of};
 use super::source::Source;
-use super::state::ClusterState;
+use super::state::StateDocument;
 use super::text::quiet;
 use super::{fetch, obstacles};
 use crate::access::secrets::{Secrets, Stored};
 use crate::access::users::USER_APPLIED;
 use crate::http::summary::{Level, Summary};
 use anyhow::Context;
-use bootstrap::internal::{ClientProgram, Login, Session, security};
+use bootstrap::access::client::{ClientProgram, Login, Session};
+use bootstrap::accessors::security;
 use bootstrap::pod::{BIN_AT, CLIENT_TLS, CREDENTIALS, RUN_AT, SUPERUSER};
 use clap::Args;
 use protocol::primary::{ROLE_LABEL, RoleLabel};
@@ -140,7 +141,7 @@ async fn cause(cluster: &Cluster) -> String {
         }
         let reach = |pod: &Value| Source::pod(cluster, pod, EXPLAIN_WITHIN);
         let document = LiveState::default().of_coordinator(Source::best_of(cluster, pods, reach)).await.ok()?;
-        let state: ClusterState = fetch::read(&document).ok()?;
+        let state: StateDocument = fetch::read(&document).ok()?;
         let summary = Summary::of(&state.document, &state.admin_view(), Some(&cluster.namespace));
         (summary.level != Level::Healthy).then(|| format!("Status: {}", quiet(&summary.headline)))
     };

@@ -7,7 +7,7 @@ use super::cluster::{Cluster, KubeArgs};
 use super::paint::Paint;
 use super::request::RequestArgs;
 use super::source::Source;
-use super::state::ClusterState;
+use super::state::StateDocument;
 use super::text::quiet;
 use super::{AskArgs, Done, FAILED, Output, document, say};
 use crate::http::summary::overview;
@@ -17,7 +17,7 @@ use clap::{Args, Command, Subcommand};
 use policies::job::outcome;
 use policies::plan::condition::DATACENTER_REMOVED;
 use protocol::datacenter::RingDetails;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::removal::REQUEST;
 use protocol::request::JobRequest;
 use std::time::SystemTime;
@@ -114,7 +114,7 @@ async fn check(datacenter: &str, view: &ViewArgs) -> Done {
 async fn remove(args: RemoveArgs) -> Done {
     let id = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
     let value = JobRequest { id, cancel: args.cancel, now: args.now, scope: None }.to_string();
-    let is_handled = |record: &ClusterRecord| outcome(&record.jobs, REQUEST, &value).is_some();
+    let is_handled = |record: &ClusterState| outcome(&record.jobs, REQUEST, &value).is_some();
     let Some(record) = args.request.send(REQUEST, Some(&value), is_handled).await? else {
         return say(if args.cancel { "cancellation requested\n" } else { "removal requested\n" });
     };
@@ -157,7 +157,7 @@ async fn conditions(source: &Source) -> anyhow::Result<Option<Conditions>> {
     if let Some(cluster) = source.cluster() {
         return recorded_conditions(cluster).await;
     }
-    let state: ClusterState = source.get("/state").await?;
+    let state: StateDocument = source.get("/state").await?;
     let Some(overview) = overview(&state.document) else { return Ok(None) };
     let named = overview.notices.iter().filter_map(|notice| Some((notice.condition.clone()?, notice.message.clone())));
     Ok(Some(named.collect()))

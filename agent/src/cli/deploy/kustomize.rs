@@ -1,7 +1,7 @@
 //! `pilot inject --component-dir`.
 
 use bootstrap::inject::Done;
-use bootstrap::internal::{ComponentError, component_files};
+use bootstrap::inject::kustomize::{ComponentError, component_files};
 use clap::{Arg, ArgMatches, value_parser};
 use std::path::{Path, PathBuf};
 

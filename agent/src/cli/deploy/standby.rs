@@ -51,6 +51,6 @@ impl FollowFlags {
             ambient_credentials: Some(self.follow_ambient_credentials),
             claim: self.follow_claim.clone(),
         };
-        bootstrap::internal::set_source_archive(extras, cluster, self.follow_delay.clone(), storage);
+        bootstrap::accessors::set_source_archive(extras, cluster, self.follow_delay.clone(), storage);
     }
 }

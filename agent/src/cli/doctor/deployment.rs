@@ -4,7 +4,7 @@ use super::{Outcome, Template};
 use crate::cli::cluster::Cluster;
 use crate::cli::objects;
 use bootstrap::{database, rights};
-use policies::document::Kept;
+use policies::world::Kept;
 use serde_json::json;
 
 /// Asks the API server whether the pods' ServiceAccount has every permission of the pilots' Role.

@@ -16,7 +16,7 @@ use super::cluster::{self, Cluster, KubeArgs};
 use super::objects::name_of;
 use super::paint::{Paint, Tone};
 use super::source::Source;
-use super::state::ClusterState;
+use super::state::StateDocument;
 use super::table::{self, Cell};
 use super::text::{quiet, since_unix};
 use super::{Done, FAILED, Output, document, say};
@@ -24,15 +24,15 @@ use crate::http::summary::protection;
 use crate::http::summary::site;
 use crate::http::summary::writes::Writes;
 use crate::http::summary::{Finding, Level, Summary};
-use crate::pilot::state::StateDocument;
 use anyhow::{Context, Error, anyhow};
 use clap::Args;
 use protocol::datacenter::Statement;
-use protocol::internal::health::CommitState;
+use protocol::health::CommitState;
 use serde::Serialize;
 use serde_json::Value;
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
+use steps::pilot::state::StateDocument;
 
 /// Arguments of `pilot doctor`.
 #[derive(Debug, Args)]
@@ -112,7 +112,7 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> anyhow::Result<Vec<Che
     let template = Template(&first["spec"]["template"]);
     let source = Source::best(cluster, timeout).await;
     let state = match &source {
-        Ok(source) => source.get::<ClusterState>("/state").await,
+        Ok(source) => source.get::<StateDocument>("/state").await,
         Err(error) => Err(anyhow!("{error:#}")),
     };
     let health = match &state {
@@ -153,7 +153,7 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> anyhow::Result<Vec<Che
     Ok(checks.into_iter().chain(reported).collect())
 }
 
-fn health(state: &ClusterState, namespace: &str) -> Outcome {
+fn health(state: &StateDocument, namespace: &str) -> Outcome {
     let Summary { level, headline, name, .. } = Summary::of(&state.document, &state.admin_view(), None);
     match level {
         Level::Working if state.writes.lacks_primary() => {

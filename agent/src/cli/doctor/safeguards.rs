@@ -3,9 +3,9 @@
 use super::{Outcome, Template, sizing};
 use crate::cli::cluster::Cluster;
 use crate::cli::objects::{self, items, name_of};
-use crate::pilot::state::StateDocument;
 use bootstrap::pod::CREDENTIALS;
 use serde_json::Value;
+use steps::pilot::state::StateDocument;
 
 /// Checks that node drains cannot evict several members at once.
 pub(super) async fn budget(cluster: &Cluster, template: Template<'_>) -> anyhow::Result<Outcome> {

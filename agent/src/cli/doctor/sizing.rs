@@ -2,18 +2,19 @@
 
 use super::{Outcome, Template};
 use crate::cli::objects::name_of;
-use crate::cli::state::ClusterState;
+use crate::cli::state::StateDocument;
 use crate::cli::text::{bytes, duration};
 use crate::driver::registry;
 use crate::http::summary::overview;
-use crate::pilot::state::StateDocument;
+use policies::assess::replicas::own_data_note;
+use policies::assess::tolerance::{tolerated_failures, too_few_replicas, too_few_voters};
 use policies::database::{DatabaseTraits, UNKNOWN_MEMBER};
-use policies::internal::{own_data_note, tolerated_failures, too_few_replicas, too_few_voters};
 use protocol::admin::AdminReport;
 use protocol::report::DatabaseReport;
 use protocol::view::Liveness;
 use serde_json::Value;
 use std::collections::BTreeMap;
+use steps::pilot::state::StateDocument;
 
 /// Cassandra's default `stream_throughput_outbound`, in bytes per second.
 const STREAMING_RATE: u64 = 24 << 20;
@@ -45,7 +46,7 @@ pub(super) fn placement(pods: &[Value]) -> Outcome {
     }
 }
 
-pub(super) fn replication(cluster: &ClusterState) -> Outcome {
+pub(super) fn replication(cluster: &StateDocument) -> Outcome {
     let state = &cluster.document;
     for tolerance in cluster.writes.members.values().filter_map(|health| health.tolerance.as_ref()) {
         let of_voters = tolerance.electorate.as_ref().and_then(too_few_voters);
@@ -91,7 +92,7 @@ pub(super) fn replication(cluster: &ClusterState) -> Outcome {
 }
 
 /// The reachable members whose servers say that they vote. A token ring has none.
-fn voters(cluster: &ClusterState) -> usize {
+fn voters(cluster: &StateDocument) -> usize {
     let mut voters = 0;
     for member in cluster.document.members.iter().filter(|member| member.liveness == Liveness::Live) {
         let votes = match member.database.as_ref().and_then(AdminReport::derived_facts) {

@@ -4,16 +4,17 @@ use crate::cli::cluster::Cluster;
 use crate::cli::deploy::{self, Form};
 use crate::cli::objects::{self, items, name_of};
 use crate::forecast::Snapshot;
-use crate::kubernetes::call::Call;
-use crate::kubernetes::translate::{self, LAST_APPLIED};
 use anyhow::{Context, Error, anyhow, bail};
 use bootstrap::pod::{POLICY, RESTARTED};
 use bootstrap::{database, manifest, owned};
-use policies::internal::MEMBERS;
 use policies::policy::Policy;
 use policies::world::Kept;
+use policies::world::declared_size::MEMBERS;
 use protocol::request::{PREFIX, STORAGE_SIZE};
 use serde_json::{Value, json};
+use steps::kubernetes::call::Call;
+use steps::kubernetes::translate;
+use steps::kubernetes::translate::LAST_APPLIED;
 
 impl Snapshot {
     /// As `kubectl scale`.

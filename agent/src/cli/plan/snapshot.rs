@@ -2,27 +2,28 @@
 
 use crate::cli::cluster::{self, Cluster};
 use crate::cli::objects::{self, name_of};
-use crate::cli::state::ClusterState;
+use crate::cli::state::StateDocument;
 use crate::driver;
 use crate::forecast::Snapshot;
-use crate::kubernetes::call::{Answer, Call};
-use crate::kubernetes::translate::{self, Names};
-use crate::pilot::state::StateDocument;
 use anyhow::{Context, bail};
 use bootstrap::database;
 use bootstrap::owned::racks::Sets;
 use bootstrap::pod::DOCUMENT;
 use policies::plan::{Reason, Rule, Verdict};
-use policies::world::{DatabaseFacts, Kept, PilotFacts, World};
-use protocol::internal::operation::OperationKind;
+use policies::world::{DatabaseFacts, Kept, ObservedState, PilotFacts};
+use protocol::record::operation::OperationKind;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
+use steps::kubernetes::call::{Answer, Call};
+use steps::kubernetes::translate;
+use steps::kubernetes::translate::Names;
+use steps::pilot::state::StateDocument;
 
 impl Snapshot {
     /// Reads the objects that a coordinator would, with the user's credentials.
-    pub(super) async fn read(cluster: &Cluster, state: ClusterState) -> anyhow::Result<Self> {
-        let ClusterState { document: state, admin, writes, .. } = state;
+    pub(super) async fn read(cluster: &Cluster, state: StateDocument) -> anyhow::Result<Self> {
+        let StateDocument { document: state, admin, writes, .. } = state;
         let name = &cluster.name;
         let first = cluster
             .sets
@@ -45,7 +46,7 @@ impl Snapshot {
             Some(_) | None => profile.name,
         };
         let entry = driver::registry::named(driver).with_context(|| format!("StatefulSet {name}"))?;
-        let mut world = World::of(translate::set(first)?);
+        let mut world = ObservedState::of(translate::set(first)?);
         world.capabilities = entry.capabilities();
         world.versions = entry.version_rules();
         let mut facts = DatabaseFacts::new(entry.traits());

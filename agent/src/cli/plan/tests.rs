@@ -3,23 +3,23 @@
 use super::*;
 use crate::answered::answered;
 use crate::cli::deploy::Form;
-use crate::cli::state::ClusterState;
+use crate::cli::state::StateDocument;
 use crate::http::sample;
-use crate::pilot::state::MemberState;
 use policies::database::DatabaseTraits;
 use policies::plan::Rule;
 use policies::world::Kept;
 use protocol::admin::{AdminReport, Goal, Lag, MemberRole};
 use protocol::database::{DatabasePhase, RingMember, RingStatus, Versions};
 use protocol::epoch::Epoch;
+use protocol::health::MemberHealth;
 use protocol::id::{ClusterId, DatabaseIdentity, PilotName, Uid};
-use protocol::internal::health::MemberHealth;
-use protocol::internal::rack_restart::Placement;
-use protocol::internal::spares::GatedMembers;
 use protocol::job::JobKind;
 use protocol::named_call::{Maintenance, MaintenanceScope};
-use protocol::record::{ClusterRecord, MemberRecord};
+use protocol::record::rack_restart::Placement;
+use protocol::record::spares::GatedMembers;
+use protocol::record::{ClusterState, MemberRecord};
 use serde_json::{Value, json};
+use steps::pilot::state::MemberState;
 
 fn resource(spec: &str) -> String {
     format!(
@@ -57,7 +57,7 @@ fn api(size: u32, kept: Option<Kept>) -> kube::Client {
     let (mut set, document) = (of_kind("StatefulSet"), of_kind("CassandraCluster"));
     set["status"] = json!({ "updateRevision": "first" });
     let mut record =
-        ClusterRecord::of_members(ClusterId::new("k"), Epoch(1), (0..size).map(|n| (name(n), member(n))).collect());
+        ClusterState::of_members(ClusterId::new("k"), Epoch(1), (0..size).map(|n| (name(n), member(n))).collect());
     let mut cleanup = policies::job::cleanup::new_record(&record);
     cleanup.members.values_mut().for_each(|done| *done = true);
     record.jobs.cleanup = Some(cleanup);
@@ -110,7 +110,7 @@ async fn cluster(size: u32, kept: Option<Kept>) -> (Cluster, Snapshot) {
     };
     (state.cluster, state.members) = (None, (0..size).map(pilot).collect());
     let cluster = Cluster::find(api(size, kept), "shop".to_owned(), None).await.unwrap();
-    let mut state = ClusterState::from(state);
+    let mut state = StateDocument::from(state);
     let health = MemberHealth { single_replicas: Some(false), start_gate: Some(true), ..MemberHealth::default() };
     state.writes.members = (0..size).map(|n| (name(n), health.clone())).collect();
     let snapshot = Snapshot::read(&cluster, state).await.unwrap();

@@ -4,12 +4,12 @@ use super::replay::{Moment, Replay};
 use crate::cli::cluster::KubeArgs;
 use crate::cli::objects::name_of;
 use crate::cli::source::Source;
-use crate::cli::state::ClusterState;
+use crate::cli::state::StateDocument;
 use crate::cli::text::quiet;
 use crate::signs::facts::FactHistory;
 use crate::signs::history::SAMPLE_EVERY;
 use anyhow::{Context, anyhow};
-use policies::internal::MemberSample;
+use policies::policy::automation::sample::MemberSample;
 use protocol::id::PilotName;
 use protocol::time::Timestamp;
 use std::time::Duration;
@@ -24,7 +24,7 @@ type Histories = Vec<(PilotName, Option<FactHistory>)>;
 
 pub(super) async fn feed(replay: &mut Replay<'_>, kube: &KubeArgs, name: Option<&str>) -> anyhow::Result<()> {
     let source = Source::connect(kube, name, TIMEOUT).await?;
-    let state: ClusterState = source.get("/state").await?;
+    let state: StateDocument = source.get("/state").await?;
     let cluster = source.cluster().context("no cluster was found")?;
     let pods = cluster.pods().await?;
     let mut histories = Histories::new();

@@ -1,12 +1,15 @@
 //! Evaluates a policy's rules on a sequence of moments, and reports when each would have fired.
 
-use crate::cli::state::ClusterState;
+use crate::cli::state::StateDocument;
 use crate::cli::text::quiet;
 use humantime::format_duration;
-use policies::internal::{
-    MemberSample, RuleTimers, Sample, ScaleRule, Step, Truth, cooldown, least_voters, local_time, scale_rules,
-};
+use policies::automation::sizes::least_voters;
 use policies::policy::Policy;
+use policies::policy::automation::rule::{ScaleRule, Step, Truth};
+use policies::policy::automation::sample::{MemberSample, Sample};
+use policies::policy::automation::short_forms::scale_rules;
+use policies::policy::automation::timers::RuleTimers;
+use policies::policy::scaling::{cooldown, local_time};
 use protocol::time::Timestamp;
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
@@ -57,7 +60,7 @@ pub(super) struct Moment {
 
 impl Moment {
     /// These members, in a cluster of the same kind as in this state.
-    pub(super) fn of(state: &ClusterState, members: Vec<MemberSample>, time: Option<u64>) -> Self {
+    pub(super) fn of(state: &StateDocument, members: Vec<MemberSample>, time: Option<u64>) -> Self {
         let replication =
             state.document.members.iter().filter_map(|member| member.database.as_ref()?.replication).max();
         Self { members, has_primary: state.writes.primary.is_some(), replication, time, is_in_operation: false }

@@ -6,8 +6,8 @@ use crate::cli::cluster::KubeArgs;
 use crate::cli::{Done, Output, blocking, document, say};
 use anyhow::{Context, bail};
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
-use policies::internal::has_rules;
 use policies::policy::Policy;
+use policies::policy::automation::short_forms::has_rules;
 use std::fs::File;
 use std::path::Path;
 

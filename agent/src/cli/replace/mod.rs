@@ -13,14 +13,14 @@ mod voters;
 use super::cluster::{self, Cluster, KubeArgs};
 use super::objects::{self, items, name_of};
 use super::source::Source;
-use super::state::ClusterState;
+use super::state::StateDocument;
 use super::text::quiet;
 use super::{Done, approve, say};
 use crate::driver::registry;
 use anyhow::{Context, Error, anyhow, bail};
 use clap::Args;
 use plan::{Observed, Plan};
-use policies::replace::is_isolated;
+use policies::assess::approval::is_isolated;
 use protocol::id::PilotName;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -117,7 +117,7 @@ pub(super) async fn run(args: ReplaceArgs) -> Done {
 async fn observe(cluster: &Cluster, member: &PilotName, args: &ReplaceArgs) -> anyhow::Result<Observed> {
     let record = cluster.record().await?.with_context(|| format!("cluster {} has no members yet", cluster.name))?;
     let source = Source::best(cluster, PILOT_TIMEOUT).await?;
-    let ClusterState { document: state, admin, .. } = source.get("/state").await?;
+    let StateDocument { document: state, admin, .. } = source.get("/state").await?;
     // Most databases have no ring. The plan refuses if it needs these details.
     let ring = source.ring_details().await.ok();
     let pod = cluster.read(&format!("pods/{member}")).await?;

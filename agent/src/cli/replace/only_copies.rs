@@ -2,11 +2,11 @@
 
 use super::plan::{Observed, live_report};
 use anyhow::bail;
-use policies::internal::OnlyCopies;
+use policies::assess::only_copies::OnlyCopies;
 use protocol::coverage::STAGING_PREFIX;
 use protocol::datacenter::RingDetails;
 use protocol::factors::{Factors, RecordedFactors};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 
 /// The keyspaces that may lose rows. Fails unless `--give-up` names them all.
 pub(super) fn given_up(observed: &Observed) -> anyhow::Result<Vec<String>> {
@@ -37,7 +37,7 @@ fn has_factors(observed: &Observed) -> bool {
 }
 
 /// The factors in this datacenter. Which of the database's own keyspaces matter is known only to the pilots.
-fn factors(ring: &RingDetails, record: &ClusterRecord) -> Option<Factors> {
+fn factors(ring: &RingDetails, record: &ClusterState) -> Option<Factors> {
     let recorded = RecordedFactors::of(record).unwrap_or_default().factors;
     let mut factors = Factors::new();
     for unit in ring.keyspaces.as_ref()? {

@@ -5,30 +5,30 @@ use super::voters::{self, Risk};
 use crate::cli::objects::name_of;
 use crate::cli::text::quiet;
 use crate::http::summary::admin::AdminView;
-use crate::pilot::state::StateDocument;
 use anyhow::{anyhow, bail};
+use policies::assess::approval::{isolation_warning, without_isolation};
+use policies::assess::datacenters::{change_in_reach, rival_in_reach, unlisted_datacenters, why_no_lock};
+use policies::assess::replicas::{Replicas, SingleCopies};
 use policies::database::Replacement;
-use policies::internal::{Replicas, SingleCopies};
 use policies::plan::condition::PAUSED;
-use policies::replace::{
-    DATA_LOST, change_in_reach, isolation_warning, rival_in_reach, unlisted_datacenters, why_no_lock, without_isolation,
-};
+use policies::plan::record::DATA_LOST;
 use protocol::admin::AdminReports;
 use protocol::database::{DatabasePhase, RingStatus};
 use protocol::datacenter::{DatacenterReport, RingDetails};
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::internal::spares::vacancies;
-use protocol::record::{Approval, ClusterRecord};
+use protocol::record::spares::vacancies;
+use protocol::record::{Approval, ClusterState};
 use protocol::report::Report;
 use protocol::view::Liveness;
 use serde_json::Value;
+use steps::pilot::state::StateDocument;
 
 const MANUAL: &str = "If its data is lost anyway, delete its PVCs and pod yourself, then run `pilot approve`";
 
 /// What is known about the member and its cluster.
 pub(super) struct Observed {
     pub(super) member: PilotName,
-    pub(super) record: ClusterRecord,
+    pub(super) record: ClusterState,
     pub(super) state: StateDocument,
     pub(super) admin: AdminReports,
     /// The keyspaces as a serving member has them now.
@@ -125,7 +125,7 @@ pub(super) fn plan(observed: &Observed) -> anyhow::Result<Option<Plan>> {
 
 /// The approval that replaces this member alone. Fails if another is pending, because that one needs the user's judgment.
 pub(super) fn pending_approval<'a>(
-    record: &'a ClusterRecord,
+    record: &'a ClusterState,
     member: &PilotName,
 ) -> anyhow::Result<Option<&'a Approval>> {
     let Some((condition, approval)) = record.awaited().find(|(condition, _)| condition.kind == DATA_LOST) else {

@@ -6,7 +6,7 @@ use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::datacenter::{DatacenterReport, NodeCounts, OtherDatacenter};
 use protocol::factors::RecordedFactors;
 use protocol::id::DatabaseIdentity;
-use protocol::internal::replication::{ChangeStage, FactorStep, ReplicationChange};
+use protocol::job::replication::{ChangeStage, FactorStep, ReplicationChange};
 use protocol::report::Report;
 use protocol::view::Liveness;
 use serde_json::{Value, json};
@@ -80,7 +80,9 @@ fn crashing_member_is_replaced_only_while_others_have_the_data() {
         let mut admin = AdminReport::default();
         if ordinal == 2 {
             report.database.phase = DatabasePhase::Stopped;
-            admin.conditions.insert(policies::internal::DATABASE_CRASHING.to_owned(), "it was removed".to_owned());
+            admin
+                .conditions
+                .insert(policies::reconcile::conditions::DATABASE_CRASHING.to_owned(), "it was removed".to_owned());
         } else {
             admin.voter = true;
             admin.available = Some(true);

@@ -2,8 +2,8 @@
 
 use super::plan::{Observed, live_report};
 use anyhow::bail;
-use policies::internal::DATABASE_CRASHING;
-use policies::internal::down::DATA_DAMAGED;
+use policies::assess::downtime::DATA_DAMAGED;
+use policies::reconcile::conditions::DATABASE_CRASHING;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;

@@ -8,22 +8,22 @@ pub(super) use status::show;
 
 use super::cluster::{Cluster, KubeArgs, agent, flag};
 use super::source::Source;
-use super::state::ClusterState;
+use super::state::StateDocument;
 use super::text::quiet;
 use super::{Done, admission, request, say};
 use crate::access::import::ImportStore;
 use crate::http::summary::site::hears_primary;
 use anyhow::{Context, Error, anyhow, bail};
 use clap::Args;
-use policies::internal::Activity;
+use policies::assess::activity::Activity;
 use protocol::id::PilotName;
-use protocol::internal::standby::{ANNOTATION, Change, Request, Site, SiteRole, StandbyReport};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::standby::{ANNOTATION, Change, Request, Site, SiteRole, StandbyReport};
 use protocol::view::Liveness;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
-use steps::internal::import::Import;
+use steps::import::Import;
 
 const POLL_EVERY: Duration = Duration::from_millis(250);
 const STATE_WITHIN: Duration = Duration::from_secs(5);
@@ -52,7 +52,7 @@ pub(super) struct DemoteArgs {
 /// A cluster, with its state as it was last read.
 pub(super) struct SiteHandle {
     cluster: Cluster,
-    record: ClusterRecord,
+    record: ClusterState,
     site: Site,
 }
 
@@ -119,7 +119,7 @@ impl SiteHandle {
         format!("{} (namespace {}, ID {:.8})", self.cluster.name, self.cluster.namespace, self.record.cluster.as_str())
     }
 
-    async fn state(&self) -> anyhow::Result<ClusterState> {
+    async fn state(&self) -> anyhow::Result<StateDocument> {
         Source::best(&self.cluster, STATE_WITHIN).await?.get("/state").await
     }
 
@@ -128,7 +128,7 @@ impl SiteHandle {
     }
 
     /// A member without a pilot whose server may be the primary. That server goes on as before, whatever the site's role is.
-    fn possible_primary(&self, state: &ClusterState, members: &Members) -> Option<&PilotName> {
+    fn possible_primary(&self, state: &StateDocument, members: &Members) -> Option<&PilotName> {
         if hears_primary(&state.document, &state.admin_view()) {
             return None;
         }
@@ -229,7 +229,7 @@ impl SiteHandle {
     }
 }
 
-fn live_members(state: &ClusterState) -> Members {
+fn live_members(state: &StateDocument) -> Members {
     let live = state.document.members.iter().filter(|member| member.liveness == Liveness::Live);
     live.filter_map(|member| Some((member.name.clone(), *state.admin.get(&member.name)?.standby.clone()?))).collect()
 }

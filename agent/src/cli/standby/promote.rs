@@ -7,18 +7,18 @@ use super::status::{best, dated};
 use super::{CONFIRM_WITHIN, Members, POLL_EVERY, STATE_WITHIN, SiteHandle, live_members};
 use crate::cli::cluster::KubeArgs;
 use crate::cli::source::Source;
-use crate::cli::state::ClusterState;
+use crate::cli::state::StateDocument;
 use crate::cli::text::quiet;
 use crate::cli::{Done, say};
 use anyhow::{Context, bail};
 use clap::Args;
-use policies::internal::Activity;
+use policies::assess::activity::Activity;
 use policies::job::backup::time;
+use protocol::backup::task::TaskKind;
 use protocol::backup::{Step, Task};
 use protocol::database::DatabasePhase;
-use protocol::internal::standby::{Change, CopyReport, PromotionGoal, Site, SiteRole};
-use protocol::internal::task::TaskKind;
 use protocol::restore::BackupDetails;
+use protocol::standby::{Change, CopyReport, PromotionGoal, Site, SiteRole};
 use protocol::view::Liveness;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -163,7 +163,7 @@ async fn await_usable_copy(standby: &mut SiteHandle) -> anyhow::Result<Members> 
 }
 
 /// Whether this is the coordinator's state, and a member in it has joined, serves and has a copy of the recorded source.
-fn has_usable_copy(standby: &SiteHandle, state: &ClusterState, members: &Members) -> bool {
+fn has_usable_copy(standby: &SiteHandle, state: &StateDocument, members: &Members) -> bool {
     let document = &state.document;
     if document.coordinator.as_ref().is_none_or(|coordinator| coordinator.pilot != document.me.name) {
         return false;
@@ -291,7 +291,7 @@ async fn is_current(standby: &SiteHandle, source: Option<&SiteHandle>, approval:
 /// Whether the source's primary adds its commits to this history.
 async fn archives(source: &SiteHandle, history: &str) -> bool {
     let Ok(pilot) = Source::best(&source.cluster, STATE_WITHIN).await else { return false };
-    let Ok(state) = pilot.get::<ClusterState>("/state").await else { return false };
+    let Ok(state) = pilot.get::<StateDocument>("/state").await else { return false };
     let live = state.document.members.iter().filter(|member| member.liveness == Liveness::Live);
     let mut archives = live.filter_map(|member| state.admin.get(&member.name)?.archive.as_ref());
     archives.any(|archive| archive.history == history && !archive.needs_backup)

@@ -4,7 +4,7 @@ use super::{Members, SiteHandle};
 use crate::cli::text::{bytes, duration, quiet};
 use crate::cli::{Done, Output, document, say};
 use policies::job::backup::time;
-use protocol::internal::standby::{CopyReport, Site, SiteRole, StandbyReport};
+use protocol::standby::{CopyReport, Site, SiteRole, StandbyReport};
 use serde_json::json;
 use std::time::UNIX_EPOCH;
 

@@ -1,6 +1,6 @@
 //! Orders sessions so that each blocker comes before those that wait for it.
 
-use driver_core::internal::top::Session;
+use driver_core::top::Session;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 

@@ -4,7 +4,7 @@ use super::view::escaped;
 use crate::cli::member::Member;
 use crate::runtime::top::{Reply, Request, socket_beside};
 use anyhow::Context;
-use driver_core::internal::top::Snapshot;
+use driver_core::top::Snapshot;
 use std::io::{Read, Write};
 use std::os::unix::net::UnixStream;
 use std::path::Path;

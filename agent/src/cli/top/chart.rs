@@ -3,7 +3,7 @@
 use super::view::escaped;
 use crate::cli::paint::{Paint, Tone};
 use crate::cli::text::duration;
-use driver_core::internal::top::{WaitChart, WaitSeries};
+use driver_core::top::{WaitChart, WaitSeries};
 
 /// The legend gives the mean of so many of the newest steps.
 const RECENT_STEPS: usize = 3;

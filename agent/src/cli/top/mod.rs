@@ -16,7 +16,7 @@ use crate::runtime::top::{Refusal, Request};
 use anyhow::ensure;
 use channel::Channel;
 use clap::Args;
-use driver_core::internal::top::Snapshot;
+use driver_core::top::Snapshot;
 use futures_util::{StreamExt, stream};
 use screen::Screen;
 use serde_json::{Value, json};

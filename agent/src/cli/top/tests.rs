@@ -1,6 +1,6 @@
 use super::*;
-use driver_core::internal::top::locks::{self, Lock};
-use driver_core::internal::top::{Session, Table, WaitChart, WaitSeries};
+use driver_core::top::locks::Lock;
+use driver_core::top::{Session, Table, WaitChart, WaitSeries, locks};
 
 fn session(id: &str, blocked_by: &[&str]) -> Session {
     let blocked_by = blocked_by.iter().map(|id| (*id).to_owned()).collect();

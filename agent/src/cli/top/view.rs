@@ -5,7 +5,7 @@ use super::chart;
 use crate::cli::paint::{Paint, Tone};
 use crate::cli::table::{self, Cell};
 use crate::cli::text::duration;
-use driver_core::internal::top::{Session, Snapshot, Table};
+use driver_core::top::{Session, Snapshot, Table};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use std::cmp::Reverse;

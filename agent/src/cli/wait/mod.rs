@@ -6,24 +6,25 @@ use super::cluster::{self, Cluster, KubeArgs};
 use super::live_state::LiveState;
 use super::objects::{self, name_of};
 use super::source::Source;
-use super::state::ClusterState;
+use super::state::StateDocument;
 use super::text::quiet;
 use super::{Done, fetch, obstacles, say};
 use crate::access::applied::{self, DECLARATIONS_APPLIED};
 use crate::access::secrets::Secrets;
 use crate::access::users::is_applied;
 use crate::http::summary::{Level, Summary, site};
-use crate::kubernetes::translate;
 use anyhow::bail;
-use bootstrap::internal::AccessSpec;
+use bootstrap::access::AccessSpec;
 use clap::{Args, ValueEnum};
-use policies::internal::{IMPORTED, MEMBERS, USERS_NOT_APPLIED};
 use policies::plan::Rule;
+use policies::reconcile::conditions::{IMPORTED, USERS_NOT_APPLIED};
 use policies::world::SetFacts;
-use protocol::internal::spares::vacancies;
-use protocol::record::ClusterRecord;
+use policies::world::declared_size::MEMBERS;
+use protocol::record::ClusterState;
+use protocol::record::spares::vacancies;
 use serde_json::Value;
 use std::time::Duration;
+use steps::kubernetes::translate;
 use tokio::time::{Instant, sleep, timeout_at};
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
@@ -139,7 +140,7 @@ async fn check_running(
         if args.direct { Source::direct(pod, PILOT_TIMEOUT) } else { Source::pod(cluster, pod, PILOT_TIMEOUT) }
     };
     let best = Source::best_of(cluster, pods.to_vec(), reach);
-    let state: ClusterState = fetch::read(&live.of_coordinator(best).await?)?;
+    let state: StateDocument = fetch::read(&live.of_coordinator(best).await?)?;
     let admin = state.admin_view();
     let summary = Summary::of(&state.document, &admin, Some(&cluster.namespace));
     let is_fenced = site::is_fenced(&state.document, &admin);
@@ -223,7 +224,7 @@ async fn has_seen_resource(cluster: &Cluster, first: &SetFacts) -> Result<bool, 
 }
 
 /// Whether a pilot has applied the entries as they are declared now. Its pod may get the new file a minute late.
-fn have_declarations(spec: &AccessSpec, pods: &[Value], record: &ClusterRecord) -> Result<(), Pending> {
+fn have_declarations(spec: &AccessSpec, pods: &[Value], record: &ClusterState) -> Result<(), Pending> {
     let Some(digest) = applied::digest(spec) else { return Ok(()) };
     if pods.iter().any(|pod| pod["metadata"]["annotations"][DECLARATIONS_APPLIED] == digest.as_str()) {
         return Ok(());
@@ -263,7 +264,7 @@ mod tests {
         let before = spec(&["pg_trgm"]);
         let after = spec(&["pg_trgm", "vector"]);
         let pods = [json!({ "metadata": { "annotations": { DECLARATIONS_APPLIED: applied::digest(&before) } } })];
-        let record = ClusterRecord::of_members(ClusterId::new("k"), Epoch(1), BTreeMap::new());
+        let record = ClusterState::of_members(ClusterId::new("k"), Epoch(1), BTreeMap::new());
         assert_eq!(have_declarations(&before, &pods, &record), Ok(()));
         assert!(have_declarations(&after, &pods, &record).is_err());
         assert_eq!(have_declarations(&AccessSpec::default(), &[], &record), Ok(()));

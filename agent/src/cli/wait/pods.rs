@@ -4,14 +4,14 @@ use super::Pending;
 use crate::cli::cluster::{self, Cluster};
 use crate::cli::objects::name_of;
 use crate::cli::pod_world;
-use crate::kubernetes::translate;
-use policies::internal::resize::lacking_resources;
-use policies::internal::runs_pilot_image;
+use policies::reconcile::sidecar::runs_pilot_image;
+use policies::world::resize::lacking_resources;
 use protocol::id::{Generation, PilotName};
 use protocol::primary::ROLE_LABEL;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use steps::internal::pod_facts;
+use steps::kubernetes::translate;
+use steps::kubernetes::translate::pods::pod as pod_facts;
 
 /// Whether the write Service routes to this pod.
 pub(super) fn is_ready_primary(pod: &Value) -> bool {

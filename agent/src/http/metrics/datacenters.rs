@@ -3,8 +3,8 @@
 use super::encode::{Kind, Metrics};
 use super::flag;
 use crate::http::summary::is_rebuilding;
-use crate::pilot::state::StateDocument;
 use protocol::datacenter::DatacenterReport;
+use steps::pilot::state::StateDocument;
 
 pub(super) fn render(metrics: &mut Metrics, state: &StateDocument, report: &DatacenterReport) {
     nodes(metrics, report);

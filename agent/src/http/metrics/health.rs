@@ -4,9 +4,9 @@ use super::encode::{Kind, Metrics};
 use super::flag;
 use crate::http::summary::admin::AdminView;
 use crate::http::summary::{self, Level, Summary};
-use crate::pilot::state::StateDocument;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
+use steps::pilot::state::StateDocument;
 
 pub(super) fn render(
     metrics: &mut Metrics,

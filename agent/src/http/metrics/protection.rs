@@ -5,7 +5,7 @@ use super::flag;
 use crate::http::summary::backups::ProtectionSummary;
 use crate::http::summary::protection::AtRisk;
 use crate::http::summary::writes::Writes;
-use crate::pilot::state::StateDocument;
+use steps::pilot::state::StateDocument;
 
 pub(super) fn render(metrics: &mut Metrics, state: &StateDocument, writes: &Writes, summary: &ProtectionSummary) {
     let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();

@@ -3,7 +3,7 @@
 use super::encode::{Kind, Metrics};
 use super::flag;
 use crate::http::summary::rules::unix_now;
-use protocol::internal::{RuleState, RuleStatus};
+use protocol::scaling::{RuleState, RuleStatus};
 
 pub(super) fn render(metrics: &mut Metrics, rules: &[RuleStatus]) {
     let now = unix_now();

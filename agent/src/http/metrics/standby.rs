@@ -3,7 +3,7 @@
 use super::encode::{Kind, Metrics};
 use super::flag;
 use crate::http::summary::site::age;
-use protocol::internal::standby::StandbyReport;
+use protocol::standby::StandbyReport;
 
 pub(super) fn render(metrics: &mut Metrics, report: &StandbyReport) {
     let mut gauge = |name, unit, help, value: Option<u64>| {

@@ -2,9 +2,9 @@
 
 use super::encode::{Kind, Metrics};
 use super::flag;
-use protocol::internal::health::{CommitState, MemberHealth, VolumeCondition};
+use protocol::health::{CommitState, MemberHealth, VolumeCondition};
 use std::time::Duration;
-use steps::internal::primary::{ChangeCause, PrimaryStatus};
+use steps::pilot::primary::status::{ChangeCause, PrimaryStatus};
 
 const VOLUME_STATES: [VolumeCondition; 6] = [
     VolumeCondition::Ok,

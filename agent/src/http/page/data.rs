@@ -3,9 +3,9 @@
 use crate::http::board::Board;
 use crate::http::summary::admin::AdminView;
 use crate::http::summary::{self, Summary, peers, rules, timeline};
-use crate::pilot::state::{MemberState, StateDocument};
 use policies::policy::Policy;
 use serde_json::{Value, json};
+use steps::pilot::state::{MemberState, StateDocument};
 
 /// More than the page lists, because its filter searches them all.
 const EVENTS: usize = 600;
@@ -67,10 +67,10 @@ fn member(state: &StateDocument, admin: &AdminView, member: &MemberState) -> Val
 }
 
 fn settings(policy: &Policy) -> impl Iterator<Item = Value> {
-    let rules = policies::internal::scale_rules(policy)
+    let rules = policies::policy::automation::short_forms::scale_rules(policy)
         .into_iter()
         .map(|rule| json!({ "path": format!("rule {}", rule.name), "value": rule.to_string(), "changed": true }));
-    let exclusions = policies::internal::changed_json_settings(policy).into_iter();
+    let exclusions = policies::policy::json_settings::changed_json_settings(policy).into_iter();
     let exclusions =
         exclusions.map(|(path, value)| json!({ "path": path, "value": value.to_string(), "changed": true }));
     policy.explain().into_iter().map(|setting| {

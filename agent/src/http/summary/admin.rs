@@ -2,14 +2,14 @@
 
 use super::ring::RingOverview;
 use super::writes::Writes;
-use crate::pilot::state::{MemberState, StateDocument};
 use policies::database::DatabaseTraits;
 use protocol::admin::{AdminReport, AdminReports, ClusterHealth, Column, Drain, HealthLevel, Lag, MemberRole};
+use protocol::health::CommitState;
 use protocol::id::PilotName;
-use protocol::internal::health::CommitState;
 use protocol::rebuild::RebuildStage;
 use protocol::view::Liveness;
 use std::collections::BTreeMap;
+use steps::pilot::state::{MemberState, StateDocument};
 
 /// `/state` does not name the database, so one whose pilots send admin reports gets the neutral words.
 static ANY_DATABASE: DatabaseTraits = DatabaseTraits::neutral("any");
@@ -41,7 +41,8 @@ impl AdminView {
 
     /// As [`Self::of`], with the ring that the answering pilot has published.
     pub(crate) fn with_ring(state: &StateDocument, sent: &AdminReports, ring: Option<RingOverview>) -> Self {
-        let crash = |report: &AdminReport| report.conditions.get(policies::internal::DATABASE_CRASHING).cloned();
+        let crash =
+            |report: &AdminReport| report.conditions.get(policies::reconcile::conditions::DATABASE_CRASHING).cloned();
         let crashes = sent.iter().filter_map(|(name, report)| Some((name.clone(), crash(report)?))).collect();
         // A pilot whose report is derived sends one only to raise conditions.
         let mut databases = state.members.iter().filter_map(|member| member.database.as_ref());

@@ -4,10 +4,10 @@ use super::admin::AdminView;
 use super::protection::{self, AtRisk};
 use super::words::{bytes, duration, since_unix};
 use super::{Level, Line, site};
-use crate::pilot::state::StateDocument;
-use protocol::internal::drill::PassedDrill;
+use protocol::backup::drill::PassedDrill;
 use schemars::JsonSchema;
 use serde::Serialize;
+use steps::pilot::state::StateDocument;
 
 /// What the backups protect, as `pilot status` and the status page say it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]

@@ -3,10 +3,10 @@
 use super::admin::AdminView;
 use super::{Finding, Level};
 use crate::driver::registry;
-use crate::pilot::state::StateDocument;
+use protocol::health::bottleneck::{Bottleneck, BottleneckCause as Cause};
 use protocol::id::PilotName;
-use protocol::internal::bottleneck::{Bottleneck, BottleneckCause as Cause};
 use std::cmp::Reverse;
+use steps::pilot::state::StateDocument;
 
 /// So many replicas are named for slow commits.
 const MOST_REPLICAS: usize = 3;

@@ -1,10 +1,10 @@
 //! Whether the mesh has a coordinator that can act, or is about to have one.
 
 use super::{Finding, Level, overview};
-use crate::pilot::state::{MemberState, StateDocument};
 use protocol::id::PilotName;
 use protocol::report::{ApiReach, Role};
 use protocol::view::Liveness;
+use steps::pilot::state::{MemberState, StateDocument};
 
 const NEEDS_QUORUM: &str = "make sure that most pilots run, and reach each other and the Kubernetes API";
 const WAIT: &str = "wait; if this lasts a minute, check that the pilots reach each other and the Kubernetes API";

@@ -1,8 +1,8 @@
 //! The finding for a cluster that was restored over copies of its volumes.
 
 use super::{Finding, Level, cluster_name};
-use crate::pilot::state::StateDocument;
-use policies::internal::copies::{GUIDE, RECOGNIZED, operation};
+use policies::assess::copies::{GUIDE, RECOGNIZED, operation};
+use steps::pilot::state::StateDocument;
 
 /// `namespace` is the flag for the suggested command.
 pub(super) fn finding(state: &StateDocument, namespace: &str) -> Option<Finding> {
@@ -21,7 +21,7 @@ mod tests {
     use crate::http::sample::healthy;
     use crate::http::summary::Summary;
     use crate::http::summary::admin::AdminView;
-    use policies::internal::copies::{Obstacle, describe};
+    use policies::assess::copies::{Obstacle, describe};
 
     fn actions(verdict: &Result<(), Obstacle>) -> Vec<String> {
         let mut state = healthy();

@@ -4,7 +4,6 @@ use super::admin::AdminView;
 use super::site::FencedSite;
 use super::{Level, cluster_name, disk_percent, is_datacenter_removed, is_rebuilding, overview, phase, phase_name};
 use super::{coordinator, headline, hold, protection, rules, writes};
-use crate::pilot::state::{MemberState, StateDocument};
 use policies::database::Terms;
 use policies::job::backup::LOG_ARCHIVE_GAP;
 use policies::plan::Rule;
@@ -13,6 +12,7 @@ use protocol::database::DatabasePhase;
 use protocol::overview::Notice;
 use protocol::view::Liveness;
 use serde::Serialize;
+use steps::pilot::state::{MemberState, StateDocument};
 
 /// A volume this full, in percent, needs the user.
 const DISK_FULL: u64 = 90;
@@ -317,7 +317,7 @@ fn of_member(state: &StateDocument, member: &MemberState, namespace: &str) -> Op
                 return Some(Finding::new(Level::Attention, message, "expand the volumes, or delete snapshots"));
             }
             let action = format!("if this lasts, read `kubectl{namespace} logs {name} --all-containers`");
-            let message = format!("{name} is {}", policies::phase_word(phase));
+            let message = format!("{name} is {}", policies::assess::peers::phase_word(phase));
             (should_serve && phase != DatabasePhase::Serving).then(|| Finding::new(Level::Working, message, action))
         }
     }

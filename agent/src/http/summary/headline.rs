@@ -2,11 +2,11 @@
 
 use super::admin::AdminView;
 use super::{Finding, Level, Task, phase};
-use crate::pilot::state::StateDocument;
 use policies::plan::Rule;
 use protocol::admin::HealthLevel;
 use protocol::database::DatabasePhase;
 use protocol::view::Liveness;
+use steps::pilot::state::StateDocument;
 
 /// The conditions that explain no outage, but can explain why a member is missing.
 const MEMBER_CONDITIONS: [&str; 8] = [

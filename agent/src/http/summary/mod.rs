@@ -26,18 +26,18 @@ pub(crate) mod writes;
 
 pub(crate) use findings::Finding;
 
-use crate::pilot::state::{MemberState, StateDocument};
 use admin::AdminView;
 use backups::ProtectionSummary;
 use policies::plan::condition::DATACENTER_REMOVED;
 use protocol::database::DatabasePhase;
 use protocol::id::{OperationId, PilotName};
-use protocol::internal::job::JobType;
-use protocol::internal::rack_restart::split_step;
+use protocol::job::job_type::JobType;
 use protocol::overview::{Estimate, StatusOverview};
+use protocol::record::rack_restart::split_step;
 use protocol::view::Liveness;
 use serde::Serialize;
 use site::FencedSite;
+use steps::pilot::state::{MemberState, StateDocument};
 
 /// How the cluster is doing, from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, schemars::JsonSchema)]
@@ -235,7 +235,7 @@ fn tasks(state: &StateDocument) -> Vec<Task> {
 pub(crate) fn backup_task(state: &StateDocument) -> Option<Task> {
     let task = state.backups.as_ref()?.task.as_ref()?;
     Some(Task {
-        title: format!("{} {}", protocol::internal::drill::task_noun(&task.work), task.work.backup),
+        title: format!("{} {}", protocol::backup::drill::task_noun(&task.work), task.work.backup),
         step: protocol::restore::describe_step(task),
         progress: progress(state, &protocol::id::OperationId::new(protocol::restore::task_name(&task.id))).cloned(),
     })

@@ -2,12 +2,12 @@
 //!
 //! Gossip lists a pilot for a while after it has gone, and the others remember its earlier processes for longer.
 
-use crate::pilot::state::{MemberState, StateDocument};
 use protocol::database::DatabasePhase;
 use protocol::id::{PilotId, PilotName};
 use protocol::report::{DatabaseReport, MeshReport};
 use protocol::view::Liveness;
 use std::collections::BTreeSet;
+use steps::pilot::state::{MemberState, StateDocument};
 
 /// Whether this pod has gone after its decommission, or was shut down before it joined.
 pub(crate) fn is_removed(state: &StateDocument, member: &MemberState) -> bool {

@@ -3,10 +3,10 @@
 use super::admin::AdminView;
 use super::site;
 use super::writes::Writes;
-use crate::pilot::state::StateDocument;
 use protocol::admin::AdminReport;
 use protocol::backup::Action;
-use protocol::internal::protection::ProtectionReport;
+use protocol::backup::protection::ProtectionReport;
+use steps::pilot::state::StateDocument;
 
 /// The writes that only the members' volumes hold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]

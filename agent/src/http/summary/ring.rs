@@ -1,13 +1,13 @@
 //! The datacenters of the ring, prepared for display.
 
 use super::{Level, Line, phase};
-use crate::pilot::state::{MemberState, StateDocument};
 use protocol::admin::AdminReports;
 use protocol::database::DatabasePhase;
 use protocol::datacenter::{DatacenterReport, LockReport, OtherDatacenter, RingDetails};
 use protocol::view::Liveness;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use steps::pilot::state::{MemberState, StateDocument};
 
 /// The ring that the cluster belongs to.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -3,7 +3,7 @@
 use super::{Finding, Level};
 use humantime::format_duration;
 use policies::policy::schedule::rfc3339;
-use protocol::internal::{RuleState, RuleStatus};
+use protocol::scaling::{RuleState, RuleStatus};
 use serde::Serialize;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -109,7 +109,7 @@ pub(super) fn findings(rules: &[RuleStatus], now: u64) -> Vec<Finding> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::internal::{Reading, RuleAction};
+    use protocol::scaling::{Reading, RuleAction};
 
     fn status(state: RuleState, reason: &str) -> RuleStatus {
         RuleStatus {

@@ -2,11 +2,11 @@
 
 use super::admin::AdminView;
 use super::{Finding, Level};
-use crate::pilot::state::StateDocument;
 use protocol::admin::MemberRole;
-use protocol::internal::standby::{CopyReport, Site, SiteRole, StandbyReport};
+use protocol::standby::{CopyReport, Site, SiteRole, StandbyReport};
 use protocol::view::Liveness;
 use std::time::{Duration, UNIX_EPOCH};
+use steps::pilot::state::StateDocument;
 
 /// How far a healthy copy may be behind, beyond its delay. The alert has the same limit.
 const LONGEST_LAG: Duration = Duration::from_mins(5);

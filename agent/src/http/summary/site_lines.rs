@@ -3,7 +3,7 @@
 use super::site::{FencedSite, age};
 use super::words::{bytes, duration};
 use super::{Level, Line};
-use protocol::internal::standby::SiteRole;
+use protocol::standby::SiteRole;
 
 pub(super) fn lines(fenced: &FencedSite<'_>) -> Vec<Line> {
     let mut lines = vec![role(fenced)];

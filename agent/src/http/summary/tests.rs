@@ -1,12 +1,12 @@
 use super::admin::AdminView;
 use super::{Level, Summary, timeline};
 use crate::http::sample::{decisions, entry, healthy, overview};
-use crate::pilot::state::StateDocument;
 use protocol::database::{DatabasePhase, Disk};
 use protocol::id::OperationId;
 use protocol::overview::Notice;
 use protocol::report::{DatabaseReport, OperationReport};
 use protocol::view::Liveness;
+use steps::pilot::state::StateDocument;
 
 fn summary(change: impl FnOnce(&mut StateDocument)) -> Summary {
     let mut state = healthy();

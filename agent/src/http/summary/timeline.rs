@@ -1,13 +1,13 @@
 //! Recent decisions and changes in the mesh, as one list with repeats folded.
 
 use super::{phase, phase_name};
-use crate::pilot::state::{DecisionsDocument, MemberState, StateDocument};
 use policies::plan::{Rule, Verdict};
 use protocol::database::DatabasePhase;
 use protocol::time::Timestamp;
 use protocol::view::Liveness;
 use serde::Serialize;
-use steps::internal::primary::PrimaryChange;
+use steps::pilot::primary::status::PrimaryChange;
+use steps::pilot::state::{DecisionsDocument, MemberState, StateDocument};
 
 /// One line of the timeline.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -6,9 +6,9 @@ use super::site::FencedSite;
 use super::words::{ago, duration};
 use super::writes::{Writes, silent_primary};
 use super::{Level, Line, site_lines};
-use crate::pilot::state::StateDocument;
 use protocol::id::PilotName;
 use std::time::Duration;
+use steps::pilot::state::StateDocument;
 
 pub(super) fn lines(state: &StateDocument, admin: &AdminView) -> Vec<Line> {
     let writes = &admin.writes;

@@ -4,15 +4,15 @@
 
 use super::admin::AdminView;
 use super::{Finding, Level, overview};
-use crate::pilot::state::StateDocument;
 use protocol::admin::MemberRole;
+use protocol::health::{CommitState, HealthReports, MemberHealth, VolumeCondition};
 use protocol::id::PilotName;
-use protocol::internal::RuleStatus;
-use protocol::internal::health::{CommitState, HealthReports, MemberHealth, VolumeCondition};
 use protocol::overview::Notice;
+use protocol::scaling::RuleStatus;
 use protocol::view::Liveness;
 use std::time::Duration;
-use steps::internal::primary::{PrimaryChange, PrimaryStatus};
+use steps::pilot::primary::status::{PrimaryChange, PrimaryStatus};
+use steps::pilot::state::StateDocument;
 
 /// A peer whose commits are `Ok` has seen one within so many seconds.
 const RECENT_COMMIT_SECONDS: u64 = 10;

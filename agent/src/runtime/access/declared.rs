@@ -2,14 +2,14 @@
 
 use super::{PASS_EVERY, Pass, READ_FILES_EVERY, Shared, removed, reverted};
 use crate::access::{applied, schema};
-use bootstrap::internal::AccessSpec;
-use driver_core::internal::accounts::UsersDriver;
+use bootstrap::access::AccessSpec;
+use driver_core::accounts::UsersDriver;
 use k8s_openapi::api::core::v1::ConfigMap;
-use policies::internal::{Running, USERS_NOT_APPLIED, USERS_NOT_LOCKED};
-use protocol::internal::entry;
-use protocol::record::ClusterRecord;
+use policies::assess::activity::Running;
+use policies::reconcile::conditions::{USERS_NOT_APPLIED, USERS_NOT_LOCKED};
+use protocol::record::{ClusterState, entry};
 use std::sync::Arc;
-use steps::internal::declared::Scope;
+use steps::pilot::declared::Scope;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
@@ -108,11 +108,11 @@ async fn pass(shared: &Shared, driver: &dyn UsersDriver) -> Option<Pass> {
     Some(Pass { failures, applied })
 }
 
-async fn cluster_state(shared: &Shared, cluster: &str) -> anyhow::Result<ClusterRecord> {
+async fn cluster_state(shared: &Shared, cluster: &str) -> anyhow::Result<ClusterState> {
     let maps = kube::Api::<ConfigMap>::namespaced(shared.client.clone(), &shared.namespace);
     let map = timeout(PASS_EVERY, maps.get(&bootstrap::names::record(cluster))).await??;
     let text = map.data.unwrap_or_default().remove("record").unwrap_or_default();
-    let record: ClusterRecord = serde_json::from_str(&text)?;
+    let record: ClusterState = serde_json::from_str(&text)?;
     entry::check(&record)?;
     Ok(record)
 }

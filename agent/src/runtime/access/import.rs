@@ -6,16 +6,16 @@ use crate::access::secrets::Secrets;
 use crate::runtime::consolidation::copies_import;
 use crate::runtime::member::ThroughLauncher;
 use crate::runtime::vitals::Recorder;
-use bootstrap::internal::SourceServer;
-use driver_core::internal::import::agent::{self, ImportDriver};
-use driver_core::internal::import::{Failure, Import, Outcome, Progress, Reply, Source, Step};
-use policies::internal::{Activity, IMPORT_BLOCKED, IMPORT_CONDITIONS, Running};
-use protocol::internal::entry;
-use protocol::internal::import_claim::{Answer, ImportReport};
-use protocol::record::ClusterRecord;
+use bootstrap::access::follow::SourceServer;
+use driver_core::import::agent::ImportDriver;
+use driver_core::import::{Failure, Import, Outcome, Progress, Reply, Source, Step, agent};
+use policies::assess::activity::{Activity, Running};
+use policies::reconcile::conditions::{IMPORT_BLOCKED, IMPORT_CONDITIONS};
+use protocol::record::import_claim::{Answer, ImportReport};
+use protocol::record::{ClusterState, entry};
 use std::sync::Arc;
 use std::time::Duration;
-use steps::internal::health::Measurement;
+use steps::pilot::measurements::Measurement;
 use tokio::time::{Instant, sleep};
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
@@ -100,7 +100,7 @@ impl Task<'_> {
             self.cluster = Some(store.cluster_id().await?);
         } else if self.cluster.is_none() {
             // The claim must outlast a restart of all servers. A new cluster has no state to read yet.
-            let formed = store.cluster_state().await.ok().filter(ClusterRecord::is_formed);
+            let formed = store.cluster_state().await.ok().filter(ClusterState::is_formed);
             self.cluster = formed.map(|record| record.cluster.to_string());
         }
         if now.is_primary {

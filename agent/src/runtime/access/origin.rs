@@ -3,10 +3,10 @@
 use super::Shared;
 use crate::access::{AccessError, within};
 use driver_core::backup::BackupSettings;
-use driver_core::internal::backup::earlier_clusters;
-use driver_core::internal::import::agent::ImportDriver;
+use driver_core::backup::extensions::earlier_clusters;
+use driver_core::import::agent::ImportDriver;
 use protocol::backup::Failure;
-use steps::internal::import::{Import, Origin};
+use steps::import::{Import, Origin};
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum OriginError {

@@ -3,9 +3,10 @@
 use super::Shared;
 use crate::access::removed_users::History;
 use crate::access::within;
-use bootstrap::internal::{AccessSpec, DeclaredUser};
+use bootstrap::access::AccessSpec;
+use bootstrap::access::declared::DeclaredUser;
 use driver_core::volume::{ORDINARY, Volume, if_found};
-use policies::internal::USERS_NOT_LOCKED;
+use policies::reconcile::conditions::USERS_NOT_LOCKED;
 use std::io;
 use std::path::{Path, PathBuf};
 use tokio::sync::Mutex;

@@ -5,8 +5,6 @@
 //! last list had, and an unfiltered list is read at least every [`UNFILTERED_EVERY`].
 
 use super::{Api, Failed};
-use crate::kubernetes::call::{Answer, Call, Failure};
-use crate::kubernetes::translate::{HttpCall, read};
 use kube::api::ListParams;
 use protocol::id::PilotName;
 use serde::Deserialize;
@@ -15,6 +13,8 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::Duration;
+use steps::kubernetes::call::{Answer, Call, Failure};
+use steps::kubernetes::translate::{HttpCall, read};
 
 /// Objects per page, as kubectl uses. Only one page is in memory at a time.
 const PAGE_SIZE: u32 = 500;

@@ -4,19 +4,19 @@
 
 use super::{Place, StartGate, ThroughLauncher, tools};
 use crate::driver::{Driver, LocalStep, MovedAside, RenderError, StartContext, StartKind, ToolRunner};
-use crate::effect::{JoinCleanup, LocalAct, StartAs};
 use crate::launch_client::LauncherClient;
 use crate::machine::Machine;
 use anyhow::{Error, anyhow, bail, ensure};
-use policies::replace::is_isolated;
-use protocol::internal::old_data::LONGEST_NAME;
-use protocol::internal::operation::OperationKind;
+use policies::assess::approval::is_isolated;
 use protocol::launcher::{Ask, DatabaseProgram, Reply, StartPermission};
 use protocol::maintenance::StorageMode;
+use protocol::record::operation::OperationKind;
 use protocol::reseed::Reseed;
+use protocol::restore::old_data::LONGEST_NAME;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use steps::effect::{JoinCleanup, LocalAct, StartAs};
 
 /// The limit for reloading seeds, which takes about a second on an idle machine.
 const RELOAD_WITHIN: Duration = Duration::from_secs(60);

@@ -1,8 +1,7 @@
 //! What the state machine says about the [`start_gate`], for the actions that run beside it.
 
 use anyhow::bail;
-use protocol::internal::start_gate;
-use protocol::launcher::DatabaseProgram;
+use protocol::launcher::{DatabaseProgram, start_gate};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 

@@ -2,7 +2,7 @@
 
 use crate::driver::{StartContext, StartKind};
 use protocol::id::{ClusterId, Uid};
-use protocol::internal::copies::stem;
+use protocol::record::copies::stem;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 

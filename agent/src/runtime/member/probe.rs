@@ -3,7 +3,6 @@
 use super::ThroughLauncher;
 use crate::caught::caught;
 use crate::driver::{Driver, Look, ToolRunner};
-use crate::event::Event;
 use crate::http::{Board, Task};
 use crate::launch_client::LauncherClient;
 use crate::machine::Machine;
@@ -14,6 +13,7 @@ use protocol::launcher::ProcessState;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use steps::event::Event;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 

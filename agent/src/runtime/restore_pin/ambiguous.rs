@@ -1,8 +1,8 @@
 //! Decides which cluster `latest` means, if several have had the source's name. It never chooses between two others.
 
-use crate::backup::{Backup, Repository, Result};
+use driver_core::backup::{Backup, Repository, Result};
+use protocol::backup::protection::is_first_backup;
 use protocol::backup::{Assignment, Failure, LATEST};
-use protocol::internal::protection::is_first_backup;
 use protocol::restore::Source;
 
 /// Pins the task to the only cluster that its source can mean. `name` is that of the cluster that is being restored.

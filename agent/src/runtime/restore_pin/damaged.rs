@@ -1,12 +1,12 @@
 //! Keeps a restore to a time from starting at a damaged backup, if an earlier one leads to the same data.
 
 use crate::access::import::ImportStore;
-use crate::backup::{Backup, Repository, Result};
-use driver_core::internal::backup::{archive_end, substitute_base};
+use driver_core::backup::extensions::{archive_end, substitute_base};
+use driver_core::backup::{Backup, Repository, Result};
 use protocol::archive::target_time;
 use protocol::backup::Assignment;
-use protocol::internal::restore_target::set_target;
-use protocol::internal::retention::Catalog;
+use protocol::backup::retention::Catalog;
+use protocol::restore::target::set_target;
 
 /// Makes `latest` in this task stand for the earlier backup, and returns a note then. A task without a time replays all the log.
 pub(super) async fn skip_damaged_base(

@@ -1,12 +1,12 @@
 //! Keeps a restore from passing off outdated data, when another site or a later cluster has taken the writes.
 
-use crate::backup::{Backup, BackupSettings, Repository, Result};
-use driver_core::internal::backup::{StoredCluster, Wanted, check_sites, earlier_clusters, last_write};
+use driver_core::backup::extensions::{StoredCluster, Wanted, check_sites, earlier_clusters, last_write};
+use driver_core::backup::{Backup, BackupSettings, Repository, Result};
 use policies::job::backup::time;
 use protocol::archive::target_time;
 use protocol::backup::{Action, Assignment, Failure, LATEST, Work};
-use protocol::internal::restore_target::{LEFT_OUT, is_to_latest};
 use protocol::restore::Source;
+use protocol::restore::target::{LEFT_OUT, is_to_latest};
 
 /// Refuses a restore that lacks another site's writes, and warns of one that may. The backup's log ends at `end`.
 pub(super) async fn other_site_note(

@@ -3,15 +3,15 @@
 //! It lists the destination only when the keys or the backups have changed. A log archiver does the same by itself.
 
 use super::Recorder;
-use crate::backup::{BackupSettings, Repository, Result};
-use crate::pilot::state::StateDocument;
-use driver_core::internal::backup::{key_ids, newest_without_key};
+use driver_core::backup::extensions::{key_ids, newest_without_key};
+use driver_core::backup::{BackupSettings, Repository, Result};
 use protocol::backup::Failure;
+use protocol::backup::retention::KeySurvey;
 use protocol::id::ClusterId;
-use protocol::internal::retention::KeySurvey;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
-use steps::internal::health::Measurement;
+use steps::pilot::measurements::Measurement;
+use steps::pilot::state::StateDocument;
 
 const READ_KEYS_EVERY: Duration = Duration::from_secs(10);
 const LIST_WITHIN: Duration = Duration::from_secs(600);

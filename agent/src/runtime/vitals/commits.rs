@@ -3,12 +3,12 @@
 use super::Recorder;
 use crate::driver::Driver;
 use crate::runtime::member::Watched;
-use policies::internal::health::{COMMIT_PROBE_INTERVAL, COMMIT_PROBE_TIMEOUT};
-use protocol::internal::health::CommitProbe;
+use policies::health::{COMMIT_PROBE_INTERVAL, COMMIT_PROBE_TIMEOUT};
+use protocol::health::CommitProbe;
 use protocol::launcher::ProcessState;
 use std::net::IpAddr;
 use std::sync::Arc;
-use steps::internal::health::Measurement;
+use steps::pilot::measurements::Measurement;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout};

@@ -1,6 +1,6 @@
 //! Reads the kernel's counters of the volume's block device, which never waits for the device itself.
 
-use policies::internal::health::DeviceCounters;
+use policies::health::DeviceCounters;
 use protocol::time::Timestamp;
 use rustix::fs::{major, minor};
 use std::fs::File;

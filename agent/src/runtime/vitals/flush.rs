@@ -2,14 +2,14 @@
 
 use super::Recorder;
 use driver_core::volume::{ORDINARY, Volume};
-use policies::internal::health::{FLUSH_INTERVAL, FlushError, Space};
-use protocol::internal::health::VolumeCondition;
+use policies::health::{FLUSH_INTERVAL, FlushError, Space};
+use protocol::health::VolumeCondition;
 use rustix::io::Errno;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use steps::internal::health::Measurement;
+use steps::pilot::measurements::Measurement;
 
 const FILE_NAME: &str = "flush.probe";
 const BLOCK_BYTES: usize = 4096;

@@ -4,11 +4,11 @@ use super::Recorder;
 use crate::caught::caught;
 use crate::driver::Driver;
 use crate::signs::cgroup::Usage;
-use protocol::internal::health::MemoryReport;
+use protocol::health::MemoryReport;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use steps::internal::health::Measurement;
+use steps::pilot::measurements::Measurement;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 

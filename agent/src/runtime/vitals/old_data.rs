@@ -1,13 +1,13 @@
 //! Measures and removes the member's old data, on a thread that may block.
 
 use super::Recorder;
-use driver_core::internal::old_data::OldCopies;
-use protocol::internal::old_data::OldDataReport;
+use driver_core::volume::old_data::OldCopies;
+use protocol::restore::old_data::OldDataReport;
 use std::io;
 use std::path::PathBuf;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
-use steps::internal::health::Measurement;
+use steps::pilot::measurements::Measurement;
 
 const LIST_EVERY: Duration = Duration::from_secs(10);
 

@@ -1,7 +1,7 @@
 //! What only the pod's object says about the database's container: its CPU request, and why it was killed.
 
 use crate::signs::cgroup::Usage;
-use bootstrap::internal::{cpu_request, database_status};
+use bootstrap::resource::cpu_request::{cpu_request, database_status};
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use serde_json::Value;

@@ -6,11 +6,11 @@ use super::own_pod::OwnPod;
 use crate::http::Board;
 use crate::launch::usage_socket;
 use crate::signs::history::SAMPLE_EVERY;
-use driver_core::internal::signs::Sources;
+use driver_core::health::signs::Sources;
 use policies::database::DatabaseTraits;
 use std::path::PathBuf;
 use std::time::Duration;
-use steps::internal::health::Measurement;
+use steps::pilot::measurements::Measurement;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 

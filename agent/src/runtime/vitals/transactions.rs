@@ -3,11 +3,11 @@
 use super::Recorder;
 use crate::caught::caught;
 use crate::driver::Driver;
-use driver_core::internal::top::Session;
+use driver_core::top::Session;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use steps::internal::health::Measurement;
+use steps::pilot::measurements::Measurement;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 

@@ -1,12 +1,12 @@
 //! What each of the policy's rules did last. The steps of a scale-out soon push its cause out of the log.
 
 use policies::plan::{Reason, Rule, Verdict};
-use protocol::internal::{RuleAction, RuleStatus};
+use protocol::scaling::{RuleAction, RuleStatus};
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
 
 #[derive(Debug, Clone)]
-struct Action {
+struct RuleAction {
     at: Timestamp,
     /// In Unix seconds. It is derived once, so that rounding does not change the report.
     time: Option<u64>,
@@ -15,13 +15,13 @@ struct Action {
 
 /// The last actions, by the subject of their decisions.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct RuleActions(BTreeMap<String, Action>);
+pub(crate) struct RuleActions(BTreeMap<String, RuleAction>);
 
 impl RuleActions {
     pub(super) fn update(&mut self, at: Timestamp, reasons: &[Reason]) {
         for reason in reasons {
             if reason.rule == Rule::PolicyRule && reason.verdict == Verdict::Act {
-                self.0.insert(reason.subject.clone(), Action { at, time: None, message: reason.fact.clone() });
+                self.0.insert(reason.subject.clone(), RuleAction { at, time: None, message: reason.fact.clone() });
             }
         }
     }
@@ -42,7 +42,7 @@ impl RuleActions {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::internal::RuleState;
+    use protocol::scaling::RuleState;
 
     #[test]
     fn rule_keeps_its_last_action_while_it_waits() {

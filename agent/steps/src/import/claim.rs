@@ -1,7 +1,7 @@
 //! What an import claims in the table of running work.
 
 use super::{Import, Step};
-use protocol::internal::import_claim::{Answer, ImportReport, ImportStage};
+use protocol::record::import_claim::{Answer, ImportReport, ImportStage};
 
 impl Import {
     /// The claim that the coordinator is to record. Unless it has `begun`, the step's call waits for the answer.

@@ -1,7 +1,7 @@
 //! An import on a fenced site. It still cleans up the source, but changes no data here: that would be a write past the fence.
 
 use super::{Failure, Import, Reply, Step};
-use bootstrap::internal::SourceServer;
+use bootstrap::access::follow::SourceServer;
 
 const FENCED: &str =
     "this cluster is fenced: run `pilot follow cancel`, or `pilot demote --undo` if no other site serves";

@@ -3,7 +3,7 @@
 //! `follow.server` stays in Git after the cut-over, so a reinstalled cluster has it too.
 
 use super::Import;
-use bootstrap::internal::SourceServer;
+use bootstrap::access::follow::SourceServer;
 
 /// Where else a cluster's data may come from.
 #[derive(Debug, Clone, Default)]
@@ -101,7 +101,8 @@ mod tests {
         let mut import = Import::default();
         import.hold(0, "the destination does not answer");
         import.give_way(0, "a restore is running");
-        let expected = (policies::internal::IMPORTING, "the import waits: a restore is running".to_owned());
+        let expected =
+            (policies::reconcile::conditions::IMPORTING, "the import waits: a restore is running".to_owned());
         assert_eq!(import.condition(), expected);
     }
 

@@ -2,18 +2,14 @@
 
 use bootstrap::owned::racks::Sets;
 use bootstrap::rights::Access;
-use policies::document::{DocumentStatus, Kept};
-use policies::drift::Owned;
-use policies::fence::{Finding, Question};
-use policies::pilots::{PilotObject, PilotStatus};
 use policies::plan::ClaimMarks;
 use policies::world::{
-    ClaimFacts, DocumentFacts, GivenImage, ObjectRead, PodFacts, RecordFacts, ResourceVersion, SetFacts, Size, Target,
-    Template,
+    ClaimFacts, DocumentFacts, DocumentStatus, Finding, GivenImage, Kept, ObjectRead, Owned, PilotObject, PilotStatus,
+    PodFacts, Question, RecordFacts, ResourceVersion, SetFacts, Size, Target, Template,
 };
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, PilotId, PilotName, Uid};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::time::Millis;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -69,9 +65,9 @@ pub enum Call {
     /// Reads the record.
     GetRecord,
     /// Makes the record where there is none.
-    CreateRecord(Box<ClusterRecord>),
+    CreateRecord(Box<ClusterState>),
     /// Replaces the record as it was read.
-    ReplaceRecord(Target, Box<ClusterRecord>),
+    ReplaceRecord(Target, Box<ClusterState>),
     /// Reads the first set.
     GetSet,
     /// Lists the sets of all racks.

@@ -5,16 +5,14 @@
 use super::call::{Call, EventContent, LeaseContent};
 use super::translate::{HttpCall, Names, encode};
 use bootstrap::rights::Access;
-use policies::document::{DocumentStatus, Kept};
-use policies::drift::Owned;
-use policies::fence::Question;
-use policies::pilots::PilotStatus;
 use policies::plan::ClaimMarks;
-use policies::world::{GivenImage, ObjectRead, ResourceVersion, Size, Target};
+use policies::world::{
+    DocumentStatus, GivenImage, Kept, ObjectRead, Owned, PilotStatus, Question, ResourceVersion, Size, Target,
+};
 use protocol::database::DatabasePhase;
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, Generation, PilotName, Uid};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::time::Millis;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -38,7 +36,7 @@ pub(super) fn lease() -> LeaseContent {
     LeaseContent { holder: None, epoch: Epoch(3), cluster: None, duration: Millis(10_000), transitions: 0 }
 }
 
-pub(super) fn record() -> ClusterRecord {
+pub(super) fn record() -> ClusterState {
     serde_json::from_value(serde_json::json!({
         "cluster": "c", "epoch": 3, "roster": [], "roster_revision": 0, "members": {}, "next_operation": 1,
     }))

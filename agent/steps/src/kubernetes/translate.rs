@@ -1,11 +1,11 @@
 //! Calls into HTTP and answers into facts. Decides nothing.
 
 mod encode;
-mod expansion;
+pub mod expansion;
 mod items;
 mod ownership;
-pub(crate) mod pods;
-pub(crate) mod resize;
+pub mod pods;
+pub mod resize;
 mod role;
 mod sets;
 
@@ -20,16 +20,16 @@ use items::List;
 pub use ownership::LAST_APPLIED;
 use pods::{is_made_by, pod};
 pub(crate) use pods::{is_ready, is_unready};
-use policies::document::{DocumentStatus, Kept};
-use policies::fence::{Finding, OUT_OF_SERVICE, Question};
-use policies::internal::TWO_BUDGETS;
-use policies::pilots::{PilotObject, PilotStatus};
-use policies::replace::APPROVE;
+use policies::assess::approval::APPROVE;
+use policies::operation::restart::TWO_BUDGETS;
 pub use policies::world::WANTED_SIZE;
-use policies::world::{ClaimFacts, ClaimSize, DocumentFacts, ObjectRead, RecordFacts, ResourceVersion};
+use policies::world::{
+    ClaimFacts, ClaimSize, DocumentFacts, DocumentStatus, Finding, Kept, OUT_OF_SERVICE, ObjectRead, PilotObject,
+    PilotStatus, Question, RecordFacts, ResourceVersion,
+};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotId, PilotName, Uid};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::time::Millis;
 pub(crate) use role::role_label;
 pub use role::set_role_label;
@@ -416,7 +416,7 @@ fn lease(body: &Value) -> Result<LeaseFacts, Failure> {
 fn record(body: &Value) -> Result<RecordFacts, Failure> {
     let object = object(body)?;
     let text = text(&body["data"]["record"], "data.record")?;
-    let record: ClusterRecord = serde_json::from_str(text)
+    let record: ClusterState = serde_json::from_str(text)
         .map_err(|e| unreadable(format!("invalid cluster state in ConfigMap {}: {e}", object.name)))?;
     for (what, count) in [
         ("epoch", record.epoch.0),

@@ -3,9 +3,9 @@
 use super::Pilot;
 use super::coordinator::leadership::Leadership;
 use super::pause::Chore;
-use policies::internal::DATABASE_CRASHING;
-use policies::internal::down::DATA_DAMAGED;
-use policies::internal::member_token;
+use policies::assess::departures::member_token;
+use policies::assess::downtime::DATA_DAMAGED;
+use policies::reconcile::conditions::DATABASE_CRASHING;
 use protocol::admin::{AdminReport, AdminReports, Drain};
 use protocol::id::PilotName;
 use protocol::named_call::NamedCall;

@@ -1,7 +1,7 @@
 //! Decides which pilot applies the declared users and objects of a database without a primary, and what a restore withholds.
 
 use crate::pilot::state::{MemberState, StateDocument};
-use policies::internal::{Activity, RestorePhase, Running};
+use policies::assess::activity::{Activity, RestorePhase, Running};
 use protocol::database::DatabasePhase;
 use protocol::view::Liveness;
 

@@ -1,23 +1,25 @@
 //! The health of this pilot's member and of its peers: their volumes, and whether they commit.
 
 use super::Pilot;
-use policies::internal::health::{
+use policies::health::{
     CommitMonitor, DeviceCounters, FailoverMode, FlushError, LoginMonitor, Space, VolumeMonitor, settings,
 };
-use policies::internal::{Measure, rolls_by_rack, wanted_measures};
 use policies::plan::{Reason, Rule, Verdict};
+use policies::policy::automation::measure::Measure;
+use policies::policy::automation::short_forms::wanted_measures;
+use policies::policy::rollout_unit::rolls_by_rack;
+use protocol::backup::retention::KeySurvey;
 use protocol::database::DatabasePhase;
-use protocol::id::{OperationId, PilotName};
-use protocol::internal::Readings;
-use protocol::internal::bottleneck::Bottleneck;
-use protocol::internal::health::{
+use protocol::health::bottleneck::Bottleneck;
+use protocol::health::{
     CommitProbe, HealthReports, LoginProbe, MemberHealth, MemoryReport, PilotProblems, VolumeCondition, is_news,
 };
-use protocol::internal::import_claim::ImportReport;
-use protocol::internal::old_data::OldDataReport;
-use protocol::internal::operation::OperationKind;
-use protocol::internal::rack_restart::Placement;
-use protocol::internal::retention::KeySurvey;
+use protocol::id::{OperationId, PilotName};
+use protocol::record::import_claim::ImportReport;
+use protocol::record::operation::OperationKind;
+use protocol::record::rack_restart::Placement;
+use protocol::restore::old_data::OldDataReport;
+use protocol::scaling::Readings;
 use protocol::time::{Millis, Timestamp};
 use protocol::tolerance::Tolerance;
 
@@ -287,7 +289,7 @@ impl Pilot {
         let own = self.leadership.as_ref().and_then(|leading| leading.unrepaired_step.as_ref());
         let mut of_peers = self.health.peers.values().filter_map(|health| health.unrepaired_step.as_ref());
         let unrepaired = own.or_else(|| of_peers.next()).cloned();
-        policies::internal::Replicas::has_only_copy(unrepaired, self.health.has_only_copy == Some(true))
+        policies::assess::replicas::Replicas::has_only_copy(unrepaired, self.health.has_only_copy == Some(true))
     }
 
     pub(crate) fn old_data_to_remove(&self) -> Option<&str> {

@@ -1,8 +1,8 @@
 //! Passes measurements of the volume and of commits to a [`Pilot`], and reads its health reports.
 
 use crate::pilot::Pilot;
-use policies::internal::health::FailoverMode;
-use protocol::internal::health::{Demotion, HealthReports, MemberHealth};
+use policies::health::FailoverMode;
+use protocol::health::{Demotion, HealthReports, MemberHealth};
 use protocol::time::Timestamp;
 
 pub use crate::pilot::health::Measurement;

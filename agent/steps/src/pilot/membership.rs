@@ -1,7 +1,7 @@
 //! What a pilot knows about its own member's place in the cluster state.
 
 use crate::pilot::Pilot;
-use policies::internal::copies::{Namespaces, Obstacle};
+use policies::assess::copies::{Namespaces, Obstacle};
 use protocol::id::{ClusterId, DatabaseIdentity};
 use protocol::time::Timestamp;
 
@@ -10,7 +10,7 @@ pub fn recorded_identity(pilot: &Pilot) -> Option<&DatabaseIdentity> {
     pilot.recorded_identity()
 }
 
-/// Whether the program of a member that the pilot starts must have the [start gate](protocol::internal::start_gate).
+/// Whether the program of a member that the pilot starts must have the [start gate](protocol::launcher::start_gate).
 pub fn wants_start_gate(pilot: &Pilot) -> bool {
     pilot.wants_gate()
 }
@@ -20,7 +20,7 @@ pub fn may_send_start(pilot: &Pilot, now: Timestamp) -> bool {
     pilot.may_send_start(now)
 }
 
-/// Whether the cluster may be approved as a [restored copy](policies::internal::copies). `None` if it is not known to be one.
+/// Whether the cluster may be approved as a [restored copy](policies::assess::copies). `None` if it is not known to be one.
 pub fn judge_copies(pilot: &Pilot, now: Timestamp, namespaces: Namespaces<'_>) -> Option<Result<(), Obstacle>> {
     pilot.judge_copies(now, namespaces)
 }

@@ -7,20 +7,20 @@ mod admin_reports;
 mod calls;
 mod clock;
 mod coordinator;
-pub(crate) mod declared;
+pub mod declared;
 mod discovery;
 mod disk;
 mod election;
 pub(crate) mod health;
-pub(crate) mod measurements;
+pub mod measurements;
 mod member;
-pub(crate) mod membership;
+pub mod membership;
 mod namesake;
 mod newest;
 mod news;
 mod orders;
 mod pause;
-pub(crate) mod primary;
+pub mod primary;
 mod report;
 mod stepping;
 mod view;
@@ -50,9 +50,8 @@ use bootstrap::database::Profile;
 use calls::Purpose;
 use coordinator::leadership::Leadership;
 use policies::database::DatabaseTraits;
-use policies::document::Kept;
-use policies::version::VersionRules;
-use policies::world::Capabilities;
+use policies::world::version::VersionRules;
+use policies::world::{Capabilities, Kept};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, PilotId, PilotName, Uid};
 use protocol::job::JobKind;
@@ -133,8 +132,8 @@ pub struct Pilot {
     // The work of a coordinator.
     leadership: Option<Leadership>,
     absences: coordinator::absences::Absences,
-    downtimes: policies::internal::down::Downtimes,
-    silent_agents: policies::internal::health::SilentAgents,
+    downtimes: policies::assess::downtime::Downtimes,
+    silent_agents: policies::health::SilentAgents,
 
     // This pilot's own member.
     member: member::observed::Observed,
@@ -177,8 +176,8 @@ impl Pilot {
             primary: primary::Watch::default(),
             leadership: None,
             absences: coordinator::absences::Absences::default(),
-            downtimes: policies::internal::down::Downtimes::default(),
-            silent_agents: policies::internal::health::SilentAgents::default(),
+            downtimes: policies::assess::downtime::Downtimes::default(),
+            silent_agents: policies::health::SilentAgents::default(),
             member: member::observed::Observed::new(),
             learning: member::learning::Learning::default(),
             local: member::local::Local::default(),

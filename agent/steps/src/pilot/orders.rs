@@ -4,15 +4,15 @@ use super::{FRESH_ORDER, Pilot};
 use crate::durable::Obeyed;
 use crate::effect::{Effect, LocalAct, StartAs};
 use policies::plan::{Reason, Rule, Verdict};
+use protocol::cause::Refusal;
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotId, PilotName, Uid};
-use protocol::internal::cause::Refusal;
-use protocol::internal::operation::OperationKind;
 use protocol::message::Message;
 use protocol::order::{OldData, Order, OrderKind, OrderName, Outcome};
 use protocol::promise::{Promise, may_promise};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::record::operation::OperationKind;
 use protocol::time::{Millis, Timestamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -31,7 +31,6 @@ pub(crate) struct Orders {
 
 /// How many commands a pilot has sent and received.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct OrderCounts {
     /// Those that it sent as coordinator, also to itself.
     pub given: BTreeMap<OrderName, u64>,
@@ -369,8 +368,8 @@ impl Pilot {
             OrderKind::EndAfterLeave if reseeds && begun => Err("the member is not retired".to_owned()),
             OrderKind::EndAfterLeave if reseeds => Ok(()),
             OrderKind::EndAfterLeave if operation == OperationKind::Retire => {
-                let joined = self.durable.begun_under.as_ref().and_then(ClusterRecord::operation_number);
-                if joined > ClusterRecord::operation_number(&order.operation) {
+                let joined = self.durable.begun_under.as_ref().and_then(ClusterState::operation_number);
+                if joined > ClusterState::operation_number(&order.operation) {
                     return Err("the member has joined again since".to_owned());
                 }
                 Ok(())

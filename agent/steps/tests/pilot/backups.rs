@@ -7,8 +7,8 @@ use protocol::id::{ClusterId, OperationId};
 use protocol::report::Role;
 use steps::backup::BackupReply;
 use steps::event::Event;
-use steps::internal::health::{self, Measurement};
-use steps::pilot::Pilot;
+use steps::pilot::measurements::Measurement;
+use steps::pilot::{Pilot, measurements as health};
 
 /// The member has just published a report, and runs a step of a restore.
 fn running_a_step() -> Story {

@@ -3,8 +3,7 @@
 mod slow_api;
 
 use crate::story::*;
-use policies::document::Kept;
-use policies::world::{ClaimFacts, GivenImage, PodFacts, ResourceVersion, SidecarFacts, Template};
+use policies::world::{ClaimFacts, GivenImage, Kept, PodFacts, ResourceVersion, SidecarFacts, Template};
 use protocol::database::{DatabasePhase, DatabaseState, Disk, Progress, RingMember, RingStatus, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, PilotName, Uid, Voter};
@@ -12,7 +11,7 @@ use protocol::launcher::ProcessState;
 use protocol::message::Message;
 use protocol::order::{OrderName, Outcome};
 use protocol::promise::{Promise, Refusal};
-use protocol::record::{ClusterRecord, Intent, IntentKind};
+use protocol::record::{ClusterState, Intent, IntentKind};
 use protocol::report::Report;
 use protocol::view::{Liveness, Peer};
 use std::collections::BTreeSet;
@@ -598,7 +597,7 @@ fn a_leave_is_not_withdrawn_before_the_order_for_it_can_reach_nobody_any_more() 
     let identity = DatabaseIdentity::new("host-2");
     let kind = IntentKind::Leave { leaver, identity, granted: true };
     let operation = OperationId::new("2-leave-c-2");
-    story.written = Some(ClusterRecord {
+    story.written = Some(ClusterState {
         intent: Some(Intent { operation, begun: Epoch(1), kind }),
         next_operation: 3,
         ..story.record()

@@ -1,12 +1,12 @@
 //! A pilot on a restored copy of its volume.
 
 use crate::story::*;
-use policies::internal::copies::accept;
+use policies::assess::copies::accept;
 use protocol::id::ClusterId;
 use protocol::launcher::ProcessState;
-use steps::internal::membership::accepted_copy;
 use steps::kubernetes::call::Call;
 use steps::pilot::durable::Durable;
+use steps::pilot::membership::accepted_copy;
 
 /// The volume remembers the recorded PVC, and is on another. `held` calls get no answer.
 fn restored(held: fn(&Call) -> bool) -> Story {

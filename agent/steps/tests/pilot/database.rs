@@ -8,7 +8,7 @@ use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, Uid, Voter};
 use protocol::launcher::{LauncherStatus, ProcessState, StartPermission};
 use protocol::order::{OrderKind, OrderName};
-use protocol::record::{ClusterRecord, Intent, IntentKind, MemberRecord, Missed, Retirement};
+use protocol::record::{ClusterState, Intent, IntentKind, MemberRecord, Missed, Retirement};
 use protocol::report::Report;
 use protocol::time::Millis;
 use steps::effect::{LocalAct, StartAs};
@@ -189,7 +189,7 @@ fn a_returning_member_waits_up_to_ten_seconds_for_the_addresses_of_all_others() 
 
 #[test]
 fn a_member_returns_by_itself_only_where_the_record_has_it_as_current_on_this_claim() {
-    type Change = fn(&mut ClusterRecord);
+    type Change = fn(&mut ClusterState);
     let cases: [(&str, bool, Change); 8] = [
         ("it is current", true, |_| {}),
         ("its leave may still be withdrawn", true, |record| leaves(record, false)),
@@ -209,7 +209,7 @@ fn a_member_returns_by_itself_only_where_the_record_has_it_as_current_on_this_cl
 
 #[test]
 fn who_obeyed_a_leave_returns_by_the_word_of_no_record_from_before_its_end() {
-    type Change = fn(&mut ClusterRecord);
+    type Change = fn(&mut ClusterState);
     let cases: [(&str, bool, Change); 5] = [
         ("before the leave", false, |_| {}),
         ("before it was granted", false, |record| leaves(record, false)),
@@ -231,7 +231,7 @@ fn who_obeyed_a_leave_returns_by_the_word_of_no_record_from_before_its_end() {
 
 #[test]
 fn peers_who_see_a_member_still_start_none_that_the_record_has_retired_or_that_has_missed_too_much() {
-    type Change = fn(&mut ClusterRecord);
+    type Change = fn(&mut ClusterState);
     let cases: [(bool, Change); 4] =
         [(true, |record| record.members.clear()), (false, retires), (false, outlives), (false, is_anothers)];
     for (returns, change) in cases {
@@ -251,7 +251,7 @@ fn peers_who_see_a_member_still_start_none_that_the_record_has_retired_or_that_h
 
 #[test]
 fn a_database_that_its_launcher_started_alone_is_stopped_where_it_has_missed_too_much() {
-    let stopped = |change: fn(&mut ClusterRecord), phase| {
+    let stopped = |change: fn(&mut ClusterState), phase| {
         let mut story = Story::new(member());
         let mut record = story.record();
         change(&mut record);
@@ -281,7 +281,7 @@ fn a_new_launcher_that_starts_alone_is_stopped_also_where_this_pilot_had_let_the
 }
 
 /// What lies here is a copy of that one's volume.
-fn is_anothers(record: &mut ClusterRecord) {
+fn is_anothers(record: &mut ClusterState) {
     record.members.clear();
     record.members.insert(name(1), MemberRecord { claim: claim(1), identity: identity() });
 }
@@ -289,7 +289,7 @@ fn is_anothers(record: &mut ClusterRecord) {
 #[test]
 fn whom_the_record_has_kept_from_starting_stays_held_when_somebody_deletes_it() {
     for (change, starts) in
-        [(outlives as fn(&mut ClusterRecord), false), (retires, false), (|r| r.members.clear(), true)]
+        [(outlives as fn(&mut ClusterState), false), (retires, false), (|r| r.members.clear(), true)]
     {
         let mut story = Story::new(Durable { pod: Some(Uid::new("pod")), roster: voters(0..3), ..member() });
         let mut record = story.record();
@@ -324,17 +324,17 @@ fn a_copy_of_the_volume_of_a_member_that_runs_is_not_started_beside_it() {
     }
 }
 
-fn retires(record: &mut ClusterRecord) {
+fn retires(record: &mut ClusterState) {
     let retirement = Retirement { name: name(0), claim: claim(0), operation: OperationId::new("1-leave-c-0") };
     record.retired.insert(identity(), retirement);
 }
 
-fn outlives(record: &mut ClusterRecord) {
+fn outlives(record: &mut ClusterState) {
     record.missed.insert(identity(), Missed { time: Millis(1), too_long: true });
 }
 
 /// Twenty seconds of a held member beside a record that was changed so.
-fn held_beside(durable: Durable, change: fn(&mut ClusterRecord)) -> Story {
+fn held_beside(durable: Durable, change: fn(&mut ClusterState)) -> Story {
     let mut story = Story::new(durable);
     let mut record = story.record();
     change(&mut record);
@@ -345,14 +345,14 @@ fn held_beside(durable: Durable, change: fn(&mut ClusterRecord)) -> Story {
     story
 }
 
-fn leaves(record: &mut ClusterRecord, granted: bool) {
+fn leaves(record: &mut ClusterState, granted: bool) {
     let leaver = Voter { name: name(0), claim: claim(0) };
     let kind = IntentKind::Leave { leaver, identity: identity(), granted };
     record.intent = Some(Intent { operation: OperationId::new("2-leave-c-0"), begun: Epoch(1), kind });
     record.next_operation = 3;
 }
 
-fn own(record: &mut ClusterRecord) -> &mut MemberRecord {
+fn own(record: &mut ClusterState) -> &mut MemberRecord {
     record.members.get_mut(&name(0)).expect("a member")
 }
 

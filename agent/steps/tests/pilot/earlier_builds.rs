@@ -15,7 +15,7 @@ use protocol::job::{Checkpoint, CleanupRecord, JobAssignment, JobKind, JobState,
 use protocol::launcher::{Care, DatabaseProgram, Program, StartPermission};
 use protocol::order::{OldData, OrderName};
 use protocol::promise::Promise;
-use protocol::record::{Approval, ClusterRecord, Condition, Intent, IntentKind, MemberRecord, Missed, Retirement};
+use protocol::record::{Approval, ClusterState, Condition, Intent, IntentKind, MemberRecord, Missed, Retirement};
 use protocol::repair::{RepairState, RepairWish};
 use protocol::report::{About, ApiReach, Brief, DatabaseReport, MeshReport, OperationReport, Report, Role};
 use protocol::time::Millis;
@@ -128,7 +128,7 @@ fn builds_that_follow_each_other_read_each_others_records() {
     };
     holds(
         "record",
-        &ClusterRecord {
+        &ClusterState {
             defaults: Default::default(),
             expansions: BTreeMap::new(),
             size_declared_on: None,

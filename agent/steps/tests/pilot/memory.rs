@@ -8,7 +8,7 @@ use protocol::launcher::{LauncherStatus, ProcessState, StartPermission};
 use protocol::message::Message;
 use protocol::order::{Order, OrderKind, OrderName, Outcome};
 use protocol::promise::{Promise, Refusal};
-use protocol::record::{ClusterRecord, Intent, IntentKind, MemberRecord, Retirement};
+use protocol::record::{ClusterState, Intent, IntentKind, MemberRecord, Retirement};
 use protocol::time::Millis;
 use steps::effect::{Effect, LocalAct};
 use steps::event::Event;
@@ -351,7 +351,7 @@ fn a_promise_is_given_when_it_is_on_disk_and_then_again_without_the_disk() {
 
 #[test]
 fn data_is_no_members_where_the_record_names_another_claim_or_has_retired_it() {
-    type Change = fn(&mut ClusterRecord);
+    type Change = fn(&mut ClusterState);
     let cases: [(Change, bool); 3] = [
         (|_| {}, true),
         (|record| record.members.get_mut(&name(0)).expect("a member").claim = claim(9), false),
@@ -530,7 +530,7 @@ fn memories_of_before() -> [(Durable, VolumeState); 3] {
 }
 
 /// Held, where it had joined in the pod before and nobody has recorded that, and the other one's database tells this of it.
-fn had_joined(durable: &Durable, seen: RingStatus, change: impl FnOnce(&mut ClusterRecord)) -> Story {
+fn had_joined(durable: &Durable, seen: RingStatus, change: impl FnOnce(&mut ClusterState)) -> Story {
     let mut story = Story::new(durable.clone());
     story.members = vec![1];
     let mut record = story.record();
@@ -566,7 +566,7 @@ fn who_joined_and_was_not_recorded_yet_is_named_by_its_launcher_where_its_memory
 
 #[test]
 fn whom_the_launcher_names_is_not_believed_to_lie_here_where_the_record_or_the_volume_says_otherwise() {
-    type Change = fn(&mut ClusterRecord);
+    type Change = fn(&mut ClusterState);
     let recorded: [Change; 3] = [
         |record| {
             let retirement = Retirement { name: name(0), claim: claim(0), operation: OperationId::new("1-leave-c-0") };

@@ -1,9 +1,8 @@
 //! What a pilot tells of itself, of others and of its decisions.
 
 use crate::story::*;
-use policies::document::Kept;
 use policies::plan::{Reason, Rule, Verdict};
-use policies::world::PodFacts;
+use policies::world::{Kept, PodFacts};
 use protocol::database::{DatabasePhase, DatabaseState, RingMember, RingStatus};
 use protocol::epoch::Epoch;
 use protocol::id::{OperationId, PilotName, Uid};

@@ -1,9 +1,10 @@
 //! One pilot, the API it reads and the disk it keeps its memory on: what the stories here are told with.
 
 use policies::decide::{Limits, Roll};
-use policies::fence::{Finding, Question};
-use policies::version::VersionRules;
-use policies::world::{ClaimFacts, ObjectRead, PodFacts, RecordFacts, ResourceVersion, SetFacts, Template};
+use policies::world::version::VersionRules;
+use policies::world::{
+    ClaimFacts, Finding, ObjectRead, PodFacts, Question, RecordFacts, ResourceVersion, SetFacts, Template,
+};
 use protocol::database::{DatabasePhase, DatabaseState, Versions, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, PilotId, PilotName, Uid, Voter};
@@ -11,7 +12,7 @@ use protocol::launcher::{LauncherStatus, ProcessState};
 use protocol::message::Message;
 use protocol::order::{Order, OrderKind, OrderName, Outcome};
 use protocol::promise::Promise;
-use protocol::record::{ClusterRecord, MemberRecord};
+use protocol::record::{ClusterState, MemberRecord};
 use protocol::report::{Report, Role};
 use protocol::time::{Millis, Timestamp};
 use protocol::view::{Liveness, Peer, View};
@@ -176,7 +177,7 @@ pub(crate) struct Story {
     /// The set carries this epoch.
     pub(crate) set_stamp: u64,
     /// The record as it was written last.
-    pub(crate) written: Option<ClusterRecord>,
+    pub(crate) written: Option<ClusterState>,
     pub(crate) pods: BTreeMap<PilotName, PodFacts>,
     pub(crate) claims: BTreeMap<PilotName, ClaimFacts>,
     /// Pilots have objects, of which the API keeps nothing that is told in them.
@@ -290,11 +291,11 @@ impl Story {
         story
     }
 
-    pub(crate) fn record(&self) -> ClusterRecord {
+    pub(crate) fn record(&self) -> ClusterState {
         if let Some(record) = &self.written {
             return record.clone();
         }
-        ClusterRecord {
+        ClusterState {
             defaults: Default::default(),
             expansions: BTreeMap::new(),
             size_declared_on: None,

@@ -1,12 +1,11 @@
 //! Compression, index chunks, the folder that members share, and the way from format 1.
 
 use super::{DATA, HOME, Site, large, noise, paths, refused};
-use agent::backup::Meter;
-use agent::backup::download::Reader;
-use agent::backup::format::{CHUNK_SIZE, Manifest, Member};
-use agent::backup::upload::Target;
-use driver_core::internal::backup::find_unreadable;
-use driver_core::internal::backup::meter_up_to;
+use driver_core::backup::Meter;
+use driver_core::backup::download::Reader;
+use driver_core::backup::extensions::{find_unreadable, meter_up_to};
+use driver_core::backup::format::{CHUNK_SIZE, Manifest, Member};
+use driver_core::backup::upload::Target;
 use std::fs;
 use std::path::PathBuf;
 

@@ -1,11 +1,11 @@
 //! Packs, the list of files in sections, and the way from and to format 2.
 
 use super::{DATA, HOME, Site, contents, large, noise, paths, refused};
-use agent::backup::download::Reader;
-use agent::backup::format::{File, Manifest, Member};
-use agent::backup::upload::Target;
-use agent::backup::{Meter, Result};
-use driver_core::internal::backup::{SortedNames, add_listed, meter_up_to, read_all_files, verify_all};
+use driver_core::backup::download::Reader;
+use driver_core::backup::extensions::{SortedNames, add_listed, meter_up_to, read_all_files, verify_all};
+use driver_core::backup::format::{File, Manifest, Member};
+use driver_core::backup::upload::Target;
+use driver_core::backup::{Meter, Result};
 use driver_core::volume::Volume;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};

@@ -7,10 +7,10 @@ mod proxies;
 mod real;
 mod servers;
 
-use agent::backup::download::Reader;
-use agent::backup::format::{CHUNK_SIZE, Manifest, Member};
-use agent::backup::upload::Target;
-use agent::backup::{Destination, Meter, Repository, Result, StorageArgs, WriteArgs};
+use driver_core::backup::download::Reader;
+use driver_core::backup::format::{CHUNK_SIZE, Manifest, Member};
+use driver_core::backup::upload::Target;
+use driver_core::backup::{Destination, Meter, Repository, Result, StorageArgs, WriteArgs};
 use std::fs;
 use std::path::PathBuf;
 

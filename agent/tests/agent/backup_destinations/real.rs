@@ -3,7 +3,7 @@
 use super::proxies::Proxy;
 use super::servers::Server;
 use super::{S3, Site, refused};
-use agent::backup::format::CHUNK_SIZE;
+use driver_core::backup::format::CHUNK_SIZE;
 use std::fs;
 use std::process::Command;
 
@@ -137,7 +137,7 @@ async fn directory_without_hard_links() {
     strace.args(["-f", "-e", "trace=linkat", "-e", "inject=linkat:error=EOPNOTSUPP"]).env("PILOT_TEST_NO_LINKS", "1");
     strace.arg(std::env::current_exe().unwrap()).args(["--ignored", "directory_without_hard_links"]);
     let Ok(output) = strace.output() else {
-        return summary::internal::missing_tool("backups without hard links", "install strace");
+        return summary::missing_tool("backups without hard links", "install strace");
     };
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(text.contains(" 1 passed"), "{text}{}", String::from_utf8_lossy(&output.stderr));

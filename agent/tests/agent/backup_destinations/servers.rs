@@ -27,7 +27,7 @@ pub(crate) struct Server {
 fn prepare(name: &str) -> Option<(Command, tempfile::TempDir)> {
     let found = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../.ci/fetch")).arg(name).output().unwrap();
     if !found.status.success() {
-        summary::internal::missing_tool(&format!("backups on {name}"), &String::from_utf8_lossy(&found.stderr));
+        summary::missing_tool(&format!("backups on {name}"), &String::from_utf8_lossy(&found.stderr));
         return None;
     }
     let folder = tempfile::tempdir().unwrap();

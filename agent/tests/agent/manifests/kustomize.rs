@@ -20,7 +20,7 @@ impl Project {
     fn new(objects: &[Value]) -> Option<Self> {
         let found = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.ci/kubectl")).output().unwrap();
         if !found.status.success() {
-            summary::internal::missing_tool("Kustomize", &String::from_utf8_lossy(&found.stderr));
+            summary::missing_tool("Kustomize", &String::from_utf8_lossy(&found.stderr));
             return None;
         }
         let kubectl = String::from_utf8(found.stdout).unwrap().trim().into();

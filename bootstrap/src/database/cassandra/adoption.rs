@@ -3,7 +3,7 @@
 use crate::injection::edit::find;
 use crate::injection::facts::{Judge, in_container};
 use crate::manifest::tree::Value;
-use policies::fault::quoted;
+use policies::policy::fault::quoted;
 
 /// The image's entry point, as it may be written out.
 const ENTRY_POINT: [&str; 2] = ["docker-entrypoint.sh", "/usr/local/bin/docker-entrypoint.sh"];

@@ -128,7 +128,9 @@ fn bypasses(judge: &Judge<'_>, container: &str) -> Vec<Problem> {
 
 /// The Secrets that the pilot needs for this `cassandra.yaml` and is not given. A file that cannot be parsed here is left to the pilot.
 fn unmet_needs(content: &str, at: &[Step], options: &Options) -> Vec<Problem> {
-    let Ok(file) = policies::file::read_object(content).map(|node| Value::from(&node)) else { return Vec::new() };
+    let Ok(file) = policies::policy::file::read_object(content).map(|node| Value::from(&node)) else {
+        return Vec::new();
+    };
     let mut problems = Vec::new();
     let class = file.text_at(&["authenticator"]).or_else(|| file.text_at(&["authenticator", "class_name"]));
     if let Some(class) =
@@ -136,7 +138,7 @@ fn unmet_needs(content: &str, at: &[Step], options: &Options) -> Vec<Problem> {
     {
         problems.push(Problem {
             at: at.to_vec(),
-            found: format!("a {FILE} with authenticator {}", policies::fault::quoted(class)),
+            found: format!("a {FILE} with authenticator {}", policies::policy::fault::quoted(class)),
             rule: "come with credentials for the pilot",
             remedy: "create a Secret with `username` and `password`, and pass --credentials-secret",
         });

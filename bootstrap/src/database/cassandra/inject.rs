@@ -12,7 +12,7 @@ use crate::manifest::tree::{Map, map};
 use crate::pod::{self, PilotParts};
 use crate::profile::image::Image;
 use crate::ring::Ring;
-use policies::fault::quoted;
+use policies::policy::fault::quoted;
 
 /// Variables that have no effect under a pilot: most of them the official image's entry point writes into
 /// `cassandra.yaml`. With what takes their place.

@@ -9,7 +9,7 @@ use crate::injection::database::Data;
 use crate::injection::facts::{Judge, in_container};
 use crate::manifest::Value;
 use crate::manifest::tree::map;
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 
 /// The directories beside `data` that may be volumes of their own.
 pub(super) const SEPARABLE: [&str; 4] = ["commitlog", "hints", "saved_caches", "cdc_raw"];
@@ -39,7 +39,7 @@ pub(super) fn locate(judge: &mut Judge<'_>, container: &str, data: &mut Data, op
 
 /// The `data_file_directories` of a mounted `cassandra.yaml` that is in the input.
 fn configured(judge: &Judge<'_>, container: &str) -> Option<Vec<String>> {
-    let file = Value::from(&policies::file::read_object(configuration::mounted(judge, container)?).ok()?);
+    let file = Value::from(&policies::policy::file::read_object(configuration::mounted(judge, container)?).ok()?);
     let paths = file.list_at(&["data_file_directories"]).iter().filter_map(Value::text);
     Some(Vec::from_iter(paths.map(|path| path.trim_end_matches('/').to_owned()))).filter(|paths| !paths.is_empty())
 }

@@ -6,9 +6,9 @@ use crate::pod::ZONE;
 use crate::resource::Pod;
 use crate::resource::read::LIST_ZONES;
 use crate::resource::reader::{Found, Reader, Section};
-use policies::fault::FaultKind;
-use policies::file::Written;
-use policies::racks::Rack;
+use policies::policy::fault::FaultKind;
+use policies::policy::file::Written;
+use policies::world::Rack;
 
 /// The most racks: more than any region has zones.
 const MOST: usize = 16;

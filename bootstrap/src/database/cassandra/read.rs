@@ -6,8 +6,8 @@ use crate::manifest::Map;
 use crate::resource::features;
 use crate::resource::read::{ADD_MEMORY_LIMIT, all, parse};
 use crate::resource::reader::{Found, Reader, Section};
-use policies::fault::{FaultKind, Faults};
-use policies::file::{Node, Written};
+use policies::policy::fault::{FaultKind, Faults};
+use policies::policy::file::{Node, Written};
 
 impl CassandraCluster {
     /// Reads and validates a resource.

@@ -6,7 +6,7 @@ use crate::manifest::tree::{Map, map};
 use crate::pod::{self, PilotParts, Rack};
 use crate::resource::DatabaseSpec;
 use crate::resource::{Cluster, Pool, Quantity, SharedSpec, Storage};
-use policies::document::Kept;
+use policies::world::Kept;
 
 /// [`Cluster::render`] for a `CassandraCluster`.
 ///

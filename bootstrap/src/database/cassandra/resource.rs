@@ -7,8 +7,8 @@ use crate::resource::Cluster;
 use crate::resource::Resource;
 use crate::resource::reader::{Found, Reader};
 use crate::resource::unchanged;
-use policies::fault::Faults;
-use policies::file::Node;
+use policies::policy::fault::Faults;
+use policies::policy::file::Node;
 use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 

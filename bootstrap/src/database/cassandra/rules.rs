@@ -8,8 +8,8 @@ use crate::profile::cautions::Cautions;
 use crate::profile::requests::Request;
 use crate::profile::rules::{Harmful, Rules};
 use crate::resource::reader::{Found, Reader};
-use policies::fault::quiet;
-use policies::file::Node;
+use policies::policy::fault::quiet;
+use policies::policy::file::Node;
 
 const OFF: &str = "(?i)|false|no|none|0";
 

@@ -3,7 +3,7 @@
 use super::Tls;
 use crate::manifest::Map;
 use crate::resource::{Apart, Features, Keys, Metadata, Network, Pilot, Pod, Quantity, Resources, Seconds, Storage};
-use policies::racks::Rack;
+use policies::world::Rack;
 use schemars::JsonSchema;
 
 /// A Cassandra cluster managed by pilots, in one namespace.

@@ -3,8 +3,8 @@
 use super::{CLIENT_TLS, INTERNODE_TLS, SET_BY_TLS};
 use crate::resource::read::all;
 use crate::resource::reader::{Found, Reader, Section};
-use policies::fault::FaultKind;
-use policies::file::{Written, path_of};
+use policies::policy::fault::FaultKind;
+use policies::policy::file::{Written, path_of};
 use schemars::JsonSchema;
 
 /// TLS settings. Each Secret holds `tls.crt`, `tls.key` and `ca.crt` in PEM format, as cert-manager writes them. You

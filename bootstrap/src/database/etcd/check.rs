@@ -5,7 +5,7 @@ use crate::manifest::node::NodeExt;
 use crate::resource::check::given::{self, Given};
 use crate::resource::reader::{Found, Reader};
 use crate::resource::voters::even_size_warning;
-use policies::fault::{FaultKind, quiet};
+use policies::policy::fault::{FaultKind, quiet};
 
 /// The largest cluster that etcd's documentation recommends.
 const LARGEST: u32 = 7;

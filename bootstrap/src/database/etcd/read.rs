@@ -10,8 +10,8 @@ use crate::resource::read::all;
 use crate::resource::reader::{Found, Reader};
 use crate::resource::voters::{self, Validation, read_certificate, read_superuser};
 use crate::resource::{Cluster, Resource};
-use policies::fault::{FaultKind, Faults, quiet};
-use policies::file::{Node, Written};
+use policies::policy::fault::{FaultKind, Faults, quiet};
+use policies::policy::file::{Node, Written};
 use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 

@@ -5,7 +5,7 @@ use crate::profile::rules::matches;
 use crate::resource::check::given::{self, Given};
 use crate::resource::reader::{Found, Reader};
 use crate::resource::voters::even_size_warning;
-use policies::fault::{FaultKind, quiet};
+use policies::policy::fault::{FaultKind, quiet};
 
 /// Further members have no vote.
 const MOST_VOTERS: u32 = 7;

@@ -3,7 +3,7 @@
 use crate::profile::rules::matches;
 use crate::resource::check::given::{self, Given};
 use crate::resource::reader::{Found, Reader};
-use policies::fault::{FaultKind, quiet};
+use policies::policy::fault::{FaultKind, quiet};
 
 /// Where images look for option files.
 pub(super) const OPTION_PATHS: &str = r"/etc/(my\.cnf.*|mysql(/|/my\.cnf|/(mysql\.)?conf\.d(/.*)?)?)";

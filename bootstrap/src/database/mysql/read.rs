@@ -15,8 +15,8 @@ use crate::resource::reader::{Found, Reader, Section};
 use crate::resource::transition;
 use crate::resource::voters::{self, Validation, read_one_certificate};
 use crate::resource::{Cluster, Resource, accounts};
-use policies::fault::{Fault, FaultKind, Faults, Position, quiet};
-use policies::file::{Entry, Node, Written};
+use policies::policy::fault::{Fault, FaultKind, Faults, Position, quiet};
+use policies::policy::file::{Entry, Node, Written};
 use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 

@@ -123,7 +123,6 @@ pub(super) fn is_name(name: &str) -> bool {
 
 /// One option of the server. It is displayed as a line of an option file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Setting {
     /// The name, with underscores in place of dashes.
     pub name: String,

@@ -5,7 +5,7 @@ use crate::manifest::node::NodeExt;
 use crate::profile::rules::matches;
 use crate::resource::check::given;
 use crate::resource::reader::{Found, Reader};
-use policies::fault::{FaultKind, quiet};
+use policies::policy::fault::{FaultKind, quiet};
 
 /// The values of `synchronous_commit` with which a commit waits until standbys have flushed it.
 const DURABLE: &str = "(?i)on|true|yes|1|remote_apply";

@@ -86,7 +86,6 @@ pub(super) fn is_name(name: &str) -> bool {
 
 /// One setting of the server. It is displayed as a line of `postgresql.conf`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Setting {
     /// The name in lower case.
     pub name: String,

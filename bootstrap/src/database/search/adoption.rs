@@ -8,7 +8,7 @@ use crate::injection::Options;
 use crate::injection::database::RESTART_LOSES_DATA;
 use crate::injection::edit::keys;
 use crate::injection::facts::{Judge, in_container};
-use policies::fault::quoted;
+use policies::policy::fault::quoted;
 
 /// The steps after the last pilot is gone.
 pub(super) const REMOVAL_NOTE: &str = concat!(

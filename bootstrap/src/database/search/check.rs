@@ -4,7 +4,7 @@ use crate::manifest::node::NodeExt;
 use crate::resource::AWARENESS;
 use crate::resource::check::given::{self, Given};
 use crate::resource::reader::{Found, Reader};
-use policies::fault::{FaultKind, quiet};
+use policies::policy::fault::{FaultKind, quiet};
 
 fn pools<'n>(spec: &Found<'n>) -> Vec<Found<'n>> {
     spec.find("pools").map(|pools| pools.items()).unwrap_or_default()

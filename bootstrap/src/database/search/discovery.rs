@@ -8,7 +8,7 @@ use crate::injection::companions::selects;
 use crate::injection::edit::keys;
 use crate::injection::facts::{Judge, in_container, orphan_command};
 use crate::manifest::{Map, Value};
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 
 const SEEDS: &str = "discovery.seed_hosts";
 const SEED_SERVICE: &str = "a headless Service that selects these pods and has publishNotReadyAddresses: true";

@@ -223,7 +223,7 @@ impl Product {
         let mut settings = Vec::new();
         for volume in judge.set.list_at(&["spec", "template", "spec", "volumes"]) {
             let content = judge.config_map_entry(volume, self.profile.config_file);
-            let Some(Ok(file)) = content.map(policies::file::read_object) else { continue };
+            let Some(Ok(file)) = content.map(policies::policy::file::read_object) else { continue };
             let mut at = in_pod(&["volumes"]);
             at.push(Step::named(volume.name().unwrap_or_default()));
             for setting in flatten(&file) {

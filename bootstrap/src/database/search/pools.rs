@@ -8,8 +8,8 @@ use crate::resource::pool_pod::PoolPod;
 use crate::resource::read::all;
 use crate::resource::reader::{Found, Reader, Section};
 use crate::resource::{self, Quantity, Resources, Storage};
-use policies::fault::FaultKind;
-use policies::file::Written;
+use policies::policy::fault::FaultKind;
+use policies::policy::file::Written;
 use schemars::JsonSchema;
 use serde_json::{Value, json};
 

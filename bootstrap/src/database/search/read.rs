@@ -10,8 +10,8 @@ use crate::resource::pool_pod::PoolPod;
 use crate::resource::read::{ADD_MEMORY_LIMIT, all, parse};
 use crate::resource::reader::{Found, Reader};
 use crate::resource::{Cluster, Pool, PoolsError};
-use policies::fault::Faults;
-use policies::file::Node;
+use policies::policy::fault::Faults;
+use policies::policy::file::Node;
 use schemars::generate::SchemaSettings;
 use serde_json::Value;
 
@@ -81,7 +81,7 @@ impl Resource for Product {
         if let Some(fields) = fields.as_object_mut() {
             fields.remove(policies::world::ZONE_AWARENESS);
         }
-        let node = policies::file::read_object(&fields.to_string());
+        let node = policies::policy::file::read_object(&fields.to_string());
         let mut node = node.map_err(|fault| PoolsError::Invalid(vec![fault]))?;
         crate::resource::normalize::spellings(&mut node);
         let mut reader = Reader { profile: self.profile, faults: Vec::new() };

@@ -3,7 +3,7 @@
 use super::inject::Configuration;
 use super::pools::COORDINATING;
 use crate::injection::facts::Judge;
-use policies::fault::quoted;
+use policies::policy::fault::quoted;
 use protocol::search::{Roles, is_manager_eligible};
 
 const ROLES: &str = "node.roles";

@@ -5,7 +5,7 @@ use crate::profile::Protection;
 use crate::profile::cautions::Cautions;
 use crate::profile::requests::Request;
 use crate::profile::rules::{Harmful, Rules};
-use policies::file::Node;
+use policies::policy::file::Node;
 
 const OFF: &str = "(?i)|false|no";
 

@@ -5,7 +5,7 @@ use crate::pod::{self, PilotParts};
 use crate::profile::Profile;
 use crate::resource::read::all;
 use crate::resource::reader::{Found, Reader, Section};
-use policies::fault::FaultKind;
+use policies::policy::fault::FaultKind;
 use schemars::JsonSchema;
 use serde_json::{Value, json};
 

@@ -3,8 +3,8 @@
 use crate::manifest::Map;
 use crate::profile::rules::matches;
 use crate::resource::reader::{Found, Reader};
-use policies::fault::{FaultKind, Position};
-use policies::file::{Node, Written, path_of};
+use policies::policy::fault::{FaultKind, Position};
+use policies::policy::file::{Node, Written, path_of};
 use std::collections::BTreeMap;
 
 /// The server settings that the pilot manages. A name also covers everything below it, and one that ends in a dot covers only that.

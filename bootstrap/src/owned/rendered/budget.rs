@@ -3,8 +3,7 @@
 
 use super::DRIFT;
 use crate::profile::Profile;
-use policies::drift::{Drift, Owned};
-use policies::world::ObjectRead;
+use policies::world::{Drift, ObjectRead, Owned};
 use serde_json::{Value, json};
 
 /// The `maxUnavailable` that the pilots have set in place of 1.

@@ -8,7 +8,7 @@ use crate::profile::cautions::Capacity;
 use crate::profile::rules::matches;
 use crate::resource::reader::{Found, Reader};
 use crate::resource::{Cluster, Quantity};
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 
 const DIRECTORY_RULE: &str = "name a path on a volume of the database container";
 const DIRECTORY_REMEDY: &str = "remove it, or mount a volume there";

@@ -4,7 +4,7 @@ use crate::manifest::node::NodeExt;
 use crate::pod::DATABASE;
 use crate::profile::Protection;
 use crate::resource::reader::{Found, Reader};
-use policies::fault::{FaultKind, quiet};
+use policies::policy::fault::{FaultKind, quiet};
 
 /// A setting, variable, command line or mount path.
 pub(crate) struct Given<'n> {

@@ -6,8 +6,8 @@ use crate::manifest::node::NodeExt;
 use crate::profile::Profile;
 use crate::profile::rules::{BITNAMI_PATHS, matches};
 use crate::resource::reader::Found;
-use policies::fault::quoted;
-use policies::file::Node;
+use policies::policy::fault::quoted;
+use policies::policy::file::Node;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn warnings(profile: &Profile, cluster: &str, spec: &Found<'_>) -> Vec<String> {
@@ -55,7 +55,7 @@ fn bitnami_mounts(spec: &Found<'_>) -> Vec<String> {
 
 /// The warnings about a policy file that is valid.
 pub fn policy_warnings(file: &str) -> Vec<String> {
-    let Ok(root) = policies::file::read(file) else { return Vec::new() };
+    let Ok(root) = policies::policy::file::read(file) else { return Vec::new() };
     root.find("spec").map(|spec| mistaken_units(spec, "")).unwrap_or_default()
 }
 

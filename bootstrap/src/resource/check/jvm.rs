@@ -4,7 +4,7 @@ use super::given::{self, Given};
 use crate::jvm::collectors;
 use crate::manifest::node::NodeExt;
 use crate::resource::reader::{Found, Reader};
-use policies::fault::{FaultKind, quoted};
+use policies::policy::fault::{FaultKind, quoted};
 
 const SMALLEST_HEAP: u128 = 64 << 20;
 const LARGEST_DEFAULT_HEAP: u128 = 31 << 30;

@@ -3,14 +3,14 @@
 use crate::manifest::node::NodeExt;
 use crate::profile::rules::matches;
 use crate::resource::reader::{Found, Reader};
-use policies::fault::FaultKind;
-use policies::file::{Written, path_of};
+use policies::policy::fault::FaultKind;
+use policies::policy::file::{Written, path_of};
 use policies::policy::nearest;
 use serde_json::{Value, json};
 
 /// The JSON schema of a resource's Kubernetes values.
 pub(crate) fn schema() -> Value {
-    let parsed = policies::file::read_object(include_str!("kubernetes.yaml"));
+    let parsed = policies::policy::file::read_object(include_str!("kubernetes.yaml"));
     debug_assert!(parsed.is_ok(), "{parsed:?}");
     json!(parsed.ok().as_ref().map(crate::manifest::Value::from))
 }

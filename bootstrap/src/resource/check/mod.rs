@@ -2,7 +2,7 @@
 
 pub(crate) mod cautions;
 pub(crate) mod given;
-pub(crate) mod intent;
+pub mod intent;
 pub(crate) mod jvm;
 pub(crate) mod kubernetes;
 mod pod;
@@ -15,8 +15,8 @@ use crate::manifest::node::NodeExt;
 use crate::profile::Profile;
 use crate::profile::image::Image;
 use crate::profile::rules::ImageKind;
-use policies::fault::Fault;
-use policies::file::Node;
+use policies::policy::fault::Fault;
+use policies::policy::file::Node;
 
 /// The memory limit in MiB below which no supported server starts.
 const DATABASE_MEMORY: u128 = 256;

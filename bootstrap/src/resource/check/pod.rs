@@ -5,7 +5,7 @@ use crate::pod::DATABASE;
 use crate::profile::rules::{MOUNT_SINGLE_FILES, WRITABLE};
 use crate::resource::Cluster;
 use crate::resource::reader::{Found, Reader};
-use policies::fault::FaultKind;
+use policies::policy::fault::FaultKind;
 use std::collections::BTreeSet;
 
 pub(super) fn check(reader: &mut Reader, spec: &Found<'_>, cluster: &Cluster) {

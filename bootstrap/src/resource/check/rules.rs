@@ -5,9 +5,11 @@ use crate::manifest::node::NodeExt;
 use crate::profile::Profile;
 use crate::resource::Quantity;
 use crate::resource::reader::Found;
-use policies::file::Node;
-use policies::internal::{Measure, most_members, rule_objection, scale_rules};
 use policies::policy::Policy;
+use policies::policy::automation::measure::Measure;
+use policies::policy::automation::short_forms::scale_rules;
+use policies::policy::file::Node;
+use policies::world::measures::{most_members, rule_objection};
 
 const NO_CPU_REQUEST: &str = "the policy scales by a percentage of the CPU request, but that is missing or the default of 100m, which is for a trial: set resources.requests.cpu";
 const NO_REPLICA: &str =

@@ -5,8 +5,8 @@ use crate::manifest::node::NodeExt;
 use crate::profile::Profile;
 use crate::profile::rules::matches;
 use crate::resource::reader::{Found, Reader};
-use policies::fault::{FaultKind, MAX_FAULTS, Position, quiet};
-use policies::file::{Entry, Node, Written};
+use policies::policy::fault::{FaultKind, MAX_FAULTS, Position, quiet};
+use policies::policy::file::{Entry, Node, Written};
 use policies::policy::nearest;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -67,7 +67,9 @@ fn months_and_minutes_that_look_swapped_get_a_warning() {
 
 #[test]
 fn policy_file_gets_the_warning_of_swapped_units_too() {
-    let warnings = |age: &str| bootstrap::internal::policy_warnings(&format!("spec: {{backup: {{keepFor: {age}}}}}"));
+    let warnings = |age: &str| {
+        bootstrap::resource::check::intent::policy_warnings(&format!("spec: {{backup: {{keepFor: {age}}}}}"))
+    };
     assert!(warnings("3m").concat().starts_with("spec.backup.keepFor is 3m, and `m` means minutes"));
     assert!(warnings("90d").is_empty());
 }

@@ -5,8 +5,8 @@ use super::{helm, same, template};
 use bootstrap::cluster::{Cluster, Loaded, Omitted};
 use bootstrap::database::search::OPENSEARCH;
 use bootstrap::database::{ALL, Profile, cassandra, mongodb, postgresql};
-use bootstrap::internal::ChartValues;
-use policies::document::Kept;
+use bootstrap::values::ChartValues;
+use policies::world::Kept;
 use serde_json::{Value, json};
 
 const OWN_LOGINS: &str = "authentication: {secret: pilot, superuser: admin, keyFile: key}";

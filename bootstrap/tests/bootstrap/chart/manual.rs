@@ -3,7 +3,7 @@
 use super::{helm, objects, root, template};
 use bootstrap::cluster::Cluster;
 use bootstrap::database;
-use bootstrap::internal::ChartValues;
+use bootstrap::values::ChartValues;
 use policies::policy::Policy;
 use serde_json::{Value, json};
 use std::fs::{read_dir, read_to_string};

@@ -2,7 +2,7 @@
 
 use super::{LEAST, beside, helm, is_hook, named, objects, same, template, values, without_lifecycle};
 use bootstrap::cluster::{API_VERSION, Cluster, DOCUMENT, digests};
-use policies::document::Kept;
+use policies::world::Kept;
 use serde_json::{Value, json};
 use std::process::Command;
 

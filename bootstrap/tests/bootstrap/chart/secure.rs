@@ -51,7 +51,7 @@ fn password_only_user_is_hidden_from_older_pilots() {
     let users = "secure: true\nusers: [{name: a, database: a, access: keep}, {name: b, database: a, access: owner}]";
     let objects = accepted(&POSTGRESQL, users);
     assert_eq!(access(&objects)["users"], json!([{ "name": "b", "database": "a", "access": "owner" }]));
-    let read: bootstrap::internal::AccessSpec = serde_json::from_value(access(&objects)).unwrap();
+    let read: bootstrap::access::AccessSpec = serde_json::from_value(access(&objects)).unwrap();
     assert_eq!(json!(read.users[1]), json!({ "name": "a", "database": "a", "access": "keep" }));
     assert!(find(&objects, "Role", "orders-secrets").to_string().contains("orders-user-a"));
     refused(&bootstrap::database::cassandra::PROFILE, users, "readOnly for this database");

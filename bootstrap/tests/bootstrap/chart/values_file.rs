@@ -4,7 +4,7 @@ use super::spec::{accepted, resource};
 use super::{helm, notes_of, root, template};
 use bootstrap::cluster::Cluster;
 use bootstrap::database::{self, postgresql};
-use bootstrap::internal::ChartValues;
+use bootstrap::values::ChartValues;
 
 fn values(database: &str, fields: &str) -> String {
     format!("database: {database}\nsecure: true\npilot: {{image: p}}\n{fields}\n")

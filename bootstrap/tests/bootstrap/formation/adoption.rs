@@ -3,27 +3,27 @@
 
 use super::world::{EPOCH, add, all_empty, all_serve, claim, claim_of, identity, mint, name, pilot, report_of, voter};
 use bootstrap::formation::adopt;
-use policies::plan::{Act, Plan, Rule, Verdict};
-use policies::world::World;
+use policies::plan::{Action, Plan, Rule, Verdict};
+use policies::world::ObservedState;
 use protocol::database::{DatabasePhase, RingMember, RingStatus, VolumeState};
 use protocol::id::{ClusterId, Uid};
 use protocol::record::MemberRecord;
 use protocol::view::Liveness;
 
-fn ring_of(world: &mut World, ordinal: u32, change: impl FnOnce(&mut Vec<RingMember>)) {
+fn ring_of(world: &mut ObservedState, ordinal: u32, change: impl FnOnce(&mut Vec<RingMember>)) {
     let report = report_of(world, ordinal);
     let mut ring = report.ring.as_deref().expect("there").to_vec();
     change(&mut ring);
     report.ring = Some(RingMember::in_order(ring));
 }
 
-fn plan(world: &World) -> Plan {
+fn plan(world: &ObservedState) -> Plan {
     adopt(world, &mint())
 }
 
 /// Nothing is adopted, for this one reason.
 #[track_caller]
-fn nothing_but(world: &World, verdict: Verdict, subject: &str, fact: &str) {
+fn nothing_but(world: &ObservedState, verdict: Verdict, subject: &str, fact: &str) {
     let plan = plan(world);
     assert_eq!(plan.act, None);
     match &plan.reasons[..] {
@@ -37,7 +37,7 @@ fn nothing_but(world: &World, verdict: Verdict, subject: &str, fact: &str) {
 
 #[test]
 fn when_all_serve_and_see_just_each_other_they_are_recorded_as_who_they_are_and_all_count() {
-    let Some(Act::CreateRecord(record)) = plan(&all_serve(3)).act else { panic!("nothing is adopted") };
+    let Some(Action::CreateRecord(record)) = plan(&all_serve(3)).act else { panic!("nothing is adopted") };
     let members: Vec<_> = record.members.into_iter().collect();
     let wanted: Vec<_> = (0..3).map(|n| (name(n), MemberRecord { claim: claim(n), identity: identity(n) })).collect();
     assert_eq!(members, wanted);
@@ -47,7 +47,7 @@ fn when_all_serve_and_see_just_each_other_they_are_recorded_as_who_they_are_and_
 
 #[test]
 fn a_majority_with_pilots_is_not_enough() {
-    let without_pilot: [fn(&mut World); 4] = [
+    let without_pilot: [fn(&mut ObservedState); 4] = [
         |w| drop(w.pilots.remove(&name(0))),
         |w| pilot(w, 0).liveness = Liveness::Silent,
         |w| report_of(w, 0).about.pod = Uid::new("pod of before"),

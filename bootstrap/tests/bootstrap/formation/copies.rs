@@ -1,24 +1,24 @@
 //! A cluster that was restored over copies of all its volumes.
 
 use super::world::{EPOCH, all_empty, claim, identity, name, report_of, voter};
+use policies::assess::copies::{Namespaces, Obstacle, accept, judge};
 use policies::database::{DatabaseTraits, etcd, mongodb, mysql, postgresql};
-use policies::internal::copies::{Namespaces, Obstacle, accept, judge};
-use policies::world::World;
+use policies::world::ObservedState;
+use protocol::backup::protection::Protection;
 use protocol::backup::{BackupsRecord, Summary};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::{ClusterId, OperationId, PilotName, Uid};
-use protocol::internal::copies::{AcceptedCopies, stem};
-use protocol::internal::protection::Protection;
-use protocol::record::{ClusterRecord, Intent, IntentKind, MemberRecord};
+use protocol::record::copies::{AcceptedCopies, stem};
+use protocol::record::{ClusterState, Intent, IntentKind, MemberRecord};
 use serde_json::json;
 use std::collections::BTreeMap;
 
-fn original() -> ClusterRecord {
+fn original() -> ClusterState {
     let member = |n| (name(n), MemberRecord { claim: Uid::new(format!("old-{n}")), identity: identity(n) });
-    ClusterRecord::of_members(ClusterId::new("0123456789abcdef"), EPOCH, (0..3).map(member).collect())
+    ClusterState::of_members(ClusterId::new("0123456789abcdef"), EPOCH, (0..3).map(member).collect())
 }
 
-fn restored() -> World {
+fn restored() -> ObservedState {
     let mut world = all_empty(3);
     for ordinal in 0..3 {
         let report = report_of(&mut world, ordinal);
@@ -32,11 +32,11 @@ fn claims(first: u32) -> BTreeMap<PilotName, Uid> {
     (0..3).map(|n| (name(n), claim(first + n))).collect()
 }
 
-fn verdict(world: &World, traits: &DatabaseTraits, noted: Option<&str>) -> Option<Result<(), Obstacle>> {
+fn verdict(world: &ObservedState, traits: &DatabaseTraits, noted: Option<&str>) -> Option<Result<(), Obstacle>> {
     judge(&original(), traits, Namespaces { present: "shop", noted }, |name| world.live_report(name))
 }
 
-fn verdict_after(change: fn(&mut World)) -> Option<Result<(), Obstacle>> {
+fn verdict_after(change: fn(&mut ObservedState)) -> Option<Result<(), Obstacle>> {
     let mut world = restored();
     change(&mut world);
     verdict(&world, &postgresql::TRAITS, Some("east"))
@@ -79,7 +79,7 @@ fn ring_and_several_etcd_members_are_refused() {
 
 #[test]
 fn copy_of_open_work_is_refused() {
-    let changes: [fn(&mut ClusterRecord); 4] = [
+    let changes: [fn(&mut ClusterState); 4] = [
         |record| {
             let kind = IntentKind::Join { joiner: voter(3), move_aside: None };
             record.intent = Some(Intent { operation: OperationId::new("4-join-c-3"), begun: EPOCH, kind });

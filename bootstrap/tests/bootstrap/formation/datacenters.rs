@@ -4,8 +4,8 @@ use super::restoration::without_record;
 use super::world::{all_serve, line, mint, name, report_of};
 use bootstrap::formation::{adopt_with_facts, restore_with_facts};
 use policies::database::DatabaseTraits;
-use policies::plan::{Act, Plan};
-use policies::world::{Capabilities, DatabaseFacts, World};
+use policies::plan::{Action, Plan};
+use policies::world::{Capabilities, DatabaseFacts, ObservedState};
 use protocol::admin::AdminReport;
 use protocol::database::RingMember;
 use protocol::datacenter::{DatacenterReport, NodeCounts, OtherDatacenter};
@@ -26,7 +26,7 @@ fn facts(own: [&str; 3], listed: bool) -> DatabaseFacts {
 }
 
 /// The node of an unlisted datacenter stays in the reported ring.
-fn with_unlisted_node(mut world: World) -> World {
+fn with_unlisted_node(mut world: ObservedState) -> ObservedState {
     for ordinal in 0..3 {
         report_of(&mut world, ordinal).ring = Some(RingMember::in_order([0, 1, 2, 9].map(line).to_vec()));
     }
@@ -46,7 +46,7 @@ fn assert_asks_to_list(plan: &Plan) {
 #[test]
 fn one_datacenter_is_adopted_if_the_other_is_listed() {
     let plan = adopt_with_facts(&all_serve(3), &facts(["dc2"; 3], true), &mint());
-    let Some(Act::CreateRecord(record)) = plan.act else { panic!("nothing is adopted") };
+    let Some(Action::CreateRecord(record)) = plan.act else { panic!("nothing is adopted") };
     assert_eq!(record.members.len(), 3);
 }
 
@@ -64,9 +64,9 @@ fn stateful_set_that_spans_datacenters_is_not_adopted() {
 
 #[test]
 fn lost_state_is_rebuilt_once_the_other_datacenter_is_listed() {
-    let restore = |world: &World, listed: bool| {
+    let restore = |world: &ObservedState, listed: bool| {
         restore_with_facts(world, &facts(["dc2"; 3], listed), None).expect("not outranked").expect("a plan")
     };
     assert_asks_to_list(&restore(&with_unlisted_node(without_record(3)), false));
-    assert!(matches!(restore(&without_record(3), true).act, Some(Act::CreateRecord(_))));
+    assert!(matches!(restore(&without_record(3), true).act, Some(Action::CreateRecord(_))));
 }

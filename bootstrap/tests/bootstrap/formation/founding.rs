@@ -2,22 +2,22 @@
 
 use super::world::{EPOCH, all_empty, all_empty_from, claim_of, mint, name, object, pilot, report_of, voter};
 use bootstrap::formation::found;
-use policies::plan::{Act, Plan, Rule, Verdict};
-use policies::world::{RecordFacts, World};
+use policies::plan::{Action, Plan, Rule, Verdict};
+use policies::world::{ObservedState, RecordFacts};
 use protocol::database::VolumeState;
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, Uid, Voter};
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use protocol::view::Liveness;
 use std::collections::BTreeMap;
 
-fn plan(world: &World) -> Plan {
+fn plan(world: &ObservedState) -> Plan {
     found(world, &mint())
 }
 
 /// Nothing is founded, for this one reason.
 #[track_caller]
-fn nothing_but(world: &World, verdict: Verdict, subject: &str, fact: &str) {
+fn nothing_but(world: &ObservedState, verdict: Verdict, subject: &str, fact: &str) {
     let plan = plan(world);
     assert_eq!(plan.act, None);
     match &plan.reasons[..] {
@@ -29,9 +29,9 @@ fn nothing_but(world: &World, verdict: Verdict, subject: &str, fact: &str) {
     }
 }
 
-fn founder(world: &World) -> Option<Voter> {
+fn founder(world: &ObservedState) -> Option<Voter> {
     match plan(world).act {
-        Some(Act::CreateRecord(record)) => match record.intent.map(|i| i.kind) {
+        Some(Action::CreateRecord(record)) => match record.intent.map(|i| i.kind) {
             Some(IntentKind::Form { founder }) => Some(founder),
             other => panic!("a record without the intent to form: {other:?}"),
         },
@@ -43,7 +43,7 @@ fn founder(world: &World) -> Option<Voter> {
 #[test]
 fn a_cluster_with_a_record_is_never_founded_again_even_if_all_volumes_are_empty() {
     let mut world = all_empty(3);
-    let record = ClusterRecord {
+    let record = ClusterState {
         cluster: ClusterId::new("k"),
         epoch: Epoch(1),
         roster: vec![voter(0)],
@@ -122,7 +122,7 @@ fn a_volume_that_could_not_be_looked_at_is_waited_for_and_is_not_empty() {
 
 #[test]
 fn one_declared_member_that_has_not_answered_is_waited_for_though_all_others_have() {
-    let silent: [fn(&mut World); 4] = [
+    let silent: [fn(&mut ObservedState); 4] = [
         |w| pilot(w, 1).liveness = Liveness::Silent,
         |w| pilot(w, 1).liveness = Liveness::Departed,
         |w| drop(w.pilots.remove(&name(1))),
@@ -176,7 +176,7 @@ fn everything_that_stands_in_the_way_is_said_at_once() {
 fn when_all_are_empty_the_record_is_made_and_exactly_the_lowest_founds() {
     let world = all_empty(3);
     let plan = plan(&world);
-    let Some(Act::CreateRecord(record)) = plan.act else { panic!("{plan:?}") };
+    let Some(Action::CreateRecord(record)) = plan.act else { panic!("{plan:?}") };
     let intent = record.intent.as_ref().expect("to form");
     assert_eq!(intent.kind, IntentKind::Form { founder: voter(0) });
     assert_eq!((intent.operation.as_str(), intent.begun), ("1-form-c-0", EPOCH));

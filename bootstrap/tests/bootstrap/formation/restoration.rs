@@ -3,12 +3,12 @@
 use super::world::{EPOCH, add, all_empty, all_serve, claim, claim_of, identity, line, name, pilot, report_of, voter};
 use bootstrap::formation::{restore, restore_with_facts};
 use policies::database::mysql;
-use policies::plan::{Act, Plan, Verdict};
-use policies::world::{DatabaseFacts, Size, World};
+use policies::plan::{Action, Plan, Verdict};
+use policies::world::{DatabaseFacts, ObservedState, Size};
 use protocol::database::{DatabasePhase, RingMember, VolumeState};
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId};
 use protocol::order::OrderName;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::view::Liveness;
 
 fn cluster() -> ClusterId {
@@ -16,7 +16,7 @@ fn cluster() -> ClusterId {
 }
 
 /// Members that serve, and whose claims say so; their record is missing.
-pub(crate) fn without_record(members: u32) -> World {
+pub(crate) fn without_record(members: u32) -> ObservedState {
     let mut world = all_serve(members);
     for ordinal in 0..members {
         let marked = claim_of(&mut world, ordinal);
@@ -26,19 +26,19 @@ pub(crate) fn without_record(members: u32) -> World {
     world
 }
 
-fn planned(world: &World, last: Option<&ClusterRecord>) -> Option<Plan> {
+fn planned(world: &ObservedState, last: Option<&ClusterState>) -> Option<Plan> {
     restore(world, last).expect("nobody outranks it")
 }
 
-fn restored(world: &World) -> Option<ClusterRecord> {
+fn restored(world: &ObservedState) -> Option<ClusterState> {
     match planned(world, None)?.act {
-        Some(Act::CreateRecord(record)) => Some(*record),
+        Some(Action::CreateRecord(record)) => Some(*record),
         Some(other) => panic!("{other:?}"),
         None => None,
     }
 }
 
-fn down(world: &mut World, ordinal: u32) {
+fn down(world: &mut ObservedState, ordinal: u32) {
     let database = &mut report_of(world, ordinal).database;
     (database.phase, database.volume) = (DatabasePhase::Held, Some(VolumeState::Holds(identity(ordinal))));
     report_of(world, ordinal).ring = None;
@@ -103,10 +103,10 @@ fn who_has_joined_just_before_is_a_member_though_no_claim_says_so() {
 
 #[test]
 fn it_waits_until_each_member_is_heard_and_agrees() {
-    let ring_of = |world: &mut World, ordinals: std::ops::Range<u32>| {
+    let ring_of = |world: &mut ObservedState, ordinals: std::ops::Range<u32>| {
         report_of(world, 1).ring = Some(RingMember::in_order(ordinals.map(line).collect()));
     };
-    type Change<'a> = &'a dyn Fn(&mut World);
+    type Change<'a> = &'a dyn Fn(&mut ObservedState);
     let cases: [(&str, Change<'_>); 7] = [
         ("its pilot is unreachable", &|w| pilot(w, 1).liveness = Liveness::Silent),
         ("has not confirmed its PVC", &|w| report_of(w, 1).about.claim = Some(claim(7))),
@@ -134,9 +134,9 @@ fn members_beyond_the_size_get_their_pods_back_before() {
     let mut world = without_record(4);
     world.set.replicas = 3;
     world.pilots.remove(&name(3));
-    assert!(matches!(planned(&world, None).expect("a plan").act, Some(Act::StampSet(_))));
+    assert!(matches!(planned(&world, None).expect("a plan").act, Some(Action::StampSet(_))));
     world.set.object.stamp = EPOCH;
-    let Some(Act::Scale(_, size)) = planned(&world, None).expect("a plan").act else { panic!("no size") };
+    let Some(Action::Scale(_, size)) = planned(&world, None).expect("a plan").act else { panic!("no size") };
     assert_eq!(size, Size { now: 4, wanted: 3 });
     world.sizes_refused.insert(world.set.object.uid.clone(), "a quota".to_owned());
     assert_eq!(planned(&world, None).expect("a plan").act, None);
@@ -221,8 +221,10 @@ fn who_coordinates_writes_it_as_it_was_whoever_is_heard() {
     last.next_operation = 17;
     world.pilots.clear();
     world.epoch = EPOCH.next();
-    let Some(Act::CreateRecord(record)) = planned(&world, Some(&last)).expect("a plan").act else { panic!("nothing") };
-    assert_eq!(*record, ClusterRecord { epoch: world.epoch, ..last });
+    let Some(Action::CreateRecord(record)) = planned(&world, Some(&last)).expect("a plan").act else {
+        panic!("nothing")
+    };
+    assert_eq!(*record, ClusterState { epoch: world.epoch, ..last });
 }
 
 #[test]
@@ -248,6 +250,6 @@ fn joiner_that_waits_in_its_group_to_be_recorded_is_a_member() {
     report_of(&mut world, 2).database.volume = None;
     assert!(restored(&world).is_none());
     let plan = restore_with_facts(&world, &DatabaseFacts::new(&mysql::TRAITS), None).expect("not outranked");
-    let Some(Act::CreateRecord(record)) = plan.and_then(|plan| plan.act) else { panic!("nothing is written") };
+    let Some(Action::CreateRecord(record)) = plan.and_then(|plan| plan.act) else { panic!("nothing is written") };
     assert_eq!(record.members.len(), 3);
 }

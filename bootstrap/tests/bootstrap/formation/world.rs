@@ -1,7 +1,8 @@
 //! Sets with their pods, claims and pilots, as a coordinator sees them.
 
-use policies::racks::RackFacts;
-use policies::world::{ClaimFacts, ObjectRead, PilotFacts, PodFacts, ResourceVersion, SetFacts, Template, Told, World};
+use policies::world::{
+    ClaimFacts, ObjectRead, ObservedState, PilotFacts, PodFacts, RackFacts, ResourceVersion, SetFacts, Template, Told,
+};
 use protocol::database::{DatabasePhase, RingMember, RingStatus, Versions, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, PilotName, Uid, Voter};
@@ -96,8 +97,8 @@ pub(crate) fn report(ordinal: u32) -> Report {
 }
 
 /// A set of `replicas` from ordinal `start` on, whose every declared member has answered that its volume is empty.
-pub(crate) fn all_empty_from(start: u32, replicas: u32) -> World {
-    let mut world = World {
+pub(crate) fn all_empty_from(start: u32, replicas: u32) -> ObservedState {
+    let mut world = ObservedState {
         racks: RackFacts::default(),
         drift: BTreeMap::new(),
         corrections_paused: BTreeMap::new(),
@@ -153,11 +154,11 @@ pub(crate) fn all_empty_from(start: u32, replicas: u32) -> World {
     world
 }
 
-pub(crate) fn all_empty(replicas: u32) -> World {
+pub(crate) fn all_empty(replicas: u32) -> ObservedState {
     all_empty_from(0, replicas)
 }
 
-pub(crate) fn add(world: &mut World, ordinal: u32) {
+pub(crate) fn add(world: &mut ObservedState, ordinal: u32) {
     let pod = PodFacts {
         object: object(name(ordinal).as_str(), pod_uid(ordinal)),
         terminating: false,
@@ -187,15 +188,15 @@ pub(crate) fn add(world: &mut World, ordinal: u32) {
     world.pilots.insert(name(ordinal), pilot);
 }
 
-pub(crate) fn claim_of(world: &mut World, ordinal: u32) -> &mut ClaimFacts {
+pub(crate) fn claim_of(world: &mut ObservedState, ordinal: u32) -> &mut ClaimFacts {
     world.claims.get_mut(&name(ordinal)).expect("there")
 }
 
-pub(crate) fn report_of(world: &mut World, ordinal: u32) -> &mut Report {
+pub(crate) fn report_of(world: &mut ObservedState, ordinal: u32) -> &mut Report {
     Arc::make_mut(&mut pilot(world, ordinal).report)
 }
 
-pub(crate) fn pilot(world: &mut World, ordinal: u32) -> &mut PilotFacts {
+pub(crate) fn pilot(world: &mut ObservedState, ordinal: u32) -> &mut PilotFacts {
     world.pilots.get_mut(&name(ordinal)).expect("there")
 }
 
@@ -208,7 +209,7 @@ pub(crate) fn line(ordinal: u32) -> RingMember {
 }
 
 /// Every member has a pilot, serves, and sees all of them.
-pub(crate) fn all_serve(members: u32) -> World {
+pub(crate) fn all_serve(members: u32) -> ObservedState {
     let mut world = all_empty(members);
     for ordinal in 0..members {
         let report = report_of(&mut world, ordinal);

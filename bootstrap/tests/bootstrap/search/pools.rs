@@ -6,9 +6,9 @@ use bootstrap::database::search::OPENSEARCH;
 use bootstrap::owned::racks::Sets;
 use bootstrap::owned::rendered::drift_for;
 use bootstrap::pod::{POOL_VARIABLE, ZONE};
-use policies::document::Kept;
-use policies::drift::{Drift, Owned};
-use policies::world::{DocumentFacts, ObjectRead, PoolFacts, PoolSize, ResourceVersion, SetFacts, Template};
+use policies::world::{
+    DocumentFacts, Drift, Kept, ObjectRead, Owned, PoolFacts, PoolSize, ResourceVersion, SetFacts, Template,
+};
 use protocol::epoch::Epoch;
 use protocol::id::Uid;
 use serde_json::{Value, json};

@@ -11,9 +11,9 @@ pub use running::{Conflict, Running};
 pub use table::{Admission, admit};
 pub use wording::Explanation;
 
+use protocol::backup::task::TaskKind;
 use protocol::backup::{Step, Work};
-use protocol::internal::import_claim::ImportStage;
-use protocol::internal::task::TaskKind;
+use protocol::record::import_claim::ImportStage;
 
 /// A procedure, or a part of one that has rules of its own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -6,19 +6,19 @@ use crate::plan::Rule;
 use crate::plan::condition::PAUSED;
 use crate::world::Observed;
 use protocol::backup::Step;
+use protocol::backup::protection::Protection;
 use protocol::id::OperationId;
-use protocol::internal::import_claim::ImportClaim;
-use protocol::internal::operation::OperationKind;
-use protocol::internal::protection::Protection;
-use protocol::internal::replication::ReplicationChange;
-use protocol::internal::spares::Spares;
-use protocol::internal::standby::{Site, SiteRole};
+use protocol::job::replication::ReplicationChange;
 use protocol::maintenance::RunState;
 use protocol::rebuild::RebuildStage;
-use protocol::record::{ClusterRecord, Intent, IntentKind};
+use protocol::record::import_claim::ImportClaim;
+use protocol::record::operation::OperationKind;
+use protocol::record::spares::Spares;
+use protocol::record::{ClusterState, Intent, IntentKind};
 use protocol::regroup::RegroupRecord;
 use protocol::request::JOBS;
 use protocol::restore::BackupDetails;
+use protocol::standby::{Site, SiteRole};
 use protocol::upgrade_pause::UpgradePause;
 
 /// The activities that run in a cluster. The first that is in the way is the one that users see.
@@ -43,7 +43,7 @@ pub struct Conflict {
 
 impl Running {
     /// All that the cluster state shows. Whether a cleanup or a switchover runs depends on more, so callers add those.
-    pub fn of(record: &ClusterRecord) -> Self {
+    pub fn of(record: &ClusterState) -> Self {
         let mut running = Self::beside_task(record);
         running.activities.extend(of_task(record));
         running
@@ -60,7 +60,7 @@ impl Running {
     }
 
     /// As [`Self::of`], without the open backup task.
-    fn beside_task(record: &ClusterRecord) -> Self {
+    fn beside_task(record: &ClusterState) -> Self {
         let jobs = &record.jobs;
         let mut activities = Vec::new();
         activities.extend(record.condition(PAUSED.name).map(|_| Activity::Pause));
@@ -93,16 +93,16 @@ impl Running {
     }
 
     /// As [`Self::of`], with what the coordinator sees before it is recorded.
-    pub(crate) fn observed(world: &Observed<'_>, record: &ClusterRecord) -> Self {
+    pub(crate) fn observed(world: &Observed<'_>, record: &ClusterState) -> Self {
         Self::of(record).updated(world, record)
     }
 
     /// What the open backup task has to share the cluster with.
-    pub(crate) fn observed_by_task(world: &Observed<'_>, record: &ClusterRecord) -> Self {
+    pub(crate) fn observed_by_task(world: &Observed<'_>, record: &ClusterState) -> Self {
         Self::beside_task(record).updated(world, record)
     }
 
-    fn updated(self, world: &Observed<'_>, record: &ClusterRecord) -> Self {
+    fn updated(self, world: &Observed<'_>, record: &ClusterState) -> Self {
         let awaited = rebuild::is_awaited(world, record).then_some(Activity::RebuildAwaited);
         self.paused(world.is_paused()).without(&[Activity::RebuildAwaited]).with(awaited)
     }
@@ -203,7 +203,7 @@ fn of_operation(intent: &Intent) -> Activity {
     }
 }
 
-fn of_task(record: &ClusterRecord) -> Vec<Activity> {
+fn of_task(record: &ClusterState) -> Vec<Activity> {
     let Some(task) = record.jobs.backups.as_ref().and_then(|backups| backups.task.as_ref()) else { return Vec::new() };
     let phase = RestorePhase::of(task.step);
     let activity = Activity::of_task(&task.work, phase);

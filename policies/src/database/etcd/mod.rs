@@ -9,8 +9,8 @@ use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules};
 use crate::world::traits::{DatabaseTraits, Terms};
 use crate::world::version::VersionRules;
 use crate::world::wording::Wording;
-use crate::world::{Capabilities, World};
-use protocol::record::ClusterRecord;
+use crate::world::{Capabilities, ObservedState};
+use protocol::record::ClusterState;
 
 /// The condition of a cluster that refuses writes because its data has reached the quota.
 pub const QUOTA_EXCEEDED: &str = "QuotaExceeded";
@@ -89,10 +89,10 @@ impl DatabaseRules for EtcdRules {
     }
 }
 
-fn has_unknown_member(world: &World, record: &ClusterRecord) -> Option<String> {
+fn has_unknown_member(world: &ObservedState, record: &ClusterState) -> Option<String> {
     unknown_member::message(world, record, &WORDING)
 }
 
-fn even_size(world: &World, _: &ClusterRecord) -> Option<String> {
+fn even_size(world: &ObservedState, _: &ClusterState) -> Option<String> {
     super::even_size::message(world, usize::MAX)
 }

@@ -13,11 +13,11 @@ use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules, Objection};
 use crate::world::traits::{DatabaseTraits, Terms};
 use crate::world::version::{UpgradeGate, VersionRules};
 use crate::world::wording::Wording;
-use crate::world::{Capabilities, Observed, World};
+use crate::world::{Capabilities, Observed, ObservedState};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::named_call::NamedCall;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 
 /// The condition of an adopted replica set that has an arbiter.
 pub const ARBITER_PRESENT: &str = "ArbiterPresent";
@@ -118,12 +118,12 @@ impl DatabaseRules for MongoRules {
         false
     }
 
-    fn disruption_objection(&self, world: &World, _: &ClusterRecord, name: &PilotName) -> Option<Objection> {
+    fn disruption_objection(&self, world: &ObservedState, _: &ClusterState, name: &PilotName) -> Option<Objection> {
         let is_syncing = world.live_report(name)?.database.phase == DatabasePhase::Joining;
         is_syncing.then(|| (Rule::RollInBudget, format!("a restart would make the initial sync of {name} start over")))
     }
 
-    fn why_indispensable(&self, _: &World, name: &PilotName) -> String {
+    fn why_indispensable(&self, _: &ObservedState, name: &PilotName) -> String {
         format!(
             "the oplog window is too short for {name} to catch up after a restart: wait for fewer writes, or enlarge \
              the oplog of every member with `replSetResizeOplog`"
@@ -142,11 +142,11 @@ impl DatabaseRules for MongoRules {
     }
 }
 
-fn has_unknown_member(world: &World, record: &ClusterRecord) -> Option<String> {
+fn has_unknown_member(world: &ObservedState, record: &ClusterState) -> Option<String> {
     unknown_member::message(world, record, &WORDING)
 }
 
-fn has_even_size(world: &World, _: &ClusterRecord) -> Option<String> {
+fn has_even_size(world: &ObservedState, _: &ClusterState) -> Option<String> {
     even_size::message(world, MOST_VOTERS)
 }
 
@@ -154,7 +154,7 @@ fn has_even_size(world: &World, _: &ClusterRecord) -> Option<String> {
 mod tests {
     use super::*;
     use crate::health::kill_delay;
-    use protocol::internal::health::VolumeCondition::{Failing, Hung};
+    use protocol::health::VolumeCondition::{Failing, Hung};
 
     #[test]
     fn only_a_hung_primary_is_killed_with_a_delay() {

@@ -10,7 +10,6 @@ const FIRST_SECOND: u32 = 1_577_836_800;
 
 /// The term and timestamp of an oplog entry. The term counts first, because a deposed primary's last entries were never committed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct OpTime {
     /// The election term.
     pub term: u64,

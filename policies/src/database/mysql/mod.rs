@@ -10,10 +10,10 @@ use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules, Objection};
 use crate::world::traits::{DatabaseTraits, Terms};
 use crate::world::version::{UpgradeGate, VersionRules};
 use crate::world::wording::Wording;
-use crate::world::{Capabilities, World};
+use crate::world::{Capabilities, ObservedState};
 use protocol::database::{DatabasePhase, RingStatus};
 use protocol::id::PilotName;
-use protocol::record::{ClusterRecord, MemberRecord};
+use protocol::record::{ClusterState, MemberRecord};
 
 /// The condition of an adopted server that has tables which Group Replication cannot take.
 pub const UNSUPPORTED_TABLES: &str = "UnsupportedTables";
@@ -99,28 +99,33 @@ impl DatabaseRules for MysqlRules {
         &WORDING
     }
 
-    fn membership_objection(&self, world: &World, record: &ClusterRecord) -> Option<Objection> {
+    fn membership_objection(&self, world: &ObservedState, record: &ClusterState) -> Option<Objection> {
         size_limit::objection(world, record, "group", MOST_MEMBERS)
             .or_else(|| stalled_link(world, record.members.keys()))
     }
 
-    fn rollout_objection(&self, world: &World) -> Option<Objection> {
+    fn rollout_objection(&self, world: &ObservedState) -> Option<Objection> {
         stalled_link(world, world.pods.keys())
     }
 
-    fn disruption_objection(&self, world: &World, _: &ClusterRecord, name: &PilotName) -> Option<Objection> {
+    fn disruption_objection(&self, world: &ObservedState, _: &ClusterState, name: &PilotName) -> Option<Objection> {
         if world.live_report(name)?.database.phase != DatabasePhase::Joining {
             return None;
         }
         Some((Rule::RollInBudget, format!("a restart would make the clone of {name} start over")))
     }
 
-    fn needs_all_members(&self, world: &World) -> bool {
+    fn needs_all_members(&self, world: &ObservedState) -> bool {
         stalled_link(world, world.pods.keys()).is_some()
     }
 
     /// The election needs an answer from every member of the group, and refuses transactions until it has them.
-    fn switchover_objection(&self, world: &World, record: &ClusterRecord, primary: &PilotName) -> Option<String> {
+    fn switchover_objection(
+        &self,
+        world: &ObservedState,
+        record: &ClusterState,
+        primary: &PilotName,
+    ) -> Option<String> {
         if let Some((_, why)) = stalled_link(world, record.members.keys()) {
             return Some(why);
         }
@@ -128,7 +133,7 @@ impl DatabaseRules for MysqlRules {
         Some(format!("{name} is down, and the group has not expelled it yet"))
     }
 
-    fn why_indispensable(&self, _: &World, name: &PilotName) -> String {
+    fn why_indispensable(&self, _: &ObservedState, name: &PilotName) -> String {
         why_stalled(name)
     }
 
@@ -142,14 +147,14 @@ impl DatabaseRules for MysqlRules {
 }
 
 /// A member reports that it is indispensable while its messages do not reach another. Commits may then need any third member.
-fn stalled_link<'a>(world: &World, mut members: impl Iterator<Item = &'a PilotName>) -> Option<Objection> {
+fn stalled_link<'a>(world: &ObservedState, mut members: impl Iterator<Item = &'a PilotName>) -> Option<Objection> {
     let has_stalled_link =
         |name: &&PilotName| world.live_report(name).is_some_and(|report| report.database.dispensable == Some(false));
     Some((Rule::RollInBudget, why_stalled(members.find(has_stalled_link)?)))
 }
 
 /// A member that the primary still lists, although its own pilot knows that its server is not in the group.
-fn awaits_expulsion<'a>(world: &World, record: &'a ClusterRecord, primary: &PilotName) -> Option<&'a PilotName> {
+fn awaits_expulsion<'a>(world: &ObservedState, record: &'a ClusterState, primary: &PilotName) -> Option<&'a PilotName> {
     let listed = world.live_report(primary)?.ring.as_ref()?;
     let is_listed = |member: &MemberRecord| {
         listed.iter().any(|line| line.identity == member.identity && line.status == RingStatus::Normal)
@@ -167,6 +172,6 @@ fn why_stalled(name: &PilotName) -> String {
     format!("the messages of {name} do not reach another member, so the group cannot spare a member")
 }
 
-fn has_even_size(world: &World, _: &ClusterRecord) -> Option<String> {
+fn has_even_size(world: &ObservedState, _: &ClusterState) -> Option<String> {
     even_size::message(world, MOST_MEMBERS)
 }

@@ -1,9 +1,7 @@
 //! PostgreSQL with quorum commit, whose primary the pilots elect.
 
-#[doc(hidden)]
-pub mod internal;
 mod position;
-mod wraparound;
+pub mod wraparound;
 
 pub use super::even_size::EVEN_SIZE;
 pub use position::position;
@@ -15,9 +13,9 @@ use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules, Objection};
 use crate::world::traits::{DatabaseTraits, Terms};
 use crate::world::version::VersionRules;
 use crate::world::wording::Wording;
-use crate::world::{Capabilities, World};
+use crate::world::{Capabilities, ObservedState};
 use protocol::admin::AdminReport;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 
 /// The condition of a member whose server keeps failing to start, follow, rewind or clone.
 pub const SERVER_FAILING: &str = "ServerFailing";
@@ -126,7 +124,7 @@ impl DatabaseRules for PostgresqlRules {
         true
     }
 
-    fn membership_objection(&self, world: &World, record: &ClusterRecord) -> Option<Objection> {
+    fn membership_objection(&self, world: &ObservedState, record: &ClusterState) -> Option<Objection> {
         size_limit::objection(world, record, "cluster", MOST_MEMBERS)
     }
 
@@ -151,6 +149,6 @@ impl DatabaseRules for PostgresqlRules {
     }
 }
 
-fn is_even(world: &World, _: &ClusterRecord) -> Option<String> {
+fn is_even(world: &ObservedState, _: &ClusterState) -> Option<String> {
     even_size::message(world, MOST_MEMBERS)
 }

@@ -7,10 +7,10 @@ use super::roles;
 use crate::assess::loss;
 use crate::plan::Rule;
 use crate::world::rules::{ConditionCheck, HealthCondition};
-use crate::world::{SearchMemberStatus, SearchStatus, Truth, World};
+use crate::world::{ObservedState, SearchMemberStatus, SearchStatus, Truth};
 use protocol::database::{DatabasePhase, Disk};
 use protocol::id::PilotName;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use protocol::search::{HealthStatus, disk_is_a_cache};
 
 /// The type of the cluster resource's condition whose reason is the health status.
@@ -60,7 +60,7 @@ pub(super) static CHECKS: [ConditionCheck; 7] = [
 ];
 
 /// The condition [`HEALTHY`].
-pub(super) fn healthy(world: &World) -> HealthCondition {
+pub(super) fn healthy(world: &ObservedState) -> HealthCondition {
     let (status, reason, message) = match health(world).map(|health| health.status) {
         Some(HealthStatus::Green) => (Truth::True, "Green", "all shard copies are active"),
         Some(HealthStatus::Yellow) => (Truth::False, "Yellow", "some replicas are not active"),
@@ -71,7 +71,7 @@ pub(super) fn healthy(world: &World) -> HealthCondition {
 }
 
 /// The cluster resource's `status.search`.
-pub(super) fn status(world: &World) -> SearchStatus {
+pub(super) fn status(world: &ObservedState) -> SearchStatus {
     let health = health(world);
     let member = |name: &PilotName| {
         let search = search_of(world, name);
@@ -94,11 +94,11 @@ fn percent(disk: Disk) -> Option<u64> {
     disk.used.saturating_mul(100).checked_div(disk.total)
 }
 
-fn recorded(record: &ClusterRecord, kind: &str) -> Option<String> {
+fn recorded(record: &ClusterState, kind: &str) -> Option<String> {
     record.condition(kind).map(|condition| condition.message.clone())
 }
 
-fn no_manager(world: &World, record: &ClusterRecord) -> Option<String> {
+fn no_manager(world: &ObservedState, record: &ClusterState) -> Option<String> {
     // A node that answers reports its version. Until then it says nothing about a manager.
     let answers = |name| world.live_report(name).is_some_and(|report| report.database.version.is_some());
     let (up, down): (Vec<_>, Vec<_>) = roles::managers(world, record).partition(|name| answers(*name));
@@ -114,7 +114,7 @@ fn no_manager(world: &World, record: &ClusterRecord) -> Option<String> {
     })
 }
 
-fn shards_unavailable(world: &World, record: &ClusterRecord) -> Option<String> {
+fn shards_unavailable(world: &ObservedState, record: &ClusterState) -> Option<String> {
     let Some(health) = health(world) else { return recorded(record, SHARDS_UNAVAILABLE) };
     (health.status == HealthStatus::Red).then(|| {
         format!(
@@ -125,7 +125,7 @@ fn shards_unavailable(world: &World, record: &ClusterRecord) -> Option<String> {
     })
 }
 
-fn drain_blocked(world: &World, record: &ClusterRecord) -> Option<String> {
+fn drain_blocked(world: &ObservedState, record: &ClusterState) -> Option<String> {
     let IntentKind::Leave { leaver, .. } = &record.intent.as_ref()?.kind else { return None };
     let name = &leaver.name;
     let Some(search) = search_of(world, name).filter(|search| search.health.is_some()) else {
@@ -140,7 +140,7 @@ fn drain_blocked(world: &World, record: &ClusterRecord) -> Option<String> {
     same.or(Some(message))
 }
 
-fn foreign_volume(world: &World, _: &ClusterRecord) -> Option<String> {
+fn foreign_volume(world: &ObservedState, _: &ClusterState) -> Option<String> {
     let own = reports(world).find(|(_, _, search)| search.manager)?.2.cluster_uuid.as_ref()?;
     reports(world).find_map(|(name, report, search)| {
         let found = search.cluster_uuid.as_ref().filter(|found| *found != own)?;
@@ -153,7 +153,7 @@ fn foreign_volume(world: &World, _: &ClusterRecord) -> Option<String> {
     })
 }
 
-fn disk_pressure(world: &World, record: &ClusterRecord) -> Option<String> {
+fn disk_pressure(world: &ObservedState, record: &ClusterState) -> Option<String> {
     let margin = if record.condition(DISK_PRESSURE).is_some() { DISK_CLEARED } else { DISK_RAISED };
     let stores = reports(world).filter(|(_, _, search)| !disk_is_a_cache(&search.roles));
     // A node that stops or does not answer reports none. The setting is the same for the whole cluster.
@@ -175,7 +175,7 @@ fn disk_pressure(world: &World, record: &ClusterRecord) -> Option<String> {
     })
 }
 
-fn settings_rejected(world: &World, record: &ClusterRecord) -> Option<String> {
+fn settings_rejected(world: &ObservedState, record: &ClusterState) -> Option<String> {
     let Some((_, _, manager)) = reports(world).find(|(_, _, search)| search.manager) else {
         return recorded(record, SETTINGS_REJECTED);
     };
@@ -189,7 +189,7 @@ fn settings_rejected(world: &World, record: &ClusterRecord) -> Option<String> {
     ))
 }
 
-fn index_creation_blocked(world: &World, record: &ClusterRecord) -> Option<String> {
+fn index_creation_blocked(world: &ObservedState, record: &ClusterState) -> Option<String> {
     // A coordinator of the previous release would never clear it.
     if !world.pilots_have_one_version() {
         return None;

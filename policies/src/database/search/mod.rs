@@ -1,6 +1,6 @@
 //! OpenSearch and Elasticsearch.
 
-pub(crate) mod conditions;
+pub mod conditions;
 mod reports;
 mod roles;
 mod rules;

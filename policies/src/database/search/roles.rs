@@ -4,9 +4,9 @@ use super::reports::reports;
 use crate::assess::peers::replication;
 use crate::assess::size::members_of;
 use crate::plan::Rule;
-use crate::world::World;
+use crate::world::ObservedState;
 use protocol::id::PilotName;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::search::{Roles, holds_data, is_manager_eligible};
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ const NEEDED_FOR_WRITES: [&str; 3] = ["ingest", "data_content", "data_hot"];
 const TIERS: [&str; 4] = ["data_frozen", "data_cold", "data_warm", "data_hot"];
 
 /// The roles of this StatefulSet's members: as the resource lists them, or else as their pilots report them.
-pub(super) fn of_set<'a>(world: &'a World, set: &str) -> &'a Roles {
+pub(super) fn of_set<'a>(world: &'a ObservedState, set: &str) -> &'a Roles {
     static DEFAULT: Roles = Roles::new();
     let reported = || {
         let mut pilots = world.pilots.iter().filter(|(name, _)| name.set() == set);
@@ -31,19 +31,23 @@ pub(super) fn of_set<'a>(world: &'a World, set: &str) -> &'a Roles {
 }
 
 /// The members that can be elected cluster manager.
-pub(super) fn managers<'a>(world: &World, record: &'a ClusterRecord) -> impl Iterator<Item = &'a PilotName> {
+pub(super) fn managers<'a>(world: &ObservedState, record: &'a ClusterState) -> impl Iterator<Item = &'a PilotName> {
     record.members.keys().filter(|name| is_manager_eligible(of_set(world, name.set())))
 }
 
 /// A member's place in a rolling restart: data tiers from cold to hot, other members, and then the manager-eligible ones.
-pub(super) fn restart_rank(world: &World, name: &PilotName) -> usize {
+pub(super) fn restart_rank(world: &ObservedState, name: &PilotName) -> usize {
     let roles = of_set(world, name.set());
     let hottest = TIERS.iter().rposition(|tier| roles.contains(*tier));
     if is_manager_eligible(roles) { TIERS.len() + 1 } else { hottest.unwrap_or(TIERS.len()) }
 }
 
 /// Why the cluster cannot shrink to `size(set)` members in each StatefulSet. `None` if it can.
-pub(super) fn shortfall(world: &World, record: &ClusterRecord, size: impl Fn(&str) -> u32) -> Option<(Rule, String)> {
+pub(super) fn shortfall(
+    world: &ObservedState,
+    record: &ClusterState,
+    size: impl Fn(&str) -> u32,
+) -> Option<(Rule, String)> {
     let mut sets: Vec<&str> = world.sets().map(|set| set.object.name.as_str()).collect();
     sets.extend(world.racks.named.iter().map(String::as_str).filter(|set| world.sets().all(|s| s.object.name != *set)));
     // The number of members with a role: now, and afterwards.
@@ -104,7 +108,7 @@ pub(super) fn gets_shards(roles: &Roles) -> bool {
 }
 
 /// Whether a member with such roles reports shards.
-fn holds_shards(world: &World, has: &dyn Fn(&Roles) -> bool) -> bool {
+fn holds_shards(world: &ObservedState, has: &dyn Fn(&Roles) -> bool) -> bool {
     reports(world).any(|(_, _, search)| has(&search.roles) && search.shards > Some(0))
 }
 
@@ -116,8 +120,8 @@ fn serves_snapshots(roles: &Roles) -> bool {
 /// Zone awareness allows each zone an even share of a shard's copies, and counts a zone until its last node has left. So the drain
 /// of that node would never end if the other zones have no room for its copies.
 fn zones_lack_room(
-    world: &World,
-    record: &ClusterRecord,
+    world: &ObservedState,
+    record: &ClusterState,
     sets: &[&str],
     size: &impl Fn(&str) -> u32,
     copies: u32,

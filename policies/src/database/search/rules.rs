@@ -8,10 +8,10 @@ use crate::policy::automation::Measure;
 use crate::world::rules::{ConditionCheck, CopyRule, HealthCondition, Objection, SecondMember};
 use crate::world::traits::Predicted;
 use crate::world::wording::Wording;
-use crate::world::{DatabaseRules, DocumentStatus, Observed, World};
+use crate::world::{DatabaseRules, DocumentStatus, Observed, ObservedState};
 use protocol::admin::{AdminReport, Goal};
 use protocol::id::PilotName;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::report::DatabaseReport;
 use protocol::search::{SearchReport, holds_data};
 
@@ -52,20 +52,20 @@ impl DatabaseRules for SearchRules {
         Some(&FIRST_DATA_NODE)
     }
 
-    fn voters<'a>(&self, world: &Observed<'_>, record: &'a ClusterRecord) -> Vec<&'a PilotName> {
+    fn voters<'a>(&self, world: &Observed<'_>, record: &'a ClusterState) -> Vec<&'a PilotName> {
         roles::managers(world, record).collect()
     }
 
-    fn holds_data(&self, world: &World, set: &str) -> bool {
+    fn holds_data(&self, world: &ObservedState, set: &str) -> bool {
         roles::gets_shards(roles::of_set(world, set))
     }
 
-    fn shortfall(&self, world: &World, record: &ClusterRecord, size: &dyn Fn(&str) -> u32) -> Option<Objection> {
+    fn shortfall(&self, world: &ObservedState, record: &ClusterState, size: &dyn Fn(&str) -> u32) -> Option<Objection> {
         roles::shortfall(world, record, size)
     }
 
     /// Without the list of members, a new node would get shards before it is recorded.
-    fn membership_objection(&self, world: &World, record: &ClusterRecord) -> Option<Objection> {
+    fn membership_objection(&self, world: &ObservedState, record: &ClusterState) -> Option<Objection> {
         if !reports(world).any(|(name, _, search)| search.unlisted && record.members.contains_key(name)) {
             return None;
         }
@@ -73,7 +73,7 @@ impl DatabaseRules for SearchRules {
         Some((Rule::ExclusionsCleared, why.to_owned()))
     }
 
-    fn autoscaling_objection(&self, world: &World) -> Option<String> {
+    fn autoscaling_objection(&self, world: &ObservedState) -> Option<String> {
         let health = health(world)?;
         if health.relocating == 0 && health.initializing == 0 {
             return None;
@@ -96,7 +96,7 @@ impl DatabaseRules for SearchRules {
     }
 
     /// A node cannot join a manager of a later major version, so the managers go last.
-    fn restart_rank(&self, world: &World, name: &PilotName) -> usize {
+    fn restart_rank(&self, world: &ObservedState, name: &PilotName) -> usize {
         roles::restart_rank(world, name)
     }
 
@@ -106,7 +106,7 @@ impl DatabaseRules for SearchRules {
     }
 
     /// A new hold on allocation would keep the last restarted member from getting its remaining replicas back.
-    fn rollout_objection(&self, world: &World) -> Option<Objection> {
+    fn rollout_objection(&self, world: &ObservedState) -> Option<Objection> {
         if health(world)?.initializing == 0 {
             return None;
         }
@@ -114,7 +114,12 @@ impl DatabaseRules for SearchRules {
     }
 
     /// Only one manager-eligible member is down at a time, whatever `rollout.maxUnavailable` allows.
-    fn disruption_objection(&self, world: &World, record: &ClusterRecord, name: &PilotName) -> Option<Objection> {
+    fn disruption_objection(
+        &self,
+        world: &ObservedState,
+        record: &ClusterState,
+        name: &PilotName,
+    ) -> Option<Objection> {
         if roles::managers(world, record).all(|manager| manager != name) {
             return None;
         }
@@ -123,14 +128,14 @@ impl DatabaseRules for SearchRules {
         Some((Rule::RolesKept, format!("{why}, and only one manager-eligible member is down at a time")))
     }
 
-    fn why_indispensable(&self, world: &World, name: &PilotName) -> String {
+    fn why_indispensable(&self, world: &ObservedState, name: &PilotName) -> String {
         match needed_by(world, name) {
             Some(index) => format!("index {index} needs its copy on {name}: waiting for its replicas"),
             None => "the cluster is red or has no elected manager: no serving member is restarted".to_owned(),
         }
     }
 
-    fn holds_last_copy(&self, world: &World, name: &PilotName) -> bool {
+    fn holds_last_copy(&self, world: &ObservedState, name: &PilotName) -> bool {
         needed_by(world, name).is_some()
     }
 
@@ -140,11 +145,11 @@ impl DatabaseRules for SearchRules {
         search.health.is_some() && roles::gets_shards(&search.roles) && !search.allocation_restricted
     }
 
-    fn lacks_replicas(&self, world: &World) -> bool {
+    fn lacks_replicas(&self, world: &ObservedState) -> bool {
         health(world).is_some_and(|health| health.unassigned > 0)
     }
 
-    fn unavailable_data_advice(&self, world: &World) -> String {
+    fn unavailable_data_advice(&self, world: &ObservedState) -> String {
         let indices = health(world).map(|health| health.red_indices.join(", ")).unwrap_or_default();
         format!(
             "Indices without an active copy of some shard include [{indices}]. Restore the volume, or bring back the other \
@@ -157,11 +162,11 @@ impl DatabaseRules for SearchRules {
         &conditions::CHECKS
     }
 
-    fn health_condition(&self, world: &World) -> Option<HealthCondition> {
+    fn health_condition(&self, world: &ObservedState) -> Option<HealthCondition> {
         Some(conditions::healthy(world))
     }
 
-    fn extend_status(&self, world: &World, status: &mut DocumentStatus) {
+    fn extend_status(&self, world: &ObservedState, status: &mut DocumentStatus) {
         status.search = Some(conditions::status(world));
     }
 

@@ -6,16 +6,15 @@ use super::schedule::failed_lately;
 use super::{Backups, Origin, archive, defaults, describe, intake, keys, task};
 use crate::job::old_data;
 use crate::plan::{Decision, Plan};
-use crate::world::World;
+use crate::world::ObservedState;
 use protocol::backup::defaults::BackupDefaults;
-use protocol::backup::{Action, BackupsRecord, LATEST, Step, Task, Work};
-use protocol::internal::cause::Ending;
-use protocol::internal::entry;
-use protocol::internal::protection::{
+use protocol::backup::protection::{
     BackupCause, DueBackup, FIRST_SUFFIX, Protection, ProtectionReport, is_first_backup,
 };
-use protocol::internal::retention::Catalog;
-use protocol::record::ClusterRecord;
+use protocol::backup::retention::Catalog;
+use protocol::backup::{Action, BackupsRecord, LATEST, Step, Task, Work};
+use protocol::cause::Ending;
+use protocol::record::{ClusterState, entry};
 
 /// Ends the name of a backup that follows a new destination, a restore or a recovery, unless it closes a gap in the log archive.
 const AUTO_SUFFIX: &str = "-auto";
@@ -112,7 +111,7 @@ pub(super) fn skip_for_latest(state: &BackupsRecord, work: &mut Work) -> Option<
 }
 
 /// What the coordinator gossips. `None` if there is nothing, and until it has fenced the cluster state.
-pub fn protection_report(world: &World, record: &ClusterRecord) -> Option<ProtectionReport> {
+pub fn protection_report(world: &ObservedState, record: &ClusterState) -> Option<ProtectionReport> {
     let Protection { due, drills, removal, .. } = Protection::of(&record.jobs);
     let is_for_joiner = removal.as_ref().is_some_and(|removal| old_data::joiner(record) == Some(&removal.member));
     let may_remove = (record.intent.is_none() || is_for_joiner) && !world.is_paused() && entry::check(record).is_ok();

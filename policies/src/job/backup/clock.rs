@@ -9,7 +9,7 @@ use crate::plan::{Decision, Plan};
 use crate::policy::Policy;
 use humantime::format_duration;
 use protocol::backup::Action;
-use protocol::internal::retention::{ClockRecord, Leap};
+use protocol::backup::retention::{ClockRecord, Leap};
 use std::time::Duration;
 
 /// The bounds of the interval, in seconds. An idle coordinator decides every 90.

@@ -7,10 +7,9 @@ use super::{Backups, damage, defaults, describe, drills, left_out, progress, sch
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::schedule::rfc3339;
 use protocol::archive::target_time;
-use protocol::backup::{Action, LATEST, Outcome, Step};
-use protocol::internal::cause::Ending;
-use protocol::internal::findings;
-use protocol::internal::task::TaskKind;
+use protocol::backup::task::TaskKind;
+use protocol::backup::{Action, LATEST, Outcome, Step, findings};
+use protocol::cause::Ending;
 use protocol::record::{Approval, Condition};
 use protocol::restore::RestoreStep;
 

@@ -6,11 +6,10 @@
 use super::task::Current;
 use super::{Backups, Next, Origin, intake, schedule};
 use crate::plan::{Decision, Plan};
-use protocol::backup::{Action, BackupsRecord, LATEST, Outcome, Step, Summary, Work};
-use protocol::internal::cause::{Damage, TaskError};
-use protocol::internal::findings;
-use protocol::internal::holdings::Holdings;
-use protocol::internal::task::TaskKind;
+use protocol::backup::holdings::Holdings;
+use protocol::backup::task::TaskKind;
+use protocol::backup::{Action, BackupsRecord, LATEST, Outcome, Step, Summary, Work, findings};
+use protocol::cause::{Damage, TaskError};
 use protocol::restore::{BackupDetails, Source};
 
 /// Records what a finished task has shown about its backup.

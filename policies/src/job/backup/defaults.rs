@@ -6,7 +6,7 @@ use crate::database::BackupBy;
 use crate::plan::{Decision, Plan};
 use crate::policy::recurrence::Recurrence;
 use crate::policy::schedule::{Cron, Schedule};
-use crate::world::World;
+use crate::world::ObservedState;
 use protocol::backup::Action;
 use protocol::backup::defaults::BackupDefaults;
 use protocol::id::PilotName;
@@ -40,16 +40,16 @@ impl Timetable {
 }
 
 /// When backups start.
-pub(super) fn for_backups(world: &World, defaults: &BackupDefaults) -> Option<Timetable> {
+pub(super) fn for_backups(world: &ObservedState, defaults: &BackupDefaults) -> Option<Timetable> {
     resolve(world, defaults, &world.policy.backup.schedule, DAILY)
 }
 
 /// When drills start.
-pub(super) fn for_drills(world: &World, defaults: &BackupDefaults) -> Option<Timetable> {
+pub(super) fn for_drills(world: &ObservedState, defaults: &BackupDefaults) -> Option<Timetable> {
     resolve(world, defaults, &world.policy.protection.drill_schedule, WEEKLY)
 }
 
-fn resolve(world: &World, defaults: &BackupDefaults, setting: &Recurrence, default: &str) -> Option<Timetable> {
+fn resolve(world: &ObservedState, defaults: &BackupDefaults, setting: &Recurrence, default: &str) -> Option<Timetable> {
     let zone = &world.policy.backup.time_zone;
     match setting {
         Recurrence::At(cron) => Some(Timetable { schedule: cron.in_zone(zone), since: 0, is_default: false }),

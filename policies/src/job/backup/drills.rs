@@ -8,12 +8,12 @@ use crate::assess::{primary, upgrade, upgrade_pause};
 use crate::policy::protection::drill_schedule;
 use crate::world::Context;
 use protocol::admin::MemberRole;
-use protocol::backup::{Action, Failure, Step, Summary, Task};
+use protocol::backup::drill::{Drills, PassedDrill};
+use protocol::backup::task::TaskKind;
+use protocol::backup::{Action, Failure, Step, Summary, Task, drill};
+use protocol::cause::{Cause, TaskError};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::internal::cause::{Cause, TaskError};
-use protocol::internal::drill::{self, Drills, PassedDrill};
-use protocol::internal::task::TaskKind;
 use protocol::restore;
 
 /// The last drill failed.

@@ -2,9 +2,9 @@
 
 use super::{Backups, Next, automatic, outcome, schedule};
 use crate::plan::{Decision, Plan};
+use protocol::backup::retention::{Hold, Tier, keeping};
 use protocol::backup::{Action, LATEST, Outcome, Summary, Work};
-use protocol::internal::cause::Cause;
-use protocol::internal::retention::{Hold, Tier, keeping};
+use protocol::cause::Cause;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most backups that users can keep, because the cluster state lists them all.

@@ -4,9 +4,9 @@ use super::task::Current;
 use super::{Backups, request};
 use crate::plan::{Decision, Plan};
 use crate::world::Observed;
+use protocol::backup::task::TaskKind;
 use protocol::backup::{Action, BackupsRecord, Work};
 use protocol::id::OperationId;
-use protocol::internal::task::TaskKind;
 use protocol::restore::{BackupDetails, Incomplete, Source};
 
 /// The most restores that the mark lists. Beyond that, it stands for all data.

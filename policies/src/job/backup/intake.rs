@@ -4,11 +4,11 @@ use super::request::{ANNOTATION, ExtendedRequest, KEY, digest, is_pending};
 use super::{Backups, Next, Origin, describe, holds, outcome};
 use crate::assess::activity::{Activity, RestorePhase, Running};
 use crate::plan::{Decision, Plan};
+use protocol::backup::retention::{keeps, refusal_to_delete};
 use protocol::backup::{Action, LATEST, Outcome, Work};
-use protocol::internal::cause::Cause;
-use protocol::internal::restore_target::to_latest;
-use protocol::internal::retention::{keeps, refusal_to_delete};
+use protocol::cause::Cause;
 use protocol::restore::Source;
+use protocol::restore::target::to_latest;
 
 /// How many restore requests are remembered, and how many others.
 const REMEMBERED: usize = 200;

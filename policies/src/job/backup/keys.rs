@@ -7,9 +7,9 @@ use super::archive::{self, BACKUP_RETRY};
 use super::schedule::failed_lately;
 use super::{Backups, Origin, reports};
 use crate::plan::{Decision, Plan, Rule};
+use protocol::backup::retention::{KeySurvey, MissingKey};
 use protocol::backup::{Action, Work};
-use protocol::internal::retention::{KeySurvey, MissingKey};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 
 /// A backup is encrypted with a key that the pilots do not have.
 pub(super) const BACKUP_KEY_MISSING: &str = "BackupKeyMissing";
@@ -73,7 +73,7 @@ pub(super) fn resolve(backups: &Backups<'_>, plan: Plan) -> Decision {
     let mut next = backups.next_without_step();
     let marked = backups.state.complete.iter().filter(|backup| backup.damaged);
     next.protection.suspects.extend(marked.map(|backup| backup.name.clone()));
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         next.store(record);
         record.say_no_more(BACKUP_KEY_MISSING);
     };

@@ -8,9 +8,9 @@ use crate::assess::primary;
 use crate::plan::{Decision, Plan};
 use crate::policy::schedule::rfc3339;
 use protocol::admin::AdminReport;
+use protocol::backup::protection::Closing;
+use protocol::backup::task::TaskKind;
 use protocol::backup::{Action, Failure, Summary, Task};
-use protocol::internal::protection::Closing;
-use protocol::internal::task::TaskKind;
 use protocol::restore::with_notes;
 
 /// For how many seconds the clients are kept out while the switch waits.

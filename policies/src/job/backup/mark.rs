@@ -1,7 +1,7 @@
 //! A place in the log archive, as `pilot backup drops` prints it and `--before` takes it: `TIME/POSITION[.KEPT]`.
 
 use super::time;
-use protocol::internal::log_target::{LogTarget, Mark};
+use protocol::restore::log_target::{LogTarget, Mark};
 
 /// A text that is no [`Mark`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -3,7 +3,7 @@
 //! One task runs at a time, so retention never runs beside a backup or a restore.
 
 mod archive;
-pub(crate) mod automatic;
+pub mod automatic;
 pub(crate) mod clock;
 mod conditions;
 mod damage;
@@ -15,8 +15,8 @@ mod incomplete;
 mod intake;
 mod keys;
 mod last_commits;
-pub(crate) mod mark;
-pub(crate) mod outcome;
+pub mod mark;
+pub mod outcome;
 mod progress;
 pub mod request;
 mod reseed;
@@ -35,21 +35,20 @@ pub use conditions::{BACKUP_FAILED, BACKUP_OVERDUE, RESTORE_FAILED, RESTORE_INCO
 
 use crate::assess::replicas::Replicas;
 use crate::plan::{Decision, Plan, Rule};
-use crate::world::{Context, Outranked, World};
+use crate::world::{Context, ObservedState, Outranked};
 use protocol::backup::defaults::BackupDefaults;
-use protocol::backup::{Action, Assignment, BackupReport, BackupsRecord, Outcome, Overview, Step, Task, Work};
+use protocol::backup::protection::{BackupCause, DueBackup, Protection};
+use protocol::backup::retention::{Catalog, Retention, keeps, thinned_by};
+use protocol::backup::scope::Scope;
+use protocol::backup::task::TaskKind;
+use protocol::backup::{Action, Assignment, BackupReport, BackupsRecord, Outcome, Overview, Step, Task, Work, drill};
 use protocol::id::{OperationId, PilotName};
-use protocol::internal::backup_scope::Scope;
-use protocol::internal::drill;
-use protocol::internal::entry::{self, Entry};
-use protocol::internal::log_target::LogTarget;
-use protocol::internal::protection::{BackupCause, DueBackup, Protection};
-use protocol::internal::restore_target::{is_to_latest, left_out_note};
-use protocol::internal::retention::{Catalog, Retention, keeps, thinned_by};
-use protocol::internal::standby::Site;
-use protocol::internal::task::TaskKind;
-use protocol::record::ClusterRecord;
+use protocol::record::entry::Entry;
+use protocol::record::{ClusterState, entry};
+use protocol::restore::log_target::LogTarget;
+use protocol::restore::target::{is_to_latest, left_out_note};
 use protocol::restore::{BackupDetails, Restore, Source};
+use protocol::standby::Site;
 use task::Current;
 
 /// The inputs of a decision about backups.
@@ -84,7 +83,7 @@ impl Next {
         Self { site: Some((site, setback)), ..self }
     }
 
-    fn store(mut self, record: &mut ClusterRecord) {
+    fn store(mut self, record: &mut ClusterState) {
         let state = &self.state;
         let is_running = |name: &String| state.task.as_ref().is_some_and(|task| task.work.backup == *name);
         self.defaults.daily.retain(|name| is_running(name) || state.complete.iter().any(|backup| backup.name == *name));
@@ -98,7 +97,7 @@ impl Next {
 }
 
 /// What the coordinator gossips about backups. `None` until it has fenced the cluster state, which may be stale before.
-pub fn overview(world: &World, record: &ClusterRecord) -> Option<Overview> {
+pub fn overview(world: &ObservedState, record: &ClusterState) -> Option<Overview> {
     let Catalog { state, details, retention } = Catalog::of(&record.jobs).filter(|_| record.epoch == world.epoch)?;
     let state = &state;
     // A date in the future would make the backup look fresh until then.
@@ -118,7 +117,7 @@ pub fn overview(world: &World, record: &ClusterRecord) -> Option<Overview> {
     })
 }
 
-fn assignment(world: &World, record: &ClusterRecord, current: Current<'_>, fresh: bool) -> Assignment {
+fn assignment(world: &ObservedState, record: &ClusterState, current: Current<'_>, fresh: bool) -> Assignment {
     let task = current.task;
     let mut work = task.work.clone();
     // Gossip is shown without a login, so the member reads the queries from the cluster state. An older one cannot.
@@ -248,11 +247,11 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan) -> Decision {
     }
 }
 
-fn report<'a>(world: &'a World, member: &PilotName) -> Option<&'a BackupReport> {
+fn report<'a>(world: &'a ObservedState, member: &PilotName) -> Option<&'a BackupReport> {
     world.live_report(member)?.jobs.backup.as_deref()
 }
 
-fn reports(world: &World) -> impl Iterator<Item = &BackupReport> {
+fn reports(world: &ObservedState) -> impl Iterator<Item = &BackupReport> {
     world
         .pilots
         .iter()

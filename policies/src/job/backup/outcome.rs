@@ -6,13 +6,12 @@ use crate::job::cleanup;
 use crate::plan::{Decision, Plan};
 use crate::world::Observed;
 use humantime::format_duration;
-use protocol::backup::{Action, BackupsRecord, Failure, Outcome, Step, Summary};
-use protocol::internal::cause::{Cause, TaskError};
-use protocol::internal::findings;
-use protocol::internal::protection::{BackupCause, DueBackup};
-use protocol::internal::retention::thinned_by;
-use protocol::internal::task::TaskKind;
-use protocol::record::ClusterRecord;
+use protocol::backup::protection::{BackupCause, DueBackup};
+use protocol::backup::retention::thinned_by;
+use protocol::backup::task::TaskKind;
+use protocol::backup::{Action, BackupsRecord, Failure, Outcome, Step, Summary, findings};
+use protocol::cause::{Cause, TaskError};
+use protocol::record::ClusterState;
 use protocol::restore::Selection;
 use std::time::Duration;
 
@@ -94,7 +93,7 @@ pub(super) fn end(
     };
     let cause = error.is_some().then_some(cause);
     add(state, Outcome { request: task.request.clone(), work: work.clone(), ended: now, error, cause });
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         next.store(record);
         // Restored files can hold rows that their member does not own.
         if current.has_changed_data() {

@@ -3,7 +3,7 @@
 use super::task::{Current, Stage};
 use super::{Backups, report};
 use crate::assess::jobs::describe_bytes;
-use crate::world::World;
+use crate::world::ObservedState;
 use humantime::format_duration;
 use protocol::backup::{Step, StepStatus};
 use protocol::id::PilotName;
@@ -16,7 +16,7 @@ const MOST_FAILURES: u32 = 15;
 const FAILURES_REPORTED: u32 = 3;
 
 /// The members that run the current step, each with its report on it.
-fn workers<'a>(world: &'a World, current: Current<'a>) -> Vec<(&'a PilotName, Option<&'a StepStatus>)> {
+fn workers<'a>(world: &'a ObservedState, current: Current<'a>) -> Vec<(&'a PilotName, Option<&'a StepStatus>)> {
     let task = current.task;
     let alone = match current.restore_step() {
         Some(step) => matches!(step, RestoreStep::Pin | RestoreStep::Prepare | RestoreStep::Finish),
@@ -35,7 +35,7 @@ fn is_done(status: Option<&StepStatus>) -> bool {
 }
 
 /// The members that have not finished the current step.
-pub(super) fn unfinished<'a>(world: &'a World, current: Current<'a>) -> Vec<&'a PilotName> {
+pub(super) fn unfinished<'a>(world: &'a ObservedState, current: Current<'a>) -> Vec<&'a PilotName> {
     let mut workers = workers(world, current);
     // An unreachable member reports nothing, so it counts even if it had finished.
     workers.retain(|(_, status)| !is_done(*status));
@@ -43,7 +43,7 @@ pub(super) fn unfinished<'a>(world: &'a World, current: Current<'a>) -> Vec<&'a 
 }
 
 /// The only member that works now, or `None` if all do.
-pub(super) fn assignee<'a>(world: &'a World, current: Current<'a>) -> Option<&'a PilotName> {
+pub(super) fn assignee<'a>(world: &'a ObservedState, current: Current<'a>) -> Option<&'a PilotName> {
     let workers = workers(world, current);
     let (first, _) = *workers.first()?;
     if current.restore_step() == Some(RestoreStep::Reconcile) {
@@ -52,13 +52,13 @@ pub(super) fn assignee<'a>(world: &'a World, current: Current<'a>) -> Option<&'a
     (workers.len() == 1).then_some(first)
 }
 
-pub(super) fn failing_member<'a>(world: &'a World, current: Current<'a>) -> Option<&'a PilotName> {
+pub(super) fn failing_member<'a>(world: &'a ObservedState, current: Current<'a>) -> Option<&'a PilotName> {
     let is_failing = |status: &StepStatus| status.failures >= FAILURES_REPORTED;
     workers(world, current).into_iter().find(|(_, status)| status.is_some_and(is_failing)).map(|(name, _)| name)
 }
 
 /// Whether every member that has yet to finish the step has failed once. The user should see that error at once.
-pub(super) fn has_just_stalled(world: &World, current: Current<'_>) -> bool {
+pub(super) fn has_just_stalled(world: &ObservedState, current: Current<'_>) -> bool {
     let mut workers = workers(world, current);
     workers.retain(|(_, status)| !is_done(*status));
     !workers.is_empty() && workers.iter().all(|(_, status)| status.is_some_and(|status| status.failures == 1))

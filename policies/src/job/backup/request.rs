@@ -3,10 +3,9 @@
 use super::mark::{format_mark, parse_mark};
 use super::time;
 use protocol::archive::with_target_time;
-use protocol::backup::{Action, BackupsRecord, LATEST, Work};
-use protocol::internal::log_target::{self, Mark};
-use protocol::internal::{drill, restore_target, retention};
-use protocol::restore::Selection;
+use protocol::backup::{Action, BackupsRecord, LATEST, Work, drill, retention};
+use protocol::restore::log_target::Mark;
+use protocol::restore::{Selection, log_target, target as restore_target};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -81,7 +80,6 @@ const SELECTION_TOO_LONG: &str =
 /// A [`Request`] with the options of a restore.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ExtendedRequest {
     /// What to do.
     #[serde(flatten)]

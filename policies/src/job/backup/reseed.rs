@@ -8,7 +8,7 @@ use crate::assess::{down, upgrade};
 use crate::world::Context;
 use protocol::backup::{Action, Failure, Task};
 use protocol::id::Voter;
-use protocol::internal::operation::OperationKind;
+use protocol::record::operation::OperationKind;
 use protocol::restore::RestoreStep;
 
 /// For how many seconds a check that the cluster is empty counts.

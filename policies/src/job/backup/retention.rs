@@ -8,8 +8,8 @@
 
 use super::{Backups, automatic, damage, schedule};
 use crate::policy::recurrence::Recurrence;
+use protocol::backup::retention::thinning;
 use protocol::backup::{Action, Summary, Work};
-use protocol::internal::retention::thinning;
 
 /// The most backups in the window, because the cluster state lists them all.
 const MOST_KEPT: usize = 1000;

@@ -8,8 +8,8 @@ use crate::assess::replicas::{Replicas, SingleCopies};
 use crate::assess::spares::take_over;
 use crate::policy::backup_exclusions::backup_exclusions;
 use crate::world::Observed;
-use protocol::internal::spares::vacancies;
-use protocol::record::{ClusterRecord, Intent, IntentKind};
+use protocol::record::spares::vacancies;
+use protocol::record::{ClusterState, Intent, IntentKind};
 
 /// For how many seconds a backup waits for a member without which it may be partial. That outlasts a restart.
 const AWAITS_ONLY_REPLICA: u64 = 600;
@@ -17,9 +17,9 @@ const AWAITS_ONLY_REPLICA: u64 = 600;
 /// The cluster state without the members that stay down, or what a backup without them waits for. `None` if none does.
 pub(super) fn survivors(
     world: &Observed<'_>,
-    record: &ClusterRecord,
+    record: &ClusterState,
     waited: u64,
-) -> Result<Option<ClusterRecord>, TaskWait> {
+) -> Result<Option<ClusterState>, TaskWait> {
     if !take_over(world) {
         return Ok(None);
     }
@@ -45,7 +45,7 @@ pub(super) fn survivors(
 }
 
 /// Whether this operation waits for a member that is down, or replaces one. The other members then keep their ranges.
-pub(super) fn concerns_dead_member(world: &Observed<'_>, record: &ClusterRecord, intent: &Intent) -> bool {
+pub(super) fn concerns_dead_member(world: &Observed<'_>, record: &ClusterState, intent: &Intent) -> bool {
     match &intent.kind {
         IntentKind::Replace { identity, .. } => vacancies(record).values().any(|(retired, _)| *retired == identity),
         IntentKind::Restart { .. } | IntentKind::Leave { granted: false, .. } => {

@@ -5,8 +5,7 @@ use crate::assess::activity::{Activity, Conflict, Running};
 use crate::assess::{removal, upgrade_pause};
 use crate::plan::{Decision, Plan, Rule, Verdict};
 use crate::policy::schedule::Schedule;
-use protocol::backup::{Action, LATEST, Work};
-use protocol::internal::drill;
+use protocol::backup::{Action, LATEST, Work, drill};
 use protocol::restore::Source;
 use std::fmt::Display;
 

@@ -9,9 +9,9 @@ use super::{Backups, automatic, intake, progress, schedule};
 use crate::assess::down;
 use crate::database::BackupBy;
 use crate::plan::{Decision, Plan};
+use protocol::backup::task::TaskKind;
 use protocol::backup::{Action, Step, Task};
 use protocol::id::PilotName;
-use protocol::internal::task::TaskKind;
 
 /// The member that takes over this task, if it is a backup whose member has been down for longer than a restart takes.
 pub(super) fn successor(backups: &Backups<'_>, task: &Task) -> Option<Members> {

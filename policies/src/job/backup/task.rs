@@ -14,18 +14,17 @@ use crate::assess::{datacenters, down, upgrade};
 use crate::database::BackupBy;
 use crate::plan::{self, Decision, Plan};
 use crate::policy::schedule::rfc3339;
-use crate::world::{ClaimFacts, Context, Observed, World};
+use crate::world::{ClaimFacts, Context, Observed, ObservedState};
 use humantime::format_duration;
-use protocol::backup::{Action, Failure, LATEST, Step, Summary, Task, Work};
+use protocol::backup::holdings::Holdings;
+use protocol::backup::task::TaskKind;
+use protocol::backup::{Action, Failure, LATEST, Step, Summary, Task, Work, drill, findings};
+use protocol::cause::{Damage, TaskError};
 use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
-use protocol::internal::cause::{Damage, TaskError};
-use protocol::internal::holdings::Holdings;
-use protocol::internal::restore_target;
-use protocol::internal::task::TaskKind;
-use protocol::internal::{drill, findings};
-use protocol::record::{ClusterRecord, Intent, IntentKind};
+use protocol::record::{ClusterState, Intent, IntentKind};
 use protocol::reseed::Reseed;
+use protocol::restore::target as restore_target;
 use protocol::restore::{self, BackupDetails, Restore, RestoreStep, Source};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -201,7 +200,7 @@ fn stage(backups: &Backups<'_>, current: Current<'_>) -> Stage {
 }
 
 /// How long the step may take. A restore has no limit while it moves data: giving up would leave it half done.
-fn deadline(world: &World, current: Current<'_>) -> Option<Duration> {
+fn deadline(world: &ObservedState, current: Current<'_>) -> Option<Duration> {
     let limit = world.policy.backup.deadline;
     if current.task.step == Step::Snapshot {
         return Some(limit.min(SNAPSHOT_DEADLINE));
@@ -211,7 +210,7 @@ fn deadline(world: &World, current: Current<'_>) -> Option<Duration> {
 }
 
 /// A member that the task needs and that is gone, or a new one whose data it would miss.
-fn changed_member<'a>(world: &Observed<'_>, record: &'a ClusterRecord, task: &'a Task) -> Option<&'a PilotName> {
+fn changed_member<'a>(world: &Observed<'_>, record: &'a ClusterState, task: &'a Task) -> Option<&'a PilotName> {
     let is_gone = |(name, identity): &(&PilotName, &DatabaseIdentity)| {
         record.members.get(*name).is_none_or(|member| member.identity != **identity)
     };
@@ -338,11 +337,11 @@ fn give_way(backups: &Backups<'_>, task: &Task, why: String) -> Stage {
     Stage::Blocked(why)
 }
 
-pub(super) fn approval_claim<'a>(world: &'a World, task: &Task) -> Option<&'a ClaimFacts> {
+pub(super) fn approval_claim<'a>(world: &'a ObservedState, task: &Task) -> Option<&'a ClaimFacts> {
     world.claims.get(task.members.keys().next()?)
 }
 
-fn approval(world: &Observed<'_>, record: &ClusterRecord, task: &Task) -> Stage {
+fn approval(world: &Observed<'_>, record: &ClusterState, task: &Task) -> Stage {
     if approval_claim(world, task).is_none_or(|claim| claim.approved.as_ref() != Some(&task.id)) {
         return Stage::Blocked(format!("run `pilot approve {}` to replace the data", task.id));
     }
@@ -366,7 +365,7 @@ fn next_step(backups: &Backups<'_>, plan: Plan, current: Current<'_>, results: &
     let mut next = standby::open(backups, next, &task, restore_step);
     let reseed_from = reseed::first_member(backups.cx, &task, restore_step);
     next.state.task = Some(Task { step, step_started: now, progress: String::new(), progress_at: now, ..task });
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         next.store(record);
         if let Some(first) = reseed_from {
             for name in down::left_out(backups.cx.world, backups.cx.record) {

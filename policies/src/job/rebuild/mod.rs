@@ -18,13 +18,13 @@ use crate::assess::rebuild::{active, is_awaited, most_unbuilt, stage};
 use crate::assess::recovery::repair_after_rebuild;
 use crate::assess::window;
 use crate::plan::{Plan, Rule};
-use crate::world::{Context, Outranked, World};
+use crate::world::{Context, ObservedState, Outranked};
 use protocol::coverage::is_scheduled;
 use protocol::id::{OperationId, PilotName};
 use protocol::job::{JobAssignment, JobKind, JobState};
 use protocol::maintenance::{RunRecord, RunState, Trigger};
 use protocol::rebuild::{REBUILD_PREFIX, RebuildStage, Target};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 
 /// For this many seconds after a rebuild, a member's report may still be from before it.
 const REPORT_LAG: u64 = 10;
@@ -65,11 +65,11 @@ pub(super) fn assignment(cx: &Context<'_>) -> Option<JobAssignment> {
     })
 }
 
-fn has_finished(world: &World, run: &RunRecord, name: &PilotName) -> bool {
+fn has_finished(world: &ObservedState, run: &RunRecord, name: &PilotName) -> bool {
     status(world, name, &run.job).is_some_and(|status| status.state == JobState::Done)
 }
 
-fn step(world: &World, run: &RunRecord, target: &Target, member: &PilotName) -> String {
+fn step(world: &ObservedState, run: &RunRecord, target: &Target, member: &PilotName) -> String {
     let step = describe(world, JobKind::Unknown, &run.job, member);
     let streaming = world.live_report(member).and_then(|report| report.database.streaming);
     match streaming.filter(|bytes| bytes.total > 0) {
@@ -108,7 +108,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
         } else {
             "the members report that this datacenter has been rebuilt"
         };
-        let change = |record: &mut ClusterRecord| {
+        let change = |record: &mut ClusterState| {
             record.jobs.change_rebuild(|rebuild| rebuild.stage = known);
             // The cluster state was lost, and with it whether the repair has finished.
             if known == Some(RebuildStage::Complete) && datacenters::has_others(world) {
@@ -122,7 +122,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
     }
     if recorded.repair_due && is_repaired(record) {
         let fact = "the repair after the rebuild has finished: clients can move to this datacenter";
-        let change = |record: &mut ClusterRecord| record.jobs.change_rebuild(|rebuild| rebuild.repair_due = false);
+        let change = |record: &mut ClusterState| record.jobs.change_rebuild(|rebuild| rebuild.repair_due = false);
         return cx.write(plan.clone(), change, Rule::RepairInTime, fact).map(Some);
     }
     Ok(None)
@@ -148,7 +148,7 @@ fn record_progress(cx: &Context<'_>, plan: &Plan, mut run: RunRecord) -> Result<
     run.done.insert(member.identity.clone());
     let all = record.members.len();
     let fact = format!("rebuild finished on {name} ({} of {all} members done)", all - left.len() + 1);
-    let change = |record: &mut ClusterRecord| record.jobs.change_rebuild(|rebuild| rebuild.run = Some(run));
+    let change = |record: &mut ClusterState| record.jobs.change_rebuild(|rebuild| rebuild.run = Some(run));
     cx.write(plan.clone(), change, Rule::JobRequested, fact).map(Some)
 }
 
@@ -168,12 +168,12 @@ fn repeat(cx: &Context<'_>, plan: &Plan, run: RunRecord) -> Result<Option<Plan>,
             "a member still lacks data: the rebuild visits all members again, and streams only what is missing"
         }
     };
-    let change = |record: &mut ClusterRecord| record.jobs.change_rebuild(|recorded| *recorded = rebuild);
+    let change = |record: &mut ClusterState| record.jobs.change_rebuild(|recorded| *recorded = rebuild);
     cx.write(plan.clone(), change, Rule::JobRequested, fact).map(Some)
 }
 
 /// Only a rebuild of everything makes the pods ready. The repair is ordered in the same write, so it cannot be lost.
-fn finish(world: &World, record: &mut ClusterRecord, run: RunRecord) {
+fn finish(world: &ObservedState, record: &mut ClusterState, run: RunRecord) {
     record.jobs.change_rebuild(|rebuild| {
         if is_whole(&run) && rebuild.stage.is_some() {
             rebuild.stage = Some(RebuildStage::Complete);
@@ -187,14 +187,14 @@ fn finish(world: &World, record: &mut ClusterRecord, run: RunRecord) {
     }
 }
 
-fn order_repair(world: &World, record: &mut ClusterRecord) {
+fn order_repair(world: &ObservedState, record: &mut ClusterState) {
     repair_after_rebuild(world, record);
     let is_owed = record.jobs.recovery().owed.is_some();
     record.jobs.change_rebuild(|rebuild| rebuild.repair_due = is_owed);
 }
 
 /// Once the owed repair has started, the recorded repair is always later than the rebuild. A scheduled one may leave out tables.
-fn is_repaired(record: &ClusterRecord) -> bool {
+fn is_repaired(record: &ClusterState) -> bool {
     let is_complete =
         |run: &RunRecord| run.state == RunState::Finished && run.scope.is_none() && !is_scheduled(&run.job);
     record.jobs.recovery().owed.is_none() && record.jobs.repair.as_ref().is_some_and(is_complete)

@@ -10,15 +10,15 @@ use crate::assess::{down, racks, regroup, rollout, spares, voters};
 use crate::guard::{self, Blocked, Check, defer_if, wait_if};
 use crate::operation::has_obeyed;
 use crate::plan::record::{record_refusal, refusal_is_recorded, with_voter, without_voter};
-use crate::plan::{Act, Decision, Plan, Rule, Verdict};
+use crate::plan::{Action, Decision, Plan, Rule, Verdict};
 use crate::reconcile::{expansion, members, pods};
-use crate::world::{Context, PodFacts, SetFacts, Size, World};
+use crate::world::{Context, ObservedState, PodFacts, SetFacts, Size};
 use humantime::format_duration;
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid, Voter};
-use protocol::internal::spares::{Spares, vacancies};
 use protocol::order::{OldData, OrderKind, OrderName};
-use protocol::record::{ClusterRecord, IntentKind, MemberRecord};
+use protocol::record::spares::{Spares, vacancies};
+use protocol::record::{ClusterState, IntentKind, MemberRecord};
 use protocol::report::Report;
 
 /// A pod that requests to join.
@@ -92,7 +92,7 @@ pub(crate) fn begin(cx: &Context<'_>, mut plan: Plan) -> Decision {
         match admission(cx, &wanted, name) {
             Admission::Skipped(blocked) => plan = blocked.explain(plan, name),
             Admission::OwnsData { claim, identity } => {
-                let change = |record: &mut ClusterRecord| {
+                let change = |record: &mut ClusterState| {
                     record
                         .members
                         .insert(name.clone(), MemberRecord { claim: claim.clone(), identity: identity.clone() });
@@ -240,7 +240,7 @@ fn old_data_is_not_needed(cx: &Context<'_>, name: &PilotName) -> Check {
 }
 
 /// The report and PVC of a pod that stays, if its pilot and the API agree on the PVC.
-fn current_report<'a>(world: &'a World, name: &PilotName) -> Result<(&'a Report, &'a Uid), Blocked> {
+fn current_report<'a>(world: &'a ObservedState, name: &PilotName) -> Result<(&'a Report, &'a Uid), Blocked> {
     let Some(report) = world.live_report(name) else {
         let why = match world.pods.get(name).and_then(|pod| pod.stuck.as_ref()) {
             Some(cause) => format!("its pilot has not reported: {cause}"),
@@ -279,7 +279,7 @@ fn voter_that_never_joined<'a>(cx: &Context<'a>, declared: &[PilotName]) -> Opti
 }
 
 /// Reports a member whose PVC is being deleted, or whose volume holds another host ID's data.
-fn note_volume_problems(plan: &mut Plan, world: &World, name: &PilotName, member: &MemberRecord) {
+fn note_volume_problems(plan: &mut Plan, world: &ObservedState, name: &PilotName, member: &MemberRecord) {
     let Some(report) = world.live_report(name) else { return };
     if let Some(why) = rollout::disk_would_go(world, name) {
         plan.note(Verdict::Refuse, name, Rule::UnknownDataStays, why);
@@ -312,7 +312,7 @@ fn unrecorded_host_id<'a>(cx: &Context<'_>, name: &PilotName, report: &'a Report
 }
 
 /// The decommission after which this database was never told to stop.
-fn unfinished_decommission<'a>(record: &'a ClusterRecord, report: &Report) -> Option<&'a OperationId> {
+fn unfinished_decommission<'a>(record: &'a ClusterState, report: &Report) -> Option<&'a OperationId> {
     let operation = &record.retired.get(report.database.identity.as_ref()?)?.operation;
     let still_runs =
         report.database.phase == DatabasePhase::Left && !has_obeyed(report, operation, OrderName::EndAfterLeave);
@@ -336,10 +336,10 @@ fn undo_scale_out(cx: &Context<'_>, plan: Plan, name: &PilotName, set: &SetFacts
         "{name} cannot join yet and would block the rollout through a PodDisruptionBudget: {why}; scale out again after the rollout"
     );
     if !refusal_is_recorded(cx.record, &message) {
-        let change = |record: &mut ClusterRecord| record_refusal(record, Rule::OneVersion, &message);
+        let change = |record: &mut ClusterState| record_refusal(record, Rule::OneVersion, &message);
         return cx.write(plan, change, Rule::OneVersion, message.clone());
     }
-    let act = Act::Scale(
+    let act = Action::Scale(
         set.object.target(cx.world.epoch)?,
         Size { now: size, wanted: size.min(size::held_by(cx.record, set)) },
     );

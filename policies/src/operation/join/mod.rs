@@ -19,7 +19,7 @@ use crate::reconcile::pods;
 use crate::world::Context;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid, Voter};
 use protocol::order::{OldData, OrderKind};
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use protocol::report::Report;
 use stage::{Stage, Withdrawal};
 
@@ -41,7 +41,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, joining: Joining<'_>) -> Dec
     let name = &joiner.name;
     match stage::stage(cx, joining) {
         Stage::Joined { identity, votes } => {
-            let change = |record: &mut ClusterRecord| {
+            let change = |record: &mut ClusterState| {
                 close_with_member(record, joiner, &identity);
                 recovery::after_join(cx.world, record, joining.operation, name);
                 if votes {
@@ -73,7 +73,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, joining: Joining<'_>) -> Dec
         }
         Stage::Unreachable => Ok(plan.wait(name, Rule::JoinByGrant, "the joining member's pilot has not reported")),
         Stage::Dead(identity) => {
-            let change = |record: &mut ClusterRecord| match &identity {
+            let change = |record: &mut ClusterState| match &identity {
                 Some(identity) => {
                     close_with_member(record, joiner, identity);
                     retire(record, name);
@@ -90,7 +90,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, joining: Joining<'_>) -> Dec
                 "holds that data: it is recorded as a member"
             };
             let fact = format!("host ID {identity} owns data in the cluster, and the volume of {name} {volume}");
-            let change = |record: &mut ClusterRecord| {
+            let change = |record: &mut ClusterState| {
                 // A member without data is replaced, which has its own repair.
                 if volume_is_empty {
                     close_with_member(record, joiner, &identity);
@@ -133,19 +133,19 @@ fn down_voter_in_the_way<'a>(cx: &Context<'a>) -> Option<&'a PilotName> {
 }
 
 /// Closes the join of a member that went down as it came to own data.
-fn close_interrupted(cx: &Context<'_>, record: &mut ClusterRecord, joiner: &Voter, identity: &DatabaseIdentity) {
+fn close_interrupted(cx: &Context<'_>, record: &mut ClusterState, joiner: &Voter, identity: &DatabaseIdentity) {
     close_with_member(record, joiner, identity);
     repair_after_join(cx.world, record, &joiner.name);
 }
 
 /// Closes the join and remembers its PVC. The member may only have been cut off, and its pilot may forget which cluster
 /// the data on that PVC belongs to.
-fn abandon(record: &mut ClusterRecord, joiner: &Voter) {
+fn abandon(record: &mut ClusterState, joiner: &Voter) {
     record.abandoned.insert(joiner.name.clone(), joiner.claim.clone());
     record.intent = None;
 }
 
-fn move_replacement(record: &mut ClusterRecord, name: &PilotName, claim: &Uid, replaces: &DatabaseIdentity) {
+fn move_replacement(record: &mut ClusterState, name: &PilotName, claim: &Uid, replaces: &DatabaseIdentity) {
     without_voter(record, name);
     if let Some(intent) = &mut record.intent {
         let joiner = Voter { name: name.clone(), claim: claim.clone() };

@@ -5,11 +5,11 @@ use crate::assess::peers::line_of;
 use crate::assess::upgrade;
 use crate::guard::Blocked;
 use crate::plan::Rule;
-use crate::world::World;
+use crate::world::ObservedState;
 use protocol::database::{RingStatus, VolumeState};
 use protocol::id::{DatabaseIdentity, Uid, Voter};
 use protocol::order::OldData;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::report::Report;
 use std::collections::BTreeSet;
 
@@ -19,8 +19,8 @@ use std::collections::BTreeSet;
 ///
 /// Data that may be needed lies there, or nobody has looked yet.
 pub(super) fn of_who_asks(
-    world: &World,
-    record: &ClusterRecord,
+    world: &ObservedState,
+    record: &ClusterState,
     report: &Report,
     claim: &Uid,
 ) -> Result<Option<OldData>, Blocked> {
@@ -61,8 +61,8 @@ pub(super) fn of_who_asks(
 ///
 /// What lies there may be a member's.
 pub(super) fn of_a_joiner(
-    world: &World,
-    record: &ClusterRecord,
+    world: &ObservedState,
+    record: &ClusterState,
     joining: Joining<'_>,
     report: &Report,
     mut strange: BTreeSet<(DatabaseIdentity, RingStatus)>,
@@ -111,7 +111,7 @@ pub(super) fn of_a_joiner(
 }
 
 /// Another pilot has this identity's data, or runs it: it is not what lies on the joiner's claim.
-fn is_elsewhere(world: &World, joiner: &Voter, identity: &DatabaseIdentity) -> bool {
+fn is_elsewhere(world: &ObservedState, joiner: &Voter, identity: &DatabaseIdentity) -> bool {
     let has = |report: &Report| {
         report.database.identity.as_ref() == Some(identity)
             || matches!(&report.database.volume, Some(VolumeState::Holds(found)) if found == identity)
@@ -121,7 +121,12 @@ fn is_elsewhere(world: &World, joiner: &Voter, identity: &DatabaseIdentity) -> b
 
 /// Data of this very cluster whose identity is no member's under any name, and which no member sees in the ring. That
 /// all members are asked is certain only together with the check that all of them serve, before the join begins.
-fn never_was_a_member(world: &World, record: &ClusterRecord, report: &Report, identity: &DatabaseIdentity) -> bool {
+fn never_was_a_member(
+    world: &ObservedState,
+    record: &ClusterState,
+    report: &Report,
+    identity: &DatabaseIdentity,
+) -> bool {
     report.about.cluster.as_ref() == Some(&record.cluster)
         && !record.members.values().any(|m| m.identity == *identity)
         && record.members.keys().all(|member| {
@@ -135,7 +140,7 @@ fn never_was_a_member(world: &World, record: &ClusterRecord, report: &Report, id
 /// Whether what lies on this claim is this cluster's and no member's, although nobody can say whose it was: its join was given up, or
 /// its member has left. Where the pilot has lost all of its memory, only that either happened on this very claim tells whose cluster
 /// that was. (Simulator, seed 204 with two hours of faults)
-fn is_of_no_member(record: &ClusterRecord, report: &Report, claim: &Uid) -> bool {
+fn is_of_no_member(record: &ClusterState, report: &Report, claim: &Uid) -> bool {
     let mut here = record.retired.values().map(|retired| &retired.claim).chain(record.abandoned.values());
     let ours = match &report.about.cluster {
         Some(cluster) => *cluster == record.cluster,

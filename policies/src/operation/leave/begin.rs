@@ -8,7 +8,7 @@ use crate::guard::{self, Blocked, Check, Guard, scale_in};
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::Context;
 use protocol::id::{PilotName, Voter};
-use protocol::record::{ClusterRecord, IntentKind, MemberRecord};
+use protocol::record::{ClusterState, IntentKind, MemberRecord};
 
 /// Checked before a decommission is opened. A failure of [`scale_in::may_start`] is reported first.
 const GUARDS: &[Guard] = &[
@@ -56,7 +56,7 @@ fn no_remaining_member_terminating(cx: &Context<'_>) -> Check {
 
 /// The cluster state without the members whose pods were already scaled away. The operation has to be opened to bring
 /// them back, so it cannot wait for them. They are checked again before the grant.
-fn without_deleted_pods(cx: &Context<'_>) -> ClusterRecord {
+fn without_deleted_pods(cx: &Context<'_>) -> ClusterState {
     let mut record = cx.record.clone();
     record.members.retain(|name, _| !without_pod_beyond_the_size(cx.world, name));
     record

@@ -18,7 +18,7 @@ use crate::world::Context;
 use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, PilotName, Voter};
 use protocol::order::OrderKind;
-use protocol::record::{ClusterRecord, Intent, IntentKind, Retirement};
+use protocol::record::{ClusterState, Intent, IntentKind, Retirement};
 use stage::Stage;
 
 /// An open decommission.
@@ -50,7 +50,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, leaving: Leaving<'_>) -> Dec
             Ok(plan.wait(name, rule, format!("the decommission is on hold: {why}")))
         }
         Stage::Postponed(Blocked { rule, why, .. }) => {
-            let change = |record: &mut ClusterRecord| {
+            let change = |record: &mut ClusterState| {
                 record.intent = None;
                 if granted {
                     cleanup::invalidate(record);
@@ -72,7 +72,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, leaving: Leaving<'_>) -> Dec
             if let Some(count @ 1..) = cx.world.health(name).and_then(|health| health.running_transactions) {
                 fact.push_str(&format!(", although {count} of its clients have not finished"));
             }
-            let change = |record: &mut ClusterRecord| {
+            let change = |record: &mut ClusterState| {
                 grant(record);
                 old_data::record_decommission(record, identity, is_in_step(cx, name));
             };
@@ -131,13 +131,13 @@ fn is_in_step(cx: &Context<'_>, name: &PilotName) -> bool {
     serves && cx.world.admin(name).is_none_or(|report| report.diverged.is_none())
 }
 
-fn grant(record: &mut ClusterRecord) {
+fn grant(record: &mut ClusterState) {
     if let Some(Intent { kind: IntentKind::Leave { granted, .. }, .. }) = &mut record.intent {
         *granted = true;
     }
 }
 
-fn retire(record: &mut ClusterRecord, leaving: Leaving<'_>) {
+fn retire(record: &mut ClusterState, leaving: Leaving<'_>) {
     let Voter { name, claim } = leaving.leaver;
     let retirement =
         Retirement { name: name.clone(), claim: claim.clone(), operation: leaving.intent.operation.clone() };

@@ -6,7 +6,7 @@ use crate::assess::upgrade;
 use crate::world::Context;
 use protocol::id::{OperationId, PilotName};
 use protocol::primary::RoleLabel;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use protocol::regroup::{Holdings, RegroupRecord};
 use sha2::{Digest, Sha256};
 use std::cmp::Reverse;
@@ -56,7 +56,7 @@ pub(super) fn choose<'a>(cx: &Context<'_>, state: &RegroupRecord, present: &[Par
 }
 
 /// The name that approves starting from this member, although it lacks transactions of others.
-pub(super) fn approval(record: &ClusterRecord, name: &PilotName) -> OperationId {
+pub(super) fn approval(record: &ClusterState, name: &PilotName) -> OperationId {
     record.name_operation("regroup-from", name)
 }
 

@@ -10,7 +10,7 @@ use crate::plan::condition::GROUP_DOWN;
 use crate::plan::{Plan, Rule, Verdict};
 use crate::world::Context;
 use protocol::id::Voter;
-use protocol::record::{Approval, ClusterRecord, Condition};
+use protocol::record::{Approval, ClusterState, Condition};
 
 /// Names the members that the group waits for. Members that are only starting raise no condition.
 pub(super) fn report_missing<L>(cx: &Context<'_, L>, plan: &mut Plan, attendance: &Attendance<'_>) -> Next {
@@ -90,7 +90,7 @@ pub(super) fn report_fork(cx: &Context<'_>, plan: &mut Plan, candidates: &[Candi
 }
 
 /// Reports the database's error, if the start of this generation has failed. The condition stays until a group runs.
-pub(super) fn report_failed_start(record: &mut ClusterRecord, generation: u32, attendance: &Attendance<'_>) {
+pub(super) fn report_failed_start(record: &mut ClusterState, generation: u32, attendance: &Attendance<'_>) {
     let mut tried = attendance.present.iter().filter(|member| member.last_generation() == generation);
     let Some((name, error)) = tried.find_map(|member| Some((member.name, member.report.failure.as_ref()?))) else {
         return;
@@ -104,12 +104,12 @@ pub(super) fn report_failed_start(record: &mut ClusterRecord, generation: u32, a
 }
 
 /// Whether the condition is the one of [`report_failed_start`].
-pub(super) fn start_has_failed(record: &ClusterRecord) -> bool {
+pub(super) fn start_has_failed(record: &ClusterState) -> bool {
     record.condition(GROUP_DOWN.name).is_some_and(|condition| condition.reason == RULE.word())
 }
 
 /// Clears the condition if it waits for members or for an approval.
-pub(super) fn withdraw_request(record: &mut ClusterRecord) {
+pub(super) fn withdraw_request(record: &mut ClusterState) {
     if !start_has_failed(record) {
         GROUP_DOWN.withdraw(record);
     }

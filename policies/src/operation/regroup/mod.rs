@@ -16,7 +16,7 @@ use crate::world::{Context, Outranked};
 use choice::Choice;
 use protocol::id::{OperationId, PilotName};
 use protocol::named_call::NamedCall;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::regroup::{FirstMember, Group, Regroup, RegroupRecord, Standing};
 use protocol::report::OperationReport;
 use protocol::stale;
@@ -50,7 +50,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Next {
     plan.operation = Some(describe(cx, generation, open));
     if let Some(why) = doubt(cx, generation, open, &attendance) {
         let fact = format!("abandoning generation {generation} of the group: {why}");
-        let change = |record: &mut ClusterRecord| {
+        let change = |record: &mut ClusterState| {
             RegroupRecord::change(record, |state| state.open = None);
             condition::report_failed_start(record, generation, &attendance);
         };
@@ -90,7 +90,7 @@ fn finish(cx: &Context<'_>, plan: &Plan, state: &RegroupRecord, group: Group) ->
     if is_recorded && cx.record.condition(GROUP_DOWN.name).is_none() {
         return Ok(None);
     }
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         GROUP_DOWN.withdraw(record);
         RegroupRecord::change(record, |state| {
             state.generation = state.generation.max(group.generation);
@@ -116,7 +116,7 @@ fn begin(cx: &Context<'_>, plan: &mut Plan, attendance: &Attendance<'_>) -> Next
     let Some(witness) = departures::witness(cx.record, attendance) else {
         return begin_if_approved(cx, plan, attendance);
     };
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         open(record, generation, Regroup::default());
         RegroupRecord::change(record, |state| state.lineage = witness.report.last.map(|group| group.lineage));
     };
@@ -143,7 +143,7 @@ fn begin_if_approved(cx: &Context<'_>, plan: &mut Plan, attendance: &Attendance<
     let stale = stale::members(record);
     let lost: Vec<Lost<'_>> =
         loss::all_lost(world, record).filter(|lost| !stale.contains(&lost.member.identity)).collect();
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         open(record, generation, regroup);
         // The approval stays on its PVC, and must not count for a later outage.
         record.next_operation += 1;
@@ -165,7 +165,7 @@ fn next_generation(cx: &Context<'_>) -> u32 {
     highest.saturating_add(1)
 }
 
-fn open(record: &mut ClusterRecord, generation: u32, regroup: Regroup) {
+fn open(record: &mut ClusterState, generation: u32, regroup: Regroup) {
     condition::withdraw_request(record);
     RegroupRecord::change(record, |state| {
         state.generation = generation;
@@ -174,7 +174,7 @@ fn open(record: &mut ClusterRecord, generation: u32, regroup: Regroup) {
 }
 
 /// Retires the members whose data is lost. They are replaced once the group runs.
-fn give_up(record: &mut ClusterRecord, lost: &[Lost<'_>], approval: &OperationId) {
+fn give_up(record: &mut ClusterState, lost: &[Lost<'_>], approval: &OperationId) {
     if lost.is_empty() {
         return;
     }
@@ -272,7 +272,7 @@ fn compare(
 }
 
 fn record_first(cx: &Context<'_>, plan: &Plan, first: &choice::Candidate<'_>, loses_data: bool, fact: String) -> Next {
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         condition::withdraw_request(record);
         RegroupRecord::change(record, |state| {
             state.gave_up_data |= loses_data;

@@ -13,11 +13,11 @@ use crate::plan::record::DATA_LOST;
 use crate::plan::{Decision, Plan, Rule, Verdict};
 use crate::reconcile::absence::for_people;
 use crate::world::wording::Wording;
-use crate::world::{Context, Observed, World};
+use crate::world::{Context, Observed, ObservedState};
 use protocol::database::VolumeState;
 use protocol::id::{OperationId, PilotName};
 use protocol::order::OrderName;
-use protocol::record::{Approval, ClusterRecord, Condition, IntentKind, Missed};
+use protocol::record::{Approval, ClusterState, Condition, IntentKind, Missed};
 
 /// Sets the condition for these lost members. Does nothing if there are none.
 pub(super) fn report<L>(cx: &Context<'_, L>, plan: Plan, lost: &[Lost<'_>]) -> Decision {
@@ -88,7 +88,7 @@ pub(super) fn report<L>(cx: &Context<'_, L>, plan: Plan, lost: &[Lost<'_>]) -> D
 }
 
 /// What an approval gives up.
-fn only_copies_warning(record: &ClusterRecord) -> String {
+fn only_copies_warning(record: &ClusterState) -> String {
     let at_risk = OnlyCopies::of(record);
     if at_risk.is_empty() {
         return String::new();
@@ -225,7 +225,7 @@ fn report_long_absence<L>(
 
 /// Asks for a cleanup before a member is removed by hand. That hands token ranges to the remaining members, as a
 /// decommission does, and no pilot can hold it back.
-fn cleanup_hint(world: &Observed<'_>, record: &ClusterRecord, lost: &[Lost<'_>]) -> String {
+fn cleanup_hint(world: &Observed<'_>, record: &ClusterState, lost: &[Lost<'_>]) -> String {
     let survives = |name: &&PilotName| !lost.iter().any(|lost| lost.name == *name);
     let stale: Vec<&str> =
         cleanup::pending(world, record).into_iter().filter(survives).map(PilotName::as_str).collect();
@@ -238,7 +238,7 @@ fn cleanup_hint(world: &Observed<'_>, record: &ClusterRecord, lost: &[Lost<'_>])
 }
 
 /// Explains how to end a running decommission, which cannot finish because it streams to every other member.
-fn blocked_decommission_hint(world: &World, record: &ClusterRecord) -> String {
+fn blocked_decommission_hint(world: &ObservedState, record: &ClusterState) -> String {
     let leaver = running_decommission(world, record).filter(|_| !world.capabilities.rebalances_itself);
     leaver.map_or_else(String::new, |leaver| {
         format!(
@@ -249,7 +249,7 @@ fn blocked_decommission_hint(world: &World, record: &ClusterRecord) -> String {
 }
 
 /// The member that has begun to decommission. It can stay a member only in a new pod.
-fn running_decommission<'a>(world: &World, record: &'a ClusterRecord) -> Option<&'a PilotName> {
+fn running_decommission<'a>(world: &ObservedState, record: &'a ClusterState) -> Option<&'a PilotName> {
     let intent = record.intent.as_ref()?;
     match &intent.kind {
         IntentKind::Leave { leaver, .. } => {
@@ -292,7 +292,7 @@ pub(super) fn clear(cx: &Context<'_>, plan: Plan) -> Decision {
         return Ok(plan);
     }
     // Approvals and repairs for this loss must not count for a later one.
-    let change = |r: &mut ClusterRecord| {
+    let change = |r: &mut ClusterState| {
         r.next_operation += 1;
         r.say_no_more(DATA_LOST);
     };

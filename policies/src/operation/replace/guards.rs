@@ -10,7 +10,7 @@ use crate::guard::{self, Blocked, Check, Guard, wait_if};
 use crate::job::repair;
 use crate::plan::Rule;
 use crate::world::Context;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 
 /// The lost members and the rest of the cluster.
 struct Replacement<'a> {
@@ -18,7 +18,7 @@ struct Replacement<'a> {
     first: &'a Lost<'a>,
     lost: &'a [Lost<'a>],
     /// The cluster state without the lost members.
-    survivors: ClusterRecord,
+    survivors: ClusterState,
 }
 
 /// Checked before members are declared lost.

@@ -22,9 +22,9 @@ use crate::guard::{self, Blocked};
 use crate::plan::record::{DATA_LOST, open, without_voter};
 use crate::plan::{Decision, Plan, Rule, Verdict};
 use crate::reconcile::absence;
-use crate::world::{Context, Outranked, World};
+use crate::world::{Context, ObservedState, Outranked};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid, Voter};
-use protocol::record::{ClusterRecord, IntentKind, Retirement};
+use protocol::record::{ClusterState, IntentKind, Retirement};
 
 /// Where the replacement of one or more lost members stands.
 enum Stage<'a> {
@@ -117,7 +117,7 @@ fn advance(cx: &Context<'_>, plan: Plan, lost: &[Lost<'_>]) -> Decision {
                 "all other members are serving and see {} down: starting {approved}",
                 loss::names(lost, " and ")
             );
-            let change = |record: &mut ClusterRecord| {
+            let change = |record: &mut ClusterState| {
                 declare_lost(record, lost, &approved);
                 match &record.intent {
                     None => {
@@ -152,13 +152,13 @@ fn stage<'a>(cx: &Context<'_>, first: &Lost<'_>, lost: &'a [Lost<'a>]) -> Stage<
     }
 }
 
-fn approved_for_old_data<'a>(record: &ClusterRecord, lost: &'a [Lost<'a>]) -> Option<&'a Lost<'a>> {
+fn approved_for_old_data<'a>(record: &ClusterState, lost: &'a [Lost<'a>]) -> Option<&'a Lost<'a>> {
     lost.iter()
         .find(|lost| lost.outlived.is_some() && lost.claim.approved == Some(approval::start_operation(record, lost)))
 }
 
 fn allow_old_data<L>(cx: &Context<'_, L>, plan: Plan, lost: &Lost<'_>) -> Decision {
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         if let Some(missed) = record.missed.remove(&lost.member.identity) {
             absence::repair_if_needed(cx.world, record, lost.name, missed);
         }
@@ -169,7 +169,7 @@ fn allow_old_data<L>(cx: &Context<'_, L>, plan: Plan, lost: &Lost<'_>) -> Decisi
 }
 
 /// Retires all lost members at once, because none of them would serve while another is replaced.
-pub(super) fn declare_lost(record: &mut ClusterRecord, lost: &[Lost<'_>], operation: &OperationId) {
+pub(super) fn declare_lost(record: &mut ClusterState, lost: &[Lost<'_>], operation: &OperationId) {
     for lost in lost {
         let Lost { name, member, .. } = *lost;
         record.members.remove(name);
@@ -200,8 +200,8 @@ fn begin_next(cx: &Context<'_>, plan: Plan, name: &PilotName, identity: &Databas
 }
 
 fn open_replacement(
-    record: &mut ClusterRecord,
-    world: &World,
+    record: &mut ClusterState,
+    world: &ObservedState,
     name: &PilotName,
     identity: &DatabaseIdentity,
     claim: &Uid,

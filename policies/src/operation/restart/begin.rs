@@ -13,8 +13,8 @@ use crate::plan::{self, Decision, Plan, Rule};
 use crate::world::Context;
 use humantime::format_duration;
 use protocol::id::Voter;
-use protocol::internal::rack_restart::RackRestart;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::rack_restart::RackRestart;
+use protocol::record::{ClusterState, IntentKind};
 
 type RestartGuard = fn(&Context<'_>, &Outdated<'_>) -> Check;
 
@@ -87,7 +87,7 @@ fn open_restart(cx: &Context<'_>, plan: Plan, next: &Outdated<'_>) -> Decision {
         }
         Company::Rack { name: rack, pods } => {
             let fact = format!("restarting {name} and {} more of rack {rack}{cause}", pods.len());
-            let open = |record: &mut ClusterRecord| {
+            let open = |record: &mut ClusterState| {
                 plan::record::open(record, cx.world, kind);
                 if let Some(operation) = record.intent.as_ref().map(|intent| intent.operation.clone()) {
                     RackRestart { operation, rack, pods }.store(record);

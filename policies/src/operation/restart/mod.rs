@@ -14,13 +14,13 @@ pub(crate) use begin::{begin, begin_if_unavailable};
 use super::{admin, hand_over};
 use crate::assess::peers;
 use crate::guard::{Blocked, Check};
-use crate::plan::{Act, Decision, Plan, Rule};
+use crate::plan::{Action, Decision, Plan, Rule};
 use crate::policy::Limits;
 use crate::reconcile::{pods, sidecar};
-use crate::world::{Context, DatabaseFacts, Observed, PodFacts, World};
+use crate::world::{Context, DatabaseFacts, Observed, ObservedState, PodFacts};
 use protocol::id::{PilotName, Uid};
-use protocol::internal::rack_restart::RackRestart;
-use protocol::record::{ClusterRecord, Intent, IntentKind};
+use protocol::record::rack_restart::RackRestart;
+use protocol::record::{ClusterState, Intent, IntentKind};
 use stage::Stage;
 use std::collections::BTreeSet;
 
@@ -59,7 +59,7 @@ pub(crate) fn advance(cx: &Context<'_>, mut plan: Plan, name: &PilotName, old: &
         Stage::HandingOver(progress) => Ok(hand_over::advance(cx, plan, name, progress, Rule::RollInBudget)),
         Stage::NotPrepared => Ok(admin::prepare_restart(cx, plan, name)),
         Stage::ReadyToEvict(pod) => {
-            let act = Act::Evict(pod.object.target(cx.world.epoch)?);
+            let act = Action::Evict(pod.object.target(cx.world.epoch)?);
             Ok(plan.act(act, name, Rule::RollInBudget, "evicting its pod to apply the new pod template"))
         }
         Stage::OldPodTerminating => Ok(plan.wait(name, Rule::RollInBudget, "waiting for its old pod to terminate")),
@@ -96,7 +96,7 @@ pub(crate) fn advance(cx: &Context<'_>, mut plan: Plan, name: &PilotName, old: &
 }
 
 /// The number of pods that the pilots have yet to restart, or to give a new pilot image.
-pub fn pods_to_update(world: &World, database: &DatabaseFacts, limits: Limits) -> usize {
+pub fn pods_to_update(world: &ObservedState, database: &DatabaseFacts, limits: Limits) -> usize {
     let Some(facts) = &world.record else { return 0 };
     let world = &Observed::new(world, database);
     let outdated = order::outdated(&Context::new(limits, world, facts));
@@ -106,7 +106,7 @@ pub fn pods_to_update(world: &World, database: &DatabaseFacts, limits: Limits) -
 }
 
 /// Makes this the pod that the open restart evicts.
-fn retarget(record: &mut ClusterRecord, uid: &Uid) {
+fn retarget(record: &mut ClusterState, uid: &Uid) {
     if let Some(Intent { kind: IntentKind::Restart { pod, .. }, .. }) = &mut record.intent {
         pod.clone_from(uid);
     }

@@ -11,14 +11,14 @@ use crate::assess::rack_restart::{awaits_budget, has_failed, placement, pod_to_e
 use crate::assess::{rollout, upgrade, upgrade_pause};
 use crate::guard::{self, Blocked, Check, budget, wait_if};
 use crate::operation::admin;
-use crate::plan::{Act, Decision, Plan, Rule};
+use crate::plan::{Action, Decision, Plan, Rule};
 use crate::policy::rollout_unit::rolls_by_rack;
 use crate::reconcile::pods;
 use crate::world::{Context, Outranked, PodFacts};
 use protocol::database::DatabasePhase;
 use protocol::id::{PilotName, Uid, Voter};
-use protocol::internal::rack_restart::RackRestart;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::rack_restart::RackRestart;
+use protocol::record::{ClusterState, IntentKind};
 use std::collections::BTreeMap;
 
 /// The most members in one restart. Each eviction costs the coordinator about twenty requests to the Kubernetes API.
@@ -222,12 +222,12 @@ fn evict(cx: &Context<'_>, plan: Plan, name: &PilotName, pod: &PodFacts, rack: &
         return Ok(admin::prepare_restart(cx, plan, name));
     }
     let fact = format!("evicting its pod together with the others of rack {}", rack.rack);
-    Ok(plan.act(Act::Evict(pod.object.target(world.epoch)?), name, Rule::RollInBudget, fact))
+    Ok(plan.act(Action::Evict(pod.object.target(world.epoch)?), name, Rule::RollInBudget, fact))
 }
 
 /// Makes the operation name this member. The one that it has named so far stays in the rack.
 fn turn_to(cx: &Context<'_>, plan: &Plan, rack: &RackRestart, name: &PilotName) -> Decision {
-    let swap = |record: &mut ClusterRecord| {
+    let swap = |record: &mut ClusterState| {
         let mut rack = rack.clone();
         let (Some(old), Some(known)) = (rack.pods.remove(name), record.members.get(name)) else { return };
         let next = Voter { name: name.clone(), claim: known.claim.clone() };
@@ -249,7 +249,7 @@ pub(super) fn close(cx: &Context<'_>, plan: Plan, mut rack: RackRestart) -> Deci
         rack.pods.len() + 1
     );
     rack.pods.clear();
-    let close = |record: &mut ClusterRecord| {
+    let close = |record: &mut ClusterState| {
         record.intent = None;
         rack.store(record);
     };

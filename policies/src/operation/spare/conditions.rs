@@ -8,7 +8,7 @@ use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
 use humantime::format_duration;
 use protocol::id::PilotName;
-use protocol::internal::spares::{Spares, vacancies};
+use protocol::record::spares::{Spares, vacancies};
 use std::time::Duration;
 
 /// A condition describes at most this many pods.

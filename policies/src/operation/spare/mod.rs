@@ -16,8 +16,8 @@ use crate::assess::{down, primary, size};
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::{Context, Outranked, spares};
 use protocol::id::PilotName;
-use protocol::internal::spares::{Spare, Spares};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::record::spares::{Spare, Spares};
 use stage::Stage;
 
 const RULE: Rule = Rule::ReplaceFromCopies;
@@ -28,7 +28,7 @@ pub(crate) fn give_up(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
     let surplus = spares.0.keys().find_map(|name| Some((name.clone(), why_not_needed(cx, &spares, name)?)));
     let Some((name, why)) = surplus else { return Ok(None) };
     spares.0.remove(&name);
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         spares.store(record);
         // The repair for this takeover must not count for a later one.
         record.next_operation += u64::from(take_over(cx.world));

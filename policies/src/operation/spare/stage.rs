@@ -6,8 +6,8 @@ use crate::database::Replacement;
 use crate::guard;
 use crate::world::{Context, spares};
 use protocol::id::PilotName;
-use protocol::internal::spares::{Spares, vacancies};
 use protocol::record::IntentKind;
+use protocol::record::spares::{Spares, vacancies};
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -13,15 +13,15 @@ use crate::guard::{self, Blocked};
 use crate::operation::{join, replace};
 use crate::plan::record::open;
 use crate::plan::retirement::retire;
-use crate::plan::{Act, Decision, Plan};
+use crate::plan::{Action, Decision, Plan};
 use crate::reconcile::pods;
 use crate::world::{Context, Outranked};
 use protocol::database::DatabasePhase;
 use protocol::id::{PilotName, Voter};
-use protocol::internal::spares::{GatedMembers, Spares, vacancies};
-use protocol::internal::start_gate::CLOSES_WITHIN;
 use protocol::job::JobKind;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::launcher::start_gate::CLOSES_WITHIN;
+use protocol::record::spares::{GatedMembers, Spares, vacancies};
+use protocol::record::{ClusterState, IntentKind};
 
 /// A pod of the same StatefulSet that has returned, or else the first above the wanted size that has no member.
 pub(super) fn choose_pod(cx: &Context<'_>, name: &PilotName) -> Option<PilotName> {
@@ -74,7 +74,7 @@ pub(crate) fn begin(cx: &Context<'_>, plan: Plan) -> Decision {
         dead.name
     );
     let kind = IntentKind::Replace { joiner: Voter { name: spare, claim }, identity: dead.member.identity.clone() };
-    let change = |record: &mut ClusterRecord| {
+    let change = |record: &mut ClusterState| {
         retire(record, dead.name);
         open(record, cx.world, kind);
     };
@@ -114,7 +114,7 @@ pub(crate) fn interrupt_join(cx: &Context<'_>, plan: &Plan) -> Result<Option<Pla
         return pods::stamp_pod(plan.clone(), world, name, pod).map(Some);
     }
     let fact = format!("evicting its pod: it joins again once a spare has taken over from {}", dead.name);
-    Ok(Some(plan.clone().act(Act::Evict(pod.object.target(world.epoch)?), name, RULE, fact)))
+    Ok(Some(plan.clone().act(Action::Evict(pod.object.target(world.epoch)?), name, RULE, fact)))
 }
 
 /// Orders a repair if the retired server is up during the takeover. It may then acknowledge writes that the spare does not get.

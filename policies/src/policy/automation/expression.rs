@@ -13,7 +13,7 @@ use cel::common::ast::{CallExpr, Expr, IdedExpr, LiteralValue, operators as op};
 use cel::parser::PrattParser;
 use cel::{Context, Value};
 use protocol::admin::AdminReports;
-use protocol::internal::health::HealthReports;
+use protocol::health::HealthReports;
 use std::fmt;
 
 /// The longest expression.

@@ -2,12 +2,12 @@
 
 mod expression;
 mod facts;
-pub(crate) mod measure;
+pub mod measure;
 mod range;
-pub(crate) mod rule;
-pub(crate) mod sample;
-pub(crate) mod short_forms;
-pub(crate) mod timers;
+pub mod rule;
+pub mod sample;
+pub mod short_forms;
+pub mod timers;
 
 pub use expression::{Expression, ExpressionError, MAX_EXPRESSION_BYTES};
 pub use facts::reference as facts_reference;

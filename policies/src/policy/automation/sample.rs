@@ -3,10 +3,10 @@
 use super::measure::Measure;
 use protocol::admin::{AdminReport, AdminReports, MemberRole};
 use protocol::database::DatabasePhase;
+use protocol::health::HealthReports;
 use protocol::id::PilotName;
-use protocol::internal::Readings;
-use protocol::internal::health::HealthReports;
 use protocol::report::DatabaseReport;
+use protocol::scaling::Readings;
 use std::collections::BTreeMap;
 
 /// Every member, with its report if its pilot is reachable.

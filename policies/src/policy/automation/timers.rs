@@ -4,7 +4,7 @@ use super::rule::{ScaleRule, Truth};
 use super::sample::Sample;
 use super::{Members, PolicyRule};
 use protocol::admin::AdminReports;
-use protocol::internal::health::HealthReports;
+use protocol::health::HealthReports;
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
 

@@ -9,7 +9,7 @@ use protocol::admin::AdminReport;
 use protocol::datacenter::{DatacenterReport, NodeCounts, OtherDatacenter};
 
 /// What all members report if datacenter `old` has these nodes.
-fn beside(world: &World, nodes: NodeCounts) -> DatabaseFacts {
+fn beside(world: &ObservedState, nodes: NodeCounts) -> DatabaseFacts {
     let mut report = DatacenterReport::default();
     report.others.push(OtherDatacenter::new("old", true, nodes));
     let mut admin = AdminReport::default();
@@ -22,11 +22,11 @@ fn beside(world: &World, nodes: NodeCounts) -> DatabaseFacts {
 }
 
 /// Applies the coordinator's writes, and returns the unfinished job.
-fn job_beside(world: &mut World, nodes: NodeCounts) -> JobAssignment {
+fn job_beside(world: &mut ObservedState, nodes: NodeCounts) -> JobAssignment {
     let facts = beside(world, nodes);
     for _ in 0..10 {
         let plan = decide_with(world, &facts, LIMITS, world.record.as_ref().expect("formed")).expect("coordinates");
-        let Some(Act::WriteRecord(_, new)) = plan.act else { break };
+        let Some(Action::WriteRecord(_, new)) = plan.act else { break };
         let stored = world.record.as_mut().expect("formed");
         stored.record = *new;
         stored.object.version.0.push('1');
@@ -34,7 +34,7 @@ fn job_beside(world: &mut World, nodes: NodeCounts) -> JobAssignment {
     assignment_with(world, &facts, LIMITS, &world.record.as_ref().expect("formed").record).expect("unfinished")
 }
 
-fn repairing_alone() -> World {
+fn repairing_alone() -> ObservedState {
     let mut world = cluster(3, "repair: { schedule: '0 3 * * MON' }");
     at(&mut world, 3 * HOUR);
     reports(&mut world, JobState::Done);

@@ -10,11 +10,11 @@ use serde_json::{Value, json};
 const GI: u64 = 1 << 30;
 
 fn patch(plan: Plan) -> Option<(String, Value)> {
-    let Some(Act::Correct(owned, _, patch)) = plan.act else { return None };
+    let Some(Action::Correct(owned, _, patch)) = plan.act else { return None };
     Some((owned.to_string(), patch["spec"].clone()))
 }
 
-fn sized(world: &mut World, ordinal: u32, requested: u64, capacity: u64) {
+fn sized(world: &mut ObservedState, ordinal: u32, requested: u64, capacity: u64) {
     world.claims.get_mut(&name(ordinal)).expect("a PVC").size =
         Some(ClaimSize { requested: requested * GI, capacity: capacity * GI });
 }
@@ -31,7 +31,7 @@ fn pause_stops_operations_jobs_and_drift_correction_until_it_ends() {
     world.drift.insert(Owned::Service("c".to_owned()), Drift::Missing(json!({})));
     assert!(waits_for(&plan(&world), Rule::Paused));
     assert_eq!(without_majority(&world).map(|plan| plan.act), Ok(None));
-    assert!(matches!(request(&mut world, "pause", "false").act, Some(Act::Evict(_))));
+    assert!(matches!(request(&mut world, "pause", "false").act, Some(Action::Evict(_))));
     assert_eq!(condition(&world, PAUSED), None);
 }
 
@@ -44,7 +44,7 @@ fn paused_cluster_gets_the_limit_that_the_chart_leaves_out() {
     world.drift.insert(Owned::Budget("c".to_owned()), drift);
     assert_eq!(plan(&world).act, None);
     world.set.requests.insert("members".to_owned(), "3".to_owned());
-    assert!(matches!(plan(&world).act, Some(Act::Correct(Owned::Budget(_), ..))));
+    assert!(matches!(plan(&world).act, Some(Action::Correct(Owned::Budget(_), ..))));
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn smaller_pvcs_are_expanded_and_a_refusal_is_reported() {
 }
 
 /// The PVC of c-1 requests 20Gi and has 10Gi.
-fn expanding(stage: ExpansionStage) -> World {
+fn expanding(stage: ExpansionStage) -> ObservedState {
     let mut world = cluster(3, "");
     world.set.storage = Some(20 * GI);
     [(0, 20), (1, 10), (2, 20)].into_iter().for_each(|(ordinal, capacity)| sized(&mut world, ordinal, 20, capacity));

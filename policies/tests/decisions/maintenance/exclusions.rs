@@ -10,13 +10,13 @@ fn weekly(settings: &str) -> String {
     format!("repair: {{ schedule: '0 3 * * MON', {settings} }}")
 }
 
-fn set_policy(world: &mut World, settings: &str) {
+fn set_policy(world: &mut ObservedState, settings: &str) {
     world.policy = Arc::new(policy(&weekly(settings)).expect("a valid policy"));
     reconcile(world);
 }
 
 /// A cluster whose first scheduled repair has just started. `shop.samples` is a time-window table.
-fn repairing(settings: &str) -> World {
+fn repairing(settings: &str) -> ObservedState {
     let mut world = cluster(3, &weekly(settings));
     let table = |name: &str, time_window| (name.to_owned(), TableFacts::new(864_000, time_window).pack());
     let tables = [table("logs.lines", false), table("shop.items", false), table("shop.samples", true)];
@@ -26,7 +26,7 @@ fn repairing(settings: &str) -> World {
 }
 
 /// The last repair of `logs.lines`, `shop.items` and `shop.samples`.
-fn times(world: &mut World) -> [Option<u64>; 3] {
+fn times(world: &mut ObservedState) -> [Option<u64>; 3] {
     let jobs = &record(world).jobs;
     ["logs.lines", "shop.items", "shop.samples"].map(|table| jobs.left_out().last_repair(&jobs.repaired, table))
 }

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::voters::Cluster;
+use policies::assess::only_copies::OnlyCopies;
 use policies::database::DatabaseTraits;
-use policies::internal::OnlyCopies;
 use policies::job::cleanup::outstanding;
 use policies::world::DatabaseFacts;
 use protocol::factors::RecordedFactors;

@@ -15,9 +15,9 @@ use crate::world::*;
 use policies::job::assignment;
 use policies::job::cleanup::new_record;
 use policies::plan::condition::ConditionType;
-use policies::plan::{Act, Plan};
+use policies::plan::{Action, Plan};
 use policies::policy::Policy;
-use policies::world::World;
+use policies::world::ObservedState;
 use protocol::job::{JobAssignment, JobKind, JobState, JobStatus};
 use protocol::maintenance::MaintenanceFacts;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ fn policy(spec: &str) -> Result<Policy, String> {
 }
 
 /// A cleaned Cassandra cluster with two tables, on Monday.
-fn cluster(members: u32, spec: &str) -> World {
+fn cluster(members: u32, spec: &str) -> ObservedState {
     let mut world = healthy(&(0..members).collect::<Vec<_>>(), members);
     for ordinal in 0..members {
         let jobs = &mut pilot(&mut world, ordinal).jobs;
@@ -51,12 +51,12 @@ fn cluster(members: u32, spec: &str) -> World {
 }
 
 /// Applies writes of the cluster state that open no operation, and returns the next plan.
-fn reconcile(world: &mut World) -> Plan {
+fn reconcile(world: &mut ObservedState) -> Plan {
     for _ in 0..10 {
         let plan = plan(world);
         let facts = world.record.as_mut().expect("a cluster state");
         match plan.act {
-            Some(Act::WriteRecord(_, new)) if new.intent == facts.record.intent => {
+            Some(Action::WriteRecord(_, new)) if new.intent == facts.record.intent => {
                 facts.record = *new;
                 facts.object.version.0.push('1');
             }
@@ -66,42 +66,42 @@ fn reconcile(world: &mut World) -> Plan {
     panic!("the cluster state is written endlessly");
 }
 
-fn at(world: &mut World, since_monday: u64) -> Plan {
+fn at(world: &mut ObservedState, since_monday: u64) -> Plan {
     world.clock = Some(MONDAY + since_monday);
     reconcile(world)
 }
 
-fn request(world: &mut World, name: &str, value: &str) -> Plan {
+fn request(world: &mut ObservedState, name: &str, value: &str) -> Plan {
     world.set.requests.insert(name.to_owned(), value.to_owned());
     reconcile(world)
 }
 
-fn job(world: &World) -> Option<JobAssignment> {
+fn job(world: &ObservedState) -> Option<JobAssignment> {
     assignment(LIMITS, world, &world.record.as_ref()?.record)
 }
 
-fn worker(world: &World) -> Option<u32> {
+fn worker(world: &ObservedState) -> Option<u32> {
     job(world)?.member?.ordinal()
 }
 
 /// The assigned member reports this state.
-fn reports(world: &mut World, state: JobState) {
+fn reports(world: &mut ObservedState, state: JobState) {
     let (JobAssignment { job, kind, .. }, ordinal) = job(world).zip(worker(world)).expect("an assigned job");
     pilot(world, ordinal).jobs.own =
         Some(JobStatus { job, kind, state, pieces_done: 1, pieces_total: 1, piece: None, failures: 0, error: None });
     reconcile(world);
 }
 
-fn finish_job(world: &mut World) {
+fn finish_job(world: &mut ObservedState) {
     for _ in job(world).map_or(0..0, |job| job.members_done..job.members_total) {
         reports(world, JobState::Done);
     }
 }
 
-fn facts(world: &mut World, ordinal: u32) -> &mut MaintenanceFacts {
+fn facts(world: &mut ObservedState, ordinal: u32) -> &mut MaintenanceFacts {
     pilot(world, ordinal).jobs.facts.get_or_insert_default()
 }
 
-fn condition(world: &World, kind: ConditionType) -> Option<&str> {
+fn condition(world: &ObservedState, kind: ConditionType) -> Option<&str> {
     Some(&world.record.as_ref()?.record.condition(kind.name)?.message)
 }

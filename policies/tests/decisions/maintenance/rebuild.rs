@@ -11,7 +11,7 @@ use protocol::datacenter::{DatacenterReport, KeyspaceSet, KeyspaceSummary, NodeC
 use protocol::rebuild::{REBUILD, RebuildStage};
 
 struct Joined {
-    world: World,
+    world: ObservedState,
     report: DatacenterReport,
     /// What the members have noted.
     stage: RebuildStage,
@@ -44,7 +44,7 @@ impl Joined {
         for _ in 0..20 {
             let facts = self.world.record.as_ref().expect("formed");
             let plan = decide_with(&self.world, &self.database(), LIMITS, facts).expect("coordinates");
-            let Some(Act::WriteRecord(_, written)) = plan.act else { return };
+            let Some(Action::WriteRecord(_, written)) = plan.act else { return };
             *record(&mut self.world) = *written;
             self.world.record.as_mut().expect("formed").object.version.0.push('1');
         }

@@ -10,7 +10,7 @@ use protocol::record::{Intent, IntentKind};
 const JOIN: &str = "the join of c-3 was interrupted";
 
 /// Three members, and a fourth that is bootstrapping.
-fn bootstrapping() -> World {
+fn bootstrapping() -> ObservedState {
     let mut world = cluster(4, "repair: { exclude: [shop] }");
     record(&mut world).members.remove(&name(3));
     record(&mut world).roster.retain(|known| *known != voter(3));
@@ -19,14 +19,14 @@ fn bootstrapping() -> World {
     world
 }
 
-fn peers_see(world: &mut World, status: RingStatus, up: bool) {
+fn peers_see(world: &mut ObservedState, status: RingStatus, up: bool) {
     for ordinal in 0..3 {
         sees(world, ordinal, 3, |line| (line.status, line.up) = (status, Some(up)));
     }
 }
 
 /// Completes the join, and returns the reason for the repair that has started.
-fn complete(world: &mut World) -> Option<String> {
+fn complete(world: &mut ObservedState) -> Option<String> {
     peers_see(world, RingStatus::Normal, true);
     reconcile(world);
     written(world);
@@ -150,7 +150,7 @@ fn decommission_that_is_called_off_is_repaired_only_if_it_may_have_begun() {
 
 #[test]
 fn it_replaces_a_scheduled_repair_follows_a_requested_one_and_can_be_cancelled() {
-    let owe = |world: &mut World| {
+    let owe = |world: &mut ObservedState| {
         record(world).jobs.change_recovery(|recovery| recovery.owed = Some(JOIN.to_owned()));
         reconcile(world);
         record(world).jobs.repair_reason()

@@ -12,7 +12,7 @@ use std::time::Duration;
 const WEEKLY: &str = "repair: { schedule: '0 3 * * MON' }";
 const NIGHTS: &str = "windows: { schedule: '0 2 * * *', duration: 2h, timeZone: Europe/Berlin }";
 
-fn repairing() -> World {
+fn repairing() -> ObservedState {
     let mut world = cluster(3, WEEKLY);
     at(&mut world, 3 * HOUR);
     world
@@ -47,7 +47,7 @@ fn missed_times_start_one_repair_and_a_wrong_clock_blocks_none() {
 
 #[test]
 fn repair_pauses_with_its_reason() {
-    type Change = fn(&mut World);
+    type Change = fn(&mut ObservedState);
     let cases: [(&str, Change); 9] = [
         ("operation", restarting),
         ("c-2 is", |world| pilot(world, 2).database.phase = DatabasePhase::Restarting),

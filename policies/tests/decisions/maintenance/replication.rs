@@ -2,12 +2,12 @@
 
 use super::*;
 use crate::voters::Cluster;
+use policies::assess::activity::{Activity, Running};
 use policies::database::DatabaseTraits;
-use policies::internal::{Activity, Running};
 use policies::job::cleanup::outstanding;
 use policies::world::DatabaseFacts;
 use protocol::database::DatabasePhase;
-use protocol::internal::replication::{FactorStep, ReplicationChange};
+use protocol::job::replication::{FactorStep, ReplicationChange};
 use protocol::maintenance::RunState;
 
 fn ring() -> Cluster {

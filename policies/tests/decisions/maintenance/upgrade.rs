@@ -5,7 +5,7 @@ use policies::plan::condition::UPGRADE_UNFINISHED;
 use protocol::id::OperationId;
 use protocol::maintenance::StorageMode::{self, Compatible, Current, Upgrading};
 
-fn rolled_out() -> World {
+fn rolled_out() -> ObservedState {
     let mut world = cluster(3, "");
     for ordinal in 0..3 {
         runs(&mut world, ordinal, "5.0.9");
@@ -17,12 +17,12 @@ fn rolled_out() -> World {
     world
 }
 
-fn approves(world: &mut World, operation: &str) {
+fn approves(world: &mut ObservedState, operation: &str) {
     world.claims.get_mut(&name(0)).expect("a PVC").approved = Some(OperationId::new(operation));
     reconcile(world);
 }
 
-fn restarts_in(world: &mut World, ordinal: u32, mode: StorageMode) {
+fn restarts_in(world: &mut ObservedState, ordinal: u32, mode: StorageMode) {
     *facts(world, ordinal) =
         MaintenanceFacts { storage_mode: Some(mode), pinned_mode: Some(mode), ..Default::default() };
 }
@@ -91,7 +91,8 @@ fn refused_rollback_blames_the_schema_only_while_the_files_have_the_older_format
         outdated(&mut world, &[0, 1]);
         holds(&mut world, 2, "4.1.10");
         reconcile(&mut world);
-        let message = &record(&mut world).condition(policies::upgrade::VERSION_REFUSED).expect("refused").message;
+        let message =
+            &record(&mut world).condition(policies::reconcile::versions::VERSION_REFUSED).expect("refused").message;
         assert_eq!(message.contains("the schema uses newer features"), blames_schema, "{message}");
     }
 }

@@ -3,7 +3,6 @@
 
 use super::faults::{Adapter, Kind};
 use super::world::{Life, World};
-use agent::kubernetes::translate::HttpCall;
 use http::{Request, Response};
 use http_body_util::BodyExt;
 use hyper::body::{Body as HttpBody, Bytes, Frame};
@@ -14,6 +13,7 @@ use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use steps::kubernetes::translate::HttpCall;
 use tokio::time::sleep;
 
 /// The API as one process reaches it.

@@ -3,22 +3,22 @@
 use super::launcher::{Door, Told};
 use super::world::Life;
 use agent::http::Board;
-use agent::kubernetes::translate::{EPOCH, HttpCall};
 use agent::launch::accounts::Accounts;
 use agent::launch::machine::{End, Event, Job};
 use agent::launch::memory::Memory;
-use agent::pilot::durable::Durable;
 use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::epoch::Epoch;
 use protocol::id::{PilotName, Uid};
 use protocol::promise::Promise;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use serde_json::Value;
 use simulation::world::cluster::{Cluster, SET};
 use simulation::world::database::{Data, Databases, Seed, Stage, Start, Turn};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
+use steps::kubernetes::translate::{EPOCH, HttpCall};
+use steps::pilot::durable::Durable;
 
 /// What outlives pods.
 #[derive(Default)]
@@ -262,7 +262,7 @@ impl Kube {
         name: &PilotName,
         data: Option<&Data>,
         start: &Start,
-        record: Option<&ClusterRecord>,
+        record: Option<&ClusterState>,
     ) -> Result<(), String> {
         let intent = record.and_then(|record| record.intent.as_ref());
         match (data, start) {

@@ -26,7 +26,7 @@ use simulation::world::noticed::Noticed;
 use std::collections::{BTreeMap, VecDeque};
 use std::process::{Command, ExitCode};
 use std::sync::Mutex;
-use summary::internal::sample;
+use summary::sample;
 
 /// Seeds of faults that every commit is tried with.
 const SEEDS: u64 = 20;

@@ -8,7 +8,6 @@ use super::launcher;
 use super::machine::Simulated;
 use super::network::Net;
 use super::world::{Asked, Life, World};
-use agent::pilot::state::{MemberState, StateDocument};
 use agent::runtime::run as run_agent;
 use agent::runtime::settings::AgentSettings;
 use protocol::id::PilotName;
@@ -22,6 +21,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use steps::pilot::state::{MemberState, StateDocument};
 use tokio::time::sleep;
 
 /// Between two looks of the kubelets.

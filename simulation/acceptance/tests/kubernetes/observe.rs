@@ -1,7 +1,6 @@
 //! Polls the pods of a namespace and their pilots.
 
 use crate::cluster::Cluster;
-use agent::pilot::state::StateDocument;
 use serde_json::Value;
 use simulation::sandbox::engine::PodView;
 use simulation::scenario::Snapshot;
@@ -9,6 +8,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use steps::pilot::state::StateDocument;
 use tokio::sync::watch;
 
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -13,19 +13,18 @@ use super::{Happening, PodEdit, Request, World, gossip};
 use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, DatabaseState, Versions};
 use protocol::id::{ClusterId, Generation, PilotId, PilotName, Uid};
-use protocol::internal::operation::OperationKind;
 use protocol::launcher::{Ask, DatabaseProgram, Program, StartPermission};
 use protocol::message::Message;
 use protocol::promise::Promise;
+use protocol::record::operation::OperationKind;
 use protocol::report::Report;
 use protocol::time::Millis;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use steps::effect::{Effect, JoinCleanup, LocalAct, StartAs};
 use steps::event::{CallId, Event};
-use steps::internal::health;
 use steps::kubernetes::call::{Answer, Call, Failure};
 use steps::pilot::durable::Durable;
-use steps::pilot::{Pilot, Setup};
+use steps::pilot::{Pilot, Setup, measurements as health};
 use steps::step::{Input, Output};
 
 /// One life of one agent's process, whatever its name.
@@ -397,8 +396,8 @@ impl World {
         let Some(agent) = self.agents.get(&life) else { return };
         let (id, place, pod) = (agent.id.clone(), agent.place.clone(), agent.pod.clone());
         let claim = agent.claim.clone();
-        let is_gated = steps::internal::membership::wants_start_gate(&agent.pilot);
-        let may_start = steps::internal::membership::may_send_start(&agent.pilot, self.reads(&place));
+        let is_gated = steps::pilot::membership::wants_start_gate(&agent.pilot);
+        let may_start = steps::pilot::membership::may_send_start(&agent.pilot, self.reads(&place));
         let gossip = &agent.gossip;
         let (all, serving) = (self.addresses(gossip, false), self.addresses(gossip, true));
         let address = self.pods.get(&place).map_or_else(|| pod.clone(), |own| own.address.clone());
@@ -453,7 +452,7 @@ impl World {
                 self.pin_storage_mode(&place, storage_mode, &mut program.run);
                 program.run.env.insert(LISTENS_AT.to_owned(), address.to_string());
                 if is_gated && identity.is_some() {
-                    protocol::internal::start_gate::add(&mut program);
+                    protocol::launcher::start_gate::add(&mut program);
                 }
                 Ask::Start { program, permission: StartPermission { pod, identity, begun_under } }
             }

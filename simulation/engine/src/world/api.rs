@@ -14,8 +14,8 @@ use protocol::id::{PilotId, PilotName};
 use serde_json::Value;
 use std::sync::Arc;
 use steps::event::Event;
-use steps::internal::add_pod_change;
 use steps::kubernetes::call::{Answer, Call, Failure};
+use steps::kubernetes::translate::resize::add_pod_change;
 use steps::kubernetes::translate::{Names, decode, decode_items, encode, set_role_label};
 
 pub(crate) fn names(pod: &PilotName) -> Names {

@@ -9,10 +9,9 @@ pub(crate) use super::racks::pod_name;
 use crate::kubernetes::{DeleteOptions, KindId, Method, ModelApi, ModelTime, Request, Resource, Response, controllers};
 use bootstrap::cluster;
 use bootstrap::names;
-use policies::document::Kept;
-use policies::world::Size;
+use policies::world::{Kept, Size};
 use protocol::id::{PilotName, Uid};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use steps::kubernetes::translate::{EPOCH, HttpCall, IDENTITY, noted};
@@ -117,7 +116,7 @@ pub struct Cluster {
     /// The kind of the cluster's document, where there is one.
     documents: Option<(KindId, Kept)>,
     /// The record as it was read last, with the object that held it.
-    read: Option<(Arc<Value>, Option<Arc<ClusterRecord>>)>,
+    read: Option<(Arc<Value>, Option<Arc<ClusterState>>)>,
     /// Whether kubelets report their containers' CPU and memory.
     reports_resources: bool,
 }
@@ -675,7 +674,7 @@ impl Cluster {
     }
 
     /// The record as it stands.
-    pub fn record(&self) -> Option<Arc<ClusterRecord>> {
+    pub fn record(&self) -> Option<Arc<ClusterState>> {
         let map = self.object(KindId::CONFIG_MAPS, &format!("{SET}-pilots"))?;
         match &self.read {
             Some((of, record)) if Arc::ptr_eq(of, &map) => record.clone(),
@@ -728,7 +727,7 @@ impl Cluster {
     }
 }
 
-fn record_in(map: &Value) -> Option<Arc<ClusterRecord>> {
+fn record_in(map: &Value) -> Option<Arc<ClusterState>> {
     serde_json::from_str(map["data"]["record"].as_str()?).ok().map(Arc::new)
 }
 

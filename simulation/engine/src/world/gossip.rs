@@ -2,8 +2,8 @@
 
 use protocol::admin::{AdminReport, AdminReports};
 use protocol::database::DatabasePhase;
+use protocol::health::{HealthReports, MemberHealth};
 use protocol::id::{Generation, PilotId, PilotName, Uid};
-use protocol::internal::health::{HealthReports, MemberHealth};
 use protocol::report::Report;
 use protocol::view::{Liveness, Peer, View};
 use std::collections::BTreeMap;

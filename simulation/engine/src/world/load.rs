@@ -5,14 +5,14 @@ use super::agents::Life;
 use super::cluster::{claim_name, pod_name};
 use super::fault::volumes::claims_primary;
 use crate::kubernetes::KindId;
-use policies::internal::{Measure, NOT_FILLING_HOURS};
+use policies::policy::automation::measure::{Measure, NOT_FILLING_HOURS};
 use policies::world::{SCALED_BY_RULE, Scaled};
 use protocol::database::Disk;
 use protocol::id::PilotName;
-use protocol::internal::{Reading, Readings};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::scaling::{Reading, Readings};
 use serde_json::Value;
-use steps::internal::health::{Measurement, measure};
+use steps::pilot::measurements::{Measurement, measure};
 
 /// Between two samples of a member's vital signs, in milliseconds.
 const SAMPLE_EVERY: u64 = 5_000;
@@ -107,7 +107,7 @@ impl World {
     }
 
     /// Records a patch of the StatefulSet, if a rule scales with it.
-    pub(crate) fn note_resize(&mut self, record: &ClusterRecord, patch: &Value) {
+    pub(crate) fn note_resize(&mut self, record: &ClusterState, patch: &Value) {
         let annotation = patch["metadata"]["annotations"][SCALED_BY_RULE].as_str();
         let Some(Scaled { from, to }) = annotation.and_then(Scaled::parse) else { return };
         let is_beside_bulk_work = self.moves_data_in_bulk(record);

@@ -86,7 +86,7 @@ enum PodEdit {
     /// Its role label. `None` removes the label.
     Label(Option<RoleLabel>),
     /// An annotation, or its CPU and memory.
-    Patch(policies::internal::resize::PodChange),
+    Patch(policies::plan::pod_patch::PodChange),
 }
 
 /// Something that happens at some time.

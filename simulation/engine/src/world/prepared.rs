@@ -9,7 +9,7 @@ use super::volumes::Volume;
 use policies::plan::ClaimMarks;
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, PilotName, Voter};
-use protocol::record::{ClusterRecord, MemberRecord};
+use protocol::record::{ClusterState, MemberRecord};
 use std::collections::{BTreeMap, BTreeSet};
 use steps::kubernetes::call::{Answer, Call, Failure};
 use steps::kubernetes::translate::{Names, decode, encode};
@@ -51,7 +51,7 @@ impl World {
             self.volumes.insert(member.claim.clone(), Volume::prepared(durable, data));
         }
         self.mark_claims(&names, &cluster, &members);
-        let mut record = ClusterRecord { roster, ..ClusterRecord::of_members(cluster, Epoch(1), members) };
+        let mut record = ClusterState { roster, ..ClusterState::of_members(cluster, Epoch(1), members) };
         // One in four has the record of a release that ran no cleanup.
         if self.options.seed % 4 != 3 && !self.job_kinds().is_empty() {
             let mut cleanup = policies::job::cleanup::new_record(&record);

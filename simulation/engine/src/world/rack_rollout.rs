@@ -7,10 +7,10 @@ use super::cluster;
 use super::fault::schedule::{Action, draw};
 use super::racks::Sizes;
 use super::run::Options;
-use policies::internal::rolls_by_rack;
 use policies::policy::Policy;
+use policies::policy::rollout_unit::rolls_by_rack;
 use protocol::id::PilotName;
-use steps::internal::health::{Measurement, measure};
+use steps::pilot::measurements::{Measurement, measure};
 
 const POLICY: &str = "\
 apiVersion: pilotmesh.io/v1alpha1

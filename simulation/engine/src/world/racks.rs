@@ -8,7 +8,7 @@ use super::database::Kind;
 use super::fault::schedule::Action;
 use super::run::Options;
 use bootstrap::pod::DEFAULT_RACK;
-use policies::document::Kept;
+use policies::world::Kept;
 use protocol::id::{DatabaseIdentity, PilotName};
 use std::ops::Range;
 

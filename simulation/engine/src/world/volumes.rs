@@ -8,11 +8,12 @@ use super::database::{Data, Stage};
 use super::fault::planted::Planted;
 use super::racks::OnMachine;
 use super::{World, marks};
-use policies::replace::{APPROVE, DATA_LOST, with_repairs_done};
+use policies::assess::approval::{APPROVE, with_repairs_done};
+use policies::plan::record::DATA_LOST;
 use protocol::database::VolumeState;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid};
-use protocol::internal::operation::OperationKind;
-use protocol::record::{Approval, ClusterRecord, IntentKind};
+use protocol::record::operation::OperationKind;
+use protocol::record::{Approval, ClusterState, IntentKind};
 use std::collections::VecDeque;
 use steps::effect::JoinCleanup;
 use steps::event::Event;
@@ -217,7 +218,7 @@ impl World {
     }
 
     /// A pod that is no member, between others that are, whose image is of another release than theirs: no size is without it.
-    fn waits_for_a_roll_in_the_middle(&self, record: &ClusterRecord) -> Option<PilotName> {
+    fn waits_for_a_roll_in_the_middle(&self, record: &ClusterState) -> Option<PilotName> {
         let last =
             |set: &str| record.members.keys().filter(|name| name.set() == set).filter_map(PilotName::ordinal).max();
         let release = |name: &PilotName| self.pods.get(name).map(|pod| pod.template / holding(1));
@@ -230,7 +231,7 @@ impl World {
 
     /// Whether a person has given the word that the record asks for: then he has done what he can. Where the data of most members is
     /// lost, who may have come to own some is not to be found out any more. Nor is the word enough where a replacement needs all others.
-    fn has_its_word(&self, record: &ClusterRecord) -> bool {
+    fn has_its_word(&self, record: &ClusterState) -> bool {
         let lost = record.members.values().filter(|m| self.volumes.get(&m.claim).is_some_and(|v| v.lost)).count();
         let given = |approval: &Approval| self.oracle.approved.contains(approval.operation.as_str());
         let can_replace =

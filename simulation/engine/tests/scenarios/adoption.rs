@@ -5,7 +5,7 @@ use engine::world::World;
 use engine::world::outcome::report;
 use engine::world::run::{Options, minimise, run};
 use engine::world::schedule::Action;
-use summary::internal::sample;
+use summary::sample;
 
 /// Databases that serve, in pods without pilots.
 fn plain(seed: u64, members: u32) -> World {

@@ -13,12 +13,12 @@ use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
 use policies::decide::Limits;
 use policies::job::backup::RESTORE_PENDING;
-use protocol::internal::standby::{Change, PromotionGoal, Site, SiteRole};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::standby::{Change, PromotionGoal, Site, SiteRole};
 use serde_json::json;
 use std::sync::Arc;
-use steps::internal::import::{Approval, Step};
-use summary::internal::sample;
+use steps::import::{Approval, Step};
+use summary::sample;
 
 /// The databases in which more members take more reads.
 const MODELS: [&str; 5] = ["postgresql", "mongodb", "mysql", "ring", "elasticsearch"];
@@ -78,7 +78,7 @@ fn backed_up(model: &str) -> World {
     world
 }
 
-fn record(world: &World) -> Arc<ClusterRecord> {
+fn record(world: &World) -> Arc<ClusterState> {
     world.kubernetes().record().expect("a cluster state")
 }
 

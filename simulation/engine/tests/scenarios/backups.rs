@@ -10,12 +10,11 @@ use policies::job::backup::{BACKUP_FAILED, BACKUP_OVERDUE, RESTORE_FAILED, RESTO
 use policies::policy::Policy;
 use policies::policy::recurrence::Recurrence;
 use policies::policy::schedule::Cron;
-use protocol::backup::{BackupsRecord, Failure, Step};
-use protocol::internal::drill;
-use protocol::internal::protection::Protection;
+use protocol::backup::protection::Protection;
+use protocol::backup::{BackupsRecord, Failure, Step, drill};
 use protocol::restore::{BackupDetails, RestoreStep};
 use std::time::Duration;
-use summary::internal::sample;
+use summary::sample;
 
 const MINUTE: u64 = 60_000;
 

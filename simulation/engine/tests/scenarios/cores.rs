@@ -6,7 +6,7 @@ use engine::world::outcome::report;
 use engine::world::run::{Options, run};
 use engine::world::schedule::{Action, Whom};
 use std::collections::BTreeMap;
-use summary::internal::sample;
+use summary::sample;
 
 const FOR_GOOD: u64 = 3_600_000;
 

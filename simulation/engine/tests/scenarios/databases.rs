@@ -4,7 +4,7 @@ use crate::support::{at_rest, epoch, founded, pass, size, until, world};
 use engine::world::World;
 use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
-use summary::internal::sample;
+use summary::sample;
 
 #[test]
 fn f34_a_database_killed_five_times_in_a_row_comes_back_with_its_data_and_its_identity() {

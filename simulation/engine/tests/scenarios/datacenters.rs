@@ -11,9 +11,9 @@ use policies::job::outcome;
 use policies::plan::condition::{
     DATACENTER_REMOVED, DATACENTER_UNLISTED, DATACENTER_UNREACHABLE, REBUILD_NEEDED, TOPOLOGY_BLOCKED,
 };
-use protocol::internal::job::JobType;
+use protocol::job::job_type::JobType;
 use protocol::rebuild::REBUILD;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::removal::{REQUEST, RemovalRepair};
 
 const MINUTE: u64 = 60_000;
@@ -45,12 +45,12 @@ fn rival_size(world: &World) -> usize {
     world.rival().map_or(0, size)
 }
 
-fn recorded(world: &World, holds: impl Fn(&ClusterRecord) -> bool) -> bool {
+fn recorded(world: &World, holds: impl Fn(&ClusterState) -> bool) -> bool {
     world.kubernetes().record().is_some_and(|record| holds(&record))
 }
 
 #[track_caller]
-fn until_recorded(world: &mut World, what: &str, holds: impl Fn(&ClusterRecord) -> bool) {
+fn until_recorded(world: &mut World, what: &str, holds: impl Fn(&ClusterState) -> bool) {
     until(world, IN_THE_END, what, |world| recorded(world, &holds));
 }
 

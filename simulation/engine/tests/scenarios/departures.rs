@@ -5,7 +5,7 @@ use crate::support::{pass, sound, until};
 use engine::internal::{leave_group, power_on};
 use engine::world::World;
 use engine::world::schedule::{Action, Whom};
-use summary::internal::sample;
+use summary::sample;
 
 /// A group that has gone on without its former primary. Returns that member and the two others.
 fn degraded(seed: u64, spec: &str) -> (World, u32, [u32; 2]) {

@@ -3,7 +3,7 @@
 use crate::support::{at_rest, pass, size, world};
 use engine::world::run::Options;
 use engine::world::schedule::Action;
-use policies::document::Kept;
+use policies::world::Kept;
 
 #[test]
 #[ignore = "slow: cargo e2e --shard scenarios"]

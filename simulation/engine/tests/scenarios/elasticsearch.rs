@@ -9,10 +9,10 @@ use engine::world::outcome::report;
 use engine::world::planted::Planted;
 use engine::world::run::{Options, minimise, run};
 use engine::world::schedule::{Action, Whom};
-use policies::replace::DATA_LOST;
-use policies::search::SHARDS_UNAVAILABLE;
+use policies::database::search::conditions::SHARDS_UNAVAILABLE;
+use policies::plan::record::DATA_LOST;
 use std::collections::{BTreeMap, BTreeSet};
-use summary::internal::sample;
+use summary::sample;
 
 fn elasticsearch(options: Options) -> Options {
     Options { database: Kind::Elasticsearch, ..options }

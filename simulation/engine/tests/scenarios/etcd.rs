@@ -11,7 +11,7 @@ use engine::world::planted::Planted;
 use engine::world::run::{Options, minimise, run};
 use engine::world::schedule::{Action, Whom};
 use std::collections::{BTreeMap, BTreeSet};
-use summary::internal::sample;
+use summary::sample;
 
 fn etcd(options: Options) -> Options {
     Options { database: Kind::Etcd, ..options }

@@ -5,7 +5,7 @@ use engine::world::World;
 use engine::world::front::Door;
 use engine::world::schedule::{Action, Whom};
 use std::collections::BTreeMap;
-use summary::internal::sample;
+use summary::sample;
 
 /// Who is a member under which identity.
 fn members(world: &World) -> BTreeMap<String, String> {

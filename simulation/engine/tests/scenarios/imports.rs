@@ -1,7 +1,7 @@
 //! The import's procedure against a model of both servers, in every order of calls, faults and requests.
 
 use std::collections::HashSet;
-use steps::internal::import::{Approval, Failure, Import, Reply, Step, Survey};
+use steps::import::{Approval, Failure, Import, Reply, Step, Survey};
 
 const FAULTS: u8 = 4;
 

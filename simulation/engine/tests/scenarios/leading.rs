@@ -6,7 +6,7 @@ use engine::world::oracle::Rule;
 use engine::world::run::{Options, run};
 use engine::world::schedule::{Action, Whom};
 use protocol::id::PilotId;
-use summary::internal::sample;
+use summary::sample;
 
 #[test]
 fn f01_a_killed_coordinator_is_replaced_and_no_database_restarts() {

@@ -7,7 +7,7 @@ use engine::world::cluster::NO_IMAGE;
 use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
 use std::collections::BTreeMap;
-use summary::internal::sample;
+use summary::sample;
 
 #[test]
 #[ignore = "slow: cargo e2e --shard scenarios"]

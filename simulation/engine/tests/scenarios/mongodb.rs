@@ -11,7 +11,7 @@ use engine::world::schedule::{Action, Whom};
 use engine::world::versions::holding;
 use policies::plan::condition::UPGRADE_PAUSED;
 use std::collections::BTreeMap;
-use summary::internal::sample;
+use summary::sample;
 
 const SYNC_BEGINS: &str = "an initial sync begins";
 const HANDS_OVER: &str = "the leader hands over";

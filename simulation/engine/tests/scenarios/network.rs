@@ -4,7 +4,7 @@ use crate::support::{at_rest, epoch, founded, pass, sound, until, world};
 use engine::world::World;
 use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
-use summary::internal::sample;
+use summary::sample;
 
 fn ordinal_of_the_coordinator(world: &World) -> u32 {
     let lease = world.kubernetes().lease().expect("there is one");

@@ -4,8 +4,8 @@ use crate::support::{at_rest, pass, size, until, world};
 use engine::world::World;
 use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
-use policies::document::Kept;
-use summary::internal::sample;
+use policies::world::Kept;
+use summary::sample;
 
 const MEMBERS: u32 = 4;
 const WITHIN: u64 = 1_200_000;

@@ -4,7 +4,7 @@ use crate::support::{at_rest, founded, pass, until};
 use engine::world::World;
 use engine::world::cluster::NO_IMAGE;
 use engine::world::schedule::{Action, Whom};
-use summary::internal::sample;
+use summary::sample;
 
 fn all_have(world: &World, version: u32) -> bool {
     world.pilots_in_pods().values().all(|pilot| *pilot == (version, true))

@@ -8,7 +8,7 @@ use engine::world::run::{Options, run};
 use engine::world::schedule::Action;
 use policies::decide::SIZE_REFUSED;
 use protocol::record::IntentKind;
-use summary::internal::sample;
+use summary::sample;
 
 const WITHIN: u64 = 1_800_000;
 

@@ -6,7 +6,7 @@ use engine::world::World;
 use engine::world::outcome::report;
 use engine::world::run::{Options, run};
 use engine::world::schedule::{Action, Whom};
-use protocol::internal::rack_restart::RackRestart;
+use protocol::record::rack_restart::RackRestart;
 
 const WITHIN: u64 = 3_600_000;
 

@@ -6,7 +6,7 @@ use engine::world::plan::Plan;
 use engine::world::planted::Planted;
 use engine::world::run::{Options, minimise, run};
 use engine::world::schedule::{Action, Whom};
-use summary::internal::sample;
+use summary::sample;
 
 /// Carries out every plan with this action, whatever it is right after.
 fn after_every_write(action: &Action) {

@@ -9,9 +9,9 @@ use engine::world::database::Model;
 use engine::world::racks::{Sizes, machine};
 use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
-use protocol::internal::health::VolumeCondition;
+use protocol::health::VolumeCondition;
 use steps::database::mysql::observe::CAUGHT_UP_BACKLOG;
-use summary::internal::sample;
+use summary::sample;
 
 const MODELS: [&str; 4] = ["etcd", "mongodb", "mysql", "postgresql"];
 

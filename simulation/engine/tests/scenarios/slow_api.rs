@@ -4,7 +4,7 @@ use crate::support::{at_rest, epoch, founded, pass, size, until};
 use engine::world::World;
 use engine::world::front::Door;
 use engine::world::schedule::{Action, Whom};
-use summary::internal::sample;
+use summary::sample;
 
 const HOUR: u64 = 3_600_000;
 /// Everything but the Lease.

@@ -9,10 +9,10 @@ use engine::world::database::Model;
 use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
 use policies::policy::Policy;
-use protocol::internal::health::VolumeCondition;
-use protocol::internal::spares::Spares;
+use protocol::health::VolumeCondition;
+use protocol::record::spares::Spares;
 use std::sync::Arc;
-use summary::internal::sample;
+use summary::sample;
 
 /// The databases in which a spare joins like any new member.
 const MODELS: [&str; 5] = ["etcd", "mongodb", "mysql", "postgresql", "elasticsearch"];

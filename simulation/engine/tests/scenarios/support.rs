@@ -2,7 +2,7 @@
 
 use engine::world::World;
 use engine::world::run::Options;
-use summary::internal::sample;
+use summary::sample;
 
 pub(crate) fn world(options: Options) -> World {
     World::new(Options { aloud: std::env::var_os("ALOUD").is_some(), ..options })

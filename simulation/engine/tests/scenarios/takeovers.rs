@@ -7,9 +7,9 @@ use crate::support::{at_rest, pass, until};
 use engine::internal::{break_volume, damage_data, power_on, set_policy};
 use engine::world::World;
 use engine::world::schedule::{Action, Whom};
-use protocol::internal::health::VolumeCondition;
-use protocol::internal::spares::GatedMembers;
-use summary::internal::sample;
+use protocol::health::VolumeCondition;
+use protocol::record::spares::GatedMembers;
+use summary::sample;
 
 pub(crate) fn gated_ring(seed: u64, members: u32) -> World {
     let mut world = rested("ring", seed, members, REPLACE);

@@ -8,7 +8,7 @@ use protocol::datacenter::{Claim, ClaimId};
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
 use steps::database::topology_lock::{Node, Sight, held};
-use summary::internal::sample;
+use summary::sample;
 
 const DATACENTERS: [&str; 3] = ["a", "b", "c"];
 /// The schema version of each set of claims.

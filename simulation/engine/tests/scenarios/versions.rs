@@ -5,9 +5,9 @@ use engine::world::World;
 use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
 use engine::world::versions::holding;
-use policies::upgrade::VERSION_REFUSED;
+use policies::reconcile::versions::VERSION_REFUSED;
 use std::collections::BTreeMap;
-use summary::internal::sample;
+use summary::sample;
 
 /// A founded cluster that runs the first release.
 fn founded(seed: u64, members: u32) -> World {

@@ -9,7 +9,7 @@ use crate::scenario::Snapshot;
 use crate::scenario::sandbox::failed;
 use crate::scenario::sandbox::replacement::lose_volume;
 use crate::scenario::sandbox::spares::{allow_spares, is_replaced};
-use protocol::internal::spares::GatedMembers;
+use protocol::record::spares::GatedMembers;
 
 impl Injector<'_> {
     /// The node is silent until a spare stands in. Its pod then starts on a new volume, and the spare leaves.

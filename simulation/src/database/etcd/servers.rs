@@ -26,7 +26,6 @@ pub(super) const SMALL_QUOTA: usize = 16 << 20;
 
 /// How a sandbox's cluster is configured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Setup {
     /// The defaults.
     Plain,

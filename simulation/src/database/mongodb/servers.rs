@@ -33,7 +33,6 @@ const SYSTEM_DATABASES: [&str; 3] = ["admin", "config", "local"];
 
 /// How a sandbox's replica set is configured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Setup {
     /// The defaults.
     Plain,

@@ -17,7 +17,6 @@ pub use scenario::lines;
 pub use servers::Setup;
 
 /// Items that only pilotmesh's own tests use. **Unstable:** any release may change them.
-#[doc(hidden)]
 pub mod internal {
     pub use super::scenario::django::DJANGO;
 }

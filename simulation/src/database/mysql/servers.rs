@@ -43,7 +43,6 @@ pub(super) const SMALL: &[&str] = &[
 
 /// How a sandbox's cluster is configured. Every setup has passwords and an application's account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Setup {
     /// MySQL 8.4 with the defaults.
     Plain,

@@ -18,7 +18,6 @@ pub use schedules::SCHEDULES;
 pub use servers::Setup;
 
 /// Items that only pilotmesh's own tests use. **Unstable:** any release may change them.
-#[doc(hidden)]
 pub mod internal {
     pub use super::scenario::debian::DEBIAN;
     pub use super::scenario::django::DJANGO;

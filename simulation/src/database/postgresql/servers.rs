@@ -34,7 +34,6 @@ pub(super) const SMALL: &[&str] = &["shared_buffers=16MB", "min_wal_size=32MB", 
 ///
 /// `PILOT_POSTGRESQL` selects 15, 16 or 17 instead of 18, unless the setup names one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Setup {
     /// The defaults.
     Plain,

@@ -3,12 +3,12 @@
 use super::tale::Tale;
 use crate::sandbox::process::agent_in;
 use crate::story::Snapshot;
-use agent::pilot::state::{MemberState, StateDocument};
 use protocol::database::DatabasePhase;
 use protocol::report::Brief;
 use protocol::view::Liveness;
 use std::net::IpAddr;
 use std::time::Duration;
+use steps::pilot::state::{MemberState, StateDocument};
 
 /// One moment.
 #[derive(Debug, Clone, Default, PartialEq)]

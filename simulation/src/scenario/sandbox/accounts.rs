@@ -2,7 +2,7 @@
 
 use super::voters::{WITHIN, condition, eventually};
 use super::{Snapshot, Stage, StoryError, must};
-use policies::replace::DATA_LOST;
+use policies::plan::record::DATA_LOST;
 use std::fmt::Debug;
 use std::time::Instant;
 

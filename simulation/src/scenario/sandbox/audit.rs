@@ -3,7 +3,7 @@
 use super::{Stage, StoryError, must};
 use crate::kubernetes::{AuditEntry, Method, ModelTime};
 use crate::sandbox::engine::wall;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use std::collections::BTreeMap;
 use std::sync::PoisonError;
 
@@ -20,7 +20,7 @@ pub struct RecordWrite {
     /// When it was done, on the API's clock.
     pub time: ModelTime,
     /// What was written.
-    pub record: ClusterRecord,
+    pub record: ClusterState,
 }
 
 /// What a story looks into: the log from this moment on begins with this number.
@@ -79,7 +79,7 @@ pub fn join_opened<'a>(writes: &'a [RecordWrite], pod: &str) -> Option<&'a Recor
 }
 
 /// Whether the record carries the intent of this pod's join.
-pub fn opens_join(record: &ClusterRecord, pod: &str) -> bool {
+pub fn opens_join(record: &ClusterState, pod: &str) -> bool {
     record.intent.as_ref().is_some_and(|i| match &i.kind {
         IntentKind::Join { joiner, .. } | IntentKind::Replace { joiner, .. } => joiner.name.as_str() == pod,
         IntentKind::Form { .. } | IntentKind::Leave { .. } | IntentKind::Restart { .. } => false,
@@ -91,7 +91,7 @@ pub fn retired_by<'a>(writes: &'a [RecordWrite], identity: &str) -> Option<&'a R
     writes.iter().find(|w| is_retired(&w.record, identity))
 }
 
-fn is_retired(record: &ClusterRecord, identity: &str) -> bool {
+fn is_retired(record: &ClusterState, identity: &str) -> bool {
     record.retired.keys().any(|i| i.as_str() == identity)
 }
 
@@ -116,7 +116,7 @@ pub fn retirements(writes: &[RecordWrite], identity: &str) -> usize {
 }
 
 /// How many writes bring in something that was not so, or was another one, in the write before.
-fn count_changes<T: PartialEq>(writes: &[RecordWrite], of: impl Fn(&ClusterRecord) -> Option<T>) -> usize {
+fn count_changes<T: PartialEq>(writes: &[RecordWrite], of: impl Fn(&ClusterState) -> Option<T>) -> usize {
     let mut before = None;
     let mut changes = 0;
     for write in writes {
@@ -137,7 +137,7 @@ pub fn must_leave_once(
     stage: &Stage,
     since: u64,
     identity: &str,
-    before: Option<&ClusterRecord>,
+    before: Option<&ClusterState>,
 ) -> Result<(), StoryError> {
     let writes = record_writes(stage, since)?;
     let opened = leaves_opened(&writes, identity);
@@ -168,7 +168,7 @@ pub fn judge_epochs<'a>(entries: impl Iterator<Item = &'a AuditEntry>) -> Epochs
     let mut highest: BTreeMap<(&str, &str, &str), u64> = BTreeMap::new();
     let mut held: BTreeMap<&str, u64> = BTreeMap::new();
     for entry in entries {
-        let sent = entry.sent_annotations.get(agent::kubernetes::translate::EPOCH).and_then(|e| e.parse::<u64>().ok());
+        let sent = entry.sent_annotations.get(steps::kubernetes::translate::EPOCH).and_then(|e| e.parse::<u64>().ok());
         let is_lease = entry.resource == "leases";
         // A Lease that was asked for in vain was never held.
         if let Some(epoch) = sent.filter(|_| !is_lease || entry.status < 300) {

@@ -3,7 +3,7 @@
 use super::{PATIENCE, Stage, StoryError, failed, must};
 use crate::sandbox::engine::{Options, pilot_command};
 use crate::scenario::{Snapshot, rows};
-use protocol::internal::protection::Protection;
+use protocol::backup::protection::Protection;
 use serde_json::Value;
 use std::time::Instant;
 

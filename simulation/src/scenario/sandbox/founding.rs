@@ -4,11 +4,11 @@ use super::{PATIENCE, Snapshot, Stage, StoryError, audit, must};
 use crate::kubernetes::Request;
 use crate::sandbox::manifests::NAMESPACE;
 use crate::sandbox::process::Signal;
-use agent::kubernetes::translate;
 use policies::plan::{Rule, Verdict};
 use protocol::database::VolumeState;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
+use steps::kubernetes::translate;
 
 /// So long nothing may be founded although a majority is ready: many times what a founding takes that may be.
 const HELD_BACK: Duration = Duration::from_secs(15);

@@ -17,7 +17,6 @@ pub mod replacement;
 pub mod returns;
 pub mod roll;
 pub mod rows;
-#[doc(hidden)]
 pub mod spares;
 pub mod steps;
 mod target;
@@ -27,7 +26,6 @@ pub(crate) mod voters;
 pub(crate) mod withheld;
 
 /// Scenarios that only this workspace's tests use. **Unstable:** any release may change them.
-#[doc(hidden)]
 pub mod internal {
     pub use super::released::released_backups_restore;
 }
@@ -41,8 +39,6 @@ use super::wait_until;
 use crate::sandbox::client::{RowWriter, WriterSettings};
 use crate::sandbox::engine::{PodView, Sandbox};
 use crate::sandbox::process;
-use agent::pilot::decisions::Entry;
-use agent::pilot::state::DecisionsDocument;
 use evidence::Evidence;
 use observer::Observer;
 use policies::plan::Verdict;
@@ -50,6 +46,8 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::future::Future;
 use std::time::{Duration, Instant};
+use steps::pilot::decisions::Entry;
+use steps::pilot::state::DecisionsDocument;
 use tokio::sync::watch;
 
 /// A machine under load takes its time: nothing is judged by the clock, but nothing waits for ever.

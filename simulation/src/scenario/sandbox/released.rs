@@ -7,7 +7,7 @@ use super::voters::writer::Written;
 use super::voters::{admin, contacts, eventually, files};
 use super::{Stage, StoryError, failed, must};
 use crate::sandbox::backups::{folder, open};
-use driver_core::internal::backup::archive_end;
+use driver_core::backup::extensions::archive_end;
 use protocol::backup::LATEST;
 use std::fs::{self, File};
 use std::io;

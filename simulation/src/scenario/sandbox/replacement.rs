@@ -5,7 +5,8 @@ use crate::kubernetes::{PatchKind, Request};
 use crate::sandbox::client::RowWriter;
 use crate::sandbox::manifests::NAMESPACE;
 use crate::sandbox::process_tree;
-use policies::replace::{APPROVE, DATA_LOST};
+use policies::assess::approval::APPROVE;
+use policies::plan::record::DATA_LOST;
 use protocol::database::DatabasePhase;
 use serde_json::json;
 use std::path::PathBuf;
@@ -60,7 +61,10 @@ pub async fn lost_volume(stage: &mut Stage) -> Result<(), StoryError> {
     let writes = audit::record_writes(stage, since)?;
     must(audit::retirements(&writes, &lost) == 1, format!("{lost} was not retired once"))?;
     let database = stage.sandbox.database();
-    must(!database.stored_tables(&volume.join(database.entry().name)).is_empty(), format!("{pod} holds no row of the client"))?;
+    must(
+        !database.stored_tables(&volume.join(database.entry().name)).is_empty(),
+        format!("{pod} holds no row of the client"),
+    )?;
     stage.excuse_since(at, PATIENCE).await?;
     stage.evidence.step(
         "a member's volume and claim lost, its replacement approved",

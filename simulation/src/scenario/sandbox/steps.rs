@@ -259,7 +259,7 @@ pub async fn look_on_without_api(
 /// Exactly one pilot coordinates by its own word.
 pub(super) fn has_one_coordinator(seen: &super::Snapshot) -> bool {
     let leads =
-        |s: &&agent::pilot::state::StateDocument| matches!(s.me.role, protocol::report::Role::Coordinator { .. });
+        |s: &&steps::pilot::state::StateDocument| matches!(s.me.role, protocol::report::Role::Coordinator { .. });
     seen.states.values().filter(leads).count() == 1
 }
 

@@ -7,7 +7,7 @@ use crate::sandbox::client::WriterSettings;
 use crate::sandbox::manifests::NAMESPACE;
 use crate::scenario::rows::start_writer;
 use crate::scenario::steps::{await_rollout, settled};
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
@@ -132,7 +132,7 @@ async fn compare(
     must(!audit::entries(stage, since).iter().any(is_write), "`pilot plan` wrote to the API")?;
     change(stage, &before).await?;
     let writes = audit::record_writes(stage, since)?;
-    let records: Vec<&ClusterRecord> = before.record.iter().chain(writes.iter().map(|write| &write.record)).collect();
+    let records: Vec<&ClusterState> = before.record.iter().chain(writes.iter().map(|write| &write.record)).collect();
     let mut steps: Vec<(String, Option<&IntentKind>)> = records
         .windows(2)
         .filter_map(|pair| Some((step(pair[0], pair[1])?, pair[1].intent.as_ref().map(|intent| &intent.kind))))
@@ -146,7 +146,7 @@ async fn compare(
 }
 
 /// The operation that this write of the cluster state opens, or the cleanup that it finishes.
-fn step(old: &ClusterRecord, new: &ClusterRecord) -> Option<String> {
+fn step(old: &ClusterState, new: &ClusterState) -> Option<String> {
     if let Some(intent) = new.intent.as_ref().filter(|_| old.intent.is_none()) {
         let action = if matches!(intent.kind, IntentKind::Leave { .. }) { "decommission" } else { intent.kind.word() };
         return Some(format!("{action} {}", intent.kind.subject().name));

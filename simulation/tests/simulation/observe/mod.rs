@@ -25,7 +25,7 @@ fn model_cluster() -> Sandbox {
 fn has(programs: &[&str]) -> bool {
     let missing = programs.iter().find(|program| Command::new(program).arg("--version").output().is_err());
     if let Some(program) = missing {
-        summary::internal::missing_tool("monitoring", &format!("{program} is not in PATH"));
+        summary::missing_tool("monitoring", &format!("{program} is not in PATH"));
     }
     missing.is_none()
 }
@@ -45,7 +45,7 @@ fn curl(url: &str, arguments: &[&str]) -> Result<Value, String> {
 fn rendered(values: &str) -> Option<Value> {
     let helm = Command::new(format!("{ROOT}/.ci/helm")).output().expect("bash");
     if !helm.status.success() {
-        summary::internal::missing_tool("monitoring", &String::from_utf8_lossy(&helm.stderr));
+        summary::missing_tool("monitoring", &String::from_utf8_lossy(&helm.stderr));
         return None;
     }
     let arguments = format!(

@@ -15,9 +15,12 @@ fn told(begin: &str) -> &'static str {
 
 #[test]
 fn what_the_pages_do_with_other_programs_can_be_done() {
-    let found = Command::new("sh").args(["-ec", "\"$0\"; \"${0%/*}/fetch\" jq; command -v curl >&2", FINDER]).output().expect("sh starts");
+    let found = Command::new("sh")
+        .args(["-ec", "\"$0\"; \"${0%/*}/fetch\" jq; command -v curl >&2", FINDER])
+        .output()
+        .expect("sh starts");
     if !found.status.success() {
-        summary::internal::missing_tool("documented commands for the sandbox", "install kubectl, curl and jq");
+        summary::missing_tool("documented commands for the sandbox", "install kubectl, curl and jq");
         return;
     }
     let programs = text(&found.stdout);

@@ -18,9 +18,8 @@
 use super::{datacenters, restore, schema};
 use driver_core::backup::format::{Schema, SchemaObject};
 use driver_core::backup::{Result, name_matches};
-use protocol::backup::Failure;
-use protocol::internal::backup_scope::Scope;
-use protocol::internal::findings;
+use protocol::backup::scope::Scope;
+use protocol::backup::{Failure, findings};
 use std::collections::BTreeSet;
 
 /// The `kind` of a placeholder.

@@ -18,9 +18,9 @@ mod tokens;
 pub(super) use losses::describe as describe_losses;
 
 use super::settings::Settings;
+use driver_core::accounts::Grant;
 use driver_core::backup::download::Reader;
 use driver_core::backup::{Backup, BackupSettings, Meter, Repository, Result, Workspace};
-use driver_core::internal::accounts::Grant;
 use driver_core::{BackupDriver, JobContext};
 use futures_util::future::LocalBoxFuture;
 use protocol::backup::{Failure, Step, Summary};
@@ -142,7 +142,7 @@ impl Task<'_> {
 
     /// Opens the destination. The switch of a restore never does.
     fn repository(&self) -> Result<Repository> {
-        Repository::open(driver_core::internal::restore_source::storage_for(self.settings, &self.run.task.work))
+        Repository::open(driver_core::backup::restore_source::storage_for(self.settings, &self.run.task.work))
     }
 
     /// The task's backup, if its key is configured.

@@ -3,12 +3,12 @@
 
 use crate::Cassandra;
 use driver_core::{AdminDriver, AdminError, BoxFuture, Driver, JobContext};
-use policies::internal::USERS_NOT_APPLIED;
-use policies::internal::down::DATA_DAMAGED;
+use policies::assess::downtime::DATA_DAMAGED;
+use policies::reconcile::conditions::USERS_NOT_APPLIED;
 use protocol::admin::{AdminReport, Goal};
-use protocol::internal::command::Call;
-use protocol::internal::replication::FactorStep;
+use protocol::job::replication::FactorStep;
 use protocol::named_call::NamedCall;
+use protocol::order::command::Call;
 use std::net::IpAddr;
 
 impl AdminDriver for Cassandra {

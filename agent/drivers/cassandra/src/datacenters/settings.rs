@@ -13,7 +13,6 @@ const READ_EVERY: Duration = Duration::from_secs(5);
 /// How a cluster takes part in a ring with other datacenters.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Ring {
     /// Cassandra's `cluster_name`, used without a suffix. A member with data keeps the name that it has.
     pub cluster_name: Option<String>,

@@ -4,7 +4,7 @@
 //! login, whose name gives the access, the keyspace and the datacenter that declares it. Backups include that membership.
 
 use crate::roles::name as quoted;
-use bootstrap::internal::AccessLevel;
+use bootstrap::access::declared::AccessLevel;
 
 pub(super) const PREFIX: &str = "pilotmesh-access:";
 const LEVELS: [AccessLevel; 3] = [AccessLevel::Owner, AccessLevel::ReadWrite, AccessLevel::ReadOnly];

@@ -5,7 +5,7 @@ use crate::replication::{self, Replication};
 use crate::roles::{literal, name};
 use crate::rows::Keyspace;
 use protocol::database::RingStatus;
-use protocol::internal::replication::FactorStep;
+use protocol::job::replication::FactorStep;
 use std::collections::BTreeSet;
 
 const LONGEST_NAME: usize = 48;

@@ -8,7 +8,7 @@ use crate::datacenters::system_keyspaces::set_factor;
 use crate::wire::CqlError;
 use driver_core::AdminError;
 use driver_core::server_text::withhold;
-use protocol::internal::replication::FactorStep;
+use protocol::job::replication::FactorStep;
 use protocol::named_call::NamedCall;
 use scylla_cql::frame::response::error::DbError;
 use std::collections::{BTreeMap, BTreeSet};

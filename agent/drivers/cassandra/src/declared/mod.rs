@@ -13,12 +13,13 @@ use crate::datacenters::locked;
 use crate::roles::COPIES;
 use crate::wire::{Access, Connection, CqlError};
 use crate::{Cassandra, access};
-use bootstrap::internal::{DeclaredSchema, DeclaredUser, SchemaObject};
-use driver_core::credentials::Credentials;
-use driver_core::internal::accounts::{
+use bootstrap::access::declared::DeclaredUser;
+use bootstrap::access::schema::{DeclaredSchema, SchemaObject};
+use driver_core::accounts::{
     AccountCall, AccountError, Applied, Grant, Need, OpenAccount, Refusal, Unmet, UsersDriver, refuse_own_account,
     without_own_accounts,
 };
+use driver_core::credentials::Credentials;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Mutex;

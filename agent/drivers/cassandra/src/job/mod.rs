@@ -24,7 +24,7 @@ use driver_core::{BoxFuture, JobContext, JobDriver};
 use error::ToolFailure;
 use protocol::coverage::STAGING_PREFIX;
 use protocol::datacenter::is_lock_keyspace;
-use protocol::internal::job::JobType;
+use protocol::job::job_type::JobType;
 use protocol::job::{Job, JobKind, Piece};
 use protocol::launcher::{Program, ToolOutcome};
 use protocol::rebuild::RebuildStage;

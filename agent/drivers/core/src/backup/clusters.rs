@@ -5,7 +5,7 @@ use super::log::cursor::last_entry;
 use super::timeline::Timeline;
 use super::{BackupSettings, Repository, Result};
 use protocol::backup::Failure;
-use protocol::internal::protection::is_first_backup;
+use protocol::backup::protection::is_first_backup;
 
 /// A cluster that has a complete backup.
 #[derive(Debug, Clone)]

@@ -60,8 +60,7 @@ pub trait BackupDriver {
         None
     }
 
-    /// Follows another cluster's log archive. Unstable, like all of [`crate::internal`].
-    #[doc(hidden)]
+    /// Follows another cluster's log archive.
     fn standby(&self) -> Option<&dyn crate::standby::StandbyDriver> {
         None
     }

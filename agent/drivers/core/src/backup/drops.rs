@@ -5,7 +5,7 @@ pub use crate::backup::log::scan::{Finding, Gap, Scan};
 use crate::backup::log::Point;
 use crate::backup::{Backup, Repository, Result};
 use async_trait::async_trait;
-use protocol::internal::log_target::Mark;
+use protocol::restore::log_target::Mark;
 use serde::{Deserialize, Serialize};
 
 /// What a statement did.

@@ -8,8 +8,8 @@ use super::pages::Part;
 use super::store::Store;
 use super::{Backup, Repository, Result};
 use protocol::backup::Failure;
-use protocol::internal::cause::bad_object;
-use protocol::internal::drill::BAD_OBJECT;
+use protocol::backup::drill::BAD_OBJECT;
+use protocol::cause::bad_object;
 
 /// A chunk that is missing or corrupt.
 #[derive(Debug, Clone, Copy)]

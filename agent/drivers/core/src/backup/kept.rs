@@ -8,9 +8,9 @@ use super::keys::Keys;
 use super::pages::{Page, Part};
 use super::reuse::Stored;
 use super::{Backup, Repository, Result, StorageArgs};
-use protocol::internal::cause::bad_object;
-use protocol::internal::drill::BAD_OBJECT;
-use protocol::internal::retention::MissingKey;
+use protocol::backup::drill::BAD_OBJECT;
+use protocol::backup::retention::MissingKey;
+use protocol::cause::bad_object;
 use std::collections::BTreeSet;
 
 /// A backup that cannot be restored.

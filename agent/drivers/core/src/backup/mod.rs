@@ -15,10 +15,10 @@ mod crc_uploads;
 #[cfg(feature = "testing")]
 pub(crate) mod decoders;
 pub mod download;
-pub(crate) mod drill;
+pub mod drill;
 pub(crate) mod driver;
-pub(crate) mod drops;
-pub(crate) mod extensions;
+pub mod drops;
+pub mod extensions;
 mod fetch;
 mod file_list;
 pub mod format;
@@ -35,8 +35,8 @@ mod pages;
 mod prune;
 mod remedy;
 mod repository;
-pub(crate) mod restore_source;
-pub(crate) mod restored_users;
+pub mod restore_source;
+pub mod restored_users;
 mod reuse;
 pub(crate) mod salvage;
 mod section;
@@ -45,7 +45,7 @@ pub mod single;
 pub(crate) mod site;
 pub(crate) mod sources;
 pub mod staging;
-mod store;
+pub mod store;
 pub(crate) mod timeline;
 mod unpack;
 pub mod upload;
@@ -58,7 +58,7 @@ pub use settings::{BackupSettings, Destination, Provider, StorageArgs, WriteArgs
 pub use workspace::Workspace;
 
 use protocol::backup::Failure;
-use protocol::internal::cause::no_room;
+use protocol::cause::no_room;
 use std::io;
 use std::path::Path;
 

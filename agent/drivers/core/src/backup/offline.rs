@@ -30,7 +30,6 @@ pub trait OfflineBackups: Sync {
 
 /// One fact about a backup's contents.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Detail {
     /// The line's label, and the field's name in JSON.
     pub name: &'static str,

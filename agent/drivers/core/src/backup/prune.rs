@@ -8,7 +8,7 @@ use super::format::DAMAGED;
 use super::pages::Page;
 use super::{Backup, Repository, Result};
 use protocol::backup::Failure;
-use protocol::internal::cause::bad_object;
+use protocol::cause::bad_object;
 
 impl Repository {
     /// Deletes a backup, if it exists, and everything that only deleted or failed backups used. It can be repeated.

@@ -9,11 +9,11 @@ use super::store::Store;
 use super::{Result, StorageArgs};
 use futures_util::future::try_join_all;
 use policies::job::backup::request::check_name;
+use protocol::backup::drill::BAD_OBJECT;
 use protocol::backup::{Assignment, Failure, LATEST};
-use protocol::internal::cause::bad_object;
-use protocol::internal::drill::BAD_OBJECT;
-use protocol::internal::log_target::LogTarget;
+use protocol::cause::bad_object;
 use protocol::restore::Source;
+use protocol::restore::log_target::LogTarget;
 use serde::Serialize;
 use std::io::{BufReader, BufWriter, Read, Write};
 
@@ -44,7 +44,6 @@ impl Backup {
     }
 
     /// Tells its cluster from others of the same name.
-    #[doc(hidden)]
     pub fn describe_as_newest(&self) -> String {
         let Marker { name, namespace, .. } = &self.marker;
         format!("{} in namespace {namespace} has backup {name} of {} KiB", self.home, self.marker.summary().bytes >> 10)

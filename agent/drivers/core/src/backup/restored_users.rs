@@ -8,7 +8,7 @@ use crate::backup::notes::{about, listed};
 use crate::backup::staging::Staging;
 use crate::backup::{Result, io_failure};
 use crate::volume::if_found;
-use bootstrap::internal::{AccessLevel, DeclaredUser};
+use bootstrap::access::declared::{AccessLevel, DeclaredUser};
 use protocol::backup::Failure;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -88,7 +88,7 @@ pub fn withheld_note<'a>(users: impl IntoIterator<Item = &'a String>) -> Option<
 mod tests {
     use super::*;
     use crate::volume::Volume;
-    use bootstrap::internal::DeclaredAccess;
+    use bootstrap::access::declared::DeclaredAccess;
 
     fn reader(name: &str) -> DeclaredUser {
         let access = DeclaredAccess::ReadOnly;

@@ -6,7 +6,7 @@ use policies::job::backup::request::check_name;
 use policies::job::backup::time;
 use protocol::archive::{AT, with_target_time};
 use protocol::backup::LATEST;
-use protocol::internal::restore_target::to_latest;
+use protocol::restore::target::to_latest;
 use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -36,7 +36,6 @@ pub struct StorageArgs {
 
 /// The flags that choose how the object store keeps new objects. Reading them needs neither.
 #[derive(Debug, Clone, Default, clap::Args)]
-#[non_exhaustive]
 pub struct WriteArgs {
     /// The KMS key with which S3 or Google Cloud Storage encrypts new objects. Default: the bucket's setting.
     #[arg(long = "backup-kms-key", env = "PILOT_BACKUP_KMS_KEY", value_name = "KEY", requires = "destination")]
@@ -136,7 +135,6 @@ impl Destination {
     }
 
     /// Whether a KMS key or a storage class is set.
-    #[doc(hidden)]
     pub fn has_options(&self) -> bool {
         self.options != WriteOptions::default()
     }

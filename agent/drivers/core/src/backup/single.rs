@@ -6,15 +6,14 @@ use super::upload::Target;
 use super::{Backup, BackupSettings, Meter, Repository, Result, Workspace};
 use crate::JobContext;
 use crate::backup::restore_source::storage_for;
+use protocol::backup::scope::Scope;
 use protocol::backup::{Failure, Step, Summary};
-use protocol::internal::backup_scope::Scope;
 use protocol::launcher::Program;
 use protocol::restore::{pinned, with_notes};
 use std::path::Path;
 use steps::backup::StepRun;
 
 /// A step that this member has been assigned, with the database's own `driver`.
-#[non_exhaustive]
 pub struct Task<'a, D> {
     /// The database's part.
     pub driver: &'a D,

@@ -1,7 +1,7 @@
 //! The vital signs that databases have in common, and how a driver's metrics give them.
 
 use crate::{Figure, FigureKind};
-use protocol::internal::bottleneck::{Bottleneck, BottleneckCause};
+use protocol::health::bottleneck::{Bottleneck, BottleneckCause};
 use serde::{Deserialize, Serialize};
 
 /// One measure of a member's load. Times are in seconds, and sizes in bytes.

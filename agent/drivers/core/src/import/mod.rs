@@ -8,7 +8,7 @@ pub mod restore;
 mod source;
 
 pub use source::{Source, SslMode};
-pub use steps::internal::import::{Failure, Import, Progress, Reply, Step, Survey};
+pub use steps::import::{Failure, Import, Progress, Reply, Step, Survey};
 
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};

@@ -3,7 +3,7 @@
 use super::replica::Progress;
 use crate::backup::log::{Base, DISORDER};
 use crate::backup::site::Notice;
-use protocol::internal::standby::PromotionGoal;
+use protocol::standby::PromotionGoal;
 
 /// A backup, or a copy that was made from it.
 #[derive(Debug, Clone, Copy)]

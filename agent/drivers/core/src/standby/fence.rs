@@ -10,7 +10,7 @@ use crate::backup::timeline::{Observation, Timeline};
 use crate::backup::{Repository, Result, io_failure};
 use crate::volume::Volume;
 use protocol::backup::Failure;
-use protocol::internal::standby::{Site, SiteRole};
+use protocol::standby::{Site, SiteRole};
 use std::net::IpAddr;
 use std::path::Path;
 use std::sync::atomic::Ordering;

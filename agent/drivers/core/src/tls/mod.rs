@@ -4,4 +4,4 @@ pub mod connect;
 pub mod key;
 pub mod mounted;
 pub mod name;
-pub(crate) mod preflight;
+pub mod preflight;

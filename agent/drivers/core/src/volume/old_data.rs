@@ -2,7 +2,7 @@
 
 use crate::layout::{RETIRED, UNFINISHED};
 use crate::volume::Volume;
-use protocol::internal::old_data::OldDataReport;
+use protocol::restore::old_data::OldDataReport;
 use std::collections::BTreeMap;
 use std::io;
 use std::os::unix::fs::MetadataExt;

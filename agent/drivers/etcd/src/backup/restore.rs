@@ -11,7 +11,7 @@ use crate::{BUMP_SINCE, STAGING_RESERVE, counter};
 use driver_core::backup::download::Reader;
 use driver_core::backup::{Backup, Result, io_failure};
 use policies::database::etcd::VERSION_RULES;
-use policies::version::Version;
+use policies::world::version::Version;
 use protocol::backup::{Action, Failure, Summary};
 use protocol::reseed::Reseed;
 use protocol::restore::{RestoreStep, with_notes};

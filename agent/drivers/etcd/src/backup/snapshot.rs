@@ -7,7 +7,7 @@ use crate::probe::Probe;
 use crate::{SNAPSHOT_FILE, hashes};
 use driver_core::backup::format::{Manifest, Member};
 use driver_core::backup::{Repository, Result, io_failure};
-use driver_core::internal::evict_from_cache;
+use driver_core::system::evict_from_cache;
 use protocol::backup::{Failure, Summary};
 use protocol::restore::with_notes;
 use ring::digest::{Context, SHA256};

@@ -8,11 +8,12 @@ use crate::gateway::{Gateway, Range};
 use crate::http::ApiError;
 use crate::launch::Launch;
 use base64::prelude::{BASE64_STANDARD, Engine};
+use driver_core::backup::drill;
+use driver_core::backup::drill::{Query, Verdict};
 use driver_core::backup::staging::Staging;
-use driver_core::internal::drill::{self, Query, Verdict};
 use driver_core::task_failure::print_refusal;
 use protocol::backup::Failure;
-use protocol::internal::cause::bad_data;
+use protocol::cause::bad_data;
 use serde_json::json;
 
 /// What a private server with few keys takes, with a margin.

@@ -2,7 +2,7 @@
 
 use super::error::{TaskError, failed};
 use crate::launch::{Launch, VARIABLE};
-use policies::version::Version;
+use policies::world::version::Version;
 use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;

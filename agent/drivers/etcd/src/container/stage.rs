@@ -10,7 +10,7 @@ use crate::launch::Launch;
 use crate::users::Users;
 use crate::volume::Staged;
 use crate::{BUMP_SINCE, SNAPSHOT_FILE, STAGING_RESERVE, alarms, counter};
-use driver_core::internal::memory_shortage;
+use driver_core::headroom::memory_shortage;
 use driver_core::volume::ORDINARY;
 use protocol::reseed::Reseed;
 use std::fs::{self, File};

@@ -11,7 +11,7 @@ use bootstrap::database::etcd::{PROFILE, is_owned};
 use driver_core::memory::memory_limit;
 use driver_core::requests::{self, Given};
 use policies::database::etcd::VERSION_RULES;
-use policies::version::Version;
+use policies::world::version::Version;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::{env, fs};

@@ -3,10 +3,10 @@
 use crate::backup::catalog::{INTERNAL, STAGED};
 use bson::RawDocument;
 use driver_core::backup::Result;
+use driver_core::backup::drops::{Loss, Object, Recovery, Scanner, Verb};
 use driver_core::backup::log::Point;
-use driver_core::internal::drops::{Loss, Object, Recovery, Scanner, Verb};
-use driver_core::internal::standby::async_trait;
-use protocol::internal::log_target::Mark;
+use driver_core::standby::async_trait;
+use protocol::restore::log_target::Mark;
 use std::collections::BTreeMap;
 
 /// The most milliseconds between two entries of one `dropDatabase`, other than its last.

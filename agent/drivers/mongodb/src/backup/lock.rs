@@ -11,7 +11,7 @@ use crate::volume::Files;
 use crate::wire::{Client, WireError, integer, within};
 use bson::doc;
 use driver_core::backup::staging::{lock_file, try_lock_file};
-use driver_core::internal::standby::{FENCE, is_fenced};
+use driver_core::standby::{FENCE, is_fenced};
 use std::fs::File;
 use std::io;
 use std::net::IpAddr;

@@ -3,7 +3,7 @@
 use super::catalog::Namespace;
 use crate::wire::{Client, WireError};
 use bson::{Bson, doc};
-use driver_core::internal::drill::{Query, QueryError, Verdict};
+use driver_core::backup::drill::{Query, QueryError, Verdict};
 use driver_core::server_text::withhold;
 
 const FORM: &str = r#"write `DATABASE.COLLECTION: {"field": "value"}`, or a pipeline in `[...]` after the colon"#;

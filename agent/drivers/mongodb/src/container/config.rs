@@ -2,8 +2,8 @@
 
 use crate::certificate::PEM;
 use crate::launch::Launch;
+use bootstrap::access::tls_mode::TlsMode;
 use bootstrap::database::mongodb::PORT;
-use bootstrap::internal::TlsMode;
 use serde_json::{Value, json};
 use std::path::Path;
 

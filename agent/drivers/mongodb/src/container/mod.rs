@@ -15,7 +15,7 @@ mod start;
 pub(crate) use program::{parse_version, program_path};
 
 use crate::launch::{Launch, VARIABLE};
-use driver_core::internal::import::container::serve;
+use driver_core::import::container::serve;
 use error::{TaskError, failed};
 
 /// A task of `pilot mongodb`.

@@ -13,7 +13,7 @@ use crate::settings::{Overrides, oplog_megabytes};
 use crate::wire::{Client, Endpoint, WireError};
 use bson::doc;
 use protocol::backup::Failure;
-use protocol::internal::cause::bad_data;
+use protocol::cause::bad_data;
 use serde_json::Value;
 use std::fs::{self, DirBuilder, File};
 use std::io::{BufRead, BufReader};

@@ -3,7 +3,7 @@
 use super::error::{TaskError, failed};
 use crate::launch::{Launch, VARIABLE};
 use driver_core::memory::memory_limit;
-use policies::version::Version;
+use policies::world::version::Version;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};

@@ -10,7 +10,7 @@ use crate::primary::{Primary, refuse_alias};
 use crate::volume::{FORM, SYNCING, identity};
 use bootstrap::database::Protection;
 use bootstrap::database::mongodb::PROFILE;
-use driver_core::internal::crashes::REPLACE_MEMBER;
+use driver_core::health::crashes::REPLACE_MEMBER;
 use driver_core::requests;
 use driver_core::volume::Volume;
 use std::fs;

@@ -5,8 +5,8 @@ use super::{fence, oplog, privileges, rehearsal, settings, sides, verdict};
 use crate::backup::catalog::{self, INTERNAL};
 use crate::wire::{Client, WireError, code, documents, integer};
 use bson::{Bson, Document, doc};
-use driver_core::internal::import::container::Call;
-use driver_core::internal::import::{Outcome, Survey, name_is_taken, not_on_source};
+use driver_core::import::container::Call;
+use driver_core::import::{Outcome, Survey, name_is_taken, not_on_source};
 use std::collections::BTreeSet;
 
 const INVALID_NAMESPACE: i32 = 73;

@@ -9,8 +9,8 @@ use crate::container::stage::load::{copy_documents, lift_cap, restore_cap};
 use crate::container::stage::switch::durable;
 use crate::wire::{Client, WireError};
 use bson::doc;
-use driver_core::internal::import::container::Call;
-use driver_core::internal::import::{Failure, Outcome, name_is_taken, rows_differ, schema_changed};
+use driver_core::import::container::Call;
+use driver_core::import::{Failure, Outcome, name_is_taken, rows_differ, schema_changed};
 use ring::digest::{SHA256, digest};
 use std::collections::BTreeMap;
 

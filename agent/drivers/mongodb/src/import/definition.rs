@@ -6,7 +6,7 @@ use crate::container::stage::create;
 use crate::container::stage::load::{options, secondary_indexes};
 use crate::wire::{Client, WireError, code};
 use bson::{RawBsonRef, RawDocument, RawDocumentBuf, doc};
-use driver_core::internal::import::container::Call;
+use driver_core::import::container::Call;
 use ring::digest::{Context, SHA256};
 use std::collections::{BTreeMap, BTreeSet};
 

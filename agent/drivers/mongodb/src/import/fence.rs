@@ -4,8 +4,8 @@ use super::{check, oplog, sides, verdict};
 use crate::launch::Launch;
 use crate::wire::{Client, WireError, documents, integer};
 use bson::{Document, doc};
-use driver_core::internal::import::container::Call;
-use driver_core::internal::import::{Failure, Outcome};
+use driver_core::import::container::Call;
+use driver_core::import::{Failure, Outcome};
 
 const BY_HAND: &str = "stop all clients and pass --writers-stopped";
 /// The value of `userWriteBlockMode` while writes are blocked.

@@ -1,7 +1,7 @@
 //! Tells an import's unopened copies from other databases, in the live server or in a backup.
 
 use crate::backup::catalog::Item;
-use driver_core::internal::import::restore::Databases;
+use driver_core::import::restore::Databases;
 
 /// The collection that marks a database as an unopened copy.
 pub(crate) const MARK: &str = "pilotmesh-import";

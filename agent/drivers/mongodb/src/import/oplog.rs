@@ -4,8 +4,8 @@ use super::expiry::Expiry;
 use super::verdict;
 use crate::wire::{Client, WireError};
 use bson::{Timestamp, doc};
-use driver_core::internal::import::container::Call;
-use driver_core::internal::import::{Failure, Outcome, Step};
+use driver_core::import::container::Call;
+use driver_core::import::{Failure, Outcome, Step};
 
 /// After the cut-over, each call reads only this much, because the source may be busy with other databases again.
 const RECENT_SECONDS: u32 = 120;

@@ -3,7 +3,7 @@
 use super::verdict;
 use crate::wire::{Client, WireError, documents};
 use bson::{Bson, Document, doc};
-use driver_core::internal::import::container::Call;
+use driver_core::import::container::Call;
 use std::collections::BTreeSet;
 
 /// Those on data and schema. Each version adds others to the built-in roles.

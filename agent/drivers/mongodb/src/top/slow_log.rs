@@ -3,7 +3,7 @@
 use super::{ENVELOPE, MAX_MILLIS, is_users};
 use crate::wire::Client;
 use bson::{Bson, doc};
-use driver_core::internal::top::{Table, TopResult, shortened};
+use driver_core::top::{Table, TopResult, shortened};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 

@@ -3,8 +3,8 @@
 use super::{MAX_MILLIS, at, is_users};
 use crate::wire::{Client, integer};
 use bson::{Bson, Document, doc};
-use driver_core::internal::top::TopResult;
-use driver_core::internal::top::totals::{MOST_ROWS, Ranking, Total, Totals};
+use driver_core::top::TopResult;
+use driver_core::top::totals::{MOST_ROWS, Ranking, Total, Totals};
 use std::cmp::Reverse;
 
 static OPERATIONS: Ranking = Ranking {

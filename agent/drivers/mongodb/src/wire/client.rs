@@ -15,7 +15,6 @@ use tokio::net::{TcpStream, UnixStream, lookup_host};
 
 /// Where a server listens.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Endpoint {
     /// An address and a port.
     Tcp(SocketAddr),

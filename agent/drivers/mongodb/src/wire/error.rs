@@ -28,7 +28,6 @@ pub mod code {
 
 /// Why a command did not succeed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum WireError {
     /// There is no connection. A command that was sent may have taken effect.
     #[error("cannot reach MongoDB: {0}")]

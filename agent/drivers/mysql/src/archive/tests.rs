@@ -11,7 +11,7 @@ use super::testing::{Member, at, format, format_without_checksums, group, lineag
 use driver_core::backup::Result;
 use driver_core::backup::log::{Entry, Point};
 use driver_core::volume::Volume;
-use protocol::internal::log_target::LogTarget;
+use protocol::restore::log_target::LogTarget;
 use std::fs::{self, File};
 use steps::database::mysql::group::{GroupName, Lineage};
 

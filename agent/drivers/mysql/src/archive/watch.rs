@@ -10,7 +10,7 @@ use super::server::{self, State};
 use crate::Mysql;
 use crate::sql::SqlError;
 use driver_core::backup::Result;
-use driver_core::internal::standby::{LogWatch, async_trait};
+use driver_core::standby::{LogWatch, async_trait};
 use protocol::backup::Failure;
 use std::io::{self, Read};
 use std::os::unix::fs::FileExt;

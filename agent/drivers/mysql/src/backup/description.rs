@@ -4,7 +4,7 @@ use super::catalog::Catalog;
 use driver_core::backup::format::{Manifest, Marker, SchemaObject};
 use driver_core::backup::single::only_member;
 use driver_core::backup::{Backup, Repository, Result};
-use policies::version::Version;
+use policies::world::version::Version;
 use protocol::backup::Failure;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

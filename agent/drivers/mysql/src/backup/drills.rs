@@ -3,9 +3,9 @@
 use super::handover::ORDER;
 use super::{Task, description, restore, server};
 use crate::Mysql;
+use driver_core::backup::drill::{Drills, KIND};
 use driver_core::backup::staging::Staging;
 use driver_core::backup::{Backup, Repository, Result, io_failure};
-use driver_core::internal::drill::{Drills, KIND};
 use driver_core::volume::Volume;
 use protocol::backup::Failure;
 use protocol::launcher::Program;

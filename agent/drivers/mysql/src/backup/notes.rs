@@ -2,7 +2,7 @@
 
 use super::catalog::{Catalog, ENABLED, Item, Kind};
 use super::selection::Selected;
-use protocol::internal::findings;
+use protocol::backup::findings;
 
 pub(crate) use driver_core::backup::notes::{about, listed};
 

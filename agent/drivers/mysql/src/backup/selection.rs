@@ -6,8 +6,8 @@
 use super::catalog::{Catalog, Constraint, Item, Kind, Name, is_reserved};
 use driver_core::backup::name_matches;
 use protocol::backup::{Action, Work};
-use protocol::internal::log_target::LogTarget;
 use protocol::restore::Selection;
+use protocol::restore::log_target::LogTarget;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

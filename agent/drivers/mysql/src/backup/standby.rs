@@ -7,10 +7,11 @@ use crate::{Mysql, archive};
 use driver_core::backup::log::{Point, Replay};
 use driver_core::backup::staging::Staging;
 use driver_core::backup::{Backup, Meter, Repository, Result};
-use driver_core::internal::standby::{self, LogWatch, Seal, StandbyDriver, async_trait};
+use driver_core::standby;
+use driver_core::standby::{LogWatch, Seal, StandbyDriver, async_trait};
 use protocol::backup::Failure;
-use protocol::internal::log_target::LogTarget;
 use protocol::launcher::Program;
+use protocol::restore::log_target::LogTarget;
 use serde_json::{Value, json};
 use std::net::IpAddr;
 

@@ -4,7 +4,7 @@ use super::TaskError;
 use crate::backup::files::tablespace_bytes;
 use crate::launch::Launch;
 use driver_core::memory::memory_limit;
-use protocol::internal::cause::no_room;
+use protocol::cause::no_room;
 use std::fs;
 use std::time::Duration;
 use tokio::time::sleep;

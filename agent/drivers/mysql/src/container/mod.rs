@@ -17,7 +17,7 @@ use crate::access::PRIVATE;
 use crate::launch::{Launch, Progress, VARIABLE};
 use crate::sql::SqlError;
 use driver_core::volume::Volume;
-use policies::version::Version;
+use policies::world::version::Version;
 use protocol::backup::Failure;
 use std::io;
 use std::path::{Path, PathBuf};

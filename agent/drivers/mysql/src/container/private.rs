@@ -12,7 +12,7 @@ use crate::sql::{Connection, Endpoint, Security, SqlError, UNLIMITED};
 use driver_core::credentials::Credentials;
 use driver_core::socket::SocketPath;
 use driver_core::volume::if_found;
-use protocol::internal::cause::bad_data;
+use protocol::cause::bad_data;
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{self, DirBuilder, OpenOptions};
 use std::os::unix::fs::DirBuilderExt;

@@ -9,7 +9,7 @@ use crate::volume::{FORM, JOIN, TLS};
 use bootstrap::database::Protection;
 use bootstrap::database::mysql::PROFILE;
 use driver_core::credentials::Credentials;
-use driver_core::internal::crashes::REPLACE_MEMBER;
+use driver_core::health::crashes::REPLACE_MEMBER;
 use driver_core::memory::memory_limit;
 use driver_core::requests;
 use driver_core::socket::SocketPath;

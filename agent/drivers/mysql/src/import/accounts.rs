@@ -12,8 +12,8 @@ use crate::live::users::{IMPORTED, MARK_OF_ACCOUNT, attribute};
 use crate::prepare::is_usable;
 use crate::sql::{Connection, account, identifier, literal};
 use driver_core::backup::notes::listed;
-use driver_core::internal::import::container::Call;
-use driver_core::internal::import::{Outcome, Survey};
+use driver_core::import::container::Call;
+use driver_core::import::{Outcome, Survey};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The digest of MySQL's own system accounts, which no password has.

@@ -10,8 +10,8 @@ use crate::live::application::without_wildcards;
 use crate::live::channels::{IMPORT, is_handing_over};
 use crate::relaxed::NOT_STRICT;
 use crate::sql::{Connection, Row, literal};
-use driver_core::internal::import::container::Call;
-use driver_core::internal::import::{ARRIVES_WITHIN, Failure, Outcome, SslMode};
+use driver_core::import::container::Call;
+use driver_core::import::{ARRIVES_WITHIN, Failure, Outcome, SslMode};
 use driver_core::server_text::withhold;
 use std::time::{Duration, Instant};
 

@@ -7,9 +7,9 @@ use super::{fence, group, labels, rehearsal, settings, snapshot};
 use crate::backup::catalog::{Catalog, Kind, is_reserved};
 use crate::backup::server::require_row;
 use crate::sql::Connection;
-use driver_core::internal::import::container::Call;
-use driver_core::internal::import::{Outcome, Survey, name_is_taken, not_on_source};
-use policies::version::Version;
+use driver_core::import::container::Call;
+use driver_core::import::{Outcome, Survey, name_is_taken, not_on_source};
+use policies::world::version::Version;
 use std::collections::BTreeSet;
 
 /// Without one of these, objects or transactions would be invisible.

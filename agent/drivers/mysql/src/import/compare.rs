@@ -9,7 +9,7 @@ use crate::backup::catalog::{Kind, Name};
 use crate::container::restore::rows::{Measure, Rows};
 use crate::sql::{Connection, SqlError};
 use driver_core::backup::notes::listed;
-use driver_core::internal::import::{Failure, Outcome, rows_differ};
+use driver_core::import::{Failure, Outcome, rows_differ};
 use std::collections::BTreeMap;
 
 /// If this many copies of one table differ in a row, the whole copy is discarded.

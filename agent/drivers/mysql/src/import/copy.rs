@@ -7,8 +7,8 @@ use crate::backup::catalog::{Catalog, Name};
 use crate::container::restore::rows::SESSION;
 use crate::live::clients::disconnect_holders;
 use crate::sql::{Connection, identifier, literal};
-use driver_core::internal::import::container::Call;
-use driver_core::internal::import::{Failure, Outcome, name_is_taken};
+use driver_core::import::container::Call;
+use driver_core::import::{Failure, Outcome, name_is_taken};
 use std::collections::BTreeMap;
 
 const LOCK_WAIT_TIMEOUT: u16 = 1205;

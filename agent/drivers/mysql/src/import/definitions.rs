@@ -6,8 +6,8 @@ use super::sides::{Sides, database_list};
 use crate::backup::catalog::{Item, Kind, Name};
 use crate::container::restore::programs::Definition;
 use crate::sql::{Connection, SqlError};
-use driver_core::internal::import::Outcome;
-use driver_core::internal::import::container::Call;
+use driver_core::import::Outcome;
+use driver_core::import::container::Call;
 use ring::digest::{SHA256, digest};
 use std::collections::{BTreeMap, BTreeSet};
 

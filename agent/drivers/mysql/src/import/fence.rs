@@ -3,8 +3,8 @@
 use super::check::Privileges;
 use super::schema::is_true;
 use crate::sql::{Connection, literal};
-use driver_core::internal::import::container::Call;
-use driver_core::internal::import::{Failure, Outcome};
+use driver_core::import::container::Call;
+use driver_core::import::{Failure, Outcome};
 
 const OR_BY_HAND: &str = "or stop all clients and pass --writers-stopped";
 const IS_GROUP: &str =

@@ -12,7 +12,7 @@ use crate::container::restore::PASSING;
 use crate::live::channels::IMPORT;
 use crate::sql::literal;
 use driver_core::backup::notes::listed;
-use driver_core::internal::import::{Failure, Outcome, Step};
+use driver_core::import::{Failure, Outcome, Step};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 

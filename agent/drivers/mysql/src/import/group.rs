@@ -7,8 +7,8 @@ use crate::backup::server::require_row;
 use crate::container::restore::load::create_table_in;
 use crate::sql::{Connection, SqlError};
 use driver_core::backup::notes::{about, listed};
-use driver_core::internal::import::container::Call;
-use driver_core::internal::import::{Outcome, Survey};
+use driver_core::import::container::Call;
+use driver_core::import::{Outcome, Survey};
 use std::collections::BTreeSet;
 
 const GENERATE: &str = "sql_generate_invisible_primary_key";

@@ -3,8 +3,8 @@
 use super::sides::database_list;
 use crate::backup::catalog::Name;
 use crate::sql::{Connection, SqlError, identifier};
-use driver_core::internal::import::Outcome;
-use driver_core::internal::import::container::Call;
+use driver_core::import::Outcome;
+use driver_core::import::container::Call;
 
 /// One for each column whose question marks are not proven to be real ones.
 pub(super) async fn blockers(call: &Call, source: &mut Connection) -> Outcome<Vec<String>> {

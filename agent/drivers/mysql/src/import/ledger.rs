@@ -6,7 +6,7 @@ use super::Saved;
 use super::snapshot::Position;
 use crate::backup::catalog::Name;
 use crate::sql::{Connection, literal};
-use driver_core::internal::import::{Failure, Outcome};
+use driver_core::import::{Failure, Outcome};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -9,7 +9,7 @@ use crate::backup::catalog::{Catalog, Item, Kind, Name};
 use crate::container::TaskError;
 use crate::container::restore::rows::{Rows, SESSION, UTC, default_zone};
 use crate::sql::Connection;
-use driver_core::internal::import::{ARRIVES_WITHIN, Failure, Outcome};
+use driver_core::import::{ARRIVES_WITHIN, Failure, Outcome};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 

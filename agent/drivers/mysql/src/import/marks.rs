@@ -2,7 +2,7 @@
 
 use crate::backup::catalog::INTERNAL;
 use crate::sql::{Connection, SqlError};
-use driver_core::internal::import::restore::Databases;
+use driver_core::import::restore::Databases;
 
 /// The view that marks a database as an unopened copy.
 pub(crate) const MARK: &str = "pilotmesh_import";

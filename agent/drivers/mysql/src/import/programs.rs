@@ -10,8 +10,8 @@ use crate::backup::server::require_row;
 use crate::container::restore::programs::Definition;
 use crate::live::events::set_status;
 use crate::sql::{Connection, SqlError, identifier, literal};
-use driver_core::internal::import::container::Call;
-use driver_core::internal::import::{Failure, Outcome};
+use driver_core::import::container::Call;
+use driver_core::import::{Failure, Outcome};
 use std::collections::BTreeSet;
 
 /// Separates the server's refusal of an object from a failure that may pass.

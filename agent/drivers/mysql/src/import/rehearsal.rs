@@ -10,7 +10,7 @@ use crate::backup::catalog::{Catalog, Item, Kind, REHEARSAL};
 use crate::container::restore::programs::Definition;
 use crate::container::restore::views::Staged;
 use crate::sql::{Connection, SqlError, identifier, literal};
-use driver_core::internal::import::Outcome;
+use driver_core::import::Outcome;
 use driver_core::volume::Volume;
 use std::time::{Duration, UNIX_EPOCH};
 

@@ -7,7 +7,7 @@ use super::sides::Sides;
 use super::{channel, copy, follow, group, load, programs, schema, settings};
 use crate::backup::catalog::{Item, Kind};
 use driver_core::backup::notes::listed;
-use driver_core::internal::import::Outcome;
+use driver_core::import::Outcome;
 
 async fn find(sides: &mut Sides<'_>, ledger: &mut Ledger) -> Outcome<Drift> {
     let before = Digests::read(sides.call, &mut sides.source).await?;

@@ -6,8 +6,8 @@ use crate::backup::catalog::{Catalog, Item, Kind, Name};
 use crate::backup::server::require_row;
 use crate::container::restore::programs::Definition;
 use crate::sql::Connection;
-use driver_core::internal::import::Outcome;
-use driver_core::internal::import::container::Call;
+use driver_core::import::Outcome;
+use driver_core::import::container::Call;
 use std::collections::BTreeMap;
 
 /// In the order of their creation.

@@ -4,7 +4,7 @@ use crate::backup::server::require_row;
 use crate::launch::Launch;
 use crate::live::strict_mode;
 use crate::sql::{Connection, literal};
-use driver_core::internal::import::Outcome;
+use driver_core::import::Outcome;
 use std::collections::BTreeMap;
 
 const MUST_BE_EQUAL: &[&str] = &[

@@ -4,8 +4,8 @@ use crate::container::restore::rows;
 use crate::launch::Launch;
 use crate::live::local_account;
 use crate::sql::{Connection, UNLIMITED, literal};
-use driver_core::internal::import::container::Call;
-use driver_core::internal::import::{Failure, Outcome, SslMode, Step};
+use driver_core::import::container::Call;
+use driver_core::import::{Failure, Outcome, SslMode, Step};
 use mysql_async::{OptsBuilder, SslOpts};
 
 /// What [`rows::SESSION`] is for a member. It needs no privilege, and works on every 8.0.

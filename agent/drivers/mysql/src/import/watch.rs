@@ -3,8 +3,8 @@
 use super::sides;
 use crate::backup::catalog::Name;
 use crate::sql::{Connection, SqlError, literal};
-use driver_core::internal::import::container::Call;
-use driver_core::internal::import::{Failure, Outcome};
+use driver_core::import::container::Call;
+use driver_core::import::{Failure, Outcome};
 use std::pin::Pin;
 use std::time::{Duration, Instant};
 use tokio::time::timeout;

@@ -7,17 +7,17 @@ use super::read::{self, Server};
 use super::standing::Fitness;
 use crate::Mysql;
 use crate::sql::{Connection, SqlError, within};
-use driver_core::internal::crashes::CrashSigns;
-use driver_core::internal::health::{HealthDriver, timed_login};
+use driver_core::health::crashes::CrashSigns;
+use driver_core::health::{HealthDriver, timed_login};
 use driver_core::{AdminError, BoxFuture};
+use protocol::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth, VolumeCondition};
 use protocol::id::DatabaseIdentity;
-use protocol::internal::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth, VolumeCondition};
 use protocol::tolerance::Tolerance;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
-use steps::database::mysql::internal::count_without_marks;
+use steps::database::mysql::marks::count_without_marks;
 
 const CHECK_WITHIN: Duration = Duration::from_secs(5);
 /// `wait_timeout` also limits the wait for the group, so abandoned checks do not pile up.
@@ -122,11 +122,11 @@ impl HealthDriver for Mysql {
         &crate::crashes::SIGNS
     }
 
-    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
+    fn top(&self) -> Option<&dyn driver_core::top::TopDriver> {
         Some(self)
     }
 
-    fn vital_signs(&self) -> driver_core::internal::signs::Sources {
+    fn vital_signs(&self) -> driver_core::health::signs::Sources {
         super::figures::SIGNS
     }
 

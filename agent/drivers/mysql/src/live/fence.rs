@@ -9,7 +9,8 @@ use crate::Mysql;
 use crate::access::REPLICATION_USER;
 use crate::sql::{Connection, SqlError, literal};
 use crate::volume::Files;
-use driver_core::internal::standby::{self, FENCE};
+use driver_core::standby;
+use driver_core::standby::FENCE;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 

@@ -3,9 +3,9 @@
 use super::waits::{LONG_STATEMENTS, WAIT_SECONDS};
 use crate::sql::{Connection, SqlError};
 use crate::volume::{BINARY_LOG, Files};
-use driver_core::internal::signs::{Sign, Source, Sources};
-use driver_core::internal::sizes::database_sizes;
-use driver_core::internal::waits::Wait;
+use driver_core::health::signs::{Sign, Source, Sources};
+use driver_core::health::sizes::database_sizes;
+use driver_core::health::waits::Wait;
 use driver_core::volume::if_found;
 use driver_core::{Figure, FigureKind};
 use std::collections::BTreeMap;

@@ -6,7 +6,8 @@
 //! The pilot must not `KILL` those sessions: Group Replication keeps a pointer to each, and uses it after the session has ended.
 
 use bootstrap::database::mysql::PORT;
-use driver_core::internal::tcp_table::{self, TcpConnection};
+use driver_core::tcp_table;
+use driver_core::tcp_table::TcpConnection;
 use protocol::regroup::Peer as Pod;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;

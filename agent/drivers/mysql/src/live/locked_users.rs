@@ -4,7 +4,7 @@
 
 use super::users::{IMPORTED, MARK_OF_ACCOUNT};
 use crate::sql::{Connection, SqlError, account, literal};
-use driver_core::internal::accounts::OpenAccount;
+use driver_core::accounts::OpenAccount;
 
 const LOCKED: &str = "pilotmesh_locked";
 

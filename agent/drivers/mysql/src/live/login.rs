@@ -2,8 +2,8 @@
 
 use crate::access::{Access, TOO_MANY_CONNECTIONS};
 use crate::sql::{Endpoint, SqlError};
-use driver_core::internal::health::{broken_login, server_is_full};
-use protocol::internal::health::LoginProbe;
+use driver_core::health::{broken_login, server_is_full};
+use protocol::health::LoginProbe;
 use std::net::IpAddr;
 
 /// The server admits one administrator beyond its limit, which may be this connection.

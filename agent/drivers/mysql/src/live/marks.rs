@@ -4,7 +4,7 @@ use super::read::{self, Server};
 use crate::access::Access;
 use crate::sql::{Connection, Endpoint, SqlError};
 use steps::database::mysql::group::GroupName;
-use steps::database::mysql::internal::{Mark, Marks};
+use steps::database::mysql::marks::{Mark, Marks};
 use steps::database::mysql::uuid::Uuid;
 
 const SESSION: &str = "SET SESSION lock_wait_timeout = 2, SESSION sql_log_bin = 1";

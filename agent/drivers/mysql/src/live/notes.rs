@@ -1,7 +1,7 @@
 //! What the volume records about the member's place in its group.
 
 use crate::volume::{Files, GROUP, JOIN, LEFT, MEMBER, ORIGIN, PROMISE};
-use driver_core::internal::crashes::REPLACE_MEMBER;
+use driver_core::health::crashes::REPLACE_MEMBER;
 use std::io::{self, ErrorKind};
 use steps::database::mysql::regroup::Ledger;
 

@@ -5,7 +5,7 @@
 use super::LiveError;
 use crate::sql::{Connection, literal};
 use driver_core::volume::{ORDINARY, Volume, if_found};
-use protocol::internal::health::MemberHealth;
+use protocol::health::MemberHealth;
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::Path;

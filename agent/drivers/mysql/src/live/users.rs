@@ -6,11 +6,11 @@ use super::{local_account, locked_users};
 use crate::Mysql;
 use crate::prepare::is_usable;
 use crate::sql::{Connection, SqlError, account, identifier, literal};
-use bootstrap::internal::{AccessLevel, DeclaredUser};
-use driver_core::credentials::Credentials;
-use driver_core::internal::accounts::{
+use bootstrap::access::declared::{AccessLevel, DeclaredUser};
+use driver_core::accounts::{
     AccountCall, AccountError, Grant, OpenAccount, Refusal, UsersDriver, refuse_own_account, without_own_accounts,
 };
+use driver_core::credentials::Credentials;
 use std::net::IpAddr;
 use std::path::Path;
 

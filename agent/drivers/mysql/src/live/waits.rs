@@ -4,8 +4,8 @@ use super::local_account::LOCAL_USER;
 use crate::access::REPLICATION_USER;
 use crate::sql::{Connection, Row, SqlError, literal};
 use driver_core::Figure;
-use driver_core::internal::signs::gauge;
-use driver_core::internal::waits::{LONG_SECONDS, Sample, Wait, WaitClock};
+use driver_core::health::signs::gauge;
+use driver_core::health::waits::{LONG_SECONDS, Sample, Wait, WaitClock};
 
 pub(super) const WAIT_SECONDS: &str = "mysql_wait_seconds";
 pub(super) const LONG_STATEMENTS: &str = "mysql_long_statements";

@@ -12,7 +12,6 @@ const RESTRICTED: [u16; 6] = [1044, 1142, 1143, 1227, 1203, 1226];
 
 /// A failed connection or statement.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum SqlError {
     /// There is no connection, or it was lost. A statement may have taken effect.
     #[error("cannot reach MySQL: {0}")]

@@ -2,8 +2,8 @@
 
 use super::{USERS_DIGESTS, decimal};
 use crate::sql::{Connection, Row};
-use driver_core::internal::top::totals::{MOST_ROWS, Ranking, Total, Totals};
-use driver_core::internal::top::{LONGEST_STATEMENT, TopResult};
+use driver_core::top::totals::{MOST_ROWS, Ranking, Total, Totals};
+use driver_core::top::{LONGEST_STATEMENT, TopResult};
 
 static STATEMENTS: Ranking = Ranking {
     name: "recentStatements",

@@ -2,8 +2,8 @@
 
 use super::detached_id;
 use crate::sql::{Connection, literal};
-use driver_core::internal::top::locks::{self, Lock, MOST_BLOCKERS};
-use driver_core::internal::top::{Session, Snapshot, TopResult};
+use driver_core::top::locks::{Lock, MOST_BLOCKERS};
+use driver_core::top::{Session, Snapshot, TopResult, locks};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 

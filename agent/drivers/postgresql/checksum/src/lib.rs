@@ -1,5 +1,3 @@
 //! The checksum of a PostgreSQL data page. It is a crate of its own, so that every profile can optimize it for speed.
 
-#[doc(hidden)]
-pub mod internal;
-mod page;
+pub mod page;

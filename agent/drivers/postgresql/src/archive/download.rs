@@ -1,11 +1,11 @@
 //! Fetches the WAL between a backup and a time.
 
 use super::rebuild::{Rebuilder, Rebuilt, cut};
+use driver_core::backup::extensions::replay_to;
 use driver_core::backup::log::Replay;
 use driver_core::backup::{Backup, Meter, Repository, Result, require_space};
-use driver_core::internal::backup::replay_to;
 use driver_core::volume::Volume;
-use protocol::internal::log_target::LogTarget;
+use protocol::restore::log_target::LogTarget;
 use std::path::Path;
 use std::time::Instant;
 

@@ -1,6 +1,6 @@
 //! Which files of a data directory belong in a copy of it. The rules are those of `pg_basebackup`.
 
-use driver_core::internal::backup::{SortedNames, visit_names};
+use driver_core::backup::extensions::{SortedNames, visit_names};
 use driver_core::volume::{Volume, if_found};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

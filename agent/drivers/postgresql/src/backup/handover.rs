@@ -5,8 +5,8 @@
 use super::part::{Move, Part};
 use crate::archive::Rebuilt;
 use crate::volume::Files;
+use driver_core::backup::drill;
 use driver_core::backup::staging::Staging;
-use driver_core::internal::drill;
 use election::{Lsn, Position, Term};
 use protocol::reseed::Reseed;
 use serde::{Deserialize, Serialize};

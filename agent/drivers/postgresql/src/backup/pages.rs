@@ -6,7 +6,7 @@
 use crate::volume::Files;
 use crc_fast::CrcAlgorithm;
 use driver_core::volume::{ORDINARY, if_found};
-use page_checksum::internal::{PAGE, is_intact};
+use page_checksum::page::{PAGE, is_intact};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};

@@ -12,7 +12,7 @@ use crate::{Postgresql, archive};
 use driver_core::backup::log::{Point, Replay};
 use driver_core::backup::staging::Staging;
 use driver_core::backup::{Backup, Meter, Repository, Result, io_failure};
-use driver_core::internal::standby::{Seal, StandbyDriver, async_trait};
+use driver_core::standby::{Seal, StandbyDriver, async_trait};
 use protocol::backup::Failure;
 use protocol::launcher::Program;
 use serde_json::{Value, json};

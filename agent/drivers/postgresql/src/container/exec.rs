@@ -2,7 +2,7 @@
 
 use super::{TaskError, failed};
 use crate::NAME;
-use driver_core::internal::die_with_parent;
+use driver_core::system::die_with_parent;
 use rustix::process::{Pid, Signal, getppid};
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;

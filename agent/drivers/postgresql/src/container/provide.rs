@@ -5,7 +5,7 @@ use crate::launch::{Launch, MAY_ADOPT, MAY_FORM};
 use crate::volume::{FORM, TLS};
 use bootstrap::database::Protection;
 use bootstrap::database::postgresql::PROFILE;
-use driver_core::internal::crashes::REPLACE_MEMBER;
+use driver_core::health::crashes::REPLACE_MEMBER;
 use driver_core::requests;
 use driver_core::volume::Volume;
 

@@ -2,7 +2,7 @@
 
 use super::sides::PREFIX;
 use crate::sql::{Connection, identifier, literal};
-use driver_core::internal::import::Outcome;
+use driver_core::import::Outcome;
 use std::borrow::Borrow;
 
 /// The catalogs whose rows belong to a table, and the column that names it.

@@ -10,8 +10,8 @@ use crate::access::DATABASE;
 use crate::container::accounts::check_name;
 use crate::launch::Launch;
 use crate::sql::{Connection, literal};
-use driver_core::internal::import::container::Call;
-use driver_core::internal::import::{Failure, Outcome, Survey, name_is_taken};
+use driver_core::import::container::Call;
+use driver_core::import::{Failure, Outcome, Survey, name_is_taken};
 
 const OLDEST: u32 = 14;
 const OR_OFFLINE: &str = "or set `offline: true`";

@@ -6,7 +6,7 @@ use super::finish::MOST_FENCED_BYTES;
 use super::sides::Database;
 use super::{ledger, publication};
 use crate::sql::Connection;
-use driver_core::internal::import::{ARRIVES_WITHIN, Failure, Outcome, rows_differ};
+use driver_core::import::{ARRIVES_WITHIN, Failure, Outcome, rows_differ};
 use std::time::{Duration, Instant};
 
 const SNAPSHOT: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ";

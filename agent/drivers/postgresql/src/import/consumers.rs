@@ -3,7 +3,7 @@
 use super::feed::POLL_EVERY;
 use super::sides::{Database, PREFIX};
 use crate::sql::{Connection, literal};
-use driver_core::internal::import::{Failure, Outcome};
+use driver_core::import::{Failure, Outcome};
 use std::time::{Duration, Instant};
 
 /// Writes are stopped meanwhile, and some consumers confirm only once a minute.

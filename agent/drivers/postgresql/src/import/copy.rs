@@ -7,7 +7,7 @@ use super::tools::Tools;
 use super::{Saved, create, feed, ledger, privileges, publication, roles, rows, settings, views};
 use crate::access::DATABASE;
 use crate::sql::Connection;
-use driver_core::internal::import::{Failure, Outcome, name_is_taken};
+use driver_core::import::{Failure, Outcome, name_is_taken};
 
 pub(super) async fn run(database: &Database<'_>, saved: &mut Saved) -> Outcome {
     if database.connection_limit().await?.is_some() {

@@ -4,7 +4,7 @@ use super::{marks, sides};
 use crate::access::DATABASE;
 use crate::launch::Launch;
 use crate::sql::{Connection, Row, identifier, literal};
-use driver_core::internal::import::Outcome;
+use driver_core::import::Outcome;
 
 /// The columns that only some versions have are read from JSON.
 const DEFINITION: &str = "SELECT pg_encoding_to_char(encoding), datcollate, datctype, j->>'datlocprovider', \

@@ -4,7 +4,7 @@ use super::feed::Feed;
 use super::finish::MOST_FENCED_BYTES;
 use super::sides::Database;
 use super::{Saved, create, ledger, roles, rows, settings, views};
-use driver_core::internal::import::{Outcome, Step};
+use driver_core::import::{Outcome, Step};
 
 /// First updates the tables that do not replicate, and the materialized views, which may fail.
 pub(super) async fn list(database: &Database<'_>, saved: &Saved) -> Outcome<Vec<String>> {

@@ -4,8 +4,8 @@ use super::catalog::{self, listed, names};
 use super::sides::{Database, major};
 use super::{Saved, ledger, publication};
 use crate::sql::{Connection, literal};
-use driver_core::internal::import::container::Call;
-use driver_core::internal::import::{ARRIVES_WITHIN, Failure, Outcome, Step};
+use driver_core::import::container::Call;
+use driver_core::import::{ARRIVES_WITHIN, Failure, Outcome, Step};
 use std::time::{Duration, Instant};
 
 pub(super) const POLL_EVERY: Duration = Duration::from_millis(10);

@@ -6,7 +6,7 @@ use super::catalog::names;
 use super::sides::Database;
 use super::{Saved, consumers, finish};
 use crate::sql::{Connection, identifier};
-use driver_core::internal::import::{Failure, Outcome};
+use driver_core::import::{Failure, Outcome};
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 

@@ -4,7 +4,7 @@ use super::catalog::{self, IS_USERS, REPLICATES, Table, names, relations};
 use super::sides::{Database, major};
 use super::{Saved, compare, consumers, fence, ledger, roles, rows};
 use crate::sql::{Connection, identifier, literal};
-use driver_core::internal::import::{Failure, Outcome, schema_changed};
+use driver_core::import::{Failure, Outcome, schema_changed};
 use std::time::Duration;
 use tokio::time::Instant;
 

@@ -5,7 +5,7 @@
 use super::catalog::{self, IS_USERS, REPLICATES, Table};
 use super::publication::Entries;
 use crate::sql::{Connection, literal};
-use driver_core::internal::import::Outcome;
+use driver_core::import::Outcome;
 use std::collections::BTreeMap;
 
 pub(super) struct Record {

@@ -3,7 +3,7 @@
 use super::roles::MARK;
 use super::sides::PREFIX;
 use crate::sql::{Connection, SqlError, identifier, literal};
-use driver_core::internal::import::restore::Databases;
+use driver_core::import::restore::Databases;
 
 /// Marks a new copy with a role that is named after its OID. An administrator may set the connection limit 0 too, and the
 /// database's own comment and settings become the source's before it opens.

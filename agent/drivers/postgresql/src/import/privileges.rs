@@ -5,7 +5,7 @@ use super::catalog::{relations, schemas};
 use super::schema::attempt;
 use super::sides::major;
 use crate::sql::{Connection, identifier, literal};
-use driver_core::internal::import::Outcome;
+use driver_core::import::Outcome;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What `initdb`'s role owns on the source, that of this cluster owns here.

@@ -6,7 +6,7 @@
 use super::catalog::{self, REPLICATES, Table, names, relations};
 use super::sides::{Database, major};
 use crate::sql::{Connection, literal};
-use driver_core::internal::import::Outcome;
+use driver_core::import::Outcome;
 use std::collections::BTreeMap;
 
 const GUARD: &str = "run_pilot_follow_cancel_first";

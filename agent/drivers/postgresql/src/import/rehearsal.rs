@@ -8,7 +8,7 @@ use super::{catalog, create, is_passing, marks, privileges, roles, rows, setting
 use crate::access::DATABASE;
 use crate::launch::Launch;
 use crate::sql::{Connection, SqlError};
-use driver_core::internal::import::Outcome;
+use driver_core::import::Outcome;
 use serde::{Deserialize, Serialize};
 
 /// The tables that call a user's function for each row. Its body is not resolved before the first.

@@ -11,7 +11,7 @@ use super::sides::{self, major};
 use super::tools::Tools;
 use super::{Saved, check, ledger, privileges, rehearsal, rows};
 use crate::sql::{Connection, identifier, literal};
-use driver_core::internal::import::{Failure, Outcome};
+use driver_core::import::{Failure, Outcome};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Each round drops what the cascades of the last have damaged.

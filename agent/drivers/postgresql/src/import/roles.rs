@@ -5,7 +5,7 @@ use super::settings::{self, Values};
 use super::sides::major;
 use crate::live::users::COMMENT;
 use crate::sql::{Connection, Row, identifier, literal};
-use driver_core::internal::import::Outcome;
+use driver_core::import::Outcome;
 use std::collections::BTreeSet;
 
 /// The comment on a role that an unfinished import has created.

@@ -5,7 +5,7 @@ use super::sides::{self, CONSIDERATE, Database, LOADING, OUTPUT};
 use super::tools::{self, PSQL_OPTIONS, Snapshot, Tools};
 use super::{compare, is_passing};
 use crate::sql::{Connection, SqlError, literal};
-use driver_core::internal::import::{Failure, Outcome};
+use driver_core::import::{Failure, Outcome};
 use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::convert::Infallible;

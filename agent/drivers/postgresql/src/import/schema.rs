@@ -6,7 +6,7 @@ use super::is_passing;
 use super::sides::{self, AS_ADMINISTRATOR, Database};
 use super::tools::Tools;
 use crate::sql::{Connection, SqlError, literal};
-use driver_core::internal::import::{Failure, Outcome};
+use driver_core::import::{Failure, Outcome};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 

@@ -5,7 +5,7 @@ use super::sides::{self, Database};
 use super::tools::{self, PSQL_OPTIONS, Tools};
 use crate::access::DATABASE;
 use crate::sql::{Connection, Row, identifier, literal};
-use driver_core::internal::import::{Failure, Outcome};
+use driver_core::import::{Failure, Outcome};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::process::Command;
 

@@ -4,8 +4,8 @@ use super::Saved;
 use crate::access::DATABASE;
 use crate::launch::Launch;
 use crate::sql::{Connection, UNLIMITED, literal};
-use driver_core::internal::import::container::Call;
-use driver_core::internal::import::{Failure, Outcome};
+use driver_core::import::container::Call;
+use driver_core::import::{Failure, Outcome};
 use std::collections::BTreeMap;
 
 /// Begins the names of the sessions, slots, publications and schemas of all imports.

@@ -8,7 +8,7 @@ use crate::container::restore::load::{first_error, run_pipe};
 use crate::dialect::{OLDEST, login_options};
 use crate::sql::session_options;
 use bootstrap::database::postgresql::PORT;
-use driver_core::internal::import::{Failure, Outcome};
+use driver_core::import::{Failure, Outcome};
 use driver_core::server_text::withhold;
 use std::io;
 use std::process::Stdio;

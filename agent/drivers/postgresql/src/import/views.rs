@@ -4,7 +4,7 @@ use super::catalog::{QUOTED_NAME, names, relations};
 use super::schema::attempt;
 use super::settings::Settings;
 use crate::sql::{Connection, SqlError};
-use driver_core::internal::import::Outcome;
+use driver_core::import::Outcome;
 
 /// Returns those that fail.
 pub(super) async fn refresh(

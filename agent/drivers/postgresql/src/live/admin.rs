@@ -6,15 +6,15 @@ use driver_core::{AdminDriver, AdminError, BoxFuture, JobContext};
 use election::{Term, VoterId};
 use protocol::admin::{AdminReport, Goal};
 use protocol::id::DatabaseIdentity;
-use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
+use protocol::order::command::Call;
 use protocol::primary::Successor;
 use protocol::reseed::Reseed;
 use std::error::Error;
 use std::net::IpAddr;
 use std::time::Duration;
+use steps::database::postgresql::accessors::name_of;
 use steps::database::postgresql::identity;
-use steps::database::postgresql::internal::name_of;
 use steps::database::postgresql::voter::{Input, Refusal, Request, Voter};
 use tokio::time::{Instant, sleep};
 

@@ -2,15 +2,15 @@
 
 use crate::Postgresql;
 use crate::supervisor::resignation;
-use driver_core::internal::HealthDriver;
-use driver_core::internal::crashes::CrashSigns;
+use driver_core::health::HealthDriver;
+use driver_core::health::crashes::CrashSigns;
 use driver_core::{AdminError, BoxFuture};
+use protocol::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth};
 use protocol::id::ClusterId;
-use protocol::internal::health::{CommitProbe, Demotion, HealthReports, LoginProbe, MemberHealth};
 use protocol::tolerance::Tolerance;
 use std::net::IpAddr;
 use std::path::PathBuf;
-use steps::database::postgresql::internal::{abandon_term, exits};
+use steps::database::postgresql::accessors::{abandon_term, exits};
 use steps::database::postgresql::voter::{Input, Voter};
 
 impl HealthDriver for Postgresql {
@@ -18,11 +18,11 @@ impl HealthDriver for Postgresql {
         &crate::crashes::SIGNS
     }
 
-    fn top(&self) -> Option<&dyn driver_core::internal::top::TopDriver> {
+    fn top(&self) -> Option<&dyn driver_core::top::TopDriver> {
         Some(self)
     }
 
-    fn vital_signs(&self) -> driver_core::internal::signs::Sources {
+    fn vital_signs(&self) -> driver_core::health::signs::Sources {
         super::figures::SIGNS
     }
 
@@ -31,7 +31,7 @@ impl HealthDriver for Postgresql {
     }
 
     fn old_data_directory(&self) -> Option<PathBuf> {
-        Some(driver_core::internal::old_data::directory(&self.files.root))
+        Some(driver_core::volume::old_data::directory(&self.files.root))
     }
 
     fn probe_login(&self, address: IpAddr) -> BoxFuture<'_, LoginProbe> {

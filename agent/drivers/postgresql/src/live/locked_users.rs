@@ -2,7 +2,7 @@
 
 use super::users::{COMMENT, comment, recorded_grant};
 use crate::sql::{Connection, SqlError, identifier, literal};
-use driver_core::internal::accounts::OpenAccount;
+use driver_core::accounts::OpenAccount;
 use serde_json::{Map, Value};
 
 /// The field of the comment's JSON.

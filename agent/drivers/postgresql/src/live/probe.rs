@@ -6,7 +6,7 @@ use driver_core::{Figure, Look};
 use protocol::admin::{AdminReport, ClusterHealth, HealthLevel};
 use protocol::database::{DatabasePhase, DatabaseState};
 use std::time::{Duration, Instant};
-use steps::database::postgresql::internal::with_backlog;
+use steps::database::postgresql::accessors::with_backlog;
 use steps::database::postgresql::voter::Voter;
 use steps::pilot::is_admin_news;
 

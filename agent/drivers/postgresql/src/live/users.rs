@@ -5,11 +5,11 @@ use crate::Postgresql;
 use crate::access::DATABASE;
 use crate::container::accounts::{changed_verifier, check_name};
 use crate::sql::{Connection, Row, SqlError, identifier, literal};
-use bootstrap::internal::{AccessLevel, DeclaredUser};
-use driver_core::credentials::Credentials;
-use driver_core::internal::accounts::{
+use bootstrap::access::declared::{AccessLevel, DeclaredUser};
+use driver_core::accounts::{
     AccountCall, AccountError, Grant, OpenAccount, Refusal, UsersDriver, refuse_own_account, without_own_accounts,
 };
+use driver_core::credentials::Credentials;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 use std::path::Path;

@@ -4,7 +4,7 @@ use super::checks::warning;
 use crate::Postgresql;
 use crate::access::Access;
 use crate::sql::SqlError;
-use driver_core::internal::ScanPace;
+use driver_core::health::scan_pace::ScanPace;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 

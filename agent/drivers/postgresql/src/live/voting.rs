@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 use steps::database::postgresql::Lineage;
-use steps::database::postgresql::internal::{is_election_due, with_pod};
+use steps::database::postgresql::accessors::{is_election_due, with_pod};
 use steps::database::postgresql::members::{Address, Peer};
 use steps::database::postgresql::peer::Envelope;
 use steps::database::postgresql::voter::{Input, Output, Request, Voter};

@@ -2,8 +2,8 @@
 
 use crate::sql::{Connection, SqlError};
 use driver_core::Figure;
-use driver_core::internal::signs::{counter, gauge};
-use driver_core::internal::waits::{LONG_SECONDS, Sample, Wait, WaitClock};
+use driver_core::health::signs::{counter, gauge};
+use driver_core::health::waits::{LONG_SECONDS, Sample, Wait, WaitClock};
 
 pub(super) const WAIT_SECONDS: &str = "postgresql_wait_seconds";
 pub(super) const LONG_STATEMENTS: &str = "postgresql_long_statements";

@@ -1,7 +1,7 @@
 //! One session.
 
 use super::{Row, SqlError, within};
-use driver_core::internal::import;
+use driver_core::import;
 use driver_core::server_text::withhold;
 use driver_core::socket::SocketPath;
 use driver_core::tls::connect;

@@ -8,7 +8,7 @@ use crate::sql::SqlError;
 use election::Term;
 use election::command::{Role, Status};
 use policies::database::postgresql::SETTINGS_REJECTED;
-use policies::database::postgresql::internal::TRANSACTION_IDS_EXHAUSTED;
+use policies::database::postgresql::wraparound::TRANSACTION_IDS_EXHAUSTED;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::pin::Pin;

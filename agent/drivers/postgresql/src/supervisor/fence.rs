@@ -7,7 +7,8 @@ use crate::access::SUPERVISOR;
 use crate::container::{TaskError, failed};
 use crate::launch::Launch;
 use crate::sql::literal;
-use driver_core::internal::standby::{self, FENCE};
+use driver_core::standby;
+use driver_core::standby::FENCE;
 use std::fs;
 
 /// A logical replication session can write too.

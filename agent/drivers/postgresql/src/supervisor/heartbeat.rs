@@ -7,7 +7,7 @@ use super::waiting::Pace;
 use crate::container::TaskError;
 use crate::sql::UNLIMITED;
 use election::{Lsn, Position, Term, VoterId, Voters};
-use policies::database::postgresql::internal::TRANSACTION_IDS_EXHAUSTED;
+use policies::database::postgresql::wraparound::TRANSACTION_IDS_EXHAUSTED;
 use rustix::process::Signal;
 use std::convert::Infallible;
 use std::time::Duration;

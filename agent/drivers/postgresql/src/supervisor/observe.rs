@@ -5,7 +5,7 @@ use super::server::Server;
 use super::session::Session;
 use crate::sql::Row;
 use bootstrap::database::postgresql::PORT;
-use driver_core::internal::ScanPace;
+use driver_core::health::scan_pace::ScanPace;
 use election::{Term, VoterId};
 use std::convert::Infallible;
 use std::io::ErrorKind;

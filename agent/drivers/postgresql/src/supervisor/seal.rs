@@ -11,7 +11,7 @@ use super::{identify, processes, refused};
 use crate::container::TaskError;
 use crate::sql::{Row, SqlError, literal, within};
 use crate::volume::Files;
-use driver_core::internal::crashes::REPLACE_MEMBER;
+use driver_core::health::crashes::REPLACE_MEMBER;
 use election::gate::Outcome;
 use election::{Lsn, Position, Term};
 use rustix::process::Signal;

@@ -11,7 +11,7 @@ use crate::container::control::Control;
 use crate::container::{TaskError, failed};
 use crate::sql::parse_lsn;
 use crate::volume::{CLONE, Files, REWOUND};
-use driver_core::internal::crashes::REPLACE_MEMBER;
+use driver_core::health::crashes::REPLACE_MEMBER;
 use driver_core::volume::if_found;
 use election::gate::Upstream;
 use election::{Lsn, Position, Term};

@@ -3,7 +3,7 @@
 use super::rows;
 use crate::access::{Access, DATABASE};
 use crate::sql::{Connection, Row, SqlError};
-use driver_core::internal::top::{Session, TopResult};
+use driver_core::top::{Session, TopResult};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The first waiter for a row waits for a transaction, and meanwhile holds the row's `tuple` lock.

@@ -4,7 +4,7 @@
 //! since the last vacuum shows a load that is more recent.
 
 use crate::sql::Row;
-use driver_core::internal::top::totals::{Ranking, Total};
+use driver_core::top::totals::{Ranking, Total};
 
 pub(super) static RANKING: Ranking = Ranking {
     name: "pendingLists",

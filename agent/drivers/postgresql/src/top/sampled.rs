@@ -3,8 +3,8 @@
 use super::rows;
 use crate::live::waits::class;
 use crate::sql::{Connection, Row};
-use driver_core::internal::top::samples::{Running, Samples};
-use driver_core::internal::top::{LONGEST_STATEMENT, Session, Table, TopResult};
+use driver_core::top::samples::{Running, Samples};
+use driver_core::top::{LONGEST_STATEMENT, Session, Table, TopResult};
 
 /// A client is at work if its session has changed state within so many seconds.
 const RECENT_SECONDS: f64 = 1.0;

@@ -3,8 +3,8 @@
 use super::rows;
 use crate::container::statements::{FUNCTION, IS_FUNCTION, LIBRARY};
 use crate::sql::{Connection, Row, SqlError};
-use driver_core::internal::top::totals::{MOST_ROWS, Ranking, Total, Totals};
-use driver_core::internal::top::{LONGEST_STATEMENT, RANKED, Table, TopResult};
+use driver_core::top::totals::{MOST_ROWS, Ranking, Total, Totals};
+use driver_core::top::{LONGEST_STATEMENT, RANKED, Table, TopResult};
 use serde_json::json;
 
 static RECENT: Ranking = Ranking {

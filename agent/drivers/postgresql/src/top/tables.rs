@@ -3,8 +3,8 @@
 use super::{pending_lists, rows};
 use crate::access::{Access, DATABASE};
 use crate::sql::{Connection, Row, SqlError};
-use driver_core::internal::top::TopResult;
-use driver_core::internal::top::totals::{MOST_ROWS, Ranking, Total, Totals};
+use driver_core::top::TopResult;
+use driver_core::top::totals::{MOST_ROWS, Ranking, Total, Totals};
 
 static RECENT: Ranking = Ranking {
     name: "recentTables",

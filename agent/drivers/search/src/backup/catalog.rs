@@ -5,10 +5,9 @@ use super::definitions::LARGEST;
 use super::repository::Repository;
 use super::{damage, rotation};
 use driver_core::backup::Result;
-use protocol::backup::Failure;
-use protocol::internal::findings;
-use protocol::internal::holdings::Holdings;
-use protocol::internal::protection::is_first_backup;
+use protocol::backup::holdings::Holdings;
+use protocol::backup::protection::is_first_backup;
+use protocol::backup::{Failure, findings};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -5,7 +5,7 @@ use super::repository::Repository;
 use driver_core::backup::Result;
 use hyper::Method;
 use protocol::backup::Failure;
-use protocol::internal::cause::bad_object;
+use protocol::cause::bad_object;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 

@@ -11,8 +11,8 @@ use super::{Backups, damage};
 use driver_core::backup::Result;
 use hyper::Method;
 use protocol::backup::Failure;
-use protocol::internal::backup_scope::Scope;
-use protocol::internal::cause::bad_object;
+use protocol::backup::scope::Scope;
+use protocol::cause::bad_object;
 use serde_json::Value;
 use steps::backup::StepRun;
 

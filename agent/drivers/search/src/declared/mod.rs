@@ -8,11 +8,11 @@ pub(crate) use session::Session;
 
 use crate::Search;
 use crate::client::Endpoint;
-use bootstrap::internal::{DeclaredSchema, JsonKind, SchemaObject};
-use driver_core::credentials::Credentials;
-use driver_core::internal::accounts::{
+use bootstrap::access::schema::{DeclaredSchema, JsonKind, SchemaObject};
+use driver_core::accounts::{
     AccountCall, Applied, Grant, OpenAccount, Refusal, UsersDriver, refuse_own_account, without_own_accounts,
 };
+use driver_core::credentials::Credentials;
 use std::net::IpAddr;
 use tokio::sync::{MappedMutexGuard, MutexGuard};
 

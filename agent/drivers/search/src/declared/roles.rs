@@ -2,8 +2,8 @@
 
 use crate::Product;
 use crate::backup::DRILL_PREFIX;
-use bootstrap::internal::AccessLevel;
-use driver_core::internal::accounts::Grant;
+use bootstrap::access::declared::AccessLevel;
+use driver_core::accounts::Grant;
 use serde_json::{Value, json};
 
 /// The indices without a leading dot that hold the requests or documents of all users.

@@ -1,7 +1,7 @@
 //! The superuser's connection, which writes an object only if it or its declaration has changed.
 
 use crate::client::{ApiError, Client, Endpoint};
-use driver_core::internal::accounts::Applied;
+use driver_core::accounts::Applied;
 use hyper::{Method, StatusCode};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;

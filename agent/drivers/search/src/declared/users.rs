@@ -3,8 +3,8 @@
 use super::{Session, roles};
 use crate::Product;
 use crate::client::{ApiError, Client, Endpoint};
+use driver_core::accounts::{AccountError, Grant, OpenAccount, Refusal, unknown_password};
 use driver_core::credentials::Credentials;
-use driver_core::internal::accounts::{AccountError, Grant, OpenAccount, Refusal, unknown_password};
 use serde_json::{Value, json};
 
 /// What the two security APIs call the same things.

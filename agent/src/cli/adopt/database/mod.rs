@@ -7,7 +7,7 @@ mod postgresql;
 
 use super::object::Objects;
 use super::plan::Plan;
-use bootstrap::internal::Survey;
+use bootstrap::inject::survey::Survey;
 use futures_util::future::BoxFuture;
 use serde_json::Value;
 use std::net::SocketAddr;

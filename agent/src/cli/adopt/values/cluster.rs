@@ -122,7 +122,7 @@ fn layout(set: &Value, seen: &Objects) -> Value {
 fn policy(set: &Value, seen: &Objects) -> Result<Value, Obstacle> {
     let key = pod::policy(set);
     let file = seen.find(&key).and_then(|config_map| config_map["data"]["policy.yaml"].as_str());
-    let node = file.and_then(|file| policies::file::read_object(file).ok()).ok_or(Obstacle::Policy(key))?;
+    let node = file.and_then(|file| policies::policy::file::read_object(file).ok()).ok_or(Obstacle::Policy(key))?;
     Ok(json!(bootstrap::manifest::Value::from(&node))["spec"].clone())
 }
 

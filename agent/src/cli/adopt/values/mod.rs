@@ -55,7 +55,7 @@ fn refused(name: &str, obstacles: &[Obstacle]) -> Error {
 
 /// The manifests' printer quotes words such as `on`, which Helm would read as booleans.
 pub(super) fn yaml(values: &Value) -> anyhow::Result<String> {
-    let node = policies::file::read_object(&format!("{values:#}"));
+    let node = policies::policy::file::read_object(&format!("{values:#}"));
     let node = node.map_err(|_| Error::msg("the values cannot be written as YAML: please report this bug"))?;
     let tree = manifest::Value::from(&node);
     Ok(print::document(&tree.map().cloned().unwrap_or_default())?)

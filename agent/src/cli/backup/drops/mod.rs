@@ -4,13 +4,13 @@ mod list;
 mod remote;
 
 use super::{Target, offline};
-use crate::backup::{Backup, Meter, StorageArgs};
 use crate::cli::text::{bytes, quiet};
 use crate::cli::{Done, Output};
 use crate::driver::registry;
 use anyhow::{anyhow, bail};
 use clap::{Args, Command};
-use driver_core::internal::drops::{Finding, Scan};
+use driver_core::backup::drops::{Finding, Scan};
+use driver_core::backup::{Backup, Meter, StorageArgs};
 use list::List;
 use policies::job::backup::time;
 use protocol::backup::Failure;

@@ -2,7 +2,6 @@
 
 /// One member's answer to `hashkv`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct MemberHash {
     /// The member's name.
     pub member: String,
@@ -21,7 +20,6 @@ impl MemberHash {
 
 /// The result of a comparison.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Comparison {
     /// All voters agree.
     Equal,

@@ -18,7 +18,6 @@ pub const ENABLE_AUTHENTICATION: &str = "enable-authentication";
 
 /// A member's database file. Sizes are in bytes. Start from `default()`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Storage {
     /// The size of the file, which counts against the quota.
     pub size: u64,

@@ -5,7 +5,6 @@ use std::fmt;
 
 /// An entry of etcd's member list, as one member sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Member {
     /// The member's ID in hexadecimal.
     pub id: DatabaseIdentity,
@@ -28,7 +27,6 @@ impl Member {
 
 /// A change of the member list.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Call {
     /// Add a learner with this peer URL.
     AddLearner(String),
@@ -50,7 +48,6 @@ impl fmt::Display for Call {
 
 /// What a procedure does next.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Next {
     /// Nothing is left to do.
     Done,

@@ -10,7 +10,6 @@ use protocol::named_call::{Maintenance, MaintenanceScope};
 
 /// What a running member answers to a linearizable read.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Read {
     /// No answer, as from a learner or a member without a leader.
     #[default]
@@ -25,7 +24,6 @@ pub enum Read {
 
 /// One probe of a member whose process answers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Observation {
     /// The member's ID.
     pub id: DatabaseIdentity,

@@ -34,7 +34,7 @@ mod tests {
     use super::super::fixtures::voters_and;
     use super::super::member::State;
     use super::*;
-    use policies::internal::too_few_voters;
+    use policies::assess::tolerance::too_few_voters;
 
     #[test]
     fn pilots_own_steps_and_outages_leave_enough_voters() {

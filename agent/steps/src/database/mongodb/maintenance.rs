@@ -13,7 +13,6 @@ const FINALIZE: &str = "set-fcv-";
 
 /// A piece of maintenance. The primary makes the call.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Task {
     /// Follow [`admit`](super::membership::admit) for this member.
     GiveVote(DatabaseIdentity),

@@ -14,7 +14,6 @@ const CAUGHT_UP_SECONDS: u32 = 10;
 
 /// A member's part in elections, according to the configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Standing {
     /// It has no vote, and has not caught up yet. Only such a member may start without data.
     Joining,
@@ -68,7 +67,6 @@ impl Standing {
 
 /// A member's replication state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum State {
     /// `STARTUP`: it has no configuration yet.
     Startup,
@@ -133,7 +131,6 @@ impl State {
 
 /// One member, as one observer sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Member {
     /// Its `_id`, in decimal.
     pub id: DatabaseIdentity,

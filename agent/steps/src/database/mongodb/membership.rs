@@ -13,7 +13,6 @@ const MOST_MEMBERS: usize = 50;
 
 /// The primary's configuration, with the members' states as it sees them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ReplicaSet {
     /// All entries, including arbiters.
     pub members: Vec<Member>,
@@ -42,7 +41,6 @@ impl ReplicaSet {
 
 /// A change of the configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Call {
     /// Add an entry with this `_id` and host, as [`Standing::Joining`].
     Add(DatabaseIdentity, String),
@@ -65,7 +63,6 @@ impl fmt::Display for Call {
 
 /// What a procedure does next.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Next {
     /// Nothing is left to do.
     Done,

@@ -21,7 +21,6 @@ const ARBITER: &str = "the replica set has an arbiter, which has no pilot. While
 
 /// One probe of a member whose process answers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Observation {
     /// The member's `_id`.
     pub id: DatabaseIdentity,

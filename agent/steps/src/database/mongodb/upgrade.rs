@@ -39,7 +39,6 @@ impl fmt::Display for Line {
 
 /// A member's `featureCompatibilityVersion`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Compatibility {
     /// Its `version`, which is the lower of the two during a change.
     pub version: Line,
@@ -68,7 +67,6 @@ impl Compatibility {
 
 /// Why the FCV must not be raised.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum NotFinal {
     /// A member is down, or has not told its version.
     #[error("the version of {0} is unknown: bring that member back, or remove it")]

@@ -56,7 +56,6 @@ impl fmt::Display for Source {
 
 /// Text that is not a GTID set.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum GtidError {
     /// A part does not begin with a UUID.
     #[error("invalid GTID set: {0}")]

@@ -8,7 +8,6 @@ use super::view::{self, Member, Peer, State, View};
 
 /// What a server does about its membership.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Course {
     /// It is in the right group.
     Stay,
@@ -73,7 +72,6 @@ pub fn target(promised: u64, peers: &[Peer]) -> Option<&View> {
 
 /// Why a member cannot join with the data that it has.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Obstacle {
     /// It has these transactions, which the group lacks.
     Errant(GtidSet),
@@ -85,7 +83,6 @@ pub enum Obstacle {
 
 /// Whether a member may start replication.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Admission {
     /// It may.
     Join {
@@ -166,7 +163,6 @@ pub fn admission(id: Uuid, executed: &GtidSet, promised: u64, peers: &[Peer]) ->
 
 /// Why no member can be cloned.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum NoDonor {
     /// There is no group to join.
     #[error("no peer is ONLINE in a group with a majority")]

@@ -9,8 +9,8 @@
 use super::gtid::{GtidSet, Source};
 use super::uuid::Uuid;
 use super::view::View;
-use policies::internal::member_token;
-use protocol::internal::departures::Departures;
+use policies::assess::departures::member_token;
+use protocol::regroup::departures::Departures;
 use std::collections::BTreeMap;
 
 /// The middle of `LLLLLLLL-LLLL-8d5a-b10d-TTTTTTTTTTTT`, between the lineage and the member's token.

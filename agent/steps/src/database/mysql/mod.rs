@@ -3,14 +3,12 @@
 
 pub mod group;
 pub mod gtid;
-#[doc(hidden)]
-pub mod internal;
 pub mod join;
-mod marks;
+pub mod marks;
 pub mod observe;
 pub mod regroup;
-mod stalled_link;
-mod step_down;
+pub mod stalled_link;
+pub mod step_down;
 pub mod uuid;
 pub mod view;
 

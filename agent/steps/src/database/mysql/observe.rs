@@ -20,7 +20,6 @@ const LONGEST_LIST: usize = 240;
 
 /// One probe of a member whose server answers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Observation {
     /// The member's `server_uuid`.
     pub id: Uuid,

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 /// What a member persists about groups. Each change must be on disk before the step that it allows.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Ledger {
     /// It joins and starts no group of an earlier generation.
     pub promised: u32,
@@ -18,7 +17,6 @@ pub struct Ledger {
 
 /// Why a member does not bootstrap a group.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum StartRefused {
     /// The command is for another generation than its promise.
     #[error("generation {commanded} is not bootstrapped, because the member is prepared for generation {promised}")]

@@ -4,11 +4,10 @@ use super::group::GroupName;
 use super::gtid::GtidSet;
 use super::uuid::Uuid;
 use policies::database::mysql::VERSION_RULES;
-use policies::version::Version;
+use policies::world::version::Version;
 
 /// A `MEMBER_STATE`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum State {
     /// A full member.
     Online,
@@ -48,7 +47,6 @@ impl State {
 
 /// One row of a view.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Member {
     /// Its `server_uuid`.
     pub id: Uuid,
@@ -71,7 +69,6 @@ impl Member {
 
 /// What one server knows about its group. The default is that of a server in no group.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct View {
     /// Its `group_replication_group_name`, if the pilots chose that.
     pub group: Option<GroupName>,
@@ -133,7 +130,6 @@ impl View {
 
 /// What another member's server answered.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Peer {
     /// Its `server_uuid`.
     pub id: Uuid,

@@ -8,7 +8,6 @@ use std::net::IpAddr;
 /// Where members reach a server.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Address {
     /// The name or address that its certificate is valid for.
     pub host: String,
@@ -30,7 +29,6 @@ impl Address {
 
 /// Another member, for which the supervisor keeps a slot.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Peer {
     /// Its volume.
     pub id: VoterId,
@@ -43,7 +41,6 @@ pub struct Peer {
 /// The members during a major upgrade. They are reported as voters, although only the primary votes for a while.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Roster {
     /// The voters before and after the upgrade, including the primary.
     pub members: BTreeSet<VoterId>,

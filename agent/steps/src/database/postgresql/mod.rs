@@ -1,9 +1,7 @@
 //! The decisions of a PostgreSQL member's pilot. The driver and the simulator run the same [`voter::Voter`].
 
-mod accessors;
+pub mod accessors;
 pub mod identity;
-#[doc(hidden)]
-pub mod internal;
 pub mod members;
 pub mod observation;
 pub mod peer;

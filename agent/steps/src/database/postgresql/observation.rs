@@ -10,7 +10,6 @@ use std::fmt;
 /// One look at the server. It decides when an election is tried and what is reported, and never whether a commit is safe.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct Observation {
     /// The version of the binaries that run on this data, such as `18.6`.
     pub version: Option<String>,
@@ -58,7 +57,6 @@ pub struct Observation {
 
 /// An action of the gate that is running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Activity {
     /// What it does.
     pub work: Work,
@@ -80,7 +78,6 @@ impl Activity {
 /// The kinds of actions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Work {
     /// Starting or disconnecting a standby, and replaying its WAL.
     Seal,
@@ -137,7 +134,6 @@ impl fmt::Display for Work {
 /// The state of a standby's connection to its primary.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Receiver {
     /// It is streaming.
     Streaming,
@@ -152,7 +148,6 @@ pub enum Receiver {
 /// A WAL sender of the primary.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Sender {
     /// The member that it streams to.
     pub standby: VoterId,

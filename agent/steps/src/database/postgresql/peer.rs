@@ -11,7 +11,6 @@ use std::collections::BTreeSet;
 
 /// Sent to all other pods twice a second, and at once when there is news. It may be lost, repeated or late.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Envelope {
     /// The sender's volume.
     pub from: VoterId,
@@ -29,7 +28,6 @@ pub struct Envelope {
 /// One member's state. It decides when an election or a change of voters is tried, and never whether a commit is safe.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct PeerStatus {
     /// Its server.
     pub address: Address,
@@ -68,7 +66,6 @@ pub struct PeerStatus {
 
 /// What the primary of an opened term has sent to its standbys. It is also kept on their volumes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct KnownPrimary {
     /// Its lineage.
     pub lineage: Lineage,
@@ -105,7 +102,6 @@ impl PeerStatus {
 /// The part of a status that only a primary has.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct PrimaryStatus {
     /// The end of its last acknowledged heartbeat.
     pub acknowledged: Option<Lsn>,
@@ -124,7 +120,6 @@ pub struct PrimaryStatus {
 /// How well a member would do as the primary, from best to worst.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Fitness {
     /// Nothing is known against it.
     #[default]
@@ -139,7 +134,6 @@ pub enum Fitness {
 /// What a member's server is in the member's promised term.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Standing {
     /// Its supervisor is not running, or is frozen.
     #[default]
@@ -167,7 +161,6 @@ impl Standing {
 /// What a member is to become.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Wish {
     /// A voter.
     Join,

@@ -17,7 +17,6 @@ const TOLERATED_LAG: u64 = 16 << 20;
 /// What the slots must keep.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Retention {
     /// Whether the cluster has a log archive.
     pub archiving: bool,
@@ -29,7 +28,6 @@ pub struct Retention {
 
 /// A physical slot, as `pg_replication_slots` shows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Slot {
     /// Its name.
     pub name: String,

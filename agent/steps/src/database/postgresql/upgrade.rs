@@ -18,7 +18,6 @@ const MOST_CONVERSIONS: u32 = 3;
 /// What a supervisor reports about a major upgrade.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct Upgrade {
     /// The image's major version, if the data is of an earlier one.
     pub target: Option<u32>,
@@ -39,7 +38,6 @@ pub struct Upgrade {
 /// Whether the data can be converted.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Verdict {
     /// No check has ended in this term.
     #[default]
@@ -53,7 +51,6 @@ pub enum Verdict {
 /// From the pilot to the supervisor. Each is repeated until it has had its effect, and ignored in any other stage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Step {
     /// Check the data once more, and hold clients.
     Begin {
@@ -77,7 +74,6 @@ pub enum Step {
 /// How far an upgrade has come.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Stage {
     /// None is running.
     #[default]

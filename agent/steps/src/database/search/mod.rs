@@ -5,12 +5,10 @@
 //!
 //! [`next`] derives one call from the observed state. Every call is idempotent, so an interrupted procedure resumes by looking again.
 
-#[doc(hidden)]
-pub mod internal;
 mod observe;
 pub mod tolerance;
 mod view;
-mod zone;
+pub mod zone;
 
 pub use observe::{observe, ring_without_manager};
 pub use protocol::search::Goal;

@@ -2,7 +2,7 @@
 
 use super::{AdminView, Shard};
 use protocol::id::DatabaseIdentity;
-use protocol::internal::rack_restart::Placement;
+use protocol::record::rack_restart::Placement;
 use std::collections::BTreeMap;
 
 /// What a cluster says about its zones.

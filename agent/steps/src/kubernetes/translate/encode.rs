@@ -6,12 +6,9 @@ use crate::kubernetes::call::{Call, EventContent, Failure, LeaseContent};
 use bootstrap::cluster;
 use bootstrap::database::{self, Profile};
 use bootstrap::pod::PILOT;
-use policies::document::{DocumentStatus, Kept};
-use policies::drift::Owned;
-use policies::fence::Question;
-use policies::world::{ResourceVersion, Target};
+use policies::world::{DocumentStatus, Kept, Owned, Question, ResourceVersion, Target};
 use protocol::id::Uid;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use serde_json::{Value, json};
 
 const JSON: &str = "application/json";
@@ -252,7 +249,7 @@ fn labels(names: &Names) -> Value {
     json!({ "app.kubernetes.io/managed-by": "pilotmesh", "pilotmesh.io/set": names.set })
 }
 
-fn record_body(names: &Names, record: &ClusterRecord, target: Option<&Target>) -> Result<Value, Failure> {
+fn record_body(names: &Names, record: &ClusterState, target: Option<&Target>) -> Result<Value, Failure> {
     let text = serde_json::to_string_pretty(record)
         .map_err(|e| unreadable(format!("cannot serialize the cluster state: {e}")))?;
     let mut metadata = json!({

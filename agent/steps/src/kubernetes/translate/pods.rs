@@ -3,8 +3,8 @@
 use super::{PILOT_IMAGE, annotation, object, resize};
 use crate::kubernetes::call::Failure;
 use bootstrap::pod::{PILOT, RESTARTED};
-use policies::internal::PILOT_OF_REVISION;
-use policies::internal::resize::AMOUNTS;
+use policies::reconcile::sidecar::PILOT_OF_REVISION;
+use policies::world::amounts::AMOUNTS;
 use policies::world::{GivenImage, PodFacts, SidecarFacts, Template};
 use protocol::id::Generation;
 use serde_json::{Value, json};

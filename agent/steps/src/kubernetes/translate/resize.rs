@@ -1,8 +1,9 @@
 //! The CPU and memory of the database's container, and the requests that change them.
 
 use super::{HttpCall, annotation, bytes};
-use bootstrap::internal::{database_container, database_status, millicores};
-use policies::internal::resize::{Amount, Amounts, CONTAINER, Container, MEMORY_LOWERED, PodChange, RESIZE};
+use bootstrap::resource::cpu_request::{database_container, database_status, millicores};
+use policies::plan::pod_patch::PodChange;
+use policies::world::amounts::{Amount, Amounts, CONTAINER, Container, MEMORY_LOWERED, RESIZE};
 use serde_json::{Value, json};
 
 /// The longest message of the kubelet that is passed on, in characters.
@@ -88,7 +89,7 @@ pub fn add_pod_change(request: &mut HttpCall, change: &PodChange) {
 mod tests {
     use super::super::pods::template;
     use super::*;
-    use policies::internal::resize::AMOUNTS;
+    use policies::world::amounts::AMOUNTS;
 
     fn pod(cpu: &str) -> Value {
         let resources = json!({ "limits": { "cpu": cpu, "memory": "1Gi" } });

@@ -3,10 +3,8 @@ use super::*;
 use crate::kubernetes::call::EventContent;
 use crate::kubernetes::rights_tests::{lease, names, record, target};
 use bootstrap::pod::RESTARTED;
-use policies::document::{StatusCondition, Truth};
-use policies::fence::{Finding, Question};
 use policies::plan::ClaimMarks;
-use policies::world::{GivenImage, Size};
+use policies::world::{Finding, GivenImage, Question, Size, StatusCondition, Truth};
 use protocol::id::Generation;
 use serde_json::json;
 
@@ -447,7 +445,7 @@ fn a_count_that_no_mesh_has_come_to_is_refused_and_never_read_as_none() {
 
     let recorded = |epoch: u64| {
         let mut body = sent(&Call::ReplaceRecord(target("orders-pilots"), Box::new(record())));
-        body["data"]["record"] = json!(serde_json::to_string(&ClusterRecord { epoch: Epoch(epoch), ..record() }).ok());
+        body["data"]["record"] = json!(serde_json::to_string(&ClusterState { epoch: Epoch(epoch), ..record() }).ok());
         decode(&names(), &Call::GetRecord, 200, &body).is_ok()
     };
     assert_eq!([recorded(3), recorded(LAST_COUNT), recorded(LAST_COUNT + 1)], [true, true, false]);

@@ -2,8 +2,8 @@
 
 use super::{Client, Edit, Effect, Machine, Process, Purpose, Tool, Waiting, Wish};
 use crate::launch::memory::{LeaveMemory, Memory};
-use protocol::internal::operation::OperationKind;
 use protocol::launcher::{Ask, DatabaseProgram, Reply, StartPermission};
+use protocol::record::operation::OperationKind;
 use protocol::time::Timestamp;
 use std::path::{Component, Path};
 

@@ -1,8 +1,8 @@
 //! The launcher's side of the [`start_gate`].
 
 use super::{Machine, Process};
-use protocol::internal::start_gate::{self, CONFIRMATION_LASTS, GATED_PROTOCOL};
-use protocol::launcher::LAUNCHER_PROTOCOL;
+use protocol::launcher::start_gate::{CONFIRMATION_LASTS, GATED_PROTOCOL};
+use protocol::launcher::{LAUNCHER_PROTOCOL, start_gate};
 use protocol::time::Timestamp;
 
 /// What is known about the next start. It is not persisted.

@@ -1,7 +1,7 @@
 //! Since when this pilot, as long as it coordinated, has seen the others serve without a member.
 
-use policies::absence::{Presence, presence};
-use policies::world::World;
+use policies::assess::availability::{Presence, presence};
+use policies::world::ObservedState;
 use protocol::id::DatabaseIdentity;
 use protocol::time::{Millis, Timestamp};
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ struct Absence {
 
 impl Absences {
     /// Takes in a look at the world. Gives for how long each member has been away that is away now, since the record has counted that last.
-    pub(crate) fn follow(&mut self, now: Timestamp, world: &World) -> BTreeMap<DatabaseIdentity, Duration> {
+    pub(crate) fn follow(&mut self, now: Timestamp, world: &ObservedState) -> BTreeMap<DatabaseIdentity, Duration> {
         let Some(record) = world.record.as_ref().map(|facts| &facts.record) else { return BTreeMap::new() };
         let mut before = std::mem::take(&mut self.0);
         let mut uncounted = BTreeMap::new();

@@ -3,9 +3,9 @@
 use super::leadership::{LOOK_AT_MOST, Leadership, Step};
 use crate::kubernetes::call::{Answer, Call, Failure};
 use crate::pilot::{Pilot, Purpose};
-use policies::plan::{Act, Plan, Reason, Rule, Verdict};
-use protocol::internal::rack_restart::RackRestart;
+use policies::plan::{Action, Plan, Reason, Rule, Verdict};
 use protocol::order::OrderKind;
+use protocol::record::rack_restart::RackRestart;
 use protocol::time::Timestamp;
 use std::time::Duration;
 
@@ -41,7 +41,7 @@ impl Pilot {
 
     /// The gate: Lease valid, promises of a majority younger than the inputs. Then one write, sent once. Tells whether it
     /// was passed.
-    pub(crate) fn act(&mut self, now: Timestamp, act: Act) -> bool {
+    pub(crate) fn act(&mut self, now: Timestamp, act: Action) -> bool {
         let may = |leading: &Leadership| leading.is_valid(now) && !leading.hears_nobody(&self.view);
         if !self.leadership.as_ref().is_some_and(may) {
             return false;
@@ -50,25 +50,25 @@ impl Pilot {
     }
 
     /// One write, sent once, or an order announced. Returns false if the write has to wait for the API server.
-    fn carry_out(&mut self, now: Timestamp, act: Act) -> bool {
+    fn carry_out(&mut self, now: Timestamp, act: Action) -> bool {
         let subject = act_word(&act);
         let Some(leading) = &mut self.leadership else {
             return false;
         };
         let call = match act {
-            Act::CreateRecord(record) => Call::CreateRecord(record),
-            Act::WriteRecord(target, record) => Call::ReplaceRecord(target, record),
-            Act::StampSet(target) => Call::StampSet(target),
-            Act::Scale(target, size) => Call::Scale(target, size),
-            Act::Make(owned, object) => Call::Make(owned, object),
-            Act::Correct(owned, target, patch) => Call::Correct(owned, target, patch),
-            Act::MarkClaim(target, marks) => Call::MarkClaim(target, marks),
-            Act::StampPod(target) => Call::StampPod(target),
-            Act::Evict(target) => Call::EvictPod(target),
-            Act::GiveImage { pod, image, native } => Call::GiveImage { pod, image, native },
-            Act::Tell(kept, target, status) => Call::TellDocument(kept, target, status),
-            Act::TellPilot { read, name, pod, status } => Call::TellPilot { read, name, pod, status },
-            Act::Order { to, pod, operation, kind } => {
+            Action::CreateRecord(record) => Call::CreateRecord(record),
+            Action::WriteRecord(target, record) => Call::ReplaceRecord(target, record),
+            Action::StampSet(target) => Call::StampSet(target),
+            Action::Scale(target, size) => Call::Scale(target, size),
+            Action::Make(owned, object) => Call::Make(owned, object),
+            Action::Correct(owned, target, patch) => Call::Correct(owned, target, patch),
+            Action::MarkClaim(target, marks) => Call::MarkClaim(target, marks),
+            Action::StampPod(target) => Call::StampPod(target),
+            Action::Evict(target) => Call::EvictPod(target),
+            Action::GiveImage { pod, image, native } => Call::GiveImage { pod, image, native },
+            Action::Tell(kept, target, status) => Call::TellDocument(kept, target, status),
+            Action::TellPilot { read, name, pod, status } => Call::TellPilot { read, name, pod, status },
+            Action::Order { to, pod, operation, kind } => {
                 let told = match kind {
                     OrderKind::EndAndReturn => {
                         leading.told_to_return.insert(to.clone(), (pod.clone(), now));
@@ -193,17 +193,19 @@ impl Pilot {
     }
 }
 
-pub(crate) fn act_word(act: &Act) -> String {
+pub(crate) fn act_word(act: &Action) -> String {
     match act {
-        Act::CreateRecord(_) => "initialization".to_owned(),
-        Act::WriteRecord(target, _) => format!("configmap/{}", target.name()),
-        Act::StampSet(target) | Act::Scale(target, _) => target.name().to_owned(),
-        Act::StampPod(target) | Act::Evict(target) | Act::GiveImage { pod: target, .. } => target.name().to_owned(),
-        Act::MarkClaim(target, _) => target.name().to_owned(),
-        Act::Make(owned, _) | Act::Correct(owned, ..) => owned.to_string(),
-        Act::Tell(_, target, _) => target.name().to_owned(),
-        Act::TellPilot { name, .. } => name.to_string(),
-        Act::Order { to, .. } => to.to_string(),
+        Action::CreateRecord(_) => "initialization".to_owned(),
+        Action::WriteRecord(target, _) => format!("configmap/{}", target.name()),
+        Action::StampSet(target) | Action::Scale(target, _) => target.name().to_owned(),
+        Action::StampPod(target) | Action::Evict(target) | Action::GiveImage { pod: target, .. } => {
+            target.name().to_owned()
+        }
+        Action::MarkClaim(target, _) => target.name().to_owned(),
+        Action::Make(owned, _) | Action::Correct(owned, ..) => owned.to_string(),
+        Action::Tell(_, target, _) => target.name().to_owned(),
+        Action::TellPilot { name, .. } => name.to_string(),
+        Action::Order { to, .. } => to.to_string(),
     }
 }
 

@@ -3,13 +3,16 @@
 use super::leadership::{Leadership, Seen, Step};
 use crate::pilot::{Pilot, Purpose, Setup};
 use bootstrap::formation;
-use policies::internal::resize::pod_patch;
-use policies::internal::rule_statuses;
+use policies::assess::approval::electorate_with;
+use policies::assess::fence::questions;
+use policies::automation::status::rule_statuses;
+use policies::job::repair::repair_wanted_with;
+use policies::plan::pod_patch::pod_patch;
 use policies::plan::{Plan, Reason, Rule};
-use policies::world::{DatabaseFacts, Outranked, RecordFacts, World};
-use policies::{decide, fence, job, replace};
+use policies::world::{DatabaseFacts, ObservedState, Outranked, RecordFacts};
+use policies::{decide, job};
 use protocol::id::Voter;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::time::Timestamp;
 use std::time::Duration;
 
@@ -18,7 +21,7 @@ const IDLE_REST: Duration = Duration::from_millis(500);
 
 /// What a plan is chosen from.
 struct Context<'a> {
-    world: &'a World,
+    world: &'a ObservedState,
     database: &'a DatabaseFacts,
     setup: &'a Setup,
     /// The coordinator reaches no other voter, so what it knows about them is stale.
@@ -56,7 +59,7 @@ impl Pilot {
 
         self.look_for_drift(now, &world);
         if let Some(facts) = &world.record {
-            self.ask_outside(now, fence::questions(&world, &facts.record));
+            self.ask_outside(now, questions(&world, &facts.record));
             self.remember_membership(&facts.record);
             self.admin.recorded_rebuild = self.admin.recorded_rebuild.max(facts.record.jobs.rebuild().stage);
         }
@@ -71,7 +74,7 @@ impl Pilot {
     }
 
     /// Copies the voters, and the cluster ID once this member is recorded, into the state that the pilot persists.
-    fn remember_membership(&mut self, record: &ClusterRecord) {
+    fn remember_membership(&mut self, record: &ClusterState) {
         if self.durable.roster != record.roster {
             self.durable.roster.clone_from(&record.roster);
         }
@@ -128,12 +131,12 @@ impl Pilot {
 
 impl Leadership {
     /// Counts votes of the recorded voters or, before there is a cluster state, of every declared member that has a PVC.
-    fn update_voters(&mut self, world: &World, database: &DatabaseFacts) {
+    fn update_voters(&mut self, world: &ObservedState, database: &DatabaseFacts) {
         if let Some(facts) = &world.record {
             self.record = Some(facts.record.clone());
         }
         let voters = match &self.record {
-            Some(record) => replace::electorate_with(world, database, record),
+            Some(record) => electorate_with(world, database, record),
             None => declared_voters(world),
         };
         let changed = self.promises.count_for(voters);
@@ -146,9 +149,10 @@ impl Leadership {
     fn assign_jobs(&mut self, cx: &Context<'_>) {
         let record = cx.world.record.as_ref().map(|facts| &facts.record);
         self.backups = record.and_then(|record| job::backup::overview(cx.world, record));
-        self.protection = record.and_then(|record| policies::internal::protection_report(cx.world, record));
-        self.unrepaired_step = record.and_then(policies::internal::Replicas::unrepaired_step);
-        self.repair = record.and_then(|record| replace::repair_wanted_with(cx.world, cx.database, record));
+        self.protection =
+            record.and_then(|record| policies::job::backup::automatic::protection_report(cx.world, record));
+        self.unrepaired_step = record.and_then(policies::assess::replicas::Replicas::unrepaired_step);
+        self.repair = record.and_then(|record| repair_wanted_with(cx.world, cx.database, record));
         self.summary = job::summary_with(cx.world, cx.database, cx.setup.rules.limits);
         self.job = record.and_then(|record| job::assignment_with(cx.world, cx.database, cx.setup.rules.limits, record));
     }
@@ -202,7 +206,7 @@ fn stage<'a>(cx: &Context<'a>) -> Stage<'a> {
     }
 }
 
-fn declared_voters(world: &World) -> Vec<Voter> {
+fn declared_voters(world: &ObservedState) -> Vec<Voter> {
     let with_pvc = |name| Some(Voter { claim: world.claims.get(&name)?.object.uid.clone(), name });
     world.declared().into_iter().filter_map(with_pvc).collect()
 }

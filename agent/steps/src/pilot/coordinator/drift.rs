@@ -5,13 +5,12 @@ use super::looking::REFUSED_FOR;
 use crate::kubernetes::call::{Answer, Call, Failure};
 use crate::pilot::{Pilot, Purpose};
 use bootstrap::owned::rendered;
-use policies::drift::{Drift, Owned};
-use policies::holds_evictions;
-use policies::internal::down::{has_had_vacant_pods, vacant_pods};
-use policies::internal::{MEMBERS, further_evictions, may_have_raised_budget};
+use policies::assess::downtime::{has_had_vacant_pods, vacant_pods};
+use policies::assess::evictions::holds_evictions;
+use policies::assess::rack_restart::{further_evictions, may_have_raised_budget};
 use policies::plan::{Reason, Rule, Verdict};
-use policies::racks::RackFacts;
-use policies::world::{ObjectRead, World};
+use policies::world::declared_size::MEMBERS;
+use policies::world::{Drift, ObjectRead, ObservedState, Owned, RackFacts};
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -86,7 +85,7 @@ impl Corrections {
 
 impl Pilot {
     /// Reads them when it is time, where they were rendered from a document that is there: of others nobody knows how they are meant.
-    pub(crate) fn look_for_drift(&mut self, now: Timestamp, world: &World) {
+    pub(crate) fn look_for_drift(&mut self, now: Timestamp, world: &ObservedState) {
         let Some(known) = self.leadership.as_mut().map(|leading| &mut leading.corrections) else { return };
         let further_evictions = further_evictions(world);
         if std::mem::replace(&mut known.further_evictions, further_evictions) < further_evictions {
@@ -135,8 +134,8 @@ impl Pilot {
             Ok(Answer::Owned(found)) => {
                 let unavailable = if known.is_closed { 0 } else { 1 + known.vacant_pods as u64 };
                 let drift = match &known.first {
-                    Some(first) => rendered::internal::drift(self.profile, first, owned, found.as_ref(), unavailable),
-                    None => found.as_ref().and_then(|found| rendered::internal::allow_unavailable(found, unavailable)),
+                    Some(first) => rendered::budget::drift(self.profile, first, owned, found.as_ref(), unavailable),
+                    None => found.as_ref().and_then(|found| rendered::budget::allow_unavailable(found, unavailable)),
                 };
                 if now < known.raising_until && matches!(owned, Owned::Budget(_)) {
                     let is_observed = found.as_ref().is_none_or(|(_, budget)| {

@@ -12,19 +12,18 @@ use crate::pilot::pause::doubled;
 use crate::pilot::report::overview::Review;
 use bootstrap::owned::racks::Sets;
 use policies::automation::Tracker;
-use policies::document::DocumentStatus;
-use policies::fence::{Finding, Question};
-use policies::pilots::{PilotObject, PilotStatus};
-use policies::plan::{Act, Plan, Reason};
-use policies::racks::RackFacts;
-use policies::world::{ClaimFacts, DocumentFacts, PodFacts, RecordFacts, SetFacts, Template};
+use policies::plan::{Action, Plan, Reason};
+use policies::world::{
+    ClaimFacts, DocumentFacts, DocumentStatus, Finding, PilotObject, PilotStatus, PodFacts, Question, RackFacts,
+    RecordFacts, SetFacts, Template,
+};
 use protocol::admin::Goal;
 use protocol::epoch::Epoch;
 use protocol::id::{PilotName, Uid, Voter};
 use protocol::job::JobAssignment;
 use protocol::maintenance::MaintenanceSummary;
 use protocol::order::Outcome;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use protocol::repair::RepairWish;
 use protocol::report::OperationReport;
 use protocol::time::Timestamp;
@@ -116,7 +115,7 @@ pub(crate) struct Leadership {
     pub(crate) review: Review,
     pub(crate) rules: Tracker,
     /// The state of the policy's rules at the last pass.
-    pub(crate) rule_statuses: Vec<protocol::internal::RuleStatus>,
+    pub(crate) rule_statuses: Vec<protocol::scaling::RuleStatus>,
     pub(crate) hurry: bool,
     pub(crate) operation: Option<OperationReport>,
     pub(crate) degraded: Option<String>,
@@ -127,9 +126,9 @@ pub(crate) struct Leadership {
     /// The state of the cluster's backups.
     pub(crate) backups: Option<protocol::backup::Overview>,
     /// The state of its automatic backups, drills and old data.
-    pub(crate) protection: Option<protocol::internal::protection::ProtectionReport>,
+    pub(crate) protection: Option<protocol::backup::protection::ProtectionReport>,
     /// The change of a replication factor that is not repaired yet.
-    pub(crate) unrepaired_step: Option<protocol::internal::replication::FactorStep>,
+    pub(crate) unrepaired_step: Option<protocol::job::replication::FactorStep>,
     /// The pause and the state of repairs.
     pub(crate) summary: Option<MaintenanceSummary>,
     /// What the last look found that may be done without a majority, until it is done.
@@ -155,7 +154,7 @@ pub(crate) struct Leadership {
     pub(crate) routing: Routing,
     pub(crate) resizes: Resizes,
     /// The record as it has read or written it last.
-    pub(crate) record: Option<ClusterRecord>,
+    pub(crate) record: Option<ClusterState>,
     /// Likewise images for pilots, by the uid of the pod.
     pub(crate) images_refused: BTreeMap<(Uid, String), Refused>,
     /// From which template the pods of a revision were made, and when that was read; none where it cannot be.
@@ -167,12 +166,12 @@ pub(crate) struct Leadership {
     /// Since then it has seen no operation under way.
     pub(crate) quiet_since: Timestamp,
     /// In a token ring, the spares of the last cluster state that was read.
-    pub(crate) spares: protocol::internal::spares::Spares,
+    pub(crate) spares: protocol::record::spares::Spares,
     /// Since then it has seen every member serve whose pod is of the set's present template.
     pub(crate) steady_since: Timestamp,
     /// Since when a pilot goes on that was given another image.
     pub(crate) image_ignored_since: Option<Timestamp>,
-    pub(crate) restarted_pilot: policies::internal::RestartedPilot,
+    pub(crate) restarted_pilot: policies::reconcile::restarted_pilot::RestartedPilot,
     /// Since then no look at the world has come to its end.
     pub(crate) blind_since: Option<Timestamp>,
     /// How long the slowest read of the last completed pass took.
@@ -187,7 +186,7 @@ pub(crate) enum Step {
     /// Reading the world.
     Looking(Box<Look>),
     /// Decided; waiting for promises younger than what was decided on.
-    Asking { act: Box<Act>, reasons: Vec<Reason>, round: u64, since: Timestamp },
+    Asking { act: Box<Action>, reasons: Vec<Reason>, round: u64, since: Timestamp },
     /// Sent; waiting for the answer.
     Acting,
 }
@@ -313,7 +312,7 @@ impl Leadership {
             outside: BTreeMap::new(),
             volumes_refused: None,
             quiet_since: now,
-            spares: protocol::internal::spares::Spares::default(),
+            spares: protocol::record::spares::Spares::default(),
             steady_since: now,
             image_ignored_since: None,
             restarted_pilot: Default::default(),

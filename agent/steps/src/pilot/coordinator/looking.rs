@@ -3,11 +3,8 @@
 use super::leadership::{Look, Seen, Step};
 use crate::kubernetes::call::{Answer, Call, Failure, LeaseFacts};
 use crate::pilot::{Pilot, Purpose};
-use policies::document::Kept;
-use policies::fence::{Finding, Question};
 use policies::plan::{Reason, Rule, Verdict};
-use policies::racks::RackFacts;
-use policies::world::PodFacts;
+use policies::world::{Finding, Kept, PodFacts, Question, RackFacts};
 use protocol::epoch::Epoch;
 use protocol::id::{PilotId, PilotName};
 use protocol::time::Timestamp;

@@ -3,7 +3,7 @@
 
 use super::leadership::Seen;
 use bootstrap::owned::racks::Sets;
-use policies::racks::recorded;
+use policies::assess::racks::recorded;
 use protocol::id::PilotName;
 use std::collections::BTreeSet;
 

@@ -2,8 +2,10 @@
 
 use super::leadership::Refused;
 use crate::kubernetes::call::{Answer, Call, Failure};
-use policies::internal::resize::{Amounts, PodChange, PodPatch, ResizeRefusal, set_refusals};
-use policies::world::{DatabaseFacts, World};
+use policies::plan::pod_patch::{PodChange, PodPatch};
+use policies::world::amounts::Amounts;
+use policies::world::resize::{ResizeRefusal, set_refusals};
+use policies::world::{DatabaseFacts, ObservedState};
 use protocol::id::Uid;
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
@@ -42,7 +44,7 @@ struct Attempt {
 
 impl Resizes {
     /// Adds the resizes that were refused.
-    pub(crate) fn describe(&mut self, now: Timestamp, world: &World, facts: &mut DatabaseFacts) {
+    pub(crate) fn describe(&mut self, now: Timestamp, world: &ObservedState, facts: &mut DatabaseFacts) {
         self.attempts.retain(|uid, _| world.pods.values().any(|pod| pod.object.uid == *uid));
         let refusals = self.attempts.iter().filter_map(|(uid, attempt)| {
             let (why, allows_new_pod) = attempt.refusal.clone()?;

@@ -5,7 +5,8 @@
 
 use super::leadership::{LOOK_EVERY, LOOK_OFTEN, Leadership};
 use crate::pilot::Pilot;
-use policies::internal::{has_rules, is_rule_due};
+use policies::automation::status::is_rule_due;
+use policies::policy::automation::short_forms::has_rules;
 use protocol::database::DatabasePhase;
 use protocol::id::Voter;
 use protocol::time::Timestamp;
@@ -48,7 +49,7 @@ impl Pilot {
             [
                 policy.backup.schedule(),
                 policy.backup.verify_schedule(),
-                policies::internal::drill_schedule(policy),
+                policies::policy::protection::drill_schedule(policy),
                 policy.repair.schedule.written(&policy.repair.time_zone),
                 policy.windows.schedule(),
             ]

@@ -5,10 +5,10 @@
 use super::leadership::Refused;
 use crate::kubernetes::call::{Answer, Call, Failure};
 use crate::kubernetes::translate::role_label;
-use policies::internal::OutOfService;
-use policies::internal::health::UnreadyPrimary;
+use policies::assess::clients::OutOfService;
+use policies::health::UnreadyPrimary;
 use policies::plan::Relabel;
-use policies::world::{DatabaseFacts, Target, World};
+use policies::world::{DatabaseFacts, ObservedState, Target};
 use protocol::id::Uid;
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
@@ -36,7 +36,7 @@ pub(crate) struct Routing {
 
 impl Routing {
     /// Adds the labels that the pods have, those that cannot be written now, and the pods that have left the Services.
-    pub(crate) fn describe(&mut self, now: Timestamp, world: &World, facts: &mut DatabaseFacts) {
+    pub(crate) fn describe(&mut self, now: Timestamp, world: &ObservedState, facts: &mut DatabaseFacts) {
         self.refused.retain(|uid, _| world.pods.values().any(|pod| pod.object.uid == *uid));
         facts.labels_refused = Refused::lately(now, &self.refused);
         for (name, pod) in &world.pods {

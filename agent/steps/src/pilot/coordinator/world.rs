@@ -1,16 +1,15 @@
-//! Builds the [`World`] that a reconcile pass decides on, from what it read, from gossip and from the coordinator's recent actions.
+//! Builds the [`ObservedState`] that a reconcile pass decides on, from what it read, from gossip and from the coordinator's recent actions.
 
 use super::leadership::{Leadership, Refused, Seen};
 use super::looking::REFUSED_FOR;
 use crate::kubernetes::translate::{is_ready, is_unready};
 use crate::pilot::{Pilot, Setup};
-use policies::fence::Question;
-use policies::internal::health::note_unready_pods;
-use policies::sidecar;
-use policies::world::{DatabaseFacts, PilotFacts, Told, World};
+use policies::health::note_unready_pods;
+use policies::reconcile::sidecar::image_ignored;
+use policies::world::{DatabaseFacts, ObservedState, PilotFacts, Question, Told};
 use protocol::id::{PilotName, Uid};
-use protocol::internal::spares::Spares;
 use protocol::record::IntentKind;
+use protocol::record::spares::Spares;
 use protocol::time::Timestamp;
 use protocol::view::Liveness;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +30,7 @@ const STATUS_TTL: Duration = Duration::from_secs(60);
 
 impl Pilot {
     /// The input of this pass's decision, or `None` if this pilot is no longer the coordinator.
-    pub(super) fn build_world(&mut self, now: Timestamp, seen: Seen) -> Option<(World, DatabaseFacts)> {
+    pub(super) fn build_world(&mut self, now: Timestamp, seen: Seen) -> Option<(ObservedState, DatabaseFacts)> {
         let pilots = self.pilot_facts(now);
         let mut database = DatabaseFacts::new(self.traits);
         database.admin = self.admin_reports(now);
@@ -63,7 +62,7 @@ impl Pilot {
         }
         leadership.restarted_pilot.follow(now, &world, &mut database, is_unready);
         leadership.resizes.describe(now, &world, &mut database);
-        policies::internal::set_budget_raised_for(&mut database, leadership.corrections.raised_for(now));
+        policies::assess::rack_restart::set_budget_raised_for(&mut database, leadership.corrections.raised_for(now));
         world.clock = self.clock.unix;
         world.rules = leadership.rules.update_with(now, &world, &database);
         world.tables = self.member.database.maintenance.as_ref().map(|(_, tables)| tables.clone());
@@ -144,10 +143,16 @@ impl Leadership {
     }
 
     /// The world without the durations that are derived from it: `uncounted`, `steady_for` and `image_ignored_for`.
-    fn world(&mut self, now: Timestamp, setup: &Setup, seen: Seen, pilots: BTreeMap<PilotName, PilotFacts>) -> World {
+    fn world(
+        &mut self,
+        now: Timestamp,
+        setup: &Setup,
+        seen: Seen,
+        pilots: BTreeMap<PilotName, PilotFacts>,
+    ) -> ObservedState {
         let told_to_leave = self.pending_decommissions(now, &seen);
         let Seen { set, racks, pods, claims, record, document, objects } = seen;
-        World {
+        ObservedState {
             epoch: self.epoch,
             drift: self.corrections.drift.clone(),
             corrections_paused: self.corrections.paused(now, &racks),
@@ -181,17 +186,17 @@ impl Leadership {
                 .filter_map(|(name, (_, template))| Some((name.clone(), template.clone()?)))
                 .collect(),
             outside: self.outside.iter().map(|(question, (_, finding))| (question.clone(), finding.clone())).collect(),
-            ..World::of(set)
+            ..ObservedState::of(set)
         }
     }
 
     /// Fills in how long the members have been steady, and how long a pilot has ignored its new image.
-    fn measure_durations(&mut self, now: Timestamp, world: &mut World) {
+    fn measure_durations(&mut self, now: Timestamp, world: &mut ObservedState) {
         if world.is_unsteady() {
             self.steady_since = now;
         }
         world.steady_for = now.since(self.steady_since);
-        if sidecar::image_ignored(world).is_some() {
+        if image_ignored(world).is_some() {
             world.image_ignored_for = now.since(*self.image_ignored_since.get_or_insert(now));
         } else {
             self.image_ignored_since = None;

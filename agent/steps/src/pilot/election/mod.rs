@@ -16,9 +16,9 @@ use policies::plan::{Reason, Rule, Verdict};
 use policies::world::ResourceVersion;
 use protocol::epoch::Epoch;
 use protocol::id::{PilotId, PilotName, Voter};
-use protocol::internal::copies::AcceptedCopies;
 use protocol::message::Message;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::record::copies::AcceptedCopies;
 use protocol::time::{Millis, Timestamp};
 use std::time::Duration;
 
@@ -50,7 +50,7 @@ pub(crate) struct Election {
     /// The Lease as last seen, and since when it has not changed.
     seen: Option<(LeaseFacts, Timestamp)>,
     lease_answer: Option<Option<LeaseFacts>>,
-    record_answer: Option<Option<ClusterRecord>>,
+    record_answer: Option<Option<ClusterState>>,
     /// When a try to take the Lease at this epoch was first sent that nobody has answered.
     unanswered: Option<(Epoch, Timestamp)>,
     /// The coordinator that said goodbye, and the epoch it gave up.
@@ -246,7 +246,7 @@ impl Pilot {
     }
 
     /// Takes the Lease if it may be taken.
-    fn stand(&mut self, now: Timestamp, lease: Option<LeaseFacts>, record: Option<&ClusterRecord>) {
+    fn stand(&mut self, now: Timestamp, lease: Option<LeaseFacts>, record: Option<&ClusterState>) {
         let highest = self
             .durable
             .floor
@@ -296,7 +296,7 @@ impl Pilot {
         &mut self,
         now: Timestamp,
         lease: &LeaseFacts,
-        record: Option<&ClusterRecord>,
+        record: Option<&ClusterState>,
     ) -> Option<(TakeOver, Option<PilotId>)> {
         let since = self.election.seen.as_ref().map(|(_, since)| *since)?;
         let unchanged = now.since(since);

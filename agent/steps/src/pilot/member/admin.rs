@@ -8,8 +8,8 @@ use crate::pilot::Pilot;
 use crate::pilot::pause::Chore;
 use protocol::admin::Goal;
 use protocol::id::OperationId;
-use protocol::internal::command::AdminCommand;
 use protocol::named_call::NamedCall;
+use protocol::order::command::AdminCommand;
 use protocol::promise::Promise;
 use protocol::time::Timestamp;
 

@@ -7,12 +7,11 @@ use crate::backup::{BackupCall, BackupReply, StepRun};
 use crate::effect::Effect;
 use crate::pilot::Pilot;
 use crate::pilot::pause::doubled;
-use protocol::backup::{Assignment, BackupReport, Checkpoint, Failure, Overview, Step, StepStatus};
+use protocol::backup::scope::Scope;
+use protocol::backup::task::TaskKind;
+use protocol::backup::{Assignment, BackupReport, Checkpoint, Failure, Overview, Step, StepStatus, drill};
 use protocol::database::RingStatus;
 use protocol::id::OperationId;
-use protocol::internal::backup_scope::Scope;
-use protocol::internal::drill;
-use protocol::internal::task::TaskKind;
 use protocol::report::Report;
 use protocol::restore::task_name;
 use protocol::time::Timestamp;
@@ -177,9 +176,10 @@ impl Pilot {
         let mut task = task.clone();
         // The policy's queries need not fit a gossip value.
         if let TaskKind::Drill { queries: [] } = TaskKind::decode(&task.work) {
-            task.work = drill::work(&task.work.backup, policies::internal::drill_queries(&self.setup.rules.policy));
+            task.work =
+                drill::work(&task.work.backup, policies::policy::protection::drill_queries(&self.setup.rules.policy));
         }
-        let exclude = policies::internal::backup_exclusions(&self.setup.rules.policy).to_vec();
+        let exclude = policies::policy::backup_exclusions::backup_exclusions(&self.setup.rules.policy).to_vec();
         Scope { exclude, ..Scope::of(&task.work) }.store(&mut task.work);
         Some(StepRun {
             task,

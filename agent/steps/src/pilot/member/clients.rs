@@ -1,10 +1,10 @@
 //! Acts for new clients that cannot reach a working server: it hangs before their login, or its pod is not ready.
 
 use crate::pilot::Pilot;
-use policies::internal::health::{LoginMonitor, may_restart_for_logins, settings};
+use policies::health::{LoginMonitor, may_restart_for_logins, settings};
 use policies::plan::Verdict;
 use protocol::database::DatabasePhase;
-use protocol::internal::health::{Demotion, RoleMove};
+use protocol::health::{Demotion, RoleMove};
 use protocol::primary::Successor;
 use protocol::time::Timestamp;
 use std::time::Duration;

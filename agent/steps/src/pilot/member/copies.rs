@@ -1,11 +1,11 @@
-//! A member on a [restored copy](policies::internal::copies) of its volume, which must never act under the original's cluster ID.
+//! A member on a [restored copy](policies::assess::copies) of its volume, which must never act under the original's cluster ID.
 
 use crate::pilot::Pilot;
 use crate::pilot::pause::Chore;
-use policies::internal::copies::{Namespaces, Obstacle, judge};
+use policies::assess::copies::{Namespaces, Obstacle, judge};
 use protocol::backup::Assignment;
 use protocol::id::{ClusterId, PilotName};
-use protocol::internal::copies::{AcceptedCopies, stem};
+use protocol::record::copies::{AcceptedCopies, stem};
 use protocol::time::Timestamp;
 
 impl Pilot {

@@ -6,7 +6,7 @@ use crate::effect::{Effect, LocalAct};
 use crate::pilot::Pilot;
 use protocol::admin::MemberRole;
 use protocol::id::PilotName;
-use protocol::internal::hand_over::TERMINATION;
+use protocol::order::hand_over::TERMINATION;
 use protocol::primary::{HandOver, HandOverStatus, Successor};
 use protocol::time::Timestamp;
 use std::time::Duration;

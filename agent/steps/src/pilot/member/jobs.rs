@@ -8,7 +8,7 @@ use policies::job::ring_digest;
 use protocol::coverage::is_scheduled;
 use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::id::DatabaseIdentity;
-use protocol::internal::job::JobType;
+use protocol::job::job_type::JobType;
 use protocol::job::{Checkpoint, Job, JobAssignment, JobKind, JobState, JobStatus, JobsReport, Piece, RepairOptions};
 use protocol::maintenance::{MaintenanceSummary, all_except};
 use protocol::repair::{RepairState, RepairWish};

@@ -8,7 +8,7 @@ use policies::plan::{Reason, Rule, Verdict};
 use protocol::database::VolumeState;
 use protocol::id::{DatabaseIdentity, OperationId};
 use protocol::order::OrderName;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use protocol::time::Timestamp;
 
 impl Pilot {
@@ -183,7 +183,7 @@ impl Pilot {
 
     /// Whether the launcher starts what was begun under an operation that is over by that record: it came to be the member that is
     /// recorded. A database that finds nobody at the addresses it was given then never says itself who it is.
-    fn was_begun_for(&self, record: &ClusterRecord) -> bool {
+    fn was_begun_for(&self, record: &ClusterState) -> bool {
         let permission = self.member.launcher.as_ref().and_then(|status| status.permission.as_ref());
         let first = permission.filter(|permission| permission.pod == self.setup.pod && permission.identity.is_none());
         let open = record.intent.as_ref().map(|intent| &intent.operation);

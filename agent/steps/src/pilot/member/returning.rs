@@ -2,11 +2,11 @@
 
 use crate::durable::Obeyed;
 use crate::pilot::{CALL, Pilot};
-use policies::version::{skips_gate, to_keep_up_with};
+use policies::world::version::{skips_gate, to_keep_up_with};
 use protocol::database::VolumeState;
 use protocol::id::{DatabaseIdentity, PilotName};
 use protocol::order::OrderName;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use protocol::regroup::Standing;
 use protocol::report::{ApiReach, Report};
 use std::time::Duration;
@@ -106,7 +106,7 @@ impl Pilot {
 
     /// Whether a granted leave of this member may be over although that record does not say so: nobody has written it down yet, or it
     /// is a record of before. Then only peers know.
-    fn may_have_left(&self, record: &ClusterRecord, identity: &DatabaseIdentity) -> bool {
+    fn may_have_left(&self, record: &ClusterState, identity: &DatabaseIdentity) -> bool {
         let came_or_went = |obeyed: &&Obeyed| match obeyed.order {
             OrderName::Found | OrderName::Join | OrderName::Leave => true,
             OrderName::EndAfterLeave | OrderName::EndAndReturn | OrderName::Administer => false,

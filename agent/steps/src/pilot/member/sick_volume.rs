@@ -2,12 +2,12 @@
 
 use crate::effect::LocalAct;
 use crate::pilot::Pilot;
-use policies::internal::health::{Peer, Response, SickMember, has_sole_role, kill_delay, respond, settings};
+use policies::health::{Peer, Response, SickMember, has_sole_role, kill_delay, respond, settings};
 use policies::plan::Verdict;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
+use protocol::health::{CommitState, VolumeCondition, hand_over_to};
 use protocol::id::PilotName;
-use protocol::internal::health::{CommitState, VolumeCondition, hand_over_to};
 use protocol::launcher::ProcessState;
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;

@@ -2,13 +2,14 @@
 
 use crate::effect::LocalAct;
 use crate::pilot::Pilot;
-use policies::internal::down::{replace_after, spare_takes_over};
+use policies::assess::downtime::{replace_after, spare_takes_over};
 use protocol::database::{DatabasePhase, RingStatus};
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::internal::entry::Entry;
-use protocol::internal::spares::{Spares, vacancies};
-use protocol::internal::start_gate::{self, STATE_LASTS};
-use protocol::record::ClusterRecord;
+use protocol::launcher::start_gate;
+use protocol::launcher::start_gate::STATE_LASTS;
+use protocol::record::ClusterState;
+use protocol::record::entry::Entry;
+use protocol::record::spares::{Spares, vacancies};
 use protocol::report::{ApiReach, Report};
 use protocol::time::Timestamp;
 
@@ -35,7 +36,7 @@ impl Pilot {
         self.wants_gate() || self.has_gate() == Some(true)
     }
 
-    pub(super) fn last_read_state(&self) -> Option<&ClusterRecord> {
+    pub(super) fn last_read_state(&self) -> Option<&ClusterState> {
         Some(&self.learning.record.as_ref()?.as_ref()?.record)
     }
 

@@ -5,7 +5,7 @@
 
 use crate::effect::LocalAct;
 use crate::pilot::Pilot;
-use policies::internal::health::{Absence, may_stay_out, settings};
+use policies::health::{Absence, may_stay_out, settings};
 use policies::plan::Verdict;
 use protocol::admin::AdminReport;
 use protocol::time::Timestamp;

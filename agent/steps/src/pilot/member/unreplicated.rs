@@ -1,7 +1,7 @@
 //! This member's part in keeping the rows of tables that the database does not replicate.
 
 use crate::pilot::Pilot;
-use policies::tables_at_risk;
+use policies::assess::planned_loss::tables_at_risk;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::time::Timestamp;
 use protocol::unreplicated::TableScan;

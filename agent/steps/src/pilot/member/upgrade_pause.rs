@@ -1,7 +1,7 @@
 //! Holds the last member of an upgrade until that is approved, also if a user or a node drain has recreated its pod.
 
 use crate::pilot::Pilot;
-use protocol::internal::entry::Entry;
+use protocol::record::entry::Entry;
 use protocol::upgrade_pause::UpgradePause;
 
 impl Pilot {

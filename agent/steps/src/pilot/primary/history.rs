@@ -1,8 +1,8 @@
 //! Turns observations of the members into a history of failovers and hand-overs.
 
 use super::status::{ChangeCause, FailedHandOver, PrimaryChange, PrimaryStatus};
+use protocol::health::VolumeCondition;
 use protocol::id::{PilotName, Uid};
-use protocol::internal::health::VolumeCondition;
 use protocol::time::Timestamp;
 use std::time::Duration;
 

@@ -4,19 +4,19 @@
 //! member that has failed.
 
 mod history;
-pub(crate) mod status;
+pub mod status;
 #[cfg(test)]
 mod tests;
 
 use super::{Pilot, Purpose};
 use crate::kubernetes::call::{Answer, Call, EventContent, Failure};
 use history::{Cluster, History, Member};
-use policies::internal::health::settings;
+use policies::health::settings;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
+use protocol::health::{CommitState, MemberHealth, VolumeCondition};
 use protocol::id::PilotName;
-use protocol::internal::command::AdminCommand;
-use protocol::internal::health::{CommitState, MemberHealth, VolumeCondition};
+use protocol::order::command::AdminCommand;
 use protocol::primary::HandOverStatus;
 use protocol::report::{OperationReport, Report};
 use protocol::time::Timestamp;

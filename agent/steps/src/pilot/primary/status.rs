@@ -1,7 +1,7 @@
 //! The primary and its recent changes, as `/state` serves them.
 
+use protocol::health::VolumeCondition;
 use protocol::id::PilotName;
-use protocol::internal::health::VolumeCondition;
 use protocol::time::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

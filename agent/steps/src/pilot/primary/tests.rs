@@ -1,7 +1,7 @@
 use super::history::{Cluster, History, Member};
 use super::status::{ChangeCause, FailedHandOver};
+use protocol::health::VolumeCondition;
 use protocol::id::{PilotName, Uid};
-use protocol::internal::health::VolumeCondition;
 use protocol::time::Timestamp;
 use std::time::Duration;
 

@@ -4,10 +4,10 @@ use super::progress::{self, Meter};
 use crate::decisions::waits::Wait;
 use crate::kubernetes::call::{Call, EventContent};
 use crate::pilot::{Pilot, Purpose};
-use policies::internal::pods_to_update;
-use policies::plan::{Act, Decision, Plan, Reason, Rule, Verdict};
-use policies::replace::with_repairs_done;
-use policies::world::{DatabaseFacts, World};
+use policies::assess::approval::with_repairs_done;
+use policies::operation::restart::pods_to_update;
+use policies::plan::{Action, Decision, Plan, Reason, Rule, Verdict};
+use policies::world::{DatabaseFacts, ObservedState};
 use protocol::epoch::Epoch;
 use protocol::id::OperationId;
 use protocol::overview::{Notice, STALLED, StatusOverview};
@@ -99,7 +99,7 @@ impl Pilot {
     pub(crate) fn review(
         &mut self,
         now: Timestamp,
-        world: &World,
+        world: &ObservedState,
         database: &DatabaseFacts,
         mut plan: Plan,
     ) -> Decision {
@@ -152,7 +152,7 @@ impl Pilot {
             (Some(_) | None, _) => return Ok(plan),
         }
         changed.epoch = world.epoch;
-        plan.act = Some(Act::WriteRecord(facts.object.target(world.epoch)?, Box::new(changed)));
+        plan.act = Some(Action::WriteRecord(facts.object.target(world.epoch)?, Box::new(changed)));
         Ok(plan)
     }
 
@@ -191,7 +191,7 @@ fn stalled(reason: &Reason) -> Condition {
     }
 }
 
-fn notice(world: &World, condition: &Condition) -> Notice {
+fn notice(world: &ObservedState, condition: &Condition) -> Notice {
     let is_given = |approval: &Approval| {
         let short_form = with_repairs_done(&approval.operation);
         let claim = world.claims.values().find(|claim| claim.object.name == approval.claim);

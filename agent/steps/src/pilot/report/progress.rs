@@ -1,7 +1,7 @@
 //! Measures how far the running operation and job are, and estimates the time left.
 
 use crate::database::embedded;
-use policies::world::{DatabaseFacts, World};
+use policies::world::{DatabaseFacts, ObservedState};
 use protocol::admin::Drain;
 use protocol::id::OperationId;
 use protocol::job::JobAssignment;
@@ -23,7 +23,7 @@ pub(super) struct Sample {
 }
 
 /// Measures the operation by its member's bytes, or by what its drain has left to move.
-pub(super) fn of_operation(world: &World, facts: &DatabaseFacts) -> Option<Sample> {
+pub(super) fn of_operation(world: &ObservedState, facts: &DatabaseFacts) -> Option<Sample> {
     let intent = world.record.as_ref()?.record.intent.as_ref()?;
     let member = &intent.kind.subject().name;
     let database = &world.live_report(member)?.database;
@@ -39,7 +39,7 @@ pub(super) fn of_operation(world: &World, facts: &DatabaseFacts) -> Option<Sampl
 }
 
 /// Measures a job by its finished members and the current member's pieces.
-pub(super) fn of_job(world: &World, job: &JobAssignment) -> Sample {
+pub(super) fn of_job(world: &ObservedState, job: &JobAssignment) -> Sample {
     let status = job.member.as_ref().and_then(|member| world.live_report(member)?.jobs.status_of(&job.job));
     let part = status.and_then(|own| (u64::from(own.pieces_done) * SHARE).checked_div(u64::from(own.pieces_total)));
     let (done, total) = (u64::from(job.members_done) * SHARE + part.unwrap_or(0), u64::from(job.members_total) * SHARE);
@@ -47,7 +47,7 @@ pub(super) fn of_job(world: &World, job: &JobAssignment) -> Sample {
 }
 
 /// Measures the current step of a backup or restore by the bytes of all members.
-pub(super) fn of_backup(world: &World) -> Option<Sample> {
+pub(super) fn of_backup(world: &ObservedState) -> Option<Sample> {
     let task = world.record.as_ref()?.record.jobs.backups.as_ref()?.task.as_ref()?;
     let statuses = task.members.keys().filter_map(|name| world.live_report(name)?.jobs.backup.as_ref()?.own.as_ref());
     let mut sample = Sample { name: task.id.clone(), left: 0, total: 0, paused: world.is_paused() };

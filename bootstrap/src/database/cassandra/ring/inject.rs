@@ -8,7 +8,7 @@ use crate::injection::facts::Judge;
 use crate::manifest::tree::{Map, map};
 use crate::pod;
 use crate::ring::Ring;
-use policies::fault::{FaultKind, quoted};
+use policies::policy::fault::{FaultKind, quoted};
 use std::net::{IpAddr, SocketAddr};
 
 /// The variable with the container's datacenter.

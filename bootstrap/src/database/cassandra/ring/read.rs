@@ -5,7 +5,7 @@ use super::validate::{Context, DATACENTERS, EXCLUDED, Field, NAME, PEER_CIDRS, S
 use crate::manifest::node::NodeExt;
 use crate::resource::reader::{Found, Reader, Section};
 use crate::ring::Ring;
-use policies::fault::FaultKind;
+use policies::policy::fault::FaultKind;
 
 const SEED_TLS: &str = "seedTls";
 

@@ -7,7 +7,7 @@ use crate::injection::shell;
 use crate::injection::start::{is_provided, script, variables};
 use crate::manifest::Value;
 use crate::profile::rules::matches;
-use policies::fault::{quiet, quoted};
+use policies::policy::fault::{quiet, quoted};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The words that can precede a program's name.

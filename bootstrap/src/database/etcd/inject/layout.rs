@@ -10,7 +10,7 @@ use crate::injection::start::{POD, is_known};
 use crate::manifest::Value;
 use crate::names;
 use crate::profile::rules::matches;
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 
 /// Where Bitnami's image expects its volume. Its scripts always use `data` in it.
 pub(super) const BITNAMI_VOLUME: &str = "/bitnami/etcd";

@@ -7,7 +7,7 @@ use crate::injection::Options;
 use crate::injection::facts::{Judge, in_env};
 use crate::injection::start::{POD, is_known};
 use crate::manifest::Map;
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 use std::collections::BTreeSet;
 
 /// The `overrides` of `driver.yaml`. Variables need no entry, because they reach etcd as before.

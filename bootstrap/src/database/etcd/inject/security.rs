@@ -13,7 +13,7 @@ use crate::manifest::tree::{Map, Value, list, map};
 use crate::pod;
 use crate::profile::Protection;
 use crate::profile::rules::matches;
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 
 const CLIENT_FLAGS: [&str; 5] = ["auto-tls", "cert-file", "key-file", "trusted-ca-file", CLIENT_CERT_AUTH];
 const CLIENT_URLS: [&str; 3] = ["listen-client-urls", "listen-client-http-urls", "advertise-client-urls"];

@@ -4,7 +4,7 @@ use crate::injection::facts::Judge;
 use crate::injection::{shell, start};
 use crate::manifest::Value;
 use crate::profile::rules::matches;
-use policies::fault::quoted;
+use policies::policy::fault::quoted;
 use std::collections::BTreeMap;
 
 /// The words that can precede a program's name.

@@ -8,7 +8,7 @@ use crate::injection::shell;
 use crate::injection::start::{self, file_in, secret_entry};
 use crate::manifest::tree::{Map, Value, list, map};
 use crate::pod;
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 
 /// The file's name in its volume.
 const ENTRY: &str = "key";

@@ -9,8 +9,8 @@ use crate::injection::facts::{Judge, in_container};
 use crate::injection::start::{POD, is_known, is_provided, mounted_file};
 use crate::manifest::{Map, Value};
 use crate::profile::rules::matches;
-use policies::fault::{quiet, quoted};
-use policies::file::MAX_OBJECT_DEPTH;
+use policies::policy::fault::{quiet, quoted};
+use policies::policy::file::MAX_OBJECT_DEPTH;
 use policies::policy::yaml::{self, Budget, Dialect};
 use std::collections::BTreeMap;
 

@@ -12,7 +12,7 @@ use crate::injection::member_service;
 use crate::injection::start::POD;
 use crate::names;
 use crate::profile::rules::matches;
-use policies::fault::{quiet, quoted};
+use policies::policy::fault::{quiet, quoted};
 
 /// The annotation of a StatefulSet with what follows `POD.` in its members' hosts.
 const DOMAIN: &str = "pilotmesh.io/member-domain";

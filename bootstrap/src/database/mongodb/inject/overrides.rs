@@ -5,7 +5,7 @@ use crate::database::mongodb::settings::PARAMETERS;
 use crate::database::mongodb::{PROFILE, is_owned};
 use crate::injection::facts::Judge;
 use crate::manifest::{Map, Value};
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 
 const OPTIONAL_CERTIFICATES: &str = "net.tls.allowConnectionsWithoutCertificates";
 

@@ -13,7 +13,7 @@ use crate::injection::start::is_known;
 use crate::manifest::Map;
 use crate::pod;
 use crate::profile::Protection;
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 
 const ADD_KEY: &str =
     "add --keyFile with the same key for all members, keep --auth and the variables, and roll that out first";

@@ -9,7 +9,7 @@ use crate::injection::facts::{Judge, in_container, in_pod};
 use crate::injection::voters;
 use crate::manifest::Value;
 use crate::profile::rules::matches;
-use policies::fault::{FaultKind, quiet};
+use policies::policy::fault::{FaultKind, quiet};
 
 /// Refuses a router, a shard, a configuration server and an arbiter.
 pub(super) fn check_role(judge: &mut Judge<'_>, launch: &Launch<'_>) {

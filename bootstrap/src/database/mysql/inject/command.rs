@@ -6,7 +6,7 @@ use crate::injection::facts::Judge;
 use crate::injection::shell;
 use crate::injection::start::{self, Obstacle, POD, Server, is_known};
 use crate::profile::rules::matches;
-use policies::fault::{quiet, quoted};
+use policies::policy::fault::{quiet, quoted};
 
 /// The short options that take a value, with their names.
 const SHORT: [(&str, &str); 6] = [

@@ -7,7 +7,7 @@ use crate::injection::facts::Judge;
 use crate::injection::mounted::Mounted;
 use crate::injection::start::Obstacle;
 use crate::profile::rules::matches;
-use policies::fault::quoted;
+use policies::policy::fault::quoted;
 
 const MAIN_FILE: &str = "/etc/my.cnf";
 const SECOND_FILE: &str = "/etc/mysql/my.cnf";

@@ -9,7 +9,7 @@ use crate::injection::{Options, member_service, voters};
 use crate::manifest::Value;
 use crate::profile::rules::matches;
 use crate::resource::Quantity;
-use policies::fault::quoted;
+use policies::policy::fault::quoted;
 
 /// The names in the volume that the pilot uses.
 const TAKEN: &str = r"\..*|before-upgrade|launcher|pilot|retired|staged";

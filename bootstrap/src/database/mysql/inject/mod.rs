@@ -21,7 +21,7 @@ use crate::pod::PilotParts;
 use crate::profile::image::Image;
 use crate::profile::rules::matches;
 use crate::resource::accounts;
-use policies::fault::quoted;
+use policies::policy::fault::quoted;
 
 /// The variables that the official image sets or reads.
 const READ_VARIABLES: &str = "MYSQL_((DATABASE|USER|PASSWORD|ROOT_PASSWORD|ROOT_HOST)(_FILE)?|ALLOW_EMPTY_PASSWORD|\

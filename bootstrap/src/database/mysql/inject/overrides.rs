@@ -3,7 +3,7 @@
 use crate::database::mysql::{PROFILE, Setting, is_owned};
 use crate::injection::facts::{Judge, in_container};
 use crate::profile::rules::matches;
-use policies::fault::{quiet, quoted};
+use policies::policy::fault::{quiet, quoted};
 use std::collections::BTreeSet;
 
 /// The managed options that `--tls-secret` replaces. Without that flag, they are refused as a request for TLS.

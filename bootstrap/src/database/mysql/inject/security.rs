@@ -6,7 +6,7 @@ use crate::injection::facts::{Judge, in_env};
 use crate::injection::{Options, voters};
 use crate::manifest::Map;
 use crate::pod;
-use policies::fault::quiet;
+use policies::policy::fault::quiet;
 
 /// The variables with which the entry point gives root a password.
 const ROOT_PASSWORD: [&str; 3] = ["MYSQL_ROOT_PASSWORD", "MYSQL_ROOT_PASSWORD_FILE", "MYSQL_RANDOM_ROOT_PASSWORD"];

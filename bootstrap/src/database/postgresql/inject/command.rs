@@ -5,7 +5,7 @@ use crate::database::postgresql::settings::is_name;
 use crate::injection::facts::Judge;
 use crate::injection::shell;
 use crate::injection::start::{self, Obstacle, POD, Server};
-use policies::fault::{quiet, quoted};
+use policies::policy::fault::{quiet, quoted};
 
 const SERVER: Server = Server {
     program: "postgres",

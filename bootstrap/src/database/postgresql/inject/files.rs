@@ -5,7 +5,7 @@ use crate::database::postgresql::{Setting, hba, parse_settings};
 use crate::injection::facts::Judge;
 use crate::injection::mounted::Mounted;
 use crate::injection::start::Obstacle;
-use policies::fault::quoted;
+use policies::policy::fault::quoted;
 
 /// How deeply the server lets files include each other.
 const DEEPEST: usize = 10;

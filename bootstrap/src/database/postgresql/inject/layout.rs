@@ -8,7 +8,7 @@ use crate::injection::database::RESTART_LOSES_DATA;
 use crate::injection::facts::{Judge, in_env};
 use crate::injection::start;
 use crate::profile::rules::matches;
-use policies::fault::quoted;
+use policies::policy::fault::quoted;
 
 /// The volume that the images of 18 declare.
 const HOME: &str = "/var/lib/postgresql";

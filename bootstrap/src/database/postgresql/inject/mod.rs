@@ -21,7 +21,7 @@ use crate::pod::PilotParts;
 use crate::profile::image::Image;
 use crate::profile::rules::{ImageKind, matches};
 use crate::resource::accounts;
-use policies::fault::quoted;
+use policies::policy::fault::quoted;
 
 /// The StatefulSet's annotation that stands for `upgradeFrom`.
 const UPGRADE_FROM: [&str; 3] = ["metadata", "annotations", "pilotmesh.io/upgrade-from"];

@@ -6,7 +6,7 @@ use crate::database::postgresql::{PROFILE, Setting, is_owned};
 use crate::injection::facts::{Judge, in_container, in_env};
 use crate::injection::mounted::Mounted;
 use crate::profile::rules::matches;
-use policies::fault::{quiet, quoted};
+use policies::policy::fault::{quiet, quoted};
 use std::collections::BTreeMap;
 
 /// The managed settings that name the user's files, whose content is copied.

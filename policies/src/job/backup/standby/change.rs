@@ -2,7 +2,7 @@
 
 use crate::assess::activity::{Activity, Conflict, Running};
 use protocol::id::PilotName;
-use protocol::internal::standby::{Change, Promotion, Site, SiteRole};
+use protocol::standby::{Change, Promotion, Site, SiteRole};
 
 /// What a change depends on.
 #[derive(Debug, Clone, Default)]
@@ -113,7 +113,7 @@ fn cluster_of(token: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::internal::standby::PromotionGoal;
+    use protocol::standby::PromotionGoal;
 
     const PROMOTE: Change = Change::Promote(PromotionGoal::HandOver);
 

@@ -2,7 +2,7 @@
 
 use super::{Backups, copies, reports};
 use crate::job::backup::time;
-use protocol::internal::standby::{Site, SiteRole};
+use protocol::standby::{Site, SiteRole};
 
 /// Each condition, with its message if it applies.
 pub(in crate::job::backup) fn wanted(backups: &Backups<'_>) -> [(&'static str, Option<String>); 6] {

@@ -12,16 +12,15 @@ use crate::assess::down;
 use crate::assess::planned_loss;
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::{Context, Outranked};
+use protocol::backup::task::TaskKind;
 use protocol::backup::{Action, Task};
+use protocol::cause::Ending;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::internal::cause::Ending;
-use protocol::internal::standby::{
-    self, CopyReport, PromotionGoal, REQUEST_KEY, Request, Site, SiteRole, StandbyReport,
-};
-use protocol::internal::task::TaskKind;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use protocol::restore::RestoreStep;
+use protocol::standby;
+use protocol::standby::{CopyReport, PromotionGoal, REQUEST_KEY, Request, Site, SiteRole, StandbyReport};
 
 /// The steps of a restore that a promotion needs.
 pub(super) const STEPS: [RestoreStep; 4] =
@@ -56,7 +55,7 @@ pub(crate) fn adopt(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outra
         site = change::called_off(site);
     }
     site.serial = site.serial.saturating_add(1);
-    let store = |record: &mut ClusterRecord| {
+    let store = |record: &mut ClusterState| {
         site.store(None, &mut record.jobs);
         if let Some(state) = &mut record.jobs.backups {
             state.sequence += 1;

@@ -92,7 +92,7 @@ fn program_for(test: &str) -> Option<PathBuf> {
         Ok(program) => return Some(program),
         Err(why) => why,
     };
-    summary::internal::missing_tool(test, &why);
+    summary::missing_tool(test, &why);
     None
 }
 

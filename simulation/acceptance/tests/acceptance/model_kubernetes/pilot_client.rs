@@ -1,8 +1,6 @@
 //! The pilot's API client against the model API server: paging, label filters and `Retry-After`.
 
 use super::support::stateful_set;
-use agent::kubernetes::call::{Answer, Call, Failure, TIMEOUT};
-use agent::kubernetes::translate::Names;
 use agent::machine::Clock;
 use agent::runtime::api::Api;
 use kube::client::Body;
@@ -17,6 +15,8 @@ use std::future::{Ready, ready};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll};
 use std::time::{Duration, SystemTime};
+use steps::kubernetes::call::{Answer, Call, Failure, TIMEOUT};
+use steps::kubernetes::translate::Names;
 
 const PVCS: &str = "/api/v1/namespaces/default/persistentvolumeclaims";
 const SETS: &str = "/apis/apps/v1/namespaces/default/statefulsets";

@@ -1,12 +1,12 @@
 //! A cluster whose document is an object of the Kubernetes API.
 
-use crate::cluster::kubectl;
 use super::manifest::small;
 use super::story::{Outcome, PATIENCE, Story, Told, answered, must, uid};
 use super::watch::{SET, Seen};
+use crate::cluster::kubectl;
 use bootstrap::pod::ZONE;
-use policies::document::Kept;
 use policies::policy::API_VERSION;
+use policies::world::Kept;
 use protocol::database::DatabasePhase;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

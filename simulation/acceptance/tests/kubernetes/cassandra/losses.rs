@@ -1,12 +1,12 @@
 //! Members whose data is lost, or too old to come back.
 
-use crate::cluster::kubectl;
 use super::story::{Outcome, PATIENCE, Story, Told, answered, must};
 use super::watch::{SET, Seen};
-use policies::replace::APPROVE;
+use crate::cluster::kubectl;
+use policies::assess::approval::APPROVE;
 use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, OperationId};
-use protocol::record::{ClusterRecord, Missed};
+use protocol::record::{ClusterState, Missed};
 use protocol::repair::RepairState;
 use serde_json::{Value, json};
 use simulation::scenario::steps;
@@ -109,7 +109,7 @@ impl Story {
         let map = format!("configmap/{SET}-pilots");
         let written = answered(async || {
             let text = self.cluster.kubectl(&["get", &map, "-o", "jsonpath={.data.record}"])?;
-            let mut record: ClusterRecord = serde_json::from_str(&text).map_err(|error| error.to_string())?;
+            let mut record: ClusterState = serde_json::from_str(&text).map_err(|error| error.to_string())?;
             let missed = Missed { time: Duration::from_secs(864_000).into(), too_long: true };
             record.missed.insert(DatabaseIdentity::new(&old), missed);
             let record = serde_json::to_string(&record).map_err(|error| error.to_string())?;
@@ -188,7 +188,7 @@ impl Story {
             })
             .await?;
         must(repaired_before == Some(true), "the others were not repaired when the replacement began")?;
-        let retired = |record: &ClusterRecord| record.retired.keys().any(|identity| identity.as_str() == lost);
+        let retired = |record: &ClusterState| record.retired.keys().any(|identity| identity.as_str() == lost);
         must(seen.mesh.record.as_ref().is_some_and(retired), format!("{lost} is not retired in the record"))?;
         self.unchanged_but(before, &seen, pod)?;
         self.nodetool_shows(3)?;

@@ -1,11 +1,11 @@
 //! Nodes that lose their power: one that comes back, and one that does not.
 
-use crate::cluster::{hook, kubectl, run_hook};
 use super::losses::BY_PILOT;
 use super::story::{Outcome, PATIENCE, Story, Told, must, uid};
 use super::target::NODE_POWER;
 use super::watch::{Container, SET, Seen, node_of};
-use policies::replace::APPROVE;
+use crate::cluster::{hook, kubectl, run_hook};
+use policies::assess::approval::APPROVE;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 

@@ -1,9 +1,8 @@
 //! Looks at the cluster again and again: its objects, and what every pilot says.
 
-use crate::cluster::Cluster;
 use super::story::must;
 use super::target::DATABASE;
-use agent::pilot::state::StateDocument;
+use crate::cluster::Cluster;
 use protocol::epoch::Epoch;
 use serde_json::Value;
 use simulation::sandbox::engine::PodView;
@@ -12,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use steps::pilot::state::StateDocument;
 use tokio::sync::watch;
 
 /// Between two looks.

@@ -11,8 +11,8 @@ mod search_faults;
 mod spares;
 
 use super::{Line, SMOKE_LINE};
+use protocol::backup::protection::Protection;
 use protocol::backup::{BackupsRecord, Step};
-use protocol::internal::protection::Protection;
 use protocol::restore::{BackupDetails, Restore, RestoreStep};
 use simulation::sandbox::backups::variables_file;
 use simulation::sandbox::client::{WriterSettings, read_all};

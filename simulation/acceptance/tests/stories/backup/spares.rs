@@ -2,7 +2,7 @@
 
 use super::cql::{admin, client, run, start_with_store_and_tokens};
 use super::*;
-use protocol::internal::spares::GatedMembers;
+use protocol::record::spares::GatedMembers;
 use simulation::scenario::sandbox::{spares, steps};
 
 pub(super) const STORIES: &[crate::Story] = stories![

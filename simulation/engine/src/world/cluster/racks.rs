@@ -30,7 +30,7 @@ impl Cluster {
         if running {
             return;
         }
-        self.scale(0, policies::racks::share(self.replicas().unwrap_or(0), further.len() + 1, 0));
+        self.scale(0, policies::world::share(self.replicas().unwrap_or(0), further.len() + 1, 0));
         if rendered {
             let template = json!({"metadata": {"labels": Labels::cassandra(SET).selector()}});
             self.patch(

@@ -2,10 +2,9 @@
 
 use crate::world::agents::Life;
 use crate::world::{Happening, World};
-use protocol::backup::{Failure, LATEST, Step, Summary};
+use protocol::backup::task::TaskKind;
+use protocol::backup::{Failure, LATEST, Step, Summary, drill};
 use protocol::id::{DatabaseIdentity, OperationId, Uid};
-use protocol::internal::drill;
-use protocol::internal::task::TaskKind;
 use protocol::restore::{RestoreStep, task_name};
 use std::collections::{BTreeMap, BTreeSet};
 use steps::backup::{BackupCall, BackupReply, StepRun};
@@ -103,7 +102,7 @@ impl World {
             return;
         };
         if let Some(claim) = task.members.keys().next().map(crate::world::cluster::claim_name) {
-            self.cluster.annotate_claim(self.now, &claim, policies::replace::APPROVE, task.id.as_str());
+            self.cluster.annotate_claim(self.now, &claim, policies::assess::approval::APPROVE, task.id.as_str());
         }
     }
 

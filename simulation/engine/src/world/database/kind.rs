@@ -6,8 +6,7 @@ use super::consensus::MemberCallKind;
 use super::{Model, elasticsearch, etcd, ring};
 use crate::world::chance::Chance;
 use crate::world::run::Options;
-use policies::document::Kept;
-use policies::world::Capabilities;
+use policies::world::{Capabilities, Kept};
 
 /// Which database the members of a run have.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -18,11 +18,11 @@ use policies::world::Capabilities;
 use protocol::admin::{AdminReport, Goal};
 use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid};
-use protocol::internal::rack_restart::Placement;
 use protocol::job::{Job, JobKind};
 use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::record::rack_restart::Placement;
 use std::panic::RefUnwindSafe;
 
 /// What the simulator needs to know about a model. Pilots never see this; they get [`Capabilities`].
@@ -253,7 +253,7 @@ pub(crate) trait DatabaseModel: Sync + RefUnwindSafe {
     // The simulated user.
 
     /// What the user does before looking for something to approve.
-    fn before_approval(&self, _world: &mut World, _record: &ClusterRecord) {}
+    fn before_approval(&self, _world: &mut World, _record: &ClusterState) {}
 
     /// The user repairs all members except the one on this volume. Returns false if that is not possible now.
     fn repair_by_hand(&self, _world: &mut World, _lost: &Uid) -> bool {
@@ -269,7 +269,7 @@ pub(crate) trait DatabaseModel: Sync + RefUnwindSafe {
     fn judge_start(&self, _world: &mut World, _pod: &PilotName, _claim: &Uid, _start: &Start) {}
 
     /// Checks a change of the cluster record.
-    fn judge_record(&self, _world: &mut World, _before: &ClusterRecord, _after: &ClusterRecord) {}
+    fn judge_record(&self, _world: &mut World, _before: &ClusterState, _after: &ClusterState) {}
 
     /// Whether the cluster would give a process with this identity no part, so that starting it is harmless.
     fn starts_as_outsider(&self, _world: &World, _identity: &DatabaseIdentity) -> bool {
@@ -282,12 +282,12 @@ pub(crate) trait DatabaseModel: Sync + RefUnwindSafe {
     }
 
     /// Whether lost volumes have cost the database its quorum for good. The run then need not come to rest.
-    fn has_lost_its_quorum(&self, _world: &World, _record: &ClusterRecord) -> bool {
+    fn has_lost_its_quorum(&self, _world: &World, _record: &ClusterState) -> bool {
         false
     }
 
     /// Why the database is not at rest, although all recorded members serve.
-    fn unrest(&self, _world: &World, _record: &ClusterRecord) -> Option<(Rule, String)> {
+    fn unrest(&self, _world: &World, _record: &ClusterState) -> Option<(Rule, String)> {
         None
     }
 

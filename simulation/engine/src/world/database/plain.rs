@@ -8,7 +8,7 @@ use crate::world::pods::BY_NAME;
 use crate::world::volumes::Volume;
 use crate::world::{World, marks};
 use protocol::id::{DatabaseIdentity, PilotId, PilotName, Uid};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use std::collections::BTreeSet;
 
 /// A database that ended is started again after so long, in milliseconds.
@@ -78,7 +78,7 @@ impl World {
     }
 
     /// S-ADOPT: a cluster that ran without pilots is recorded as it is: every member as who it is, and nobody else.
-    pub(crate) fn judge_whole_adoption(&mut self, by: &PilotId, record: &ClusterRecord) {
+    pub(crate) fn judge_whole_adoption(&mut self, by: &PilotId, record: &ClusterState) {
         self.marks.mark(marks::ADOPTED);
         let recorded: BTreeSet<(Uid, DatabaseIdentity)> =
             record.members.values().map(|member| (member.claim.clone(), member.identity.clone())).collect();

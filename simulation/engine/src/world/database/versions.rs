@@ -4,8 +4,8 @@ use crate::world::fault::planted::Planted;
 use crate::world::fault::schedule::Action;
 use crate::world::invariant::oracle::Rule;
 use crate::world::{World, marks};
-use policies::upgrade::VERSION_REFUSED;
-use policies::version::VersionRules;
+use policies::reconcile::versions::VERSION_REFUSED;
+use policies::world::version::VersionRules;
 use protocol::database::Versions;
 use protocol::id::{PilotName, Uid};
 use std::collections::BTreeMap;
@@ -119,7 +119,7 @@ impl World {
 
     /// A user reads that a version is refused, and does as it is told there: those who are behind come first.
     pub(crate) fn mend_version(&mut self) {
-        let refused = |record: &protocol::record::ClusterRecord| record.condition(VERSION_REFUSED).is_some();
+        let refused = |record: &protocol::record::ClusterState| record.condition(VERSION_REFUSED).is_some();
         if !self.options.versions || !self.cluster.record().is_some_and(|r| refused(&r)) {
             return;
         }

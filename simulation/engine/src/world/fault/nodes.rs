@@ -4,7 +4,7 @@
 use crate::world::World;
 use crate::world::cluster::{PodSeen, pod_name};
 use crate::world::racks::OnMachine;
-use policies::fence::{Finding, Question};
+use policies::world::{Finding, Question};
 use protocol::id::Uid;
 use std::collections::BTreeMap;
 use steps::kubernetes::call::{Answer, Failure};

@@ -10,7 +10,7 @@ use crate::world::database::{Kind, Model};
 use crate::world::invariant::oracle::Rule;
 use crate::world::outcome::Outcome;
 use crate::world::run::Options;
-use policies::document::Kept;
+use policies::world::Kept;
 use protocol::id::PilotName;
 use protocol::record::IntentKind;
 use std::collections::{BTreeMap, BTreeSet};

@@ -12,7 +12,7 @@ use protocol::database::{DatabasePhase, DatabaseState, RingMember, RingStatus};
 use protocol::id::{PilotId, PilotName, Uid, Voter};
 use protocol::message::Message;
 use protocol::promise::Refusal;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use protocol::view::{Liveness, View};
 use serde_json::{Value, json};
 use std::borrow::Cow;
@@ -350,7 +350,7 @@ pub(crate) fn on_the_wire(planted: Option<Planted>, message: &Message) -> Cow<'_
 pub(crate) fn counted(
     planted: Option<Planted>,
     from: &PilotId,
-    record: Option<&ClusterRecord>,
+    record: Option<&ClusterState>,
     message: Message,
 ) -> Message {
     match (planted, message) {

@@ -6,14 +6,14 @@
 use crate::world::agents::{Agent, Life};
 use crate::world::invariant::oracle::Rule;
 use crate::world::{World, cluster};
-use policies::internal::down::DATA_DAMAGED;
-use policies::internal::health::{COMMIT_PROBE_INTERVAL, FLUSH_INTERVAL, FlushError, Space};
+use policies::assess::downtime::DATA_DAMAGED;
+use policies::health::{COMMIT_PROBE_INTERVAL, FLUSH_INTERVAL, FlushError, Space};
 use protocol::admin::{AdminReport, MemberRole};
+use protocol::health::{CommitProbe, VolumeCondition};
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
-use protocol::internal::health::{CommitProbe, VolumeCondition};
 use protocol::time::Millis;
 use std::collections::{BTreeMap, BTreeSet};
-use steps::internal::health::{Measurement, measure};
+use steps::pilot::measurements::{Measurement, measure};
 
 /// The delay of each write to a slow volume, in milliseconds.
 const SLOW_WRITE: u64 = 2_000;

@@ -14,7 +14,7 @@ use crate::world::racks::Sizes;
 use crate::world::run::Options;
 use crate::world::{World, marks};
 use protocol::id::{DatabaseIdentity, PilotName, Voter};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use std::collections::BTreeSet;
 
 /// Longer than any run.
@@ -169,7 +169,7 @@ impl World {
     }
 
     /// Whose pilots could promise something if they ran: one that has another claim now is not who counts.
-    pub(crate) fn able_voters(&self, record: &ClusterRecord) -> impl Iterator<Item = u32> {
+    pub(crate) fn able_voters(&self, record: &ClusterState) -> impl Iterator<Item = u32> {
         let on_its_claim = |voter: &&Voter| self.cluster.claim(&voter.name).as_ref() == Some(&voter.claim);
         record.roster.iter().filter(on_its_claim).filter_map(|voter| voter.name.machine())
     }
@@ -225,7 +225,7 @@ impl World {
     }
 
     /// A member that nobody restarts or lets leave just now, and that is wanted.
-    fn has_to_serve(&self, record: &ClusterRecord, name: &PilotName) -> bool {
+    fn has_to_serve(&self, record: &ClusterState, name: &PilotName) -> bool {
         let subject = record.intent.as_ref().map(|intent| &intent.kind.subject().name);
         let wanted = name.machine().zip(self.cluster.sizes()).is_some_and(|(machine, sizes)| sizes.include(machine));
         record.members.contains_key(name) && subject != Some(name) && wanted

@@ -11,8 +11,8 @@ use crate::world::volumes::given_up_by;
 use crate::world::{World, marks};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotId, PilotName, Uid, Voter};
-use protocol::internal::spares::vacancies;
-use protocol::record::{ClusterRecord, Intent, IntentKind};
+use protocol::record::spares::vacancies;
+use protocol::record::{ClusterState, Intent, IntentKind};
 use std::collections::{BTreeMap, BTreeSet};
 use steps::event::CallId;
 use steps::kubernetes::call::Call;
@@ -82,7 +82,7 @@ pub struct Oracle {
     /// The cluster of whose record the first was.
     founded: Option<ClusterId>,
     /// The record that somebody has deleted.
-    deleted: Option<ClusterRecord>,
+    deleted: Option<ClusterState>,
     /// Whoever a record has named as retired: nobody may forget it.
     pub(crate) retired: BTreeSet<DatabaseIdentity>,
     /// Operations that a person has approved.
@@ -213,14 +213,14 @@ impl Oracle {
     }
 
     /// Somebody deleted the record: it is written once more, as that of the same cluster.
-    pub(crate) fn record_is_gone(&mut self, deleted: Option<&ClusterRecord>) {
+    pub(crate) fn record_is_gone(&mut self, deleted: Option<&ClusterState>) {
         self.records = 0;
         self.deleted = deleted.cloned();
     }
 
     /// Whether this is the one that was deleted.
-    pub(crate) fn is_as_deleted(&self, made: &ClusterRecord) -> bool {
-        self.deleted.as_ref().is_some_and(|deleted| *made == ClusterRecord { epoch: made.epoch, ..deleted.clone() })
+    pub(crate) fn is_as_deleted(&self, made: &ClusterState) -> bool {
+        self.deleted.as_ref().is_some_and(|deleted| *made == ClusterState { epoch: made.epoch, ..deleted.clone() })
     }
 
     /// Another set of the same name: what held of the old one does not bind it. Only these claims are the old one's.
@@ -239,7 +239,7 @@ impl Oracle {
         &mut self,
         commit: &Commit<'_>,
         lease: Option<&LeaseSeen>,
-        record: Option<&ClusterRecord>,
+        record: Option<&ClusterState>,
     ) {
         let Commit { now, life, id, from, call, http, before, untouched, committed, failed } = commit;
         if self.bounds.arrives(*life, *id) {
@@ -299,7 +299,7 @@ impl Oracle {
         let holders = if lease_is_written { &mut self.lease_holders } else { &mut self.holders };
         let holder = if *untouched { *life } else { *holders.entry(epoch).or_insert(*life) };
         // A single voter that has forgotten is its own majority, and a Lease that was deleted tells it nothing.
-        let sole = |record: &ClusterRecord| match record.roster.as_slice() {
+        let sole = |record: &ClusterState| match record.roster.as_slice() {
             [only] => only.name == from.name && self.forgot.contains(&only.claim),
             _ => false,
         };
@@ -377,7 +377,7 @@ impl Oracle {
         pod: &str,
         identity: Option<&str>,
         founder: bool,
-        record: Option<&ClusterRecord>,
+        record: Option<&ClusterState>,
     ) {
         match identity {
             Some(identity) => {
@@ -413,7 +413,7 @@ impl Oracle {
     }
 
     /// A database begins to leave.
-    pub(crate) fn judge_leave(&mut self, pod: &str, identity: &str, record: Option<&ClusterRecord>) {
+    pub(crate) fn judge_leave(&mut self, pod: &str, identity: &str, record: Option<&ClusterState>) {
         self.changes += 1;
         let named = record.and_then(|r| r.intent.as_ref()).is_some_and(|i| {
             matches!(&i.kind, IntentKind::Leave { leaver, identity: own, .. }

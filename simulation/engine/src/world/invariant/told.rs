@@ -4,7 +4,7 @@ use super::oracle::Rule;
 use crate::world::World;
 use crate::world::database::Stage;
 use policies::job::JOB_FAILING;
-use policies::replace::DATA_LOST;
+use policies::plan::record::DATA_LOST;
 use protocol::id::PilotName;
 
 impl World {

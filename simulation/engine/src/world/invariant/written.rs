@@ -8,7 +8,7 @@ use crate::world::racks::OnMachine;
 use policies::world::{ObjectRead, ResourceVersion};
 use protocol::epoch::Epoch;
 use protocol::id::{PilotId, PilotName, Uid, Voter};
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use std::collections::BTreeMap;
 use steps::kubernetes::call::{Answer, Call};
 
@@ -68,7 +68,7 @@ impl Shown {
 pub(crate) struct Done<'a> {
     pub(crate) from: &'a PilotId,
     pub(crate) call: &'a Call,
-    pub(crate) record: Option<&'a ClusterRecord>,
+    pub(crate) record: Option<&'a ClusterState>,
     /// Its object is the set's.
     pub(crate) owned: bool,
     /// Nothing can be lost by it: see [`super::oracle::Commit::untouched`].
@@ -121,7 +121,7 @@ impl World {
     }
 
     /// L-COORD: no pilot takes away the pods of those without whom nobody can coordinate.
-    fn judge_size(&mut self, from: &PilotId, record: &ClusterRecord, set: &str, size: u32) {
+    fn judge_size(&mut self, from: &PilotId, record: &ClusterState, set: &str, size: u32) {
         let able: Vec<u32> = self.able_voters(record).collect();
         let stay = able
             .iter()
@@ -138,7 +138,7 @@ impl World {
     }
 
     /// S-PROMISE. Where most of those who count are lost a person's word lets the others decide.
-    fn judge_promised(&mut self, from: &PilotId, call: &Call, record: &ClusterRecord, epoch: Epoch) {
+    fn judge_promised(&mut self, from: &PilotId, call: &Call, record: &ClusterState, epoch: Epoch) {
         if !self.oracle.approved.is_empty() && self.able_voters(record).count() * 2 <= record.roster.len() {
             return;
         }
@@ -160,7 +160,7 @@ impl World {
 
     /// S-ORD: who is to leave is one whose pod the set ends for the size that is wanted, or was a moment ago. Where the size was raised for
     /// somebody's sake it is the last.
-    fn judge_leaver(&mut self, from: &PilotId, before: &ClusterRecord, after: &ClusterRecord) {
+    fn judge_leaver(&mut self, from: &PilotId, before: &ClusterState, after: &ClusterState) {
         let Some(intent) = after.intent.as_ref() else { return };
         let IntentKind::Leave { leaver, .. } = &intent.kind else { return };
         if before.intent.as_ref().is_some_and(|known| known.operation == intent.operation) {
@@ -182,8 +182,8 @@ impl World {
 }
 
 /// Whether more is said than what people are told, and for how long members have been away, which needs nobody's promise.
-fn changes_anything(before: &ClusterRecord, after: &ClusterRecord) -> bool {
-    let bare = |record: &ClusterRecord| ClusterRecord {
+fn changes_anything(before: &ClusterState, after: &ClusterState) -> bool {
+    let bare = |record: &ClusterState| ClusterState {
         epoch: Epoch::NONE,
         conditions: Vec::new(),
         missed: BTreeMap::new(),

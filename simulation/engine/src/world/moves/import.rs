@@ -4,9 +4,9 @@ use crate::world::World;
 use crate::world::agents::Life;
 use crate::world::racks::OnMachine;
 use protocol::admin::MemberRole;
-use protocol::internal::import_claim::Answer;
-use steps::internal::health::{Measurement, measure};
-use steps::internal::import::{Import, Reply, Step, Survey};
+use protocol::record::import_claim::Answer;
+use steps::import::{Import, Reply, Step, Survey};
+use steps::pilot::measurements::{Measurement, measure};
 
 /// How long a copy and the last changes take, in milliseconds. Other work has time to begin meanwhile.
 const LONG_CALL: u64 = 25_000;

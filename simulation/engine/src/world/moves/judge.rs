@@ -3,18 +3,18 @@
 use super::import::ImportModel;
 use crate::world::World;
 use crate::world::invariant::oracle::Rule;
+use protocol::backup::task::TaskKind;
 use protocol::backup::{Action, Task};
-use protocol::internal::standby::Site;
-use protocol::internal::task::TaskKind;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use protocol::restore::BackupDetails;
-use steps::internal::import::Step;
+use protocol::standby::Site;
+use steps::import::Step;
 
-fn task(record: &ClusterRecord) -> Option<&Task> {
+fn task(record: &ClusterState) -> Option<&Task> {
     record.jobs.backups.as_ref()?.task.as_ref()
 }
 
-fn replaces_data(record: &ClusterRecord) -> bool {
+fn replaces_data(record: &ClusterState) -> bool {
     let Some(task) = task(record) else { return false };
     let is_dry_run = BackupDetails::of(&record.jobs).restore_of(&task.id).is_some_and(|restore| restore.dry_run);
     TaskKind::decode(&task.work) == TaskKind::Replace && !is_dry_run
@@ -34,14 +34,14 @@ fn clients_wait(model: &ImportModel) -> bool {
 
 impl World {
     /// Whether a restore, a promotion or an import is under way.
-    pub(crate) fn moves_data_in_bulk(&self, record: &ClusterRecord) -> bool {
+    pub(crate) fn moves_data_in_bulk(&self, record: &ClusterState) -> bool {
         let promotes =
             task(record).is_some_and(|task| matches!(TaskKind::decode(&task.work), TaskKind::Promotion { .. }));
         promotes || replaces_data(record) || self.moves.import.as_ref().is_some_and(needs_copy)
     }
 
     /// C-DATA: neither a restore nor a fence takes the cluster from an import, and a fenced site restores nothing.
-    pub(super) fn judge_overlap(&mut self, record: &ClusterRecord) {
+    pub(super) fn judge_overlap(&mut self, record: &ClusterState) {
         let replaces = replaces_data(record);
         let is_fenced = Site::of(&record.jobs).is_fenced();
         let imports = self.moves.import.as_ref().is_some_and(needs_copy);
@@ -56,7 +56,7 @@ impl World {
     }
 
     /// Judges a write of the cluster state.
-    pub(crate) fn judge_moves(&mut self, before: &ClusterRecord, after: &ClusterRecord) {
+    pub(crate) fn judge_moves(&mut self, before: &ClusterState, after: &ClusterState) {
         self.judge_overlap(after);
         let backs_up = task(before).is_none() && task(after).is_some_and(|task| task.work.action == Action::Create);
         if backs_up && Site::of(&after.jobs).follows() {

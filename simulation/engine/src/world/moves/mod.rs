@@ -7,7 +7,7 @@ mod judge;
 pub(crate) mod site;
 
 use protocol::id::Uid;
-use protocol::internal::standby::Site;
+use protocol::standby::Site;
 use std::collections::BTreeMap;
 
 #[derive(Debug, Clone, Default)]

@@ -3,7 +3,7 @@
 use crate::world::World;
 use crate::world::agents::Life;
 use crate::world::racks::OnMachine;
-use protocol::internal::standby::{Change, CopyReport, REQUEST_KEY, Request, Site, StandbyReport};
+use protocol::standby::{Change, CopyReport, REQUEST_KEY, Request, Site, StandbyReport};
 
 const SOURCE: &str = "east/1";
 

@@ -7,14 +7,14 @@ use engine::internal::{change_site, follow_server, import_mut, primary};
 use engine::world::World;
 use engine::world::schedule::Action;
 use engine::world::versions::holding;
-use policies::internal::Activity;
+use policies::assess::activity::Activity;
 use policies::plan::condition::{REBUILD_NEEDED, UPGRADE_PAUSED};
-use protocol::internal::standby::{Change, PromotionGoal, Site, SiteRole};
 use protocol::rebuild::REBUILD;
 use protocol::regroup::RegroupRecord;
 use protocol::request::{PAUSE, SWITCHOVER};
+use protocol::standby::{Change, PromotionGoal, Site, SiteRole};
 use serde_json::{Value, json};
-use steps::internal::import::{Approval, Step};
+use steps::import::{Approval, Step};
 
 /// For how long a node is down, in milliseconds: too short for a spare, and long enough.
 const BRIEFLY: u64 = 30_000;

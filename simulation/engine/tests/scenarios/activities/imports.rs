@@ -7,8 +7,8 @@ use crate::support::{at_rest, pass, sound, until};
 use engine::internal::{import_mut, primary};
 use engine::world::World;
 use engine::world::schedule::{Action, Whom};
-use steps::internal::import::Step;
-use summary::internal::sample;
+use steps::import::Step;
+use summary::sample;
 
 /// An offline copy has begun, and a rollout waits for it.
 fn copying() -> World {

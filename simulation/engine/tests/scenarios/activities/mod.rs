@@ -14,18 +14,18 @@ use engine::world::World;
 use engine::world::schedule::Action;
 use policies::job::backup::RESTORE_PENDING;
 use policies::plan::condition::{GROUP_DOWN, REBUILD_NEEDED, UPGRADE_PAUSED};
-use policies::replace::DATA_LOST;
-use protocol::internal::import_claim::{ImportClaim, ImportStage};
-use protocol::internal::standby::{Site, SiteRole};
+use policies::plan::record::DATA_LOST;
 use protocol::maintenance::RunState;
 use protocol::rebuild::RebuildStage;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::record::import_claim::{ImportClaim, ImportStage};
 use protocol::request::PAUSE;
+use protocol::standby::{Site, SiteRole};
 use setting::Setting;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use steps::internal::import::Step;
-use summary::internal::sample;
+use steps::import::Step;
+use summary::sample;
 
 /// One more than a token ring needs, so that it can be scaled in.
 const MEMBERS: u32 = 4;
@@ -33,7 +33,7 @@ const WITHIN: u64 = 900_000;
 /// The second comes so long after the first: before any pilot has seen that, and in the middle of it.
 const AFTER: [u64; 2] = [0, 12_000];
 
-fn record(world: &World) -> Arc<ClusterRecord> {
+fn record(world: &World) -> Arc<ClusterState> {
     world.kubernetes().record().expect("a cluster state")
 }
 

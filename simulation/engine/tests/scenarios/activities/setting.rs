@@ -8,7 +8,7 @@ use engine::internal::{follow_archive, measure_health};
 use engine::world::World;
 use engine::world::database::{Model, RingAction, RingLayout};
 use engine::world::run::Options;
-use policies::internal::Activity;
+use policies::assess::activity::Activity;
 use policies::plan::condition::REBUILD_NEEDED;
 use std::collections::BTreeSet;
 use std::sync::Arc;

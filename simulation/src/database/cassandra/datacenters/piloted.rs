@@ -13,7 +13,7 @@ use crate::scenario::Snapshot;
 use crate::scenario::observer::read_objects;
 use crate::scenario::sandbox::Stage;
 use protocol::datacenter::{NodeCounts, RingDetails};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use serde_json::Value;
 use std::fs;
 use std::sync::{Arc, PoisonError};
@@ -100,7 +100,7 @@ impl Piloted {
     }
 
     /// The cluster state as the API has it now. A [`Snapshot`] can be a moment old.
-    pub(super) fn record(&self) -> Option<ClusterRecord> {
+    pub(super) fn record(&self) -> Option<ClusterState> {
         let api = self.sandbox().api().lock().unwrap_or_else(PoisonError::into_inner);
         read_objects(&api, self.sandbox().set_name()).0
     }
@@ -238,7 +238,7 @@ impl Piloted {
 
     /// Runs a full repair to its end.
     pub(super) async fn repair(&self) -> Outcome {
-        let repaired = |record: &ClusterRecord| record.jobs.repaired.all;
+        let repaired = |record: &ClusterState| record.jobs.repaired.all;
         let before = self.record().as_ref().and_then(repaired);
         self.pilot("job start repair").await?;
         self.until("the end of the repair", PATIENCE, |seen| seen.record.as_ref().and_then(repaired) > before).await

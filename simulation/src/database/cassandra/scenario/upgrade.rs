@@ -1,9 +1,9 @@
 //! Another version of the database: members are taken to it and back as long as their data allows it.
 
-use super::tools::{Table, logged};
 use super::roll::roll_by;
+use super::tools::{Table, logged};
 use super::{PATIENCE, Snapshot, Stage, StoryError, must};
-use policies::upgrade::VERSION_REFUSED;
+use policies::reconcile::versions::VERSION_REFUSED;
 use protocol::database::DatabasePhase;
 use std::time::{Duration, Instant};
 

@@ -168,7 +168,6 @@ pub const ADOPTION: &[Story] = &[
 ];
 
 /// Nodes that stay down. Unstable: any release may change this item.
-#[doc(hidden)]
 pub const SPARES: &[Story] = &[
     FORM,
     WRITE,
@@ -192,7 +191,6 @@ const DRILL: &[Story] = &[
 ];
 
 /// Lists that only pilotmesh's own tests use. **Unstable:** any release may change them.
-#[doc(hidden)]
 pub mod internal {
     /// Restore drills.
     pub const DRILL: &[super::Story] = super::DRILL;

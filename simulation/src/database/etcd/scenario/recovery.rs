@@ -8,7 +8,7 @@ use crate::database::etcd::gateway::{Gateway, RANGE, below, number};
 use crate::sandbox::client::RowWriter;
 use crate::scenario::sandbox::voters::recovery::approve_recovery;
 use crate::scenario::sandbox::{Stage, StoryError, must, steps};
-use policies::replace::DATA_LOST;
+use policies::plan::record::DATA_LOST;
 use serde_json::json;
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -171,7 +171,6 @@ pub const ADOPTION: &[Story] = &[
 ];
 
 /// Nodes that stay down. Unstable: any release may change this item.
-#[doc(hidden)]
 pub const SPARES: &[Story] = &[
     FORM,
     WRITE,
@@ -198,7 +197,6 @@ const DROPS: &[Story] =
     &[FORM, (Members(3), "drops_are_listed_and_undone", |s| Box::pin(drops::are_listed_and_undone(s)))];
 
 /// Lists that only pilotmesh's own tests use. **Unstable:** any release may change them.
-#[doc(hidden)]
 pub mod internal {
     /// Restore drills.
     pub const DRILL: &[super::Story] = super::DRILL;

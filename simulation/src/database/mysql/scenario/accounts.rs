@@ -17,7 +17,7 @@ use crate::scenario::sandbox::voters::{
     secondaries, writer,
 };
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must};
-use policies::internal::LOGIN_REFUSED;
+use policies::assess::regroup::LOGIN_REFUSED;
 use policies::plan::condition::GROUP_DOWN;
 use std::fs::{self, File};
 

@@ -65,7 +65,6 @@ pub const OPERATIONS: &[Story] = &[
 ];
 
 /// Changes of the primary beside real sessions, and torn files. Unstable: any release may change this item.
-#[doc(hidden)]
 pub const SESSIONS: &[Story] = &[
     FORM,
     (Members(3), "switchover_ends_a_long_statement", |s| Box::pin(sessions::long_statement_is_ended(s))),
@@ -246,7 +245,6 @@ pub const ADOPTION: &[Story] = &[
 ];
 
 /// Nodes that stay down. Unstable: any release may change this item.
-#[doc(hidden)]
 pub const SPARES: &[Story] = &[
     FORM,
     WRITE,
@@ -275,7 +273,6 @@ const DROPS: &[Story] =
     &[FORM, (Members(3), "drops_are_listed_and_undone", |s| Box::pin(drops::are_listed_and_undone(s)))];
 
 /// Lists that only pilotmesh's own tests use. **Unstable:** any release may change them.
-#[doc(hidden)]
 pub mod internal {
     /// Restore drills.
     pub const DRILL: &[super::Story] = super::DRILL;

@@ -9,8 +9,8 @@ use crate::bench::voters::{MEMBERS, admin, figure, ratios};
 use crate::sandbox::process_tree::Frozen;
 use crate::scenario::sandbox::spares::allow_spares_in;
 use crate::scenario::sandbox::{StoryError, failed};
-use protocol::internal::spares::{Spares, vacancies};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::record::spares::{Spares, vacancies};
 use std::time::{Duration, Instant};
 
 const RATIO_AIM: f64 = 1.2;
@@ -96,7 +96,7 @@ async fn replace_standby(mesh: &Mesh) -> Result<(f64, f64), BenchError> {
 }
 
 /// The caller's time limit applies.
-async fn await_state(mesh: &Mesh, holds: impl Fn(&ClusterRecord) -> bool) {
+async fn await_state(mesh: &Mesh, holds: impl Fn(&ClusterState) -> bool) {
     while !mesh.record().is_some_and(|record| holds(&record)) {
         tokio::time::sleep(POLL).await;
     }

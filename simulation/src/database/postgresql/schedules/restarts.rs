@@ -6,7 +6,7 @@ use super::torn::tear_at_segment_end;
 use crate::sandbox::process::Signal;
 use crate::scenario::sandbox::must;
 use driver_postgresql::harness::Error;
-use driver_postgresql::harness::internal::election_due;
+use driver_postgresql::harness::requests::election_due;
 use election::VoterId;
 use election::command::Order;
 

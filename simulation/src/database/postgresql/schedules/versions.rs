@@ -3,7 +3,7 @@
 use super::Outcome;
 use super::rig::{A, B, C, Rig, THREE, until};
 use crate::scenario::sandbox::{failed, must};
-use bootstrap::internal::AccessLevel;
+use bootstrap::access::declared::AccessLevel;
 use driver_postgresql::harness::Work;
 use policies::database::postgresql::{LOGICAL_SLOT_UNPROTECTED, SETTINGS_REJECTED};
 use std::fs;

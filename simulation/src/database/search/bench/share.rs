@@ -11,7 +11,7 @@ use crate::sandbox::engine::PodView;
 use crate::scenario::observer::read_objects;
 use bootstrap::database::search::HTTP_PORT;
 use http::Method;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -108,7 +108,7 @@ async fn is_any_server_working(step: Step, pods: &[PodView], clients: &mut BTree
     false
 }
 
-fn record(mesh: &Mesh) -> Option<ClusterRecord> {
+fn record(mesh: &Mesh) -> Option<ClusterState> {
     let set = mesh.sandbox.options().database.set();
     read_objects(&mesh.sandbox.api().lock().unwrap_or_else(PoisonError::into_inner), set).0
 }

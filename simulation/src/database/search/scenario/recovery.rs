@@ -6,7 +6,7 @@ use crate::sandbox::engine::get;
 use crate::scenario::sandbox::replacement::{approve, lose_volume};
 use crate::scenario::sandbox::{PATIENCE, Snapshot, Stage, StoryError, must};
 use crate::scenario::steps as shared;
-use policies::search::{FOREIGN_VOLUME, SHARDS_UNAVAILABLE};
+use policies::database::search::conditions::{FOREIGN_VOLUME, SHARDS_UNAVAILABLE};
 use std::time::Instant;
 
 /// A member loses its volume. Every shard has another copy, so it is replaced without approval.

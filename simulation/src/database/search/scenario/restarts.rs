@@ -10,7 +10,7 @@ use crate::scenario::sandbox::roll::roll_by;
 use crate::scenario::sandbox::{PATIENCE, Snapshot, Stage, StoryError, audit, must};
 use crate::scenario::steps as shared;
 use http::Method;
-use policies::upgrade::VERSION_REFUSED;
+use policies::reconcile::versions::VERSION_REFUSED;
 use protocol::database::DatabasePhase;
 use protocol::search::is_manager_eligible;
 use serde_json::Value;

@@ -4,8 +4,8 @@ use super::{PINNED, ask, await_clean, await_condition, condition, create, delete
 use crate::scenario::sandbox::{PATIENCE, Snapshot, Stage, StoryError, audit, must, steps};
 use crate::scenario::steps as shared;
 use http::Method;
+use policies::database::search::conditions::DRAIN_BLOCKED;
 use policies::decide::SIZE_REFUSED;
-use policies::search::DRAIN_BLOCKED;
 use protocol::record::IntentKind;
 use serde_json::json;
 use std::time::{Duration, Instant};

@@ -176,7 +176,6 @@ async fn account_is_repaired(stage: &mut Stage) -> Result<(), StoryError> {
 }
 
 /// Scenarios that only pilotmesh's own tests use. **Unstable:** any release may change them.
-#[doc(hidden)]
 pub mod internal {
     use super::{Stage, StoryError};
 

@@ -3,7 +3,7 @@
 use super::{SETTINGS, await_clean, await_condition, condition, eventually, get};
 use crate::sandbox::search::set_cluster_settings;
 use crate::scenario::sandbox::{PATIENCE, Stage, StoryError, must, withheld};
-use policies::search::SETTINGS_REJECTED;
+use policies::database::search::conditions::SETTINGS_REJECTED;
 use serde_json::{Value, json};
 
 const RATE: &str = "indices.recovery.max_bytes_per_sec";

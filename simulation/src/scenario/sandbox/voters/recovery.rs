@@ -4,7 +4,7 @@ use super::faults::{self, Loss};
 use super::{HELD_FOR, Inspector, WITHIN, approve, await_approval, await_no_condition, writer};
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, must, steps};
 use crate::scenario::steps as shared;
-use policies::replace::DATA_LOST;
+use policies::plan::record::DATA_LOST;
 use std::time::Instant;
 
 /// Starts the wiped members, then the survivors, and approves the recovery. Returns its operation and when it began.

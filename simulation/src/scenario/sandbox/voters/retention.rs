@@ -10,7 +10,7 @@ use crate::scenario::sandbox::backup::{await_due, backup, pilot};
 use crate::scenario::sandbox::policy::with_backup;
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must};
 use policies::job::backup::time;
-use protocol::internal::retention::Catalog;
+use protocol::backup::retention::Catalog;
 use serde_json::json;
 use std::fs;
 use std::time::Instant;

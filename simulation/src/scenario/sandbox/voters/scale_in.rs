@@ -6,7 +6,7 @@ use crate::kubernetes::{PatchKind, Request};
 use crate::sandbox::manifests::NAMESPACE;
 use crate::scenario::sandbox::volumes::find;
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must, steps};
-use policies::internal::MEMBERS;
+use policies::world::declared_size::MEMBERS;
 use protocol::primary::RoleLabel;
 use protocol::request::PREFIX;
 use serde_json::json;

@@ -3,7 +3,7 @@
 use super::{HELD_FOR, Inspector, await_condition, await_no_condition};
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, must};
 use crate::scenario::steps as shared;
-use policies::upgrade::VERSION_REFUSED;
+use policies::reconcile::versions::VERSION_REFUSED;
 use std::time::Instant;
 
 /// The condition of an upgrade that waits for an approval.

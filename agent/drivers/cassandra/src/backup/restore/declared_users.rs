@@ -9,8 +9,8 @@ use super::plan::RestorePlan;
 use crate::backup::datacenters::listing;
 use crate::backup::roles::{self, Rows, parsed};
 use crate::declared::AccessRole;
-use bootstrap::internal::AccessLevel;
-use driver_core::internal::accounts::Grant;
+use bootstrap::access::declared::AccessLevel;
+use driver_core::accounts::Grant;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 

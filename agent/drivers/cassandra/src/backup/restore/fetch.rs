@@ -12,7 +12,7 @@ use driver_core::backup::download::Reader;
 use driver_core::backup::{Result, io_failure};
 use driver_core::volume::Volume;
 use protocol::backup::Failure;
-use protocol::internal::cause::bad_data;
+use protocol::cause::bad_data;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;

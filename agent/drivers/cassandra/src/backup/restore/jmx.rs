@@ -90,7 +90,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         fs::write(folder.path().join("Calls.java"), include_str!("Calls.java")).expect("the source");
         let Some(javac) = find_javac_17() else {
-            return summary::internal::missing_tool("the embedded class", "put javac 17 first in PATH");
+            return summary::missing_tool("the embedded class", "put javac 17 first in PATH");
         };
         let mut javac = Command::new(javac);
         javac.args(["--release", "8", "-g:none", "Calls.java"]).current_dir(&folder);

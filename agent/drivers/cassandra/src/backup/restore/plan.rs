@@ -11,7 +11,7 @@ use crate::backup::{Task, cql, excluded, roles, schema};
 use crate::datacenters::locked;
 use driver_core::backup::format::{Manifest, Member, Schema};
 use driver_core::backup::{Backup, Repository, Result};
-use policies::version::Version;
+use policies::world::version::Version;
 use protocol::backup::{Action, Failure};
 use protocol::restore::Selection;
 use serde::{Deserialize, Serialize};

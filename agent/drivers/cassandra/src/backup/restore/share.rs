@@ -2,8 +2,8 @@
 
 use super::plan::{Placement, RestorePlan};
 use crate::backup::schema;
+use driver_core::backup::extensions::Integrity;
 use driver_core::backup::format::{File, Manifest};
-use driver_core::internal::backup::Integrity;
 use std::collections::BTreeMap;
 
 /// One saved SSTable.

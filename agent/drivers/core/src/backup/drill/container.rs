@@ -6,7 +6,7 @@ use crate::backup::{Result, io_failure};
 use crate::headroom::memory_shortage;
 use crate::headroom::spare_memory;
 use protocol::backup::Failure;
-use protocol::internal::cause::no_room;
+use protocol::cause::no_room;
 use std::fs::{File, TryLockError};
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 
 use crate::backup::{self, Result, disk_space};
 use crate::headroom::disk_shortage;
-use protocol::internal::cause::no_room;
+use protocol::cause::no_room;
 use std::path::Path;
 
 const LEAST_FLOOR: u64 = 128 << 20;

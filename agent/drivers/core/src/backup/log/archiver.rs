@@ -32,7 +32,6 @@ const LONGEST_ERROR: usize = 300;
 
 /// The state of the cluster's backup tasks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Tasks {
     /// The number of steps so far.
     pub sequence: u64,

@@ -12,7 +12,7 @@ use crate::backup::{Backup, Repository, Result, budget};
 use policies::job::backup::time;
 use protocol::archive::target_time;
 use protocol::backup::Failure;
-use protocol::internal::log_target::LogTarget;
+use protocol::restore::log_target::LogTarget;
 
 /// An entry that no replay gets past.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -12,7 +12,6 @@ use std::collections::BTreeMap;
 
 /// Where in the log a backup ends. Like the backup's marker, it is never encrypted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Base {
     /// The log's history.
     pub history: String,

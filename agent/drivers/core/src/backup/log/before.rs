@@ -5,9 +5,9 @@ use super::segment::{Log, Segment};
 use super::walk::Walk;
 use super::{Base, Point, Replay};
 use crate::backup::{Backup, Repository, Result, budget};
-use policies::internal::format_mark;
+use policies::job::backup::mark::format_mark;
 use protocol::backup::{Failure, LATEST};
-use protocol::internal::log_target::{LogTarget, Mark};
+use protocol::restore::log_target::{LogTarget, Mark};
 
 /// Plans the replay of the log from a backup to a restore's target.
 ///

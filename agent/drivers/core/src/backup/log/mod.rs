@@ -58,7 +58,6 @@ use std::time::UNIX_EPOCH;
 
 /// The place of an entry in a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Point {
     /// Rises with every entry of one history, by any amount.
     pub position: u64,
@@ -81,7 +80,6 @@ impl Point {
 
 /// The smallest part of a log, such as one change or one transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Entry {
     /// Its place.
     pub point: Point,

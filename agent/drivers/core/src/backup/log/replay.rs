@@ -13,8 +13,8 @@ use crate::backup::{Backup, Meter, Repository, Result, budget};
 use futures_util::future::try_join_all;
 use policies::job::backup::time;
 use protocol::backup::Failure;
-use protocol::internal::cause::bad_object;
-use protocol::internal::drill::BAD_OBJECT;
+use protocol::backup::drill::BAD_OBJECT;
+use protocol::cause::bad_object;
 
 /// Further segments are read at once only up to this many bytes.
 const BUFFERED: u64 = 4 << 20;

@@ -645,7 +645,7 @@ async fn no_range_starts_at_a_backup_that_failed_its_verification() {
     let oldest = repository.find(&[HOME.to_owned()], "b010").await.unwrap();
     repository.note_verification(&oldest, &Err(Failure::transient("timed out"))).await;
     assert_eq!(site.ranges().await, [(10, 40)]);
-    let damaged = Err(protocol::internal::cause::bad_object("a file is missing or corrupt".to_owned()));
+    let damaged = Err(protocol::cause::bad_object("a file is missing or corrupt".to_owned()));
     repository.note_verification(&oldest, &damaged).await;
     assert_eq!(site.ranges().await, [(25, 40)]);
     repository.note_verification(&oldest, &Ok(())).await;

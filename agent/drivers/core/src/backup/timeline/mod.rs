@@ -8,7 +8,7 @@ pub(crate) mod restore;
 mod tests;
 
 use policies::job::backup::time::format;
-use protocol::internal::standby::Site;
+use protocol::standby::Site;
 use serde::{Deserialize, Serialize};
 
 /// The notice is read every few seconds, so it must stay small.

@@ -1,8 +1,8 @@
 use super::restore::{Doubt, Wanted};
 use super::*;
 use crate::backup::log::{Base, Point};
-use protocol::internal::standby::SiteRole::{self, Demoted, Primary, Standby};
-use protocol::internal::standby::{Promotion, PromotionGoal};
+use protocol::standby::SiteRole::{Demoted, Primary, Standby};
+use protocol::standby::{Promotion, PromotionGoal, SiteRole};
 
 /// A site whose log has the history `old` until its promotion.
 #[derive(Default)]

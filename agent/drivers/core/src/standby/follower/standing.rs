@@ -8,7 +8,7 @@ use crate::standby::outdated::{self, Facts, Outdated};
 use crate::standby::{FENCE, within};
 use policies::job::backup::time;
 use protocol::backup::Failure;
-use protocol::internal::standby::PromotionGoal;
+use protocol::standby::PromotionGoal;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use tokio::time::Instant;

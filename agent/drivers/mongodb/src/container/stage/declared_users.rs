@@ -6,10 +6,11 @@ use crate::container::error::{TaskError, failed};
 use crate::declared::{MARK, PASSWORD_ONLY, is_declared, recorded_grant};
 use crate::launch::Launch;
 use crate::wire::{Client, WireError, documents};
-use bootstrap::internal::AccessLevel;
+use bootstrap::access::declared::AccessLevel;
 use bson::{Bson, Document, doc};
-use driver_core::internal::accounts::Grant;
-use driver_core::internal::restored_users::{self, Entries, may_exceed, withheld_note};
+use driver_core::accounts::Grant;
+use driver_core::backup::restored_users;
+use driver_core::backup::restored_users::{Entries, may_exceed, withheld_note};
 
 /// The actions that `readWrite` has, and `readOnly` must not.
 const WRITES: [&str; 4] = ["insert", "update", "remove", "dropCollection"];

@@ -10,10 +10,11 @@ use crate::launch::Launch;
 use crate::volume::new_member_id;
 use crate::wire::{Client, WireError};
 use bson::{Bson, doc};
-use driver_core::internal::drill::{self, KIND, Query};
+use driver_core::backup::drill;
+use driver_core::backup::drill::{KIND, Query};
 use driver_core::server_text::withhold;
 use protocol::backup::Failure;
-use protocol::internal::cause::bad_data;
+use protocol::cause::bad_data;
 
 /// What a private server with a full cache takes.
 const MEMORY: u64 = 512 << 20;

@@ -8,7 +8,7 @@ use crate::import::marks::{self, MARK};
 use crate::launch::Launch;
 use crate::wire::Client;
 use bson::doc;
-use driver_core::internal::import::restore::BeforeCutOver;
+use driver_core::import::restore::BeforeCutOver;
 
 impl From<BeforeCutOver> for TaskError {
     fn from(error: BeforeCutOver) -> Self {

@@ -17,7 +17,7 @@ use crate::wire::{Client, WireError, integer, join};
 use bson::oid::ObjectId;
 use bson::{Document, RawDocument, RawDocumentBuf, Timestamp, doc, rawdoc};
 use driver_core::backup::log::Point;
-use protocol::internal::cause::bad_data;
+use protocol::cause::bad_data;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, ErrorKind};

@@ -7,9 +7,9 @@ use super::event::{FORMAT, Format, GTID, HEADER, Header, QUERY, Start, TAGGED_GT
 use super::query::Query;
 use super::relay::unknown_form;
 use driver_core::backup::Result;
+use driver_core::backup::drops::{Loss, Scanner};
 use driver_core::backup::log::Point;
-use driver_core::internal::drops::{Loss, Scanner};
-use driver_core::internal::standby::async_trait;
+use driver_core::standby::async_trait;
 use steps::database::mysql::gtid::GtidSet;
 
 /// A longer event is skipped. Only a statement with data in it gets that long.

@@ -2,8 +2,8 @@
 
 use crate::archive::words::Words;
 use crate::backup::catalog::STAGED;
+use driver_core::backup::drops::{Loss, Object, Recovery, Verb};
 use driver_core::backup::log::Point;
-use driver_core::internal::drops::{Loss, Object, Recovery, Verb};
 
 /// Ends what the server logs when a `MEMORY` table is first read after a restart.
 const AFTER_RESTART: &[u8] = b"implicitly emptying in-memory table */";

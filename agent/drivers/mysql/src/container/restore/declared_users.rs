@@ -7,10 +7,11 @@ use crate::live::application::without_wildcards;
 use crate::live::local_account;
 use crate::live::users::{Found, attribute, find};
 use crate::sql::{Connection, SqlError, account, literal};
-use bootstrap::internal::AccessLevel;
+use bootstrap::access::declared::AccessLevel;
+use driver_core::accounts::Grant;
+use driver_core::backup::restored_users;
+use driver_core::backup::restored_users::{Entries, may_exceed, withheld_note};
 use driver_core::backup::staging::Staging;
-use driver_core::internal::accounts::Grant;
-use driver_core::internal::restored_users::{self, Entries, may_exceed, withheld_note};
 
 /// The server's code for an authentication plugin that is not loaded.
 const NO_PLUGIN: u16 = 1524;

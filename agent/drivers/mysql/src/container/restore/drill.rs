@@ -9,12 +9,13 @@ use crate::container::private::PrivateServer;
 use crate::container::{TaskError, failed, memory};
 use crate::launch::Launch;
 use crate::sql::{Connection, SqlError, identifier};
+use driver_core::backup::drill;
+use driver_core::backup::drill::{KIND, Query, Verdict};
 use driver_core::backup::staging::Staging;
 use driver_core::credentials::Credentials;
-use driver_core::internal::drill::{self, KIND, Query, Verdict};
 use driver_core::server_text::withhold;
 use protocol::backup::Failure;
-use protocol::internal::cause::bad_data;
+use protocol::cause::bad_data;
 
 /// The account that runs the queries. It exists only in the copy.
 const READER: &str = "pilotmesh_drill";

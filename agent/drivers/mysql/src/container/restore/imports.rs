@@ -7,7 +7,7 @@ use crate::import::marks::{self, MARK};
 use crate::launch::Launch;
 use crate::live::local_account;
 use crate::sql::{Connection, identifier};
-use driver_core::internal::import::restore::Databases;
+use driver_core::import::restore::Databases;
 
 /// Drops them from the staged data of a whole restore, or refuses it. Returns the note.
 pub(super) async fn leave_out(launch: &Launch, saved: &mut Connection) -> Result<Option<String>, TaskError> {

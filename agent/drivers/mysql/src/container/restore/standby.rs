@@ -9,7 +9,7 @@ use crate::container::{TaskError, failed, memory, replay};
 use crate::launch::Launch;
 use crate::sql::Connection;
 use driver_core::backup::staging::{PROOF, Staging};
-use driver_core::internal::standby::container::serve;
+use driver_core::standby::container::serve;
 use protocol::backup::Failure;
 
 /// The directory with links to the batch's files, which the server deletes.

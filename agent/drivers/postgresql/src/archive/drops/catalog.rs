@@ -6,7 +6,7 @@
 use super::page;
 use super::record::{Fields, Id};
 use super::row::{Row, Table};
-use driver_core::internal::drops::Object;
+use driver_core::backup::drops::Object;
 use std::collections::{BTreeMap, BTreeSet};
 
 const PUBLIC_SCHEMA: u32 = 2200;

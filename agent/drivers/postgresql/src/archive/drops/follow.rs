@@ -7,8 +7,8 @@ use super::row::{PARTITION, Row, TABLE, Table};
 use super::split::Visitor;
 use crate::archive::records::{TRANSACTION_MANAGER, XLOG_MANAGER, field};
 use crate::backup::part::is_leftover;
+use driver_core::backup::drops::{Loss, Object, Recovery, Verb};
 use driver_core::backup::log::Point;
-use driver_core::internal::drops::{Loss, Object, Recovery, Verb};
 use std::collections::{BTreeMap, BTreeSet};
 
 const DATABASE_MANAGER: u8 = 4;

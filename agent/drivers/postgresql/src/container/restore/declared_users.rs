@@ -6,11 +6,12 @@ use crate::container::{TaskError, failed};
 use crate::launch::Launch;
 use crate::live::users::{COMMENT, comment, owns_objects, recorded_grant, reset_privileges};
 use crate::sql::{Connection, SqlError, identifier, literal};
-use bootstrap::internal::AccessLevel;
+use bootstrap::access::declared::AccessLevel;
+use driver_core::accounts::Grant;
 use driver_core::backup::notes::about;
+use driver_core::backup::restored_users;
+use driver_core::backup::restored_users::{Entries, may_exceed, withheld_note};
 use driver_core::backup::staging::Staging;
-use driver_core::internal::accounts::Grant;
-use driver_core::internal::restored_users::{self, Entries, may_exceed, withheld_note};
 use std::collections::BTreeMap;
 
 /// The role that `initdb` has created stays a superuser, so it cannot be declared.

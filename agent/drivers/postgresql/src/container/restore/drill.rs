@@ -7,8 +7,9 @@ use crate::container::private::{PrivateServer, READER};
 use crate::container::{TaskError, failed};
 use crate::launch::Launch;
 use crate::sql::{SqlError, identifier};
+use driver_core::backup::drill;
+use driver_core::backup::drill::{Query, Verdict};
 use driver_core::backup::staging::Staging;
-use driver_core::internal::drill::{self, Query, Verdict};
 
 /// What a private server takes, with a margin.
 const MEMORY: u64 = 128 << 20;

@@ -10,7 +10,7 @@ use crate::container::{TaskError, failed};
 use crate::launch::Launch;
 use crate::sql::{Connection, literal};
 use driver_core::server_text::withhold;
-use protocol::internal::cause::bad_data;
+use protocol::cause::bad_data;
 use std::path::Path;
 
 const MISSING_EXTENSIONS: &str = "SELECT extname FROM pg_extension EXCEPT SELECT name FROM pg_available_extensions";

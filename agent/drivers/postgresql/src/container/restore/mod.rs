@@ -20,12 +20,13 @@ use crate::backup::handover::{NOTE, ORDER, Order, Proof, staging};
 use crate::launch::Launch;
 use crate::sql::SqlError;
 use driver_core::backup::staging::{OPENED, PROOF, Staging};
-use driver_core::internal::standby::{container::conclude, kind};
-use driver_core::internal::{disk_shortage, memory_shortage};
+use driver_core::headroom::{disk_shortage, memory_shortage};
+use driver_core::standby::container::conclude;
+use driver_core::standby::kind;
 use driver_core::task_failure::print_refusal;
 use election::{Lsn, Position, Term};
 use policies::job::backup::time;
-use protocol::internal::cause::bad_data;
+use protocol::cause::bad_data;
 use protocol::reseed::Reseed;
 
 /// The SQLSTATEs of a read-only server, a conflict with recovery, a deadlock, too many connections, a database in use, a held

@@ -13,7 +13,7 @@ use crate::volume::Staged;
 use driver_core::volume::{ORDINARY, if_found};
 use election::Position;
 use protocol::backup::Failure;
-use protocol::internal::cause::bad_data;
+use protocol::cause::bad_data;
 use std::io;
 use std::path::Path;
 use std::time::Instant;

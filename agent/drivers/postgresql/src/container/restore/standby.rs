@@ -14,7 +14,7 @@ use crate::container::{TaskError, failed};
 use crate::launch::Launch;
 use crate::sql::lsn_text;
 use driver_core::backup::staging::Staging;
-use driver_core::internal::standby::container::serve;
+use driver_core::standby::container::serve;
 use driver_core::volume::ORDINARY;
 use election::Lsn;
 use protocol::backup::Failure;

@@ -6,7 +6,7 @@ use super::{Restore, some_of};
 use crate::backup::api::text;
 use driver_core::backup::Result;
 use hyper::Method;
-use policies::version::Version;
+use policies::world::version::Version;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};

@@ -13,7 +13,7 @@ use crate::backup::definitions::{Definition, Definitions, Kind, read_live};
 use crate::filters::is_match;
 use driver_core::backup::Result;
 use hyper::Method;
-use protocol::internal::findings;
+use protocol::backup::findings;
 use serde_json::json;
 use std::collections::BTreeSet;
 

@@ -6,7 +6,7 @@ use super::application::{find, is_managed, template_of};
 use crate::backup::api::{number, rows, text};
 use crate::backup::definitions::{Definition, Kind};
 use crate::filters::is_match;
-use bootstrap::internal::DeclaredSchema;
+use bootstrap::access::schema::DeclaredSchema;
 
 /// The declared definitions.
 #[derive(Default)]

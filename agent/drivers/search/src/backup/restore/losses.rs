@@ -5,9 +5,8 @@ use super::{Restore, Restored, indices, some_of};
 use crate::backup::damage;
 use driver_core::backup::{Result, Workspace};
 use hyper::Method;
-use protocol::backup::Failure;
-use protocol::internal::cause::bad_object;
-use protocol::internal::findings;
+use protocol::backup::{Failure, findings};
+use protocol::cause::bad_object;
 use std::collections::BTreeMap;
 
 const LOST: &str = "lost";

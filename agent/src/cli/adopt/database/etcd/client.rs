@@ -1,7 +1,7 @@
 //! One HTTP connection to a member's client port. `kubectl port-forward` may exit when a connection ends.
 
 use anyhow::bail;
-use driver_core::internal::http1;
+use driver_core::http1;
 use driver_core::tls::connect::{Connected, connect};
 use driver_core::tls::mounted::Mounted;
 use hyper::{Request, header};

@@ -11,7 +11,7 @@ use anyhow::bail;
 use bootstrap::database::etcd::CLIENT_PORT;
 use bootstrap::pod::{CLIENT_TLS, CREDENTIALS, INTERNODE_TLS, SUPERUSER};
 use client::Client;
-use driver_core::internal::certificate_secret;
+use driver_core::tls::preflight::certificate_secret;
 use serde_json::{Value, json};
 use std::net::SocketAddr;
 

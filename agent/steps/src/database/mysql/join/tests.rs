@@ -1,7 +1,7 @@
 use super::*;
 use crate::database::mysql::fixtures::{group, host, id, peers, up_to, view};
 use crate::database::mysql::gtid::Source;
-use crate::database::mysql::internal::can_step_down;
+use crate::database::mysql::step_down::can_step_down;
 
 fn pair() -> Vec<Peer> {
     peers(&view(1, 4, &[0, 1]), &[0, 1])

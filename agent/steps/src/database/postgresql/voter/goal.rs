@@ -17,7 +17,6 @@ const COMMAND_LASTS: Duration = Duration::from_secs(30);
 
 /// A command of the coordinator. Repeating one does no harm.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Request {
     /// This learner is to vote.
     Admit,
@@ -31,7 +30,6 @@ pub enum Request {
 
 /// Why a [`Request`] cannot be pursued now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Refusal {
     /// The request is for the primary.
     #[error("this member is not the primary")]

@@ -49,7 +49,6 @@ const PAUSE: Duration = Duration::from_millis(1_500);
 
 /// An input of the [`Voter`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Input {
     /// The time of [`Voter::wake_at`] has come.
     Tick,

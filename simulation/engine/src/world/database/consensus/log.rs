@@ -5,7 +5,7 @@ use crate::world::World;
 use crate::world::database::Stage;
 use crate::world::invariant::oracle::Rule;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
-use protocol::internal::operation::OperationKind;
+use protocol::record::operation::OperationKind;
 
 /// A process that takes part.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,11 +6,11 @@ use crate::world::database::Data;
 use crate::world::database::versions::Written;
 use crate::world::invariant::oracle::Rule;
 use crate::world::{Happening, World};
-use policies::replace::DATA_LOST;
+use policies::plan::record::DATA_LOST;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid, Voter};
-use protocol::internal::operation::OperationKind;
-use protocol::internal::spares::vacancies;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::record::operation::OperationKind;
+use protocol::record::spares::vacancies;
 use std::collections::{BTreeMap, BTreeSet};
 use steps::event::Event;
 
@@ -140,7 +140,7 @@ impl World {
     }
 
     /// Whether the first member of the open recovery has lost both its data and the copy.
-    pub(crate) fn recovery_has_lost_its_data(&self, record: &ClusterRecord) -> bool {
+    pub(crate) fn recovery_has_lost_its_data(&self, record: &ClusterState) -> bool {
         let Some(intent) = record.intent.as_ref().filter(|open| OperationKind::decode(&open.operation).is_reseed())
         else {
             return false;
@@ -151,7 +151,7 @@ impl World {
     }
 
     /// S-APPROVE and D-STOP, for the write that opens a recovery.
-    pub(crate) fn judge_recovery(&mut self, before: &ClusterRecord, after: &ClusterRecord) {
+    pub(crate) fn judge_recovery(&mut self, before: &ClusterState, after: &ClusterState) {
         let Some(intent) = after.intent.as_ref().filter(|open| OperationKind::decode(&open.operation).is_reseed())
         else {
             return;
@@ -182,7 +182,7 @@ impl World {
         self.marks.mark(format!("a recovery starts from {}", first.name));
     }
 
-    fn why_recovery_is_wrong(&self, before: &ClusterRecord, operation: &OperationId, first: &Voter) -> Option<String> {
+    fn why_recovery_is_wrong(&self, before: &ClusterState, operation: &OperationId, first: &Voter) -> Option<String> {
         // A volume that is lost while the write is in flight is not the coordinator's fault.
         let chosen = self.directory_of(&first.claim)?.entries;
         if self.staged_recovery(&first.claim) != Some(operation) {

@@ -8,8 +8,8 @@ use crate::world::database::{Process, Stage};
 use crate::world::fault::planted::Planted;
 use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::internal::rack_restart::Placement;
 use protocol::named_call::NamedCall;
+use protocol::record::rack_restart::Placement;
 use protocol::search::{Goal, SearchReport, holds_data, is_manager_eligible};
 use std::time::Duration;
 use steps::database::search::{AdminCall, AdminView, Next, Node, next, observe, ring_without_manager};
@@ -68,8 +68,8 @@ impl World {
         let zone =
             |(id, node): (&DatabaseIdentity, &Node)| Some((id.clone(), node.name.rsplit_once('-')?.0.to_owned()));
         let of_nodes = last.view.nodes.iter().filter_map(zone).collect();
-        let zones = steps::database::search::internal::Zones { of_nodes, copies_for_writes: Some(Default::default()) };
-        Some(steps::database::search::internal::placement(&process.identity, &last.view, &zones))
+        let zones = steps::database::search::zone::Zones { of_nodes, copies_for_writes: Some(Default::default()) };
+        Some(steps::database::search::zone::placement(&process.identity, &last.view, &zones))
     }
 
     /// What the driver reports while no process runs.

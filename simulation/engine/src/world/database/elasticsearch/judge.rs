@@ -5,7 +5,7 @@ use crate::world::World;
 use crate::world::database::consensus::{Configuration, quorum};
 use crate::world::invariant::oracle::Rule;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
-use protocol::record::{ClusterRecord, Intent, IntentKind};
+use protocol::record::{ClusterState, Intent, IntentKind};
 use protocol::search::{holds_data, is_manager_eligible};
 use std::collections::BTreeMap;
 use steps::database::search::AdminCall;
@@ -115,7 +115,7 @@ impl World {
     }
 
     /// E-ORDER: as a restart is opened. A healthy manager-eligible member waits for the other members that have an outdated pod.
-    pub(crate) fn judge_restart_order(&mut self, before: &ClusterRecord, after: &ClusterRecord) {
+    pub(crate) fn judge_restart_order(&mut self, before: &ClusterState, after: &ClusterState) {
         let Some(Intent { kind: IntentKind::Restart { member, .. }, .. }) = &after.intent else { return };
         let is_manager = |name: &PilotName| is_manager_eligible(&self.options.roles_of(name));
         let state = &self.states.elasticsearch;
@@ -152,7 +152,7 @@ impl World {
     }
 
     /// What keeps the nodes of Elasticsearch from being those of the record, and its data from being whole, if anything.
-    pub(crate) fn elasticsearch_unrest(&self, record: &ClusterRecord) -> Option<(Rule, String)> {
+    pub(crate) fn elasticsearch_unrest(&self, record: &ClusterState) -> Option<(Rule, String)> {
         let state = &self.states.elasticsearch;
         let rest = |why: String| Some((Rule::Rest, why));
         let configuration = self.consensus.committed_configuration()?;
@@ -172,8 +172,10 @@ impl World {
         if state.held || state.unlisted {
             return Some((Rule::Exclusions, "allocation is held, or the members are not listed".to_owned()));
         }
-        if let Some(condition) =
-            record.conditions.iter().find(|c| policies::search::CONDITIONS.contains(&c.kind.as_str()))
+        if let Some(condition) = record
+            .conditions
+            .iter()
+            .find(|c| policies::database::search::conditions::CONDITIONS.contains(&c.kind.as_str()))
         {
             return Some((Rule::Told, format!("{} is reported: {}", condition.kind, condition.message)));
         }
@@ -183,12 +185,12 @@ impl World {
 
     /// Whether the committed voting configuration has lost its quorum for good, and the pilots say that no manager is
     /// elected. A node that was down may know an older configuration, but cannot be elected with it.
-    pub(crate) fn lost_voters_are_reported(&self, record: &ClusterRecord) -> bool {
+    pub(crate) fn lost_voters_are_reported(&self, record: &ClusterState) -> bool {
         let remains = |voter: &&DatabaseIdentity| !self.lost_identities.contains(*voter);
         let committed = self.consensus.committed_configuration();
         committed
             .is_some_and(|configuration| configuration.voters().filter(remains).count() * 2 <= configuration.votes())
-            && record.condition(policies::search::NO_MANAGER).is_some()
+            && record.condition(policies::database::search::conditions::NO_MANAGER).is_some()
     }
 
     /// Whether the last copy of a shard was lost with this node, and the shard has not been restored.

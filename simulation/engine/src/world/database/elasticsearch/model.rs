@@ -17,10 +17,10 @@ use policies::world::Capabilities;
 use protocol::admin::Goal;
 use protocol::database::DatabaseState;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
-use protocol::internal::command::Call;
-use protocol::internal::rack_restart::Placement;
 use protocol::named_call::NamedCall;
-use protocol::record::ClusterRecord;
+use protocol::order::command::Call;
+use protocol::record::ClusterState;
+use protocol::record::rack_restart::Placement;
 
 pub(crate) struct Elasticsearch;
 
@@ -146,7 +146,7 @@ impl DatabaseModel for Elasticsearch {
         world.restore_what_is_lost();
     }
 
-    fn judge_record(&self, world: &mut World, before: &ClusterRecord, after: &ClusterRecord) {
+    fn judge_record(&self, world: &mut World, before: &ClusterState, after: &ClusterState) {
         world.judge_restart_order(before, after);
     }
 
@@ -159,11 +159,11 @@ impl DatabaseModel for Elasticsearch {
         !world.took_shards_along(identity)
     }
 
-    fn has_lost_its_quorum(&self, world: &World, record: &ClusterRecord) -> bool {
+    fn has_lost_its_quorum(&self, world: &World, record: &ClusterState) -> bool {
         world.voters_are_lost() || world.lost_voters_are_reported(record)
     }
 
-    fn unrest(&self, world: &World, record: &ClusterRecord) -> Option<(Rule, String)> {
+    fn unrest(&self, world: &World, record: &ClusterState) -> Option<(Rule, String)> {
         world.elasticsearch_unrest(record)
     }
 

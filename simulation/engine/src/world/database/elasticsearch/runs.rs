@@ -7,7 +7,7 @@ use crate::world::fault::planted::Planted;
 use crate::world::fault::schedule::{Action, draw};
 use crate::world::racks::{Sizes, machine};
 use crate::world::run::Options;
-use policies::document::Kept;
+use policies::world::Kept;
 use std::time::Duration;
 
 /// The fault families that a run on Elasticsearch has in addition.

@@ -6,8 +6,8 @@ use crate::world::database::Stage;
 use crate::world::database::consensus::{Configuration, quorum};
 use crate::world::invariant::oracle::Rule;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
-use protocol::internal::spares::vacancies;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::record::spares::vacancies;
 
 /// A process whose member was removed may be started by its launcher until somebody has heard of that.
 const HEARD: u64 = 60_000;
@@ -52,7 +52,7 @@ impl World {
     /// D-ID: a process is started on a directory.
     pub(super) fn judge_directory(&mut self, pod: &PilotName, claim: &Uid) {
         let Some(data) = self.volumes.get(claim).and_then(|v| v.data.as_ref()) else { return };
-        let in_record = |record: &ClusterRecord| record.members.values().any(|m| m.identity == data.identity);
+        let in_record = |record: &ClusterState| record.members.values().any(|m| m.identity == data.identity);
         let long = self.states.etcd.removed.get(&data.identity).filter(|since| self.now > **since + HEARD);
         if let Some(since) = long
             && self.consensus.led.iter().any(|peer| self.reaches(pod, peer))
@@ -64,7 +64,7 @@ impl World {
     }
 
     /// What keeps the members of etcd from being those of the record, if anything.
-    pub(crate) fn etcd_unrest(&self, record: &ClusterRecord) -> Option<String> {
+    pub(crate) fn etcd_unrest(&self, record: &ClusterState) -> Option<String> {
         let configuration = self.consensus.committed_configuration()?;
         let lacking = record.members.values().find(|m| !configuration.is_voter(&m.identity));
         if let Some(member) = lacking {

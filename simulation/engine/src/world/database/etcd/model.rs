@@ -18,10 +18,10 @@ use policies::world::Capabilities;
 use protocol::admin::{AdminReport, Goal};
 use protocol::database::DatabaseState;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
-use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
+use protocol::order::command::Call;
 use protocol::primary::Successor;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 
 pub(crate) struct Etcd;
 
@@ -140,7 +140,7 @@ impl DatabaseModel for Etcd {
         world.lose_staged_copy(claim);
     }
 
-    fn judge_record(&self, world: &mut World, before: &ClusterRecord, after: &ClusterRecord) {
+    fn judge_record(&self, world: &mut World, before: &ClusterState, after: &ClusterState) {
         world.judge_recovery(before, after);
     }
 
@@ -149,7 +149,7 @@ impl DatabaseModel for Etcd {
         true
     }
 
-    fn has_lost_its_quorum(&self, world: &World, record: &ClusterRecord) -> bool {
+    fn has_lost_its_quorum(&self, world: &World, record: &ClusterState) -> bool {
         world.recovery_has_lost_its_data(record)
     }
 
@@ -157,7 +157,7 @@ impl DatabaseModel for Etcd {
         world.etcd_is_killed(pod);
     }
 
-    fn unrest(&self, world: &World, record: &ClusterRecord) -> Option<(Rule, String)> {
+    fn unrest(&self, world: &World, record: &ClusterState) -> Option<(Rule, String)> {
         let why = world.etcd_unrest(record)?;
         Some((Rule::Rest, why))
     }

@@ -3,10 +3,10 @@
 use crate::world::World;
 use crate::world::database::Stage;
 use crate::world::database::consensus::{Configuration, Peer};
+use protocol::health::VolumeCondition;
 use protocol::id::DatabaseIdentity;
-use protocol::internal::health::VolumeCondition;
 use steps::database::mongodb::failover;
-use steps::internal::health::published;
+use steps::pilot::measurements::published;
 
 /// `electionTimeoutMillis`.
 const ELECTION_TIMEOUT: u64 = 10_000;

@@ -6,7 +6,7 @@ use crate::world::database::consensus::quorum;
 use crate::world::invariant::oracle::Rule;
 use policies::database::mongodb::MOST_VOTERS;
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 
 impl World {
     /// D-ONE: only a member that has copied the data gets a vote. D-QUORUM: a change of the voters leaves a majority.
@@ -48,7 +48,7 @@ impl World {
     }
 
     /// Why the configuration is not that of the cluster state, if it is not.
-    pub(super) fn replica_set_unrest(&self, record: &ClusterRecord) -> Option<String> {
+    pub(super) fn replica_set_unrest(&self, record: &ClusterState) -> Option<String> {
         let configuration = self.consensus.committed_configuration()?;
         if let Some(member) = record.members.values().find(|member| !configuration.is_full(&member.identity)) {
             return Some(format!("{} has not joined the replica set", member.identity));

@@ -18,10 +18,10 @@ use policies::world::Capabilities;
 use protocol::admin::{AdminReport, Goal};
 use protocol::database::DatabaseState;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
-use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
+use protocol::order::command::Call;
 use protocol::primary::Successor;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use steps::database::mongodb::membership;
 
 /// The family of faults that interrupt a reconfiguration.
@@ -157,7 +157,7 @@ impl DatabaseModel for MongoDb {
         world.lose_staged_copy(claim);
     }
 
-    fn judge_record(&self, world: &mut World, before: &ClusterRecord, after: &ClusterRecord) {
+    fn judge_record(&self, world: &mut World, before: &ClusterState, after: &ClusterState) {
         world.judge_recovery(before, after);
     }
 
@@ -172,11 +172,11 @@ impl DatabaseModel for MongoDb {
         true
     }
 
-    fn has_lost_its_quorum(&self, world: &World, record: &ClusterRecord) -> bool {
+    fn has_lost_its_quorum(&self, world: &World, record: &ClusterState) -> bool {
         world.recovery_has_lost_its_data(record)
     }
 
-    fn unrest(&self, world: &World, record: &ClusterRecord) -> Option<(Rule, String)> {
+    fn unrest(&self, world: &World, record: &ClusterState) -> Option<(Rule, String)> {
         let why = world.replica_set_unrest(record)?;
         Some((Rule::Rest, why))
     }

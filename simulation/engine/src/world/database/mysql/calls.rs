@@ -6,15 +6,15 @@ use crate::world::agents::Life;
 use crate::world::database::Stage;
 use crate::world::database::consensus::Errand;
 use protocol::id::PilotName;
-use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
+use protocol::order::command::Call;
 use protocol::regroup::Group;
 use steps::database::mysql::group::GroupName;
-use steps::database::mysql::internal::{can_step_down, course};
 use steps::database::mysql::join::{self, Admission, Course, Obstacle};
 use steps::database::mysql::observe::Observation;
+use steps::database::mysql::step_down::{can_step_down, course};
 use steps::database::mysql::view::State;
-use steps::internal::membership::recorded_identity;
+use steps::pilot::membership::recorded_identity;
 
 const NO_ANSWER: &str = "the server does not answer";
 

@@ -3,7 +3,7 @@
 use crate::world::World;
 use crate::world::database::Stage;
 use policies::database::mysql::MOST_MEMBERS;
-use policies::version::Version;
+use policies::world::version::Version;
 use protocol::id::PilotName;
 use std::collections::{BTreeMap, BTreeSet};
 use steps::database::mysql::group::GroupName;

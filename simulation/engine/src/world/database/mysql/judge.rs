@@ -4,7 +4,7 @@ use super::{State, server_uuid};
 use crate::world::World;
 use crate::world::invariant::oracle::Rule;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use steps::database::mysql::group::GroupName;
 use steps::database::mysql::gtid::GtidSet;
 
@@ -102,14 +102,14 @@ impl World {
     }
 
     /// Whether a lost volume or errant transactions have led to a request that the user has not approved.
-    pub(super) fn mysql_awaits_approval(&self, record: &ClusterRecord) -> bool {
+    pub(super) fn mysql_awaits_approval(&self, record: &ClusterState) -> bool {
         let is_damaged = |claim: &Uid| self.mysql_disk(claim).is_none_or(|disk| disk.is_errant);
         record.members.values().any(|member| is_damaged(&member.claim))
             && record.awaited().any(|(_, approval)| !self.oracle.approved.contains(approval.operation.as_str()))
     }
 
     /// Why the group is not that of the cluster state, if it is not.
-    pub(super) fn mysql_unrest(&self, record: &ClusterRecord) -> Option<String> {
+    pub(super) fn mysql_unrest(&self, record: &ClusterState) -> Option<String> {
         let Some((name, _)) = self.writable_mysql_group() else { return Some("no group takes writes".to_owned()) };
         if let Some(member) = record.members.values().find(|member| !self.is_seated(name, &member.identity)) {
             return Some(format!("{} is not in the group", member.identity));

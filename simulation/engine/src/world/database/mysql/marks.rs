@@ -1,11 +1,11 @@
 //! The driver's marks, which record entries into the group and departures from it.
 
 use crate::world::World;
-use policies::internal::member_token;
+use policies::assess::departures::member_token;
 use protocol::id::PilotName;
-use protocol::internal::departures::Departures;
+use protocol::regroup::departures::Departures;
 use steps::database::mysql::group::GroupName;
-use steps::database::mysql::internal::{Mark, Marks};
+use steps::database::mysql::marks::{Mark, Marks};
 use steps::database::mysql::observe::Observation;
 
 impl World {

@@ -15,10 +15,10 @@ use policies::world::Capabilities;
 use protocol::admin::AdminReport;
 use protocol::database::DatabaseState;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
-use protocol::internal::spares::vacancies;
 use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::record::spares::vacancies;
 
 pub(crate) struct MySql;
 
@@ -148,11 +148,11 @@ impl DatabaseModel for MySql {
         !is_errant || world.oracle.approved.iter().any(|operation| operation.contains("-resync-"))
     }
 
-    fn has_lost_its_quorum(&self, world: &World, record: &ClusterRecord) -> bool {
+    fn has_lost_its_quorum(&self, world: &World, record: &ClusterState) -> bool {
         world.mysql_awaits_approval(record)
     }
 
-    fn unrest(&self, world: &World, record: &ClusterRecord) -> Option<(Rule, String)> {
+    fn unrest(&self, world: &World, record: &ClusterState) -> Option<(Rule, String)> {
         world.mysql_unrest(record).map(|why| (Rule::Rest, why))
     }
 

@@ -8,7 +8,7 @@ use crate::world::invariant::oracle::Rule;
 use election::{Term, VoterId, Voters};
 use policies::database::postgresql::position;
 use protocol::id::Uid;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use std::collections::BTreeSet;
 use steps::database::postgresql::Lineage;
 
@@ -119,7 +119,7 @@ impl State {
     }
 
     /// Why the servers are not one primary and its standbys as the cluster state has them, if they are not.
-    pub(super) fn unrest(&self, world: &World, record: &ClusterRecord) -> Option<String> {
+    pub(super) fn unrest(&self, world: &World, record: &ClusterState) -> Option<String> {
         let open = self.open_primaries(world);
         let [(server, primary)] = open[..] else { return Some(format!("{} primaries admit clients", open.len())) };
         let recorded: BTreeSet<VoterId> =

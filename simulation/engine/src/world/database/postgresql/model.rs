@@ -15,10 +15,10 @@ use policies::world::Capabilities;
 use protocol::admin::{AdminReport, Goal};
 use protocol::database::DatabaseState;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid};
-use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
+use protocol::order::command::Call;
 use protocol::primary::Successor;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
 use steps::database::postgresql::voter::Request;
 
 /// A turn of 500 ms is too coarse for the timeouts of an election, so each has this many steps of this length.
@@ -187,7 +187,7 @@ impl DatabaseModel for Postgresql {
         }
     }
 
-    fn judge_record(&self, world: &mut World, before: &ClusterRecord, after: &ClusterRecord) {
+    fn judge_record(&self, world: &mut World, before: &ClusterState, after: &ClusterState) {
         world.judge_recovery(before, after);
     }
 
@@ -204,11 +204,11 @@ impl DatabaseModel for Postgresql {
         true
     }
 
-    fn has_lost_its_quorum(&self, world: &World, record: &ClusterRecord) -> bool {
+    fn has_lost_its_quorum(&self, world: &World, record: &ClusterState) -> bool {
         world.recovery_has_lost_its_data(record) || world.states.postgresql.lacks_consistent_majority(world)
     }
 
-    fn unrest(&self, world: &World, record: &ClusterRecord) -> Option<(Rule, String)> {
+    fn unrest(&self, world: &World, record: &ClusterState) -> Option<(Rule, String)> {
         world.states.postgresql.unrest(world, record).map(|why| (Rule::Rest, why))
     }
 }

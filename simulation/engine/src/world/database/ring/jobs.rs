@@ -5,7 +5,7 @@ use crate::world::fault::planted::Planted;
 use crate::world::run::Options;
 use crate::world::{World, marks};
 use protocol::id::PilotName;
-use protocol::internal::job::JobType;
+use protocol::job::job_type::JobType;
 use protocol::job::{Job, JobKind};
 use protocol::maintenance::StorageMode;
 

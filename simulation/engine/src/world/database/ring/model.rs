@@ -14,10 +14,10 @@ use policies::world::Capabilities;
 use protocol::admin::AdminReport;
 use protocol::database::{DatabaseState, RingMember};
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
-use protocol::internal::rack_restart::Placement;
 use protocol::job::{Job, JobKind};
 use protocol::named_call::NamedCall;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::record::rack_restart::Placement;
 use std::collections::BTreeSet;
 
 pub(crate) struct Ring;
@@ -137,12 +137,12 @@ impl DatabaseModel for Ring {
         }
     }
 
-    fn judge_record(&self, world: &mut World, before: &ClusterRecord, after: &ClusterRecord) {
+    fn judge_record(&self, world: &mut World, before: &ClusterState, after: &ClusterState) {
         world.give_up_retired_volumes(after);
         world.judge_record_in_ring(before, after);
     }
 
-    fn unrest(&self, world: &World, record: &ClusterRecord) -> Option<(Rule, String)> {
+    fn unrest(&self, world: &World, record: &ClusterState) -> Option<(Rule, String)> {
         world.unrest_of_datacenters(record)
     }
 
@@ -164,7 +164,7 @@ impl DatabaseModel for Ring {
     }
 
     /// A member that was down when another was removed from the ring brings it back, so the user removes it again.
-    fn before_approval(&self, world: &mut World, record: &ClusterRecord) {
+    fn before_approval(&self, world: &mut World, record: &ClusterState) {
         for identity in record.given_up.values() {
             world.take_out_of_the_ring(identity);
         }

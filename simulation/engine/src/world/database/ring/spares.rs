@@ -3,12 +3,12 @@
 use crate::world::World;
 use crate::world::database::Data;
 use protocol::id::Uid;
-use protocol::internal::spares::vacancies;
-use protocol::record::ClusterRecord;
+use protocol::record::ClusterState;
+use protocol::record::spares::vacancies;
 
 impl World {
     /// Treats the volume of each newly retired member as lost.
-    pub(super) fn give_up_retired_volumes(&mut self, record: &ClusterRecord) {
+    pub(super) fn give_up_retired_volumes(&mut self, record: &ClusterState) {
         for (identity, retirement) in vacancies(record).into_values() {
             if self.states.ring.retired_while_down.insert(identity.clone(), retirement.claim.clone()).is_none() {
                 self.rows_are_lost_with(&retirement.claim);

@@ -4,7 +4,7 @@ use super::{OPAQUE, Planted};
 use crate::world::cluster::SET;
 use protocol::id::{OperationId, PilotName, Uid};
 use protocol::message::Message;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use steps::kubernetes::call::{Answer, Call, EventContent, Failure};
@@ -16,7 +16,7 @@ pub(crate) struct Reader<'a> {
     /// Its pod.
     pub(crate) pod: &'a Uid,
     /// The record as it stands.
-    pub(crate) record: Option<&'a ClusterRecord>,
+    pub(crate) record: Option<&'a ClusterState>,
     /// The size of the set as it stands.
     pub(crate) size: u32,
 }
@@ -27,7 +27,7 @@ pub(crate) struct Kept {
     /// The size of the set that it read first.
     size: Option<u32>,
     /// The record that it wrote last, whether that has arrived or not.
-    pub(crate) record: Option<ClusterRecord>,
+    pub(crate) record: Option<ClusterState>,
     /// The orders that it has given.
     ordered: BTreeSet<(PilotName, OperationId)>,
     /// It has told that its database has left.

@@ -51,9 +51,7 @@ impl Planted {
             Self::ApprovedUnrepaired => Options::losing(seed),
             Self::DataVersionUnread => Options::upgraded(seed),
             Self::TombstonesUntold => Options::away(seed),
-            Self::StatusUnsent => {
-                Options { document: Some(policies::document::Kept::Object), ..Options::standing(seed) }
-            }
+            Self::StatusUnsent => Options { document: Some(policies::world::Kept::Object), ..Options::standing(seed) },
             // A disk is lost, and nobody approves anything.
             Self::ApprovalAssumed => Options { approves: false, ..Options::losing(seed) },
             // No disk is lost, and a person believes what he reads.

@@ -8,7 +8,7 @@ use crate::sandbox::client::WriterSettings;
 use crate::sandbox::process_tree::Frozen;
 use crate::sandbox::secrets;
 use crate::scenario::sandbox::{failed, must};
-use bootstrap::internal::AccessLevel;
+use bootstrap::access::declared::AccessLevel;
 use election::Lsn;
 use std::sync::{Arc, OnceLock};
 use tokio::time::timeout;

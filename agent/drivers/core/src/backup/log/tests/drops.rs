@@ -4,7 +4,7 @@ use super::*;
 use crate::backup::drops::{Finding, Loss, Scan, Scanner, Verb};
 use crate::backup::extensions::replay_to;
 use async_trait::async_trait;
-use protocol::internal::log_target::{LogTarget, Mark};
+use protocol::restore::log_target::{LogTarget, Mark};
 
 /// Every entry whose position ends with 5 is a drop.
 struct Fives;

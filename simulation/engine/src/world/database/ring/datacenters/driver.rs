@@ -12,8 +12,8 @@ use protocol::datacenter::{
     Claim, ClaimId, DatacenterReport, KeyspaceSet, KeyspaceSummary, LockReport, NodeCounts, OtherDatacenter, digest,
 };
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
+use protocol::order::command::Call;
 use protocol::rebuild::RebuildStage;
 use protocol::removal::{RemovalCall, RemovalReport};
 use std::collections::BTreeMap;

@@ -7,13 +7,13 @@ use crate::world::database::REPLICATION;
 use crate::world::invariant::oracle::Rule;
 use protocol::datacenter::LockRecord;
 use protocol::id::PilotName;
-use protocol::record::{ClusterRecord, IntentKind};
+use protocol::record::{ClusterState, IntentKind};
 use std::collections::BTreeSet;
 
 /// The lines of the rival's story that go with its verdict.
 const STORY_LINES: usize = 60;
 
-fn topology_change(record: &ClusterRecord) -> Option<&IntentKind> {
+fn topology_change(record: &ClusterState) -> Option<&IntentKind> {
     let kind = &record.intent.as_ref()?.kind;
     let changes = matches!(kind, IntentKind::Join { .. } | IntentKind::Leave { .. } | IntentKind::Replace { .. });
     if changes { Some(kind) } else { None }
@@ -21,7 +21,7 @@ fn topology_change(record: &ClusterRecord) -> Option<&IntentKind> {
 
 impl Site {
     /// S-OWN: a foreign node is never recorded, replaced or retired, and no condition advises removing it.
-    fn touches_foreign_node(&self, record: &ClusterRecord) -> Option<(Rule, String)> {
+    fn touches_foreign_node(&self, record: &ClusterState) -> Option<(Rule, String)> {
         let is_foreign = |host: &str| self.ring.nodes.get(host).is_some_and(|node| node.datacenter != self.name);
         let members = record.members.values().map(|member| &member.identity);
         let replaced = topology_change(record).and_then(IntentKind::replaces);
@@ -58,7 +58,7 @@ impl Site {
     }
 
     /// S-APPROVE and C-DRAIN: a removal needs its own approval, and ends only when the last member has left.
-    fn removes_unsafely(&self, record: &ClusterRecord, approved: &BTreeSet<String>) -> Option<(Rule, String)> {
+    fn removes_unsafely(&self, record: &ClusterState, approved: &BTreeSet<String>) -> Option<(Rule, String)> {
         let removal = record.jobs.removal()?;
         if removal.approved && !approved.iter().any(|name| name.starts_with("remove-datacenter-")) {
             return Some((Rule::Approve, format!("the removal of {} goes ahead without an approval", self.name)));
@@ -71,7 +71,7 @@ impl Site {
 }
 
 impl World {
-    pub(crate) fn judge_record_in_ring(&mut self, before: &ClusterRecord, after: &ClusterRecord) {
+    pub(crate) fn judge_record_in_ring(&mut self, before: &ClusterState, after: &ClusterState) {
         let Some(site) = &mut self.states.ring.site else { return };
         let approved = &self.oracle.approved;
         let mut broken = site.touches_foreign_node(after).or_else(|| site.removes_unsafely(after, approved));
@@ -119,7 +119,7 @@ impl World {
     }
 
     /// L-ESR: at rest, no claim on the lock is left, and the rival is at rest too.
-    pub(crate) fn unrest_of_datacenters(&self, record: &ClusterRecord) -> Option<(Rule, String)> {
+    pub(crate) fn unrest_of_datacenters(&self, record: &ClusterState) -> Option<(Rule, String)> {
         let site = self.site()?;
         if let Some(claim) = record.jobs.topology_lock().claim {
             return Some((Rule::Rest, format!("{} has not released the claim {claim}", site.name)));
@@ -160,9 +160,9 @@ mod tests {
         World::in_ring(Options::large(0, 3), RingLayout::new("dc2").with_plain("dc1", 3))
     }
 
-    fn write_record(world: &mut World, change: impl FnOnce(&mut ClusterRecord)) {
+    fn write_record(world: &mut World, change: impl FnOnce(&mut ClusterState)) {
         let before = world.cluster.record().expect("a cluster state");
-        let mut after = ClusterRecord::clone(&before);
+        let mut after = ClusterState::clone(&before);
         change(&mut after);
         world.judge_record_in_ring(&before, &after);
     }

@@ -64,7 +64,6 @@ impl RingLayout {
 
 /// A fault between datacenters, or what a user does to the ring. Lengths are milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum RingAction {
     /// The simulated cluster reaches no other datacenter. It does not shorten an earlier partition.
     Partition(u64),

@@ -1,3 +1,0 @@
-//! Items that only pilotmesh's own crates use. **Unstable:** any release may change them.
-
-pub use super::accessors::*;
