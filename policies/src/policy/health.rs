@@ -17,12 +17,11 @@ const BACKUP_PAUSE: Bounds<Duration> =
 
 section! {
     /// When a member's volume counts as unhealthy, and whether its pilot acts on that.
-    HealthPolicy at "spec.health" in (p => p.health), with {}
-    text {
-        /// With `automatic`, a pilot moves the primary role off its unhealthy volume, and stops its server if it must. With `manual`,
-        /// it only reports. A primary that crashes or stops answering is replaced in either case.
-        "failover" failover: FailoverMode,
-    }
+    HealthPolicy at "spec.health" in (p => p.health), with { accepted_risks: Vec<String> }
+
+    /// With `automatic`, a pilot moves the primary role off its unhealthy volume, and stops its server if it must. With `manual`,
+    /// it only reports. A primary that crashes or stops answering is replaced in either case.
+    "failover" failover: Text[FailoverMode],
 
     /// How long a small write and flush may take before the volume counts as hung.
     ///

@@ -3,19 +3,19 @@
 //! The parser, the hash, the printed policy, the schema and the reference all walk [`ALL`], so none can miss a setting.
 
 use super::file::Node;
-use super::read::Reader;
-use super::{Policy, accepted_risks, backup_exclusions, disposable_tables, exclusions, protection, scaling};
+use super::read::{Reader, drills, exclusions, name_lists};
+use super::{Policy, scaling};
 use serde_json::Value;
 
 /// Every such setting, in the order in which they are hashed.
 pub(super) const ALL: &[JsonSetting] = &[
     exclusions::NAMES,
     exclusions::TIME_WINDOW_TABLES,
-    protection::DRILL_QUERIES,
-    backup_exclusions::SETTING,
+    drills::DRILL_QUERIES,
+    name_lists::BACKUP_EXCLUDE,
     scaling::SCHEDULE,
-    disposable_tables::SETTING,
-    accepted_risks::SETTING,
+    name_lists::DISPOSABLE_TABLES,
+    name_lists::ACCEPTED_RISKS,
 ];
 
 /// The declaration of a list or flag.
@@ -49,13 +49,15 @@ impl JsonSetting {
     }
 }
 
-/// The path and value of each such setting.
-pub fn json_settings(policy: &Policy) -> Vec<(&'static str, Value)> {
-    ALL.iter().map(|setting| (setting.path, (setting.get)(policy))).collect()
-}
+impl Policy {
+    /// The path and value of each setting that is a list or a flag.
+    pub fn json_settings(&self) -> Vec<(&'static str, Value)> {
+        ALL.iter().map(|setting| (setting.path, (setting.get)(self))).collect()
+    }
 
-/// Those that differ from their defaults. Only these are hashed and written, so older pilots can read the rest.
-pub fn changed_json_settings(policy: &Policy) -> Vec<(&'static str, Value)> {
-    let defaults = json_settings(&Policy::default());
-    json_settings(policy).into_iter().filter(|setting| !defaults.contains(setting)).collect()
+    /// Those that differ from their defaults. Only these are hashed, so a policy that uses none keeps its hash in a new release.
+    pub fn changed_json_settings(&self) -> Vec<(&'static str, Value)> {
+        let defaults = Self::default().json_settings();
+        self.json_settings().into_iter().filter(|setting| !defaults.contains(setting)).collect()
+    }
 }

@@ -3,6 +3,9 @@
 use super::recurrence::Recurrence;
 use super::schedule::{Cron, Schedule, Zone};
 use super::setting::{Bounds, Field, Kind, Section, Setting, section};
+use protocol::coverage::TableFacts;
+use protocol::maintenance::{Tables, covers};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Bounds of [`Windows::duration`].
@@ -12,13 +15,12 @@ pub const WINDOWS_DURATION: Bounds<Duration> =
 section! {
     /// Maintenance windows, which limit when jobs and rolling restarts may start. Requested scaling, the growth of volumes and recovery from failures never wait for one. A rule waits only to change the size of a database that then moves data.
     Windows at "spec.windows" in (p => p.windows), with {}
-    text {
-        /// When a window opens. If empty, maintenance may start at any time.
-        "schedule" schedule: Option<Cron>,
 
-        /// The time zone of `schedule`.
-        "timeZone" time_zone: Zone,
-    }
+    /// When a window opens. If empty, maintenance may start at any time.
+    "schedule" schedule: Text[Option<Cron>],
+
+    /// The time zone of `schedule`.
+    "timeZone" time_zone: Text[Zone],
 
     /// How long each window stays open. A member's restart or a piece of a job that is running when it closes is finished.
     ///
@@ -48,14 +50,13 @@ pub const REPAIR_WARN_AT_PERCENT: Bounds<u32> = Bounds { min: 10, default: 80, m
 
 section! {
     /// Scheduled repair of a Cassandra cluster. Other databases need none, and ignore this section.
-    Repair at "spec.repair" in (p => p.repair), with {}
-    text {
-        /// When a full repair starts. If empty, that is every Saturday at 03:00. With `never`, the pilots repair only on request and after a member has missed writes.
-        "schedule" schedule: Recurrence,
+    Repair at "spec.repair" in (p => p.repair), with { exclude: BTreeSet<String>, include_time_window_tables: bool }
 
-        /// The time zone of `schedule`.
-        "timeZone" time_zone: Zone,
-    }
+    /// When a full repair starts. If empty, that is every Saturday at 03:00. With `never`, the pilots repair only on request and after a member has missed writes.
+    "schedule" schedule: Text[Recurrence],
+
+    /// The time zone of `schedule`.
+    "timeZone" time_zone: Text[Zone],
 
     /// About how much of a keyspace's data one `nodetool repair` covers at most.
     ///
@@ -86,6 +87,21 @@ impl Repair {
             return Some(Cron::parse(WEEKLY_REPAIR).ok()?.in_zone(&self.time_zone));
         }
         self.schedule.written(&self.time_zone)
+    }
+
+    /// Whether `keyspace.table` is left out of scheduled repairs.
+    pub fn leaves_out(&self, table: &str, facts: TableFacts) -> bool {
+        self.leaves_out_kind(facts) || self.exclude.iter().any(|name| covers(Some(name), table))
+    }
+
+    /// The keyspaces and tables that scheduled repairs leave out in a cluster with these tables.
+    pub fn excluded<'a>(&'a self, tables: &'a Tables) -> Vec<&'a str> {
+        let by_kind = tables.iter().filter(|(_, facts)| self.leaves_out_kind(TableFacts::unpack(**facts)));
+        self.exclude.iter().chain(by_kind.map(|(table, _)| table)).map(String::as_str).collect()
+    }
+
+    fn leaves_out_kind(&self, facts: TableFacts) -> bool {
+        facts.time_window && !self.include_time_window_tables
     }
 }
 

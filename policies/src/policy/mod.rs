@@ -3,23 +3,18 @@
 //! A [`Policy`] comes from [`Policy::parse`], which reports every fault of a file together, from a [`Preset`], or from
 //! [`Policy::default`], which is the balanced preset.
 
-mod accepted_risks;
 pub mod automation;
 mod backup;
-pub mod backup_exclusions;
-mod disposable_tables;
-mod exclusions;
 pub mod fault;
 pub mod file;
-pub(crate) mod health;
-pub mod json_settings;
+pub mod health;
+mod json_settings;
 mod limits;
 mod maintenance;
-pub mod protection;
 mod read;
 pub mod recurrence;
 pub mod reference;
-pub(crate) mod replace;
+pub mod replace;
 pub mod rollout_unit;
 mod rules;
 pub mod scaling;
@@ -30,7 +25,6 @@ pub mod text;
 pub mod yaml;
 
 pub use backup::*;
-pub use exclusions::RepairExclusions;
 pub use limits::{Limits, Roll};
 pub use maintenance::*;
 pub use read::{MAX_NAME_CHARS, nearest};
@@ -81,28 +75,14 @@ pub struct Policy {
     pub windows: Windows,
     /// When and how tables are repaired.
     pub repair: Repair,
-    /// What scheduled repairs leave out.
-    pub repair_exclusions: RepairExclusions,
     /// When jobs pause.
     pub jobs: Jobs,
     /// When backups are taken, and how long they are kept.
     pub backup: Backup,
-    /// When drills run, and how long old data is kept.
-    pub(crate) protection: protection::ProtectionPolicy,
     /// When a volume is sick, and what its pilot does then.
-    pub(crate) health: health::HealthPolicy,
+    pub health: health::HealthPolicy,
     /// When a member that stays down gets a spare.
-    pub(crate) replace: replace::ReplacePolicy,
-    /// What a rollout restarts at once.
-    pub(crate) rollout_unit: rollout_unit::RolloutUnit,
-    /// The tables whose rows a planned step may lose. A name may end with `*`.
-    pub disposable_tables: Vec<String>,
-    /// The database's settings that the user has weakened on purpose.
-    pub accepted_risks: Vec<String>,
-    /// The targets, the schedule and the growth of volumes.
-    pub(crate) scaling: scaling::Scaling,
-    /// The rules in `scale.rules`, in order of priority, without those that use `atLeast`, `amount` or `toLast`.
-    pub rules: Vec<automation::PolicyRule>,
+    pub replace: replace::ReplacePolicy,
     /// Which settings the file gave, as opposed to those that have their default.
     written: BTreeSet<&'static str>,
 }
@@ -119,17 +99,10 @@ impl Default for Policy {
             rollout: Rollout::default(),
             windows: Windows::default(),
             repair: Repair::default(),
-            repair_exclusions: RepairExclusions::default(),
             jobs: Jobs::default(),
             backup: Backup::default(),
-            protection: protection::ProtectionPolicy::default(),
             health: health::HealthPolicy::default(),
             replace: replace::ReplacePolicy::default(),
-            rollout_unit: rollout_unit::RolloutUnit::default(),
-            disposable_tables: Vec::new(),
-            accepted_risks: Vec::new(),
-            scaling: scaling::Scaling::default(),
-            rules: Vec::new(),
             written: BTreeSet::new(),
         }
     }
@@ -147,17 +120,10 @@ impl PartialEq for Policy {
             rollout,
             windows,
             repair,
-            repair_exclusions,
             jobs,
             backup,
-            protection,
             health,
             replace,
-            rollout_unit,
-            disposable_tables,
-            accepted_risks,
-            scaling,
-            rules,
             written: _,
         } = self;
         *name == other.name
@@ -168,17 +134,10 @@ impl PartialEq for Policy {
             && *rollout == other.rollout
             && *windows == other.windows
             && *repair == other.repair
-            && *repair_exclusions == other.repair_exclusions
             && *jobs == other.jobs
             && *backup == other.backup
-            && *protection == other.protection
             && *health == other.health
             && *replace == other.replace
-            && *rollout_unit == other.rollout_unit
-            && *disposable_tables == other.disposable_tables
-            && *accepted_risks == other.accepted_risks
-            && *scaling == other.scaling
-            && *rules == other.rules
             && self.has_written_minimum() == other.has_written_minimum()
     }
 }
@@ -226,10 +185,10 @@ impl Policy {
             sha.update(value);
             sha.update("\n");
         }
-        for rule in automation::written_rules(self) {
+        for rule in &self.scale.rules {
             sha.update(rule.to_json().to_string());
         }
-        for (path, value) in json_settings::changed_json_settings(self) {
+        for (path, value) in self.changed_json_settings() {
             sha.update(format!("{path}={value}\n"));
         }
         let hex = sha.finalize().iter().take(6).fold(String::with_capacity(12), |mut hex, byte| {
@@ -241,8 +200,8 @@ impl Policy {
         PolicyHash(hex)
     }
 
-    /// The settings that would change if `other` took this policy's place. Compare [`Self::rules`] and
-    /// [`Self::repair_exclusions`] separately.
+    /// The settings that would change if `other` took this policy's place. Compare [`Self::all_rules`] and
+    /// [`Self::json_settings`] separately.
     pub fn diff(&self, other: &Self) -> Vec<Change> {
         all()
             .filter_map(|setting| {
@@ -266,12 +225,20 @@ impl Policy {
             .collect()
     }
 
+    /// The policy as it is shown without a login. A drill's query may quote data.
+    #[must_use]
+    pub fn without_queries(&self) -> Self {
+        let mut shown = self.clone();
+        shown.backup.drill_queries.fill(protocol::backup::drill::WITHHELD.to_owned());
+        shown
+    }
+
     /// Whether the user has chosen `scale.bounds.min`. The cluster then goes down to it, even if that gives up the failover.
     pub(crate) fn has_written_minimum(&self) -> bool {
         self.written.contains(MINIMUM) || self.scale.bounds.min != SCALE_MIN.default
     }
 
-    /// The policy as a file that parses to an equal policy. It omits the defaults of settings that an older pilot would reject.
+    /// The policy as a file that parses to an equal policy. It omits the defaults of settings that the previous release may reject.
     pub fn to_yaml(&self) -> String {
         let mut yaml =
             format!("apiVersion: {API_VERSION}\nkind: {KIND}\nmetadata:\n  name: \"{}\"\nspec:\n", self.name);
@@ -279,8 +246,8 @@ impl Policy {
             // Written out, the default would let the cluster fall below three members.
             MINIMUM => self.has_written_minimum(),
             // Even if it is empty, because the section's other settings need it.
-            VOLUMES_MAX => self.scaling.volumes != scaling::Volumes::default(),
-            CPU_MAX => self.scaling.cpu != scaling::Cpu::default(),
+            VOLUMES_MAX => self.scale.volumes != scaling::Volumes::default(),
+            CPU_MAX => self.scale.cpu != scaling::Cpu::default(),
             _ => setting.is_used_in(self),
         };
         for section in SECTIONS {
@@ -296,7 +263,7 @@ impl Policy {
                     lines.push((setting.name(), format!(" {value}")));
                 }
             }
-            let rules = if section.path == Scale::SECTION.path { automation::written_rules(self) } else { Vec::new() };
+            let rules = if section.path == Scale::SECTION.path { self.scale.rules.as_slice() } else { &[] };
             if !rules.is_empty() {
                 lines.push(("rules", rules.iter().map(|rule| format!("\n      - {}", rule.to_json())).collect()));
             }

@@ -1,12 +1,9 @@
 //! From a file as written to a policy as meant: typed reading that collects every fault.
 
-mod accepted_risks;
 mod automation;
-mod backup_exclusions;
-mod disposable_tables;
-mod drills;
-mod exclusions;
-mod name_list;
+pub(super) mod drills;
+pub(super) mod exclusions;
+pub(super) mod name_lists;
 mod schedule;
 
 use super::rules::RULES;

@@ -10,11 +10,10 @@ const SHORTEST_DELAY: Duration = Duration::from_secs(30);
 section! {
     /// When a member that stays down is replaced by a spare.
     ReplacePolicy at "spec.replace" in (p => p.replace), with {}
-    text {
-        /// How long a member must be down before the pilots add a spare for it: `30s` or more. Choose more than a node's reboot
-        /// takes. If empty, no spare is added.
-        "after" after: Option<Delay>,
-    }
+
+    /// How long a member must be down before the pilots add a spare for it: `30s` or more. Choose more than a node's reboot
+    /// takes. If empty, no spare is added.
+    "after" after: Text[Option<Delay>],
 
     /// How many spares the cluster may have at a time.
     ///

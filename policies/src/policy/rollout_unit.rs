@@ -1,27 +1,14 @@
 //! The setting `rollout.by`.
 
-use super::Policy;
-use super::setting::{Kind, Setting};
-use super::text::{Syntax, SyntaxError, TextField};
+use super::text::{Syntax, SyntaxError};
 
-pub(super) const ROLLOUT_BY: Setting = Setting {
-    path: "spec.rollout.by",
-    doc: &[
-        " What a rollout restarts at once: one `member`, or a whole `rack`, which may be a zone.",
-        " A rack goes at once only if the database's own placement shows that nothing loses its quorum.",
-    ],
-    kind: Kind::Text(TextField {
-        syntax: RolloutUnit::NAME,
-        example: RolloutUnit::EXAMPLE,
-        get: |policy| policy.rollout_unit.write(),
-        set: |policy, text| Syntax::read(text).map(|read| policy.rollout_unit = read),
-    }),
-};
-
+/// What a rollout restarts at once.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum RolloutUnit {
+pub enum RolloutUnit {
+    /// One member.
     #[default]
     Member,
+    /// All members of a rack or zone.
     Rack,
 }
 
@@ -43,9 +30,4 @@ impl Syntax for RolloutUnit {
             Self::Rack => "rack".to_owned(),
         }
     }
-}
-
-/// Whether this policy asks for whole racks.
-pub fn rolls_by_rack(policy: &Policy) -> bool {
-    policy.rollout_unit == RolloutUnit::Rack
 }

@@ -1,7 +1,9 @@
 //! The sections of a policy: what each setting means, what it may be, and why it is what it is.
 
-use crate::policy::rollout_unit::ROLLOUT_BY;
-use crate::policy::scaling::{DRAIN_TIMEOUT, TIME_ZONE};
+use crate::policy::automation::ScaleRule;
+use crate::policy::rollout_unit::RolloutUnit;
+use crate::policy::scaling::{Cooldowns, Cpu, Period, Target, Volumes};
+use crate::policy::schedule::Zone;
 use crate::policy::setting::{Bounds, Decimal, Field, Kind, Section, Setting, section};
 use protocol::launcher::Care;
 use std::time::Duration;
@@ -225,11 +227,19 @@ section! {
 pub const SCALE_COOLDOWN: Bounds<Duration> = Bounds { min: s(10), default: minutes(30), max: hours(7 * 24) };
 /// Bounds of [`Scale::settle`].
 pub const SCALE_SETTLE: Bounds<Duration> = Bounds { min: s(0), default: s(5), max: hours(1) };
+const DRAIN_TIMEOUT: Bounds<Duration> = Bounds { min: s(0), default: s(30), max: hours(2) };
 
 section! {
     /// How far and how quickly the number of members may change.
-    Scale at "spec.scale" in (p => p.scale), with { bounds: ScaleBounds }
-    and [DRAIN_TIMEOUT, TIME_ZONE]
+    Scale at "spec.scale" in (p => p.scale), with {
+        bounds: ScaleBounds,
+        target: Target,
+        cpu: Cpu,
+        volumes: Volumes,
+        cooldowns: Cooldowns,
+        schedule: Vec<Period>,
+        rules: Vec<ScaleRule>,
+    }
 
     /// How long the coordinator waits after an operation, or after it takes over, before the next join or decommission.
     ///
@@ -244,6 +254,16 @@ section! {
     ///
     /// Source: a cautious choice, not a measurement. Compactions after a join raise disk use and latency for a while.
     "cooldown" cooldown: Duration = SCALE_COOLDOWN,
+
+    /// How long a replica that is scaled in waits for running transactions, and for connections that are in steady use.
+    ///
+    /// Raising it above the lifetime of your pool's connections lets a scale-in close none that is in use. Other operations wait meanwhile.
+    ///
+    /// Source: the default termination grace period of a pod.
+    "drainTimeout" drain_timeout: Duration = DRAIN_TIMEOUT,
+
+    /// The time zone of `scale.schedule`, and of the facts `time.hour` and `time.weekday`.
+    "timeZone" time_zone: Text[Zone],
 }
 
 /// Bounds of [`ScaleBounds::min`].
@@ -279,8 +299,7 @@ pub const ROLLOUT_STOP_AFTER: Bounds<u32> = Bounds { min: 1, default: 1, max: 10
 
 section! {
     /// Rolling restarts after a change of the pod template.
-    Rollout at "spec.rollout" in (p => p.rollout), with {}
-    and [ROLLOUT_BY]
+    Rollout at "spec.rollout" in (p => p.rollout), with { disposable_tables: Vec<String> }
 
     /// How many members may be unavailable, including those already down and the one to be restarted. To restart several at once, use `rollout.by`.
     ///
@@ -302,6 +321,17 @@ section! {
     ///
     /// Source: one failed member is enough to show a bad template, and a replication factor of three cannot spare a second.
     "stopAfter" stop_after: Count = ROLLOUT_STOP_AFTER,
+
+    /// What a rollout restarts at once: one `member`, or a whole `rack`, which may be a zone.
+    /// A rack goes at once only if the database's own placement shows that nothing loses its quorum.
+    "by" by: Text[RolloutUnit],
+}
+
+impl Rollout {
+    /// Whether it restarts whole racks.
+    pub fn is_by_rack(&self) -> bool {
+        self.by == RolloutUnit::Rack
+    }
 }
 
 #[cfg(test)]

@@ -82,7 +82,7 @@ impl Setting {
     }
 
     /// Whether it was added after the first release. Such a setting is hashed and written only if it differs from its default,
-    /// so that a policy that does not use it keeps its hash and stays readable for older pilots.
+    /// so that a policy that does not use it keeps its hash and stays readable after a rollback.
     pub fn is_extension(&self) -> bool {
         let Some((section, name)) = self.path.rsplit_once('.') else { return true };
         !ORIGINAL_SETTINGS.iter().any(|(path, names)| *path == section && names.contains(&name))
@@ -282,42 +282,33 @@ impl Serialize for Value {
 /// ```text
 /// section! {
 ///     /// What the section is for.
-///     Name at "spec.name" in (policy => policy.name), with { inner: Inner }
+///     Name at "spec.name" in (policy => policy.name), with { inner: Inner, names: Vec<String> }
 ///     /// What the setting means.
 ///     "camelCase" field: Duration = BOUNDS,
+///     /// What this one means.
+///     "timeZone" time_zone: Text[Zone],
 /// }
 /// ```
 ///
-/// `and [SETTING]` adds settings that are stored elsewhere, because a released struct cannot grow.
+/// `with` holds the sections and lists within it. The order of the settings is part of a policy's hash.
 macro_rules! section {
     (
         $(#[doc = $about:literal])+
-        $name:ident at $path:literal in ($policy:ident => $place:expr), with { $($sub:ident: $Sub:ident),* }
-        $(and [$($added:ident),*])?
-        $(text {$(
-            $(#[doc = $text_doc:literal])+
-            $text_key:literal $text:ident: $Text:ty,
-        )*})?
+        $name:ident at $path:literal in ($policy:ident => $place:expr), with { $($sub:ident: $Sub:ty),* $(,)? }
         $(
             $(#[doc = $doc:literal])+
-            $key:literal $field:ident: $kind:ident = $bounds:ident,
+            $key:literal $field:ident: $kind:ident $([$Text:ty])? $(= $bounds:ident)?,
         )*
     ) => {
         $(#[doc = $about])+
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub struct $name {
-            $($(
-                $(#[doc = $text_doc])+
-                pub $text: $Text,
-            )*)?
             $(
                 $(#[doc = $doc])+
-                #[doc = ""]
-                #[doc = concat!(" Bounds and default: [`", stringify!($bounds), "`].")]
-                pub $field: section!(@type $kind),
+                pub $field: section!(@type $kind $($Text)?),
             )*
             $(
-                #[doc = concat!("See [`", stringify!($Sub), "`].")]
+                #[doc = concat!("The section or list `", stringify!($sub), "` in `", $path, "`.")]
                 pub $sub: $Sub,
             )*
         }
@@ -327,37 +318,21 @@ macro_rules! section {
             pub const SECTION: Section = Section {
                 path: $path,
                 about: &[$($about),+],
-                settings: &[$($(
-                    Setting {
-                        path: concat!($path, ".", $text_key),
-                        doc: &[$($text_doc),+],
-                        kind: Kind::Text($crate::policy::text::TextField {
-                            syntax: <$Text as $crate::policy::text::Syntax>::NAME,
-                            example: <$Text as $crate::policy::text::Syntax>::EXAMPLE,
-                            get: |$policy| $crate::policy::text::Syntax::write(&$place.$text),
-                            set: |$policy, text| $crate::policy::text::Syntax::read(text).map(|read| $place.$text = read),
-                        }),
-                    },
-                )*)? $(
+                settings: &[$(
                     Setting {
                         path: concat!($path, ".", $key),
                         doc: &[$($doc),+],
-                        kind: Kind::$kind(Field {
-                            bounds: $bounds,
-                            get: |$policy| $place.$field,
-                            slot: |$policy| &mut $place.$field,
-                        }),
+                        kind: section!(@kind $policy, $place.$field, $kind $([$Text])? $($bounds)?),
                     },
-                )* $($($added,)*)?],
+                )*],
             };
         }
 
         impl Default for $name {
             fn default() -> Self {
                 Self {
-                    $($($text: Default::default(),)*)?
-                    $($field: $bounds.default,)*
-                    $($sub: $Sub::default(),)*
+                    $($field: section!(@default $($bounds)?),)*
+                    $($sub: Default::default(),)*
                 }
             }
         }
@@ -365,6 +340,20 @@ macro_rules! section {
     (@type Duration) => { Duration };
     (@type Count) => { u32 };
     (@type Decimal) => { Decimal };
+    (@type Text $Text:ty) => { $Text };
+    (@default) => { Default::default() };
+    (@default $bounds:ident) => { $bounds.default };
+    (@kind $policy:ident, $slot:expr, Text [$Text:ty]) => {
+        Kind::Text($crate::policy::text::TextField {
+            syntax: <$Text as $crate::policy::text::Syntax>::NAME,
+            example: <$Text as $crate::policy::text::Syntax>::EXAMPLE,
+            get: |$policy| $crate::policy::text::Syntax::write(&$slot),
+            set: |$policy, text| $crate::policy::text::Syntax::read(text).map(|read| $slot = read),
+        })
+    };
+    (@kind $policy:ident, $slot:expr, $kind:ident $bounds:ident) => {
+        Kind::$kind(Field { bounds: $bounds, get: |$policy| $slot, slot: |$policy| &mut $slot })
+    };
 }
 pub(crate) use section;
 

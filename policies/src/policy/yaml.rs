@@ -2,6 +2,7 @@
 
 use crate::policy::fault::{Fault, FaultKind, Position, quiet_up_to};
 use crate::policy::file::{Entry, Node, Written};
+use encoding_rs::{Encoding, UTF_8};
 use serde_saphyr::budget::BudgetBreach;
 use serde_saphyr::{DuplicateKeyPolicy, Error, MergeKeyPolicy, NonFiniteFloatPolicy};
 use std::collections::BTreeSet;
@@ -49,28 +50,25 @@ impl Budget {
     }
 }
 
-/// The text of a file in UTF-8 or UTF-16, without its byte order mark.
+/// The text of a file in UTF-8, or in UTF-16 with a byte order mark. The mark is removed.
 ///
 /// # Errors
 /// If it is in neither encoding.
 pub fn decode(bytes: Vec<u8>) -> io::Result<String> {
     let invalid =
         |problem: &str| io::Error::new(io::ErrorKind::InvalidData, format!("{problem}: save the file as UTF-8"));
-    let utf16 = |unit: fn([u8; 2]) -> u16| {
-        let (pairs, rest) = bytes.as_chunks();
-        let text = char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<String, _>>().ok();
-        text.filter(|text| rest.is_empty() && !text.contains('\0'))
-            .ok_or_else(|| invalid("it is not valid UTF-16 text"))
-    };
-    let text = match bytes[..] {
-        [0xff, 0xfe, ..] | [1..=127, 0, ..] => utf16(u16::from_le_bytes)?,
-        [0xfe, 0xff, ..] | [0, 1..=127, ..] => utf16(u16::from_be_bytes)?,
-        _ => String::from_utf8(bytes).map_err(|error| {
-            let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-            invalid(&format!("line {} is not UTF-8 text", valid.split(|byte| *byte == b'\n').count()))
-        })?,
-    };
-    Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
+    let (encoding, mark) = Encoding::for_bom(&bytes).unwrap_or((UTF_8, 0));
+    let bytes = &bytes[mark..];
+    match encoding.decode_without_bom_handling_and_without_replacement(bytes) {
+        // UTF-16 without its mark, and UTF-32, would be read as text with a zero byte beside each letter.
+        Some(text) if text.contains('\0') => Err(invalid("it contains zero bytes")),
+        Some(text) => Ok(text.into_owned()),
+        None if encoding == UTF_8 => {
+            let valid = &bytes[..Encoding::utf8_valid_up_to(bytes)];
+            Err(invalid(&format!("line {} is not UTF-8 text", valid.split(|byte| *byte == b'\n').count())))
+        }
+        None => Err(invalid("it is not valid UTF-16 text")),
+    }
 }
 
 /// Reads one document.

@@ -6,14 +6,12 @@
 use super::facts::{self, Fact, Missing};
 use super::measure::Measure;
 use super::range::{self, Range};
-use super::sample::{Members, Sample};
+use super::sample::Sample;
 use crate::policy::fault::quoted;
 use crate::policy::nearest;
 use cel::common::ast::{CallExpr, Expr, IdedExpr, LiteralValue, operators as op};
 use cel::parser::PrattParser;
 use cel::{Context, Value};
-use protocol::admin::AdminReports;
-use protocol::health::HealthReports;
 use std::fmt;
 
 /// The longest expression.
@@ -78,25 +76,6 @@ impl Expression {
     /// The expression as it was written.
     pub fn text(&self) -> &str {
         &self.text
-    }
-
-    /// The facts that it names, with their values if they are known.
-    pub fn facts<'a>(&'a self, members: &'a Members<'_>) -> impl Iterator<Item = (&'a str, Option<f64>)> {
-        self.values(&Sample::of(members, &AdminReports::new(), &HealthReports::new()), Missing::Unknown).into_iter()
-    }
-
-    /// [`Self::facts`] for a database whose pilots send admin reports.
-    pub fn facts_with<'a>(
-        &'a self,
-        members: &'a Members<'_>,
-        admin: &'a AdminReports,
-    ) -> impl Iterator<Item = (&'a str, Option<f64>)> {
-        self.values(&Sample::of(members, admin, &HealthReports::new()), Missing::Unknown).into_iter()
-    }
-
-    /// Its value, or `None` if that depends on a fact that is unknown.
-    pub fn evaluate(&self, members: &Members<'_>) -> Option<bool> {
-        self.truth(&Sample::of(members, &AdminReports::new(), &HealthReports::new()), Missing::Unknown)
     }
 
     /// The measures behind its facts.

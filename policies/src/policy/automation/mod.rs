@@ -6,24 +6,21 @@ pub mod measure;
 mod range;
 pub mod rule;
 pub mod sample;
-pub mod short_forms;
+pub(crate) mod short_forms;
 pub mod timers;
 
 pub use expression::{Expression, ExpressionError, MAX_EXPRESSION_BYTES};
 pub use facts::reference as facts_reference;
-pub use sample::Members;
-pub use timers::{Outcome, Timers};
+pub use measure::{Measure, NOT_FILLING_HOURS};
+pub use rule::{CpuStep, Growth, ScaleRule, Step, Truth};
+pub use sample::{Members, Sample};
+pub use timers::{Outcome, RuleTimers};
 
-pub(crate) use measure::{Measure, NOT_FILLING_HOURS};
-pub(crate) use rule::{CpuStep, Growth, ScaleRule, Step, Truth};
-pub(crate) use sample::Sample;
-pub(crate) use short_forms::{expand, has_rules, scale_rules, written_rules};
-pub(crate) use timers::{RuleTimers, Timer};
+pub(crate) use short_forms::expand;
+pub(crate) use timers::Timer;
 
 use super::SCALE_MAX;
-use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
-use std::fmt;
 use std::time::Duration;
 
 /// Where the rules are in a policy file.
@@ -48,78 +45,6 @@ const UNITS: [(&str, u64); 6] = [
     ("Mi", 1 << 20),
     ("M", 1_000_000),
 ];
-
-/// One rule.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PolicyRule {
-    /// Its name in messages, unique in the policy.
-    pub name: String,
-    /// When it applies.
-    pub when: Expression,
-    /// How long `when` must be true without interruption.
-    pub hold: Duration,
-    /// Limits its facts and its action to one pool.
-    pub stateful_set: Option<String>,
-    /// What it does.
-    pub action: Action,
-}
-
-/// What a rule does.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Action {
-    /// Adds this many members.
-    Add(u32),
-    /// Removes this many members.
-    Remove(u32),
-    /// Expands the data volumes.
-    GrowVolumes {
-        /// By how much.
-        percent: u32,
-        /// The largest size, in bytes.
-        max: u64,
-    },
-    /// Sets a condition with this message.
-    Condition(String),
-}
-
-impl PolicyRule {
-    /// The type of its condition: `RuleDiskFull` for the rule `disk-full`.
-    pub fn condition_type(&self) -> String {
-        ScaleRule::from(self).condition_type()
-    }
-
-    /// The rule as a policy file has it.
-    pub fn to_json(&self) -> Value {
-        ScaleRule::from(self).to_json()
-    }
-}
-
-impl Serialize for PolicyRule {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.to_json().serialize(serializer)
-    }
-}
-
-/// Everything but the name, on one line.
-impl fmt::Display for PolicyRule {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        ScaleRule::from(self).fmt(f)
-    }
-}
-
-impl fmt::Display for Action {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let noun = |count: u32| if count == 1 { "member" } else { "members" };
-        match *self {
-            Self::Add(count) => write!(f, "add {count} {}", noun(count)),
-            Self::Remove(count) => write!(f, "remove {count} {}", noun(count)),
-            Self::GrowVolumes { percent, max } => {
-                write!(f, "grow the volumes by {percent}% up to {}", format_size(max))
-            }
-            Self::Condition(ref message) => write!(f, "report {message:?}"),
-        }
-    }
-}
 
 /// Parses a size such as `500Gi`.
 pub(super) fn parse_size(text: &str) -> Option<u64> {

@@ -1,11 +1,12 @@
-//! A rule with every action. [`PolicyRule`] is a released type, and describes only those of the first release.
+//! A rule, and its evaluation.
 
 use super::facts::Missing;
 use super::measure::Measure;
 use super::sample::Sample;
-use super::{Action, Expression, PolicyRule, format_size};
+use super::{Expression, format_size};
 use crate::policy::scaling::Millicores;
 use humantime::format_duration;
+use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 use std::fmt;
 use std::time::Duration;
@@ -81,48 +82,7 @@ pub enum Truth {
     PrimaryOnly,
 }
 
-impl From<&PolicyRule> for ScaleRule {
-    fn from(rule: &PolicyRule) -> Self {
-        let step = match &rule.action {
-            Action::Add(members) => Step::Add(*members),
-            Action::Remove(members) => Step::Remove(*members),
-            Action::GrowVolumes { percent, max } => {
-                Step::Grow(Growth { percent: Some(*percent), amount: None, to_last: None, max: *max })
-            }
-            Action::Condition(message) => Step::Condition(message.clone()),
-        };
-        Self {
-            name: rule.name.clone(),
-            when: rule.when.clone(),
-            hold: rule.hold,
-            stateful_set: rule.stateful_set.clone(),
-            step,
-            is_short_form: false,
-        }
-    }
-}
-
 impl ScaleRule {
-    /// The same as the released type, if that can describe it.
-    pub(crate) fn released(&self) -> Option<PolicyRule> {
-        let action = match &self.step {
-            Step::Add(members) => Action::Add(*members),
-            Step::Remove(members) => Action::Remove(*members),
-            Step::Grow(Growth { percent: Some(percent), amount: None, to_last: None, max }) => {
-                Action::GrowVolumes { percent: *percent, max: *max }
-            }
-            Step::Condition(message) => Action::Condition(message.clone()),
-            Step::AtLeast(_) | Step::Grow(_) | Step::AddCpu(_) | Step::RemoveCpu(_) => return None,
-        };
-        Some(PolicyRule {
-            name: self.name.clone(),
-            when: self.when.clone(),
-            hold: self.hold,
-            stateful_set: self.stateful_set.clone(),
-            action,
-        })
-    }
-
     /// The type of its condition: `RuleDiskFull` for the rule `disk-full`.
     pub(crate) fn condition_type(&self) -> String {
         let words = self.name.split('-').filter_map(|word| word.split_at_checked(1));
@@ -245,6 +205,12 @@ impl Growth {
     }
 }
 
+impl Serialize for ScaleRule {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.to_json().serialize(serializer)
+    }
+}
+
 /// Everything but the name, on one line.
 impl fmt::Display for ScaleRule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -267,11 +233,12 @@ impl fmt::Display for ScaleRule {
 
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let noun = |count: u32| if count == 1 { "member" } else { "members" };
         match self {
-            Self::Add(count) => Action::Add(*count).fmt(f),
-            Self::Remove(count) => Action::Remove(*count).fmt(f),
+            Self::Add(count) => write!(f, "add {count} {}", noun(*count)),
+            Self::Remove(count) => write!(f, "remove {count} {}", noun(*count)),
             Self::AtLeast(count) => write!(f, "keep the size at {count} or more"),
-            Self::Condition(message) => Action::Condition(message.clone()).fmt(f),
+            Self::Condition(message) => write!(f, "report {message:?}"),
             Self::AddCpu(step) => write!(f, "add {}% of CPU up to {}", step.percent, step.bound_text()),
             Self::RemoveCpu(step) => write!(f, "remove {}% of CPU down to {}", step.percent, step.bound_text()),
             Self::Grow(growth) => {

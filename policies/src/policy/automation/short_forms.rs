@@ -22,53 +22,42 @@ const GROWTH_LASTS: Duration = Duration::from_hours(6);
 const ADD_CPU_PERCENT: u32 = 50;
 const REMOVE_CPU_PERCENT: u32 = 25;
 
-/// Every rule of a policy, in order of priority: those of `scale.rules`, and then those of the short forms.
-pub fn scale_rules(policy: &Policy) -> Vec<ScaleRule> {
-    let mut rules = written_rules(policy);
-    rules.extend(expand(policy));
-    rules
-}
-
-/// The measures that the members have to report for a policy's rules.
-pub fn wanted_measures(policy: &Policy) -> BTreeSet<Measure> {
-    scale_rules(policy).iter().flat_map(ScaleRule::measures).collect()
-}
-
-/// The rules in `scale.rules`.
-pub fn written_rules(policy: &Policy) -> Vec<ScaleRule> {
-    let mut rules: Vec<ScaleRule> = policy.rules.iter().map(ScaleRule::from).collect();
-    for (place, rule) in &policy.scaling.newer_rules {
-        rules.insert(rules.len().min(*place), rule.clone());
+impl Policy {
+    /// Every rule, in order of priority: those of `scale.rules`, and then those of the short forms.
+    pub fn all_rules(&self) -> Vec<ScaleRule> {
+        let mut rules = self.scale.rules.clone();
+        rules.extend(expand(self));
+        rules
     }
-    rules
-}
 
-/// Whether a policy has any rule.
-pub fn has_rules(policy: &Policy) -> bool {
-    let scaling = &policy.scaling;
-    !policy.rules.is_empty()
-        || !scaling.newer_rules.is_empty()
-        || scaling.has_size_goal()
-        || scaling.cpu.max.is_some()
-        || scaling.volumes.max.is_some()
+    /// Whether there is any rule.
+    pub fn has_rules(&self) -> bool {
+        let scale = &self.scale;
+        !scale.rules.is_empty() || scale.has_size_goal() || scale.cpu.max.is_some() || scale.volumes.max.is_some()
+    }
+
+    /// The measures that the members have to report for the rules.
+    pub fn wanted_measures(&self) -> BTreeSet<Measure> {
+        self.all_rules().iter().flat_map(ScaleRule::measures).collect()
+    }
 }
 
 pub(crate) fn expand(policy: &Policy) -> Vec<ScaleRule> {
-    let scaling = &policy.scaling;
+    let scale = &policy.scale;
     let mut rules = Vec::new();
-    rules.extend(of_volumes(&scaling.volumes));
-    rules.extend(of_cpu(&scaling.cpu));
-    for (index, period) in scaling.schedule.iter().enumerate() {
+    rules.extend(of_volumes(&scale.volumes));
+    rules.extend(of_cpu(&scale.cpu));
+    for (index, period) in scale.schedule.iter().enumerate() {
         let name = format!("schedule-{}", index + 1);
         rules.extend(rule(&name, &during(period), Duration::ZERO, Step::AtLeast(period.min)));
     }
-    let of_target = of_target(&scaling.target);
+    let of_target = of_target(&scale.target);
     let scales = |rule: &ScaleRule| matches!(rule.step, Step::Add(_) | Step::Remove(_));
     // Another rule may have added members for a reason, and then decides when they go.
-    if !scaling.schedule.is_empty() && of_target.is_empty() && !written_rules(policy).iter().any(scales) {
+    if !scale.schedule.is_empty() && of_target.is_empty() && !scale.rules.iter().any(scales) {
         rules.extend(rule(SCHEDULE_END, "true", Duration::ZERO, Step::Remove(MAX_STEP)));
     }
-    if scaling.has_size_goal() && policy.has_written_minimum() {
+    if scale.has_size_goal() && policy.has_written_minimum() {
         let when = format!("cluster.members < {}", policy.scale.bounds.min);
         rules.extend(rule("minimum", &when, Duration::ZERO, Step::Add(1)));
     }

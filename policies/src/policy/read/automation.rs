@@ -3,7 +3,7 @@
 use super::{Reader, Refusal, count, duration};
 use crate::policy::automation::{
     CpuStep, DEFAULT_HOLD, Expression, ExpressionError, Growth, MAX_MESSAGE_BYTES, MAX_RULE_NAME_BYTES, MAX_RULES,
-    MAX_STEP, PATH, ScaleRule, Step, expand, parse_size, short_forms::SCHEDULE_END, written_rules,
+    MAX_STEP, PATH, ScaleRule, Step, expand, parse_size, short_forms::SCHEDULE_END,
 };
 use crate::policy::fault::{FaultKind, Position, quoted};
 use crate::policy::file::{Node, Written, path_of};
@@ -45,14 +45,11 @@ impl Reader {
         for (index, item) in items.iter().enumerate() {
             let path = format!("{PATH}[{index}]");
             let Some(rule) = self.policy_rule(item, &path) else { continue };
-            if written_rules(&self.policy).iter().any(|other| other.condition_type() == rule.condition_type()) {
+            if self.policy.scale.rules.iter().any(|other| other.condition_type() == rule.condition_type()) {
                 let (path, unique) = (path_of(&path, "name"), "differ from the other names in more than dashes".into());
                 self.push(item.at, &path, FaultKind::Duplicate, quoted(&rule.name), unique, "rename the rule".into());
             }
-            match rule.released() {
-                Some(rule) => self.policy.rules.push(rule),
-                None => self.policy.scaling.newer_rules.push((index, rule)),
-            }
+            self.policy.scale.rules.push(rule);
         }
     }
 
@@ -61,7 +58,7 @@ impl Reader {
         let place = |path| self.set.get(path).copied().unwrap_or(Position::START);
         let rules_at = place(PATH);
         let schedule_at = place(SCHEDULE.path);
-        let written = written_rules(&self.policy);
+        let written = self.policy.scale.rules.clone();
         let most = self.policy.scale.bounds.max;
         let least = self.policy.scale.bounds.min;
         let growth_at = self.set.iter().find(|(path, _)| path.starts_with(Volumes::SECTION.path)).map(|(_, at)| *at);
@@ -114,7 +111,7 @@ impl Reader {
         let Some(at) = self.set.iter().find(|(path, _)| path.starts_with(Cpu::SECTION.path)).map(|(_, at)| *at) else {
             return;
         };
-        let Cpu { min, max, .. } = self.policy.scaling.cpu;
+        let Cpu { min, max, .. } = self.policy.scale.cpu;
         if !self.set.contains_key(CPU_MAX) {
             self.missing(
                 at,

@@ -1,12 +1,32 @@
-//! Reads `backup.drillQueries`.
+//! The setting `backup.drillQueries`.
 
 use super::Reader;
 use crate::policy::fault::FaultKind;
 use crate::policy::file::{Node, Written};
-use crate::policy::protection::{MAX_QUERIES, MAX_QUERY_BYTES, QUERIES};
+use crate::policy::json_settings::JsonSetting;
+use serde_json::json;
+
+const QUERIES: &str = "spec.backup.drillQueries";
+const MAX_QUERIES: usize = 16;
+const MAX_QUERY_BYTES: usize = 1000;
+
+const QUERIES_DOC: &str = "Read-only queries that a drill runs on the restored copy, unless its request has its own. A query \
+    fails the drill if it returns an error, no row or false.";
+
+pub(in crate::policy) const DRILL_QUERIES: JsonSetting = JsonSetting {
+    path: QUERIES,
+    doc: QUERIES_DOC,
+    kind: || format!("list of at most {MAX_QUERIES} queries of up to {MAX_QUERY_BYTES} bytes"),
+    schema: || {
+        let query = json!({ "type": "string", "minLength": 1, "maxLength": MAX_QUERY_BYTES });
+        json!({ "type": "array", "maxItems": MAX_QUERIES, "items": query })
+    },
+    get: |policy| json!(policy.backup.drill_queries),
+    read: Reader::drill_queries,
+};
 
 impl Reader {
-    pub(in crate::policy) fn drill_queries(&mut self, node: &Node) {
+    fn drill_queries(&mut self, node: &Node) {
         let Written::List(items) = &node.value else {
             let remedy = "write each query on a line that starts with a dash".into();
             return self.push(
@@ -27,7 +47,7 @@ impl Reader {
             if let Written::Text(query) = &item.value
                 && (1..=MAX_QUERY_BYTES).contains(&query.trim().len())
             {
-                self.policy.protection.drill_queries.push(query.trim().to_owned());
+                self.policy.backup.drill_queries.push(query.trim().to_owned());
             } else {
                 let path = format!("{QUERIES}[{index}]");
                 let rule = format!("be text of 1 to {MAX_QUERY_BYTES} bytes");

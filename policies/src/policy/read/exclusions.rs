@@ -1,13 +1,48 @@
-//! Reads `repair.exclude` and `repair.includeTimeWindowTables`.
+//! The settings `repair.exclude` and `repair.includeTimeWindowTables`.
 
 use super::Reader;
-use crate::policy::exclusions::{EXCLUDE, MAX_NAME_BYTES, MAX_NAMES, TIME_WINDOW};
 use crate::policy::fault::FaultKind;
 use crate::policy::file::{Node, Written};
+use crate::policy::json_settings::JsonSetting;
 use protocol::request::parse_scope;
+use serde_json::json;
+
+const EXCLUDE: &str = "spec.repair.exclude";
+const TIME_WINDOW: &str = "spec.repair.includeTimeWindowTables";
+
+const MAX_NAMES: usize = 200;
+/// Cassandra's own limits are 48 characters for a keyspace and 222 for a table.
+const MAX_NAME_BYTES: usize = 271;
+
+const EXCLUDE_DOC: &str = "Keyspaces and tables that scheduled repairs leave out, each as `KEYSPACE` or `KEYSPACE.TABLE`. \
+    Names are case-sensitive. `RepairOverdue` ignores these tables, and deleted rows can reappear in them.";
+const TIME_WINDOW_DOC: &str = "Whether scheduled repairs include tables with `TimeWindowCompactionStrategy`. Repair adds \
+    SSTables to their old time windows, which are then compacted again. Set it if you delete or overwrite rows in such a table.";
+
+pub(in crate::policy) const NAMES: JsonSetting = JsonSetting {
+    path: EXCLUDE,
+    doc: EXCLUDE_DOC,
+    kind: || format!("list of at most {MAX_NAMES} names"),
+    schema: || {
+        let name =
+            json!({ "type": "string", "maxLength": MAX_NAME_BYTES, "pattern": "^[A-Za-z0-9_]+([.][A-Za-z0-9_]+)?$" });
+        json!({ "type": "array", "maxItems": MAX_NAMES, "items": name })
+    },
+    get: |policy| json!(policy.repair.exclude),
+    read: Reader::excluded_names,
+};
+
+pub(in crate::policy) const TIME_WINDOW_TABLES: JsonSetting = JsonSetting {
+    path: TIME_WINDOW,
+    doc: TIME_WINDOW_DOC,
+    kind: || "true or false".to_owned(),
+    schema: || json!({ "type": "boolean", "default": false }),
+    get: |policy| json!(policy.repair.include_time_window_tables),
+    read: Reader::time_window_tables,
+};
 
 impl Reader {
-    pub(in crate::policy) fn excluded_names(&mut self, node: &Node) {
+    fn excluded_names(&mut self, node: &Node) {
         let Written::List(items) = &node.value else {
             let remedy = "write it like [logs, store.events]".into();
             return self.push(
@@ -26,7 +61,7 @@ impl Reader {
         for (index, item) in items.iter().enumerate() {
             match name(&item.value) {
                 Ok(name) => {
-                    self.policy.repair_exclusions.names.insert(name);
+                    self.policy.repair.exclude.insert(name);
                 }
                 Err(remedy) => {
                     let (path, rule) = (format!("{EXCLUDE}[{index}]"), "be a keyspace or table".into());
@@ -36,9 +71,9 @@ impl Reader {
         }
     }
 
-    pub(in crate::policy) fn time_window_tables(&mut self, node: &Node) {
+    fn time_window_tables(&mut self, node: &Node) {
         if let Written::Flag(include) = node.value {
-            self.policy.repair_exclusions.include_time_window_tables = include;
+            self.policy.repair.include_time_window_tables = include;
         } else {
             let (rule, remedy) = ("be true or false".into(), "write one of them, without quotes".into());
             self.push(node.at, TIME_WINDOW, FaultKind::WrongType, node.value.describe(), rule, remedy);

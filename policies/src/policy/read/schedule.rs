@@ -20,7 +20,7 @@ impl Reader {
         }
         for (index, item) in items.iter().enumerate() {
             let period = self.period(item, &format!("{path}[{index}]"));
-            self.policy.scaling.schedule.extend(period);
+            self.policy.scale.schedule.extend(period);
         }
     }
 

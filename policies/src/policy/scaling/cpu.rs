@@ -13,13 +13,12 @@ const MOST_MILLICORES: u64 = 10_000_000;
 
 section! {
     /// Automatic changes of the members' CPU, without a restart. All members get the same request, and the limit keeps its ratio to it. The pilots must be [allowed to resize pods](resizing.md#permission).
-    Cpu at "spec.scale.cpu" in (p => p.scaling.cpu), with {}
-    text {
-        /// The request up to which CPU is added. If empty, only rules change it.
-        "max" max: Option<Millicores>,
-        /// The request down to which CPU is removed. If empty, that is `resources.requests.cpu`.
-        "min" min: Option<Millicores>,
-    }
+    Cpu at "spec.scale.cpu" in (p => p.scale.cpu), with {}
+
+    /// The request up to which CPU is added. If empty, only rules change it.
+    "max" max: Text[Option<Millicores>],
+    /// The request down to which CPU is removed. If empty, that is `resources.requests.cpu`.
+    "min" min: Text[Option<Millicores>],
 
     /// The request grows by half when the busiest member uses more than this percentage of it. It shrinks by a quarter if that member would then stay under 90% of this.
     ///

@@ -4,14 +4,14 @@ mod cpu;
 mod period;
 
 pub use cpu::{Cpu, Millicores};
-pub(crate) use period::{Days, MAX_PERIODS, Period, SCHEDULE, TimeOfDay};
+pub use period::Period;
+pub(crate) use period::{Days, MAX_PERIODS, SCHEDULE, TimeOfDay};
 
-use super::Policy;
+use super::Scale;
 use super::automation::sample::LocalTime;
-use super::automation::{MAX_STEP, Measure, ScaleRule, Step, format_size, parse_size};
-use super::schedule::Zone;
+use super::automation::{MAX_STEP, Measure, Step, format_size, parse_size};
 use super::setting::{Bounds, Field, Kind, Section, Setting, section};
-use super::text::{Syntax, SyntaxError, TextField};
+use super::text::{Syntax, SyntaxError};
 use std::time::Duration;
 
 const CPU_PERCENT: Bounds<u32> = Bounds { min: 0, default: 0, max: 1_000 };
@@ -20,8 +20,6 @@ const REQUESTS: Bounds<u32> = Bounds { min: 0, default: 0, max: 10_000_000 };
 const ADD_AFTER: Bounds<Duration> =
     Bounds { min: Duration::ZERO, default: Duration::from_mins(2), max: Duration::from_hours(7 * 24) };
 const REMOVE_AFTER: Bounds<Duration> = Bounds { default: Duration::from_mins(15), ..ADD_AFTER };
-const DRAIN_BOUNDS: Bounds<Duration> =
-    Bounds { min: Duration::ZERO, default: Duration::from_secs(30), max: Duration::from_hours(2) };
 const USED_PERCENT: Bounds<u32> = Bounds { min: 10, default: 80, max: 95 };
 /// With a short form, scaling out and growth wait no longer than this unless their own cooldown is set.
 const SHORT_FORM_COOLDOWN: Duration = Duration::from_mins(5);
@@ -29,66 +27,9 @@ const SHORT_FORM_COOLDOWN: Duration = Duration::from_mins(5);
 const CPU_COOLDOWN: Duration = Duration::from_mins(1);
 const SHORTEST_COOLDOWN: Duration = Duration::from_secs(10);
 
-/// What [`Scale`](super::Scale) and [`Policy::rules`] cannot hold, because they are released types.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Scaling {
-    pub(crate) target: Target,
-    pub(crate) cpu: Cpu,
-    pub(crate) volumes: Volumes,
-    cooldowns: Cooldowns,
-    time_zone: Zone,
-    pub(crate) drain_timeout: DrainTimeout,
-    pub(crate) schedule: Vec<Period>,
-    /// The rules whose action is newer than `PolicyRule`, each with its place in `scale.rules`.
-    pub(crate) newer_rules: Vec<(usize, ScaleRule)>,
-}
-
-impl Scaling {
-    pub(crate) fn has_size_goal(&self) -> bool {
-        !self.schedule.is_empty() || !self.target.goals().is_empty()
-    }
-}
-
-pub(super) const TIME_ZONE: Setting = Setting {
-    path: "spec.scale.timeZone",
-    doc: &[" The time zone of `scale.schedule`, and of the facts `time.hour` and `time.weekday`."],
-    kind: Kind::Text(TextField {
-        syntax: Zone::NAME,
-        example: Zone::EXAMPLE,
-        get: |policy| policy.scaling.time_zone.write(),
-        set: |policy, text| Syntax::read(text).map(|read| policy.scaling.time_zone = read),
-    }),
-};
-
-pub(super) const DRAIN_TIMEOUT: Setting = Setting {
-    path: "spec.scale.drainTimeout",
-    doc: &[
-        " How long a replica that is scaled in waits for running transactions, and for connections that are in steady use.",
-        "",
-        " Raising it above the lifetime of your pool's connections lets a scale-in close none that is in use. Other operations wait meanwhile.",
-        "",
-        " Source: the default termination grace period of a pod.",
-    ],
-    kind: Kind::Duration(Field {
-        bounds: DRAIN_BOUNDS,
-        get: |policy| policy.scaling.drain_timeout.0,
-        slot: |policy| &mut policy.scaling.drain_timeout.0,
-    }),
-};
-
-/// The value of `scale.drainTimeout`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct DrainTimeout(pub(crate) Duration);
-
-impl Default for DrainTimeout {
-    fn default() -> Self {
-        Self(DRAIN_BOUNDS.default)
-    }
-}
-
 section! {
     /// The load that a replica should have. The coordinator adds and removes members within `scale.bounds` to meet every target that is set. In a database without a primary, every member that holds data is a replica.
-    Target at "spec.scale.target" in (p => p.scaling.target), with {}
+    Target at "spec.scale.target" in (p => p.scale.target), with {}
 
     /// The mean CPU of the replicas, as a percentage of `resources.requests.cpu`. 0 sets no target.
     ///
@@ -140,14 +81,13 @@ impl Target {
 
 section! {
     /// Automatic growth of the data volumes. Their StorageClass must allow expansion.
-    Volumes at "spec.scale.volumes" in (p => p.scaling.volumes), with {}
-    text {
-        /// The size up to which the volumes grow. If empty, only rules grow them.
-        "max" max: Option<Bytes>,
-        /// The smallest step: a percentage of the present size, or a size such as `10Gi`. Volumes that fill quickly get enough for
-        /// six hours instead, but that at most doubles them.
-        "step" step: GrowthStep,
-    }
+    Volumes at "spec.scale.volumes" in (p => p.scale.volumes), with {}
+
+    /// The size up to which the volumes grow. If empty, only rules grow them.
+    "max" max: Text[Option<Bytes>],
+    /// The smallest step: a percentage of the present size, or a size such as `10Gi`. Volumes that fill quickly get enough for
+    /// six hours instead, but that at most doubles them.
+    "step" step: Text[GrowthStep],
 
     /// The volumes grow when one is fuller than this. They also grow when one is over half full and would fill up within an hour.
     ///
@@ -159,43 +99,48 @@ section! {
 
 section! {
     /// Replaces `scale.cooldown` for one kind of change.
-    Cooldowns at "spec.scale.cooldowns" in (p => p.scaling.cooldowns), with {}
-    text {
-        /// How long after the last operation a rule may add members. If empty, `scale.cooldown` applies, but at most 5m with
-        /// `scale.target` or `scale.schedule`.
-        "out" out: Option<Cooldown>,
-        /// How long after the last operation a rule may remove members. If empty, `scale.cooldown` applies.
-        "in" inward: Option<Cooldown>,
-        /// How long after the last expansion a rule may grow the volumes. If empty, `scale.cooldown` applies, but at most 5m with
-        /// `scale.volumes.max`.
-        "volumes" volumes: Option<Cooldown>,
-        /// How long after a rule has changed the CPU one may do so again. If empty, that is 1m.
-        "cpu" cpu: Option<Cooldown>,
-    }
+    Cooldowns at "spec.scale.cooldowns" in (p => p.scale.cooldowns), with {}
+
+    /// How long after the last operation a rule may add members. If empty, `scale.cooldown` applies, but at most 5m with
+    /// `scale.target` or `scale.schedule`.
+    "out" out: Text[Option<Cooldown>],
+    /// How long after the last operation a rule may remove members. If empty, `scale.cooldown` applies.
+    "in" inward: Text[Option<Cooldown>],
+    /// How long after the last expansion a rule may grow the volumes. If empty, `scale.cooldown` applies, but at most 5m with
+    /// `scale.volumes.max`.
+    "volumes" volumes: Text[Option<Cooldown>],
+    /// How long after a rule has changed the CPU one may do so again. If empty, that is 1m.
+    "cpu" cpu: Text[Option<Cooldown>],
 }
 
-/// The time that must pass before a rule takes this step, and the setting that changes it.
-pub fn cooldown(policy: &Policy, step: &Step) -> (Duration, &'static str) {
-    let scaling = &policy.scaling;
-    let (own, setting, has_short_form) = match step {
-        Step::Add(_) | Step::AtLeast(_) => (scaling.cooldowns.out, "scale.cooldowns.out", scaling.has_size_goal()),
-        Step::Remove(_) => (scaling.cooldowns.inward, "scale.cooldowns.in", false),
-        Step::Grow(_) => (scaling.cooldowns.volumes, "scale.cooldowns.volumes", scaling.volumes.max.is_some()),
-        Step::AddCpu(_) | Step::RemoveCpu(_) => {
-            return (scaling.cooldowns.cpu.map_or(CPU_COOLDOWN, |own| own.0), "scale.cooldowns.cpu");
+impl Scale {
+    /// The time that must pass before a rule takes this step, and the setting that changes it.
+    pub fn cooldown_of(&self, step: &Step) -> (Duration, &'static str) {
+        let (own, setting, has_short_form) = match step {
+            Step::Add(_) | Step::AtLeast(_) => (self.cooldowns.out, "scale.cooldowns.out", self.has_size_goal()),
+            Step::Remove(_) => (self.cooldowns.inward, "scale.cooldowns.in", false),
+            Step::Grow(_) => (self.cooldowns.volumes, "scale.cooldowns.volumes", self.volumes.max.is_some()),
+            Step::AddCpu(_) | Step::RemoveCpu(_) => {
+                return (self.cooldowns.cpu.map_or(CPU_COOLDOWN, |own| own.0), "scale.cooldowns.cpu");
+            }
+            Step::Condition(_) => return (Duration::ZERO, ""),
+        };
+        match own {
+            Some(Cooldown(duration)) => (duration, setting),
+            None if has_short_form && self.cooldown > SHORT_FORM_COOLDOWN => (SHORT_FORM_COOLDOWN, setting),
+            None => (self.cooldown, "scale.cooldown"),
         }
-        Step::Condition(_) => return (Duration::ZERO, ""),
-    };
-    match own {
-        Some(Cooldown(duration)) => (duration, setting),
-        None if has_short_form && policy.scale.cooldown > SHORT_FORM_COOLDOWN => (SHORT_FORM_COOLDOWN, setting),
-        None => (policy.scale.cooldown, "scale.cooldown"),
     }
-}
 
-/// The time in `scale.timeZone`.
-pub fn local_time(policy: &Policy, unix: u64) -> Option<LocalTime> {
-    policy.scaling.time_zone.local_time(unix)
+    /// The time in `scale.timeZone`.
+    pub fn local_time(&self, unix: u64) -> Option<LocalTime> {
+        self.time_zone.local_time(unix)
+    }
+
+    /// Whether a target or a schedule sets the size.
+    pub(crate) fn has_size_goal(&self) -> bool {
+        !self.schedule.is_empty() || !self.target.goals().is_empty()
+    }
 }
 
 /// A size of a volume.

@@ -17,13 +17,13 @@ pub(crate) const SCHEDULE: JsonSetting = JsonSetting {
           period covers every day, from 00:00 to 24:00. One whose `to` is before its `from` ends on the next day.",
     kind: || format!("list of at most {MAX_PERIODS} periods"),
     schema,
-    get: |policy| policy.scaling.schedule.iter().map(Period::to_json).collect(),
+    get: |policy| policy.scale.schedule.iter().map(Period::to_json).collect(),
     read: Reader::schedule,
 };
 
 /// A time in each week in which the cluster has a minimum size.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Period {
+pub struct Period {
     pub(crate) min: u32,
     pub(crate) days: Days,
     pub(crate) from: TimeOfDay,
