@@ -6,10 +6,9 @@
 mod copies;
 
 use super::cluster::{Cluster, KubeArgs};
-use super::deploy::{Told, tell};
 use super::objects::{change, read, text};
+use super::output::{Done, Output, Reply, document};
 use super::text::quiet;
-use super::{Done, Output, document, say};
 use crate::runtime::api::{self, ApiError};
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
@@ -18,10 +17,10 @@ use protocol::id::OperationId;
 use protocol::record::ClusterState;
 use serde::Serialize;
 use serde_json::json;
-use std::path::PathBuf;
 
 /// Arguments of `pilot approve`.
 #[derive(Debug, Args)]
+#[command(override_usage = "pilot approve [OPTIONS] [CLUSTER] [OPERATION]")]
 #[command(after_help = "\
 Examples:
   pilot approve -n shop                                 list pending approvals
@@ -33,21 +32,33 @@ blocks it; `pilot why` shows what does. For a restored namespace, this command u
 
 The short form, 7-replace-orders-2, SKIPS THE REPAIR. Use it only if you have run a full repair on every other
 member since the data was lost. Otherwise QUORUM reads can miss acknowledged writes after the replacement.")]
-pub struct ApproveArgs {
+pub(super) struct ApproveArgs {
     /// The operation to approve, such as `7-repair-and-replace-orders-2`. Omit it to list pending approvals.
-    pub operation: Option<String>,
-    /// The cluster's namespace. Default: the namespace of the kubeconfig context.
-    #[arg(short, long, value_name = "NAME")]
-    pub namespace: Option<String>,
-    /// The kubeconfig file. Default: the one that `kubectl` uses.
-    #[arg(long, value_name = "FILE")]
-    pub kubeconfig: Option<PathBuf>,
-    /// The kubeconfig context. Default: the current context.
-    #[arg(long, value_name = "NAME")]
-    pub context: Option<String>,
+    operation: Option<String>,
+    /// The operation, if the first operand is its cluster.
+    #[arg(hide = true, conflicts_with = "cluster", value_name = "OPERATION")]
+    second: Option<String>,
+    #[command(flatten)]
+    kube: KubeArgs,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
-    pub output: Output,
+    output: Output,
+    /// Consider only this cluster, as CLUSTER does. Default: all in the namespace.
+    #[arg(long, value_name = "NAME")]
+    cluster: Option<String>,
+}
+
+impl ApproveArgs {
+    /// Moves an operand that names the cluster to `--cluster`.
+    async fn resolve(&mut self) {
+        let Some(first) = self.operation.as_deref().filter(|_| self.cluster.is_none()) else { return };
+        let is_cluster = self.second.is_some()
+            || Cluster::connect(&self.kube, Some(first)).await.is_ok_and(|cluster| cluster.name == first);
+        if is_cluster {
+            self.cluster = self.operation.take();
+            self.operation = self.second.take();
+        }
+    }
 }
 
 /// An operation that waits for a person's word.
@@ -64,8 +75,9 @@ pub struct Awaited {
     pub approved: bool,
 }
 
-pub(super) async fn run(args: ApproveArgs, cluster: Option<String>) -> Done {
-    let found = api::client_of_a_person(args.kubeconfig.as_deref(), args.context.as_deref()).await;
+pub(super) async fn run(mut args: ApproveArgs) -> Done {
+    args.resolve().await;
+    let found = api::client_of_a_person(args.kube.kubeconfig.as_deref(), args.kube.context.as_deref()).await;
     let (client, own) = found.map_err(|error| match error {
         ApiError::Proxy => anyhow!(
             "{error}. Or approve with kubectl, as the `ReplaceByApproval` Event describes: `kubectl annotate \
@@ -75,21 +87,21 @@ pub(super) async fn run(args: ApproveArgs, cluster: Option<String>) -> Done {
             error.into()
         }
     })?;
-    let namespace = args.namespace.unwrap_or(own);
-    let kube = KubeArgs { namespace: Some(namespace.clone()), kubeconfig: args.kubeconfig, context: args.context };
-    let only = match cluster {
+    let namespace = args.kube.namespace.clone().unwrap_or(own);
+    let kube = KubeArgs { namespace: Some(namespace.clone()), ..args.kube };
+    let only = match args.cluster {
         Some(name) => Some(Cluster::connect(&kube, Some(&name)).await?.name),
         None => None,
     };
     let only = only.as_deref();
     let is_meant = |name: &str| only.is_none_or(|only| only == name);
     if let Some(name) = args.operation.as_deref().and_then(copies::cluster_of).filter(|name| is_meant(name)) {
-        return tell(approve_copies(&Cluster::connect(&kube, Some(name)).await?, args.output).await);
+        return approve_copies(&Cluster::connect(&kube, Some(name)).await?, args.output).await;
     }
     if let Some(operation) = &args.operation {
-        return tell(approve_and_report(&client, &namespace, only, operation, args.output).await);
+        return approve_and_report(&client, &namespace, only, operation, args.output).await;
     }
-    let mut waiting = waiting_in(&client, &namespace, only).await?;
+    let mut waiting = waiting(&client, &namespace, only).await?;
     // The other approvals need no permission to list StatefulSets.
     for cluster in Cluster::all(&kube, false).await.unwrap_or_default() {
         if is_meant(&cluster.name) {
@@ -97,15 +109,12 @@ pub(super) async fn run(args: ApproveArgs, cluster: Option<String>) -> Done {
         }
     }
     if let (Some(name), [], Output::Text | Output::Wide) = (only, waiting.as_slice(), args.output) {
-        return say(&format!("no operation of {name} is waiting for approval\n"));
+        return Ok(Reply::text(format!("no operation of {name} is waiting for approval\n")));
     }
-    match args.output {
-        Output::Text | Output::Wide => say(&render(&waiting, &namespace)),
-        Output::Json | Output::Yaml => say(&document(&waiting, args.output)?),
-    }
+    args.output.reply(&waiting, || render(&waiting, &namespace))
 }
 
-async fn approve_copies(cluster: &Cluster, output: Output) -> anyhow::Result<Told> {
+async fn approve_copies(cluster: &Cluster, output: Output) -> Done {
     let given = copies::approve(cluster).await?;
     let out = match output {
         Output::Text | Output::Wide => format!(
@@ -114,7 +123,7 @@ async fn approve_copies(cluster: &Cluster, output: Output) -> anyhow::Result<Tol
         ),
         Output::Json | Output::Yaml => document(&given, output)?,
     };
-    Ok(Told { out, remarks: copies::helm_warning(cluster).into_iter().collect() })
+    Ok(Reply { remarks: copies::helm_warning(cluster).into_iter().collect(), ..Reply::text(out) })
 }
 
 /// Approves an operation, with a warning if the pilots will not repair before it.
@@ -124,14 +133,17 @@ async fn approve_and_report(
     cluster: Option<&str>,
     operation: &str,
     output: Output,
-) -> anyhow::Result<Told> {
-    let pending = waiting_in(client, namespace, cluster).await?;
+) -> Done {
+    let pending = waiting(client, namespace, cluster).await?;
     let given = approve_among(client, namespace, operation, &pending).await?;
     let out = match output {
         Output::Text | Output::Wide => format!("approved {} on PVC {}\n", given.operation, quiet(&given.claim)),
         Output::Json | Output::Yaml => document(&given, output)?,
     };
-    Ok(Told { out, remarks: repair_warning(&given.operation, &pending, namespace).into_iter().collect() })
+    Ok(Reply {
+        remarks: repair_warning(&given.operation, &pending, namespace).into_iter().collect(),
+        ..Reply::text(out)
+    })
 }
 
 /// The warning for a replacement that was approved in its short form, `N-replace-…`.
@@ -173,15 +185,11 @@ fn render(waiting: &[Awaited], namespace: &str) -> String {
     waiting.iter().map(one).collect::<Vec<_>>().join("\n")
 }
 
-/// What waits for a person's word in this namespace, in order of the clusters' names.
+/// What waits for a person's word in this namespace, or in one cluster of it, in order of the clusters' names.
 ///
 /// # Errors
 /// When the API refuses, or a record cannot be read.
-pub async fn waiting(client: &kube::Client, namespace: &str) -> Result<Vec<Awaited>, String> {
-    waiting_in(client, namespace, None).await.map_err(|error| format!("{error:#}"))
-}
-
-async fn waiting_in(client: &kube::Client, namespace: &str, cluster: Option<&str>) -> anyhow::Result<Vec<Awaited>> {
+pub async fn waiting(client: &kube::Client, namespace: &str, cluster: Option<&str>) -> anyhow::Result<Vec<Awaited>> {
     let path =
         format!("/api/v1/namespaces/{namespace}/configmaps?labelSelector=app.kubernetes.io/managed-by%3Dpilotmesh");
     let list = read(client, &path).await?.unwrap_or_default();
@@ -213,9 +221,9 @@ async fn waiting_in(client: &kube::Client, namespace: &str, cluster: Option<&str
 ///
 /// # Errors
 /// When no such operation waits, the API refuses, or the claim changes all the time.
-pub async fn approve(client: &kube::Client, namespace: &str, operation: &str) -> Result<Awaited, String> {
-    let waiting = waiting(client, namespace).await?;
-    approve_among(client, namespace, operation, &waiting).await.map_err(|error| format!("{error:#}"))
+pub async fn approve(client: &kube::Client, namespace: &str, operation: &str) -> anyhow::Result<Awaited> {
+    let pending = waiting(client, namespace, None).await?;
+    approve_among(client, namespace, operation, &pending).await
 }
 
 async fn approve_among(
@@ -258,7 +266,6 @@ fn claim_path(namespace: &str, claim: &str) -> String {
 mod tests {
     use super::*;
     use crate::answered::answered;
-    use clap::CommandFactory;
     use std::sync::{Arc, Mutex};
 
     /// Approves `typed` while `pending` is waiting. Checks the annotation and returns the warnings.
@@ -310,7 +317,7 @@ mod tests {
 
     #[test]
     fn help_shows_the_repairing_form_before_the_short_one() {
-        let mut pilot = crate::cli::Cli::command();
+        let mut pilot = crate::cli::grammar::definition();
         let help = pilot.find_subcommand_mut("approve").expect("a command").render_help().to_string();
         let (before, after) = help.split_once("7-replace-orders-2").expect("the short form is explained");
         assert!(before.contains("pilot approve -n shop 7-repair-and-replace-orders-2"), "{help}");
@@ -324,14 +331,9 @@ mod tests {
         let text = "{current-context: a, contexts: [{name: a, context: {cluster: a, user: a}}], users: [{name: a, user: {}}], \
                     clusters: [{name: a, cluster: {server: \"https://127.0.0.1:1\", proxy-url: \"socks5://me:secret@127.0.0.1:1\"}}]}";
         std::fs::write(&kubeconfig, text).expect("written");
-        let args = ApproveArgs {
-            operation: None,
-            namespace: None,
-            kubeconfig: Some(kubeconfig),
-            context: None,
-            output: Output::Text,
-        };
-        let said = format!("{:#}", run(args, None).await.expect_err("no way there"));
+        let kube = KubeArgs { kubeconfig: Some(kubeconfig), ..KubeArgs::default() };
+        let args = ApproveArgs { operation: None, second: None, kube, output: Output::Text, cluster: None };
+        let said = format!("{:#}", run(args).await.expect_err("no way there"));
         assert!(said.contains("kubectl annotate --overwrite pvc CLAIM pilotmesh.io/approve=OPERATION"), "{said}");
         assert!(!said.contains("secret"), "{said}");
     }

@@ -2,7 +2,8 @@
 
 use super::cluster::{Cluster, KubeArgs};
 use super::objects::name_of;
-use super::say;
+use super::output::{Done, Output};
+use super::report::Report;
 use super::text::quiet;
 use crate::access::authority::Parsed;
 use crate::access::certificate::{Certificates, MOUNTED_ISSUER};
@@ -31,6 +32,9 @@ pub(super) struct CertificateTarget {
     cluster: Option<String>,
     #[command(flatten)]
     kube: KubeArgs,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
 }
 
 #[derive(Debug, PartialEq, thiserror::Error)]
@@ -45,7 +49,7 @@ enum Refusal {
     NotRestarted(String),
 }
 
-pub(super) async fn run(command: CertificateCommand) -> anyhow::Result<u8> {
+pub(super) async fn run(command: CertificateCommand) -> Done {
     let (CertificateCommand::Show(target)
     | CertificateCommand::RotateCa(target)
     | CertificateCommand::DropOldCa(target)) = &command;
@@ -58,10 +62,9 @@ pub(super) async fn run(command: CertificateCommand) -> anyhow::Result<u8> {
     }
     let mut certificates = Certificates::load(&secrets, now).await?.ok_or(Refusal::OwnCertificate)?;
     let is_rotating = certificates.authority.is_rotating();
-    let mut report = match command {
+    let mut text = match command {
         CertificateCommand::Show(_) => {
-            report_fields(&certificates)?;
-            return say(&describe(&certificates)?);
+            return report(&cluster, &certificates)?.reply(target.output, &describe(&certificates)?);
         }
         CertificateCommand::RotateCa(_) if is_rotating => "A rotation is already under way.".to_owned(),
         CertificateCommand::RotateCa(_) => {
@@ -79,14 +82,14 @@ pub(super) async fn run(command: CertificateCommand) -> anyhow::Result<u8> {
         }
     };
     if !security(secrets.profile).reloads_ca {
-        report.push_str(" Restart the members, which read the CA only when they start.");
+        text.push_str(" Restart the members, which read the CA only when they start.");
     }
     if certificates.authority.is_rotating() {
         let next = format!("pilot certificate drop-old-ca -n {} {}", cluster.namespace, cluster.name);
-        report.push_str(&format!(" When all clients have the new ca.crt, run:\n  {next}"));
+        text.push_str(&format!(" When all clients have the new ca.crt, run:\n  {next}"));
     }
     certificates.save(&secrets, now).await?;
-    say(&format!("{report}\n"))
+    Report::of(&cluster).reply(target.output, &format!("{text}\n"))
 }
 
 /// A pod that is not running gets the current files when it starts.
@@ -105,15 +108,15 @@ fn check_switched(secrets: &Secrets, root: &Parsed, pod: &Value) -> Result<(), R
     Ok(())
 }
 
-fn report_fields(certificates: &Certificates) -> anyhow::Result<()> {
+fn report(cluster: &Cluster, certificates: &Certificates) -> anyhow::Result<Report> {
     let fields = |parsed: Parsed| {
         let expires = format_rfc3339_seconds(parsed.expires).to_string();
         json!({ "issuer": parsed.issuer, "expires": expires, "names": parsed.names })
     };
-    super::report::field("ca", fields(certificates.root()?));
-    super::report::field("oldCa", Parsed::of(&certificates.authority.previous).map(fields));
-    super::report::field("certificate", certificates.leaf().map(fields));
-    Ok(())
+    Ok(Report::of(cluster)
+        .with("ca", fields(certificates.root()?))
+        .with("oldCa", Parsed::of(&certificates.authority.previous).map(fields))
+        .with("certificate", certificates.leaf().map(fields)))
 }
 
 fn describe(certificates: &Certificates) -> anyhow::Result<String> {

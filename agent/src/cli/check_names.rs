@@ -2,7 +2,7 @@
 
 use super::objects::{name_of, read};
 use super::omitted::OmittedArgs;
-use super::{Done, say};
+use super::output::{Done, Reply};
 use crate::runtime::api;
 use anyhow::anyhow;
 use clap::Args;
@@ -50,7 +50,7 @@ pub(super) async fn run(args: CheckNamesArgs) -> Done {
         services.extend(read(&client, &format!("/api/v1/namespaces/{namespace}/services/{name}")).await?);
     }
     match check(&args, set.as_ref(), &services) {
-        Ok(()) => say("no other server has these names\n"),
+        Ok(()) => Ok(Reply::text("no other server has these names\n")),
         Err(foreign) => Err(anyhow!(
             "{foreign}: install under another name, or use `pilot adopt --values` (see docs/tasks/adopt.md)"
         )),

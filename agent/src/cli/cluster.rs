@@ -18,16 +18,16 @@ use std::sync::Arc;
 
 /// Which Kubernetes cluster and namespace to use.
 #[derive(Debug, Clone, Default, Args)]
-pub struct KubeArgs {
+pub(super) struct KubeArgs {
     /// The cluster's namespace. Default: the namespace of the kubeconfig context.
-    #[arg(short, long, value_name = "NAME")]
-    pub namespace: Option<String>,
+    #[arg(short, long, global = true, value_name = "NAME")]
+    pub(super) namespace: Option<String>,
     /// The kubeconfig file. Default: the one that `kubectl` uses.
-    #[arg(long, value_name = "FILE")]
-    pub kubeconfig: Option<PathBuf>,
+    #[arg(long, global = true, value_name = "FILE")]
+    pub(super) kubeconfig: Option<PathBuf>,
     /// The kubeconfig context. Default: the current context.
-    #[arg(long, value_name = "NAME")]
-    pub context: Option<String>,
+    #[arg(long, global = true, value_name = "NAME")]
+    pub(super) context: Option<String>,
 }
 
 impl KubeArgs {
@@ -67,8 +67,6 @@ impl Cluster {
     pub(super) async fn find(client: kube::Client, namespace: String, wanted: Option<&str>) -> anyhow::Result<Self> {
         let mut clusters = by_cluster(objects::list(&client, &sets_in(&namespace)?).await?);
         let name = choose(&namespace, &clusters, wanted)?;
-        super::report::field("namespace", &namespace);
-        super::report::field("cluster", &name);
         let sets = clusters.remove(&name).unwrap_or_default();
         Ok(Self { client, namespace, name, sets, forwarding: None })
     }

@@ -1,40 +1,27 @@
 //! `pilot completions`: prints a shell's completion script.
 
-use super::{Done, say};
-use clap::Args;
+use super::grammar::help;
+use super::output::{Done, Reply};
+use clap::Command;
 use clap_complete::Shell;
 
-/// Arguments of `pilot completions`.
-#[derive(Debug, Args)]
-#[command(after_help = "\
-Examples:
-  source <(pilot completions bash)   in ~/.bashrc
-  source <(pilot completions zsh)    in ~/.zshrc, after compinit
-  pilot completions fish > ~/.config/fish/completions/pilot.fish")]
-pub struct CompletionsArgs {
-    /// The shell.
-    pub shell: Shell,
-}
-
-pub(super) fn run(args: &CompletionsArgs) -> Done {
-    say(&script(args.shell))
-}
-
-fn script(shell: Shell) -> String {
+pub(super) fn run(shell: Shell, pilot: &Command) -> Done {
     // The generator panics if it cannot write, as into a closed pipe.
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut super::grammar::help::visible(&super::command()), "pilot", &mut script);
-    String::from_utf8_lossy(&script).into_owned()
+    clap_complete::generate(shell, &mut help::visible(pilot), "pilot", &mut script);
+    Ok(Reply::text(String::from_utf8(script)?))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::command::Cli;
+    use clap::CommandFactory;
 
     #[test]
     fn bash_completes_commands_and_flags() {
         let file = tempfile::NamedTempFile::new().expect("a file");
-        std::fs::write(&file, script(Shell::Bash)).expect("written");
+        std::fs::write(&file, run(Shell::Bash, &Cli::command()).expect("a script").out).expect("written");
         let complete = r#"source "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1))
             _pilot pilot "${COMP_WORDS[-1]}" "${COMP_WORDS[-2]}"; echo "${COMPREPLY[*]}""#;
         for (typed, expected) in

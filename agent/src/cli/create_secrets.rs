@@ -2,6 +2,8 @@
 
 use super::objects::{self, name_of};
 use super::omitted::OmittedArgs;
+use super::output::{Done, Reply};
+use super::process::logs;
 use crate::access::secrets::{Entries, IfMissing, Secrets, new_password};
 use crate::access::users::{UserSecret, update_pooler};
 use crate::access::{AccessError, certificate};
@@ -39,8 +41,8 @@ struct LockedOut {
     claim: String,
 }
 
-pub(super) async fn run(args: CreateSecretsArgs) -> anyhow::Result<u8> {
-    super::logs(false)?;
+pub(super) async fn run(args: CreateSecretsArgs) -> Done {
+    logs(false)?;
     let spec: AccessSpec = serde_json::from_str(&args.spec)?;
     let client = api::client(args.kubeconfig.as_deref()).await?;
     // Without its Secrets, a recreated pod cannot start with passwords or TLS that the cluster does not have.
@@ -61,7 +63,7 @@ pub(super) async fn run(args: CreateSecretsArgs) -> anyhow::Result<u8> {
     for user in &secrets.spec.users {
         UserSecret::create(&secrets, user).await?;
     }
-    Ok(0)
+    Ok(Reply::default())
 }
 
 fn new_key() -> String {

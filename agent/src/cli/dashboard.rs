@@ -2,8 +2,9 @@
 
 use super::cluster::KubeArgs;
 use super::member::Member;
+use super::operands::narrow_to_member;
+use super::output::{Done, Output, Reply, document, say};
 use super::source::http_port;
-use super::{Output, document, say};
 use anyhow::Context;
 use clap::Args;
 use serde_json::json;
@@ -23,6 +24,9 @@ It needs kubectl, and the permission to create pods/portforward.")]
 pub(super) struct DashboardArgs {
     /// The cluster, for its primary, or one of its pods. Default: the only cluster in the namespace.
     cluster: Option<String>,
+    /// The member, if the first operand is its cluster.
+    #[arg(hide = true)]
+    member: Option<String>,
     #[command(flatten)]
     kube: KubeArgs,
     /// The port on 127.0.0.1. Default: a free one.
@@ -36,22 +40,24 @@ pub(super) struct DashboardArgs {
     output: Output,
 }
 
-pub(super) async fn run(args: DashboardArgs) -> anyhow::Result<u8> {
+pub(super) async fn run(mut args: DashboardArgs) -> Done {
+    narrow_to_member(&mut args.kube, args.cluster.as_mut(), args.member.as_deref()).await?;
     let member = Member::find(&args.kube, args.cluster.as_deref()).await?;
     if member.sandbox_socket().is_some() {
         let address = member.pod["status"]["podIP"].as_str().unwrap_or_default().parse()?;
-        return announce(&args, &member, SocketAddr::new(address, http_port(&member.pod)));
+        announce(&args, &member, SocketAddr::new(address, http_port(&member.pod)))?;
+        return Ok(Reply::default());
     }
     // Returning ends kubectl too.
     let mut terminations = signal(SignalKind::terminate())?;
     tokio::select! {
         result = forward(&args, &member) => result,
-        _ = tokio::signal::ctrl_c() => Ok(0),
-        _ = terminations.recv() => Ok(0),
+        _ = tokio::signal::ctrl_c() => Ok(Reply::default()),
+        _ = terminations.recv() => Ok(Reply::default()),
     }
 }
 
-async fn forward(args: &DashboardArgs, member: &Member) -> anyhow::Result<u8> {
+async fn forward(args: &DashboardArgs, member: &Member) -> Done {
     let pod = member.kubectl();
     let port = http_port(&member.pod);
     let opened = pod.forward_from(args.port, port).await;
@@ -72,7 +78,7 @@ async fn forward(args: &DashboardArgs, member: &Member) -> anyhow::Result<u8> {
     }
 }
 
-fn announce(args: &DashboardArgs, member: &Member, address: SocketAddr) -> anyhow::Result<u8> {
+fn announce(args: &DashboardArgs, member: &Member, address: SocketAddr) -> anyhow::Result<()> {
     let url = format!("http://{address}/");
     let text = match args.output {
         Output::Text | Output::Wide => format!("the status page of {} is at {url}\n", member.name()),

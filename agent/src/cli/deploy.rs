@@ -2,35 +2,35 @@
 //! cluster: files go in, objects come out, and `kubectl apply` is yours.
 
 mod backup;
-pub(super) mod kustomize;
-pub(super) mod ring;
+mod kustomize;
+mod ring;
 mod safeguards;
 mod standby;
 
-pub use backup::BackupFlags;
-pub use safeguards::SafeguardFlags;
-
-use super::{Done, USAGE, say};
+use super::USAGE;
+use super::output::{Done, Reply, WrongUsage};
 use anyhow::{Error, anyhow, bail};
-use bootstrap::accessors::way_to_all;
+use backup::BackupFlags;
 use bootstrap::cluster::{self, Cluster, Loaded};
 use bootstrap::database::{self, Profile};
 use bootstrap::inject::kustomize::checked_component;
-use bootstrap::inject::{Companions, Extras, Options, Safeguards, derives_settings, inject_file_with, remove_file};
+use bootstrap::inject::{Companions, Options, Safeguards, derives_settings, inject_file, remove_file};
 use bootstrap::manifest::read::MAX_FILE_BYTES;
 use bootstrap::manifest::{Map, Value, print};
 use bootstrap::pod::Sidecar;
 use bootstrap::rbac::{self, Subject};
 use bootstrap::values::{ChartValues, CheckedValues};
-use clap::builder::PossibleValuesParser;
-use clap::{Args, ValueEnum};
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::{Args, Parser, ValueEnum};
 use policies::world::Kept;
+use ring::RingFlags;
+use safeguards::SafeguardFlags;
 use std::io::Read;
-use std::path::Path;
+use std::path::PathBuf;
 
 /// The form of objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Form {
+pub(super) enum Form {
     /// YAML documents.
     Yaml,
     /// One JSON document; a List if there are several objects.
@@ -39,173 +39,173 @@ pub enum Form {
 
 /// `pilot rbac`.
 #[derive(Debug, Args)]
-pub struct RbacArgs {
+pub(super) struct RbacArgs {
     /// The StatefulSet's name.
-    pub set: String,
+    set: String,
     /// The StatefulSet's namespace. Default: none, so `kubectl apply` decides.
-    #[arg(short, long, value_name = "NAME")]
-    pub namespace: Option<String>,
+    #[arg(short, long, global = true, value_name = "NAME")]
+    namespace: Option<String>,
     /// Bind the Role to this existing ServiceAccount instead of creating one.
     #[arg(long, value_name = "NAME")]
-    pub service_account: Option<String>,
+    service_account: Option<String>,
     /// The database, for the labels and the kind of its cluster resource.
     #[arg(long, value_parser = databases(), default_value = database::DEFAULT.name)]
-    pub database: String,
+    database: String,
     /// Add the permissions for a cluster resource (see `pilot render --document`).
-    #[arg(long, value_name = "KEPT", num_args = 0..=1, require_equals = true, default_missing_value = "object", value_parser = super::kept())]
-    pub document: Option<Kept>,
+    #[arg(long, value_name = "KEPT", num_args = 0..=1, require_equals = true, default_missing_value = "object", value_parser = kept())]
+    document: Option<Kept>,
     /// Add the permissions for racks or pools: to list, create and patch any StatefulSet in the namespace.
     #[arg(long, requires = "document")]
-    pub racks: bool,
+    racks: bool,
     /// Print only the cluster-wide permission to read PersistentVolumes and Nodes. With it, a member on a node tainted
     /// out-of-service is replaced without manual approval once you delete its PVC. Requires --namespace.
     #[arg(long, requires = "namespace")]
-    pub nodes: bool,
+    nodes: bool,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Form::Yaml)]
-    pub output: Form,
+    output: Form,
 }
 
 /// `pilot crd`.
 #[derive(Debug, Args)]
-pub struct CrdArgs {
+pub(super) struct CrdArgs {
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Form::Yaml)]
-    pub output: Form,
+    output: Form,
 }
 
 /// `pilot render`.
 #[derive(Debug, Args)]
-pub struct RenderArgs {
+pub(super) struct RenderArgs {
     /// The file with the cluster resource, of any kind that `pilot crd` defines; `-` reads standard input. A file of Helm
     /// values is only checked.
     #[arg(short, long, value_name = "FILE", required_unless_present = "schema")]
-    pub file: Option<String>,
+    file: Option<String>,
     /// Also print a Job that creates the mesh key in the cluster, so that nothing is left to do by hand.
     #[arg(long, conflicts_with = "schema")]
-    pub all: bool,
+    all: bool,
     /// Print the JSON schema of such files instead.
     #[arg(long, conflicts_with = "file")]
-    pub schema: bool,
+    schema: bool,
     /// The database whose schema --schema prints. Default: `cassandra`.
     #[arg(long, value_parser = databases(), conflicts_with = "file")]
-    pub database: Option<String>,
+    database: Option<String>,
     /// Also print the resource itself, so that the pilots follow its member count and write status to it. It is
     /// stored as a custom resource (install `pilot crd` first) or, with `--document=config-map`, as a ConfigMap.
     #[arg(
         long, value_name = "KEPT", num_args = 0..=1, require_equals = true, default_missing_value = "object",
-        value_parser = super::kept(), conflicts_with = "schema"
+        value_parser = kept(), conflicts_with = "schema"
     )]
-    pub document: Option<Kept>,
+    document: Option<Kept>,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Form::Yaml)]
-    pub output: Form,
+    output: Form,
 }
 
 /// `pilot inject`.
-#[derive(Debug, Args)]
+#[derive(Debug, Parser)]
 pub struct InjectArgs {
     /// The manifest with the StatefulSet; `-` reads standard input. Other objects pass through unchanged.
     #[arg(short, long, value_name = "FILE")]
-    pub file: String,
+    file: String,
     /// The pilot image.
     #[arg(long, env = "PILOT_IMAGE", value_name = "IMAGE", required_unless_present = "remove")]
-    pub image: Option<String>,
+    image: Option<String>,
     /// Remove the pilots and restore the original manifest.
     #[arg(long)]
-    pub remove: bool,
+    remove: bool,
     /// Also print everything else that the pilots need: RBAC, the default policy, and a Job that creates the mesh key.
     /// If the members need a headless Service for their names, complete or add it.
     #[arg(long, conflicts_with_all = ["remove", "component"])]
-    pub all: bool,
+    all: bool,
     /// Add no discovery Service. The StatefulSet's own must be headless and set `publishNotReadyAddresses`.
     #[arg(long, conflicts_with_all = ["remove", "all"])]
-    pub statefulset_only: bool,
+    statefulset_only: bool,
     /// Add no `runAsUser`, `runAsGroup` or `fsGroup`, because the platform assigns them, as OpenShift does.
     #[arg(long)]
-    pub platform_ids: bool,
+    platform_ids: bool,
     /// Print a unified diff instead of the changed manifest.
     #[arg(long)]
-    pub diff: bool,
+    diff: bool,
     /// Print a Kustomize component that changes only the StatefulSet. For the other objects too, use --component-dir.
     #[arg(long, conflicts_with_all = ["remove", "diff"])]
-    pub component: bool,
+    component: bool,
     /// The StatefulSet to change, if the file has several.
     #[arg(long, value_name = "NAME")]
-    pub set: Option<String>,
+    set: Option<String>,
     /// The database container, if it cannot be detected.
     #[arg(long, value_name = "NAME")]
-    pub container: Option<String>,
+    container: Option<String>,
     /// The volumeClaimTemplate that holds the data, if the database mounts several.
     #[arg(long, value_name = "NAME")]
-    pub claim_template: Option<String>,
+    claim_template: Option<String>,
     /// Treat the image as having the layout of this database's official image, whatever its name.
     #[arg(long, value_parser = databases())]
-    pub database: Option<String>,
+    database: Option<String>,
     /// Adopt a StatefulSet that is already running, with its data and its configuration.
     #[arg(long, conflicts_with = "remove", group = "driver")]
-    pub adopt: bool,
+    adopt: bool,
     /// Run the pilot as a regular container, for Kubernetes versions without native sidecars.
     #[arg(long)]
-    pub plain_container: bool,
+    plain_container: bool,
     /// The ConfigMap with `policy.yaml`. Default: `STATEFULSET-policy`.
     #[arg(long, value_name = "NAME")]
-    pub policy_configmap: Option<String>,
+    policy_configmap: Option<String>,
     /// The ConfigMap with `driver.yaml`, the database driver's settings. Without it, the pilot assumes the official
     /// image.
     #[arg(long, value_name = "NAME", group = "driver")]
-    pub settings_configmap: Option<String>,
+    settings_configmap: Option<String>,
     /// The Secret with the mesh keys. Default: `STATEFULSET-mesh-keys`.
     #[arg(long, value_name = "NAME")]
-    pub keys_secret: Option<String>,
+    keys_secret: Option<String>,
     /// The Secret with the `username` and `password` that the pilot uses to log in to the database. It is mounted at
     /// `/etc/pilot/credentials`. With --settings-configmap, `driver.yaml` must name that directory.
     #[arg(long, value_name = "NAME")]
-    pub credentials_secret: Option<String>,
+    credentials_secret: Option<String>,
     /// The Secret with the `username` and `password` of the superuser that the pilots create. It is mounted at
     /// `/etc/pilot/superuser`, which `driver.yaml` must name. It needs --settings-configmap, unless the database's
     /// `driver.yaml` is derived from its container.
     #[arg(long, value_name = "NAME", requires = "credentials_secret")]
-    pub superuser_secret: Option<String>,
+    superuser_secret: Option<String>,
     /// The Secret with the database's TLS certificates. For Cassandra, it is mounted at `/etc/pilot/tls/client`, with an
     /// in-memory directory at `/var/run/pilot-tls`, and `driver.yaml` must name both. For OpenSearch and Elasticsearch,
     /// the command prints the `driver.yaml` to use; with --adopt, the pilot needs only the Secret's `ca.crt`. It needs
     /// --adopt or --settings-configmap, unless the database's `driver.yaml` is derived from its container.
     #[arg(long, value_name = "NAME")]
-    pub tls_secret: Option<String>,
+    tls_secret: Option<String>,
     /// The safe defaults.
     #[command(flatten)]
-    pub safeguards: SafeguardFlags,
+    safeguards: SafeguardFlags,
     /// Backups.
     #[command(flatten)]
-    pub backup: BackupFlags,
+    backup: BackupFlags,
     /// The pull policy of the pilot image.
     #[arg(long, value_parser = ["Always", "IfNotPresent", "Never"])]
-    pub image_pull_policy: Option<String>,
+    image_pull_policy: Option<String>,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Form::Yaml, conflicts_with = "diff")]
-    pub output: Form,
+    output: Form,
+    /// Another StatefulSet of the same OpenSearch or Elasticsearch cluster, to adopt as a pool. Repeat it for each. It needs
+    /// --adopt, --all, and --set with the managers' StatefulSet.
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["remove", "component"])]
+    pool: Vec<String>,
+    /// Write a Kustomize component with every change into this directory, and print no manifest. It needs --all.
+    #[arg(long, value_name = "DIR", requires = "all")]
+    #[arg(conflicts_with_all = ["component", "diff", "output", "remove", "statefulset_only", "pool"])]
+    component_dir: Option<PathBuf>,
+    #[command(flatten)]
+    ring: RingFlags,
 }
 
 fn databases() -> PossibleValuesParser {
     PossibleValuesParser::new(database::ALL.iter().map(|profile| profile.name))
 }
 
-/// What a command has to tell: the objects on the standard output, remarks on the standard error.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Told {
-    /// For the standard output.
-    pub out: String,
-    /// For the standard error, one a line.
-    pub remarks: Vec<String>,
-}
-
-/// Tells what came of a command.
-pub(super) fn tell(told: anyhow::Result<Told>) -> Done {
-    let Told { out, remarks } = told?;
-    say(&out)?;
-    remarks.iter().for_each(|remark| eprintln!("pilot: {remark}"));
-    Ok(0)
+/// Where a cluster's document is kept, in the words of [`Kept::word`].
+pub(super) fn kept() -> impl TypedValueParser<Value = Kept> {
+    PossibleValuesParser::new(Kept::ALL.map(Kept::word)).try_map(|word| {
+        Kept::ALL.into_iter().find(|kept| kept.word() == word).ok_or(format!("`{word}` is not a valid value"))
+    })
 }
 
 /// Where the text comes from; the text and what to call it.
@@ -234,7 +234,7 @@ fn objects(objects: &[Map], form: Form) -> Result<String, String> {
 ///
 /// # Errors
 /// When a name is none that Kubernetes takes.
-pub fn rbac(args: RbacArgs) -> Result<Told, String> {
+pub(super) fn rbac(args: RbacArgs) -> Result<Reply, String> {
     let rule = "must consist of lower-case letters, digits and dashes, with no dash at either end";
     let label = bootstrap::names::is_label;
     let mut faults = Vec::new();
@@ -261,21 +261,14 @@ pub fn rbac(args: RbacArgs) -> Result<Told, String> {
         racks: args.racks,
     };
     if let Some(namespace) = subject.namespace.as_ref().filter(|_| args.nodes) {
-        let rights = rbac::cluster_objects(&subject, namespace, &labels);
-        return Ok(Told { out: objects(&rights, args.output)?, remarks: Vec::new() });
+        let rights = rbac::cluster_objects(profile, &subject, namespace, &labels);
+        return Ok(Reply::text(objects(&rights, args.output)?));
     }
-    Ok(Told { out: objects(&rbac::objects_for(profile, &subject, &labels), args.output)?, remarks: Vec::new() })
+    Ok(Reply::text(objects(&rbac::objects(profile, &subject, &labels), args.output)?))
 }
 
-/// All objects of a cluster, from the text of its document.
-///
-/// # Errors
-/// With every fault of the document.
-pub fn render(text: &str, source: &str, document: Option<Kept>, form: Form) -> Result<Told, String> {
-    render_objects(text, source, document, form, false)
-}
-
-fn render_objects(text: &str, source: &str, document: Option<Kept>, form: Form, all: bool) -> Result<Told, String> {
+/// All objects of a cluster, from the text of its resource. `all` adds the Job that creates the mesh key.
+pub(super) fn render(text: &str, source: &str, document: Option<Kept>, form: Form, all: bool) -> Result<Reply, String> {
     let Loaded { cluster, document: object, warnings, omitted, .. } =
         Cluster::load(text, source).map_err(|faults| faults.to_string())?;
     if let Some(objection) = omitted.objection_to_manifests() {
@@ -305,14 +298,14 @@ fn render_objects(text: &str, source: &str, document: Option<Kept>, form: Form, 
             cluster.spec.first_replicas()
         )
     });
-    Ok(Told { out: objects(&rendered, form)?, remarks: warnings.into_iter().chain(shared).collect() })
+    Ok(Reply { remarks: warnings.into_iter().chain(shared).collect(), ..Reply::text(objects(&rendered, form)?) })
 }
 
 /// The kinds of the cluster document and of the pilots' objects, for a Kubernetes, and who may use them.
 ///
 /// # Errors
 /// Where it cannot be written.
-pub fn crd(args: &CrdArgs) -> Result<Told, String> {
+pub(super) fn crd(args: &CrdArgs) -> Result<Reply, String> {
     let all = [cluster::all_definitions(), cluster::roles().to_vec()].concat();
     let out = match args.output {
         Form::Yaml => {
@@ -324,16 +317,16 @@ pub fn crd(args: &CrdArgs) -> Result<Told, String> {
             format!("{list:#}\n")
         }
     };
-    Ok(Told { out, remarks: Vec::new() })
+    Ok(Reply::text(out))
 }
 
-fn check_values(values: ChartValues, source: &str) -> Result<Told, String> {
+fn check_values(values: ChartValues, source: &str) -> Result<Reply, String> {
     let CheckedValues { profile, warnings: mut remarks } = values.check().map_err(|error| error.to_string())?;
     remarks.push(format!("{source} has valid Helm values for {}. `helm template` prints the manifests", profile.title));
-    Ok(Told { out: String::new(), remarks })
+    Ok(Reply { remarks, ..Reply::default() })
 }
 
-pub(super) fn run_render(args: RenderArgs) -> anyhow::Result<Told> {
+pub(super) fn run_render(args: RenderArgs) -> Done {
     match args.file {
         Some(file) => {
             let (text, source) = read(&file)?;
@@ -343,14 +336,14 @@ pub(super) fn run_render(args: RenderArgs) -> anyhow::Result<Told> {
                      manifests, put the values under the `spec` of a cluster resource"
                 )),
                 Some(values) => check_values(values, &source).map_err(Error::msg),
-                None => render_objects(&text, &source, args.document, args.output, args.all).map_err(Error::msg),
+                None => render(&text, &source, args.document, args.output, args.all).map_err(Error::msg),
             }
         }
         None => {
             let profile = args.database.as_deref().and_then(database::named).unwrap_or(database::DEFAULT);
-            let schema = cluster::schema::schema_for(profile);
+            let schema = cluster::schema::schema(profile);
             let text = serde_json::to_string_pretty(&schema)?;
-            Ok(Told { out: format!("{text}\n"), remarks: Vec::new() })
+            Ok(Reply::text(format!("{text}\n")))
         }
     }
 }
@@ -359,51 +352,15 @@ pub(super) fn run_render(args: RenderArgs) -> anyhow::Result<Told> {
 ///
 /// # Errors
 /// With every reason why it cannot be done safely.
-pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Told, String> {
-    inject_with(args, Extras::default(), None, text, source)
-}
-
-/// `extras` and `component_dir` are the flags that [`InjectArgs`] lacks.
-fn inject_with(
-    args: &InjectArgs,
-    mut extras: Extras,
-    component_dir: Option<&Path>,
-    text: &str,
-    source: &str,
-) -> Result<Told, String> {
+pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Reply, String> {
     // Without a look at it, a variable PILOT_IMAGE that is empty would go into the set.
     let image = args.image.as_deref().unwrap_or_default();
     if !args.remove && !bootstrap::names::is_image(image) {
         return Err(format!("--image is `{image}` but must be an image name, such as registry.example/pilot:0.5.0"));
     }
-    let done = if args.remove {
-        remove_file(text, source, args.set.as_deref())
-    } else {
-        extras.profile = args.database.as_deref().and_then(database::named);
-        extras.superuser = args.superuser_secret.clone();
-        extras.backup = args.backup.backup();
-        extras.backup_options = args.backup.options();
-        extras.restore_from = args.backup.restore_from();
-        extras.restore_time = args.backup.restore_time();
-        bootstrap::accessors::set_restore_source(&mut extras, args.backup.restore_source());
-        args.backup.follow.add_to(&mut extras);
-        extras.platform_ids = args.platform_ids;
-        extras.companions = match args.output {
-            _ if args.all => Companions::All,
-            _ if args.statefulset_only || args.component => Companions::None,
-            // A program that passes one object expects one back, and not a List.
-            Form::Json => Companions::Required,
-            // Another argument for a regular container would restart the databases when the pilots are upgraded.
-            Form::Yaml if args.plain_container => Companions::Required,
-            Form::Yaml => Companions::Discovery,
-        };
-        extras.safeguards = Some(Safeguards {
-            allows_plain_backups: args.backup.allows_plain_backups(),
-            adds_objects: args.all || (args.output == Form::Yaml && extras.companions != Companions::None),
-            ..args.safeguards.choices()
-        });
-        inject_file_with(text, source, &options(args), &extras)
-    };
+    let options = options(args);
+    let done =
+        if args.remove { remove_file(text, source, args.set.as_deref()) } else { inject_file(text, source, &options) };
     let done = done.map_err(|faults| faults.to_string())?;
     let mut remarks = done.notes.clone();
     let is_it = |object: &&Map| {
@@ -427,7 +384,7 @@ fn inject_with(
         let own = account.filter(|account| *account != bootstrap::names::account(set));
         let to = own.map(|account| format!(" --service-account {account}")).unwrap_or_default();
         let database = database::of_stateful_set(&serde_json::json!(object()?)).rbac_argument();
-        let all = way_to_all(extras.companions);
+        let all = options.companions.way_to_all();
         let keys = args.keys_secret.clone().unwrap_or_else(|| bootstrap::names::keys(set));
         let policy = args.policy_configmap.clone().unwrap_or_else(|| bootstrap::names::policy(set));
         remarks.push(format!(
@@ -438,10 +395,10 @@ fn inject_with(
             bootstrap::names::make_keys(&keys)
         ));
     }
-    if args.component || component_dir.is_some() {
+    if args.component || args.component_dir.is_some() {
         remarks.push(kustomize::NOTE.to_owned());
     }
-    let out = if let Some(directory) = component_dir {
+    let out = if let Some(directory) = &args.component_dir {
         kustomize::write(&done, directory).map_err(|error| error.to_string())?;
         remarks.push(format!("wrote the component to {}", directory.display()));
         String::new()
@@ -458,37 +415,20 @@ fn inject_with(
             Form::Json => objects(&done.objects, Form::Json)?,
         }
     };
-    Ok(Told { out, remarks })
+    Ok(Reply { remarks, ..Reply::text(out) })
 }
 
-const POOL: &str = "pool";
-
-/// A flag that [`InjectArgs`] has no place for: it is a released type, which cannot grow.
-pub(super) fn pool_flag() -> clap::Arg {
-    clap::Arg::new(POOL).long(POOL).value_name("NAME").action(clap::ArgAction::Append).conflicts_with_all(["remove", "component"]).help(
-        "Another StatefulSet of the same OpenSearch or Elasticsearch cluster, to adopt as a pool. Repeat it for each. \
-         It needs --adopt, --all, and --set with the managers' StatefulSet",
-    )
-}
-
-/// `matches` are those of `pilot`.
-pub(super) fn run_inject(args: &InjectArgs, matches: &clap::ArgMatches) -> Done {
-    let flags = matches.subcommand_matches("inject");
-    let pools = flags.and_then(|inject| inject.get_many::<String>(POOL));
+pub(super) fn run_inject(args: &InjectArgs) -> Done {
     let (text, source) = read(&args.file)?;
     let is_secure = args.safeguards.secure == Some(true);
     if is_secure && (args.adopt || !args.all) {
-        eprintln!("pilot: --secure needs --all, and cannot be used with --adopt: it is for a new cluster");
-        return Ok(USAGE);
+        let error = "--secure needs --all, and cannot be used with --adopt: it is for a new cluster";
+        bail!(WrongUsage(error.to_owned()));
     }
     if !is_secure && let Some(error) = missing_settings(args, &text, &source) {
-        eprintln!("pilot: {error}");
-        return Ok(USAGE);
+        bail!(WrongUsage(error.to_owned()));
     }
-    let mut extras = Extras::default();
-    extras.pools = pools.into_iter().flatten().cloned().collect();
-    extras.ring = flags.and_then(ring::read);
-    tell(inject_with(args, extras, flags.and_then(kustomize::directory), &text, &source).map_err(Error::msg))
+    inject(args, &text, &source).map_err(Error::msg)
 }
 
 /// The usage error for a Secret that no `driver.yaml` would name. It depends on the database, which only the file tells.
@@ -503,13 +443,26 @@ fn missing_settings(args: &InjectArgs, text: &str, source: &str) -> Option<&'sta
     } else {
         return None;
     };
-    let profile = args.database.as_deref().and_then(database::named);
     // The injection reports what is wrong with the file.
-    let is_derived = derives_settings(profile, text, source, &options(args)).ok()?;
+    let is_derived = derives_settings(text, source, &options(args)).ok()?;
     (!is_derived).then_some(error)
 }
 
 fn options(args: &InjectArgs) -> Options {
+    let companions = match args.output {
+        _ if args.all => Companions::All,
+        _ if args.statefulset_only || args.component => Companions::None,
+        // A program that passes one object expects one back, and not a List.
+        Form::Json => Companions::Required,
+        // Another argument for a regular container would restart the databases when the pilots are upgraded.
+        Form::Yaml if args.plain_container => Companions::Required,
+        Form::Yaml => Companions::Discovery,
+    };
+    let safeguards = Safeguards {
+        allows_plain_backups: args.backup.allows_plain_backups(),
+        adds_objects: args.all || (args.output == Form::Yaml && companions != Companions::None),
+        ..args.safeguards.choices()
+    };
     Options {
         image: args.image.clone().unwrap_or_default(),
         pull_policy: args.image_pull_policy.clone(),
@@ -524,20 +477,27 @@ fn options(args: &InjectArgs) -> Options {
         keys: args.keys_secret.clone(),
         credentials: args.credentials_secret.clone(),
         tls: args.tls_secret.clone(),
+        profile: args.database.as_deref().and_then(database::named),
+        superuser: args.superuser_secret.clone(),
+        backup: args.backup.backup(),
+        backup_options: args.backup.options(),
+        restore_from: args.backup.restore_from(),
+        follow: args.backup.follow.archive(),
+        safeguards: Some(safeguards),
+        companions,
+        platform_ids: args.platform_ids,
+        ring: args.ring.section(),
+        pools: args.pool.clone(),
+        ..Options::default()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::{Cli, Command};
-    use clap::Parser;
 
     fn error(flags: &str, text: &str) -> Option<&'static str> {
-        let line = format!("pilot inject -f - --image pilot:1 {flags}");
-        let Command::Inject(args) = Cli::parse_from(line.split(' ')).command else {
-            panic!("`{line}` injects nothing")
-        };
+        let args = InjectArgs::parse_from(format!("inject -f - --image pilot:1 {flags}").split(' '));
         missing_settings(&args, text, "test")
     }
 

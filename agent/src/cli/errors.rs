@@ -1,6 +1,6 @@
 //! `pilot errors`: prints the texts that the pilot's messages withhold.
 
-use super::{Done, say};
+use super::output::{Done, Reply, say};
 use anyhow::Context;
 use clap::Args;
 use driver_core::server_text::Texts;
@@ -30,5 +30,5 @@ pub(super) fn run(args: &ErrorsArgs) -> Done {
         let printable = text.replace(char::is_control, " ");
         say(&format!("{}  {printable}\n", humantime::format_rfc3339_seconds(time)))?;
     }
-    Ok(0)
+    Ok(Reply::default())
 }

@@ -6,12 +6,17 @@
 
 use super::cluster::{KubeArgs, agent, flag, owns};
 use super::objects::{self, items, name_of};
-use super::{Done, request, say};
+use super::operands::{cluster_name, missing};
+use super::output::{Done, Output};
+use super::report::Report;
+use super::request;
+use super::text::quiet;
 use crate::runtime::api;
 use anyhow::{Context, anyhow, bail, ensure};
 use bootstrap::cluster::Quantity;
 use bootstrap::owned::racks::RACK_OF;
 use clap::Args;
+use clap::error::ErrorKind;
 use policies::world::ExpansionStage;
 use protocol::request::{PREFIX, STORAGE_SIZE};
 use serde_json::{Value, json};
@@ -24,22 +29,40 @@ const ATTEMPTS: u32 = 10;
 
 /// Arguments of `pilot expand`.
 #[derive(Debug, Args)]
+#[command(override_usage = "pilot expand [OPTIONS] [CLUSTER] <SIZE>")]
 #[command(after_help = "\
 No pod restarts. Afterwards, set the same size in your manifests. If the command is interrupted, run it again before
 anything else applies them.")]
-pub struct ExpandArgs {
+pub(super) struct ExpandArgs {
     /// The cluster, or the StatefulSet of a pool that has its own storage. Default: the only cluster in the namespace.
-    #[arg(value_name = "CLUSTER", value_parser = name)]
-    pub name: String,
+    cluster: Option<String>,
     /// The new size of each data volume, such as 200Gi.
-    #[arg(value_parser = size)]
-    pub size: Quantity,
+    size: Option<String>,
     /// For a rollback: set the claim template even if the PVCs are larger, which they then stay. A missing StatefulSet is no error.
     #[arg(long, env = "PILOT_EXPAND_ROLLBACK")]
-    pub rollback: bool,
-    /// Where the cluster is.
+    rollback: bool,
     #[command(flatten)]
-    pub kube: KubeArgs,
+    kube: KubeArgs,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
+}
+
+impl ExpandArgs {
+    /// The StatefulSet, if it is named, and the size. A single operand that starts with a digit is the size.
+    pub(super) fn operands(&self) -> Result<(Option<String>, Quantity), clap::Error> {
+        let (set, amount) = match (self.cluster.as_deref(), self.size.as_deref()) {
+            (set, Some(amount)) => (set, amount),
+            (Some(only), None) if only.starts_with(|first: char| first.is_ascii_digit()) => (None, only),
+            (_, None) => return Err(missing("<SIZE>")),
+        };
+        let invalid = |operand: &str, text: &str, error: anyhow::Error| {
+            let message = format!("invalid value '{}' for '{operand}': {error}", quiet(text));
+            clap::Error::raw(ErrorKind::ValueValidation, message)
+        };
+        let set = set.map(|text| name(text).map_err(|error| invalid("<CLUSTER>", text, error))).transpose()?;
+        Ok((set, size(amount).map_err(|error| invalid("<SIZE>", amount, error))?))
+    }
 }
 
 fn name(text: &str) -> anyhow::Result<String> {
@@ -62,26 +85,27 @@ struct Target {
 }
 
 pub(super) async fn run(args: ExpandArgs) -> Done {
+    let (set, size) = args.operands()?;
+    let set = cluster_name(&args.kube, set).await?;
     let (client, default) =
         api::client_of_a_person(args.kube.kubeconfig.as_deref(), args.kube.context.as_deref()).await?;
     let target = Target {
         client,
         namespace: name(&args.kube.namespace.unwrap_or(default))?,
-        name: args.name,
+        name: set,
         is_rollback: args.rollback,
     };
-    let (name, size) = (&target.name, &args.size);
-    target.resize(size).await?;
-    super::report::field("statefulSet", name);
-    super::report::field("size", size.to_string());
+    let name = &target.name;
+    target.resize(&size).await?;
     super::stale_jobs::delete(&target.client, &target.namespace).await?;
     if let Err(why) = target.adopt_racks().await {
         eprintln!("the StatefulSets of other racks or pools, if any, are left for the coordinator to adopt: {why:#}");
     }
-    say(&format!(
+    let text = format!(
         "StatefulSet {name} has the volume size {size}. The coordinator expands the PVCs: watch `kubectl get pvc`, and \
          `pilot why` if they do not grow\n"
-    ))
+    );
+    Report::default().with("statefulSet", name).with("size", size.to_string()).reply(args.output, &text)
 }
 
 impl Target {

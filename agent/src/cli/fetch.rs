@@ -1,19 +1,31 @@
 //! Asks the endpoints of a pilot.
 
-use super::AskArgs;
 use crate::http::gzip;
 use anyhow::{Error, anyhow};
+use clap::Args;
 use driver_core::http1;
 use hyper::body::Bytes;
 use hyper::{Request, StatusCode, Uri};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_json::error::Category;
+use std::time::Duration;
 use tokio::time::timeout;
 
 /// More than a mesh of a thousand has to say.
 pub(super) const LONGEST: usize = 64 * 1024 * 1024;
 const ADVICE: &str = "; point --url or PILOT_URL at a running pilot, or pass `-n NAMESPACE` to use your kubeconfig";
+
+/// Which pilot to ask.
+#[derive(Debug, Clone, Args)]
+pub(super) struct AskArgs {
+    /// The HTTP address of any pilot in the cluster. Not used if the cluster is found through the kubeconfig.
+    #[arg(long, global = true, env = "PILOT_URL", default_value = "http://127.0.0.1:7300")]
+    pub(super) url: String,
+    /// How long to wait for a response.
+    #[arg(long, default_value = "5s", value_parser = humantime::parse_duration)]
+    pub(super) timeout: Duration,
+}
 
 #[derive(Debug, thiserror::Error)]
 enum FetchError {

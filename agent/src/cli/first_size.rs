@@ -2,7 +2,8 @@
 //! [`bootstrap::first_size`]; here it is only carried out.
 
 use super::objects::{change, read, text};
-use super::{Done, say, stuck_pods};
+use super::output::{Done, Reply, say};
+use super::stuck_pods;
 use crate::runtime::api;
 use anyhow::{Context, bail};
 use bootstrap::cluster;
@@ -24,27 +25,27 @@ const PAUSE: Duration = Duration::from_millis(250);
 
 /// `pilot first-size`.
 #[derive(Debug, Args)]
-pub struct FirstSizeArgs {
+pub(super) struct FirstSizeArgs {
     /// The StatefulSet's name.
-    pub set: String,
+    set: String,
     /// The number of members for a new cluster. A reinstalled cluster gets the number it had before.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=1000))]
-    pub members: u32,
+    members: u32,
     /// Also set `spec.members` in the CassandraCluster resource of the same name.
     #[arg(long)]
-    pub document: bool,
+    document: bool,
     /// The number of racks in that resource. The StatefulSet is the first rack and gets its share of the members.
     #[arg(long, value_name = "NUMBER", default_value_t = 1, requires = "document")]
-    pub racks: usize,
+    racks: usize,
     /// Then scale the StatefulSet to zero. The next run without this flag restores its replica count.
     #[arg(long)]
-    pub stopped: bool,
+    stopped: bool,
     /// The StatefulSet's namespace.
     #[arg(short, long, env = "POD_NAMESPACE", value_name = "NAME")]
-    pub namespace: String,
+    namespace: String,
     /// A kubeconfig file. Default: the pod's ServiceAccount.
     #[arg(long, value_name = "FILE")]
-    pub kubeconfig: Option<PathBuf>,
+    kubeconfig: Option<PathBuf>,
 }
 
 pub(super) async fn run(args: FirstSizeArgs) -> Done {
@@ -53,22 +54,22 @@ pub(super) async fn run(args: FirstSizeArgs) -> Done {
     if !args.stopped {
         follow_stopped(&client, namespace, set, false).await?;
     }
-    let given = give_size(&client, namespace, set, args.members, args.racks, args.document).await?;
+    let given = give(&client, namespace, set, args.members, args.racks, args.document).await?;
     if args.stopped {
         follow_stopped(&client, namespace, set, true).await?;
     }
     if std::env::var_os(stuck_pods::VARIABLE).is_some() {
         stuck_pods::repair(&client, namespace, set).await;
     }
-    say(&format!("{given}\n"))
+    Ok(Reply::text(format!("{given}\n")))
 }
 
 /// Scales to zero, or undoes that. If the chart rendered `replicas: 0` instead, Helm would conflict with the field's owner.
-async fn follow_stopped(client: &kube::Client, namespace: &str, set: &str, stopped: bool) -> Done {
+async fn follow_stopped(client: &kube::Client, namespace: &str, set: &str, stopped: bool) -> anyhow::Result<()> {
     let path = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{set}");
     for _ in 0..TRIES {
-        let Some(found) = read(client, &path).await? else { return Ok(0) };
-        let Some((replicas, before)) = stop_or_start(&found, stopped) else { return Ok(0) };
+        let Some(found) = read(client, &path).await? else { return Ok(()) };
+        let Some((replicas, before)) = stop_or_start(&found, stopped) else { return Ok(()) };
         let patch =
             json!({ "metadata": { "annotations": { STOPPED_SIZE: before } }, "spec": { "replicas": replicas } });
         if change(client, &path, "first-size", &found, patch).await? {
@@ -96,17 +97,6 @@ fn stop_or_start(set: &Value, stopped: bool) -> Option<(u64, Option<String>)> {
 /// # Errors
 /// When the set is not there, the API refuses, or others write on the set all the time.
 pub async fn give(
-    client: &kube::Client,
-    namespace: &str,
-    set: &str,
-    members: u32,
-    racks: usize,
-    by_document: bool,
-) -> Result<String, String> {
-    give_size(client, namespace, set, members, racks, by_document).await.map_err(|error| format!("{error:#}"))
-}
-
-async fn give_size(
     client: &kube::Client,
     namespace: &str,
     set: &str,

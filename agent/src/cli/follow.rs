@@ -1,9 +1,11 @@
 //! `pilot follow` and `pilot promote`.
 
 use super::cluster::{Cluster, KubeArgs};
+use super::output::{Done, Output};
+use super::report::Report;
 use super::standby::{self, MoveArgs, SiteHandle};
 use super::text::{bytes, duration, quiet};
-use super::{Done, Output, admission, document, say};
+use super::{admission, question};
 use crate::access::import::ImportStore;
 use anyhow::{Context, Error, anyhow, bail};
 use clap::{Args, Subcommand};
@@ -37,6 +39,9 @@ pub(super) struct Confirmed {
     /// Do not ask for confirmation.
     #[arg(short, long)]
     yes: bool,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
 }
 
 #[derive(Debug, Subcommand)]
@@ -54,7 +59,13 @@ pub(super) enum FollowCommand {
     /// Drop the copy. An import also lets its source take writes again, and removes what it has put there.
     Cancel(Confirmed),
     /// Start a cancelled import again.
-    Retry(Target),
+    Retry {
+        #[command(flatten)]
+        target: Target,
+        /// Output format.
+        #[arg(short, long, value_enum, default_value_t = Output::Text)]
+        output: Output,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -75,6 +86,9 @@ pub(super) struct PromoteArgs {
     yes: bool,
     #[command(flatten)]
     standby: MoveArgs,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text, help_heading = None)]
+    output: Output,
 }
 
 struct Follower {
@@ -206,39 +220,40 @@ fn report_json(import: &Import) -> serde_json::Value {
 
 pub(super) async fn run(command: FollowCommand) -> Done {
     match command {
-        FollowCommand::Start(Confirmed { target, yes }) => {
-            standby::start(SiteHandle::connect(&target.kube, target.cluster.as_deref()).await?, yes).await
+        FollowCommand::Start(Confirmed { target, yes, output }) => {
+            standby::start(SiteHandle::connect(&target.kube, target.cluster.as_deref()).await?, yes, output).await
         }
         FollowCommand::Status { target, output } => {
             if let Some(site) = target.site().await? {
                 return standby::show(&site, output).await;
             }
             let import = Follower::find(&target).await?.import;
-            match output {
-                Output::Json | Output::Yaml => say(&document(&report_json(&import), output)?),
-                Output::Text | Output::Wide => say(&report(&import)),
-            }
+            output.reply(&report_json(&import), || report(&import))
         }
-        FollowCommand::Cancel(Confirmed { target, yes }) => {
+        FollowCommand::Cancel(Confirmed { target, yes, output }) => {
             if let Some(site) = target.site().await?
                 && !site.cancels_import().await?
             {
-                return standby::cancel(site, yes).await;
+                return standby::cancel(site, yes, output).await;
             }
             let mut follower = Follower::find(&target).await?;
             follower.request("cancel", Import::cancel).await?;
             follower.wait(|import| import.step == Step::Cancelled || !import.cancelling).await?;
             if follower.import.copy_left {
-                return say(
+                return Report::of(&follower.cluster).reply(output,
                     "the import is cancelled, and the source is as it was. This cluster is fenced, and drops the copy if it takes \
                      writes again while it has `follow.server`\n",
                 );
             }
-            say("the import is cancelled, and the source is as it was: remove `follow`, or run `pilot follow retry`\n")
+            Report::of(&follower.cluster).reply(
+                output,
+                "the import is cancelled, and the source is as it was: remove `follow`, or run `pilot follow retry`\n",
+            )
         }
-        FollowCommand::Retry(target) => {
-            Follower::find(&target).await?.request("retry", Import::retry).await?;
-            say("the import starts again: see `pilot follow status`\n")
+        FollowCommand::Retry { target, output } => {
+            let mut follower = Follower::find(&target).await?;
+            follower.request("retry", Import::retry).await?;
+            Report::of(&follower.cluster).reply(output, "the import starts again: see `pilot follow status`\n")
         }
     }
 }
@@ -249,8 +264,8 @@ pub(super) async fn promote(args: PromoteArgs) -> Done {
         Some(_) if args.compare_fenced || args.writers_stopped => {
             Err(anyhow!("--compare-fenced and --writers-stopped are for an import: remove them"))
         }
-        Some(site) if args.abort => standby::abort(site, kube, &args.standby).await,
-        Some(site) => standby::promote(site, kube, &args.standby, args.yes).await,
+        Some(site) if args.abort => standby::abort(site, kube, &args.standby, args.output).await,
+        Some(site) => standby::promote(site, kube, &args.standby, args.yes, args.output).await,
         None if args.standby.is_given() => {
             Err(anyhow!("this cluster is no standby: run the command against the one with `follow.archive`"))
         }
@@ -260,21 +275,22 @@ pub(super) async fn promote(args: PromoteArgs) -> Done {
 
 async fn cut_over(args: PromoteArgs) -> Done {
     let mut follower = Follower::find(&args.target).await?;
+    let output = args.output;
     let is_called_off = |import: &Import| import.approval.is_none() && import.unfence.is_empty();
     if args.abort {
         follower.request("abort", Import::abort).await?;
         follower.wait(is_called_off).await?;
-        return say("no cut-over is under way, and the source is not fenced\n");
+        return Report::of(&follower.cluster).reply(output, "no cut-over is under way, and the source is not fenced\n");
     }
     // A complete import may be the predecessor of the one that the user means.
     if follower.import.approval.is_none() || follower.import.step == Step::Done {
         let approval = Approval { compare_fenced: args.compare_fenced, writers_stopped: args.writers_stopped };
-        say(&report(&follower.import))?;
+        output.progress(&report(&follower.import))?;
         if follower.import.step == Step::Ready {
             let admitted = admission::require(&follower.cluster, Activity::CutOver).await;
             admitted.map_err(|error| anyhow!("cannot promote the import of {}: {error}", follower.cluster.name))?;
             if !args.yes {
-                confirm(&follower, approval).await?;
+                confirm(&follower, approval, output).await?;
             }
         }
         let shown = follower.import.clone();
@@ -289,18 +305,21 @@ async fn cut_over(args: PromoteArgs) -> Done {
     if follower.import.step.is_open() {
         if !follower.import.left_out.is_empty() {
             let lines: Vec<String> = follower.import.left_out.iter().map(|object| quiet(object)).collect();
-            say(&format!("{LEFT_OUT}\n  {}\n", lines.join("\n  ")))?;
+            output.progress(&format!("{LEFT_OUT}\n  {}\n", lines.join("\n  ")))?;
         }
-        return say(&format!(
-            "the data is proven equal, and {} is open: point your applications to it\n",
-            follower.cluster.name
-        ));
+        return Report::of(&follower.cluster).reply(
+            output,
+            &format!(
+                "the data is proven equal, and {} is open: point your applications to it\n",
+                follower.cluster.name
+            ),
+        );
     }
     let why = follower.import.setback.as_deref().unwrap_or("the import was cancelled");
     bail!(quiet(&format!("the cut-over is called off, and the source is not fenced: {why}")))
 }
 
-async fn confirm(follower: &Follower, approval: Approval) -> anyhow::Result<()> {
+async fn confirm(follower: &Follower, approval: Approval, output: Output) -> anyhow::Result<()> {
     let effect = match approval.writers_stopped {
         true => "The source is not fenced: anything that is written to it from now on may be lost.",
         false => "The source will stop taking writes, for good.",
@@ -310,6 +329,6 @@ async fn confirm(follower: &Follower, approval: Approval) -> anyhow::Result<()> 
         true => "all rows are compared again",
         false => "all data is copied and compared",
     };
-    say(&format!("\n{effect} This cluster opens once {wait}.\n"))?;
-    super::replace::confirm(&follower.cluster.name).await
+    output.progress(&format!("\n{effect} This cluster opens once {wait}.\n"))?;
+    question::type_name(&follower.cluster.name, output).await
 }

@@ -3,7 +3,7 @@
 //! The pilot's image holds nothing but the pilot: no shell, no `cp`. So the init container that hands the binary over
 //! runs the binary itself.
 
-use super::{Done, say};
+use super::output::{Done, Reply};
 use anyhow::{Context, anyhow};
 use std::path::{Path, PathBuf};
 
@@ -24,7 +24,7 @@ pub(super) fn run(folder: &Path) -> Done {
     copied.map_err(|error| {
         anyhow!("cannot copy {} to {}: {error}; choose a writable directory", own.display(), target.display())
     })?;
-    say(&format!("{} {} is ready\n", target.display(), env!("CARGO_PKG_VERSION")))
+    Ok(Reply::text(format!("{} {} is ready\n", target.display(), env!("CARGO_PKG_VERSION"))))
 }
 
 #[cfg(test)]
@@ -35,9 +35,9 @@ mod tests {
     #[test]
     fn the_installed_file_is_this_program_and_can_be_run_by_anybody_it_could_be_before() {
         let folder = tempfile::tempdir().unwrap();
-        assert_eq!(run(folder.path()).unwrap(), 0);
+        assert_eq!(run(folder.path()).unwrap().code, 0);
         // Again, as when an init container is run anew.
-        assert_eq!(run(folder.path()).unwrap(), 0);
+        assert_eq!(run(folder.path()).unwrap().code, 0);
         let own = std::env::current_exe().unwrap();
         let installed = folder.path().join(NAME);
         assert_eq!(std::fs::metadata(&installed).unwrap().len(), std::fs::metadata(&own).unwrap().len());

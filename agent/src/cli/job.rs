@@ -1,13 +1,16 @@
 //! `pilot job`: lists, starts and cancels repairs, cleanups, SSTable upgrades and rebuilds.
 
 use super::cluster::{Cluster, KubeArgs};
+use super::operands::missing;
+use super::output::{Done, Output};
 use super::paint::Paint;
 use super::request::RequestArgs;
 use super::table::{self, Cell};
 use super::text::quiet;
-use super::{Done, Output, document, say};
 use anyhow::{Context, Error, anyhow, bail};
-use clap::Subcommand;
+use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
+use clap::error::ErrorKind;
+use clap::{Arg, Args, Command, Subcommand};
 use policies::job::{JOB_FAILING, cleanup, outcome};
 use policies::plan::condition::{PAUSED, REBUILD_NEEDED, REPAIR_AFTER_REBUILD, REPAIR_DELEGATED, REPAIR_OVERDUE};
 use policies::policy::schedule::rfc3339;
@@ -20,11 +23,12 @@ use protocol::record::{ClusterState, Condition};
 use protocol::request::{JOBS, JobRequest, parse_scope};
 use serde::Serialize;
 use std::collections::BTreeMap;
+use std::ffi::OsStr;
 use std::time::SystemTime;
 
 /// The subcommands of `pilot job`.
 #[derive(Debug, Subcommand)]
-pub enum JobCommand {
+pub(super) enum JobCommand {
     /// Show the last job of each kind. `-o wide` adds the last successful repair of each table.
     List {
         /// The cluster's name. Optional if the namespace has only one.
@@ -37,32 +41,91 @@ pub enum JobCommand {
         output: Output,
     },
     /// Start a job. It runs on one member at a time, and `pilot status` shows its progress.
+    #[command(override_usage = "pilot job start [OPTIONS] [CLUSTER] <KIND>")]
     Start {
-        /// The job.
-        #[arg(value_parser = kinds())]
-        kind: String,
-        /// Which cluster.
         #[command(flatten)]
-        request: RequestArgs,
+        target: JobTarget,
         /// Repair only this keyspace or table, or rebuild only this keyspace.
         #[arg(long, value_name = "KEYSPACE[.TABLE]", value_parser = parse_scope)]
         only: Option<String>,
         /// The datacenter that a rebuild streams from.
-        #[arg(long, value_name = "DATACENTER", required_if_eq("kind", REBUILD))]
+        #[arg(long, value_name = "DATACENTER")]
         from: Option<String>,
         /// Do not wait for a maintenance window. This also releases a job that is already waiting for one.
         #[arg(long)]
         now: bool,
+        /// Output format.
+        #[arg(short, long, value_enum, default_value_t = Output::Text)]
+        output: Output,
     },
     /// Cancel a job. A cancelled cleanup resumes if a decommission or replacement needs it.
+    #[command(override_usage = "pilot job cancel [OPTIONS] [CLUSTER] <KIND>")]
     Cancel {
-        /// The job.
-        #[arg(value_parser = kinds())]
-        kind: String,
-        /// Which cluster.
         #[command(flatten)]
-        request: RequestArgs,
+        target: JobTarget,
+        /// Output format.
+        #[arg(short, long, value_enum, default_value_t = Output::Text)]
+        output: Output,
     },
+}
+
+impl JobCommand {
+    pub(super) fn resolve(&mut self) -> Result<(), clap::Error> {
+        match self {
+            Self::List { .. } => Ok(()),
+            Self::Cancel { target, .. } => target.resolve(),
+            Self::Start { target, from, .. } => {
+                target.resolve()?;
+                if target.kind == REBUILD && from.is_none() {
+                    return Err(missing("--from <DATACENTER>"));
+                }
+                Ok(())
+            }
+        }
+    }
+}
+
+/// The kind of job and its cluster, in either order.
+#[derive(Debug, Args)]
+pub(super) struct JobTarget {
+    /// The job.
+    #[arg(value_parser = KindOrCluster)]
+    kind: String,
+    #[command(flatten)]
+    request: RequestArgs,
+}
+
+impl JobTarget {
+    /// If both operands are kinds, the second is the cluster.
+    fn resolve(&mut self) -> Result<(), clap::Error> {
+        let is_kind = |word: &str| kinds().any(|kind| kind == word);
+        if is_kind(&self.kind) {
+            return Ok(());
+        }
+        let Some(second) = self.request.cluster.as_mut().filter(|second| is_kind(second)) else {
+            let kinds = Vec::from_iter(kinds()).join(", ");
+            let message = format!("invalid value '{}' for '<KIND>'\n  [possible values: {kinds}]", quiet(&self.kind));
+            return Err(clap::Error::raw(ErrorKind::InvalidValue, message));
+        };
+        std::mem::swap(&mut self.kind, second);
+        Ok(())
+    }
+}
+
+/// Accepts any word, but offers the kinds in the help and in completions.
+#[derive(Clone)]
+struct KindOrCluster;
+
+impl TypedValueParser for KindOrCluster {
+    type Value = String;
+
+    fn parse_ref(&self, command: &Command, arg: Option<&Arg>, value: &OsStr) -> Result<String, clap::Error> {
+        StringValueParser::new().parse_ref(command, arg, value)
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        Some(Box::new(kinds().map(PossibleValue::new)))
+    }
 }
 
 #[derive(Serialize)]
@@ -102,26 +165,23 @@ struct Listed {
 pub(super) async fn run(command: JobCommand) -> Done {
     let id = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
     match command {
-        JobCommand::Start { kind, request, only, from, now } => {
-            send(&request, &kind, JobRequest { id, cancel: false, now, scope: only }, from).await
+        JobCommand::Start { target, only, from, now, output } => {
+            send(&target, JobRequest { id, cancel: false, now, scope: only }, from, output).await
         }
-        JobCommand::Cancel { kind, request } => {
-            send(&request, &kind, JobRequest { id, cancel: true, ..JobRequest::default() }, None).await
+        JobCommand::Cancel { target, output } => {
+            send(&target, JobRequest { id, cancel: true, ..JobRequest::default() }, None, output).await
         }
         JobCommand::List { cluster, kube, output } => {
             let cluster = Cluster::connect(&kube, cluster.as_deref()).await?;
             let record =
                 cluster.record().await?.with_context(|| format!("cluster {} is not initialized yet", cluster.name))?;
-            match output {
-                Output::Text | Output::Wide => say(&render(&listing(&record), output == Output::Wide)),
-                Output::Json | Output::Yaml => say(&document(&listing(&record), output)?),
-            }
+            output.reply(&listing(&record), || render(&listing(&record), output == Output::Wide))
         }
     }
 }
 
-pub(super) fn kinds() -> Vec<&'static str> {
-    JOBS.into_iter().map(|(name, _)| name).chain([REBUILD]).collect()
+fn kinds() -> impl Iterator<Item = &'static str> {
+    JOBS.into_iter().map(|(name, _)| name).chain([REBUILD])
 }
 
 /// The value of the request annotation.
@@ -139,16 +199,21 @@ fn annotation(kind: &str, request: JobRequest, from: Option<String>) -> anyhow::
     Ok(value)
 }
 
-async fn send(args: &RequestArgs, kind: &str, request: JobRequest, from: Option<String>) -> Done {
+async fn send(target: &JobTarget, request: JobRequest, from: Option<String>, output: Output) -> Done {
+    let kind = target.kind.as_str();
     let cancel = request.cancel;
     let value = annotation(kind, request, from)?;
+    let requests = target.request.connect().await?;
     let is_handled = |record: &ClusterState| outcome(&record.jobs, kind, &value).is_some();
-    let Some(record) = args.send(kind, Some(&value), is_handled).await? else { return say("requested\n") };
-    match outcome(&record.jobs, kind, &value).and_then(Result::err) {
-        Some(why) => Err(anyhow!(quiet(&why))),
-        None if cancel => say(&format!("{kind} cancelled\n")),
-        None => say(&format!("{kind} accepted: `pilot status` shows its progress, or what it waits for\n")),
-    }
+    let Some(record) = requests.send(kind, Some(&value), is_handled).await? else {
+        return requests.report().reply(output, "requested\n");
+    };
+    let text = match outcome(&record.jobs, kind, &value).and_then(Result::err) {
+        Some(why) => bail!(quiet(&why)),
+        None if cancel => format!("{kind} cancelled\n"),
+        None => format!("{kind} accepted: `pilot status` shows its progress, or what it waits for\n"),
+    };
+    requests.report().reply(output, &text)
 }
 
 fn listing(record: &ClusterState) -> Listing<'_> {

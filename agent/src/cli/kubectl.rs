@@ -1,7 +1,7 @@
 //! Reaches into a pod through `kubectl`.
 
 use super::cluster::KubeArgs;
-use super::{AskArgs, fetch};
+use super::fetch::{self, AskArgs};
 use anyhow::{Context, bail};
 use std::net::SocketAddr;
 use std::process::{Output, Stdio};

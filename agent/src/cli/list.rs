@@ -1,12 +1,12 @@
 //! `pilot list`.
 
 use super::cluster::{Cluster, KubeArgs};
+use super::output::{Done, Output, Reply, document};
 use super::paint::{Paint, Tone};
 use super::source::Source;
-use super::state::StateDocument;
+use super::state::PilotState;
 use super::table::{self, Cell};
 use super::text::{quiet, since_unix};
-use super::{Done, Output, document, say};
 use crate::http::summary::{Level, Summary};
 use clap::Args;
 use futures_util::{StreamExt, stream};
@@ -54,16 +54,16 @@ pub(super) async fn run(args: ListArgs) -> Done {
     let rows: Vec<Row> =
         stream::iter(&clusters).map(|cluster| row(cluster, args.timeout)).buffered(PARALLEL).collect().await;
     match args.output {
-        Output::Json | Output::Yaml => say(&document(&rows, args.output)?),
+        Output::Json | Output::Yaml => Ok(Reply::text(document(&rows, args.output)?)),
         Output::Text | Output::Wide if rows.is_empty() => {
             eprintln!("No cluster found. Choose a namespace with -n, or all with -A.");
-            Ok(0)
+            Ok(Reply::default())
         }
         Output::Text | Output::Wide => {
             let heading = ["NAMESPACE", "NAME", "DATABASE", "HEALTH", "READY", "PRIMARY", "LAST BACKUP", "SUMMARY"];
             let columns = if args.output == Output::Wide { heading.len() } else { heading.len() - 1 };
             let cells: Vec<Vec<Cell>> = rows.iter().map(|row| cells(row)[..columns].to_vec()).collect();
-            say(&table::render(Paint::for_stdout(), &heading[..columns], &cells))
+            Ok(Reply::text(table::render(Paint::for_stdout(), &heading[..columns], &cells)))
         }
     }
 }
@@ -81,7 +81,7 @@ async fn row(cluster: &Cluster, timeout: Duration) -> Row {
     if row.members == 0 {
         return Row { health: "stopped", ..row };
     }
-    let read = async { Source::best(cluster, timeout).await?.get::<StateDocument>("/state").await };
+    let read = async { Source::best(cluster, timeout).await?.get::<PilotState>("/state").await };
     let state = match read.await {
         Ok(state) => state,
         Err(error) => return Row { health: "unknown", summary: format!("{error:#}"), ..row },
@@ -103,7 +103,7 @@ async fn row(cluster: &Cluster, timeout: Duration) -> Row {
 }
 
 /// The last report of an unreachable pilot says nothing about the present.
-pub(super) fn primary(state: &StateDocument) -> Option<&PilotName> {
+pub(super) fn primary(state: &PilotState) -> Option<&PilotName> {
     let reachable = state.document.members.iter().filter(|member| member.liveness == Liveness::Live);
     let reports = reachable.filter_map(|member| state.admin.get_key_value(&member.name));
     let claims = reports.filter(|(_, report)| report.role == Some(MemberRole::Primary));

@@ -99,7 +99,7 @@ impl Drop for Stream {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::AskArgs;
+    use crate::cli::fetch::AskArgs;
     use crate::http::sample::{decisions, state};
     use crate::http::{Board, Handle, Health, MOST_WATCHERS, serve};
     use std::net::SocketAddr;

@@ -1,7 +1,7 @@
 //! Parses the manual's `pilot` command lines, without running them.
 
-use super::dispatch::Invocation;
-use crate::driver::registry;
+use super::command::Command;
+use super::{container, grammar};
 use clap::error::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -38,10 +38,9 @@ fn words(line: &str) -> Vec<String> {
 }
 
 fn parse(line: &str) -> Result<(), clap::Error> {
-    let command = super::container::add_commands(super::command(), registry::ALL);
-    let line = super::grammar::Line::read(&command, words(line).into_iter().map(Into::into).collect());
-    let matches = command.try_get_matches_from(line.words)?;
-    Invocation::parse(&matches)?;
+    if let Command::Task(words) = grammar::parse(words(line))? {
+        container::find(words[0].to_str().unwrap()).unwrap().definition().try_get_matches_from(words)?;
+    }
     Ok(())
 }
 

@@ -1,25 +1,24 @@
 //! `pilot old-data`: lists and removes the data that was moved aside on the members' volumes.
 
-use super::cluster::KubeArgs;
+use super::cluster::{Cluster, KubeArgs};
+use super::fetch::{self, AskArgs};
 use super::live_state::LiveState;
+use super::output::{Done, Output};
 use super::paint::Paint;
-use super::request::RequestArgs;
+use super::report::Report;
+use super::request::Requests;
 use super::source::Source;
-use super::state::StateDocument;
+use super::state::PilotState;
 use super::table::{self, Cell};
 use super::text::{bytes, quiet};
-use super::{AskArgs, Done, Output, document, fetch, say};
 use crate::http::summary::{overview, protection};
 use anyhow::bail;
-use clap::{Args, Command, Subcommand};
+use clap::{Args, Subcommand};
 use policies::policy::schedule::rfc3339;
 use protocol::id::PilotName;
 use protocol::restore::old_data::{KEPT, OldDataReport, REQUEST};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
-
-/// The name of the command.
-pub(super) const NAME: &str = "old-data";
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 const POLL_EVERY: Duration = Duration::from_millis(500);
@@ -46,6 +45,9 @@ pub(super) enum OldDataCommand {
         /// Confirm the deletion. Old data may hold writes that neither the cluster nor a backup has.
         #[arg(long)]
         yes: bool,
+        /// Output format.
+        #[arg(short, long, value_enum, default_value_t = Output::Text)]
+        output: Output,
     },
 }
 
@@ -57,7 +59,7 @@ pub(super) struct OldDataTarget {
     #[command(flatten)]
     kube: KubeArgs,
     /// Read the sizes from the pilot at this HTTP address, and not through the API server.
-    #[arg(long)]
+    #[arg(long, global = true)]
     url: Option<String>,
 }
 
@@ -70,28 +72,17 @@ impl OldDataTarget {
     }
 }
 
-pub(super) fn command() -> Command {
-    OldDataCommand::augment_subcommands(Command::new(NAME))
-        .about("List or remove the data that restores, recoveries and joins have moved aside on the volumes")
-        .long_about(None)
-        .subcommand_required(true)
-        .arg_required_else_help(true)
-}
-
 pub(super) async fn run(command: OldDataCommand) -> Done {
     match command {
         OldDataCommand::List { target, output } => {
             let reports = reports(&target.connect().await?.get("/state").await?);
-            match output {
-                Output::Json | Output::Yaml => say(&document(&reports, output)?),
-                Output::Text | Output::Wide => say(&render(&reports)),
-            }
+            output.reply(&reports, || render(&reports))
         }
-        OldDataCommand::Remove { target, yes } => remove(target, yes).await,
+        OldDataCommand::Remove { target, yes, output } => remove(target, yes, output).await,
     }
 }
 
-fn reports(state: &StateDocument) -> Reports {
+fn reports(state: &PilotState) -> Reports {
     let members = state.writes.members.iter();
     members.filter_map(|(name, health)| Some((name.clone(), health.old_data.clone()?))).collect()
 }
@@ -109,21 +100,25 @@ fn render(reports: &Reports) -> String {
     table::render(Paint::for_stdout(), &["NAME", "SIZE", "OLDEST", "NEWEST", "ERROR"], &rows)
 }
 
-async fn remove(target: OldDataTarget, is_confirmed: bool) -> Done {
+async fn remove(target: OldDataTarget, is_confirmed: bool, output: Output) -> Done {
     let source = target.connect().await?;
     let listed = reports(&source.get("/state").await?);
-    let printed = say(&render(&listed))?;
-    let Some(until) = listed.values().map(|data| data.newest).max() else { return Ok(printed) };
+    let Some(until) = listed.values().map(|data| data.newest).max() else {
+        return source.cluster().map(Report::of).unwrap_or_default().reply(output, &render(&listed));
+    };
+    output.progress(&render(&listed))?;
     if !is_confirmed {
         bail!("this data may hold writes that neither the cluster nor a backup has: to delete it, add --yes");
     }
-    let request = RequestArgs { cluster: target.cluster, kube: target.kube, timeout: Duration::ZERO };
-    request.send(REQUEST, Some(&rfc3339(until)), |_| true).await?;
+    let cluster = Cluster::connect(&target.kube, target.cluster.as_deref()).await?;
+    let requests = Requests { cluster, timeout: Duration::ZERO };
+    requests.send(REQUEST, Some(&rfc3339(until)), |_| true).await?;
     let result = follow(&source, &listed, until).await;
     // A request that was refused must not take effect later.
-    request.send(REQUEST, None, |_| true).await?;
+    requests.send(REQUEST, None, |_| true).await?;
     result?;
-    say(&format!("removed {}\n", bytes(listed.values().map(|data| data.bytes).fold(0, u64::saturating_add))))
+    let removed = listed.values().map(|data| data.bytes).fold(0, u64::saturating_add);
+    requests.report().reply(output, &format!("removed {}\n", bytes(removed)))
 }
 
 /// Waits until each listed member reports no copy from `until` or before.
@@ -132,7 +127,7 @@ async fn follow(source: &Source, listed: &Reports, until: u64) -> anyhow::Result
     let mut shown = None;
     let mut live = LiveState::default();
     loop {
-        let state: StateDocument = fetch::read(&live.of(source).await?)?;
+        let state: PilotState = fetch::read(&live.of(source).await?)?;
         let left = reports(&state);
         let is_done = |name: &PilotName| {
             state.writes.members.contains_key(name) && left.get(name).is_none_or(|data| data.oldest > until)
@@ -155,7 +150,7 @@ async fn follow(source: &Source, listed: &Reports, until: u64) -> anyhow::Result
     }
 }
 
-fn obstacle(state: &StateDocument, left: &Reports) -> String {
+fn obstacle(state: &PilotState, left: &Reports) -> String {
     let mut notices = overview(&state.document).into_iter().flat_map(|overview| &overview.notices);
     if let Some(notice) = notices.find(|notice| notice.message.starts_with(KEPT)) {
         return notice.message.clone();

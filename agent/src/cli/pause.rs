@@ -2,8 +2,8 @@
 
 use super::cluster::Cluster;
 use super::objects;
+use super::output::{Done, Output};
 use super::request::RequestArgs;
-use super::{Done, say};
 use anyhow::anyhow;
 use clap::Args;
 use policies::plan::condition::PAUSED;
@@ -12,13 +12,25 @@ use protocol::request::{self, MAX_BYTES, OMITTED, PAUSE, PREFIX};
 
 /// Arguments of `pilot pause`.
 #[derive(Debug, Args)]
-pub struct PauseArgs {
-    /// Which cluster.
+pub(super) struct PauseArgs {
     #[command(flatten)]
-    pub request: RequestArgs,
+    request: RequestArgs,
     /// A note for others, shown in the `Paused` condition.
     #[arg(long, default_value = "none given", value_parser = reason)]
-    pub reason: String,
+    reason: String,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
+}
+
+/// Arguments of `pilot resume`.
+#[derive(Debug, Args)]
+pub(super) struct ResumeArgs {
+    #[command(flatten)]
+    request: RequestArgs,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
 }
 
 fn reason(text: &str) -> anyhow::Result<String> {
@@ -30,8 +42,7 @@ fn reason(text: &str) -> anyhow::Result<String> {
 }
 
 /// The annotation that takes a user's pause. It fails while omitted values hold the cluster, which only other values end.
-async fn annotation(args: &RequestArgs) -> anyhow::Result<&'static str> {
-    let cluster = Cluster::connect(&args.kube, args.cluster.as_deref()).await?;
+async fn annotation(cluster: &Cluster) -> anyhow::Result<&'static str> {
     let path = format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", cluster.namespace, cluster.name);
     let set = objects::read(&cluster.client, &path).await?.unwrap_or_default();
     let value_of = |name: &str| set["metadata"]["annotations"][format!("{PREFIX}{name}")].as_str();
@@ -45,21 +56,23 @@ async fn annotation(args: &RequestArgs) -> anyhow::Result<&'static str> {
 }
 
 pub(super) async fn pause(args: PauseArgs) -> Done {
-    let name = annotation(&args.request).await?;
-    let confirmed =
-        args.request.send(name, Some(&args.reason), |record| record.condition(PAUSED.name).is_some()).await?;
-    match confirmed.map(|record| record.intent) {
-        None => say("pause requested\n"),
-        Some(None) => say("paused: no operation or job runs until `pilot resume`\n"),
-        Some(Some(intent)) => say(&format!(
+    let requests = args.request.connect().await?;
+    let name = annotation(&requests.cluster).await?;
+    let confirmed = requests.send(name, Some(&args.reason), |record| record.condition(PAUSED.name).is_some()).await?;
+    let text = match confirmed.map(|record| record.intent) {
+        None => "pause requested\n".to_owned(),
+        Some(None) => "paused: no operation or job runs until `pilot resume`\n".to_owned(),
+        Some(Some(intent)) => format!(
             "paused: operation {} stays open until `pilot resume`. A step that has begun, such as streaming, continues\n",
             intent.operation
-        )),
-    }
+        ),
+    };
+    requests.report().reply(args.output, &text)
 }
 
-pub(super) async fn resume(args: RequestArgs) -> Done {
-    let name = annotation(&args).await?;
-    let confirmed = args.send(name, None, |record| record.condition(PAUSED.name).is_none()).await?;
-    say(if confirmed.is_some() { "resumed\n" } else { "resume requested\n" })
+pub(super) async fn resume(args: ResumeArgs) -> Done {
+    let requests = args.request.connect().await?;
+    let name = annotation(&requests.cluster).await?;
+    let confirmed = requests.send(name, None, |record| record.condition(PAUSED.name).is_none()).await?;
+    requests.report().reply(args.output, if confirmed.is_some() { "resumed\n" } else { "resume requested\n" })
 }

@@ -1,8 +1,9 @@
 //! `pilot logs`: the members' logs in the order of their timestamps.
 
-use super::Done;
 use super::cluster::{self, Cluster, KubeArgs};
 use super::objects::{self, name_of};
+use super::operands::narrow_to_member;
+use super::output::{Done, Reply};
 use anyhow::{anyhow, ensure};
 use clap::{Args, ValueEnum};
 use futures_util::future::join_all;
@@ -33,6 +34,9 @@ enum Format {
 pub(super) struct LogsArgs {
     /// The cluster, or one of its pods. Default: the only cluster in the namespace.
     cluster: Option<String>,
+    /// The member, if the first operand is its cluster.
+    #[arg(hide = true)]
+    member: Option<String>,
     #[command(flatten)]
     kube: KubeArgs,
     /// Show only this container. Default: both.
@@ -86,7 +90,8 @@ impl Cursor {
 /// By pod and container.
 type Cursors = BTreeMap<(String, String), Cursor>;
 
-pub(super) async fn run(args: LogsArgs) -> Done {
+pub(super) async fn run(mut args: LogsArgs) -> Done {
+    narrow_to_member(&mut args.kube, args.cluster.as_mut(), args.member.as_deref()).await?;
     let cluster = Cluster::connect(&args.kube, args.cluster.as_deref()).await?;
     let mut cursors = Cursors::new();
     loop {
@@ -96,13 +101,13 @@ pub(super) async fn run(args: LogsArgs) -> Done {
         lines.sort_by_key(|(time, _)| *time);
         for (_, line) in lines {
             if writeln!(std::io::stdout(), "{line}").is_err() {
-                return Ok(0);
+                return Ok(Reply::default());
             }
         }
         if !args.follow {
             let has_any = cursors.values().any(|cursor| !cursor.has_failed);
             ensure!(has_any, "no log could be read: check that the pods are running");
-            return Ok(0);
+            return Ok(Reply::default());
         }
         tokio::time::sleep(POLL_EVERY).await;
     }

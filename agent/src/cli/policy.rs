@@ -3,13 +3,15 @@
 mod last_hour;
 mod recording;
 mod replay;
-pub(super) mod test;
+mod test;
 
+use super::cluster::KubeArgs;
+use super::output::{Done, FAILED, Output, Reply, document, say};
 use super::paint::{Paint, Tone};
 use super::table::{self, Cell};
-use super::{Done, FAILED, Output, PolicyCommand, document, say};
 use anyhow::{Context, bail};
 use bootstrap::resource::check::intent::policy_warnings;
+use clap::Subcommand;
 use policies::decide::Limits;
 use policies::policy::automation::rule::ScaleRule;
 use policies::policy::automation::short_forms::{scale_rules, written_rules};
@@ -19,11 +21,62 @@ use policies::policy::setting::{Applies, Value};
 use policies::policy::{Change, Explained, Policy, Preset, automation};
 use serde_json::json;
 
-pub(super) fn run(command: PolicyCommand, matches: &clap::ArgMatches) -> Done {
+/// `pilot policy`. A FILE may be `-` for the standard input, or `preset:cautious`, `preset:balanced`, `preset:swift`.
+#[derive(Debug, Subcommand)]
+pub(super) enum PolicyCommand {
+    /// Report every error in each file. Exits with 1 if there are any.
+    Check {
+        /// Policy files. `-` reads standard input; `preset:cautious`, `preset:balanced` and `preset:swift` name the
+        /// presets.
+        #[arg(required = true)]
+        files: Vec<String>,
+        /// Output format.
+        #[arg(short, long, value_enum, default_value_t = Output::Text)]
+        output: Output,
+    },
+    /// Show the effective value of every setting, or describe one setting.
+    Explain {
+        /// A policy file, `-` or `preset:NAME`.
+        file: String,
+        /// A setting to describe, such as `election.lease`.
+        setting: Option<String>,
+        /// Output format.
+        #[arg(short, long, value_enum, default_value_t = Output::Text)]
+        output: Output,
+    },
+    /// Show which rules of a policy would have fired in a running cluster's last hour, or in a recording, and when.
+    Test {
+        /// A policy file or `-`.
+        file: String,
+        /// A cluster, or a file with a saved `/state` or a recording of `/state/watch` or `pilot status --watch -o json`. `-` reads
+        /// standard input. Default: the only cluster in the namespace.
+        #[arg(value_name = "CLUSTER|RECORDING")]
+        states: Option<String>,
+        /// Output format.
+        #[arg(short, long, value_enum, default_value_t = Output::Text)]
+        output: Output,
+        #[command(flatten)]
+        kube: KubeArgs,
+    },
+    /// Show which settings differ between two policies.
+    Diff {
+        /// The current policy: a file, `-` or `preset:NAME`.
+        from: String,
+        /// The new policy: a file, `-` or `preset:NAME`.
+        to: String,
+        /// Output format.
+        #[arg(short, long, value_enum, default_value_t = Output::Text)]
+        output: Output,
+    },
+}
+
+pub(super) fn run(command: PolicyCommand) -> Done {
     match command {
         PolicyCommand::Check { files, output } => check(&files, output),
         PolicyCommand::Explain { file, setting, output } => explain(&file, setting.as_deref(), output),
-        PolicyCommand::Test { file, states, output } => test::run(&valid(&file)?, &states, output, matches),
+        PolicyCommand::Test { file, states, output, kube } => {
+            test::run(&valid(&file)?, states.as_deref(), &kube, output)
+        }
         PolicyCommand::Diff { from, to, output } => diff(&from, &to, output),
     }
 }
@@ -86,7 +139,7 @@ fn check(files: &[String], output: Output) -> Done {
             eprintln!("warning: {file}: {warning}");
         }
     }
-    Ok(code)
+    Ok(Reply::exit(code))
 }
 
 fn explain(file: &str, setting: Option<&str>, output: Output) -> Done {
@@ -96,10 +149,7 @@ fn explain(file: &str, setting: Option<&str>, output: Output) -> Done {
         let wanted = setting.trim_start_matches("spec.");
         let mut exclusions = json_settings(&policy).into_iter();
         if let Some((path, value)) = exclusions.find(|(path, _)| path.trim_start_matches("spec.") == wanted) {
-            return match output {
-                Output::Json | Output::Yaml => say(&document(&[json!({ "path": path, "value": value })], output)?),
-                Output::Text | Output::Wide => say(&format!("{path}: {value}\n")),
-            };
+            return output.reply(&[json!({ "path": path, "value": value })], || format!("{path}: {value}\n"));
         }
         explained.retain(|e| e.path.trim_start_matches("spec.") == wanted);
         if explained.is_empty() {
@@ -107,14 +157,14 @@ fn explain(file: &str, setting: Option<&str>, output: Output) -> Done {
         }
     }
     match output {
-        Output::Json | Output::Yaml => say(&document(&explained, output)?),
+        Output::Json | Output::Yaml => Ok(Reply::text(document(&explained, output)?)),
         Output::Text | Output::Wide => {
             let rules = if setting.is_some() {
                 String::new()
             } else {
                 exclusion_lines(&policy) + &rule_lines(&policy, "") + &cooldown_lines(&policy)
             };
-            say(&(explanation(&explained, setting.is_some(), Paint::for_stdout()) + &rules))
+            Ok(Reply::text(explanation(&explained, setting.is_some(), Paint::for_stdout()) + &rules))
         }
     }
 }
@@ -195,14 +245,14 @@ fn diff(from: &str, to: &str, output: Output) -> Done {
             let all = all.chain(exclusions.map(|((path, from), (_, to))| {
                 json!({ "path": path, "from": from.to_string(), "to": to.to_string(), "applies": Applies::AtOnce })
             }));
-            say(&document(&all.collect::<Vec<_>>(), output)?)
+            Ok(Reply::text(document(&all.collect::<Vec<_>>(), output)?))
         }
         Output::Text | Output::Wide
             if changes.is_empty()
                 && scale_rules(&old) == scale_rules(&new)
                 && json_settings(&old) == json_settings(&new) =>
         {
-            say(&format!("no differences: both are policy {}\n", old.hash()))
+            Ok(Reply::text(format!("no differences: both are policy {}\n", old.hash())))
         }
         Output::Text | Output::Wide => {
             let mut lines: String = changes.iter().map(|change| format!("{change}\n")).collect();
@@ -212,7 +262,7 @@ fn diff(from: &str, to: &str, output: Output) -> Done {
             if scale_rules(&old) != scale_rules(&new) {
                 lines += &(rule_lines(&old, "- ") + &rule_lines(&new, "+ "));
             }
-            say(&format!("{lines}policy {} becomes {}\n", old.hash(), new.hash()))
+            Ok(Reply::text(format!("{lines}policy {} becomes {}\n", old.hash(), new.hash())))
         }
     }
 }

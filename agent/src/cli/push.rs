@@ -1,10 +1,6 @@
 //! `pilot image --push`.
 
-use super::install::own_program;
-use super::say;
 use anyhow::Context;
-use bootstrap::image::{Name, archive};
-use clap::{Arg, ArgAction, ArgMatches, Command};
 use docker_credential::{CredentialRetrievalError, DockerCredential};
 use http::HeaderValue;
 use oci_client::client::{ClientConfig, ClientProtocol};
@@ -14,56 +10,21 @@ use oci_client::{Client, Reference, RegistryOperation};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::Read;
-use std::path::PathBuf;
 use std::time::Duration;
 
-const PUSH: &str = "push";
-const PLAIN_HTTP: &str = "plain-http";
 const AZURE_DOMAINS: [&str; 3] = [".azurecr.io", ".azurecr.cn", ".azurecr.us"];
 /// Azure's registry takes the token of `az acr login` as this user's password.
 const AZURE_TOKEN_USER: &str = "00000000-0000-0000-0000-000000000000";
 
-/// Adds the flags to `pilot image`, whose released type cannot grow.
-pub(super) fn add_flags(image: Command) -> Command {
-    let flag = |name: &'static str, help: &'static str| Arg::new(name).long(name).action(ArgAction::SetTrue).help(help);
-    image
-        .mut_arg("output", |output| output.required(false).required_unless_present(PUSH).conflicts_with(PUSH))
-        .arg(flag(
-            PUSH,
-            "Send the image to its registry, with the login that `docker login` or `podman login` has stored",
-        ))
-        .arg(flag(PLAIN_HTTP, "Reach the registry without TLS").requires(PUSH))
-}
-
-pub(super) struct PushArgs {
-    name: String,
-    program: Option<PathBuf>,
-    plain_http: bool,
-}
-
-impl PushArgs {
-    /// Reads the matches of `pilot`.
-    pub(super) fn of(matches: &ArgMatches) -> Option<Self> {
-        let image = matches.subcommand_matches("image").filter(|image| image.get_flag(PUSH))?;
-        Some(Self {
-            name: image.get_one::<String>("name")?.clone(),
-            program: image.get_one::<PathBuf>("program").cloned(),
-            plain_http: image.get_flag(PLAIN_HTTP),
-        })
-    }
-}
-
-pub(super) async fn run(args: PushArgs) -> anyhow::Result<u8> {
-    let name = Name::parse(&args.name)?;
-    let path = args.program.map_or_else(own_program, Ok)?;
-    let program = std::fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
-    let (digest, mut blobs) = unpack(&archive(&program, &name).with_context(|| path.display().to_string())?)?;
+/// Sends an image archive to the registry in its name. Returns the manifest's digest.
+pub(super) async fn send(archive: &[u8], name: &str, plain_http: bool) -> anyhow::Result<String> {
+    let (digest, mut blobs) = unpack(archive)?;
     let manifest = blobs.remove(&digest).context("the image has no manifest")?;
-    let reference: Reference = args.name.parse()?;
+    let reference: Reference = name.parse()?;
     // This fails only if a provider is installed already.
     drop(driver_core::tls::mounted::provider().install_default());
     let client = Client::try_from(ClientConfig {
-        protocol: if args.plain_http { ClientProtocol::Http } else { ClientProtocol::Https },
+        protocol: if plain_http { ClientProtocol::Http } else { ClientProtocol::Https },
         connect_timeout: Some(Duration::from_secs(15)),
         read_timeout: Some(Duration::from_secs(600)),
         // Several registries refuse an upload in chunks.
@@ -82,7 +43,7 @@ pub(super) async fn run(args: PushArgs) -> anyhow::Result<u8> {
     };
     let remedy = format!("check the name and `docker login {registry}`, and pass --plain-http only if it has no TLS");
     push.await.with_context(|| format!("cannot push {name} ({remedy})"))?;
-    say(&format!("pushed {name}@{digest}\n"))
+    Ok(digest)
 }
 
 /// The manifest's digest, and all blobs by theirs.

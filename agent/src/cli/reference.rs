@@ -1,5 +1,6 @@
 //! Generates `docs/reference/cli.md` from the clap definitions.
 
+use super::grammar::help::{GROUPS, INTERNAL};
 use clap::builder::StyledStr;
 use clap::{Arg, Command};
 
@@ -12,15 +13,12 @@ also for the commands that only pods run, such as `pilot agent`.
 
 const ARGUMENTS: &str = "\n| Argument | Environment | Description |\n| --- | --- | --- |\n";
 
-/// Pods and Jobs run these commands, and users do not. Their help has their arguments.
-const RUN_BY_PODS: [&str; 6] = ["agent", "launch", "install", "setup", "first-size", "repair-pods"];
-
 /// An argument that at least this many commands have in the same form is described once.
 const SHARED_FROM: usize = 4;
 
 /// The reference page: one section for each command, without hidden flags.
 pub fn markdown() -> String {
-    let mut root = super::command().disable_help_subcommand(true);
+    let mut root = super::grammar::definition().disable_help_subcommand(true);
     root.build();
     let mut page = INTRODUCTION.to_owned();
     let shared = shared_rows(&root);
@@ -64,8 +62,8 @@ fn describe(page: &mut String, command: &Command, path: &str, shared: &[String])
 
     let mut subcommands: Vec<&Command> = command.get_subcommands().filter(|sub| !sub.is_hide_set()).collect();
     if path == "pilot" {
-        subcommands.retain(|sub| !RUN_BY_PODS.contains(&sub.get_name()));
-        let by_task = || super::grammar::help::GROUPS.iter().flat_map(|(_, names)| names.iter());
+        subcommands.retain(|sub| !INTERNAL.contains(&sub.get_name()));
+        let by_task = || GROUPS.iter().flat_map(|(_, names)| names.iter());
         subcommands.sort_by_key(|sub| by_task().position(|name| *name == sub.get_name()));
     }
     if !subcommands.is_empty() {

@@ -1,62 +1,44 @@
-//! `-o json` for the commands that act and then say what they did. Several have released argument types, which cannot grow.
-//!
-//! While a report is collected, the command's text goes to standard error. The last text becomes the field `message`.
+//! The reply of a command that acts, and then says what it did.
 
-use super::{Done, Output, document, say};
-use clap::{Arg, ArgMatches, value_parser};
+use super::cluster::Cluster;
+use super::output::{Done, Output, Reply, document};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
-use std::cell::RefCell;
 
-const FLAG: &str = "report";
+/// The fields that `-o json` prints beside the message.
+#[derive(Default)]
+pub(super) struct Report(Map<String, Value>);
 
-thread_local! {
-    /// A command runs on one thread.
-    static FIELDS: RefCell<Option<Map<String, Value>>> = const { RefCell::new(None) };
-}
+impl Report {
+    pub(super) fn of(cluster: &Cluster) -> Self {
+        Self::default().with("namespace", &cluster.namespace).with("cluster", &cluster.name)
+    }
 
-pub(super) fn flag() -> Arg {
-    let flag = Arg::new(FLAG).short('o').long("output").value_name("OUTPUT");
-    flag.value_parser(value_parser!(Output)).default_value("text").help("Output format")
-}
+    pub(super) fn with(mut self, name: &str, value: impl Serialize) -> Self {
+        self.0.insert(name.to_owned(), json!(value));
+        self
+    }
 
-/// Starts collecting, if the command has [`flag`] and it asks for a document.
-pub(super) fn begin(command: &ArgMatches) -> Option<Output> {
-    let output = *command.try_get_one::<Output>(FLAG).ok()??;
-    match output {
-        Output::Text | Output::Wide => None,
-        Output::Json | Output::Yaml => {
-            FIELDS.set(Some(Map::new()));
-            Some(output)
+    /// In a document, the text is the field `message`. It then also ends the progress on standard error.
+    pub(super) fn reply(self, output: Output, text: &str) -> Done {
+        match output {
+            Output::Text | Output::Wide => Ok(Reply::text(text)),
+            Output::Json | Output::Yaml => {
+                output.progress(text)?;
+                Ok(Reply::text(document(&self.with("message", text.trim()).0, output)?))
+            }
         }
     }
 }
 
-/// Adds a field to the report, if there is one. The first value stays.
-pub(super) fn field(name: &str, value: impl Serialize) {
-    FIELDS.with_borrow_mut(|fields| {
-        if let Some(fields) = fields {
-            fields.entry(name).or_insert(json!(value));
-        }
-    });
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-/// Takes a text that was meant for standard output. False if no report is collected.
-pub(super) fn divert(text: &str) -> bool {
-    FIELDS.with_borrow_mut(|fields| {
-        let Some(fields) = fields else { return false };
-        eprint!("{text}");
-        fields.insert("message".to_owned(), text.trim().into());
-        true
-    })
-}
-
-/// Prints the report of a command that has succeeded.
-pub(super) fn finish(output: Option<Output>, done: Done) -> Done {
-    let fields = FIELDS.take();
-    let code = done?;
-    if let Some(output) = output {
-        say(&document(&fields, output)?)?;
+    #[test]
+    fn fields_appear_only_in_a_document() {
+        let reply = |output| Report::default().with("confirmed", true).reply(output, "resumed\n").unwrap().out;
+        assert_eq!(reply(Output::Text), "resumed\n");
+        assert_eq!(reply(Output::Json), "{\n  \"confirmed\": true,\n  \"message\": \"resumed\"\n}\n");
     }
-    Ok(code)
 }

@@ -2,6 +2,7 @@
 
 use super::cluster::{Cluster, KubeArgs};
 use super::objects;
+use super::report::Report;
 use anyhow::{Context, bail};
 use clap::Args;
 use protocol::record::ClusterState;
@@ -14,18 +15,35 @@ const OVERWRITTEN_FOR: Duration = Duration::from_secs(10);
 
 /// The cluster that a request goes to.
 #[derive(Debug, Args)]
-pub struct RequestArgs {
+pub(super) struct RequestArgs {
     /// The cluster's name. Optional if the namespace has only one.
-    pub cluster: Option<String>,
-    /// Where the cluster is.
+    pub(super) cluster: Option<String>,
     #[command(flatten)]
-    pub kube: KubeArgs,
+    pub(super) kube: KubeArgs,
     /// How long to wait for the coordinator to confirm. `0s` only writes the request.
     #[arg(long, default_value = "1m", value_parser = humantime::parse_duration)]
-    pub timeout: Duration,
+    timeout: Duration,
 }
 
 impl RequestArgs {
+    pub(super) async fn connect(&self) -> anyhow::Result<Requests> {
+        Ok(Requests { cluster: Cluster::connect(&self.kube, self.cluster.as_deref()).await?, timeout: self.timeout })
+    }
+}
+
+/// The requests to one cluster.
+pub(super) struct Requests {
+    pub(super) cluster: Cluster,
+    /// How long to wait for a confirmation.
+    pub(super) timeout: Duration,
+}
+
+impl Requests {
+    /// The report on a request that was sent.
+    pub(super) fn report(&self) -> Report {
+        Report::of(&self.cluster).with("confirmed", !self.timeout.is_zero())
+    }
+
     /// Sets or removes an annotation. Returns the first cluster state that confirms it, or `None` without a timeout.
     pub(super) async fn send(
         &self,
@@ -33,11 +51,10 @@ impl RequestArgs {
         value: Option<&str>,
         is_confirmed: impl Fn(&ClusterState) -> bool,
     ) -> anyhow::Result<Option<ClusterState>> {
-        let cluster = Cluster::connect(&self.kube, self.cluster.as_deref()).await?;
+        let cluster = &self.cluster;
         let path = format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", cluster.namespace, cluster.name);
         merge(&cluster.client, &path, &json!({ "metadata": { "annotations": { format!("{PREFIX}{name}"): value } } }))
             .await?;
-        super::report::field("confirmed", !self.timeout.is_zero());
         if self.timeout.is_zero() {
             return Ok(None);
         }

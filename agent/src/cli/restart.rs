@@ -2,8 +2,10 @@
 
 use super::cluster::{self, Cluster, KubeArgs};
 use super::objects::{self, name_of};
-use super::wait::{self, WaitArgs};
-use super::{Done, question, report, request, say};
+use super::operands::narrow_to_member;
+use super::output::{Done, Output};
+use super::report::Report;
+use super::{question, request, wait};
 use anyhow::{Context, anyhow, bail};
 use bootstrap::owned::racks::RACK_OF;
 use bootstrap::pod::RESTARTED;
@@ -23,6 +25,9 @@ The restart continues if you interrupt the command. `pilot plan --restart` shows
 pub(super) struct RestartArgs {
     /// The cluster, or one of its racks, pools or pods. Default: the only cluster in the namespace.
     cluster: Option<String>,
+    /// The member, if the first operand is its cluster.
+    #[arg(hide = true)]
+    member: Option<String>,
     #[command(flatten)]
     kube: KubeArgs,
     /// How long to wait until the members serve again. `0s` only starts the restart.
@@ -31,21 +36,30 @@ pub(super) struct RestartArgs {
     /// Do not ask for confirmation. Without a terminal, the command never asks.
     #[arg(short, long)]
     yes: bool,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
 }
 
-pub(super) async fn run(args: RestartArgs) -> Done {
+pub(super) async fn run(mut args: RestartArgs) -> Done {
+    narrow_to_member(&mut args.kube, args.cluster.as_mut(), args.member.as_deref()).await?;
     let cluster = Cluster::connect(&args.kube, args.cluster.as_deref()).await?;
     let name = args.cluster.as_deref().unwrap_or(&cluster.name);
     if !args.yes {
         question::ask_on_terminal(&format!("Restart {name} in namespace {}?", cluster.namespace))?;
     }
-    report::field("target", name);
+    let text = restart(&cluster, name, &args).await?;
+    Report::of(&cluster).with("target", name).reply(args.output, &text)
+}
+
+/// Returns the line that says how far it has come.
+async fn restart(cluster: &Cluster, name: &str, args: &RestartArgs) -> anyhow::Result<String> {
     // The coordinator passes a restart on to the StatefulSets that it has created, but not to adopted ones.
     let is_meant =
         |set: &&Value| name_of(set) == name || (name == cluster.name && set["metadata"]["labels"][RACK_OF].is_null());
     let sets: Vec<&Value> = cluster.sets.iter().filter(is_meant).collect();
     if sets.is_empty() {
-        return restart_member(&cluster, name, args.timeout).await;
+        return restart_member(cluster, name, args.timeout).await;
     }
     let now = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
     let patch = json!({ "spec": { "template": { "metadata": { "annotations": { RESTARTED: now } } } } });
@@ -54,12 +68,12 @@ pub(super) async fn run(args: RestartArgs) -> Done {
         request::merge(&cluster.client, &path, &patch).await?;
     }
     if args.timeout.is_zero() {
-        return say("restart requested: `pilot wait` follows it\n");
+        return Ok("restart requested: `pilot wait` follows it\n".to_owned());
     }
-    wait::run(WaitArgs::for_rollout(cluster.name, args.kube, args.timeout)).await
+    wait::for_rollout(cluster.name.clone(), args.kube.clone(), args.timeout).await
 }
 
-async fn restart_member(cluster: &Cluster, name: &str, timeout: Duration) -> Done {
+async fn restart_member(cluster: &Cluster, name: &str, timeout: Duration) -> anyhow::Result<String> {
     let pods = cluster.pods().await?;
     let pod = pods.iter().find(|pod| name_of(pod) == name).with_context(|| format!("pod {name} does not exist"))?;
     let is_up = |pod: &Value| cluster::is_ready(pod) && pod["metadata"]["deletionTimestamp"].is_null();
@@ -80,7 +94,7 @@ async fn restart_member(cluster: &Cluster, name: &str, timeout: Duration) -> Don
     let evicted = objects::create(&cluster.client, &cluster.path(&format!("pods/{name}/eviction")), &eviction).await;
     evicted.map_err(|error| anyhow!("cannot evict {name} ({error:#}): {why}"))?;
     if timeout.is_zero() {
-        return say(&format!("{name} is restarting\n"));
+        return Ok(format!("{name} is restarting\n"));
     }
     eprintln!("waiting for {name}");
     let returned = async {
@@ -88,7 +102,7 @@ async fn restart_member(cluster: &Cluster, name: &str, timeout: Duration) -> Don
         while !cluster.read(&format!("pods/{name}")).await?.is_some_and(is_back) {
             tokio::time::sleep(POLL_EVERY).await;
         }
-        say(&format!("{name} has restarted, and is ready\n"))
+        anyhow::Ok(format!("{name} has restarted, and is ready\n"))
     };
     tokio::time::timeout(timeout, returned).await.map_err(|_| anyhow!("{name} is not ready yet: {why}"))?
 }

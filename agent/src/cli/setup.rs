@@ -1,6 +1,6 @@
 //! `pilot setup`: writes Secrets from inside the cluster, so that their content is never in a manifest.
 
-use super::{Done, say};
+use super::output::{Done, Reply};
 use crate::runtime::api;
 use anyhow::{anyhow, bail};
 use base64::Engine;
@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 /// The subcommands of `pilot setup`.
 #[derive(Debug, Subcommand)]
-pub enum SetupCommand {
+pub(super) enum SetupCommand {
     /// Create the Secret with a random mesh key. An existing Secret is left unchanged.
     Keys {
         /// Which Secret.
@@ -35,7 +35,7 @@ pub enum SetupCommand {
 
 /// The Secret to write.
 #[derive(Debug, Args)]
-pub struct Target {
+pub(super) struct Target {
     /// The Secret's name.
     #[arg(value_parser = name)]
     secret: String,
@@ -72,9 +72,9 @@ pub(super) async fn run(command: SetupCommand) -> Done {
     let request = request.header("content-type", content_type).body(body.to_string().into_bytes());
     let client = api::client(kubeconfig.as_deref()).await?;
     match client.request_text(request?).await {
-        Ok(_) => say(&format!("wrote Secret {secret}\n")),
+        Ok(_) => Ok(Reply::text(format!("wrote Secret {secret}\n"))),
         Err(kube::Error::Api(status)) if status.reason == "AlreadyExists" => {
-            say(&format!("Secret {secret} exists and is left unchanged\n"))
+            Ok(Reply::text(format!("Secret {secret} exists and is left unchanged\n")))
         }
         Err(error) => Err(anyhow!("cannot write Secret {secret} in namespace {namespace}: {error}")),
     }

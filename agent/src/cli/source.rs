@@ -1,9 +1,10 @@
 //! Chooses the pilot that a command reads: one at a URL, or one behind the API server's pod proxy.
 
 use super::cluster::{self, Cluster, KubeArgs};
+use super::fetch::{self, AskArgs};
 use super::kubectl::Forwarding;
 use super::objects::{self, name_of};
-use super::{AskArgs, fetch, istio, obstacles};
+use super::{istio, obstacles};
 use anyhow::anyhow;
 use bootstrap::pod::HTTP_PORT;
 use futures_util::{StreamExt, stream};

@@ -15,26 +15,26 @@ use steps::pilot::state::StateDocument;
 /// The state document, and the admin reports that travel beside it.
 #[derive(Deserialize)]
 #[serde(try_from = "Value")]
-pub(super) struct StateDocument {
+pub(super) struct PilotState {
     pub(super) document: StateDocument,
     pub(super) admin: AdminReports,
     pub(super) ring: Option<RingOverview>,
     pub(super) writes: Writes,
 }
 
-impl StateDocument {
+impl PilotState {
     pub(super) fn admin_view(&self) -> AdminView {
         AdminView::with_ring(&self.document, &self.admin, self.ring.clone()).with_writes(self.writes.clone())
     }
 }
 
-impl From<StateDocument> for StateDocument {
+impl From<StateDocument> for PilotState {
     fn from(document: StateDocument) -> Self {
         Self { document, admin: AdminReports::new(), ring: None, writes: Writes::default() }
     }
 }
 
-impl TryFrom<Value> for StateDocument {
+impl TryFrom<Value> for PilotState {
     type Error = serde_json::Error;
 
     /// A report that this release cannot read is left out.

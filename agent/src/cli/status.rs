@@ -1,14 +1,18 @@
 //! `pilot status`: one screen.
 
+use super::cluster::KubeArgs;
+use super::fallback::Fallback;
+use super::fetch::{self, AskArgs};
+use super::output::{Done, Output, Reply, document, say};
 use super::paint::{Paint, Tone};
 use super::source::Source;
-use super::state::StateDocument;
+use super::state::PilotState;
 use super::table::{self, Cell};
 use super::text::{bytes, duration, quiet};
-use super::{DEGRADED, Done, Output, StatusArgs, document, fetch, say};
 use crate::http::summary::admin::AdminView;
 use crate::http::summary::ring::RingOverview;
 use crate::http::summary::{self, Level, Line, Summary, peers};
+use clap::Args;
 use protocol::admin::HealthLevel;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
@@ -18,45 +22,73 @@ use protocol::view::Liveness;
 use std::fmt::Write;
 use steps::pilot::state::{MemberState, StateDocument};
 
+/// A pilot answered, but nobody coordinates or the coordinator decides nothing.
+const DEGRADED: u8 = 3;
 const UNHEALTHY: u8 = 4;
 /// The table of more members pushes the headline off the screen.
 const MEMBERS_ON_SCREEN: usize = 30;
 /// A list of members is cut off after this many.
 const MOST_NAMES: usize = 5;
 
+/// `pilot status`.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  pilot status -n shop orders   find the coordinator through the kubeconfig
+  pilot status                  query the local pilot, as inside a pod, or else use the kubeconfig")]
+pub(super) struct StatusArgs {
+    /// The cluster to find through the kubeconfig. Default: the only one in the namespace.
+    pub(super) cluster: Option<String>,
+    /// Refresh every two seconds until interrupted. With `-o json`, print one document per line.
+    #[arg(short, long)]
+    pub(super) watch: bool,
+    /// Where the cluster is.
+    #[command(flatten)]
+    pub(super) kube: KubeArgs,
+    /// Which pilot.
+    #[command(flatten)]
+    pub(super) ask: AskArgs,
+    #[command(flatten)]
+    pub(super) fallback: Fallback,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    pub(super) output: Output,
+    /// Exit with 4 unless the cluster is healthy.
+    #[arg(long, conflicts_with = "watch")]
+    check: bool,
+}
+
 pub(super) async fn connect(args: &StatusArgs) -> anyhow::Result<Source> {
     Source::of(&args.kube, args.cluster.as_deref(), &args.ask).await
 }
 
-/// The flag `--check`, for which the released [`StatusArgs`] has no field.
-pub(super) fn check_flag() -> clap::Arg {
-    let help = "Exit with 4 unless the cluster is healthy";
-    clap::Arg::new("check").long("check").action(clap::ArgAction::SetTrue).conflicts_with("watch").help(help)
-}
-
-pub(super) async fn run(args: StatusArgs, matches: &clap::ArgMatches) -> Done {
+pub(super) async fn run(mut args: StatusArgs) -> Done {
+    args.fallback.apply(&mut args.kube, args.cluster.as_deref()).await;
     let source = connect(&args).await?;
     if args.watch {
         return super::watch::run(&args, source).await;
     }
-    let state: StateDocument = match args.output {
-        // Whatever a newer pilot says is passed on; only its health must be understood.
+    let (state, out) = match args.output {
+        // Whatever a newer pilot says is passed on, before its health is read.
         Output::Json | Output::Yaml => {
             let found = source.get("/state").await?;
             say(&document(&found, args.output)?)?;
-            fetch::read(&found)?
+            (fetch::read(&found)?, String::new())
         }
         Output::Text | Output::Wide => {
-            let state = source.get("/state").await?;
-            say(&render(&state, source.namespace().as_deref(), Paint::for_stdout(), args.output == Output::Wide))?;
-            state
+            let state: PilotState = source.get("/state").await?;
+            let out = render(&state, source.namespace().as_deref(), Paint::for_stdout(), args.output == Output::Wide);
+            (state, out)
         }
     };
-    let is_check = matches.subcommand().is_some_and(|(_, status)| status.get_flag("check"));
+    Ok(Reply { code: exit_code(&state, args.check), ..Reply::text(out) })
+}
+
+fn exit_code(state: &PilotState, is_check: bool) -> u8 {
     if is_check && Summary::of(&state.document, &state.admin_view(), None).level != Level::Healthy {
-        return Ok(UNHEALTHY);
+        return UNHEALTHY;
     }
-    Ok(code(&state.document))
+    code(&state.document)
 }
 
 /// Zero where somebody coordinates and decides.
@@ -68,7 +100,7 @@ pub(super) fn code(state: &StateDocument) -> u8 {
 }
 
 /// The whole screen.
-pub(super) fn render(state: &StateDocument, namespace: Option<&str>, paint: Paint, wide: bool) -> String {
+pub(super) fn render(state: &PilotState, namespace: Option<&str>, paint: Paint, wide: bool) -> String {
     let admin = &state.admin_view();
     let state = &state.document;
     let summary = Summary::of(state, admin, namespace);

@@ -1,12 +1,13 @@
 //! `pilot status`, `pilot why` and the metrics of a cluster with a sick volume, stalled commits or a change of primary.
 
+use super::command::Command;
+use super::grammar::parse;
 use super::paint::Paint;
-use super::state::StateDocument;
-use super::{Cli, Command, list, status, why};
+use super::state::PilotState;
+use super::{list, status, why};
 use crate::http::sample::{decisions, healthy, name, overview};
 use crate::http::summary::protection::{AtRisk, at_risk};
 use crate::http::{Board, Health, answer};
-use clap::Parser;
 use http_body_util::BodyExt;
 use protocol::admin::{AdminReport, ClusterHealth, HealthLevel, MemberRole};
 use protocol::archive::{ArchiveStatus, TimeRange};
@@ -61,7 +62,7 @@ impl Cluster {
         String::from_utf8(response.into_body().collect().await.unwrap().to_bytes().to_vec()).unwrap()
     }
 
-    async fn served(&self) -> StateDocument {
+    async fn served(&self) -> PilotState {
         serde_json::from_str(&self.get("/state").await).unwrap()
     }
 
@@ -74,7 +75,7 @@ impl Cluster {
     }
 
     async fn why(&self) -> String {
-        let Command::Why(args) = Cli::parse_from(["pilot", "why"]).command else { panic!("another command") };
+        let Command::Why(args) = parse(["pilot", "why"]).unwrap() else { panic!("another command") };
         why::render(&self.served().await, &decisions(), &args, Paint::Plain)
     }
 }

@@ -1,7 +1,7 @@
 //! `pilot status` for 200 members in three racks.
 
 use super::paint::Paint;
-use super::state::StateDocument;
+use super::state::PilotState;
 use super::status;
 use crate::http::sample::{healthy, name};
 use serde_json::{Value, json};
@@ -27,7 +27,7 @@ fn screen(silent: &[usize]) -> String {
     }
     state["members"] = Value::Array(members);
     state["roster"] = Value::Array(roster);
-    status::render(&StateDocument::try_from(state).unwrap(), None, Paint::Plain, false)
+    status::render(&PilotState::try_from(state).unwrap(), None, Paint::Plain, false)
 }
 
 #[test]

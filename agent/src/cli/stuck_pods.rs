@@ -3,9 +3,9 @@
 
 use super::cluster::Cluster;
 use super::objects::{self, items, name_of};
-use super::pod_world;
+use super::output::{Done, Reply};
 use super::source::Source;
-use super::{Done, fetch, first_size};
+use super::{fetch, first_size, pod_world};
 use crate::runtime::api;
 use anyhow::{Context, Error};
 use bootstrap::pod::PILOT;
@@ -30,21 +30,21 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
 /// `pilot repair-pods`.
 #[derive(Debug, Args)]
-pub struct RepairPodsArgs {
+pub(super) struct RepairPodsArgs {
     /// The StatefulSet's name.
-    pub set: String,
+    set: String,
     /// The StatefulSet's namespace.
     #[arg(short, long, env = "POD_NAMESPACE", value_name = "NAME")]
-    pub namespace: String,
+    namespace: String,
     /// A kubeconfig file. Default: the pod's ServiceAccount.
     #[arg(long, value_name = "FILE")]
-    pub kubeconfig: Option<PathBuf>,
+    kubeconfig: Option<PathBuf>,
 }
 
 pub(super) async fn run(args: RepairPodsArgs) -> Done {
     let client = api::client(args.kubeconfig.as_deref()).await?;
     repair(&client, &args.namespace, &args.set).await;
-    Ok(0)
+    Ok(Reply::default())
 }
 
 #[derive(Debug, PartialEq, Eq)]

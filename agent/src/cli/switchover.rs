@@ -1,12 +1,14 @@
 //! `pilot switchover`.
 
+use super::admission;
 use super::cluster::{Cluster, KubeArgs};
-use super::request::RequestArgs;
+use super::fetch::AskArgs;
+use super::output::{Done, Output};
+use super::request::Requests;
 use super::source::Source;
 use super::text::quiet;
-use super::{AskArgs, Done, admission, report, say};
 use anyhow::{anyhow, bail};
-use clap::{Args, Command};
+use clap::Args;
 use policies::assess::activity::Activity;
 use policies::job::outcome;
 use protocol::admin::{AdminReports, MemberRole};
@@ -22,35 +24,40 @@ const STATE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The arguments of `pilot switchover`.
 #[derive(Debug, Args)]
+#[command(override_usage = "pilot switchover [OPTIONS] [CLUSTER] [MEMBER]")]
 pub(super) struct SwitchoverArgs {
     /// The pod that is to become the primary. Default: the coordinator chooses a member that has caught up.
     #[arg(value_parser = PilotName::parse)]
     member: Option<PilotName>,
+    /// The member, if the first operand is its cluster.
+    #[arg(hide = true, value_parser = PilotName::parse, conflicts_with = "cluster", value_name = "MEMBER")]
+    second: Option<PilotName>,
     /// The same as CLUSTER. Optional with MEMBER, or if the namespace has only one.
     #[arg(long, value_name = "NAME")]
     cluster: Option<String>,
     #[command(flatten)]
     kube: KubeArgs,
     /// Ask the pilot at this HTTP address which member is the primary, and not through the API server.
-    #[arg(long)]
+    #[arg(long, global = true)]
     url: Option<String>,
     /// How long to wait for the new primary. `0s` only writes the request.
     #[arg(long, default_value = "1m", value_parser = humantime::parse_duration)]
     timeout: Duration,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
 }
 
-pub(super) fn command() -> Command {
-    SwitchoverArgs::augment_args(Command::new(SWITCHOVER))
-        .about("Make another member the primary, in a database that has one")
-}
-
-pub(super) async fn run(args: SwitchoverArgs) -> Done {
-    let cluster = args.cluster.or_else(|| args.member.as_ref().map(ToString::to_string));
-    let target = RequestArgs { cluster, kube: args.kube, timeout: args.timeout };
+pub(super) async fn run(mut args: SwitchoverArgs) -> Done {
+    if let Some(member) = args.second.take() {
+        args.cluster = args.member.replace(member).map(|cluster| cluster.to_string());
+    }
+    let wanted = args.cluster.as_deref().or(args.member.as_ref().map(PilotName::as_str));
+    let requests = Requests { cluster: Cluster::connect(&args.kube, wanted).await?, timeout: args.timeout };
+    let cluster = &requests.cluster;
     let id = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
-    let cluster = Cluster::connect(&target.kube, target.cluster.as_deref()).await?;
-    let member = args.member.filter(|member| member.as_str() != cluster.name);
-    let request = match (member, find_primary(&target, args.url.clone()).await) {
+    let member = args.member.clone().filter(|member| member.as_str() != cluster.name);
+    let request = match (member, find_primary(&args, cluster).await) {
         (Some(member), primary) => {
             let mut request = SwitchoverRequest::to(id, member);
             // With this, the request ends if the database elects a third member. It is optional, because it needs `pods/proxy`.
@@ -59,34 +66,33 @@ pub(super) async fn run(args: SwitchoverArgs) -> Done {
         }
         (None, primary) => SwitchoverRequest::away_from(id, primary?),
     };
-    let admitted = admission::require_beside_import(&cluster, Activity::Switchover).await;
+    let admitted = admission::require_beside_import(cluster, Activity::Switchover).await;
     admitted.map_err(|conflict| anyhow!("the switchover is refused, because {conflict}"))?;
     let value = request.to_string();
     let is_handled = |record: &ClusterState| outcome(&record.jobs, SWITCHOVER, &value).is_some();
-    let Some(record) = target.send(SWITCHOVER, Some(&value), is_handled).await? else {
-        return say("switchover requested\n");
+    let Some(record) = requests.send(SWITCHOVER, Some(&value), is_handled).await? else {
+        return requests.report().reply(args.output, "switchover requested\n");
     };
     if let Some(Err(why)) = outcome(&record.jobs, SWITCHOVER, &value) {
         bail!(quiet(&why));
     }
     let primary = match request.to {
         Some(to) => Some(to),
-        None => find_successor(&target, args.url, request.from.as_ref()).await,
+        None => find_successor(&args, cluster, request.from.as_ref()).await,
     };
-    report::field("primary", &primary);
-    report::field("previous", &request.from);
-    match (primary, request.from) {
-        (Some(to), _) => say(&format!("{to} is the primary\n")),
-        (None, Some(from)) => say(&format!("{from} is no longer the primary: `pilot status` shows the new one\n")),
-        (None, None) => say("switchover complete\n"),
-    }
+    let text = match (&primary, &request.from) {
+        (Some(to), _) => format!("{to} is the primary\n"),
+        (None, Some(from)) => format!("{from} is no longer the primary: `pilot status` shows the new one\n"),
+        (None, None) => "switchover complete\n".to_owned(),
+    };
+    requests.report().with("primary", primary).with("previous", request.from).reply(args.output, &text)
 }
 
 /// The pilots may hear of the new primary a moment after the switchover.
-async fn find_successor(target: &RequestArgs, url: Option<String>, former: Option<&PilotName>) -> Option<PilotName> {
+async fn find_successor(args: &SwitchoverArgs, cluster: &Cluster, former: Option<&PilotName>) -> Option<PilotName> {
     let polling = async {
         loop {
-            match find_primary(target, url.clone()).await {
+            match find_primary(args, cluster).await {
                 Ok(primary) if Some(&primary) != former => return primary,
                 Ok(_) | Err(_) => tokio::time::sleep(Duration::from_millis(250)).await,
             }
@@ -102,10 +108,10 @@ struct Roles {
     admin: AdminReports,
 }
 
-async fn find_primary(target: &RequestArgs, url: Option<String>) -> anyhow::Result<PilotName> {
-    let source = match url {
+async fn find_primary(args: &SwitchoverArgs, cluster: &Cluster) -> anyhow::Result<PilotName> {
+    let source = match args.url.clone() {
         Some(url) => Source::Url(AskArgs { url, timeout: STATE_TIMEOUT }),
-        None => Source::connect(&target.kube, target.cluster.as_deref(), STATE_TIMEOUT).await?,
+        None => Source::connect(&args.kube, Some(&cluster.name), STATE_TIMEOUT).await?,
     };
     reported_primary(&source).await
 }

@@ -1,12 +1,15 @@
 //! What people see, pinned; and commands against a served pilot.
 
+use super::agent::AgentArgs;
+use super::command::Command;
+use super::fetch::{self, AskArgs};
+use super::grammar::parse;
 use super::paint::Paint;
-use super::state::StateDocument;
-use super::{AgentArgs, AskArgs, Cli, Command, DatabaseKind, fetch, policy, status, why};
+use super::state::PilotState;
+use super::{policy, status, why};
 use crate::golden::check as golden;
 use crate::http::sample::{decisions, name, state};
 use crate::http::{Board, Health, serve};
-use clap::Parser;
 use protocol::id::PilotName;
 use protocol::search::{self, HealthStatus, SearchReport};
 use protocol::view::Liveness;
@@ -15,7 +18,7 @@ use steps::pilot::state::{DecisionsDocument, MemberState, StateDocument};
 
 #[test]
 fn the_command_line_is_sound() {
-    super::command().debug_assert();
+    super::grammar::definition().debug_assert();
 }
 
 #[test]
@@ -26,7 +29,7 @@ fn short_n_of_why_is_a_count_or_a_namespace() {
         ("pilot why -n shop -n5", Some("shop"), 5),
         ("pilot why --namespace 5 --last 3", Some("5"), 3),
     ] {
-        let Command::Why(args) = Cli::parse_from(line.split(' ')).command else { panic!("{line}") };
+        let Command::Why(args) = parse(line.split(' ')).unwrap() else { panic!("{line}") };
         let args = why::resolve(args);
         assert_eq!((args.kube.namespace.as_deref(), args.last), (namespace, last), "{line}");
     }
@@ -37,7 +40,7 @@ fn a_thread_that_hangs_holds_no_program_that_is_done() {
     let (end, ended) = std::sync::mpsc::channel::<()>();
     let (given_up, waited) = std::sync::mpsc::channel();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().unwrap();
-    let done = super::finish(runtime, async {
+    let done = super::process::finish(runtime, async {
         tokio::task::spawn_blocking(move || {
             // As long as the test has patience, a name service does not answer.
             let answer = ended.recv_timeout(Duration::from_secs(20));
@@ -130,7 +133,7 @@ fn colours_change_nothing_but_the_colour() {
 
 fn why(state: &StateDocument, decisions: &DecisionsDocument, words: &str) -> String {
     let line = ["pilot", "why"].into_iter().chain(words.split(' '));
-    let Command::Why(args) = Cli::parse_from(line).command else { panic!("{words}") };
+    let Command::Why(args) = parse(line).unwrap() else { panic!("{words}") };
     why::render(&state.clone().into(), decisions, &why::resolve(args), Paint::Plain)
 }
 
@@ -206,7 +209,7 @@ fn pilots_are_injected_with_an_image_that_can_be_one_and_taken_out_without() {
     const ORDERS: &str = include_str!("../../../docs/examples/orders.yaml");
     let inject = |more: &[&str]| {
         let words = ["pilot", "inject", "-f", "orders.yaml", "--follow-members", "--secure=false"];
-        let Command::Inject(args) = Cli::try_parse_from(words.iter().chain(more)).unwrap().command else {
+        let Command::Inject(args) = parse(words.iter().chain(more)).unwrap() else {
             panic!("it is the command to inject")
         };
         super::deploy::inject(&args, ORDERS, "orders.yaml")
@@ -223,7 +226,7 @@ fn pilots_are_injected_with_an_image_that_can_be_one_and_taken_out_without() {
 fn what_is_told_to_be_needed_gives_the_rights_to_the_account_that_the_pods_have() {
     const ORDERS: &str = include_str!("../../../docs/examples/orders.yaml");
     let line = ["pilot", "inject", "-f", "orders.yaml", "--image", "pilot:1", "--follow-members", "--secure=false"];
-    let Command::Inject(args) = Cli::try_parse_from(line).unwrap().command else { panic!("the command to inject") };
+    let Command::Inject(args) = parse(line).unwrap() else { panic!("the command to inject") };
     let told = |text: &str| super::deploy::inject(&args, text, "orders.yaml").unwrap().remarks.join("\n");
     assert!(told(ORDERS).contains("`pilot rbac orders | kubectl apply -f -`"), "{}", told(ORDERS));
     let own = ORDERS.replace("      terminationGrace", "      serviceAccountName: shop\n      terminationGrace");
@@ -231,7 +234,7 @@ fn what_is_told_to_be_needed_gives_the_rights_to_the_account_that_the_pods_have(
 }
 
 fn agent(line: &[&str]) -> AgentArgs {
-    let command = Cli::try_parse_from(["pilot", "agent"].iter().chain(line)).unwrap().command;
+    let command = parse(["pilot", "agent"].iter().chain(line)).unwrap();
     let Command::Agent(args) = command else { panic!("{command:?}") };
     *args
 }
@@ -253,7 +256,7 @@ const RIGHT: [&str; 12] = [
 
 #[test]
 fn right_arguments_are_taken_with_their_defaults() {
-    let args = agent(&[&RIGHT[..], &["--seed", "pilots:7302", "--seed", "[::1]:9"]].concat()).check().unwrap();
+    let (args, entry) = agent(&[&RIGHT[..], &["--seed", "pilots:7302", "--seed", "[::1]:9"]].concat()).check().unwrap();
     assert_eq!(args.mesh, "shop/orders");
     assert_eq!(args.state_dir.to_str(), Some("/var/lib/cassandra/pilot"));
     assert_eq!(args.http.to_string(), "0.0.0.0:7300");
@@ -261,14 +264,14 @@ fn right_arguments_are_taken_with_their_defaults() {
     assert_eq!(args.gossip.to_string(), "0.0.0.0:7302");
     assert_eq!(args.seeds, ["pilots:7302", "[::1]:9"]);
     assert_eq!((args.claim_template.as_str(), args.cluster_name.as_str()), ("data", "orders"));
-    assert_eq!((args.database, args.client_port), (DatabaseKind::Cassandra, 9042));
+    assert_eq!((entry.name(), args.client_port), ("cassandra", 9042));
 }
 
 #[test]
 fn a_pod_of_the_other_address_family_listens_on_that_family() {
     let mut args = agent(&RIGHT);
     args.pod_ip = Some("fd00::3".into());
-    assert_eq!(args.check().unwrap().http.to_string(), "[::]:7300");
+    assert_eq!(args.check().unwrap().0.http.to_string(), "[::]:7300");
 }
 
 #[test]
@@ -290,7 +293,7 @@ fn all_faults_of_the_arguments_are_named_together() {
         client_port: "0".into(),
         ..AgentArgs::default()
     };
-    golden("agent-faults.txt", &format!("{}\n", args.check().unwrap_err()));
+    golden("agent-faults.txt", &format!("{}\n", args.check().err().unwrap()));
 }
 
 #[test]
@@ -298,7 +301,7 @@ fn a_pod_of_another_set_is_refused() {
     for pod in ["ordersa-1", "orders", "order-1", "orders-01"] {
         let mut args = agent(&RIGHT);
         args.pod = Some(pod.into());
-        let faults = args.check().unwrap_err().to_string();
+        let faults = args.check().err().unwrap().to_string();
         assert!(faults.contains("must be a pod of --set"), "{pod}: {faults}");
     }
 }
@@ -383,7 +386,7 @@ fn search_member_without_a_pool_is_not_shown_in_a_rack() {
 }
 
 fn notes(state: &StateDocument, member: &MemberState) -> Vec<String> {
-    status::notes(state, &StateDocument::from(state.clone()).admin_view(), member)
+    status::notes(state, &PilotState::from(state.clone()).admin_view(), member)
 }
 
 #[test]

@@ -1,9 +1,11 @@
 //! `pilot status --watch`.
 
+use super::fetch;
 use super::live_state::{LiveState, is_from_coordinator};
+use super::output::{Done, Output, Reply, document};
 use super::paint::Paint;
 use super::source::Source;
-use super::{Done, Output, StatusArgs, document, fetch, status};
+use super::status::{self, StatusArgs};
 use anyhow::Context;
 use serde_json::Value;
 use std::io::{ErrorKind, IsTerminal, Write};
@@ -36,7 +38,7 @@ pub(super) async fn run(args: &StatusArgs, mut source: Source) -> Done {
         if shown.as_ref() != Some(&update) {
             match print(&update, args.output) {
                 Ok(()) => shown = Some(update),
-                Err(error) if error.kind() == ErrorKind::BrokenPipe => return Ok(0),
+                Err(error) if error.kind() == ErrorKind::BrokenPipe => return Ok(Reply::default()),
                 Err(error) => return Err(error).context("cannot write to standard output"),
             }
         }

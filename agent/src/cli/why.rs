@@ -1,18 +1,61 @@
 //! `pilot why`: what the cluster is waiting for, then what it has decided.
 
+use super::cluster::KubeArgs;
+use super::fallback::Fallback;
+use super::fetch::AskArgs;
+use super::operands::narrow_to_member;
+use super::output::{Done, Output, Reply, document, say};
 use super::paint::{Paint, Tone};
 use super::source::Source;
-use super::state::StateDocument;
+use super::state::PilotState;
 use super::table::{self, Cell};
 use super::text::{ago, duration, quiet};
-use super::{Done, Output, WhyArgs, document, say, status, why_locks, why_new_primary};
+use super::{status, why_locks, why_new_primary};
 use crate::http::summary::admin::AdminView;
 use crate::http::summary::rules::{self, RuleLine};
 use crate::http::summary::timeline::{self, Event, mentions};
 use crate::http::summary::{Finding, Level, Summary};
+use clap::Args;
 use policies::plan::Rule;
 use serde_json::{Value, json};
 use steps::pilot::state::{DecisionsDocument, StateDocument};
+
+/// `pilot why`.
+#[derive(Debug, Args)]
+#[command(override_usage = "pilot why [OPTIONS] [CLUSTER] [SUBJECT]")]
+#[command(mut_arg("namespace", |arg| arg.short(None)), after_help = "\
+Examples:
+  pilot why -n shop orders     find the coordinator through the kubeconfig
+  pilot why -n shop orders-2   the same, for one member
+  pilot why -n 5               the last five decisions of the pilot at --url, as inside a pod")]
+pub(super) struct WhyArgs {
+    /// Show only decisions about this pod or StatefulSet (text output only). With the kubeconfig it also selects the
+    /// cluster, and the cluster's name shows all decisions.
+    pub(super) subject: Option<String>,
+    /// The member, if the first operand is its cluster.
+    #[arg(hide = true)]
+    member: Option<String>,
+    /// Short for --last if the value is a number, otherwise for --namespace.
+    #[arg(short = 'n', value_name = "NAME|NUMBER")]
+    pub(super) namespace_or_last: Vec<String>,
+    /// Where the cluster is.
+    #[command(flatten)]
+    pub(super) kube: KubeArgs,
+    /// Which pilot; the coordinator remembers most.
+    #[command(flatten)]
+    pub(super) ask: AskArgs,
+    #[command(flatten)]
+    pub(super) fallback: Fallback,
+    /// The maximum number of decisions to show (text output only).
+    #[arg(long, default_value_t = 10)]
+    pub(super) last: usize,
+    /// Also show internal steps, and list repeats separately (text output only).
+    #[arg(long)]
+    pub(super) all: bool,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    pub(super) output: Output,
+}
 
 /// Moves each `-n` to the flag that it stands for.
 pub(super) fn resolve(mut args: WhyArgs) -> WhyArgs {
@@ -27,6 +70,8 @@ pub(super) fn resolve(mut args: WhyArgs) -> WhyArgs {
 
 pub(super) async fn run(args: WhyArgs) -> Done {
     let mut args = resolve(args);
+    narrow_to_member(&mut args.kube, args.subject.as_mut(), args.member.as_deref()).await?;
+    args.fallback.apply(&mut args.kube, None).await;
     let source = if args.kube.is_given() {
         Source::connect(&args.kube, args.subject.as_deref(), args.ask.timeout).await?
     } else {
@@ -38,8 +83,7 @@ pub(super) async fn run(args: WhyArgs) -> Done {
         Output::Json | Output::Yaml => {
             let mut decisions: Value = source.get("/decisions").await?;
             // The decisions are passed on even if this release cannot read the state.
-            if let (Some(fields), Ok(mut state)) =
-                (decisions.as_object_mut(), source.get::<StateDocument>("/state").await)
+            if let (Some(fields), Ok(mut state)) = (decisions.as_object_mut(), source.get::<PilotState>("/state").await)
             {
                 why_new_primary::add_slowdown(&source, &mut state).await;
                 let summary = Summary::of(&state.document, &state.admin_view(), args.kube.namespace.as_deref());
@@ -49,11 +93,11 @@ pub(super) async fn run(args: WhyArgs) -> Done {
                     fields.insert("rules".to_owned(), json!(state.writes.rules));
                 }
             }
-            say(&document(&decisions, args.output)?)
+            Ok(Reply::text(document(&decisions, args.output)?))
         }
         Output::Text | Output::Wide => {
             let decisions: DecisionsDocument = source.get("/decisions").await?;
-            let mut state: StateDocument = source.get("/state").await?;
+            let mut state: PilotState = source.get("/state").await?;
             why_new_primary::add_slowdown(&source, &mut state).await;
             say(&render(&state, &decisions, &args, Paint::for_stdout()))?;
             if let Some(cluster) = source.cluster() {
@@ -70,13 +114,13 @@ pub(super) async fn run(args: WhyArgs) -> Done {
                     ))?;
                 }
             }
-            Ok(status::code(&state.document))
+            Ok(Reply::exit(status::code(&state.document)))
         }
     }
 }
 
 /// The answer, then the history. Both are limited to the subject, if one is given.
-pub(super) fn render(state: &StateDocument, decisions: &DecisionsDocument, args: &WhyArgs, paint: Paint) -> String {
+pub(super) fn render(state: &PilotState, decisions: &DecisionsDocument, args: &WhyArgs, paint: Paint) -> String {
     let admin = &state.admin_view();
     let meaning: fn(Rule) -> &'static str =
         if state.admin.is_empty() || state.ring.is_some() { meaning } else { neutral_meaning };

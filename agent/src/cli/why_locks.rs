@@ -1,7 +1,7 @@
 //! Gives `pilot why` the objects that sessions wait for. Their names are users' data, so no pilot publishes them.
 
 use super::cluster::KubeArgs;
-use super::state::StateDocument;
+use super::state::PilotState;
 use super::top;
 use protocol::health::bottleneck::{Bottleneck, BottleneckCause};
 use std::time::Duration;
@@ -11,7 +11,7 @@ const READ_WITHIN: Duration = Duration::from_secs(10);
 const MOST_MEMBERS: usize = 3;
 
 /// A line for each member that reports waits for locks. It needs the permission of `pilot top`, and is left out without it.
-pub(super) async fn lines(kube: &KubeArgs, state: &StateDocument) -> String {
+pub(super) async fn lines(kube: &KubeArgs, state: &PilotState) -> String {
     let is_about_locks =
         |bottleneck: &Bottleneck| matches!(bottleneck.cause, BottleneckCause::Locks | BottleneckCause::Contention);
     let mut members = Vec::new();

@@ -3,7 +3,7 @@
 use super::cluster::Cluster;
 use super::objects::name_of;
 use super::source::Source;
-use super::state::StateDocument;
+use super::state::PilotState;
 use crate::signs::succession::{self, Served};
 use protocol::health::bottleneck::Bottleneck;
 use protocol::id::PilotName;
@@ -14,7 +14,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 const HOUR_SECONDS: u64 = 3600;
 
 /// Adds nothing if a history cannot be read, as when the former primary's pod is gone.
-pub(super) async fn add_slowdown(source: &Source, state: &mut StateDocument) {
+pub(super) async fn add_slowdown(source: &Source, state: &mut PilotState) {
     if let Some(cluster) = source.cluster()
         && let Some((primary, slowdown)) = compare(cluster, state).await
         && let Some(health) = state.writes.members.get_mut(&primary)
@@ -23,7 +23,7 @@ pub(super) async fn add_slowdown(source: &Source, state: &mut StateDocument) {
     }
 }
 
-async fn compare(cluster: &Cluster, state: &StateDocument) -> Option<(PilotName, Bottleneck)> {
+async fn compare(cluster: &Cluster, state: &PilotState) -> Option<(PilotName, Bottleneck)> {
     let change = state.writes.changes().last()?;
     let seconds_ago = state.document.me.now.since(change.at).as_secs() + change.seconds.unwrap_or_default();
     let own = &state.writes.members.get(&change.to)?.bottlenecks;

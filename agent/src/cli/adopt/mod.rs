@@ -27,7 +27,7 @@ mod values;
 mod warnings;
 
 use super::cluster::KubeArgs;
-use super::say;
+use super::output::{Done, Reply};
 use super::text::quiet;
 use crate::access::secrets::new_password;
 use anyhow::{Error, bail, ensure};
@@ -151,7 +151,7 @@ impl AdoptArgs {
     }
 }
 
-pub(super) async fn run(args: AdoptArgs) -> anyhow::Result<u8> {
+pub(super) async fn run(args: AdoptArgs) -> Done {
     let name = &args.name;
     let namespace = args.kube.namespace.as_deref();
     ensure!(namespace.is_none_or(names::is_label), "--namespace must have only lower-case letters, digits and dashes");
@@ -160,7 +160,7 @@ pub(super) async fn run(args: AdoptArgs) -> anyhow::Result<u8> {
         show_notes(&plan.converted.notes);
         show_steps(&plan.journal);
         eprintln!("A file shows neither the data nor your permissions: run this without --file to have them checked.");
-        return Ok(0);
+        return Ok(Reply::default());
     }
     let connection =
         crate::runtime::api::client_of_a_person(args.kube.kubeconfig.as_deref(), args.kube.context.as_deref());
@@ -196,7 +196,7 @@ pub(super) async fn run(args: AdoptArgs) -> anyhow::Result<u8> {
         }
         show_result(&journal);
     }
-    say(&bootstrap::manifest::print::yaml(&convert::trees(&journal.manifests)?)?)
+    Ok(Reply::text(bootstrap::manifest::print::yaml(&convert::trees(&journal.manifests)?)?))
 }
 
 fn refused(name: &str, reasons: &[impl Display]) -> Error {

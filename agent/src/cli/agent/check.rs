@@ -1,6 +1,6 @@
 //! From arguments as written to arguments as meant: checked once, all faults together.
 
-use super::{AgentArgs, DatabaseKind};
+use super::AgentArgs;
 use crate::driver::{Driver, registry};
 use crate::runtime::settings::AgentSettings;
 use driver_core::{DriverEntry, DriverFlag};
@@ -23,7 +23,7 @@ const LONGEST_MESH: usize = 200;
 
 /// All that is wrong with the arguments, in the order of the help.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub struct ArgFaults(pub Vec<String>);
+pub(in crate::cli) struct ArgFaults(Vec<String>);
 
 impl fmt::Display for ArgFaults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -35,8 +35,7 @@ impl fmt::Display for ArgFaults {
 
 /// Arguments as meant: valid as far as can be told without looking at files.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the fields are those of `AgentArgs` and `AgentSettings`, where they are told")]
-pub struct CheckedArgs {
+pub(in crate::cli) struct CheckedArgs {
     pub set: String,
     pub namespace: String,
     pub pod: PilotName,
@@ -54,7 +53,6 @@ pub struct CheckedArgs {
     pub seeds: Vec<String>,
     pub seed_file: Option<PathBuf>,
     pub claim_template: String,
-    pub database: DatabaseKind,
     pub database_settings: Option<PathBuf>,
     pub database_credentials: Option<PathBuf>,
     pub database_tls: Option<PathBuf>,
@@ -74,7 +72,7 @@ pub struct CheckedArgs {
 
 impl CheckedArgs {
     /// What the runtime is told.
-    pub fn settings(self, driver: Arc<dyn Driver>) -> AgentSettings {
+    pub(super) fn settings(self, driver: Arc<dyn Driver>) -> AgentSettings {
         AgentSettings {
             namespace: self.namespace,
             set: self.set,
@@ -182,22 +180,8 @@ impl Door {
 }
 
 impl AgentArgs {
-    /// Checks the arguments.
-    ///
-    /// # Errors
-    /// With every fault of them together, or if [`DatabaseKind`] has no variant for the database.
-    pub fn check(self) -> Result<CheckedArgs, ArgFaults> {
-        let (args, entry) = self.check_for_driver()?;
-        let name = entry.name();
-        if DatabaseKind::named(name).is_none() {
-            let fault = format!("--database `{name}` has no DatabaseKind: start its agent with `cli::run_from`");
-            return Err(ArgFaults(vec![fault]));
-        }
-        Ok(args)
-    }
-
-    /// [`Self::check`] for any registered database. Use the entry, because [`CheckedArgs::database`] cannot name them all.
-    pub(super) fn check_for_driver(self) -> Result<(CheckedArgs, &'static dyn DriverEntry), ArgFaults> {
+    /// The checked arguments and the database's driver, or every fault of them together.
+    pub(in crate::cli) fn check(self) -> Result<(CheckedArgs, &'static dyn DriverEntry), ArgFaults> {
         let mut door = Door::default();
         let downward = |field: &str| format!("set it from the downward API, {field}");
 
@@ -283,7 +267,6 @@ impl AgentArgs {
             ));
         }
         let entry = registry::named(&self.database).map_err(|error| door.fault(error.to_string())).ok();
-        let database = DatabaseKind::named(&self.database).unwrap_or(DatabaseKind::Model);
         let database_settings = self.database_settings.as_ref().map(|text| door.path("--database-settings", text));
         let database_credentials =
             self.database_credentials.as_ref().map(|text| door.path("--database-credentials", text));
@@ -358,7 +341,6 @@ impl AgentArgs {
                     seeds,
                     seed_file,
                     claim_template: self.claim_template,
-                    database,
                     database_settings,
                     database_credentials,
                     database_tls,

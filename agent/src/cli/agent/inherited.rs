@@ -76,7 +76,7 @@ mod tests {
             "agent --set=orders --namespace=shop --pod=orders-0 --pod-uid=1 --pod-ip=10.0.0.1 --keys=k {arguments}"
         );
         let matches = AgentArgs::augment_args(clap::Command::new("agent")).get_matches_from(line.split_whitespace());
-        let mut args = AgentArgs::from_arg_matches(&matches).expect("arguments").check().expect("valid");
+        let (mut args, _) = AgentArgs::from_arg_matches(&matches).expect("arguments").check().expect("valid");
         args.state_dir = state.to_owned();
         let variable = |name: &str| match name {
             "PILOT_INHERITED_CASSANDRA_CLUSTER_NAME" => Some("Shop".to_owned()),

@@ -1,10 +1,10 @@
 //! Generates the manual's tables of features, and our side of its comparison, from the profiles and the drivers.
 
 use super::driver_args;
-use crate::cli::{Cli, Command};
+use crate::cli::command::Command;
+use crate::cli::grammar::parse;
 use crate::driver::{Driver, JobDriver};
 use bootstrap::database::{ALL, Profile, mongodb, postgresql};
-use clap::Parser;
 use driver_core::backup::{BackupSettings, StorageArgs};
 use policies::database::Quorum;
 use protocol::job::JobKind;
@@ -59,14 +59,16 @@ impl Database {
         let line =
             "pilot agent --set orders --namespace shop --pod orders-0 --pod-uid u --pod-ip 10.0.0.1 --keys /keys";
         let words = line.split(' ').chain(["--database", profile.name]);
-        let Command::Agent(args) = Cli::parse_from(words).command else { panic!("`{line}` starts no agent") };
-        let (args, entry) = args.check_for_driver().expect("valid arguments");
+        let Command::Agent(args) = parse(words).unwrap() else { panic!("`{line}` starts no agent") };
+        let (args, entry) = args.check().expect("valid arguments");
         let backups = BackupSettings {
             storage: StorageArgs::default(),
             namespace: args.namespace.clone(),
             cluster: args.set.clone(),
             pod: args.pod.to_string(),
             restore_from: None,
+            restore_storage: None,
+            follow: None,
             workspace: args.state_dir.clone(),
         };
         Self { profile, driver: entry.build(driver_args(&args, Some(backups))).expect("a driver") }

@@ -2,16 +2,16 @@
 
 use super::holds::Holds;
 use super::restorable::Restorable;
-use super::{Selection, Target, view};
-use crate::cli::Done;
+use super::target::{Selection, Target};
+use super::view;
+use crate::cli::output::Done;
 use crate::cli::text::{bytes, quiet};
 use crate::driver::registry;
 use anyhow::{Context, Error, anyhow, bail};
-use driver_core::backup;
 use driver_core::backup::download::Reader;
 use driver_core::backup::extensions::{thinned_backups, unrecorded_until, verify_all};
 use driver_core::backup::offline::OfflineBackups;
-use driver_core::backup::{Backup, Meter, Repository, StorageArgs};
+use driver_core::backup::{self, Backup, Meter, Repository, StorageArgs};
 use policies::job::backup::request::check_name;
 use protocol::backup::{BackupsRecord, Failure};
 use protocol::restore::BackupDetails;

@@ -1,11 +1,13 @@
 //! Writes backup requests to the StatefulSet, and follows them in the cluster state.
 
+use super::target::Target;
 use super::view::{self, print};
-use super::{Target, Wait};
 use crate::cli::cluster::Cluster;
+use crate::cli::output::Done;
 use crate::cli::text::quiet;
-use crate::cli::{Done, admission, objects};
+use crate::cli::{admission, objects};
 use anyhow::{Context, Error, anyhow, bail};
+use clap::Args;
 use policies::assess::activity::{Activity, RestorePhase};
 use policies::job::backup::automatic::is_automatic as is_automatic_backup;
 use policies::job::backup::describe;
@@ -16,6 +18,7 @@ use protocol::backup::retention::{Catalog, Retention, refusal_to_delete};
 use protocol::backup::task::TaskKind;
 use protocol::backup::{Action, BackupsRecord, LATEST, Step, Summary, Work};
 use protocol::restore::BackupDetails;
+use serde::Serialize;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
@@ -78,8 +81,25 @@ async fn annotate(cluster: &Cluster, name: &str, value: Option<&str>) -> anyhow:
     bail!("StatefulSet {} kept changing while the request was being written: try again", cluster.name)
 }
 
-pub(super) async fn submit(target: &Target, annotation: impl serde::Serialize, wait: &Wait) -> Done {
-    let text = json!(annotation).to_string();
+/// Whether a command follows its task.
+#[derive(Debug, Args)]
+pub(in crate::cli) struct Wait {
+    /// Return once the request is written.
+    #[arg(long)]
+    no_wait: bool,
+}
+
+/// A new request, as a user would write it in the annotation.
+pub(super) fn request(action: impl Serialize, backup: Option<String>) -> Value {
+    let mut request = json!({ "id": format!("{:08x}", rand::random::<u32>()), "action": action });
+    if let Some(backup) = backup {
+        request["backup"] = json!(backup);
+    }
+    request
+}
+
+pub(super) async fn submit(target: &Target, annotation: Value, wait: &Wait) -> Done {
+    let text = annotation.to_string();
     let ExtendedRequest { request, dry_run, .. } = ExtendedRequest::parse(&text).map_err(Error::msg)?;
     let cluster = target.connect().await?;
     if let (Action::Delete, Some(name)) = (request.action, &request.backup) {

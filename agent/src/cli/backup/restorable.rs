@@ -2,7 +2,7 @@
 
 use crate::cli::cluster::Cluster;
 use crate::cli::source::Source;
-use crate::cli::state::StateDocument;
+use crate::cli::state::PilotState;
 use crate::cli::text::quiet;
 use anyhow::Context;
 use policies::job::backup::time;
@@ -126,7 +126,7 @@ impl Restorable {
 
 /// The primary's report, and the time for [`Restorable::warn_until`].
 async fn status(cluster: &Cluster) -> anyhow::Result<(ArchiveStatus, Option<u64>)> {
-    let state: StateDocument = Source::best(cluster, ANSWER_WITHIN).await?.get("/state").await?;
+    let state: PilotState = Source::best(cluster, ANSWER_WITHIN).await?.get("/state").await?;
     let newest = state.admin.values().filter(|report| report.archive.is_some()).max_by_key(|report| report.term);
     let status = newest.and_then(|report| report.archive.clone()).context("no primary reports on the log archive")?;
     Ok((status, newest.and_then(|report| report.standby.as_ref()?.unrecorded_until)))

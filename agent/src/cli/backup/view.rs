@@ -4,10 +4,10 @@ use super::holds::Holds;
 use super::requests::State;
 use super::restorable::Restorable;
 use crate::cli::cluster::Cluster;
+use crate::cli::output::{Done, Output};
 use crate::cli::paint::{Paint, Tone};
 use crate::cli::table::{self, Cell};
 use crate::cli::text::{bytes, duration, quiet};
-use crate::cli::{Done, Output, document, say};
 use crate::runtime::late_target::LATE_TARGET;
 use anyhow::bail;
 use driver_core::backup::format::Marker;
@@ -23,10 +23,7 @@ use protocol::restore::{BackupDetails, Restore, Source};
 use serde_json::{Value, json};
 
 pub(super) fn print(output: Output, json: &Value, text: &str) -> Done {
-    match output {
-        Output::Text | Output::Wide => say(&format!("{}\n", text.trim_end())),
-        Output::Json | Output::Yaml => say(&document(json, output)?),
-    }
+    output.reply(json, || format!("{}\n", text.trim_end()))
 }
 
 pub(super) fn task(task: &Task, details: &BackupDetails) -> String {

@@ -1,5 +1,6 @@
 //! `pilot client`: the part of `pilot connect` that runs in the database's container, which may have no shell.
 
+use crate::cli::output::FAILED;
 use anyhow::Context;
 use bootstrap::access::client::ClientProgram;
 use clap::Subcommand;
@@ -69,7 +70,7 @@ async fn removal(directory: &Path) {
 }
 
 pub(super) fn exit_code(code: Option<i32>) -> u8 {
-    code.and_then(|code| u8::try_from(code).ok()).unwrap_or(crate::cli::FAILED)
+    code.and_then(|code| u8::try_from(code).ok()).unwrap_or(FAILED)
 }
 
 async fn run_client(program: &ClientProgram, directory: &Path) -> anyhow::Result<u8> {

@@ -8,8 +8,9 @@ pub(super) mod container;
 use super::cluster::{self, Cluster, KubeArgs};
 use super::live_state::LiveState;
 use super::objects::{items, name_of};
+use super::output::{Done, Reply};
 use super::source::Source;
-use super::state::StateDocument;
+use super::state::PilotState;
 use super::text::quiet;
 use super::{fetch, obstacles};
 use crate::access::secrets::{Secrets, Stored};
@@ -85,9 +86,9 @@ enum ConnectError {
     Exec { pod: String, reason: String },
 }
 
-pub(super) async fn run(args: ConnectArgs) -> anyhow::Result<u8> {
+pub(super) async fn run(args: ConnectArgs) -> Done {
     let output = session(args, Stdio::inherit(), Stdio::inherit()).await?;
-    Ok(container::exit_code(output.status.code()))
+    Ok(Reply::exit(container::exit_code(output.status.code())))
 }
 
 /// What a statement prints on the primary, with this Secret's login. The client's errors go to standard error.
@@ -141,7 +142,7 @@ async fn cause(cluster: &Cluster) -> String {
         }
         let reach = |pod: &Value| Source::pod(cluster, pod, EXPLAIN_WITHIN);
         let document = LiveState::default().of_coordinator(Source::best_of(cluster, pods, reach)).await.ok()?;
-        let state: StateDocument = fetch::read(&document).ok()?;
+        let state: PilotState = fetch::read(&document).ok()?;
         let summary = Summary::of(&state.document, &state.admin_view(), Some(&cluster.namespace));
         (summary.level != Level::Healthy).then(|| format!("Status: {}", quiet(&summary.headline)))
     };

@@ -4,16 +4,18 @@ mod check;
 mod list;
 
 use super::cluster::{Cluster, KubeArgs};
+use super::fallback::Fallback;
+use super::fetch::AskArgs;
+use super::output::{Done, FAILED, Output, Reply};
 use super::paint::Paint;
 use super::request::RequestArgs;
 use super::source::Source;
-use super::state::StateDocument;
+use super::state::PilotState;
 use super::text::quiet;
-use super::{AskArgs, Done, FAILED, Output, document, say};
 use crate::http::summary::overview;
 use anyhow::{anyhow, bail};
 use check::{Check, Conditions};
-use clap::{Args, Command, Subcommand};
+use clap::{Args, Subcommand};
 use policies::job::outcome;
 use policies::plan::condition::DATACENTER_REMOVED;
 use protocol::datacenter::RingDetails;
@@ -22,9 +24,6 @@ use protocol::removal::REQUEST;
 use protocol::request::JobRequest;
 use std::time::SystemTime;
 
-/// The name of the command.
-pub(super) const NAME: &str = "datacenter";
-
 /// What `pilot datacenter` can do.
 #[derive(Debug, Subcommand)]
 pub(super) enum DatacenterCommand {
@@ -32,6 +31,7 @@ pub(super) enum DatacenterCommand {
     List(ViewArgs),
     /// Show what still depends on a datacenter, and the steps that remove it. Changes nothing.
     #[command(after_help = "Exits with 0 if its nodes can be decommissioned, and with 1 otherwise.")]
+    #[command(override_usage = "pilot datacenter check [OPTIONS] [CLUSTER] <DATACENTER>")]
     Check {
         /// Any datacenter of the ring, with or without pilots.
         datacenter: String,
@@ -58,6 +58,8 @@ pub(super) struct ViewArgs {
     kube: KubeArgs,
     #[command(flatten)]
     ask: AskArgs,
+    #[command(flatten)]
+    fallback: Fallback,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
     output: Output,
@@ -74,67 +76,66 @@ pub(super) struct RemoveArgs {
     /// Start the repair without waiting for a maintenance window.
     #[arg(long, conflicts_with = "cancel")]
     now: bool,
-}
-
-pub(super) fn command() -> Command {
-    DatacenterCommand::augment_subcommands(Command::new(NAME))
-        .about("List the datacenters of a ring, check what depends on one, or remove this one")
-        .long_about(None)
-        .subcommand_required(true)
-        .arg_required_else_help(true)
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
 }
 
 pub(super) async fn run(command: DatacenterCommand) -> Done {
     match command {
-        DatacenterCommand::List(view) => list(&view).await,
-        DatacenterCommand::Check { datacenter, view } => check(&datacenter, &view).await,
+        DatacenterCommand::List(view) => list(view).await,
+        DatacenterCommand::Check { datacenter, view } => check(datacenter, view).await,
         DatacenterCommand::Remove(args) => remove(args).await,
     }
 }
 
-async fn list(view: &ViewArgs) -> Done {
-    let source = connect(view).await?;
+async fn list(mut view: ViewArgs) -> Done {
+    let source = connect(&mut view).await?;
     let rows = list::rows(&details(&source).await?);
-    match view.output {
-        Output::Text | Output::Wide => say(&list::render(&rows, Paint::for_stdout())),
-        Output::Json | Output::Yaml => say(&document(&rows, view.output)?),
-    }
+    view.output.reply(&rows, || list::render(&rows, Paint::for_stdout()))
 }
 
-async fn check(datacenter: &str, view: &ViewArgs) -> Done {
-    let source = connect(view).await?;
-    let found = Check::of(datacenter, &details(&source).await?, conditions(&source).await?.as_ref())?;
-    match view.output {
-        Output::Text | Output::Wide => say(&found.render())?,
-        Output::Json | Output::Yaml => say(&document(&found, view.output)?)?,
-    };
-    Ok(if found.removable { 0 } else { FAILED })
+async fn check(mut datacenter: String, mut view: ViewArgs) -> Done {
+    // The cluster may come first or second. If both operands name one, it is the second.
+    if let Some(second) = &mut view.cluster
+        && Cluster::connect(&view.kube, Some(second.as_str())).await.is_err()
+        && Cluster::connect(&view.kube, Some(&datacenter)).await.is_ok()
+    {
+        std::mem::swap(&mut datacenter, second);
+    }
+    let source = connect(&mut view).await?;
+    let found = Check::of(&datacenter, &details(&source).await?, conditions(&source).await?.as_ref())?;
+    let code = if found.removable { 0 } else { FAILED };
+    Ok(Reply { code, ..view.output.reply(&found, || found.render())? })
 }
 
 async fn remove(args: RemoveArgs) -> Done {
     let id = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
     let value = JobRequest { id, cancel: args.cancel, now: args.now, scope: None }.to_string();
     let is_handled = |record: &ClusterState| outcome(&record.jobs, REQUEST, &value).is_some();
-    let Some(record) = args.request.send(REQUEST, Some(&value), is_handled).await? else {
-        return say(if args.cancel { "cancellation requested\n" } else { "removal requested\n" });
+    let requests = args.request.connect().await?;
+    let reply = |text: &str| requests.report().reply(args.output, text);
+    let Some(record) = requests.send(REQUEST, Some(&value), is_handled).await? else {
+        return reply(if args.cancel { "cancellation requested\n" } else { "removal requested\n" });
     };
     if let Some(Err(why)) = outcome(&record.jobs, REQUEST, &value) {
         bail!(quiet(&why));
     }
     match record.jobs.removal() {
-        Some(removal) => say(&format!(
+        Some(removal) => reply(&format!(
             "the removal of datacenter {} is requested: `pilot status` shows each step, and no member leaves before \
              `pilot approve`\n",
             quiet(&removal.datacenter)
         )),
-        None => say(
+        None => reply(
             "the removal is cancelled, and members that have left join again. If you have taken replicas away from this \
              datacenter, run the statements that `pilot doctor` prints and rebuild it before clients return\n",
         ),
     }
 }
 
-async fn connect(view: &ViewArgs) -> anyhow::Result<Source> {
+async fn connect(view: &mut ViewArgs) -> anyhow::Result<Source> {
+    view.fallback.apply(&mut view.kube, view.cluster.as_deref()).await;
     Source::of(&view.kube, view.cluster.as_deref(), &view.ask).await
 }
 
@@ -157,7 +158,7 @@ async fn conditions(source: &Source) -> anyhow::Result<Option<Conditions>> {
     if let Some(cluster) = source.cluster() {
         return recorded_conditions(cluster).await;
     }
-    let state: StateDocument = source.get("/state").await?;
+    let state: PilotState = source.get("/state").await?;
     let Some(overview) = overview(&state.document) else { return Ok(None) };
     let named = overview.notices.iter().filter_map(|notice| Some((notice.condition.clone()?, notice.message.clone())));
     Ok(Some(named.collect()))

@@ -4,8 +4,8 @@ use bootstrap::backup::{Backup, RestoreFrom, WriteOptions};
 use clap::Args;
 
 /// Where the pilots store backups, and which one they restore.
-#[derive(Debug, Default, Args)]
-pub struct BackupFlags {
+#[derive(Debug, Args)]
+pub(super) struct BackupFlags {
     /// Where backups are stored: `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX`, `az://CONTAINER/PREFIX` or `file:///PATH`.
     #[arg(long, value_name = "URL", conflicts_with = "remove")]
     backup_destination: Option<String>,
@@ -83,7 +83,7 @@ impl BackupFlags {
         self.backup_encryption.is_some()
     }
 
-    pub(super) fn restore_source(&self) -> Option<Backup> {
+    fn restore_source(&self) -> Option<Backup> {
         Some(Backup {
             destination: self.restore_destination.clone()?,
             endpoint: self.restore_endpoint.clone(),
@@ -96,16 +96,18 @@ impl BackupFlags {
     }
 
     pub(super) fn options(&self) -> WriteOptions {
-        WriteOptions::new(self.backup_kms_key.clone(), self.backup_storage_class.clone())
+        WriteOptions { kms_key: self.backup_kms_key.clone(), storage_class: self.backup_storage_class.clone() }
     }
 
     pub(super) fn restore_from(&self) -> Option<RestoreFrom> {
-        let names = self.restore_from.as_ref()?.split('@').next()?;
-        let mut parts = names.splitn(2, '/').map(str::to_owned);
-        Some(RestoreFrom { cluster: parts.next()?, backup: parts.next() })
+        let text = self.restore_from.as_deref()?;
+        let (names, time) = split(text, '@');
+        let (cluster, backup) = split(names, '/');
+        Some(RestoreFrom { cluster: cluster.to_owned(), backup, time, source: self.restore_source() })
     }
+}
 
-    pub(super) fn restore_time(&self) -> Option<String> {
-        self.restore_from.as_ref()?.split_once('@').map(|(_, time)| time.to_owned())
-    }
+/// What precedes the first separator, and what follows it if there is one.
+fn split(text: &str, separator: char) -> (&str, Option<String>) {
+    text.split_once(separator).map_or((text, None), |(first, rest)| (first, Some(rest.to_owned())))
 }

@@ -2,10 +2,8 @@
 
 use bootstrap::inject::Done;
 use bootstrap::inject::kustomize::{ComponentError, component_files};
-use clap::{Arg, ArgMatches, value_parser};
 use std::path::{Path, PathBuf};
 
-const FLAG: &str = "component-dir";
 /// The first line of each file, by which a later run knows that it may replace the file.
 const HEADER: &str = "# Written by `pilot inject --component-dir`, which replaces this file.\n";
 
@@ -21,23 +19,6 @@ pub(super) enum WriteError {
     Foreign(PathBuf),
     #[error("cannot write {0}: {1}")]
     Io(PathBuf, std::io::Error),
-}
-
-pub(in crate::cli) fn flag() -> Arg {
-    Arg::new(FLAG)
-        .long(FLAG)
-        .value_name("DIR")
-        .value_parser(value_parser!(PathBuf))
-        .requires("all")
-        .conflicts_with_all(["component", "diff", "output", "remove", "statefulset_only", super::POOL])
-        .help(
-            "Write a Kustomize component with every change into this directory, and print no manifest. It needs --all",
-        )
-}
-
-/// The flag's value among the matches of `pilot inject`.
-pub(super) fn directory(matches: &ArgMatches) -> Option<&Path> {
-    matches.get_one::<PathBuf>(FLAG).map(PathBuf::as_path)
 }
 
 pub(super) fn write(done: &Done, directory: &Path) -> Result<(), WriteError> {

@@ -1,72 +1,59 @@
-//! The `--ring-*` flags of `pilot inject`. [`super::InjectArgs`] is a released type, and has no place for them.
+//! The `--ring-*` flags of `pilot inject`.
 
 use bootstrap::ring::Ring;
-use clap::{Arg, ArgAction, ArgMatches, value_parser};
-use policies::database::DatabaseTraits;
-use policies::world::Capabilities;
+use clap::Args;
 
-const CLUSTER_NAME: &str = "ring-cluster-name";
-const SEED: &str = "ring-seed";
-const DATACENTER: &str = "ring-datacenter";
-const PEER_CIDR: &str = "ring-peer-cidr";
-const EXCLUDE: &str = "ring-exclude";
-const SEED_TLS: &str = "ring-seed-tls";
-
-/// The flags, in the order of the help text.
-pub(in crate::cli) fn flags() -> [Arg; 6] {
-    let flag = |name: &'static str, value: &'static str| {
-        Arg::new(name).long(name).value_name(value).conflicts_with_all(["remove", "component"])
-    };
-    let list = |name: &'static str, value: &'static str| flag(name, value).action(ArgAction::Append);
-    let unit = DatabaseTraits::of(Capabilities::RING).terms.replicated_unit;
-    [
-        list(DATACENTER, "NAME").help(
-            "Another datacenter of the same ring. Repeat it for each. All --ring-* flags are stored in the policy \
-             ConfigMap and replace the earlier ones, so they need --all or that ConfigMap in the input",
-        ),
-        list(SEED, "HOST").help(
-            "The DNS name or address of a node in another datacenter, whose ring a new cluster joins. Repeat it for \
-             each. Default with --adopt: the container's seeds outside its StatefulSet",
-        ),
-        flag(CLUSTER_NAME, "NAME").help(
-            "The ring's cluster name, which gets no suffix. Default with --ring-seed: the container's cluster name",
-        ),
-        list(PEER_CIDR, "CIDR").help(
-            "An address range of the other datacenters. Repeat it for each. If a NetworkPolicy in the input restricts \
-             the pods, another is added that admits these ranges",
-        ),
-        list(EXCLUDE, "NAME")
-            .help(format!("A {unit} that is deliberately not replicated to this datacenter. Repeat it for each")),
-        flag(SEED_TLS, "BOOL")
-            .value_parser(value_parser!(bool))
-            .help("Whether the seeds' client port uses TLS. Default: as this cluster's own"),
-    ]
+#[derive(Debug, Args)]
+#[group(conflicts_with_all = ["remove", "component"])]
+#[expect(clippy::struct_field_names, reason = "they are the flags' names")]
+pub(super) struct RingFlags {
+    /// Another datacenter of the same ring. Repeat it for each. All --ring-* flags are stored in the policy ConfigMap and
+    /// replace the earlier ones, so they need --all or that ConfigMap in the input.
+    #[arg(long, value_name = "NAME")]
+    ring_datacenter: Vec<String>,
+    /// The DNS name or address of a node in another datacenter, whose ring a new cluster joins. Repeat it for each. Default
+    /// with --adopt: the container's seeds outside its StatefulSet.
+    #[arg(long, value_name = "HOST")]
+    ring_seed: Vec<String>,
+    /// The ring's cluster name, which gets no suffix. Default with --ring-seed: the container's cluster name.
+    #[arg(long, value_name = "NAME")]
+    ring_cluster_name: Option<String>,
+    /// An address range of the other datacenters. Repeat it for each. If a NetworkPolicy in the input restricts the pods,
+    /// another is added that admits these ranges.
+    #[arg(long, value_name = "CIDR")]
+    ring_peer_cidr: Vec<String>,
+    /// A keyspace that is deliberately not replicated to this datacenter. Repeat it for each.
+    #[arg(long, value_name = "NAME")]
+    ring_exclude: Vec<String>,
+    /// Whether the seeds' client port uses TLS. Default: as this cluster's own.
+    #[arg(long, value_name = "BOOL")]
+    ring_seed_tls: Option<bool>,
 }
 
-/// What the flags say, if any is given. `matches` are those of `pilot inject`.
-pub(super) fn read(matches: &ArgMatches) -> Option<Ring> {
-    let list =
-        |name: &str| -> Vec<String> { matches.get_many::<String>(name).into_iter().flatten().cloned().collect() };
-    let mut ring = Ring::default();
-    ring.cluster_name = matches.get_one::<String>(CLUSTER_NAME).cloned();
-    ring.seeds = list(SEED);
-    ring.datacenters = list(DATACENTER);
-    ring.peer_cidrs = list(PEER_CIDR);
-    ring.excluded = list(EXCLUDE);
-    ring.seed_tls = matches.get_one::<bool>(SEED_TLS).copied();
-    if ring == Ring::default() { None } else { Some(ring) }
+impl RingFlags {
+    /// What the flags say, if any is given.
+    pub(super) fn section(&self) -> Option<Ring> {
+        let ring = Ring {
+            cluster_name: self.ring_cluster_name.clone(),
+            seeds: self.ring_seed.clone(),
+            datacenters: self.ring_datacenter.clone(),
+            peer_cidrs: self.ring_peer_cidr.clone(),
+            excluded: self.ring_exclude.clone(),
+            seed_tls: self.ring_seed_tls,
+        };
+        if ring == Ring::default() { None } else { Some(ring) }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::Cli;
-    use clap::CommandFactory;
+    use crate::cli::deploy::InjectArgs;
+    use clap::Parser;
 
     fn parse(flags: &str) -> Result<Option<Ring>, clap::Error> {
-        let line = format!("pilot inject -f - --image pilot:1 {flags}");
-        let matches = Cli::command().try_get_matches_from(line.split_whitespace())?;
-        Ok(matches.subcommand_matches("inject").and_then(read))
+        let line = format!("inject -f - --image pilot:1 {flags}");
+        Ok(InjectArgs::try_parse_from(line.split_whitespace())?.ring.section())
     }
 
     #[test]

@@ -5,8 +5,8 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 
 /// The choices about the safe defaults. A cluster that is adopted or has pilots keeps what it has, unless a flag says otherwise.
-#[derive(Debug, Default, Args)]
-pub struct SafeguardFlags {
+#[derive(Debug, Args)]
+pub(super) struct SafeguardFlags {
     /// Whether to generate the passwords and the certificate that no other flag names. It needs --all. Default: true for a
     /// new cluster, unless you pass both --credentials-secret and --tls-secret.
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]

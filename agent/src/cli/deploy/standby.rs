@@ -1,10 +1,9 @@
 //! The flags of `pilot inject` that make a standby.
 
-use bootstrap::backup::Backup;
-use bootstrap::inject::Extras;
+use bootstrap::backup::{Backup, SourceArchive};
 use clap::Args;
 
-#[derive(Debug, Default, Args)]
+#[derive(Debug, Args)]
 #[expect(clippy::struct_field_names, reason = "they are the flags' names")]
 pub(super) struct FollowFlags {
     /// Be a standby of this cluster. An existing cluster also needs `pilot follow start`.
@@ -38,12 +37,9 @@ pub(super) struct FollowFlags {
 }
 
 impl FollowFlags {
-    pub(super) fn add_to(&self, extras: &mut Extras) {
-        let Some((cluster, destination)) = self.follow_cluster.clone().zip(self.follow_destination.clone()) else {
-            return;
-        };
+    pub(super) fn archive(&self) -> Option<SourceArchive> {
         let storage = Backup {
-            destination,
+            destination: self.follow_destination.clone()?,
             endpoint: self.follow_endpoint.clone(),
             region: self.follow_region.clone(),
             credentials_secret: self.follow_credentials_secret.clone(),
@@ -51,6 +47,6 @@ impl FollowFlags {
             ambient_credentials: Some(self.follow_ambient_credentials),
             claim: self.follow_claim.clone(),
         };
-        bootstrap::accessors::set_source_archive(extras, cluster, self.follow_delay.clone(), storage);
+        Some(SourceArchive { cluster: self.follow_cluster.clone()?, delay: self.follow_delay.clone(), storage })
     }
 }

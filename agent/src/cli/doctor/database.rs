@@ -1,14 +1,14 @@
 //! The checks that the members' drivers make and report.
 
 use super::{Check, Outcome};
-use crate::cli::state::StateDocument;
+use crate::cli::state::PilotState;
 use protocol::admin::AdminReport;
 use protocol::id::PilotName;
 use protocol::view::Liveness;
 use std::collections::BTreeMap;
 
 /// One check for each name that a reachable member reports.
-pub(super) fn checks(state: &StateDocument) -> Vec<Check> {
+pub(super) fn checks(state: &PilotState) -> Vec<Check> {
     let reachable = state.document.members.iter().filter(|member| member.liveness == Liveness::Live);
     merge(reachable.filter_map(|member| Some((&member.name, state.admin.get(&member.name)?.as_ref()))))
 }

@@ -2,7 +2,7 @@
 
 use super::{Check, Outcome};
 use crate::cli::source::Source;
-use crate::cli::state::StateDocument;
+use crate::cli::state::PilotState;
 use crate::cli::text::quiet;
 use crate::http::summary::phase;
 use crate::http::summary::ring::describe;
@@ -13,7 +13,7 @@ use protocol::id::PilotName;
 const REPLICATION: &str = "datacenter-replicas";
 
 /// No checks for a cluster that neither lists nor sees another datacenter.
-pub(super) async fn checks(source: &Source, state: &StateDocument) -> Vec<Check> {
+pub(super) async fn checks(source: &Source, state: &PilotState) -> Vec<Check> {
     // Before a join, only the pilot of the first member may know of the ring.
     if state.ring.is_none() && state.document.members.iter().any(|member| phase(member) == DatabasePhase::Serving) {
         return Vec::new();
@@ -75,7 +75,7 @@ fn others(report: &DatacenterReport) -> Outcome {
 }
 
 /// A member that has yet to rebuild something. The details describe only the member that was queried.
-fn unbuilt_member(state: &StateDocument) -> Option<&PilotName> {
+fn unbuilt_member(state: &PilotState) -> Option<&PilotName> {
     state.admin.iter().find_map(|(name, report)| {
         let summary = report.datacenters.as_ref()?.keyspaces.as_ref()?;
         if summary.unbuilt.count > 0 { Some(name) } else { None }

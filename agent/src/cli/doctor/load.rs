@@ -4,12 +4,12 @@ use super::{Check, Outcome};
 use crate::cli::cluster::Cluster;
 use crate::cli::objects::name_of;
 use crate::cli::source::Source;
-use crate::cli::state::StateDocument;
+use crate::cli::state::PilotState;
 use crate::http::summary::Level;
 use serde_json::Value;
 use std::time::Duration;
 
-pub(super) async fn checks(cluster: &Cluster, state: &StateDocument, timeout: Duration) -> Vec<Check> {
+pub(super) async fn checks(cluster: &Cluster, state: &PilotState, timeout: Duration) -> Vec<Check> {
     let mut checks = Vec::new();
     for finding in state.admin_view().bottlenecks(&state.document, &format!(" -n {}", cluster.namespace)) {
         let text = format!("{}. To do: {}", finding.message, finding.action);

@@ -14,16 +14,14 @@ mod tests;
 
 use super::cluster::{self, Cluster, KubeArgs};
 use super::objects::name_of;
+use super::output::{Done, FAILED, Output, Reply, document, say};
 use super::paint::{Paint, Tone};
 use super::source::Source;
-use super::state::StateDocument;
+use super::state::PilotState;
 use super::table::{self, Cell};
 use super::text::{quiet, since_unix};
-use super::{Done, FAILED, Output, document, say};
-use crate::http::summary::protection;
-use crate::http::summary::site;
 use crate::http::summary::writes::Writes;
-use crate::http::summary::{Finding, Level, Summary};
+use crate::http::summary::{Finding, Level, Summary, protection, site};
 use anyhow::{Context, Error, anyhow};
 use clap::Args;
 use protocol::datacenter::Statement;
@@ -37,21 +35,21 @@ use steps::pilot::state::StateDocument;
 /// Arguments of `pilot doctor`.
 #[derive(Debug, Args)]
 #[command(after_help = "Exits with 1 if a check fails. A check that lacks a permission or a running pilot is skipped.")]
-pub struct DoctorArgs {
+pub(super) struct DoctorArgs {
     /// The cluster. Default: the only one in the namespace.
-    pub cluster: Option<String>,
+    cluster: Option<String>,
     /// Where the cluster is.
     #[command(flatten)]
-    pub kube: KubeArgs,
+    kube: KubeArgs,
     /// Also write a support bundle to this new tar file.
     #[arg(long, value_name = "FILE")]
-    pub bundle: Option<PathBuf>,
+    bundle: Option<PathBuf>,
     /// How long to wait for each pilot.
     #[arg(long, default_value = "5s", value_parser = humantime::parse_duration)]
-    pub timeout: Duration,
+    timeout: Duration,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
-    pub output: Output,
+    output: Output,
 }
 
 /// The result of a check. A warning or failure includes its remedy.
@@ -102,7 +100,8 @@ pub(super) async fn run(args: DoctorArgs) -> Done {
         written.map_err(|error| anyhow!("cannot write {}: {error}; choose another file", path.display()))?;
         eprintln!("wrote {}. It names your pods, nodes, tables and indices: review it before sharing.", path.display());
     }
-    Ok(if checks.iter().any(|check| matches!(check.outcome, Outcome::Failed(_))) { FAILED } else { 0 })
+    let has_failed = checks.iter().any(|check| matches!(check.outcome, Outcome::Failed(_)));
+    Ok(Reply::exit(if has_failed { FAILED } else { 0 }))
 }
 
 async fn examine(cluster: &Cluster, timeout: Duration) -> anyhow::Result<Vec<Check>> {
@@ -112,7 +111,7 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> anyhow::Result<Vec<Che
     let template = Template(&first["spec"]["template"]);
     let source = Source::best(cluster, timeout).await;
     let state = match &source {
-        Ok(source) => source.get::<StateDocument>("/state").await,
+        Ok(source) => source.get::<PilotState>("/state").await,
         Err(error) => Err(anyhow!("{error:#}")),
     };
     let health = match &state {
@@ -153,7 +152,7 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> anyhow::Result<Vec<Che
     Ok(checks.into_iter().chain(reported).collect())
 }
 
-fn health(state: &StateDocument, namespace: &str) -> Outcome {
+fn health(state: &PilotState, namespace: &str) -> Outcome {
     let Summary { level, headline, name, .. } = Summary::of(&state.document, &state.admin_view(), None);
     match level {
         Level::Working if state.writes.lacks_primary() => {

@@ -2,7 +2,7 @@
 
 use super::{Outcome, Template};
 use crate::cli::objects::name_of;
-use crate::cli::state::StateDocument;
+use crate::cli::state::PilotState;
 use crate::cli::text::{bytes, duration};
 use crate::driver::registry;
 use crate::http::summary::overview;
@@ -46,7 +46,7 @@ pub(super) fn placement(pods: &[Value]) -> Outcome {
     }
 }
 
-pub(super) fn replication(cluster: &StateDocument) -> Outcome {
+pub(super) fn replication(cluster: &PilotState) -> Outcome {
     let state = &cluster.document;
     for tolerance in cluster.writes.members.values().filter_map(|health| health.tolerance.as_ref()) {
         let of_voters = tolerance.electorate.as_ref().and_then(too_few_voters);
@@ -92,7 +92,7 @@ pub(super) fn replication(cluster: &StateDocument) -> Outcome {
 }
 
 /// The reachable members whose servers say that they vote. A token ring has none.
-fn voters(cluster: &StateDocument) -> usize {
+fn voters(cluster: &PilotState) -> usize {
     let mut voters = 0;
     for member in cluster.document.members.iter().filter(|member| member.liveness == Liveness::Live) {
         let votes = match member.database.as_ref().and_then(AdminReport::derived_facts) {

@@ -2,12 +2,12 @@
 
 use super::{Check, Outcome};
 use crate::cli::source::Source;
-use crate::cli::state::StateDocument;
+use crate::cli::state::PilotState;
 use policies::assess::downtime::replace_after;
 use policies::policy::Policy;
 
 /// `None` if the cluster could get no spare, or its policy cannot be read.
-pub(super) async fn check(source: &Source, state: &StateDocument) -> Option<Check> {
+pub(super) async fn check(source: &Source, state: &PilotState) -> Option<Check> {
     if state.document.roster.len() < 3 {
         return None;
     }

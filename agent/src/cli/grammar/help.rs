@@ -1,14 +1,8 @@
 //! The list of commands, grouped by task.
 
-use super::Line;
-use crate::cli::USAGE;
 use crate::cli::text::quiet;
 use clap::Command;
 use clap::error::ErrorKind;
-use policies::policy::nearest;
-use protocol::backup::LATEST;
-use std::ffi::OsString;
-use std::process::ExitCode;
 
 pub(in crate::cli) const GROUPS: [(&str, &[&str]); 7] = [
     ("Inspect", &["list", "status", "why", "top", "dashboard", "doctor", "logs", "errors", "connect"]),
@@ -35,7 +29,7 @@ pub(in crate::cli) const GROUPS: [(&str, &[&str]); 7] = [
     ("This program", &["completions", "version"]),
     ("Internal, run by pods and Jobs", INTERNAL),
 ];
-const INTERNAL: &[&str] = &["agent", "launch", "install", "setup", "first-size", "repair-pods"];
+pub(in crate::cli) const INTERNAL: &[&str] = &["agent", "launch", "install", "setup", "first-size", "repair-pods"];
 /// The commands that other tools have, with what takes their place.
 const ELSEWHERE: [(&[&str], &str); 5] = [
     (&["scale", "resize"], "To scale, change `members` or `resources`, and deploy again (docs/tasks/scale.md)."),
@@ -88,38 +82,21 @@ fn with_commands(pilot: &Command, is_kept: impl Fn(&Command) -> bool) -> Command
     root.args(pilot.get_arguments()).subcommands(commands)
 }
 
-/// Prints the error for a word that is no command.
-pub(super) fn refuse_unknown(pilot: &Command, words: &[OsString]) -> Result<(), ExitCode> {
-    let Some(error) = unknown_command(pilot, words) else { return Ok(()) };
-    eprint!("{error}");
-    Err(ExitCode::from(USAGE))
-}
-
-pub(super) fn unknown_command(pilot: &Command, words: &[OsString]) -> Option<String> {
-    let word = words.get(1).map(|word| word.to_string_lossy()).filter(|word| word != "help")?;
+/// The error for a word that is no command.
+pub(super) fn unknown_command(pilot: &Command, word: &str) -> clap::Error {
+    let message = format!("unrecognized subcommand '{}'\n", quiet(word));
     // A similar name would only distract from the hint.
-    if let Some(hint) = hint(&word) {
-        return Some(format!("error: unrecognized subcommand '{}'\n\n{hint}\n", quiet(&word)));
+    if let Some(hint) = hint(word) {
+        return clap::Error::raw(ErrorKind::InvalidSubcommand, format!("{message}\n{hint}\n"));
     }
     let suggested = with_commands(pilot, |command| !command.is_hide_set() && !INTERNAL.contains(&command.get_name()));
-    let error = suggested.try_get_matches_from(words).err()?;
-    (error.kind() == ErrorKind::InvalidSubcommand).then(|| error.to_string())
+    let with_suggestions = suggested.try_get_matches_from(["pilot", word]).err();
+    with_suggestions.unwrap_or_else(|| clap::Error::raw(ErrorKind::InvalidSubcommand, message))
 }
 
 fn hint(word: &str) -> Option<&'static str> {
-    if !word.starts_with('-') && CLIENT_ENDINGS.iter().any(|ending| word.ends_with(ending)) {
+    if CLIENT_ENDINGS.iter().any(|ending| word.ends_with(ending)) {
         return Some("`pilot connect` opens the database's own client.");
     }
     ELSEWHERE.iter().find(|(words, _)| words.contains(&word)).map(|(_, hint)| *hint)
-}
-
-/// What to add to clap's error for a missing backup, if the line's only operand was taken for the cluster.
-pub(super) fn missing_backup(line: &Line) -> Option<String> {
-    let word =
-        line.only_operand.as_deref().filter(|_| ["backup restore", "backup delete"].contains(&line.path.as_str()))?;
-    let remedy = match nearest(word, &[LATEST]) {
-        Some(meant) => format!("Did you mean `{meant}`?"),
-        None => "`pilot backup list` shows the backups' names.".to_owned(),
-    };
-    Some(format!("`{}` is not a backup's name, so it was read as the cluster. {remedy}", quiet(word)))
 }

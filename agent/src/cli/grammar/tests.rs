@@ -1,52 +1,95 @@
-use super::*;
-use crate::cli::command;
+use super::{definition, help, parse};
+use clap::Command;
+use clap::error::ErrorKind;
 
-fn rewritten(typed: &str) -> String {
-    let line = Line::read(&command(), format!("pilot {typed}").split(' ').map(OsString::from).collect());
-    command().try_get_matches_from(&line.words).unwrap_or_else(|error| panic!("{typed}: {error}"));
-    (1..line.words.len()).map(|index| line.word(index)).collect::<Vec<_>>().join(" ")
+fn words(typed: &str) -> impl Iterator<Item = &str> {
+    std::iter::once("pilot").chain(typed.split(' '))
+}
+
+fn parsed(typed: &str) -> String {
+    format!("{:?}", parse(words(typed)).unwrap_or_else(|error| panic!("{typed}: {error}")))
+}
+
+fn refusal(typed: &str) -> clap::Error {
+    parse(words(typed)).expect_err(typed)
 }
 
 #[test]
 fn cluster_comes_first_and_flags_may_precede_the_command() {
-    for (typed, expected) in [
+    for (typed, same) in [
         ("-n status status", "status --namespace status"),
         ("-n 5 why", "why --namespace 5"),
         ("--context=a backup -nshop list orders", "backup list --context=a -nshop orders"),
+        ("--kubeconfig k -n shop approve", "approve --kubeconfig k -n shop"),
+        ("-n shop rbac orders", "rbac orders -n shop"),
+        ("--url http://a datacenter list", "datacenter list --url http://a"),
+        ("--url http://a switchover", "switchover --url http://a"),
         ("job start orders --only repair repair", "job start repair --only repair orders"),
-        ("switchover orders orders-1 -o json", "switchover --cluster=orders orders-1 -o json"),
-        ("approve orders 7-replace-orders-2", "approve --cluster=orders 7-replace-orders-2"),
-        ("replace -yn shop orders orders-2", "replace -yn shop orders-2"),
-        ("backup create -n shop", "backup create cluster -n shop"),
-        ("restore latest", "backup restore cluster latest"),
-        ("restore --to latest", "backup restore cluster --to latest"),
-        ("expand 20Gi", "expand cluster 20Gi"),
+        ("job cancel orders repair", "job cancel repair -o text orders"),
     ] {
-        assert_eq!(rewritten(typed), expected);
+        assert_eq!(parsed(typed), parsed(same));
     }
 }
 
 #[test]
-fn released_command_lines_stay_as_they_are() {
-    for typed in [
-        "why -n 5 orders-1",
-        "job start repair cleanup",
-        "switchover orders-1 --cluster orders",
-        "backup show orders",
-        "backup list -- orders",
-        "backup list latest",
-        "backup restore orders --to latest",
-        "datacenter check east orders",
-        "expand orders 20Gi",
-        "connect orders -- -n restore",
+fn operands_keep_their_places_until_the_cluster_is_known() {
+    for (typed, expected) in [
+        ("why -n 5 orders-1", r#"subject: Some("orders-1"), member: None"#),
+        ("why orders orders-1", r#"subject: Some("orders"), member: Some("orders-1")"#),
+        ("replace -yn shop orders orders-2", r#"member: "orders", second: Some("orders-2")"#),
+        ("approve orders 7-replace-orders-2", r#"operation: Some("orders"), second: Some("7-replace-orders-2")"#),
+        ("job start repair cleanup", r#"kind: "repair", request: RequestArgs { cluster: Some("cleanup")"#),
+        ("switchover orders orders-1 -o json", "second: Some("),
+        ("switchover orders-1 --cluster orders", r#"second: None, cluster: Some("orders")"#),
+        ("backup create -n shop", "cluster: None"),
+        ("backup show orders", r#"backup: "latest""#),
+        ("backup list -- orders", r#"cluster: Some("orders")"#),
+        ("backup list latest", r#"cluster: Some("latest")"#),
+        ("backup restore orders --to latest", "backup: None"),
+        ("restore latest", r#"cluster: Some("latest")"#),
+        ("restore --to latest", "cluster: None"),
+        ("datacenter check east orders", r#"datacenter: "east""#),
+        ("expand 20Gi", "size: None"),
+        ("expand orders 20Gi", r#"size: Some("20Gi")"#),
+        ("connect orders -- -n restore", r#"arguments: ["-n", "restore"]"#),
     ] {
-        assert_eq!(rewritten(typed), typed);
+        assert!(parsed(typed).contains(expected), "{}", parsed(typed));
+    }
+}
+
+#[test]
+fn wrong_operands_are_refused_before_any_lookup() {
+    for (typed, kind) in [
+        ("-n shop crd", ErrorKind::UnknownArgument),
+        ("--url http://a backup list", ErrorKind::UnknownArgument),
+        ("job start orders repiar", ErrorKind::InvalidValue),
+        ("job start orders rebuild", ErrorKind::MissingRequiredArgument),
+        ("expand orders", ErrorKind::MissingRequiredArgument),
+        ("expand orders 20", ErrorKind::ValueValidation),
+        ("expand Orders 20Gi", ErrorKind::ValueValidation),
+        ("restore", ErrorKind::MissingRequiredArgument),
+        ("backup keep orders", ErrorKind::MissingRequiredArgument),
+        ("backup list --backup-destination file:///a", ErrorKind::MissingRequiredArgument),
+        ("backup export --backup-destination file:///a --to b", ErrorKind::MissingRequiredArgument),
+        ("switchover orders orders-1 --cluster orders", ErrorKind::ArgumentConflict),
+    ] {
+        assert_eq!(refusal(typed).kind(), kind, "{typed}");
+    }
+}
+
+#[test]
+fn only_the_commands_of_a_pod_need_linux() {
+    for typed in ["install /bin", "top-relay /socket", "client run /tmp"] {
+        assert_eq!(parse(words(typed)).unwrap().name_in_pod(), typed.split(' ').next());
+    }
+    for typed in ["status", "top orders", "connect orders", "backup list orders"] {
+        assert_eq!(parse(words(typed)).unwrap().name_in_pod(), None);
     }
 }
 
 #[test]
 fn every_visible_command_is_in_one_group_of_the_help() {
-    let pilot = help::visible(&command());
+    let pilot = help::visible(&definition());
     let mut visible: Vec<&str> = pilot.get_subcommands().map(Command::get_name).collect();
     let mut grouped: Vec<&str> = help::GROUPS.iter().flat_map(|(_, names)| names.iter().copied()).collect();
     visible.sort_unstable();
@@ -56,7 +99,7 @@ fn every_visible_command_is_in_one_group_of_the_help() {
 
 #[test]
 fn every_command_on_a_cluster_takes_it_first_and_has_json() {
-    let mut pilot = help::visible(&command());
+    let mut pilot = help::visible(&definition());
     pilot.build();
     let names = help::GROUPS[..4].iter().flat_map(|(_, names)| names.iter());
     let mut pending: Vec<Command> = names.map(|name| pilot.find_subcommand(name).unwrap().clone()).collect();
@@ -82,14 +125,11 @@ fn long_path_of_a_faulty_file_is_printed_whole() {
     assert!(error.contains(&format!("{}:1:", path.display())), "{error}");
 }
 
-fn words(typed: &str) -> Vec<OsString> {
-    format!("pilot {typed}").split(' ').map(OsString::from).collect()
-}
-
 #[test]
 fn unknown_command_gets_a_hint_and_never_an_internal_command() {
     for (typed, expected) in [
         ("psql", "`pilot connect`"),
+        ("-n shop psql", "`pilot connect`"),
         ("scale orders 5", "`members`"),
         ("upgrade", "`version`"),
         ("init", "`pilot render`"),
@@ -97,16 +137,15 @@ fn unknown_command_gets_a_hint_and_never_an_internal_command() {
         ("stauts", "'status'"),
         ("instal", "unrecognized subcommand"),
     ] {
-        let error = help::unknown_command(&command(), &words(typed)).unwrap();
+        let error = refusal(typed).to_string();
         assert!(error.contains(expected) && !error.contains("'install'"), "{error}");
     }
-    assert_eq!(help::unknown_command(&command(), &words("--help")), None);
+    assert_eq!(refusal("--help").kind(), ErrorKind::DisplayHelp);
 }
 
 #[test]
 fn mistyped_backup_is_explained() {
-    let hint = |typed| help::missing_backup(&Line::read(&command(), words(typed)));
-    assert!(hint("restore lastest -n shop").unwrap().ends_with("Did you mean `latest`?"));
-    assert!(hint("backup delete yesterday").unwrap().contains("`pilot backup list`"));
-    assert_eq!(hint("expand orders"), None);
+    assert!(refusal("restore lastest -n shop").to_string().contains("Did you mean `latest`?"));
+    assert!(refusal("backup delete yesterday").to_string().contains("`pilot backup list`"));
+    assert!(!refusal("expand orders").to_string().contains("backup"));
 }

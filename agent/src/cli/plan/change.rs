@@ -13,8 +13,7 @@ use policies::world::declared_size::MEMBERS;
 use protocol::request::{PREFIX, STORAGE_SIZE};
 use serde_json::{Value, json};
 use steps::kubernetes::call::Call;
-use steps::kubernetes::translate;
-use steps::kubernetes::translate::LAST_APPLIED;
+use steps::kubernetes::translate::{self, LAST_APPLIED};
 
 impl Snapshot {
     /// As `kubectl scale`.
@@ -51,7 +50,7 @@ impl Snapshot {
     ) -> anyhow::Result<Option<Policy>> {
         let mut objects = parse(text, source)?;
         if objects.iter().all(|object| object["kind"] != "StatefulSet") {
-            let rendered = deploy::render(text, source, self.kept, Form::Json).map_err(Error::msg)?;
+            let rendered = deploy::render(text, source, self.kept, Form::Json, false).map_err(Error::msg)?;
             objects = parse(&rendered.out, source)?;
         }
         let find =

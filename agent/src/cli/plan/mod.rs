@@ -9,9 +9,11 @@ mod snapshot;
 mod tests;
 
 use super::cluster::{Cluster, KubeArgs};
+use super::fetch::AskArgs;
+use super::output::{Done, FAILED, Output, Reply};
 use super::source::Source;
 use super::text::quiet;
-use super::{AskArgs, Done, FAILED, Output, deploy, document, policy, say};
+use super::{deploy, policy};
 use crate::forecast::{self, Action, Forecast, Snapshot};
 use anyhow::Context;
 use clap::Args;
@@ -28,34 +30,34 @@ Examples:
   pilot plan -n shop orders --members 3
   pilot plan -n shop orders -f orders.yaml
   pilot plan -n shop orders --restart --policy policy.yaml")]
-pub struct PlanArgs {
+pub(super) struct PlanArgs {
     /// The cluster's name. Optional if the namespace has only one.
-    pub cluster: Option<String>,
+    cluster: Option<String>,
     /// Plan for this size, as `kubectl scale` sets it on the cluster resource or, without one, on the StatefulSet.
     #[arg(long, visible_alias = "replicas", value_name = "N", value_parser = clap::value_parser!(u32).range(..=1000))]
-    pub members: Option<u32>,
+    members: Option<u32>,
     /// Plan for applying this cluster resource or manifest; `-` reads standard input. The API server checks the StatefulSet in
     /// a dry run, which needs permission to update it.
     #[arg(short, long, value_name = "FILE")]
-    pub file: Option<String>,
+    file: Option<String>,
     /// Plan for `kubectl rollout restart`.
     #[arg(long)]
-    pub restart: bool,
+    restart: bool,
     /// Plan with this policy file or `preset:NAME`. Default: the policy in --file, or else the one in effect.
     #[arg(long, value_name = "FILE")]
-    pub policy: Option<String>,
+    policy: Option<String>,
     /// Where the cluster is.
     #[command(flatten)]
-    pub kube: KubeArgs,
+    kube: KubeArgs,
     /// Read the members' reports from the pilot at this HTTP address, and not through the API server.
-    #[arg(long)]
-    pub url: Option<String>,
+    #[arg(long, global = true)]
+    url: Option<String>,
     /// How long to wait for a pilot's response.
     #[arg(long, default_value = "5s", value_parser = humantime::parse_duration)]
-    pub timeout: Duration,
+    timeout: Duration,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
-    pub output: Output,
+    output: Output,
 }
 
 pub(super) async fn run(args: PlanArgs) -> Done {
@@ -81,11 +83,8 @@ pub(super) async fn run(args: PlanArgs) -> Done {
         None => policy_in_effect(&source).await.context("cannot read the policy in effect, so pass --policy")?,
     };
     let forecast = forecast::run(snapshot, policy, show_progress)?;
-    match args.output {
-        Output::Text | Output::Wide => say(&render(&forecast)),
-        Output::Json | Output::Yaml => say(&document(&forecast, args.output)?),
-    }?;
-    Ok(if forecast.blocked.is_empty() { 0 } else { FAILED })
+    let code = if forecast.blocked.is_empty() { 0 } else { FAILED };
+    Ok(Reply { code, ..args.output.reply(&forecast, || render(&forecast))? })
 }
 
 fn show_progress(steps: usize) {

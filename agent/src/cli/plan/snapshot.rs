@@ -2,7 +2,7 @@
 
 use crate::cli::cluster::{self, Cluster};
 use crate::cli::objects::{self, name_of};
-use crate::cli::state::StateDocument;
+use crate::cli::state::PilotState;
 use crate::driver;
 use crate::forecast::Snapshot;
 use anyhow::{Context, bail};
@@ -16,14 +16,13 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 use steps::kubernetes::call::{Answer, Call};
-use steps::kubernetes::translate;
-use steps::kubernetes::translate::Names;
+use steps::kubernetes::translate::{self, Names};
 use steps::pilot::state::StateDocument;
 
 impl Snapshot {
     /// Reads the objects that a coordinator would, with the user's credentials.
-    pub(super) async fn read(cluster: &Cluster, state: StateDocument) -> anyhow::Result<Self> {
-        let StateDocument { document: state, admin, writes, .. } = state;
+    pub(super) async fn read(cluster: &Cluster, state: PilotState) -> anyhow::Result<Self> {
+        let PilotState { document: state, admin, writes, .. } = state;
         let name = &cluster.name;
         let first = cluster
             .sets

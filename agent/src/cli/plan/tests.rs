@@ -3,7 +3,7 @@
 use super::*;
 use crate::answered::answered;
 use crate::cli::deploy::Form;
-use crate::cli::state::StateDocument;
+use crate::cli::state::PilotState;
 use crate::http::sample;
 use policies::database::DatabaseTraits;
 use policies::plan::Rule;
@@ -110,7 +110,7 @@ async fn cluster(size: u32, kept: Option<Kept>) -> (Cluster, Snapshot) {
     };
     (state.cluster, state.members) = (None, (0..size).map(pilot).collect());
     let cluster = Cluster::find(api(size, kept), "shop".to_owned(), None).await.unwrap();
-    let mut state = StateDocument::from(state);
+    let mut state = PilotState::from(state);
     let health = MemberHealth { single_replicas: Some(false), start_gate: Some(true), ..MemberHealth::default() };
     state.writes.members = (0..size).map(|n| (name(n), health.clone())).collect();
     let snapshot = Snapshot::read(&cluster, state).await.unwrap();

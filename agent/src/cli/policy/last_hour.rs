@@ -4,7 +4,7 @@ use super::replay::{Moment, Replay};
 use crate::cli::cluster::KubeArgs;
 use crate::cli::objects::name_of;
 use crate::cli::source::Source;
-use crate::cli::state::StateDocument;
+use crate::cli::state::PilotState;
 use crate::cli::text::quiet;
 use crate::signs::facts::FactHistory;
 use crate::signs::history::SAMPLE_EVERY;
@@ -24,7 +24,7 @@ type Histories = Vec<(PilotName, Option<FactHistory>)>;
 
 pub(super) async fn feed(replay: &mut Replay<'_>, kube: &KubeArgs, name: Option<&str>) -> anyhow::Result<()> {
     let source = Source::connect(kube, name, TIMEOUT).await?;
-    let state: StateDocument = source.get("/state").await?;
+    let state: PilotState = source.get("/state").await?;
     let cluster = source.cluster().context("no cluster was found")?;
     let pods = cluster.pods().await?;
     let mut histories = Histories::new();

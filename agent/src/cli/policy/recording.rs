@@ -1,7 +1,7 @@
 //! Reads a saved `/state`, or a recording of `/state/watch`, for `pilot policy test`.
 
 use super::replay::{Moment, Replay};
-use crate::cli::state::StateDocument;
+use crate::cli::state::PilotState;
 use anyhow::{Context, bail};
 use policies::policy::automation::sample::{Members, Sample};
 use protocol::time::Timestamp;
@@ -13,7 +13,7 @@ use std::io::{BufReader, IsTerminal, Read};
 const REMEDY: &str = "pass a pilot's /state or /state/watch, or the output of `pilot status -o json`";
 
 struct Recorded {
-    state: StateDocument,
+    state: PilotState,
     /// In Unix seconds. Older pilots do not serve it.
     time: Option<u64>,
 }
@@ -29,7 +29,7 @@ pub(super) fn feed(replay: &mut Replay<'_>, input: impl Read) -> anyhow::Result<
             Err(error) => bail!("line {} is not a pilot's state: {REMEDY}", error.line()),
         };
         let time = json["time"].as_u64();
-        let Ok(state) = StateDocument::try_from(json) else {
+        let Ok(state) = PilotState::try_from(json) else {
             bail!("document {} is not a pilot's state: {REMEDY}", index + 1)
         };
         if let Some(last) = &last {

@@ -1,6 +1,6 @@
 //! Evaluates a policy's rules on a sequence of moments, and reports when each would have fired.
 
-use crate::cli::state::StateDocument;
+use crate::cli::state::PilotState;
 use crate::cli::text::quiet;
 use humantime::format_duration;
 use policies::automation::sizes::least_voters;
@@ -60,7 +60,7 @@ pub(super) struct Moment {
 
 impl Moment {
     /// These members, in a cluster of the same kind as in this state.
-    pub(super) fn of(state: &StateDocument, members: Vec<MemberSample>, time: Option<u64>) -> Self {
+    pub(super) fn of(state: &PilotState, members: Vec<MemberSample>, time: Option<u64>) -> Self {
         let replication =
             state.document.members.iter().filter_map(|member| member.database.as_ref()?.replication).max();
         Self { members, has_primary: state.writes.primary.is_some(), replication, time, is_in_operation: false }

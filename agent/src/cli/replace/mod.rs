@@ -12,12 +12,15 @@ mod voters;
 
 use super::cluster::{self, Cluster, KubeArgs};
 use super::objects::{self, items, name_of};
+use super::operands::narrow_to_member;
+use super::output::{Done, Output};
+use super::report::Report;
 use super::source::Source;
-use super::state::StateDocument;
+use super::state::PilotState;
 use super::text::quiet;
-use super::{Done, approve, say};
+use super::{approve, question};
 use crate::driver::registry;
-use anyhow::{Context, Error, anyhow, bail};
+use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use plan::{Observed, Plan};
 use policies::assess::approval::is_isolated;
@@ -31,6 +34,7 @@ const PILOT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Arguments of `pilot replace`.
 #[derive(Debug, Args)]
+#[command(override_usage = "pilot replace [OPTIONS] [CLUSTER] <MEMBER>")]
 #[command(after_help = "\
 Example:
   pilot replace -n shop orders-2
@@ -41,47 +45,56 @@ If it is interrupted, run it again.
 
 For a database that the pilots can recover from one survivor, it also replaces a running member that a condition
 names as damaged. If that database has lost its majority, it gives the member up and leaves the recovery to you.")]
-pub struct ReplaceArgs {
+pub(super) struct ReplaceArgs {
     /// The member's pod, such as `orders-2`.
-    pub member: String,
+    member: String,
+    /// The member, if the first operand is its cluster.
+    #[arg(hide = true, value_name = "MEMBER")]
+    second: Option<String>,
     /// Where the cluster is.
     #[command(flatten)]
-    pub kube: KubeArgs,
+    kube: KubeArgs,
     /// Do not ask. This confirms that the member's old process can never run again.
     #[arg(short, long)]
-    pub yes: bool,
+    yes: bool,
     /// Show the steps and check your permission to delete, but change nothing.
     #[arg(long)]
-    pub dry_run: bool,
+    dry_run: bool,
     /// Force-delete the pod although you may not read its node. A node that you may read is checked instead.
     #[arg(long)]
-    pub node_is_down: bool,
+    node_is_down: bool,
     /// Go on although no node is free for the new pod, because one is about to be added, as by a node autoscaler.
     #[arg(long)]
-    pub expect_node: bool,
+    expect_node: bool,
     /// Accept the loss of rows in these keyspaces, of which the member may have the only copy.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
-    pub give_up: Vec<String>,
+    give_up: Vec<String>,
     /// How long to wait for the new pod.
     #[arg(long, default_value = "15m", value_parser = humantime::parse_duration)]
-    pub timeout: Duration,
+    timeout: Duration,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
 }
 
-pub(super) async fn run(args: ReplaceArgs) -> Done {
+pub(super) async fn run(mut args: ReplaceArgs) -> Done {
+    narrow_to_member(&mut args.kube, Some(&mut args.member), args.second.as_deref()).await?;
     let member = PilotName::parse(&args.member)?;
     let cluster = Cluster::connect(&args.kube, Some(&args.member)).await?;
+    let output = args.output;
+    let reply = |text: &str| Report::of(&cluster).reply(output, text);
     let follow = format!("Follow it with `pilot status -n {} {}`.\n", cluster.namespace, cluster.name);
     let Some(plan) = plan::plan(&observe(&cluster, &member, &args).await?)? else {
-        return say(&format!("{member} is already being replaced. {follow}"));
+        return reply(&format!("{member} is already being replaced. {follow}"));
     };
     if !plan.deletions.is_empty() && !args.expect_node {
         free_node::check(&cluster, &member).await?;
     }
-    say(&plan.describe(&cluster.namespace))?;
+    output.progress(&plan.describe(&cluster.namespace))?;
     // A missing permission must show before anything is deleted.
-    delete_planned(&cluster, &plan, true).await?;
+    delete_planned(&cluster, &plan, true, output).await?;
     if args.dry_run {
-        return say("Dry run: nothing was changed.\n");
+        return reply("Dry run: nothing was changed.\n");
     }
     if args.yes && plan.isolation.is_some() {
         bail!(
@@ -90,13 +103,13 @@ pub(super) async fn run(args: ReplaceArgs) -> Done {
         );
     }
     if !args.yes {
-        confirm(member.as_str()).await?;
+        question::type_name(member.as_str(), output).await?;
         if plan::plan(&observe(&cluster, &member, &args).await?)?.as_ref() != Some(&plan) {
             bail!("the cluster has changed meanwhile, so nothing was deleted: run the command again");
         }
     }
-    delete_planned(&cluster, &plan, false).await?;
-    tokio::time::timeout(args.timeout, approve_when_lost(&cluster, &plan)).await.map_err(|_| {
+    delete_planned(&cluster, &plan, false, output).await?;
+    tokio::time::timeout(args.timeout, approve_when_lost(&cluster, &plan, output)).await.map_err(|_| {
         anyhow!(
             "{member} has not reported an empty volume within {}: check `kubectl -n {} describe pod {member}`. If it \
              is unschedulable, add a node, and restart no other member meanwhile. Then run this command again",
@@ -105,19 +118,19 @@ pub(super) async fn run(args: ReplaceArgs) -> Done {
         )
     })??;
     if plan.risk == Risk::AcknowledgedWrites {
-        return say(&format!(
+        return reply(&format!(
             "{member} has a new, empty volume. Give up each other member that cannot return. Then `pilot approve -n {}` \
              shows the recovery.\n",
             cluster.namespace
         ));
     }
-    say(&format!("The pilots now replace {member}. {follow}"))
+    reply(&format!("The pilots now replace {member}. {follow}"))
 }
 
 async fn observe(cluster: &Cluster, member: &PilotName, args: &ReplaceArgs) -> anyhow::Result<Observed> {
     let record = cluster.record().await?.with_context(|| format!("cluster {} has no members yet", cluster.name))?;
     let source = Source::best(cluster, PILOT_TIMEOUT).await?;
-    let StateDocument { document: state, admin, .. } = source.get("/state").await?;
+    let PilotState { document: state, admin, .. } = source.get("/state").await?;
     // Most databases have no ring. The plan refuses if it needs these details.
     let ring = source.ring_details().await.ok();
     let pod = cluster.read(&format!("pods/{member}")).await?;
@@ -152,16 +165,7 @@ fn claim_names(cluster: &Cluster, member: &PilotName) -> Vec<String> {
     templates.map(|template| format!("{}-{member}", name_of(template))).collect()
 }
 
-pub(super) async fn confirm(name: &str) -> anyhow::Result<()> {
-    say(&format!("Type {name} to continue: "))?;
-    let read = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await;
-    match read {
-        Ok(Some(Ok(answer))) if answer.trim() == name => Ok(()),
-        Ok(_) | Err(_) => Err(anyhow!("not confirmed, so nothing was changed. In a script, pass --yes")),
-    }
-}
-
-async fn delete_planned(cluster: &Cluster, plan: &Plan, dry_run: bool) -> anyhow::Result<()> {
+async fn delete_planned(cluster: &Cluster, plan: &Plan, dry_run: bool, output: Output) -> anyhow::Result<()> {
     for deletion in &plan.deletions {
         let mut options = json!({ "preconditions": { "uid": deletion.uid } });
         if deletion.force {
@@ -172,7 +176,7 @@ async fn delete_planned(cluster: &Cluster, plan: &Plan, dry_run: bool) -> anyhow
         }
         objects::delete(&cluster.client, &cluster.path(&deletion.resource), &options).await?;
         if !dry_run {
-            say(&format!("deleted {}\n", deletion.resource))?;
+            output.progress(&format!("deleted {}\n", deletion.resource))?;
         }
     }
     Ok(())
@@ -181,31 +185,29 @@ async fn delete_planned(cluster: &Cluster, plan: &Plan, dry_run: bool) -> anyhow
 /// Waits until the coordinator has seen the loss, and approves the replacement if it needs an approval.
 ///
 /// Without a majority it waits only for the new volume, because a recovery needs the user's own approval.
-async fn approve_when_lost(cluster: &Cluster, plan: &Plan) -> Done {
+async fn approve_when_lost(cluster: &Cluster, plan: &Plan, output: Output) -> anyhow::Result<()> {
     let needs_only_volume = plan.is_retired || plan.risk == Risk::AcknowledgedWrites;
     let mut reported = String::new();
     loop {
         if !needs_only_volume && let Some(record) = cluster.record().await? {
             if record.retired.contains_key(&plan.identity) {
-                return Ok(0);
+                return Ok(());
             }
             if let Some(approval) = plan::pending_approval(&record, &plan.member)? {
                 if is_isolated(&approval.operation) && plan.isolation.is_none() {
                     bail!("the topology lock has become unavailable: run this command again to see why");
                 }
-                approve::approve(&cluster.client, &cluster.namespace, approval.operation.as_str())
-                    .await
-                    .map_err(Error::msg)?;
-                return say(&format!("approved {}\n", approval.operation));
+                approve::approve(&cluster.client, &cluster.namespace, approval.operation.as_str()).await?;
+                return output.progress(&format!("approved {}\n", approval.operation));
             }
         }
         let waiting = match advance_pod(cluster, plan).await? {
             Some(obstacle) => obstacle,
-            None if needs_only_volume => return Ok(0),
+            None if needs_only_volume => return Ok(()),
             None => "the new pilot to report its empty volume".to_owned(),
         };
         if waiting != reported {
-            say(&format!("waiting for {}\n", quiet(&waiting)))?;
+            output.progress(&format!("waiting for {}\n", quiet(&waiting)))?;
             reported = waiting;
         }
         tokio::time::sleep(POLL).await;

@@ -7,10 +7,12 @@ pub(super) use promote::{MoveArgs, abort, promote};
 pub(super) use status::show;
 
 use super::cluster::{Cluster, KubeArgs, agent, flag};
+use super::output::{Done, Output};
+use super::report::Report;
 use super::source::Source;
-use super::state::StateDocument;
+use super::state::PilotState;
 use super::text::quiet;
-use super::{Done, admission, request, say};
+use super::{admission, question, request};
 use crate::access::import::ImportStore;
 use crate::http::summary::site::hears_primary;
 use anyhow::{Context, Error, anyhow, bail};
@@ -47,6 +49,9 @@ pub(super) struct DemoteArgs {
     /// Do not ask for confirmation.
     #[arg(short, long)]
     yes: bool,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
 }
 
 /// A cluster, with its state as it was last read.
@@ -119,7 +124,7 @@ impl SiteHandle {
         format!("{} (namespace {}, ID {:.8})", self.cluster.name, self.cluster.namespace, self.record.cluster.as_str())
     }
 
-    async fn state(&self) -> anyhow::Result<StateDocument> {
+    async fn state(&self) -> anyhow::Result<PilotState> {
         Source::best(&self.cluster, STATE_WITHIN).await?.get("/state").await
     }
 
@@ -128,16 +133,20 @@ impl SiteHandle {
     }
 
     /// A member without a pilot whose server may be the primary. That server goes on as before, whatever the site's role is.
-    fn possible_primary(&self, state: &StateDocument, members: &Members) -> Option<&PilotName> {
+    fn possible_primary(&self, state: &PilotState, members: &Members) -> Option<&PilotName> {
         if hears_primary(&state.document, &state.admin_view()) {
             return None;
         }
         self.record.members.keys().find(|name| !members.contains_key(*name))
     }
 
-    async fn confirm(&self, effect: &str, yes: bool) -> anyhow::Result<()> {
-        say(&format!("{}\n", quiet(effect)))?;
-        if yes { Ok(()) } else { super::replace::confirm(&self.cluster.name).await }
+    async fn confirm(&self, effect: &str, yes: bool, output: Output) -> anyhow::Result<()> {
+        output.progress(&format!("{}\n", quiet(effect)))?;
+        if yes { Ok(()) } else { question::type_name(&self.cluster.name, output).await }
+    }
+
+    fn reply(&self, output: Output, text: &str) -> Done {
+        Report::of(&self.cluster).reply(output, text)
     }
 
     async fn annotate(&self, value: Option<String>) -> anyhow::Result<()> {
@@ -229,7 +238,7 @@ impl SiteHandle {
     }
 }
 
-fn live_members(state: &StateDocument) -> Members {
+fn live_members(state: &PilotState) -> Members {
     let live = state.document.members.iter().filter(|member| member.liveness == Liveness::Live);
     live.filter_map(|member| Some((member.name.clone(), *state.admin.get(&member.name)?.standby.clone()?))).collect()
 }
@@ -253,7 +262,7 @@ fn is_made(change: &Change, site: &Site) -> bool {
     }
 }
 
-pub(super) async fn start(mut handle: SiteHandle, yes: bool) -> Done {
+pub(super) async fn start(mut handle: SiteHandle, yes: bool, output: Output) -> Done {
     if !handle.site.follows() {
         handle.admit(Activity::Standby).await?;
         let now = if handle.site.is_fenced() { "stays fenced" } else { "TAKES WRITES NOW, and will stop" };
@@ -261,31 +270,32 @@ pub(super) async fn start(mut handle: SiteHandle, yes: bool) -> Done {
             "{} {now}. A promotion will replace its data with the source's, and move the present data aside.",
             handle.title()
         );
-        handle.confirm(&effect, yes).await?;
+        handle.confirm(&effect, yes, output).await?;
         handle.request(Change::Follow).await?;
     }
-    say(&format!("{} is a standby: see `pilot follow status`\n", handle.title()))
+    handle.reply(output, &format!("{} is a standby: see `pilot follow status`\n", handle.title()))
 }
 
-pub(super) async fn cancel(mut handle: SiteHandle, yes: bool) -> Done {
+pub(super) async fn cancel(mut handle: SiteHandle, yes: bool, output: Output) -> Done {
     if handle.site.role == SiteRole::Standby {
-        handle.confirm(&format!("{} will delete its copies of the source.", handle.title()), yes).await?;
+        handle.confirm(&format!("{} will delete its copies of the source.", handle.title()), yes, output).await?;
     }
     if handle.site.role != SiteRole::Demoted {
         handle.request(Change::Cancel).await?;
     }
-    say(
+    handle.reply(output,
         "the cluster does not follow, and stays fenced. `pilot demote --undo` opens the data that it had before it followed\n",
     )
 }
 
 pub(super) async fn demote(args: DemoteArgs) -> Done {
     let mut handle = SiteHandle::connect(&args.kube, args.cluster.as_deref()).await?;
+    let output = args.output;
     let title = handle.title();
     if args.undo
         && let Some(token) = &handle.site.successor
     {
-        say(&format!(
+        output.progress(&format!(
             "It has handed over to the cluster with the ID {:.8}: check that cluster's role first.\n",
             quiet(token)
         ))?;
@@ -302,7 +312,7 @@ pub(super) async fn demote(args: DemoteArgs) -> Done {
         handle.admit(Activity::Demotion).await?;
     }
     if is_new {
-        handle.confirm(&format!("{title} will {effect}."), args.yes).await?;
+        handle.confirm(&format!("{title} will {effect}."), args.yes, output).await?;
     }
     // A new serial clears the report of writes past the fence.
     if is_new || handle.record.condition("FenceFailed").is_some() {
@@ -313,5 +323,5 @@ pub(super) async fn demote(args: DemoteArgs) -> Done {
         tokio::time::sleep(BREACH_SHOWS_WITHIN).await;
         handle.require_intact().await?;
     }
-    say(&format!("{title} {result}\n"))
+    handle.reply(output, &format!("{title} {result}\n"))
 }

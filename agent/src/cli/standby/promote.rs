@@ -6,10 +6,10 @@
 use super::status::{best, dated};
 use super::{CONFIRM_WITHIN, Members, POLL_EVERY, STATE_WITHIN, SiteHandle, live_members};
 use crate::cli::cluster::KubeArgs;
+use crate::cli::output::{Done, Output};
 use crate::cli::source::Source;
-use crate::cli::state::StateDocument;
+use crate::cli::state::PilotState;
 use crate::cli::text::quiet;
-use crate::cli::{Done, say};
 use anyhow::{Context, bail};
 use clap::Args;
 use policies::assess::activity::Activity;
@@ -81,7 +81,13 @@ impl MoveArgs {
     }
 }
 
-pub(in crate::cli) async fn promote(mut standby: SiteHandle, kube: &KubeArgs, args: &MoveArgs, yes: bool) -> Done {
+pub(in crate::cli) async fn promote(
+    mut standby: SiteHandle,
+    kube: &KubeArgs,
+    args: &MoveArgs,
+    yes: bool,
+    output: Output,
+) -> Done {
     let is_planned = args.planned || args.names_source();
     let is_same = |goal| match goal {
         PromotionGoal::HandOver => is_planned,
@@ -90,7 +96,9 @@ pub(in crate::cli) async fn promote(mut standby: SiteHandle, kube: &KubeArgs, ar
     };
     let resumes = standby.site.promotion.is_some_and(|promotion| is_same(promotion.goal));
     match standby.site.role {
-        SiteRole::Primary if resumes => return say(&format!("{} is the primary site already\n", standby.title())),
+        SiteRole::Primary if resumes => {
+            return standby.reply(output, &format!("{} is the primary site already\n", standby.title()));
+        }
         SiteRole::Primary | SiteRole::Demoted => {
             bail!("{} is no standby: see `pilot follow status`", standby.title());
         }
@@ -115,11 +123,11 @@ pub(in crate::cli) async fn promote(mut standby: SiteHandle, kube: &KubeArgs, ar
             source.admit(Activity::Demotion).await?;
         }
         let (goal, effect) = plan(&await_usable_copy(&mut standby).await?, is_planned, args.to)?;
-        standby.confirm(&format!("{} will become the primary site. {effect}", standby.title()), yes).await?;
+        standby.confirm(&format!("{} will become the primary site. {effect}", standby.title()), yes, output).await?;
         standby.request(Change::Promote(goal)).await?;
     }
     eprintln!("if you interrupt this command, run it again, or add --abort to call the promotion off");
-    if let Err(why) = wait(&mut standby, source.as_mut(), is_planned).await {
+    if let Err(why) = wait(&mut standby, source.as_mut(), is_planned, output).await {
         match call_off(&mut standby, source.as_mut()).await {
             Ok(_) if !is_planned => {
                 bail!("{why:#}. The promotion is called off: run it again once a member has a copy")
@@ -129,7 +137,7 @@ pub(in crate::cli) async fn promote(mut standby: SiteHandle, kube: &KubeArgs, ar
         }
     }
     for note in BackupDetails::of(&standby.record.jobs).restore.iter().flat_map(|restore| &restore.notes) {
-        say(&format!("note: {}\n", quiet(note)))?;
+        output.progress(&format!("note: {}\n", quiet(note)))?;
     }
     if let Some(source) = &source
         && let Err(problem) = source.require_intact().await
@@ -138,7 +146,8 @@ pub(in crate::cli) async fn promote(mut standby: SiteHandle, kube: &KubeArgs, ar
     }
     let source =
         if is_planned { "The source is fenced" } else { "If the source runs or returns, fence it with `pilot demote`" };
-    say(&format!("{} is the primary site: point your applications to it. {source}\n", standby.title()))
+    standby
+        .reply(output, &format!("{} is the primary site: point your applications to it. {source}\n", standby.title()))
 }
 
 /// The members' reports, once the coordinator can choose a copy among them. A member reports its first copy before that.
@@ -163,7 +172,7 @@ async fn await_usable_copy(standby: &mut SiteHandle) -> anyhow::Result<Members> 
 }
 
 /// Whether this is the coordinator's state, and a member in it has joined, serves and has a copy of the recorded source.
-fn has_usable_copy(standby: &SiteHandle, state: &StateDocument, members: &Members) -> bool {
+fn has_usable_copy(standby: &SiteHandle, state: &PilotState, members: &Members) -> bool {
     let document = &state.document;
     if document.coordinator.as_ref().is_none_or(|coordinator| coordinator.pilot != document.me.name) {
         return false;
@@ -291,14 +300,19 @@ async fn is_current(standby: &SiteHandle, source: Option<&SiteHandle>, approval:
 /// Whether the source's primary adds its commits to this history.
 async fn archives(source: &SiteHandle, history: &str) -> bool {
     let Ok(pilot) = Source::best(&source.cluster, STATE_WITHIN).await else { return false };
-    let Ok(state) = pilot.get::<StateDocument>("/state").await else { return false };
+    let Ok(state) = pilot.get::<PilotState>("/state").await else { return false };
     let live = state.document.members.iter().filter(|member| member.liveness == Liveness::Live);
     let mut archives = live.filter_map(|member| state.admin.get(&member.name)?.archive.as_ref());
     archives.any(|archive| archive.history == history && !archive.needs_backup)
 }
 
 /// Shows each step until the standby is open, and fences the source on the way.
-async fn wait(standby: &mut SiteHandle, mut source: Option<&mut SiteHandle>, is_planned: bool) -> anyhow::Result<()> {
+async fn wait(
+    standby: &mut SiteHandle,
+    mut source: Option<&mut SiteHandle>,
+    is_planned: bool,
+    output: Output,
+) -> anyhow::Result<()> {
     let token = standby.site.token(standby.record.cluster.as_str());
     let mut must_fence = is_planned && source.as_ref().is_none_or(|source| source.site.successor != token);
     let approval = Instant::now();
@@ -307,7 +321,7 @@ async fn wait(standby: &mut SiteHandle, mut source: Option<&mut SiteHandle>, is_
         let mut line = activity(task(standby), must_fence);
         if must_fence && is_current(standby, source.as_deref(), approval).await {
             must_fence = false;
-            fence(standby, source.as_deref_mut(), token.clone()).await?;
+            fence(standby, source.as_deref_mut(), token.clone(), output).await?;
         }
         if let Some(source) = &source
             && !must_fence
@@ -355,15 +369,19 @@ fn activity(task: Option<&Task>, must_fence: bool) -> String {
     }
 }
 
-async fn fence(standby: &SiteHandle, source: Option<&mut SiteHandle>, token: Option<String>) -> anyhow::Result<()> {
+async fn fence(
+    standby: &SiteHandle,
+    source: Option<&mut SiteHandle>,
+    token: Option<String>,
+    output: Output,
+) -> anyhow::Result<()> {
     let Some(source) = source else {
         let name = standby.site.source.as_deref().and_then(|home| home.split('/').next()).unwrap_or_default();
-        return say(&format!(
+        return output.progress(&format!(
             "the copy is current. At the source, run: pilot demote {} --successor {}\n",
             quiet(name),
             token.unwrap_or_default()
-        ))
-        .map(drop);
+        ));
     };
     eprintln!("fencing {}", source.title());
     source.refresh().await?;
@@ -393,8 +411,8 @@ async fn call_off(standby: &mut SiteHandle, source: Option<&mut SiteHandle>) -> 
     Ok(if source.site.is_fenced() { ", and the source stays fenced" } else { ", and the source takes writes" })
 }
 
-pub(in crate::cli) async fn abort(mut standby: SiteHandle, kube: &KubeArgs, args: &MoveArgs) -> Done {
+pub(in crate::cli) async fn abort(mut standby: SiteHandle, kube: &KubeArgs, args: &MoveArgs, output: Output) -> Done {
     let mut source = args.source(&standby, kube).await?;
     let state = call_off(&mut standby, source.as_mut()).await?;
-    say(&format!("no promotion is under way{state}\n"))
+    standby.reply(output, &format!("no promotion is under way{state}\n"))
 }

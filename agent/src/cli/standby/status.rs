@@ -1,8 +1,8 @@
 //! `pilot follow status` for a site.
 
 use super::{Members, SiteHandle};
+use crate::cli::output::{Done, Output, Reply, document};
 use crate::cli::text::{bytes, duration, quiet};
-use crate::cli::{Done, Output, document, say};
 use policies::job::backup::time;
 use protocol::standby::{CopyReport, Site, SiteRole, StandbyReport};
 use serde_json::json;
@@ -64,7 +64,7 @@ pub(in crate::cli) async fn show(handle: &SiteHandle, output: Output) -> Done {
             "setback": setback,
             "members": members,
         });
-        return say(&document(&report, output)?);
+        return Ok(Reply::text(document(&report, output)?));
     }
     let role = match site.role {
         SiteRole::Primary => "primary site",
@@ -87,5 +87,5 @@ pub(in crate::cli) async fn show(handle: &SiteHandle, output: Output) -> Done {
         facts.into_iter().filter_map(|(name, text)| Some(format!("{name:13}{}", text?))).collect();
     lines.push(String::new());
     lines.extend(members.iter().map(|(name, report)| format!("{name}: {}", describe(report))));
-    say(&lines.iter().map(|line| quiet(line) + "\n").collect::<String>())
+    Ok(Reply::text(lines.iter().map(|line| quiet(line) + "\n").collect::<String>()))
 }

@@ -83,7 +83,7 @@ impl Channel {
 }
 
 /// Passes each line of standard input to the agent, and prints its reply.
-pub(in crate::cli) fn relay(launcher_socket: &Path) -> anyhow::Result<u8> {
+pub(in crate::cli) fn relay(launcher_socket: &Path) -> anyhow::Result<()> {
     let (sender, lines) = mpsc::channel();
     std::thread::spawn(move || std::io::stdin().lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
     while let Ok(line) = lines.recv_timeout(LONGEST_SILENCE) {
@@ -96,5 +96,5 @@ pub(in crate::cli) fn relay(launcher_socket: &Path) -> anyhow::Result<u8> {
         anyhow::ensure!(reply.ends_with(b"\n"), "the agent's answer is incomplete");
         std::io::stdout().write_all(&reply)?;
     }
-    Ok(0)
+    Ok(())
 }

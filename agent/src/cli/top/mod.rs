@@ -10,8 +10,10 @@ mod view;
 
 use super::cluster::KubeArgs;
 use super::member::Member;
+use super::operands::narrow_to_member;
+use super::output::{Done, Output, Reply, document, say};
 use super::paint::Paint;
-use super::{Output, document, question, say};
+use super::question;
 use crate::runtime::top::{Refusal, Request};
 use anyhow::ensure;
 use channel::Channel;
@@ -40,6 +42,9 @@ It needs kubectl, and the permission to create pods/exec. Statements can hold yo
 pub(super) struct TopArgs {
     /// The cluster, for its primary, or one of its pods. Default: the only cluster in the namespace.
     cluster: Option<String>,
+    /// The member, if the first operand is its cluster.
+    #[arg(hide = true)]
+    member: Option<String>,
     #[command(flatten)]
     kube: KubeArgs,
     /// Print one reading, and exit. This is the default without a terminal, and with another format than text.
@@ -68,7 +73,8 @@ fn interval(text: &str) -> anyhow::Result<Duration> {
     Ok(interval)
 }
 
-pub(super) async fn run(args: TopArgs) -> anyhow::Result<u8> {
+pub(super) async fn run(mut args: TopArgs) -> Done {
+    narrow_to_member(&mut args.kube, args.cluster.as_mut(), args.member.as_deref()).await?;
     if args.all {
         return all_members(&args).await;
     }
@@ -82,18 +88,18 @@ pub(super) async fn run(args: TopArgs) -> anyhow::Result<u8> {
         let mut screen = Screen::open()?;
         return tokio::select! {
             result = watch(&args, member, channel, snapshot) => result,
-            () = screen.quit() => Ok(0),
+            () = screen.quit() => Ok(Reply::default()),
         };
     }
     let text = match args.output {
         Output::Text | Output::Wide => view(&member, args.output == Output::Wide).render(&snapshot, view::USUAL_ROWS),
         Output::Json | Output::Yaml => serialized(&report(&member, &snapshot), args.output)?,
     };
-    say(&text)
+    Ok(Reply::text(text))
 }
 
 /// A member that does not answer hides no other. It fails only if none does.
-async fn all_members(args: &TopArgs) -> anyhow::Result<u8> {
+async fn all_members(args: &TopArgs) -> Done {
     let members = Member::find(&args.kube, args.cluster.as_deref()).await?.all().await?;
     let read = async |member: &Member| Channel::open(member)?.ask(&Request::Snapshot).await;
     let readings: Vec<anyhow::Result<Snapshot>> = stream::iter(&members).map(&read).buffered(PARALLEL).collect().await;
@@ -121,9 +127,9 @@ async fn all_members(args: &TopArgs) -> anyhow::Result<u8> {
         Output::Text | Output::Wide => texts.join(&format!("\n{}\n", "─".repeat(72))),
         Output::Json | Output::Yaml => serialized(&json!({ "members": reports }), args.output)?,
     };
-    let code = say(&text)?;
+    say(&text)?;
     ensure!(has_answer, "no member has answered: see `pilot status`");
-    Ok(code)
+    Ok(Reply::default())
 }
 
 /// What the sessions of this member wait to lock, as an escaped clause.
@@ -155,7 +161,7 @@ fn view(member: &Member, is_wide: bool) -> View<'_> {
     }
 }
 
-async fn watch(args: &TopArgs, mut member: Member, mut channel: Channel, mut snapshot: Snapshot) -> anyhow::Result<u8> {
+async fn watch(args: &TopArgs, mut member: Member, mut channel: Channel, mut snapshot: Snapshot) -> Done {
     loop {
         screen::draw(|rows| view(&member, false).render(&snapshot, rows))?;
         tokio::time::sleep(args.interval).await;
@@ -214,7 +220,7 @@ fn serialized(value: &Value, output: Output) -> anyhow::Result<String> {
     Ok(text)
 }
 
-async fn kill(args: &TopArgs, member: &Member, snapshot: &Snapshot, wanted: &str) -> anyhow::Result<u8> {
+async fn kill(args: &TopArgs, member: &Member, snapshot: &Snapshot, wanted: &str) -> Done {
     let pod = member.name();
     let session = snapshot.sessions.iter().find(|session| session.id == wanted || handle(pod, session) == wanted);
     let session = session.ok_or_else(|| Refusal::Gone(escaped(wanted)))?;
@@ -232,5 +238,5 @@ async fn kill(args: &TopArgs, member: &Member, snapshot: &Snapshot, wanted: &str
         Output::Text | Output::Wide => format!("ended session {name} on {pod}\n"),
         Output::Json | Output::Yaml => serialized(&json!({ "pod": pod, "ended": name }), args.output)?,
     };
-    say(&text)
+    Ok(Reply::text(text))
 }

@@ -5,10 +5,12 @@ mod pods;
 use super::cluster::{self, Cluster, KubeArgs};
 use super::live_state::LiveState;
 use super::objects::{self, name_of};
+use super::output::{Done, Output};
+use super::report::Report;
 use super::source::Source;
-use super::state::StateDocument;
+use super::state::PilotState;
 use super::text::quiet;
-use super::{Done, fetch, obstacles, say};
+use super::{fetch, obstacles};
 use crate::access::applied::{self, DECLARATIONS_APPLIED};
 use crate::access::secrets::Secrets;
 use crate::access::users::is_applied;
@@ -51,12 +53,9 @@ pub(super) struct WaitArgs {
     direct: bool,
     #[command(flatten)]
     kube: KubeArgs,
-}
-
-impl WaitArgs {
-    pub(super) fn for_rollout(cluster: String, kube: KubeArgs, timeout: Duration) -> Self {
-        Self { cluster: Some(cluster), goal: Goal::Rollout, timeout, direct: false, kube }
-    }
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -79,6 +78,18 @@ impl<T: std::fmt::Display> From<T> for Pending {
 }
 
 pub(super) async fn run(args: WaitArgs) -> Done {
+    let (cluster, text) = wait(&args).await?;
+    Report::of(&cluster).reply(args.output, &text)
+}
+
+/// Waits until a rollout is complete, and returns the line that says so.
+pub(super) async fn for_rollout(cluster: String, kube: KubeArgs, timeout: Duration) -> anyhow::Result<String> {
+    let args =
+        WaitArgs { cluster: Some(cluster), goal: Goal::Rollout, timeout, direct: false, kube, output: Output::Text };
+    Ok(wait(&args).await?.1)
+}
+
+async fn wait(args: &WaitArgs) -> anyhow::Result<(Cluster, String)> {
     let deadline = Instant::now() + args.timeout.min(LONGEST_WAIT);
     let mut cluster = match &args.cluster {
         // The deployment tool may not have created it yet.
@@ -88,9 +99,9 @@ pub(super) async fn run(args: WaitArgs) -> Done {
     let mut last = String::new();
     let mut live = LiveState::default();
     loop {
-        let outcome = timeout_at(deadline + SHORTEST_CHECK, check(&mut cluster, &args, &mut live)).await;
+        let outcome = timeout_at(deadline + SHORTEST_CHECK, check(&mut cluster, args, &mut live)).await;
         let Pending(reason) = match outcome {
-            Ok(Ok(headline)) => return say(&format!("{}\n", quiet(&headline))),
+            Ok(Ok(headline)) => return Ok((cluster, format!("{}\n", quiet(&headline)))),
             Ok(Err(pending)) => pending,
             Err(_) => "the Kubernetes API or the pilots do not answer".into(),
         };
@@ -140,7 +151,7 @@ async fn check_running(
         if args.direct { Source::direct(pod, PILOT_TIMEOUT) } else { Source::pod(cluster, pod, PILOT_TIMEOUT) }
     };
     let best = Source::best_of(cluster, pods.to_vec(), reach);
-    let state: StateDocument = fetch::read(&live.of_coordinator(best).await?)?;
+    let state: PilotState = fetch::read(&live.of_coordinator(best).await?)?;
     let admin = state.admin_view();
     let summary = Summary::of(&state.document, &admin, Some(&cluster.namespace));
     let is_fenced = site::is_fenced(&state.document, &admin);

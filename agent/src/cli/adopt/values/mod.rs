@@ -9,15 +9,16 @@ mod pod;
 use super::api::Api;
 use super::object::{CONFIG_MAP, Key, Objects, SET};
 use super::{AdoptArgs, database, inventory};
+use crate::cli::connect;
+use crate::cli::output::{Done, Reply};
 use crate::cli::text::quiet;
-use crate::cli::{connect, say};
 use anyhow::{Error, ensure};
 use bootstrap::manifest::{self, print};
 use bootstrap::names;
 use obstacles::{BUDGET, Obstacle};
 use serde_json::Value;
 
-pub(super) async fn run(api: &Api, args: &AdoptArgs) -> anyhow::Result<u8> {
+pub(super) async fn run(api: &Api, args: &AdoptArgs) -> Done {
     let name = &args.name;
     let seen = read(api, name).await?;
     let superuser = args.superuser_secret.as_deref();
@@ -37,7 +38,7 @@ pub(super) async fn run(api: &Api, args: &AdoptArgs) -> anyhow::Result<u8> {
         eprintln!("The server has no memory limit, and the chart needs one: add resources.limits.memory.");
     }
     eprintln!("Nothing was changed. To install these values, follow docs/tasks/adopt.md#move-to-the-helm-chart.");
-    say(&yaml(&values)?)
+    Ok(Reply::text(yaml(&values)?))
 }
 
 async fn read(api: &Api, name: &str) -> anyhow::Result<Objects> {

@@ -1,8 +1,8 @@
 //! Prints the findings of a scan as they arrive.
 
 use super::{Message, describe_progress};
+use crate::cli::output::{Done, Output, Reply, document, say};
 use crate::cli::text::quiet;
-use crate::cli::{Done, Output, document, say};
 use anyhow::bail;
 use driver_core::backup::drops::{Finding, Gap, Loss, Object, Recovery, Verb};
 use policies::job::backup::mark::format_mark;
@@ -153,14 +153,14 @@ impl List {
         let (from, to) = (time::format(from), time::format(to));
         if self.is_text() {
             let except = if self.warnings.is_empty() { "" } else { ", apart from what the warnings say" };
-            return say(&format!("drops and truncations from {from} to {to}{except}: {}\n", self.count));
+            return Ok(Reply::text(format!("drops and truncations from {from} to {to}{except}: {}\n", self.count)));
         }
         let mut rest = json!({ "from": from, "to": to, "gaps": self.gaps, "histories": self.histories, "warnings": self.warnings });
         if matches!(self.output, Output::Json) && self.count > 0 {
-            return say(&format!("\n],{}\n", rest.to_string().trim_start_matches('{')));
+            return Ok(Reply::text(format!("\n],{}\n", rest.to_string().trim_start_matches('{'))));
         }
         rest["drops"] = self.drops.into();
-        say(&document(&rest, self.output)?)
+        Ok(Reply::text(document(&rest, self.output)?))
     }
 }
 

@@ -3,12 +3,13 @@
 mod list;
 mod remote;
 
-use super::{Target, offline};
+use super::offline;
+use super::target::TargetArgs;
+use crate::cli::output::{Done, Output, Reply};
 use crate::cli::text::{bytes, quiet};
-use crate::cli::{Done, Output};
 use crate::driver::registry;
 use anyhow::{anyhow, bail};
-use clap::{Args, Command};
+use clap::Args;
 use driver_core::backup::drops::{Finding, Scan};
 use driver_core::backup::{Backup, Meter, StorageArgs};
 use list::List;
@@ -20,14 +21,13 @@ use std::io::Write;
 use std::ops::RangeInclusive;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
-pub(super) const NAME: &str = "drops";
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 
 /// The arguments of `pilot backup drops`.
-#[derive(Args)]
+#[derive(Debug, Args)]
 pub(in crate::cli) struct DropsArgs {
     #[command(flatten)]
-    target: Target,
+    target: TargetArgs,
     /// Search from this time, such as 2030-01-31T06:00:00Z, or from this long ago, such as 7d.
     #[arg(long, value_name = "TIME", default_value = "24h", value_parser = parse_time)]
     since: u64,
@@ -44,11 +44,10 @@ pub(in crate::cli) struct DropsArgs {
     storage: StorageArgs,
 }
 
-pub(super) fn command() -> Command {
-    DropsArgs::augment_args(Command::new(NAME)).about(
-        "List the drops and truncations in the log archive, each with the command that restores to just before it. Without \
-         --backup-destination, this needs kubectl",
-    )
+impl DropsArgs {
+    pub(super) fn check_named(&self) -> Result<(), clap::Error> {
+        self.target.check_named(&self.storage)
+    }
 }
 
 /// A text that names no time.
@@ -75,25 +74,26 @@ enum Message {
 }
 
 pub(super) async fn run(args: DropsArgs) -> Done {
+    let target = args.target.resolve().await?;
     let times = args.since..=args.until.unwrap_or(u64::MAX);
     if times.is_empty() {
         bail!("--until is before --since, which is {}: add an earlier --since", time::format(args.since));
     }
-    let output = if args.json { Output::Json } else { args.target.output };
+    let output = if args.json { Output::Json } else { target.output };
     if args.storage.destination.is_none() {
-        return remote::run(&args.target, times, output).await;
+        return remote::run(&target, times, output).await;
     }
-    let (repository, homes) = offline::open(&args.target, &args.storage).await?;
+    let (repository, homes) = offline::open(&target, &args.storage).await?;
     let home = match homes.as_slice() {
         [home] => home,
-        [] => bail!("the destination has no backup of {}: check the name", args.target.cluster),
+        [] => bail!("the destination has no backup of {}: check the name", target.cluster),
         _ => bail!(quiet(&format!("several clusters have had that name: name one of {}", homes.join(", ")))),
     };
     let meter = &Meter::new(None);
     let scan = Scan { repository: &repository, home, times: times.clone(), meter };
     if args.relay {
         send(&scan, relay).await?;
-        return Ok(0);
+        return Ok(Reply::default());
     }
     let mut list = List::new(output, times, format!("{} --from {home}", home.split('/').next().unwrap_or_default()));
     send(&scan, |message| list.add(message)).await.map_err(|failure| anyhow!(quiet(&failure.message)))?;

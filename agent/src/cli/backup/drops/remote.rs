@@ -1,12 +1,13 @@
 //! Runs the scan in a pilot's container, which has the destination's credentials and keys.
 
 use super::list::List;
-use super::{NAME, Target, time_flags};
+use super::time_flags;
+use crate::cli::backup::target::Target;
 use crate::cli::cluster::{self, Cluster};
 use crate::cli::member::Member;
 use crate::cli::objects::name_of;
+use crate::cli::output::{Done, Output};
 use crate::cli::text::quiet;
-use crate::cli::{Done, Output};
 use anyhow::{Context, Error, anyhow, bail, ensure};
 use protocol::primary::{ROLE_LABEL, RoleLabel};
 use protocol::restore::BackupDetails;
@@ -25,7 +26,7 @@ pub(super) async fn run(target: &Target, times: RangeInclusive<u64>, output: Out
             cluster.name
         );
     };
-    let mut arguments = ["backup", NAME, "--relay"].map(str::to_owned).to_vec();
+    let mut arguments = ["backup", "drops", "--relay"].map(str::to_owned).to_vec();
     arguments.push(format!("{}/{}", cluster.name, record.cluster));
     arguments.extend(time_flags(&times));
     let member = choose_member(target, &cluster).await?;
