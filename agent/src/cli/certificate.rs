@@ -1,10 +1,10 @@
 //! `pilot certificate`.
 
+use super::cluster::objects::name_of;
 use super::cluster::{Cluster, KubeArgs};
-use super::objects::name_of;
+use super::output::report::Report;
+use super::output::text::quiet;
 use super::output::{Done, Output};
-use super::report::Report;
-use super::text::quiet;
 use crate::access::authority::Parsed;
 use crate::access::certificate::{Certificates, MOUNTED_ISSUER};
 use crate::access::issue_time;

@@ -1,13 +1,14 @@
 //! The tree of commands, and what runs each.
 
-use super::grammar::connection;
-use super::output::Reply;
-use super::output::{Done, Output};
+use super::follow::{self, standby};
+use super::grammar::{completions, connection};
+use super::hooks::{check_names, create_secrets, first_size, setup, stuck_pods};
+use super::output::{Done, Output, Reply};
 use super::process::{blocking, logs};
 use super::{
-    adopt, agent, approve, backup, certificate, check_names, completions, connect, container, create_secrets,
-    dashboard, datacenter, deploy, doctor, errors, expand, first_size, follow, image, install, job, list, old_data,
-    pause, plan, pod_logs, policy, replace, restart, setup, standby, status, stuck_pods, switchover, top, wait, why,
+    adopt, agent, approve, backup, certificate, connect, container, dashboard, datacenter, deploy, doctor, errors,
+    expand, image, install, job, list, logs, old_data, pause, plan, policy, replace, restart, status, switchover, top,
+    wait, why,
 };
 use crate::launch::LaunchArgs;
 use anyhow::{Error, bail};
@@ -138,7 +139,7 @@ Examples:
     /// List clusters with their health, primary and last backup.
     List(list::ListArgs),
     /// Print the logs of all members, merged by time.
-    Logs(pod_logs::LogsArgs),
+    Logs(logs::LogsArgs),
     /// Print the text of the server's errors that messages withhold. It runs in a member's pod.
     Errors(errors::ErrorsArgs),
     /// Wait until the database serves with what was last deployed.
@@ -238,7 +239,7 @@ pub(super) fn run(command: Command) -> Done {
         Command::Promote(args) => blocking(follow::promote(args)),
         Command::Demote(args) => blocking(standby::demote(args)),
         Command::List(args) => blocking(list::run(args)),
-        Command::Logs(args) => blocking(pod_logs::run(args)),
+        Command::Logs(args) => blocking(logs::run(args)),
         Command::Errors(args) => errors::run(&args),
         Command::Wait(args) => blocking(wait::run(args)),
         Command::Certificate(command) => blocking(certificate::run(command)),

@@ -1,10 +1,10 @@
 //! `pilot dashboard`: opens a member's status page through a port-forward.
 
 use super::cluster::KubeArgs;
-use super::member::Member;
+use super::cluster::member::Member;
+use super::cluster::source::http_port;
 use super::operands::narrow_to_member;
 use super::output::{Done, Output, Reply, document, say};
-use super::source::http_port;
 use anyhow::Context;
 use clap::Args;
 use serde_json::json;

@@ -1,12 +1,12 @@
 //! `pilot job`: lists, starts and cancels repairs, cleanups, SSTable upgrades and rebuilds.
 
+use super::cluster::request::RequestArgs;
 use super::cluster::{Cluster, KubeArgs};
 use super::operands::missing;
+use super::output::paint::Paint;
+use super::output::table::{self, Cell};
+use super::output::text::quiet;
 use super::output::{Done, Output};
-use super::paint::Paint;
-use super::request::RequestArgs;
-use super::table::{self, Cell};
-use super::text::quiet;
 use anyhow::{Context, Error, anyhow, bail};
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
 use clap::error::ErrorKind;

@@ -1,12 +1,12 @@
 //! `pilot list`.
 
+use super::cluster::source::Source;
+use super::cluster::state::PilotState;
 use super::cluster::{Cluster, KubeArgs};
+use super::output::paint::{Paint, Tone};
+use super::output::table::{self, Cell};
+use super::output::text::{quiet, since_unix};
 use super::output::{Done, Output, Reply, document};
-use super::paint::{Paint, Tone};
-use super::source::Source;
-use super::state::PilotState;
-use super::table::{self, Cell};
-use super::text::{quiet, since_unix};
 use crate::http::summary::{Level, Summary};
 use clap::Args;
 use futures_util::{StreamExt, stream};

@@ -1,16 +1,16 @@
 //! `pilot old-data`: lists and removes the data that was moved aside on the members' volumes.
 
+use super::cluster::fetch::{self, AskArgs};
+use super::cluster::live_state::LiveState;
+use super::cluster::request::Requests;
+use super::cluster::source::Source;
+use super::cluster::state::PilotState;
 use super::cluster::{Cluster, KubeArgs};
-use super::fetch::{self, AskArgs};
-use super::live_state::LiveState;
+use super::output::paint::Paint;
+use super::output::report::Report;
+use super::output::table::{self, Cell};
+use super::output::text::{bytes, quiet};
 use super::output::{Done, Output};
-use super::paint::Paint;
-use super::report::Report;
-use super::request::Requests;
-use super::source::Source;
-use super::state::PilotState;
-use super::table::{self, Cell};
-use super::text::{bytes, quiet};
 use crate::http::summary::{overview, protection};
 use anyhow::bail;
 use clap::{Args, Subcommand};

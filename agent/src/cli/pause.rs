@@ -1,9 +1,8 @@
 //! `pilot pause` and `pilot resume`.
 
-use super::cluster::Cluster;
-use super::objects;
+use super::cluster::request::RequestArgs;
+use super::cluster::{Cluster, objects};
 use super::output::{Done, Output};
-use super::request::RequestArgs;
 use anyhow::anyhow;
 use clap::Args;
 use policies::plan::condition::PAUSED;

@@ -1,11 +1,11 @@
 //! `pilot restart`: starts a rolling restart, or evicts one member.
 
-use super::cluster::{self, Cluster, KubeArgs};
-use super::objects::{self, name_of};
+use super::cluster::objects::{self, name_of};
+use super::cluster::{self, Cluster, KubeArgs, request};
 use super::operands::narrow_to_member;
-use super::output::{Done, Output};
-use super::report::Report;
-use super::{question, request, wait};
+use super::output::report::Report;
+use super::output::{Done, Output, question};
+use super::wait;
 use anyhow::{Context, anyhow, bail};
 use bootstrap::owned::racks::RACK_OF;
 use bootstrap::pod::RESTARTED;

@@ -1,12 +1,11 @@
 //! `pilot switchover`.
 
-use super::admission;
-use super::cluster::{Cluster, KubeArgs};
-use super::fetch::AskArgs;
+use super::cluster::fetch::AskArgs;
+use super::cluster::request::Requests;
+use super::cluster::source::Source;
+use super::cluster::{Cluster, KubeArgs, admission};
+use super::output::text::quiet;
 use super::output::{Done, Output};
-use super::request::Requests;
-use super::source::Source;
-use super::text::quiet;
 use anyhow::{anyhow, bail};
 use clap::Args;
 use policies::assess::activity::Activity;

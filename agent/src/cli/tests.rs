@@ -1,11 +1,11 @@
 //! What people see, pinned; and commands against a served pilot.
 
 use super::agent::AgentArgs;
+use super::cluster::fetch::{self, AskArgs};
+use super::cluster::state::PilotState;
 use super::command::Command;
-use super::fetch::{self, AskArgs};
 use super::grammar::parse;
-use super::paint::Paint;
-use super::state::PilotState;
+use super::output::paint::Paint;
 use super::{policy, status, why};
 use crate::golden::check as golden;
 use crate::http::sample::{decisions, name, state};

@@ -2,7 +2,7 @@
 
 use super::decide::Write;
 use super::object::{DEPLOYMENT, Key, Objects, SET, VOLUME, only};
-use crate::cli::objects::{self, items};
+use crate::cli::cluster::objects::{self, items};
 use http::Method;
 use serde_json::{Value, json};
 

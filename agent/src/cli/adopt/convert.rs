@@ -7,7 +7,7 @@ use super::object::{
 };
 use super::refusal::Refusal;
 use super::services;
-use crate::cli::objects::{items, name_of};
+use crate::cli::cluster::objects::{items, name_of};
 use bootstrap::access::Generated;
 use bootstrap::accessors::set_applied;
 use bootstrap::inject::survey::{Survey, survey};

@@ -10,8 +10,8 @@ use super::object::{
 };
 use super::placeholder;
 use super::running::{Busy, admit_undo};
+use crate::cli::cluster::objects::{items, name_of};
 use crate::cli::cluster::{is_ready, owns};
-use crate::cli::objects::{items, name_of};
 use bootstrap::names;
 use protocol::primary::{ROLE_LABEL, RoleLabel};
 use protocol::request::{PAUSE, PREFIX};

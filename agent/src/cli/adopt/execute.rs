@@ -5,7 +5,7 @@ use super::decide::{Decision, Dependents, Interference, Write, decide};
 use super::journal::{Journal, Step};
 use super::object::{Key, Objects, POD};
 use super::task;
-use crate::cli::text::{duration, quiet};
+use crate::cli::output::text::{duration, quiet};
 use std::time::{Duration, Instant};
 
 const POLL_EVERY: Duration = Duration::from_millis(500);

@@ -4,10 +4,9 @@ use super::api::{Api, ApiError, FORBIDDEN};
 use super::object::{
     CLAIM, CONFIG_MAP, DEPLOYMENT, Key, Objects, POD, SECRET, SERVICE, SET, VOLUME, mounts_claim, template,
 };
-use super::plan;
-use super::running;
+use super::{plan, running};
+use crate::cli::cluster::objects::items;
 use crate::cli::deploy;
-use crate::cli::objects::items;
 use anyhow::{Context, Error};
 use bootstrap::access::Generated;
 use bootstrap::manifest::read;

@@ -4,7 +4,7 @@
 
 use super::object::{CLAIM, Key, SECRET, SET, VOLUME, entry, has_pilots, text};
 use super::running;
-use crate::cli::objects::name_of;
+use crate::cli::cluster::objects::name_of;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};

@@ -27,8 +27,8 @@ mod values;
 mod warnings;
 
 use super::cluster::KubeArgs;
+use super::output::text::quiet;
 use super::output::{Done, Reply};
-use super::text::quiet;
 use crate::access::secrets::new_password;
 use anyhow::{Error, bail, ensure};
 use api::Api;

@@ -1,7 +1,7 @@
 //! Kubernetes objects as JSON, and the questions that an adoption asks of them.
 
+use crate::cli::cluster::objects::{items, name_of};
 use crate::cli::cluster::{agent, owns};
-use crate::cli::objects::{items, name_of};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};

@@ -9,7 +9,7 @@ use super::plan::Plan;
 use super::refusal::Refusal;
 use super::{certificate, database, task};
 use crate::cli::cluster::is_ready;
-use crate::cli::objects::{items, name_of};
+use crate::cli::cluster::objects::{items, name_of};
 use bootstrap::names;
 use bootstrap::pod::{CLIENT_TLS, CREDENTIALS, INTERNODE_TLS, SUPERUSER};
 use driver_core::tls::preflight::{certificate_problem, certificate_secret};

@@ -9,7 +9,7 @@ use super::object::{
 };
 use super::refusal::Refusal;
 use super::{services, task, warnings};
-use crate::cli::objects::{items, name_of};
+use crate::cli::cluster::objects::{items, name_of};
 use bootstrap::inject::survey::Survey;
 use bootstrap::names;
 use bootstrap::profile::image::is_floating_image;

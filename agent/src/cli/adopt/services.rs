@@ -2,7 +2,7 @@
 
 use super::journal::Step;
 use super::object::{Key, Objects, SERVICE, container, named, remove, replicas, selects, template, text};
-use crate::cli::objects::{items, name_of};
+use crate::cli::cluster::objects::{items, name_of};
 use bootstrap::inject::survey::Survey;
 use bootstrap::names;
 use protocol::primary::{ROLE_LABEL, RoleLabel};

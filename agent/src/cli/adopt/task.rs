@@ -8,8 +8,8 @@ use super::journal;
 use super::object::{
     CONFIG_MAP, Objects, POD, container, file_source, mounted_text, named, only, replicas, template, text,
 };
+use crate::cli::cluster::objects::{items, name_of};
 use crate::cli::cluster::{agent, flag};
-use crate::cli::objects::{items, name_of};
 use bootstrap::pod::{CLIENT_TLS, CREDENTIALS, SUPERUSER};
 use serde_json::{Value, json};
 

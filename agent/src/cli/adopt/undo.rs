@@ -10,8 +10,8 @@ use super::object::{
 use super::plan::bound_spec;
 use super::refusal::Refusal;
 use super::{placeholder, running, services, values};
+use crate::cli::cluster::objects::name_of;
 use crate::cli::cluster::owns;
-use crate::cli::objects::name_of;
 use bootstrap::names;
 use protocol::request::{PAUSE, PREFIX};
 use serde_json::{Value, json};

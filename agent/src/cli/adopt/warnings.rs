@@ -2,7 +2,7 @@
 
 use super::journal::Journal;
 use super::object::{DEPLOYMENT, Key, Objects, VOLUME, container, template, text};
-use crate::cli::objects::items;
+use crate::cli::cluster::objects::items;
 use serde_json::Value;
 
 const HELM: &str = "meta.helm.sh/";

@@ -1,13 +1,12 @@
 //! The approval of a [restored namespace](policies::assess::copies). It is one conditional write of the cluster state.
 
 use super::{Awaited, TRIES};
+use crate::cli::cluster::objects::{change, text};
+use crate::cli::cluster::source::Source;
 use crate::cli::cluster::{self, Cluster};
-use crate::cli::objects::{change, text};
-use crate::cli::source::Source;
-use crate::cli::text::quiet;
+use crate::cli::output::text::quiet;
 use anyhow::{Context, Error, anyhow, bail};
-use policies::assess::copies;
-use policies::assess::copies::{GUIDE, RECOGNIZED, describe};
+use policies::assess::copies::{self, GUIDE, RECOGNIZED, describe};
 use protocol::id::{PilotName, Uid};
 use protocol::record::ClusterState;
 use protocol::record::copies::AcceptedCopies;

@@ -11,8 +11,7 @@ mod view;
 
 pub(super) use restore::{RestoreArgs, restore};
 
-use super::output::Done;
-use super::question;
+use super::output::{Done, question};
 use clap::{Arg, Subcommand};
 use driver_core::backup::StorageArgs;
 use drops::DropsArgs;

@@ -5,7 +5,7 @@ use super::restorable::Restorable;
 use super::target::{Selection, Target};
 use super::view;
 use crate::cli::output::Done;
-use crate::cli::text::{bytes, quiet};
+use crate::cli::output::text::{bytes, quiet};
 use crate::driver::registry;
 use anyhow::{Context, Error, anyhow, bail};
 use driver_core::backup::download::Reader;

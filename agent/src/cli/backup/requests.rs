@@ -2,10 +2,9 @@
 
 use super::target::Target;
 use super::view::{self, print};
-use crate::cli::cluster::Cluster;
+use crate::cli::cluster::{Cluster, admission, objects};
 use crate::cli::output::Done;
-use crate::cli::text::quiet;
-use crate::cli::{admission, objects};
+use crate::cli::output::text::quiet;
 use anyhow::{Context, Error, anyhow, bail};
 use clap::Args;
 use policies::assess::activity::{Activity, RestorePhase};

@@ -1,9 +1,9 @@
 //! The times that can be restored, for `pilot backup list`.
 
 use crate::cli::cluster::Cluster;
-use crate::cli::source::Source;
-use crate::cli::state::PilotState;
-use crate::cli::text::quiet;
+use crate::cli::cluster::source::Source;
+use crate::cli::cluster::state::PilotState;
+use crate::cli::output::text::quiet;
 use anyhow::Context;
 use policies::job::backup::time;
 use protocol::archive::{ArchiveStatus, TimeRange};

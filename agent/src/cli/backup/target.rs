@@ -2,8 +2,8 @@
 
 use crate::cli::cluster::{Cluster, KubeArgs};
 use crate::cli::operands::{CANNOT_INFER, cluster_name, missing};
+use crate::cli::output::text::quiet;
 use crate::cli::output::{Output, WrongUsage};
-use crate::cli::text::quiet;
 use anyhow::{Context, bail};
 use clap::Args;
 use driver_core::backup::StorageArgs;

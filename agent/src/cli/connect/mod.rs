@@ -5,14 +5,13 @@
 
 pub(super) mod container;
 
-use super::cluster::{self, Cluster, KubeArgs};
-use super::live_state::LiveState;
-use super::objects::{items, name_of};
+use super::cluster::live_state::LiveState;
+use super::cluster::objects::{items, name_of};
+use super::cluster::source::Source;
+use super::cluster::state::PilotState;
+use super::cluster::{self, Cluster, KubeArgs, fetch, obstacles};
+use super::output::text::quiet;
 use super::output::{Done, Reply};
-use super::source::Source;
-use super::state::PilotState;
-use super::text::quiet;
-use super::{fetch, obstacles};
 use crate::access::secrets::{Secrets, Stored};
 use crate::access::users::USER_APPLIED;
 use crate::http::summary::{Level, Summary};

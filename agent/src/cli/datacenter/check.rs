@@ -2,7 +2,7 @@
 
 use super::list::{self, Row};
 use crate::cli::doctor::datacenters::script;
-use crate::cli::text::quiet;
+use crate::cli::output::text::quiet;
 use anyhow::bail;
 use policies::plan::condition::{DATACENTER_REMOVAL, REBUILD_NEEDED, REPAIR_AFTER_REBUILD};
 use protocol::datacenter::{KeyspaceDetails, NodeCounts, RingDetails, Statement};

@@ -1,8 +1,8 @@
 //! `pilot datacenter list`.
 
-use crate::cli::paint::{Paint, Tone};
-use crate::cli::table::{self, Cell};
-use crate::cli::text::quiet;
+use crate::cli::output::paint::{Paint, Tone};
+use crate::cli::output::table::{self, Cell};
+use crate::cli::output::text::quiet;
 use protocol::datacenter::{KeyspaceDetails, NodeCounts, RingDetails};
 use serde::Serialize;
 

@@ -3,15 +3,15 @@
 mod check;
 mod list;
 
+use super::cluster::fetch::AskArgs;
+use super::cluster::request::RequestArgs;
+use super::cluster::source::Source;
+use super::cluster::state::PilotState;
 use super::cluster::{Cluster, KubeArgs};
-use super::fallback::Fallback;
-use super::fetch::AskArgs;
+use super::operands::fallback::Fallback;
+use super::output::paint::Paint;
+use super::output::text::quiet;
 use super::output::{Done, FAILED, Output, Reply};
-use super::paint::Paint;
-use super::request::RequestArgs;
-use super::source::Source;
-use super::state::PilotState;
-use super::text::quiet;
 use crate::http::summary::overview;
 use anyhow::{anyhow, bail};
 use check::{Check, Conditions};

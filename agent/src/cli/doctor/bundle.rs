@@ -2,9 +2,9 @@
 //!
 //! It leaves out Secrets, the database's settings and the database's log, which repeats its JVM options.
 
+use crate::cli::cluster::objects::{self, items, name_of};
+use crate::cli::cluster::source::Source;
 use crate::cli::cluster::{self, Cluster};
-use crate::cli::objects::{self, items, name_of};
-use crate::cli::source::Source;
 use serde_json::{Value, json};
 use std::fs::File;
 use std::io;

@@ -4,7 +4,7 @@ use super::{Outcome, Template};
 use crate::access::authority::Parsed;
 use crate::access::expiry::{self, AUTHORITIES, CERTIFICATE};
 use crate::cli::cluster::Cluster;
-use crate::cli::objects::items;
+use crate::cli::cluster::objects::items;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bootstrap::pod::{CLIENT_TLS, INTERNODE_TLS};
 use std::time::{Duration, SystemTime};

@@ -1,7 +1,7 @@
 //! The checks that the members' drivers make and report.
 
 use super::{Check, Outcome};
-use crate::cli::state::PilotState;
+use crate::cli::cluster::state::PilotState;
 use protocol::admin::AdminReport;
 use protocol::id::PilotName;
 use protocol::view::Liveness;

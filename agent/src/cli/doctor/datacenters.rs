@@ -1,9 +1,9 @@
 //! The checks of a cluster that shares its ring with other datacenters.
 
 use super::{Check, Outcome};
-use crate::cli::source::Source;
-use crate::cli::state::PilotState;
-use crate::cli::text::quiet;
+use crate::cli::cluster::source::Source;
+use crate::cli::cluster::state::PilotState;
+use crate::cli::output::text::quiet;
 use crate::http::summary::phase;
 use crate::http::summary::ring::describe;
 use protocol::database::DatabasePhase;

@@ -1,8 +1,7 @@
 //! Checks the Kubernetes objects that the pilots depend on.
 
 use super::{Outcome, Template};
-use crate::cli::cluster::Cluster;
-use crate::cli::objects;
+use crate::cli::cluster::{Cluster, objects};
 use bootstrap::{database, rights};
 use policies::world::Kept;
 use serde_json::json;

@@ -2,9 +2,9 @@
 
 use super::{Check, Outcome};
 use crate::cli::cluster::Cluster;
-use crate::cli::objects::name_of;
-use crate::cli::source::Source;
-use crate::cli::state::PilotState;
+use crate::cli::cluster::objects::name_of;
+use crate::cli::cluster::source::Source;
+use crate::cli::cluster::state::PilotState;
 use crate::http::summary::Level;
 use serde_json::Value;
 use std::time::Duration;

@@ -12,14 +12,14 @@ mod spares;
 #[cfg(test)]
 mod tests;
 
+use super::cluster::objects::name_of;
+use super::cluster::source::Source;
+use super::cluster::state::PilotState;
 use super::cluster::{self, Cluster, KubeArgs};
-use super::objects::name_of;
+use super::output::paint::{Paint, Tone};
+use super::output::table::{self, Cell};
+use super::output::text::{quiet, since_unix};
 use super::output::{Done, FAILED, Output, Reply, document, say};
-use super::paint::{Paint, Tone};
-use super::source::Source;
-use super::state::PilotState;
-use super::table::{self, Cell};
-use super::text::{quiet, since_unix};
 use crate::http::summary::writes::Writes;
 use crate::http::summary::{Finding, Level, Summary, protection, site};
 use anyhow::{Context, Error, anyhow};
@@ -89,7 +89,7 @@ impl<'a> Template<'a> {
 }
 
 pub(super) async fn run(args: DoctorArgs) -> Done {
-    let cluster = super::obstacles::connect(&args.kube, args.cluster.as_deref()).await?;
+    let cluster = super::cluster::obstacles::connect(&args.kube, args.cluster.as_deref()).await?;
     let checks = examine(&cluster, args.timeout).await?;
     say(&match args.output {
         Output::Text | Output::Wide => render(&checks, Paint::for_stdout()),
@@ -129,7 +129,7 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> anyhow::Result<Vec<Che
         reported.extend(datacenters::checks(source, state).await);
         reported.extend(spares::check(source, state).await);
     }
-    let obstacles = super::obstacles::find(cluster, &cluster.pods().await.unwrap_or_default()).await;
+    let obstacles = super::cluster::obstacles::find(cluster, &cluster.pods().await.unwrap_or_default()).await;
     if source.is_ok() && !obstacles.is_empty() {
         reported.push(Check::new("pods", Outcome::Warning(obstacles.join("; "))));
     }

@@ -2,7 +2,7 @@
 
 use super::{Outcome, Template, sizing};
 use crate::cli::cluster::Cluster;
-use crate::cli::objects::{self, items, name_of};
+use crate::cli::cluster::objects::{self, items, name_of};
 use bootstrap::pod::CREDENTIALS;
 use serde_json::Value;
 use steps::pilot::state::StateDocument;

@@ -1,9 +1,9 @@
 //! Checks that the cluster survives the loss or removal of a member.
 
 use super::{Outcome, Template};
-use crate::cli::objects::name_of;
-use crate::cli::state::PilotState;
-use crate::cli::text::{bytes, duration};
+use crate::cli::cluster::objects::name_of;
+use crate::cli::cluster::state::PilotState;
+use crate::cli::output::text::{bytes, duration};
 use crate::driver::registry;
 use crate::http::summary::overview;
 use policies::assess::replicas::own_data_note;

@@ -1,8 +1,8 @@
 //! Suggests the policy that replaces a dead member.
 
 use super::{Check, Outcome};
-use crate::cli::source::Source;
-use crate::cli::state::PilotState;
+use crate::cli::cluster::source::Source;
+use crate::cli::cluster::state::PilotState;
 use policies::assess::downtime::replace_after;
 use policies::policy::Policy;
 

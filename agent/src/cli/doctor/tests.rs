@@ -1,7 +1,7 @@
 use super::{Outcome, bundle, examine, render};
 use crate::answered::answered;
 use crate::cli::cluster::Cluster;
-use crate::cli::paint::Paint;
+use crate::cli::output::paint::Paint;
 use crate::http::sample::healthy;
 use crate::http::sample_ring;
 use base64::prelude::{BASE64_STANDARD, Engine};

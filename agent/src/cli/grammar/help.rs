@@ -1,6 +1,6 @@
 //! The list of commands, grouped by task.
 
-use crate::cli::text::quiet;
+use crate::cli::output::text::quiet;
 use clap::Command;
 use clap::error::ErrorKind;
 

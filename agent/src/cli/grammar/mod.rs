@@ -1,7 +1,11 @@
 //! One grammar for all commands: `pilot [CONNECTION FLAGS] COMMAND [CLUSTER] [ARGUMENT]`.
 
+pub(super) mod completions;
 pub(super) mod connection;
 pub(super) mod help;
+#[cfg(test)]
+mod manual_tests;
+pub mod reference;
 #[cfg(test)]
 mod tests;
 

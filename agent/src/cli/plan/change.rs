@@ -1,8 +1,8 @@
 //! Makes the user's change in the snapshot.
 
 use crate::cli::cluster::Cluster;
+use crate::cli::cluster::objects::{self, items, name_of};
 use crate::cli::deploy::{self, Form};
-use crate::cli::objects::{self, items, name_of};
 use crate::forecast::Snapshot;
 use anyhow::{Context, Error, anyhow, bail};
 use bootstrap::pod::{POLICY, RESTARTED};

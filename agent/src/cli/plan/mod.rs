@@ -8,11 +8,11 @@ mod snapshot;
 #[cfg(test)]
 mod tests;
 
+use super::cluster::fetch::AskArgs;
+use super::cluster::source::Source;
 use super::cluster::{Cluster, KubeArgs};
-use super::fetch::AskArgs;
+use super::output::text::quiet;
 use super::output::{Done, FAILED, Output, Reply};
-use super::source::Source;
-use super::text::quiet;
 use super::{deploy, policy};
 use crate::forecast::{self, Action, Forecast, Snapshot};
 use anyhow::Context;

@@ -1,8 +1,8 @@
 //! Reads a snapshot from the API server and a pilot.
 
+use crate::cli::cluster::objects::{self, name_of};
+use crate::cli::cluster::state::PilotState;
 use crate::cli::cluster::{self, Cluster};
-use crate::cli::objects::{self, name_of};
-use crate::cli::state::PilotState;
 use crate::driver;
 use crate::forecast::Snapshot;
 use anyhow::{Context, bail};

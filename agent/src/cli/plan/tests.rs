@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::answered::answered;
+use crate::cli::cluster::state::PilotState;
 use crate::cli::deploy::Form;
-use crate::cli::state::PilotState;
 use crate::http::sample;
 use policies::database::DatabaseTraits;
 use policies::plan::Rule;

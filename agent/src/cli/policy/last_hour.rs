@@ -2,10 +2,10 @@
 
 use super::replay::{Moment, Replay};
 use crate::cli::cluster::KubeArgs;
-use crate::cli::objects::name_of;
-use crate::cli::source::Source;
-use crate::cli::state::PilotState;
-use crate::cli::text::quiet;
+use crate::cli::cluster::objects::name_of;
+use crate::cli::cluster::source::Source;
+use crate::cli::cluster::state::PilotState;
+use crate::cli::output::text::quiet;
 use crate::signs::facts::FactHistory;
 use crate::signs::history::SAMPLE_EVERY;
 use anyhow::{Context, anyhow};

@@ -1,7 +1,7 @@
 //! Reads a saved `/state`, or a recording of `/state/watch`, for `pilot policy test`.
 
 use super::replay::{Moment, Replay};
-use crate::cli::state::PilotState;
+use crate::cli::cluster::state::PilotState;
 use anyhow::{Context, bail};
 use policies::policy::automation::sample::{Members, Sample};
 use protocol::time::Timestamp;

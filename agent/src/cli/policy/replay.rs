@@ -1,7 +1,7 @@
 //! Evaluates a policy's rules on a sequence of moments, and reports when each would have fired.
 
-use crate::cli::state::PilotState;
-use crate::cli::text::quiet;
+use crate::cli::cluster::state::PilotState;
+use crate::cli::output::text::quiet;
 use humantime::format_duration;
 use policies::automation::sizes::least_voters;
 use policies::policy::Policy;

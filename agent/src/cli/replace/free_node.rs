@@ -3,8 +3,8 @@
 //! Its old PVC ties the pod to its old node. With a new one, a pending pod takes any node that a restarting member leaves, and a
 //! member with a local volume can start nowhere else.
 
+use crate::cli::cluster::objects::{self, items, name_of};
 use crate::cli::cluster::{self, Cluster};
-use crate::cli::objects::{self, items, name_of};
 use anyhow::ensure;
 use protocol::id::PilotName;
 use serde_json::Value;

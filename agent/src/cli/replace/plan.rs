@@ -2,8 +2,8 @@
 
 use super::only_copies;
 use super::voters::{self, Risk};
-use crate::cli::objects::name_of;
-use crate::cli::text::quiet;
+use crate::cli::cluster::objects::name_of;
+use crate::cli::output::text::quiet;
 use crate::http::summary::admin::AdminView;
 use anyhow::{anyhow, bail};
 use policies::assess::approval::{isolation_warning, without_isolation};

@@ -1,7 +1,7 @@
 //! The way to a pilot's socket: `kubectl exec` runs a relay in its container, so Kubernetes authorizes and audits the access.
 
 use super::view::escaped;
-use crate::cli::member::Member;
+use crate::cli::cluster::member::Member;
 use crate::runtime::top::{Reply, Request, socket_beside};
 use anyhow::Context;
 use driver_core::top::Snapshot;

@@ -1,8 +1,8 @@
 //! The active sessions of the last minutes, stacked by what they waited for. Each class has a letter, so it needs no colours.
 
 use super::view::escaped;
-use crate::cli::paint::{Paint, Tone};
-use crate::cli::text::duration;
+use crate::cli::output::paint::{Paint, Tone};
+use crate::cli::output::text::duration;
 use driver_core::top::{WaitChart, WaitSeries};
 
 /// The legend gives the mean of so many of the newest steps.

@@ -9,11 +9,10 @@ mod tests;
 mod view;
 
 use super::cluster::KubeArgs;
-use super::member::Member;
+use super::cluster::member::Member;
 use super::operands::narrow_to_member;
-use super::output::{Done, Output, Reply, document, say};
-use super::paint::Paint;
-use super::question;
+use super::output::paint::Paint;
+use super::output::{Done, Output, Reply, document, question, say};
 use crate::runtime::top::{Refusal, Request};
 use anyhow::ensure;
 use channel::Channel;

@@ -2,9 +2,9 @@
 
 use super::blocking::{self, Entry};
 use super::chart;
-use crate::cli::paint::{Paint, Tone};
-use crate::cli::table::{self, Cell};
-use crate::cli::text::duration;
+use crate::cli::output::paint::{Paint, Tone};
+use crate::cli::output::table::{self, Cell};
+use crate::cli::output::text::duration;
 use driver_core::top::{Session, Snapshot, Table};
 use serde_json::Value;
 use sha2::{Digest, Sha256};

@@ -2,15 +2,14 @@
 
 mod pods;
 
-use super::cluster::{self, Cluster, KubeArgs};
-use super::live_state::LiveState;
-use super::objects::{self, name_of};
+use super::cluster::live_state::LiveState;
+use super::cluster::objects::{self, name_of};
+use super::cluster::source::Source;
+use super::cluster::state::PilotState;
+use super::cluster::{self, Cluster, KubeArgs, fetch, obstacles};
+use super::output::report::Report;
+use super::output::text::quiet;
 use super::output::{Done, Output};
-use super::report::Report;
-use super::source::Source;
-use super::state::PilotState;
-use super::text::quiet;
-use super::{fetch, obstacles};
 use crate::access::applied::{self, DECLARATIONS_APPLIED};
 use crate::access::secrets::Secrets;
 use crate::access::users::is_applied;

@@ -1,9 +1,8 @@
 //! Whether the pods are those that the StatefulSets now describe.
 
 use super::Pending;
-use crate::cli::cluster::{self, Cluster};
-use crate::cli::objects::name_of;
-use crate::cli::pod_world;
+use crate::cli::cluster::objects::name_of;
+use crate::cli::cluster::{self, Cluster, pod_world};
 use policies::reconcile::sidecar::runs_pilot_image;
 use policies::world::resize::lacking_resources;
 use protocol::id::{Generation, PilotName};

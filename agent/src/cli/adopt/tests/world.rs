@@ -7,7 +7,7 @@ use crate::cli::adopt::object::{
     push, replicas, template, text,
 };
 use crate::cli::cluster::is_ready;
-use crate::cli::objects::{items, name_of};
+use crate::cli::cluster::objects::{items, name_of};
 use serde_json::{Value, json};
 
 #[derive(Clone, Default)]

@@ -4,7 +4,7 @@ use super::obstacles::Obstacle;
 use super::pod::{self, compact};
 use crate::cli::adopt::object::{Key, Objects, SERVICE, manifest, named, only, remove, selects, template, text};
 use crate::cli::adopt::task::driver_settings;
-use crate::cli::objects::{items, name_of};
+use crate::cli::cluster::objects::{items, name_of};
 use bootstrap::names;
 use bootstrap::pod::{CLIENT_TLS, CREDENTIALS, KEYS, PILOT, SUPERUSER};
 use serde_json::{Value, json};

@@ -6,7 +6,7 @@ use crate::cli::adopt::object::{CONFIG_MAP, Key, Objects, POD, SERVICE, replicas
 use crate::cli::adopt::running::{self, Busy};
 use crate::cli::adopt::task::driver_settings;
 use crate::cli::cluster::is_ready;
-use crate::cli::objects::{items, name_of};
+use crate::cli::cluster::objects::{items, name_of};
 use bootstrap::names;
 use bootstrap::pod::{ADOPT, CLIENT_TLS, CREDENTIALS, SUPERUSER};
 use protocol::request::{PAUSE, PREFIX};

@@ -2,8 +2,8 @@
 
 use crate::cli::adopt::object::{CONFIG_MAP, Key, container, named, only, remove, template, text};
 use crate::cli::adopt::task::driver_settings;
+use crate::cli::cluster::objects::items;
 use crate::cli::cluster::{agent, database};
-use crate::cli::objects::items;
 use bootstrap::pod::{
     BIN, CLIENT_TLS, CREDENTIALS, DATABASE, INSTALL, KEYS, PILOT, POLICY, RUN, SETTINGS, SUPERUSER, TOKEN,
 };

@@ -1,8 +1,8 @@
 //! Prints the findings of a scan as they arrive.
 
 use super::{Message, describe_progress};
+use crate::cli::output::text::quiet;
 use crate::cli::output::{Done, Output, Reply, document, say};
-use crate::cli::text::quiet;
 use anyhow::bail;
 use driver_core::backup::drops::{Finding, Gap, Loss, Object, Recovery, Verb};
 use policies::job::backup::mark::format_mark;

@@ -5,8 +5,8 @@ mod remote;
 
 use super::offline;
 use super::target::TargetArgs;
+use crate::cli::output::text::{bytes, quiet};
 use crate::cli::output::{Done, Output, Reply};
-use crate::cli::text::{bytes, quiet};
 use crate::driver::registry;
 use anyhow::{anyhow, bail};
 use clap::Args;

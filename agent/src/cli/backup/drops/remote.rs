@@ -3,11 +3,11 @@
 use super::list::List;
 use super::time_flags;
 use crate::cli::backup::target::Target;
+use crate::cli::cluster::member::Member;
+use crate::cli::cluster::objects::name_of;
 use crate::cli::cluster::{self, Cluster};
-use crate::cli::member::Member;
-use crate::cli::objects::name_of;
+use crate::cli::output::text::quiet;
 use crate::cli::output::{Done, Output};
-use crate::cli::text::quiet;
 use anyhow::{Context, Error, anyhow, bail, ensure};
 use protocol::primary::{ROLE_LABEL, RoleLabel};
 use protocol::restore::BackupDetails;

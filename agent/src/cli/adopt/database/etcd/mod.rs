@@ -6,7 +6,7 @@ use super::{Check, Members};
 use crate::cli::adopt::object::{Objects, mounted_entry, mounted_text, text};
 use crate::cli::adopt::plan::Plan;
 use crate::cli::adopt::{certificate, task};
-use crate::cli::objects::items;
+use crate::cli::cluster::objects::items;
 use anyhow::bail;
 use bootstrap::database::etcd::CLIENT_PORT;
 use bootstrap::pod::{CLIENT_TLS, CREDENTIALS, INTERNODE_TLS, SUPERUSER};

@@ -1,0 +1,143 @@
+//! Generates `docs/reference/cli.md` from the clap definitions.
+
+use super::help::{GROUPS, INTERNAL};
+use clap::builder::StyledStr;
+use clap::{Arg, Command};
+
+const INTRODUCTION: &str = "\
+# The `pilot` command
+
+Generated from the command line definitions by `agent/src/cli/reference.rs`. `pilot COMMAND --help` prints the same text,
+also for the commands that only pods run, such as `pilot agent`.
+";
+
+const ARGUMENTS: &str = "\n| Argument | Environment | Description |\n| --- | --- | --- |\n";
+
+/// An argument that at least this many commands have in the same form is described once.
+const SHARED_FROM: usize = 4;
+
+/// The reference page: one section for each command, without hidden flags.
+pub fn markdown() -> String {
+    let mut root = super::definition().disable_help_subcommand(true);
+    root.build();
+    let mut page = INTRODUCTION.to_owned();
+    let shared = shared_rows(&root);
+    describe(&mut page, &root, "pilot", &shared);
+    page
+}
+
+/// The table rows that many commands have, in the order of their first use.
+fn shared_rows(root: &Command) -> Vec<String> {
+    let mut all = Vec::new();
+    let mut pending = vec![root];
+    while let Some(command) = pending.pop() {
+        all.extend(arguments(command).filter(|arg| !arg.is_positional()).map(row));
+        pending.extend(command.get_subcommands());
+    }
+    let mut shared = Vec::new();
+    for row in &all {
+        let uses = all.iter().filter(|other| *other == row).count();
+        if uses >= SHARED_FROM && !shared.contains(row) {
+            shared.push(row.clone());
+        }
+    }
+    // Two texts for one flag cannot be told apart by its name, so they stay with their commands.
+    let name = |row: &str| row.split(" | ").next().map(str::to_owned);
+    let candidates = shared.clone();
+    shared.retain(|row| candidates.iter().filter(|other| name(other) == name(row)).count() == 1);
+    shared
+}
+
+fn arguments(command: &Command) -> impl Iterator<Item = &Arg> {
+    command.get_arguments().filter(|arg| !arg.is_hide_set() && !["help", "version"].contains(&arg.get_id().as_str()))
+}
+
+/// Appends a command's description, then a section for each of its subcommands.
+fn describe(page: &mut String, command: &Command, path: &str, shared: &[String]) {
+    if let Some(about) = command.get_long_about().or(command.get_about()) {
+        page.push_str(&format!("\n{}\n", sentence(about)));
+    }
+    let usage = command.clone().render_usage().to_string();
+    page.push_str(&format!("\n```text\n{}\n```\n", usage.trim_start_matches("Usage: ")));
+
+    let mut subcommands: Vec<&Command> = command.get_subcommands().filter(|sub| !sub.is_hide_set()).collect();
+    if path == "pilot" {
+        subcommands.retain(|sub| !INTERNAL.contains(&sub.get_name()));
+        let by_task = || GROUPS.iter().flat_map(|(_, names)| names.iter());
+        subcommands.sort_by_key(|sub| by_task().position(|name| *name == sub.get_name()));
+    }
+    if !subcommands.is_empty() {
+        page.push_str("\n| Command | Description |\n| --- | --- |\n");
+    }
+    for sub in &subcommands {
+        let name = format!("{path} {}", sub.get_name());
+        let about = sub.get_about().map(sentence).unwrap_or_default();
+        page.push_str(&format!("| [`{name}`](#{}) | {} |\n", name.replace(' ', "-"), cell(&about)));
+    }
+
+    let (common, own): (Vec<&Arg>, Vec<&Arg>) = arguments(command).partition(|arg| shared.contains(&row(arg)));
+    if !own.is_empty() {
+        page.push_str(ARGUMENTS);
+        page.extend(own.into_iter().map(row));
+    }
+    if !common.is_empty() {
+        let flags: Vec<String> =
+            common.iter().filter_map(|arg| arg.get_long()).map(|long| format!("`--{long}`")).collect();
+        page.push_str(&format!("\n[Shared flags](#shared-flags): {}.\n", flags.join(", ")));
+    }
+    if let Some(after) = command.get_after_help() {
+        page.push_str(&format!("\n```text\n{after}\n```\n"));
+    }
+    if path == "pilot" {
+        page.push_str(&format!("\n## Shared flags\n{ARGUMENTS}{}", shared.concat()));
+    }
+    for sub in subcommands {
+        let name = format!("{path} {}", sub.get_name());
+        page.push_str(&format!("\n## {name}\n"));
+        describe(page, sub, &name, shared);
+    }
+}
+
+fn row(arg: &Arg) -> String {
+    let name = match (arg.get_short(), arg.get_long()) {
+        (Some(short), Some(_)) => format!("`-{short}`, `{arg}`"),
+        (Some(_), None) | (None, _) => format!("`{arg}`"),
+    };
+    let variable = arg.get_env().map(|name| format!("`{}`", name.display())).unwrap_or_default();
+    let mut text = arg.get_long_help().or(arg.get_help()).map(sentence).unwrap_or_default();
+    let mut add = |label: &str, values: Vec<String>| {
+        if !values.is_empty() {
+            text.push_str(&format!(" {label}: `{}`.", values.join("`, `")));
+        }
+    };
+    if arg.get_action().takes_values() {
+        add("Values", arg.get_possible_values().iter().map(|value| value.get_name().to_owned()).collect());
+        add("Default", arg.get_default_values().iter().map(|value| value.display().to_string()).collect());
+    }
+    add("Alias", arg.get_visible_aliases().into_iter().flatten().map(|alias| format!("--{alias}")).collect());
+    format!("| {} | {variable} | {} |\n", cell(&name), cell(&text))
+}
+
+/// Help text with the final full stop that clap removes.
+fn sentence(help: &StyledStr) -> String {
+    format!("{}.", help.to_string().trim_end_matches('.'))
+}
+
+fn cell(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ").replace('|', "\\|")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn every_row_has_as_many_cells_as_its_header() {
+        let separators = |row: &str| row.replace("\\|", "").matches('|').count();
+        let page = super::markdown();
+        for table in page.split("\n\n").filter(|block| block.starts_with('|')) {
+            let header = table.lines().next().unwrap();
+            for row in table.lines() {
+                assert_eq!(separators(row), separators(header), "{row}");
+            }
+        }
+    }
+}
