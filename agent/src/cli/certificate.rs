@@ -10,7 +10,6 @@ use crate::access::certificate::{Certificates, MOUNTED_ISSUER};
 use crate::access::issue_time;
 use crate::access::secrets::Secrets;
 use bootstrap::access::Generated;
-use bootstrap::accessors::security;
 use clap::{Args, Subcommand};
 use humantime::format_rfc3339_seconds;
 use serde_json::{Value, json};
@@ -81,7 +80,7 @@ pub(super) async fn run(command: CertificateCommand) -> Done {
             "The cluster has one CA.".to_owned()
         }
     };
-    if !security(secrets.profile).reloads_ca {
+    if !secrets.profile.security.reloads_ca {
         text.push_str(" Restart the members, which read the CA only when they start.");
     }
     if certificates.authority.is_rotating() {
@@ -99,7 +98,7 @@ fn check_switched(secrets: &Secrets, root: &Parsed, pod: &Value) -> Result<(), R
         return Ok(());
     }
     let created = metadata["creationTimestamp"].as_str().and_then(|time| humantime::parse_rfc3339(time).ok());
-    if !security(secrets.profile).reloads_ca && created < Some(root.issued) {
+    if !secrets.profile.security.reloads_ca && created < Some(root.issued) {
         return Err(Refusal::NotRestarted(name_of(pod).to_owned()));
     }
     if metadata["annotations"][MOUNTED_ISSUER] != root.issuer {

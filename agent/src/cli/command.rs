@@ -4,7 +4,7 @@ use super::follow::{self, standby};
 use super::grammar::{completions, connection};
 use super::hooks::{check_names, create_secrets, first_size, setup, stuck_pods};
 use super::output::{Done, Output, Reply};
-use super::process::{blocking, logs};
+use super::process::{blocking, start_logs};
 use super::{
     adopt, agent, approve, backup, certificate, connect, container, dashboard, datacenter, deploy, doctor, errors,
     expand, image, install, job, list, logs, old_data, pause, plan, policy, replace, restart, status, switchover, top,
@@ -256,7 +256,7 @@ pub(super) fn run(command: Command) -> Done {
 }
 
 fn launch(args: LaunchArgs) -> Done {
-    logs(false)?;
+    start_logs(false)?;
     blocking(async { crate::launch::run_to_code(args.settings()).await.map(Reply::exit).map_err(Error::msg) })
 }
 

@@ -1,7 +1,7 @@
 //! The hidden subcommands that drivers run in the database's container.
 
 use super::output::{Done, Reply};
-use super::process::{blocking, logs};
+use super::process::{blocking, start_logs};
 use crate::driver::registry;
 use anyhow::{Context, anyhow};
 use driver_core::ContainerCommand;
@@ -22,7 +22,7 @@ pub(super) fn run(words: &[OsString]) -> Done {
     let name = words.first().and_then(|name| name.to_str()).unwrap_or_default();
     let command = find(name).context("no driver has this command")?;
     let matches = command.definition().bin_name(format!("pilot {name}")).get_matches_from(words);
-    logs(false)?;
+    start_logs(false)?;
     if let Some(socket) = std::env::var_os(SOCKET_VARIABLE) {
         // Kubernetes sets it to the pod's name.
         let pod = std::env::var("HOSTNAME").unwrap_or_else(|_| "POD".to_owned());

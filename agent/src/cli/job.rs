@@ -229,8 +229,8 @@ fn listing(record: &ClusterState) -> Listing<'_> {
     Listing {
         jobs: jobs.chain(listed_rebuild(record)).collect(),
         last_repair: record.jobs.repaired.all.map(rfc3339),
-        left_out: record.jobs.left_out().by_last_complete.names().map(str::to_owned).collect(),
-        pending_repair: record.jobs.recovery().owed,
+        left_out: record.jobs.left_out.by_last_complete.names().map(str::to_owned).collect(),
+        pending_repair: record.jobs.recovery.owed.clone(),
         tables: record.jobs.repaired.tables.iter().map(|(table, time)| (table.as_str(), rfc3339(*time))).collect(),
         conditions: conditions.into_iter().filter_map(|name| record.condition(name)).collect(),
     }
@@ -259,7 +259,7 @@ fn listed(record: &ClusterState, name: &'static str, kind: JobKind) -> Option<Li
         });
     }
     let run = record.jobs.run(kind)?;
-    let left_out = record.jobs.left_out().by_scheduled_run;
+    let left_out = &record.jobs.left_out.by_scheduled_run;
     Some(Listed {
         left_out: if is_scheduled(&run.job) { left_out.names().map(str::to_owned).collect() } else { Vec::new() },
         reason: if kind == JobKind::FullRepair { record.jobs.repair_reason() } else { None },
@@ -268,9 +268,9 @@ fn listed(record: &ClusterState, name: &'static str, kind: JobKind) -> Option<Li
 }
 
 fn listed_rebuild(record: &ClusterState) -> Option<Listed> {
-    let run = record.jobs.rebuild().run?;
+    let run = record.jobs.rebuild.run.as_ref()?;
     let target = Target::of_scope(run.scope.as_deref())?;
-    Some(Listed { scope: target.only, from: Some(target.source), ..listed_run(record, REBUILD, &run) })
+    Some(Listed { scope: target.only, from: Some(target.source), ..listed_run(record, REBUILD, run) })
 }
 
 fn listed_run(record: &ClusterState, name: &'static str, run: &RunRecord) -> Listed {

@@ -157,8 +157,6 @@ fn obstacle(state: &PilotState, left: &Reports) -> String {
     }
     match left.iter().find_map(|(name, data)| Some((name, data.error.as_ref()?))) {
         Some((name, error)) => format!("cannot remove the old data of {name}: {error}. Check its volume"),
-        None => format!(
-            "{KEPT}: check with `pilot status` that the cluster is healthy and not paused, and upgrade older pilots"
-        ),
+        None => format!("{KEPT}: check with `pilot status` that the cluster is healthy and not paused"),
     }
 }

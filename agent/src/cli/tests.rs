@@ -10,6 +10,7 @@ use super::{policy, status, why};
 use crate::golden::check as golden;
 use crate::http::sample::{decisions, name, state};
 use crate::http::{Board, Health, serve};
+use protocol::admin::AdminReports;
 use protocol::id::PilotName;
 use protocol::search::{self, HealthStatus, SearchReport};
 use protocol::view::Liveness;
@@ -185,7 +186,7 @@ fn a_setting_is_explained_with_its_meaning() {
 #[tokio::test]
 async fn a_served_state_is_fetched_whole_and_a_missing_pilot_is_told_with_the_remedy() {
     let board = Board::new();
-    board.set(state(), decisions(), Health { alive: Ok(()), started: true, ready: vec![] });
+    board.set(state(), AdminReports::new(), decisions(), Health { alive: Ok(()), started: true, ready: vec![] });
     let handle = serve("127.0.0.1:0".parse().unwrap(), board).await.unwrap();
     let ask = AskArgs { url: format!("http://{}/state", handle.address()), timeout: Duration::from_secs(20) };
     assert_eq!(fetch::get::<StateDocument>(&ask, "/state").await.unwrap(), state());

@@ -23,7 +23,7 @@ impl Snapshot {
             |name: &PilotName| seen.record.as_ref().is_some_and(|facts| facts.record.members.contains_key(name));
         let mut terminated = Vec::new();
         // A pod on a dead node neither ends nor is recreated.
-        let stays_down: Vec<PilotName> = self.database.down_for.keys().cloned().collect();
+        let stays_down: Vec<PilotName> = self.world.down_for.keys().cloned().collect();
         for (name, pod) in seen.pods.iter().filter(|(name, pod)| pod.terminating || !seen.declares(name)) {
             if stays_down.contains(name) {
                 continue;
@@ -31,7 +31,7 @@ impl Snapshot {
             if !is_member(name) && seen.live_report(name).is_none_or(|report| report.database.phase.is_down()) {
                 self.world.pods.remove(name);
                 self.world.pilots.remove(name);
-                self.database.admin.remove(name);
+                self.world.admin.remove(name);
             } else if !pod.terminating {
                 self.world.pods.insert(name.clone(), PodFacts { terminating: true, ..pod.clone() });
                 if let Some(report) = self.report(name) {
@@ -51,9 +51,9 @@ impl Snapshot {
     /// Changes the member's reports as the database's rules predict.
     pub(super) fn predict(&mut self, name: &PilotName, event: Predicted<'_>) {
         let Some(pilot) = self.world.pilots.get_mut(name) else { return };
-        let term = self.database.admin.values().filter_map(|report| report.term).max();
-        let mut admin = self.database.admin.get_mut(name).map(Arc::make_mut);
-        self.database.traits.predict(event, &mut Arc::make_mut(&mut pilot.report).database, admin.as_deref_mut());
+        let term = self.world.admin.values().filter_map(|report| report.term).max();
+        let mut admin = self.world.admin.get_mut(name).map(Arc::make_mut);
+        self.world.traits.predict(event, &mut Arc::make_mut(&mut pilot.report).database, admin.as_deref_mut());
         if let Some(admin) = admin
             && admin.role.is_some()
         {
@@ -66,7 +66,7 @@ impl Snapshot {
         let Some(report) = self.world.live_report(name) else { return false };
         match AdminReport::derived_facts(&report.database) {
             Some(derived) => derived.drain != Drain::None,
-            None => self.database.admin.get(name).is_some_and(|sent| sent.drain != Drain::None),
+            None => self.world.admin.get(name).is_some_and(|sent| sent.drain != Drain::None),
         }
     }
 
@@ -91,14 +91,10 @@ impl Snapshot {
             facts.pinned_mode = Some(mode);
         }
         let pod = PodFacts {
-            object,
-            terminating: false,
             revision: set.revision.clone(),
             template: set.template.clone(),
-            sidecar: None,
-            pending: false,
-            untouched: false,
-            stuck: None,
+            role: seen.pods.get(name).and_then(|old| old.role),
+            ..PodFacts::of(object)
         };
         self.world.pods.insert(name.clone(), pod);
         self.world
@@ -139,11 +135,11 @@ impl Snapshot {
         database.wants_start = true;
         database.volume = Some(claim.identity.clone().map_or(VolumeState::Empty, VolumeState::Holds));
         database.versions = Versions { program: database.versions.program.take(), ..Versions::default() };
-        if let Some(admin) = self.database.admin.get(model).cloned() {
-            self.database.admin.insert(name.clone(), admin);
+        if let Some(admin) = self.world.admin.get(model).cloned() {
+            self.world.admin.insert(name.clone(), admin);
         }
-        if let Some(health) = self.database.health.get(model).cloned() {
-            self.database.health.insert(name.clone(), health);
+        if let Some(health) = self.world.health.get(model).cloned() {
+            self.world.health.insert(name.clone(), health);
         }
         Some(report)
     }
@@ -210,5 +206,5 @@ fn version_fits(world: &ObservedState, versions: &Versions) -> bool {
     let others =
         || world.pods.keys().filter_map(|name| Some((name, world.live_report(name)?.database.version.as_deref()?)));
     world.versions.and_then(|rules| rules.refuse_beside(versions, others())).is_none()
-        && skips_gate(world.capabilities.upgrade_gates, versions, others()).is_none()
+        && skips_gate(world.traits.upgrade_gates, versions, others()).is_none()
 }

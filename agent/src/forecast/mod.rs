@@ -15,36 +15,34 @@ pub(crate) use snapshot::Snapshot;
 
 use policies::automation::Tracker;
 use policies::database::{DatabaseTraits, Predicted};
-use policies::decide::{Limits, decide_with};
+use policies::decide::decide;
 use policies::job;
 use policies::plan::condition::UPGRADE_PAUSED;
-use policies::plan::pod_patch::{PodChange, PodPatch, assume, pod_patch};
 use policies::plan::{self, Reason, Rule, Verdict};
-use policies::policy::Policy;
 use policies::policy::automation::Outcome;
 use policies::policy::automation::rule::Step as RuleStep;
-use policies::policy::automation::short_forms::scale_rules;
-use policies::world::{ClaimSize, ObservedState, Owned, RuleFacts};
+use policies::policy::{Limits, Policy};
+use policies::world::amounts::Container;
+use policies::world::{ClaimSize, ObservedState, Owned, RuleFacts, WANTED_SIZE};
 use protocol::admin::Goal;
-use protocol::backup::protection::Protection;
+use protocol::command::CommandKind;
 use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
 use protocol::job::{JobAssignment, JobKind, JobState, JobStatus};
-use protocol::order::OrderKind;
-use protocol::order::command::AdminCommand;
-use protocol::record::operation::OperationKind;
-use protocol::record::{Approval, Condition, Intent, IntentKind};
+use protocol::primary::Switchover;
+use protocol::record::{Approval, Condition, Operation, OperationKind};
 use protocol::repair::{RepairState, RepairWish};
 use protocol::time::Timestamp;
 use serde::Serialize;
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
-use steps::kubernetes::translate;
-use steps::kubernetes::translate::{EPOCH, WANTED_SIZE};
+use steps::kubernetes::translate::{self, EPOCH};
 
 /// No operation needs this many decisions for one member.
 const PASSES_PER_MEMBER: usize = 60;
+const RESIZE_NOTE: &str =
+    "if the pilots may not patch pods/resize, or the QoS class changes, the members restart instead";
 
 /// The output of `pilot plan`.
 #[derive(Debug, Serialize)]
@@ -76,7 +74,8 @@ pub(crate) enum Action {
     Join,
     Replace,
     Cleanup,
-    HandOver,
+    #[serde(rename = "hand-over")]
+    Switchover,
     Drain,
     Decommission,
     Restart,
@@ -149,19 +148,12 @@ impl Run {
         let seen = self.cluster.observe()?;
         let facts = seen.record.as_ref().ok_or(Error::NotInitialized)?;
         if let Some(intent) = &facts.record.intent
-            && OperationKind::decode(&intent.operation).is_reseed()
+            && intent.kind.reseed().is_some()
         {
             self.wait_for_reseed(&intent.operation);
             return Ok(false);
         }
-        let plan = decide_with(&seen, &self.cluster.database, limits, facts).map_err(|_| Error::CoordinatorChanged)?;
-        if let Some(change) = plan.relabel() {
-            self.cluster.relabel(change);
-        }
-        if let Some(patch) = pod_patch(&plan) {
-            self.patch_pod(patch, plan.reasons.last().ok_or(Error::NoReason)?);
-            return Ok(true);
-        }
+        let plan = decide(&seen, limits, facts).map_err(|_| Error::CoordinatorChanged)?;
         if let Some(act) = plan.act.filter(|act| !act.only_tells()) {
             let Some(reason) = plan.reasons.last() else {
                 self.write_silently(act)?;
@@ -171,18 +163,7 @@ impl Run {
             if matches!(act, plan::Action::Scale(..)) && reason.verdict == Verdict::Refuse {
                 self.cluster.blocked.push(reason.clone());
             }
-            if let plan::Action::Order { to, operation, kind: OrderKind::Administer { goal }, .. } = &act {
-                match AdminCommand::decode(*goal, operation) {
-                    AdminCommand::Call(call) => return Ok(self.call(to, &call)),
-                    AdminCommand::HandOver(hand_over) => {
-                        self.hand_over(to, &hand_over.successor);
-                        return Ok(true);
-                    }
-                    AdminCommand::Goal(_) | AdminCommand::Unknown => {}
-                }
-            }
-            self.perform(&seen, act, reason)?;
-            return Ok(true);
+            return self.perform(&seen, act, reason);
         }
         if self.finish_job(limits, &seen) || self.open_window() {
             return Ok(true);
@@ -192,7 +173,7 @@ impl Run {
                 && !matches!(reason.rule, Rule::Stopped | Rule::Backup | Rule::RepairInTime)
         };
         self.cluster.blocked.extend(plan.reasons.into_iter().filter(is_obstacle));
-        let traits = self.cluster.database.traits;
+        let traits = self.cluster.world.traits;
         let approvals = facts.record.awaited().map(|(condition, approval)| approval_note(traits, condition, approval));
         self.cluster.notes.extend(approvals);
         self.note_members_still_down(&facts.record);
@@ -207,24 +188,10 @@ impl Run {
     }
 
     /// Bookkeeping in the cluster state has no reason, because it posts no Event. It is no step either.
-    fn write_silently(&mut self, act: Act) -> Result<(), Error> {
+    fn write_silently(&mut self, act: plan::Action) -> Result<(), Error> {
         let plan::Action::WriteRecord(_, record) = act else { return Err(Error::NoReason) };
         self.cluster.world.record.as_mut().ok_or(Error::NotInitialized)?.record = *record;
         Ok(())
-    }
-
-    fn patch_pod(&mut self, patch: &PodPatch, reason: &Reason) {
-        for pod in self.cluster.world.pods.values_mut().filter(|pod| pod.object.uid == *patch.pod.uid()) {
-            assume(pod, &patch.change);
-        }
-        if let PodChange::Resize(..) = patch.change {
-            let Reason { subject, fact, .. } = reason;
-            self.step(Action::Resize, subject, format!("{subject}: {fact}"));
-            let note = "if the pilots may not patch pods/resize, or the QoS class changes, the members restart instead";
-            if !self.cluster.notes.iter().any(|known| known == note) {
-                self.cluster.notes.push(note.to_owned());
-            }
-        }
     }
 
     fn step(&mut self, action: Action, subject: impl ToString, description: String) {
@@ -236,8 +203,9 @@ impl Run {
 
     fn assume_rules_hold(&mut self) {
         let world = &mut self.cluster.world;
-        let mut outcomes = Tracker::default().update_with(Timestamp::default(), world, &self.cluster.database).outcomes;
-        for rule in &scale_rules(&world.policy) {
+        world.derive_admin_reports();
+        let mut outcomes = Tracker::default().update(Timestamp::default(), world).outcomes;
+        for rule in &world.policy.all_rules() {
             if outcomes.get(&rule.name) == Some(&Outcome::Unknown) {
                 let note = "is unknown now: `pilot policy test` evaluates it on the last hour";
                 self.cluster.notes.push(format!("rule {} {note}", rule.name));
@@ -253,44 +221,47 @@ impl Run {
 
     /// Completes a backup, an admin call, and a bootstrap, decommission or restart that needs no further command.
     fn finish_running_work(&mut self, seen: &ObservedState) {
-        for report in self.cluster.database.admin.values_mut().filter(|report| report.busy) {
+        for report in self.cluster.world.admin.values_mut().filter(|report| report.busy) {
             Arc::make_mut(report).busy = false;
         }
         let Some(facts) = &mut self.cluster.world.record else { return };
         // A backup or drill that is due would start again and again, because none completes here.
-        let mut protection = Protection::of(&facts.record.jobs);
+        let protection = &mut facts.record.jobs.protection;
         protection.due = None;
         protection.drills.last_scheduled = seen.clock.unwrap_or_default();
-        protection.store(&mut facts.record.jobs);
         if let Some(backups) = &mut facts.record.jobs.backups
-            && let Some(task) = backups.task.take_if(|task| !task.work.action.restores())
+            && let Some(task) = backups.task.take_if(|task| !task.work.restores())
         {
             self.cluster.notes.push(format!("{} is running, and may delay the steps", task.id));
         }
         let Some(intent) = facts.record.intent.clone() else { return };
-        let Some(order) = self.running_command(seen, &intent) else { return };
+        let Some(kind) = self.running_command(seen, &intent) else { return };
         self.cluster.notes.push(format!("operation {} is already running", intent.operation));
-        self.command(seen, &intent.kind.subject().name, intent.operation.clone(), order);
+        self.accept(seen, &intent.kind.subject().name, intent.operation.clone(), kind);
     }
 
     /// The command that the operation's member is carrying out.
-    fn running_command(&self, seen: &ObservedState, intent: &Intent) -> Option<OrderKind> {
+    fn running_command(&self, seen: &ObservedState, intent: &Operation) -> Option<CommandKind> {
         use DatabasePhase::{Draining, Joining, Leaving, Starting};
         let name = &intent.kind.subject().name;
         let cluster = seen.record.as_ref()?.record.cluster.clone();
         let phase = seen.live_report(name).map(|report| report.database.phase);
         let is_stuck = seen.pods.get(name).is_some_and(|pod| pod.stuck.is_some());
         match (intent.kind.clone(), phase) {
-            (IntentKind::Join { .. }, Some(Starting | Joining)) => Some(OrderKind::Join { cluster, move_aside: None }),
-            (IntentKind::Replace { identity, .. }, Some(Starting | Joining)) => {
-                Some(OrderKind::Replace { cluster, identity, move_aside: None })
+            (OperationKind::Join { .. }, Some(Starting | Joining)) => {
+                Some(CommandKind::Join { cluster, move_aside: None })
             }
-            (IntentKind::Leave { identity, .. }, Some(Leaving)) => Some(OrderKind::Leave { identity }),
-            (IntentKind::Leave { .. }, _) if self.cluster.is_draining(name) => {
-                Some(OrderKind::Administer { goal: Goal::Drain })
+            (OperationKind::Replace { identity, .. }, Some(Starting | Joining)) => {
+                Some(CommandKind::Replace { cluster, identity, move_aside: None })
             }
-            (IntentKind::Restart { .. }, None | Some(Starting | Draining)) if !is_stuck => {
-                Some(OrderKind::EndAndReturn)
+            (OperationKind::Decommission { identity, .. }, Some(Leaving)) => {
+                Some(CommandKind::Decommission { identity })
+            }
+            (OperationKind::Decommission { .. }, _) if self.cluster.is_draining(name) => {
+                Some(CommandKind::Administer { goal: Goal::Drain })
+            }
+            (OperationKind::Restart { .. }, None | Some(Starting | Draining)) if !is_stuck => {
+                Some(CommandKind::DrainForRestart)
             }
             _ => None,
         }
@@ -299,15 +270,13 @@ impl Run {
     /// Completes one member's share of a cleanup, or of the repair before a replacement. Returns whether there was one.
     fn finish_job(&mut self, limits: Limits, seen: &ObservedState) -> bool {
         let Some(facts) = &seen.record else { return false };
-        if let Some(RepairWish { before, by, .. }) =
-            policies::job::repair::repair_wanted_with(seen, &self.cluster.database, &facts.record)
-        {
+        if let Some(RepairWish { before, by, .. }) = policies::job::repair::repair_wanted(seen, &facts.record) {
             let Some(report) = self.cluster.report(&by) else { return false };
             report.database.repair = Some(RepairState::Done(before));
             self.step(Action::Maintain, &by, format!("repair {by}"));
             return true;
         }
-        let assigned = job::assignment_with(seen, &self.cluster.database, limits, &facts.record);
+        let assigned = job::assignment(seen, limits, &facts.record);
         let Some(JobAssignment { job, kind: JobKind::Cleanup, member: Some(name), .. }) = assigned else {
             return false;
         };
@@ -340,7 +309,8 @@ impl Run {
         true
     }
 
-    fn perform(&mut self, seen: &ObservedState, act: Act, reason: &Reason) -> Result<(), Error> {
+    /// Returns false if nothing after the action can be predicted.
+    fn perform(&mut self, seen: &ObservedState, act: plan::Action, reason: &Reason) -> Result<bool, Error> {
         let cluster = &mut self.cluster;
         let subject = &reason.subject;
         let pod = |name: &str| PilotName::parse(name).map_err(|error| Error::Unreadable(error.to_string()));
@@ -386,6 +356,26 @@ impl Run {
             plan::Action::StampPod(target) => {
                 cluster.world.pods.entry(pod(target.name())?).and_modify(|pod| pod.object.stamp = seen.epoch);
             }
+            plan::Action::LabelPod { pod: target, role } => {
+                cluster.world.pods.entry(pod(target.name())?).and_modify(|pod| {
+                    pod.role = role;
+                    pod.object.stamp = seen.epoch;
+                });
+            }
+            plan::Action::RecordResize { pod: target, resize } => {
+                cluster.world.pods.entry(pod(target.name())?).and_modify(|pod| pod.resize = Some(*resize));
+            }
+            plan::Action::MarkMemoryLowered { pod: target, lowered } => {
+                cluster.world.pods.entry(pod(target.name())?).and_modify(|pod| pod.memory_lowered = lowered);
+            }
+            plan::Action::ResizePod { pod: target, container, resources } => {
+                let resized = Container::running(container, resources);
+                cluster.world.pods.entry(pod(target.name())?).and_modify(|pod| pod.container = resized);
+                if !cluster.notes.iter().any(|note| note == RESIZE_NOTE) {
+                    cluster.notes.push(RESIZE_NOTE.to_owned());
+                }
+                action = Some(Action::Resize);
+            }
             plan::Action::GiveImage { pod: target, .. } => {
                 // Like the pods that the plan creates, it has no pilot image left to update.
                 cluster.world.pods.entry(pod(target.name())?).and_modify(|pod| pod.sidecar = None);
@@ -395,13 +385,13 @@ impl Run {
                 let name = pod(target.name())?;
                 self.restart(seen, &name, &racks::eviction_purpose(seen, &name));
             }
-            plan::Action::Order { to, operation, kind, .. } => self.command(seen, &to, operation, kind),
+            plan::Action::Command { to, operation, kind, .. } => return Ok(self.command(seen, &to, operation, kind)),
             plan::Action::CreateRecord(_) | plan::Action::Tell(..) | plan::Action::TellPilot { .. } => {}
         }
         if let Some(action) = action {
             self.step(action, subject, format!("{subject}: {}", reason.fact));
         }
-        Ok(())
+        Ok(true)
     }
 
     fn restart(&mut self, seen: &ObservedState, name: &PilotName, why: &str) {
@@ -411,49 +401,59 @@ impl Run {
         }
     }
 
-    fn hand_over(&mut self, name: &PilotName, successor: &PilotName) {
-        self.cluster.hand_over(name, successor);
-        self.step(Action::HandOver, name, format!("hand the primary role from {name} to {successor}"));
+    /// Makes the command succeed, and returns as [`Self::perform`] does.
+    fn command(&mut self, seen: &ObservedState, name: &PilotName, operation: OperationId, kind: CommandKind) -> bool {
+        if let CommandKind::Call(call) = &kind {
+            return self.call(name, call);
+        }
+        if let CommandKind::Switchover(Switchover { successor, .. }) = &kind {
+            self.cluster.switch_over(name, successor);
+            self.step(Action::Switchover, name, format!("hand the primary role from {name} to {successor}"));
+        } else {
+            self.accept(seen, name, operation, kind);
+        }
+        true
     }
 
-    fn command(&mut self, seen: &ObservedState, name: &PilotName, operation: OperationId, order: OrderKind) {
+    fn accept(&mut self, seen: &ObservedState, name: &PilotName, operation: OperationId, kind: CommandKind) {
         let new_identity = DatabaseIdentity::new(self.cluster.next_id());
         let Some(report) = self.cluster.report(name) else { return };
-        report.mesh.obeyed = Some((operation, order.name()));
+        report.mesh.obeyed = Some((operation, kind.name()));
         let database = &mut report.database;
         let joiner = match &database.identity {
             Some(identity) if !database.wants_start => identity.clone(),
             Some(_) | None => new_identity,
         };
-        match order {
-            OrderKind::Found { .. } | OrderKind::Join { .. } => {
+        match kind {
+            CommandKind::Initialize { .. } | CommandKind::Join { .. } => {
                 self.cluster.forget_joiners(seen);
                 self.cluster.serve(name, joiner);
                 self.step(Action::Join, name, format!("add {name} to the cluster"));
             }
-            OrderKind::Replace { identity, .. } => {
+            CommandKind::Replace { identity, .. } => {
                 self.cluster.forget_joiners(seen);
                 self.cluster.update_rings(&identity, false);
                 self.cluster.serve(name, joiner);
                 self.step(Action::Replace, name, format!("{name} takes the place of the lost member"));
             }
-            OrderKind::Leave { identity } => {
+            CommandKind::Decommission { identity } => {
                 database.phase = DatabasePhase::Left;
                 self.cluster.update_rings(&identity, false);
                 self.step(Action::Decommission, name, format!("decommission {name}"));
             }
-            OrderKind::EndAfterLeave => {
+            CommandKind::EndAfterLeave => {
                 database.phase = DatabasePhase::Stopped;
                 self.cluster.predict(name, Predicted::Stopped);
             }
-            OrderKind::EndAndReturn => self.restart(seen, name, "because its pod is terminating"),
-            OrderKind::Administer { goal } => {
+            CommandKind::DrainForRestart => self.restart(seen, name, "because its pod is terminating"),
+            CommandKind::Administer { goal } => {
                 self.cluster.predict(name, Predicted::Reached(goal));
                 if goal == Goal::Drain {
-                    let data = self.cluster.database.traits.terms.data;
+                    let data = self.cluster.world.traits.terms.data;
                     self.step(Action::Drain, name, format!("move the {data} of {name} to the other members"));
                 }
             }
+            CommandKind::Switchover(_) | CommandKind::Call(_) | CommandKind::Unknown => {}
         }
     }
 }

@@ -4,16 +4,14 @@ use super::{Action, Run};
 use policies::plan::{Reason, Rule, Verdict};
 use protocol::datacenter::ClaimId;
 use protocol::id::{OperationId, PilotName};
-use protocol::job::replication::FactorStep;
 use protocol::named_call::{MaintenanceScope, NamedCall};
-use protocol::order::command::Call;
 use std::sync::Arc;
 
 impl Run {
     /// Makes the call succeed. Returns false if nothing after it can be predicted.
     pub(super) fn call(&mut self, name: &PilotName, call: &NamedCall) -> bool {
-        match Call::from(call) {
-            Call::RemoveMember(identity) => {
+        match call {
+            NamedCall::RemoveMember(identity) => {
                 self.cluster.update_rings(identity, false);
                 self.step(
                     Action::RemoveMember,
@@ -22,21 +20,21 @@ impl Run {
                 );
                 true
             }
-            Call::Maintain(maintenance) => {
+            NamedCall::Maintain(maintenance) => {
                 self.maintain(name, maintenance);
                 true
             }
-            Call::StageRecovery(recovery) => {
+            NamedCall::StageRecovery(recovery) => {
                 self.wait_for_reseed(recovery);
                 false
             }
-            Call::PrepareRegroup(_) | Call::StartGroup { .. } => {
+            NamedCall::PrepareRegroup(_) | NamedCall::StartGroup { .. } => {
                 let fact = "the replication group is being started: plan again when it runs".to_owned();
                 let subject = self.cluster.names.set.clone();
                 self.cluster.blocked.push(Reason { verdict: Verdict::Wait, subject, rule: Rule::FoundOnce, fact });
                 false
             }
-            Call::ClaimTopology(id) => {
+            NamedCall::ClaimTopology(id) => {
                 self.set_claim(Some(id));
                 let note = "each join, decommission and replacement first takes the topology lock, and waits while another \
                             datacenter holds it";
@@ -45,11 +43,11 @@ impl Run {
                 }
                 true
             }
-            Call::ReleaseTopology(_) => {
+            NamedCall::ReleaseTopology(_) => {
                 self.set_claim(None);
                 true
             }
-            Call::Removal(_) => {
+            NamedCall::Removal(_) => {
                 let fact = "this datacenter is being removed: `pilot why` shows the next step".to_owned();
                 let subject = self.cluster.names.set.clone();
                 self.cluster.blocked.push(Reason { verdict: Verdict::Wait, subject, rule: Rule::LeaveByGrant, fact });
@@ -60,7 +58,7 @@ impl Run {
 
     /// Makes this the datacenter's only claim, held at once. A plan's clock stands still, so it skips the wait after a release.
     fn set_claim(&mut self, id: Option<&ClaimId>) {
-        for report in self.cluster.database.admin.values_mut() {
+        for report in self.cluster.world.admin.values_mut() {
             let Some(lock) = Arc::make_mut(report).datacenters.as_mut().and_then(|view| view.lock.as_mut()) else {
                 continue;
             };
@@ -68,9 +66,7 @@ impl Run {
             lock.held = id.is_some();
         }
         if let Some(facts) = &mut self.cluster.world.record {
-            let mut lock = facts.record.jobs.topology_lock();
-            lock.changed_at = None;
-            facts.record.jobs.set_topology_lock(&lock);
+            facts.record.jobs.topology_lock.changed_at = None;
         }
     }
 
@@ -82,12 +78,12 @@ impl Run {
     }
 
     fn maintain(&mut self, name: &PilotName, maintenance: &str) {
-        let reports = &mut self.cluster.database.admin;
+        let reports = &mut self.cluster.world.admin;
         let call = NamedCall::Maintain(maintenance.to_owned());
-        let step = reports.get(name).and_then(|report| FactorStep::due(report).iter().find(|step| step.call() == call));
+        let step = reports.get(name).and_then(|report| report.factor_steps.iter().find(|step| step.call() == call));
         if let Some(step) = step.cloned() {
             for report in reports.values_mut() {
-                FactorStep::due_mut(Arc::make_mut(report)).retain(|other| *other != step);
+                Arc::make_mut(report).factor_steps.retain(|other| *other != step);
             }
             self.step(Action::Maintain, name, step.to_string());
             return;

@@ -2,7 +2,6 @@
 
 use super::{Action, Run};
 use policies::plan::Reason;
-use policies::policy::rollout_unit::rolls_by_rack;
 use policies::world::ObservedState;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
@@ -48,16 +47,16 @@ impl Run {
     pub(super) fn note_rollout_by_rack(&mut self) {
         let restarts = self.steps.iter().any(|step| step.action == Action::Restart);
         let cluster = &mut self.cluster;
-        if !restarts || !rolls_by_rack(&cluster.world.policy) {
+        if !restarts || !cluster.world.policy.rollout.is_by_rack() {
             return;
         }
-        if cluster.database.traits.has_primary {
+        if cluster.world.traits.has_primary {
             cluster.notes.push(NO_RACKS.to_owned());
             return;
         }
         cluster.notes.push(BY_RACK.to_owned());
         let Some(facts) = &cluster.world.record else { return };
-        let health = &cluster.database.health;
+        let health = &cluster.world.health;
         let reports_rack = |name: &PilotName| health.get(name).is_some_and(|report| report.placement.is_some());
         if !facts.record.members.keys().all(reports_rack) {
             cluster.notes.push(PLACEMENT_UNKNOWN.to_owned());
@@ -69,7 +68,7 @@ impl Run {
         let Some((_, why)) = reason.fact.split_once(GOES_ALONE) else { return };
         let note = format!("a member restarts alone: {why}");
         let cluster = &mut self.cluster;
-        if !cluster.database.traits.has_primary && !cluster.notes.contains(&note) {
+        if !cluster.world.traits.has_primary && !cluster.notes.contains(&note) {
             cluster.notes.push(note);
         }
     }

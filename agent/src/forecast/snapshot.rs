@@ -4,12 +4,11 @@ use super::Error;
 use bootstrap::owned::racks::Sets;
 use policies::assess::racks::recorded;
 use policies::plan::Reason;
-use policies::world::{DatabaseFacts, Kept, ObservedState, SetFacts};
+use policies::world::{Kept, ObservedState, SetFacts};
 use protocol::id::PilotName;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use steps::kubernetes::translate;
-use steps::kubernetes::translate::Names;
+use steps::kubernetes::translate::{self, Names};
 
 pub(crate) struct Snapshot {
     pub(crate) names: Names,
@@ -18,7 +17,6 @@ pub(crate) struct Snapshot {
     pub(crate) sets: Sets,
     /// Everything but the StatefulSets, which [`Self::observe`] fills in.
     pub(crate) world: ObservedState,
-    pub(crate) database: DatabaseFacts,
     /// The database version in the pod template, if the change sets another.
     pub(crate) version: Option<String>,
     pub(crate) blocked: Vec<Reason>,
@@ -29,13 +27,12 @@ pub(crate) struct Snapshot {
 
 impl Snapshot {
     /// A snapshot without StatefulSets.
-    pub(crate) fn new(names: Names, kept: Option<Kept>, world: ObservedState, database: DatabaseFacts) -> Self {
+    pub(crate) fn new(names: Names, kept: Option<Kept>, world: ObservedState) -> Self {
         Self {
             names,
             kept,
             sets: Sets::default(),
             world,
-            database,
             version: None,
             blocked: Vec::new(),
             notes: Vec::new(),
@@ -46,6 +43,7 @@ impl Snapshot {
     /// The input of the next decision.
     pub(crate) fn observe(&self) -> Result<ObservedState, Error> {
         let mut world = self.world.clone();
+        world.derive_admin_reports();
         let name = &self.names.set;
         let members = self.world.record.iter().flat_map(|facts| recorded(&facts.record));
         let racks: BTreeSet<&str> =

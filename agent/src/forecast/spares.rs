@@ -1,11 +1,11 @@
 //! What a plan assumes about members that are down.
 
 use super::{Action, Run, Step};
-use policies::assess::downtime::{Downtimes, replace_after};
+use policies::assess::downtime::Downtimes;
 use policies::plan::Reason;
 use policies::world::ObservedState;
 use protocol::record::ClusterState;
-use protocol::record::spares::{Spares, vacancies};
+use protocol::record::spares::vacancies;
 use protocol::time::Timestamp;
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ impl Run {
     /// Only the coordinator knows for how long they have been down.
     pub(super) fn assume_members_stay_down(&mut self, seen: &ObservedState) {
         let cluster = &mut self.cluster;
-        let down = Downtimes::default().follow(Timestamp::default(), seen, &cluster.database);
+        let down = Downtimes::default().follow(Timestamp::default(), seen);
         for name in down.into_keys() {
             cluster.notes.push(format!("{name} is down, and the plan assumes that it stays so"));
-            cluster.database.down_for.insert(name, Duration::MAX);
+            cluster.world.down_for.insert(name, Duration::MAX);
         }
     }
 
@@ -30,10 +30,9 @@ impl Run {
     pub(super) fn note_spares(&mut self, before: &ClusterState, reason: &Reason) {
         let world = &self.cluster.world;
         let Some(record) = world.record.as_ref().map(|facts| &facts.record) else { return };
-        let spares_before = Spares::of(before).0;
-        let covered = Spares::of(record).0.into_keys().find(|name| !spares_before.contains_key(name));
+        let covered = record.spares.0.keys().find(|name| !before.spares.0.contains_key(*name)).cloned();
         let retired = vacancies(record).into_keys().find(|name| before.members.contains_key(*name)).cloned();
-        if let (Some(name), Some(delay)) = (covered, replace_after(&world.policy)) {
+        if let (Some(name), Some(delay)) = (covered, world.policy.replace.delay()) {
             let description = format!("wait until {name} has been down for {}", humantime::format_duration(delay));
             self.wait = Some(Step { action: Action::Wait, subject: name.to_string(), description });
             self.cluster.notes.push(format!("when {name} is back, it serves again and its spare is scaled in"));

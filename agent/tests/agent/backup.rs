@@ -6,9 +6,9 @@ mod format_3;
 
 use driver_core::backup::download::Reader;
 use driver_core::backup::format::{CHUNK_SIZE, Manifest, Member};
-use driver_core::backup::upload::Target;
-use driver_core::backup::{Backup, Meter, Repository, Result, StorageArgs};
-use protocol::backup::{Action, Assignment, Step, Summary, Work};
+use driver_core::backup::{Backup, Meter, Repository, Result, StorageArgs, Target};
+use driver_core::volume::Volume;
+use protocol::backup::{Assignment, BackupTask, Step, Summary};
 use protocol::id::{ClusterId, OperationId};
 use std::collections::BTreeMap;
 use std::fs;
@@ -83,7 +83,7 @@ impl Site {
     async fn upload_as(&self, target: Target<'_>, files: BTreeMap<String, PathBuf>, meter: &Meter) -> Result<()> {
         let manifest =
             Manifest { member: Member { pod: "orders-0".into(), ..Member::default() }, ..Manifest::default() };
-        self.open().upload(target, manifest, &files, meter).await
+        self.open().upload(Volume::new(self.0.path()), target, manifest, &files, meter).await
     }
 
     async fn upload(&self, home: &str, name: &str, host: &str) {
@@ -131,7 +131,8 @@ async fn cluster_finds_its_own_backup_if_another_datacenter_has_one_of_that_name
     let task = |cluster: &str| Assignment {
         id: OperationId::new("verify-1"),
         cluster: ClusterId::new(cluster),
-        work: Work { action: Action::Verify, backup: "1".to_owned(), ..Work::default() },
+        work: BackupTask::verify("1"),
+        part: None,
         step: Step::Verify,
         started: 0,
         member: None,

@@ -1,15 +1,15 @@
 //! Each setting of `restart` changes what a launcher does: a policy as a file, the care it asks for, and what comes of it.
 
-use agent::launch::accounts::Accounts;
-use agent::launch::default_care;
-use agent::launch::machine::{Client, Effect, End, Event, Job, Machine, MachineSettings, Signal};
-use agent::launch::memory::Memory;
 use policies::policy::Policy;
 use protocol::id::Uid;
 use protocol::launcher::{Ask, Care, DatabaseProgram, ProcessState, Program, Reply, StartPermission};
 use protocol::time::Timestamp;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
+use steps::launch::accounts::Accounts;
+use steps::launch::default_care;
+use steps::launch::machine::{Client, Effect, End, Event, Job, Machine, MachineSettings, Signal};
+use steps::launch::memory::Memory;
 
 const SECOND: u64 = 1_000;
 const GRACE: u64 = 60 * SECOND;

@@ -9,9 +9,8 @@ use super::refusal::Refusal;
 use super::services;
 use crate::cli::cluster::objects::{items, name_of};
 use bootstrap::access::Generated;
-use bootstrap::accessors::set_applied;
 use bootstrap::inject::survey::{Survey, survey};
-use bootstrap::inject::{Companions, Extras, Options, inject_file_with};
+use bootstrap::inject::{Companions, Options, inject_file};
 use bootstrap::manifest::{Map, read};
 use serde_json::{Value, json};
 
@@ -26,7 +25,6 @@ const KEY_AT: &str = "/etc/member-key";
 /// The user's flags, and the random values that a plan may need.
 pub(super) struct Request {
     pub(super) options: Options,
-    pub(super) extras: Extras,
     pub(super) password: String,
     pub(super) member_key: String,
 }
@@ -56,7 +54,7 @@ pub(super) fn survey(workload: &Value, seen: &Objects, request: &Request) -> Res
     objects.push(stateful_set(workload, seen, None));
     let mut trees = trees(&objects)?;
     let set = trees.pop().unwrap_or_default();
-    survey(&set, &Vec::from_iter(&trees), &request.options, &request.extras).map_err(Refusal::Injection)
+    survey(&set, &Vec::from_iter(&trees), &request.options).map_err(Refusal::Injection)
 }
 
 pub(super) fn convert(
@@ -86,11 +84,10 @@ pub(super) fn convert(
         notes.push(replication.note.to_owned());
     }
 
-    let mut extras = request.extras.clone();
-    extras.companions = Companions::All;
-    set_applied(&mut extras);
+    options.companions = Companions::All;
+    options.is_applied = true;
     input.0.push(set);
-    let injected = inject_file_with(&documents(&input.0), SOURCE, &options, &extras);
+    let injected = inject_file(&documents(&input.0), SOURCE, &options);
     let injected = injected.map_err(|found| Refusal::Injection(found.faults))?;
     notes.extend(injected.notes);
     let result = Objects(injected.objects.iter().map(|object| json!(object)).collect());

@@ -5,15 +5,14 @@
 
 use super::journal::{Journal, Step};
 use super::object::{
-    CLAIM, CONFIG_MAP, Key, Objects, POD, SECRET, SET, VOLUME, has_pilots, is_own_pod, is_terminating, mounts_claim,
-    replicas, text,
+    CLAIM, Key, Objects, POD, SECRET, SET, VOLUME, has_pilots, is_own_pod, is_terminating, mounts_claim, replicas, text,
 };
 use super::placeholder;
-use super::running::{Busy, admit_undo};
+use super::running::{Busy, admit_undo, cluster_state};
 use crate::cli::cluster::objects::{items, name_of};
 use crate::cli::cluster::{is_ready, owns};
-use bootstrap::names;
 use protocol::primary::{ROLE_LABEL, RoleLabel};
+use protocol::record::ClusterState;
 use protocol::request::{PAUSE, PREFIX};
 use serde_json::{Value, json};
 
@@ -175,24 +174,18 @@ fn stop_pilots(journal: &Journal, seen: &Objects) -> Outcome {
     delete(set, Dependents::Foreground)
 }
 
-/// The cluster state, or null before the pilots have written one.
-fn record(journal: &Journal, seen: &Objects) -> Value {
-    let stored = seen.get(CONFIG_MAP, &names::record(journal.name())).unwrap_or(&Value::Null);
-    serde_json::from_str(text(&stored["data"]["record"])).unwrap_or_default()
-}
-
 fn pod_names(journal: &Journal) -> Vec<String> {
     (0..replicas(&journal.original)).map(|ordinal| format!("{}-{ordinal}", journal.name())).collect()
 }
 
 /// Whether no other member can have commits that the original ones lack, and no operation is open.
 pub(super) fn has_original_members(journal: &Journal, seen: &Objects) -> bool {
-    let record = record(journal, seen);
     let original = pod_names(journal);
-    let mut members = record["members"].as_object().into_iter().flatten();
+    let is_settled = |state: ClusterState| {
+        state.intent.is_none() && state.members.keys().all(|name| original.contains(&name.to_string()))
+    };
     seen.get(SET, journal.name()).is_none_or(|set| replicas(set) == replicas(&journal.original))
-        && record["intent"].is_null()
-        && members.all(|(name, _)| original.contains(name))
+        && cluster_state(journal.name(), seen).is_none_or(is_settled)
 }
 
 fn await_unused(claim: &str, seen: &Objects) -> Option<Decision> {
@@ -358,10 +351,10 @@ fn restart(journal: &Journal, with_pilots: bool, seen: &Objects) -> Outcome {
 }
 
 fn await_adoption(journal: &Journal, seen: &Objects) -> Outcome {
-    let record = record(journal, seen);
+    let members = cluster_state(journal.name(), seen).map(|state| state.members).unwrap_or_default();
     for name in pod_names(journal) {
         let Some(pod) = seen.get(POD, &name) else { return Ok(Decision::Wait(format!("pod {name} to be created"))) };
-        if !is_ready(pod) || record["members"][&name].is_null() {
+        if !is_ready(pod) || !members.keys().any(|member| member.as_str() == name) {
             return Ok(Decision::Wait(format!("{} to serve: see `pilot why` and `pilot logs`", pod_state(pod))));
         }
     }

@@ -32,7 +32,7 @@ use super::output::{Done, Reply};
 use crate::access::secrets::new_password;
 use anyhow::{Error, bail, ensure};
 use api::Api;
-use bootstrap::inject::{Extras, Options, Safeguards};
+use bootstrap::inject::{Options, Safeguards};
 use bootstrap::names;
 use bootstrap::pod::Sidecar;
 use clap::Args;
@@ -124,24 +124,20 @@ impl AdoptArgs {
         let options = Options {
             image,
             pull_policy: self.image_pull_policy.clone(),
-            set: None,
             container: self.container.clone(),
             claim_template: self.claim_template.clone(),
             known_layout: self.database.is_some(),
             adopt: true,
             sidecar: if self.plain_container { Sidecar::Plain } else { Sidecar::Native },
-            policy: None,
-            settings: None,
-            keys: None,
             credentials: self.credentials_secret.clone(),
             tls: self.tls_secret.clone(),
+            profile: self.database.as_deref().and_then(bootstrap::database::named),
+            superuser: self.superuser_secret.clone(),
+            platform_ids: self.platform_ids,
+            safeguards: Some(Safeguards { adds_objects: true, ..Safeguards::default() }),
+            ..Options::default()
         };
-        let mut extras = Extras::default();
-        extras.profile = self.database.as_deref().and_then(bootstrap::database::named);
-        extras.superuser = self.superuser_secret.clone();
-        extras.platform_ids = self.platform_ids;
-        extras.safeguards = Some(Safeguards { adds_objects: true, ..Safeguards::default() });
-        Ok(Request { options, extras, password: new_password(), member_key: hex::encode(rand::random::<[u8; 32]>()) })
+        Ok(Request { options, password: new_password(), member_key: hex::encode(rand::random::<[u8; 32]>()) })
     }
 
     fn plan(&self, seen: &Objects) -> anyhow::Result<Plan> {

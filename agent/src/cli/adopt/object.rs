@@ -98,9 +98,20 @@ pub(super) fn mounted_entry(workload: &Value, volume: &str, file: &str, seen: &O
     entry(seen.get(SECRET, secret).unwrap_or(&Value::Null), key)
 }
 
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the entry {entry} of Secret {secret} is not UTF-8: store it as UTF-8 text, and a certificate as PEM")]
+pub(super) struct NotText {
+    secret: String,
+    entry: String,
+}
+
 /// The same as text, without its final line break.
-pub(super) fn mounted_text(workload: &Value, volume: &str, file: &str, seen: &Objects) -> String {
-    String::from_utf8_lossy(&mounted_entry(workload, volume, file, seen)).trim_end_matches(['\r', '\n']).to_owned()
+pub(super) fn mounted_text(workload: &Value, volume: &str, file: &str, seen: &Objects) -> Result<String, NotText> {
+    let content = String::from_utf8(mounted_entry(workload, volume, file, seen)).map_err(|_| {
+        let (secret, entry) = file_source(workload, volume, file).unwrap_or_default();
+        NotText { secret: secret.to_owned(), entry: entry.to_owned() }
+    })?;
+    Ok(content.trim_end_matches(['\r', '\n']).to_owned())
 }
 
 pub(super) fn replicas(workload: &Value) -> u64 {
@@ -191,4 +202,24 @@ pub(super) fn manifest(object: &Value) -> Value {
         remove(&mut copy, "/spec", &["clusterIP", "clusterIPs"]);
     }
     copy
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn password(content: &[u8]) -> Result<String, NotText> {
+        let items = json!([{ "key": "root-password", "path": "password" }]);
+        let pod = json!({ "spec": { "volumes": [{ "name": "login", "secret": { "secretName": "admin", "items": items } }] } });
+        let secret = json!({ "kind": SECRET, "metadata": { "name": "admin" }, "data": { "root-password": STANDARD.encode(content) } });
+        mounted_text(&pod, "login", "password", &Objects(vec![secret]))
+    }
+
+    #[test]
+    fn password_is_read_exactly_or_refused() {
+        assert_eq!(password("café\r\n".as_bytes()).unwrap(), "café");
+        let refusal = password(b"caf\xe9").unwrap_err().to_string();
+        assert!(refusal.starts_with("the entry root-password of Secret admin is not UTF-8"), "{refusal}");
+        assert!(!refusal.contains("caf"), "{refusal}");
+    }
 }

@@ -104,7 +104,7 @@ async fn run_check(check: Check, pod: &Pod<'_>, plan: &Plan, seen: &Objects) -> 
             Ok(problems(tunnel.address, plan, seen).await)
         }
         Check::Script { functions, entry, program } => {
-            let script = task::check(functions, entry, program, &plan.journal.original, &plan.converted, seen);
+            let script = task::check(functions, entry, program, &plan.journal.original, &plan.converted, seen)?;
             let output = pod.run(&plan.journal.container, &script).await?;
             let mut lines = Vec::from_iter(String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned));
             let is_complete = lines.pop().as_deref() == Some(task::CHECKED);

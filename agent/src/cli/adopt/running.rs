@@ -20,14 +20,20 @@ pub(super) fn inputs(cluster: &str) -> [Key; 2] {
     [names::record(cluster), follow_state_name(cluster)].map(|name| Key::new(CONFIG_MAP, &name))
 }
 
+/// The cluster state, or `None` if there is none that can be read. [`admit_undo`] refuses an unreadable one.
+pub(super) fn cluster_state(cluster: &str, seen: &Objects) -> Option<ClusterState> {
+    let stored = seen.get(CONFIG_MAP, &names::record(cluster))?;
+    ClusterState::decode(text(&stored["data"][ClusterState::KEY])).ok()
+}
+
 pub(super) fn admit_undo(cluster: &str, seen: &Objects) -> Result<(), Busy> {
     let [state, import] = inputs(cluster);
     // Without a cluster state, the pilots have begun nothing.
     let Some(stored) = seen.find(&state) else { return Ok(()) };
-    let record: ClusterState = serde_json::from_str(text(&stored["data"]["record"]))
+    let record = ClusterState::decode(text(&stored["data"][ClusterState::KEY]))
         .map_err(|error| Busy::Unreadable(state.clone(), error.to_string()))?;
     entry::check(&record).map_err(|error| Busy::Unreadable(state.clone(), error.to_string()))?;
-    // An import holds no claim under an older coordinator, or while it cleans up its source. It still needs its pilot.
+    // An import holds no claim while it cleans up its source, but it still needs its pilot.
     let is_importing = seen.find(&import).is_some_and(|stored| stored["data"]["active"] == "true");
     let running = Running::of(&record).with(is_importing.then_some(Activity::Import));
     running.admit(Activity::AdoptionUndo).map_err(Busy::Running)

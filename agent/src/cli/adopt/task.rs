@@ -6,7 +6,7 @@ use super::convert::{Converted, LOGIN};
 use super::database::Tasks;
 use super::journal;
 use super::object::{
-    CONFIG_MAP, Objects, POD, container, file_source, mounted_text, named, only, replicas, template, text,
+    CONFIG_MAP, NotText, Objects, POD, container, file_source, mounted_text, named, only, replicas, template, text,
 };
 use crate::cli::cluster::objects::{items, name_of};
 use crate::cli::cluster::{agent, flag};
@@ -82,7 +82,7 @@ pub(super) fn check(
     workload: &Value,
     converted: &Converted,
     seen: &Objects,
-) -> String {
+) -> Result<String, NotText> {
     let server = container(workload, &converted.survey.container);
     let mounts = Vec::from_iter(items(&server["volumeMounts"]).map(|mount| text(&mount["mountPath"])));
     let secret = |volume: &str, name: &str| mounted_text(&converted.set, volume, name, seen);
@@ -91,20 +91,20 @@ pub(super) fn check(
         ("PROGRAM", program.to_owned()),
         ("MOUNTS", mounts.join(" ")),
         ("HAS_LOGIN", converted.survey.needs.login.to_string()),
-        ("PILOT_USER", secret(CREDENTIALS, "username")),
-        ("ADMIN_USER", secret(SUPERUSER, "username")),
-        ("ADMIN_PASSWORD", secret(SUPERUSER, "password")),
-        ("AUTHORITY", secret(CLIENT_TLS, "ca.crt")),
+        ("PILOT_USER", secret(CREDENTIALS, "username")?),
+        ("ADMIN_USER", secret(SUPERUSER, "username")?),
+        ("ADMIN_PASSWORD", secret(SUPERUSER, "password")?),
+        ("AUTHORITY", secret(CLIENT_TLS, "ca.crt")?),
     ]);
     if converted.tasks.is_none() {
         let (key_secret, _) = file_source(&converted.set, KEY_FILE, "key").unwrap_or_default();
         variables.extend([
             ("MEMBER_HOSTS", hosts(&converted.set).join(" ")),
-            ("MEMBER_KEY", secret(KEY_FILE, "key")),
+            ("MEMBER_KEY", secret(KEY_FILE, "key")?),
             ("KEY_SECRET", key_secret.to_owned()),
-            ("PILOT_PASSWORD", secret(CREDENTIALS, "password")),
-            ("CERTIFICATE", secret(CLIENT_TLS, "tls.crt")),
-            ("CERTIFICATE_KEY", secret(CLIENT_TLS, "tls.key")),
+            ("PILOT_PASSWORD", secret(CREDENTIALS, "password")?),
+            ("CERTIFICATE", secret(CLIENT_TLS, "tls.crt")?),
+            ("CERTIFICATE_KEY", secret(CLIENT_TLS, "tls.key")?),
         ]);
     }
     // It may be too long to export.
@@ -112,7 +112,7 @@ pub(super) fn check(
     for (name, value) in variables {
         lines.push_str(&format!("export {name}={}\n", quoted(&value)));
     }
-    format!("{lines}{CHECKS}\n{functions}\n{entry} </dev/null\necho {CHECKED}\n")
+    Ok(format!("{lines}{CHECKS}\n{functions}\n{entry} </dev/null\necho {CHECKED}\n"))
 }
 
 fn quoted(value: &str) -> String {

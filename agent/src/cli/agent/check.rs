@@ -1,9 +1,9 @@
 //! From arguments as written to arguments as meant: checked once, all faults together.
 
 use super::AgentArgs;
-use crate::driver::{Driver, registry};
+use crate::driver::registry;
 use crate::runtime::settings::AgentSettings;
-use driver_core::{DriverEntry, DriverFlag};
+use driver_core::{Driver, DriverEntry, DriverFlag};
 use policies::world::Kept;
 use protocol::admin::Roles;
 use protocol::id::{PilotName, Uid};

@@ -7,7 +7,7 @@ mod support_matrix;
 
 use super::deploy::kept;
 use super::output::{Done, Reply, WrongUsage};
-use super::process::{blocking, finish, logs};
+use super::process::{blocking, finish, start_logs};
 use crate::driver::registry;
 use crate::machine::Host;
 use crate::runtime;
@@ -19,6 +19,7 @@ use driver_core::backup::{BackupSettings, SourceArgs, StorageArgs, WriteArgs, pa
 use driver_core::standby::FollowArgs;
 use driver_core::{DriverArgs, DriverEntry};
 use policies::world::Kept;
+use protocol::restore::RestoreFrom;
 use std::io::Write;
 use tokio::runtime::Builder;
 
@@ -131,7 +132,7 @@ pub(super) struct AgentArgs {
     pub(super) storage: StorageArgs,
     /// Restore this backup from --backup-destination when the cluster is created. An existing cluster ignores it.
     #[arg(long, env = "PILOT_RESTORE_FROM", value_name = "CLUSTER[/BACKUP][@TIME]", value_parser = parse_source, requires = "destination")]
-    pub(super) restore_from: Option<String>,
+    pub(super) restore_from: Option<RestoreFrom>,
     /// A kubeconfig file. Default: the pod's ServiceAccount.
     #[arg(long, env = "KUBECONFIG", value_name = "FILE")]
     pub(super) kubeconfig: Option<String>,
@@ -156,7 +157,7 @@ fn watch(args: &CheckedArgs, entry: &dyn DriverEntry) -> Done {
         namespace: args.namespace.clone(),
         name: args.pod.to_string(),
     });
-    logs(args.json_logs)?;
+    start_logs(args.json_logs)?;
     blocking(async {
         crate::watchdog::run(args.http, &args.launcher_socket, pod).await.map(Reply::exit).map_err(Error::msg)
     })
@@ -207,7 +208,7 @@ fn check_and_start(args: AgentArgs) -> Done {
 }
 
 fn start(mut args: CheckedArgs, entry: &dyn DriverEntry, backups: Option<BackupSettings>) -> anyhow::Result<()> {
-    logs(args.json_logs)?;
+    start_logs(args.json_logs)?;
     driver_core::server_text::start_withholding(&args.launcher_socket, args.pod.as_str());
     let destination = backups.as_ref().and_then(|backups| backups.storage.destination.as_ref());
     let has_write_options = destination.is_some_and(|destination| destination.has_options());

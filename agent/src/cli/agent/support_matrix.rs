@@ -3,9 +3,9 @@
 use super::driver_args;
 use crate::cli::command::Command;
 use crate::cli::grammar::parse;
-use crate::driver::{Driver, JobDriver};
 use bootstrap::database::{ALL, Profile, mongodb, postgresql};
 use driver_core::backup::{BackupSettings, StorageArgs};
+use driver_core::{Driver, JobDriver};
 use policies::database::Quorum;
 use protocol::job::JobKind;
 use std::path::Path;
@@ -155,7 +155,7 @@ fn resource(database: &Database) -> String {
 fn scale_out(database: &Database) -> String {
     if database.has_equal_voters() {
         "Adds one member at a time, which votes once it has caught up".to_owned()
-    } else if database.driver.capabilities().rebalances_itself {
+    } else if database.driver.traits().rebalances_itself {
         "Adds members; the database rebalances".to_owned()
     } else if database.runs(JobKind::Cleanup) {
         "Bootstraps one member at a time, then runs cleanup".to_owned()
@@ -167,7 +167,7 @@ fn scale_out(database: &Database) -> String {
 fn scale_in(database: &Database) -> String {
     if database.has_equal_voters() {
         format!("Moves the {} role away, then removes the member", database.driver.traits().terms.leader)
-    } else if database.driver.capabilities().administered {
+    } else if database.driver.traits().has_roles {
         "Moves shards and votes away first".to_owned()
     } else {
         "Decommissions, never below the replication factor".to_owned()
@@ -177,7 +177,7 @@ fn scale_in(database: &Database) -> String {
 fn restart(database: &Database) -> String {
     if database.has_equal_voters() {
         format!("Keeps the quorum; the {} last, after a switchover", database.driver.traits().terms.leader)
-    } else if database.driver.capabilities().administered {
+    } else if database.driver.traits().has_roles {
         "Holds replica allocation; managers last; optionally a zone at once".to_owned()
     } else {
         "Drains each member; keeps the quorum; optionally a rack at once".to_owned()
@@ -187,7 +187,7 @@ fn restart(database: &Database) -> String {
 fn replacement(database: &Database) -> String {
     if database.driver.traits().reseeds {
         "Replaced automatically; a lost majority is recovered after your approval".to_owned()
-    } else if database.driver.capabilities().administered {
+    } else if database.driver.traits().has_roles {
         "Replaced automatically if every shard has another copy".to_owned()
     } else if database.runs(JobKind::Repair) {
         "Replaced after your approval and a repair".to_owned()
@@ -203,7 +203,7 @@ fn upgrade(database: &Database) -> String {
         "Rolling, with version checks and an approval before the last member".to_owned()
     } else if database.has_equal_voters() {
         "Rolling, with version checks and an approval before the point of no return".to_owned()
-    } else if database.driver.version_rules().is_none() {
+    } else if database.driver.upgrades().is_none() {
         "Not checked".to_owned()
     } else if database.runs(JobKind::UpgradeSstables) {
         "Rolling, with version checks and an SSTable upgrade".to_owned()
@@ -224,7 +224,7 @@ fn backup(database: &Database) -> String {
 fn repair(database: &Database) -> String {
     if database.runs(JobKind::FullRepair) {
         "Yes, in resumable pieces".to_owned()
-    } else if database.driver.capabilities().rebalances_itself {
+    } else if database.driver.traits().rebalances_itself {
         "Not needed".to_owned()
     } else {
         "No".to_owned()

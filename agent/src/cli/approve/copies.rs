@@ -9,7 +9,6 @@ use anyhow::{Context, Error, anyhow, bail};
 use policies::assess::copies::{self, GUIDE, RECOGNIZED, describe};
 use protocol::id::{PilotName, Uid};
 use protocol::record::ClusterState;
-use protocol::record::copies::AcceptedCopies;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
@@ -40,7 +39,7 @@ pub(super) async fn approve(cluster: &Cluster) -> anyhow::Result<Awaited> {
         found.check(cluster).await.with_context(refused)?;
         let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
         let copy = copies::accept(&found.record, &found.claims, now).map_err(Error::msg).with_context(refused)?;
-        let patch = json!({ "data": { "record": format!("{:#}", json!(copy)) } });
+        let patch = json!({ "data": { "record": copy.encode()? } });
         if change(&cluster.client, &cluster.path(&resource), "approve", &found.object, patch).await? {
             return Ok(found.awaited(cluster, true));
         }
@@ -71,7 +70,7 @@ impl Found {
     async fn read(cluster: &Cluster) -> anyhow::Result<Self> {
         let resource = state_resource(cluster);
         let object = require(cluster, &resource).await?;
-        let record: ClusterState = serde_json::from_str(&text(&object, "/data/record")?)
+        let record = ClusterState::decode(&text(&object, "/data/record")?)
             .with_context(|| format!("cannot parse the cluster state in {resource}"))?;
         let mut claims = BTreeMap::new();
         for (name, member) in &record.members {
@@ -80,7 +79,7 @@ impl Found {
             let is_recorded = uid == member.claim;
             claims.insert(name.clone(), uid);
             // Unless it was approved before, one is enough to decide, however large the cluster is.
-            if is_recorded && AcceptedCopies::of(&record).earlier_ids.is_empty() {
+            if is_recorded && record.accepted_copies.earlier_ids.is_empty() {
                 break;
             }
         }
@@ -94,7 +93,7 @@ impl Found {
 
     fn is_approved(&self) -> bool {
         let is_recorded = self.record.members.iter().all(|(name, member)| self.claims.get(name) == Some(&member.claim));
-        is_recorded && !self.claims.is_empty() && !AcceptedCopies::of(&self.record).earlier_ids.is_empty()
+        is_recorded && !self.claims.is_empty() && !self.record.accepted_copies.earlier_ids.is_empty()
     }
 
     async fn check(&self, cluster: &Cluster) -> anyhow::Result<()> {
@@ -123,7 +122,7 @@ impl Found {
     }
 }
 
-/// Each pilot must offer the approval itself. An older one would start under the original's ID, and write to its archive.
+/// Each pilot must offer the approval itself. One that does not would start under the original's ID, and write to its archive.
 async fn require_offer(cluster: &Cluster, name: &PilotName) -> anyhow::Result<()> {
     let pod = require(cluster, &format!("pods/{name}")).await?;
     let state: Value = Source::pod(cluster, &pod, STATE_WITHIN).get("/state").await?;

@@ -9,7 +9,8 @@ use super::cluster::objects::{change, read, text};
 use super::cluster::{Cluster, KubeArgs};
 use super::output::text::quiet;
 use super::output::{Done, Output, Reply, document};
-use crate::runtime::api::{self, ApiError};
+use crate::machine::kube_client::ApiError;
+use crate::runtime::api;
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use policies::assess::approval::{APPROVE, with_repairs_done, without_isolation};
@@ -200,7 +201,7 @@ pub async fn waiting(client: &kube::Client, namespace: &str, cluster: Option<&st
         if cluster.is_some() && name.strip_suffix("-pilots") != cluster {
             continue;
         }
-        let record: ClusterState = serde_json::from_str(&record)
+        let record = ClusterState::decode(&record)
             .with_context(|| format!("cannot parse the cluster state in ConfigMap {name}"))?;
         for (condition, approval) in record.awaited() {
             let claim = read(client, &claim_path(namespace, &approval.claim)).await?.unwrap_or_default();

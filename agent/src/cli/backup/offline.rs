@@ -9,7 +9,6 @@ use crate::cli::output::text::{bytes, quiet};
 use crate::driver::registry;
 use anyhow::{Context, Error, anyhow, bail};
 use driver_core::backup::download::Reader;
-use driver_core::backup::extensions::{thinned_backups, unrecorded_until, verify_all};
 use driver_core::backup::offline::OfflineBackups;
 use driver_core::backup::{self, Backup, Meter, Repository, StorageArgs};
 use policies::job::backup::request::check_name;
@@ -64,12 +63,12 @@ pub(super) async fn list(target: &Target, storage: &StorageArgs) -> Done {
         state.complete.extend(backups.iter().map(|backup| backup.marker.summary()));
         clusters.extend(backups.last().map(Backup::describe_as_newest));
         // An unreadable archive gets its warning below.
-        holds.thinned.extend(thinned_backups(&repository, &home).await.unwrap_or_default());
+        holds.thinned.extend(repository.thinned_backups(&home).await.unwrap_or_default());
         let ranges = repository.restorable(&home).await;
         let has_ranges = ranges.as_ref().is_ok_and(|ranges| !ranges.is_empty());
         restorable.add(ranges);
         if has_ranges {
-            restorable.warn_until(unrecorded_until(&repository, &home).await.map_err(message)?);
+            restorable.warn_until(repository.unrecorded_until(&home).await.map_err(message)?);
         }
     }
     if clusters.len() > 1 {
@@ -92,7 +91,7 @@ pub(super) async fn verify(selection: &Selection) -> Done {
     meter.set(0, backup.marker.summary().bytes);
     let work = async {
         for host in backup.marker.members.keys() {
-            verify_all(Reader { repository, backup, host, meter }).await?;
+            Reader { repository, backup, host, meter }.verify_all().await?;
         }
         repository.verify_log(backup, meter).await
     };

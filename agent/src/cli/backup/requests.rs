@@ -10,12 +10,11 @@ use clap::Args;
 use policies::assess::activity::{Activity, RestorePhase};
 use policies::job::backup::automatic::is_automatic as is_automatic_backup;
 use policies::job::backup::describe;
-use policies::job::backup::request::{ANNOTATION, CANCEL_ANNOTATION, ExtendedRequest, RELEASE_ANNOTATION, is_pending};
+use policies::job::backup::outcome::AFTER_FENCE;
+use policies::job::backup::request::{ANNOTATION, CANCEL_ANNOTATION, RELEASE_ANNOTATION, Request, is_pending};
 use protocol::backup::drill::Drills;
-use protocol::backup::protection::Protection;
-use protocol::backup::retention::{Catalog, Retention, refusal_to_delete};
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Action, BackupsRecord, LATEST, Step, Summary, Work};
+use protocol::backup::retention::{Retention, refusal_to_delete};
+use protocol::backup::{Action, BackupTask, BackupsRecord, LATEST, Step, Summary};
 use protocol::restore::BackupDetails;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -37,14 +36,18 @@ pub(super) struct State {
 
 pub(super) async fn state(cluster: &Cluster) -> anyhow::Result<State> {
     let jobs = cluster.record().await?.map(|record| record.jobs).unwrap_or_default();
-    let drills = Protection::of(&jobs).drills;
-    let state = |Catalog { state, details, retention }: Catalog| State { record: state, details, retention, drills };
-    Catalog::of(&jobs).map(state).with_context(|| {
+    let record = jobs.backups.with_context(|| {
         format!(
             "cluster {} has no backup destination yet. If `backup.destination` is set, try again once its pods have \
              started with it. Otherwise set it",
             cluster.name
         )
+    })?;
+    Ok(State {
+        record: *record,
+        details: jobs.backup_details,
+        retention: jobs.retention,
+        drills: jobs.protection.drills,
     })
 }
 
@@ -99,11 +102,11 @@ pub(super) fn request(action: impl Serialize, backup: Option<String>) -> Value {
 
 pub(super) async fn submit(target: &Target, annotation: Value, wait: &Wait) -> Done {
     let text = annotation.to_string();
-    let ExtendedRequest { request, dry_run, .. } = ExtendedRequest::parse(&text).map_err(Error::msg)?;
+    let request = Request::parse(&text).map_err(Error::msg)?;
     let cluster = target.connect().await?;
     if let (Action::Delete, Some(name)) = (request.action, &request.backup) {
         let state = state(&cluster).await?;
-        // Pilots that were rolled back would not refuse.
+        // The coordinator would refuse too, but --no-wait does not show its answer.
         if state.retention.is_kept(name) {
             bail!(refusal_to_delete(name));
         }
@@ -112,8 +115,7 @@ pub(super) async fn submit(target: &Target, annotation: Value, wait: &Wait) -> D
         }
     }
     if request.action.restores() {
-        let work = Work { action: request.action, only: request.only.clone(), ..Work::default() };
-        let wanted = Activity::wanted_by(&work, dry_run, RestorePhase::Queued);
+        let wanted = Activity::wanted_by(&request.task(), request.dry_run, RestorePhase::Queued);
         let admitted = admission::require_beside_import(&cluster, wanted).await;
         admitted.map_err(|conflict| anyhow!("the restore is refused, because {conflict}"))?;
     }
@@ -148,7 +150,7 @@ pub(super) async fn submit(target: &Target, annotation: Value, wait: &Wait) -> D
 
 /// Why a request is neither pending nor recorded.
 fn not_started(state: &BackupsRecord) -> String {
-    let invalid = state.outcomes.last().filter(|outcome| TaskKind::decode(&outcome.work) == TaskKind::Unreadable);
+    let invalid = state.outcomes.last().filter(|outcome| view::error_stands_alone(&outcome.work));
     match invalid.and_then(|outcome| outcome.error.as_ref()) {
         Some(error) => format!("the request did not start: the pilots may be older than this CLI. {}", quiet(error)),
         None => "the request was withdrawn before it started".to_owned(),
@@ -172,11 +174,11 @@ pub(super) async fn wait(target: &Target) -> Done {
             None => !pending && !record.awaits_restore,
         };
         if is_over {
-            let is_it = |action| followed.as_ref().is_none_or(|task| task.work.action == action);
+            let is_it = |action| followed.as_ref().is_none_or(|task| task.work.action() == action);
             let last = record
                 .outcomes
                 .iter()
-                .rfind(|outcome| is_it(outcome.work.action) && !follows_restore(record, &outcome.work));
+                .rfind(|outcome| is_it(outcome.work.action()) && !follows_restore(record, &outcome.work));
             return view::outcome(&state, last.context("no backup task has run yet")?, target.output);
         }
         progress.show(&state).await;
@@ -184,10 +186,10 @@ pub(super) async fn wait(target: &Target) -> Done {
 }
 
 /// Whether this is the backup after a restore. `wait` reports on that restore, however soon the backup has started.
-fn follows_restore(record: &BackupsRecord, work: &Work) -> bool {
-    let is_automatic = |work: &Work| work.action == Action::Create && is_automatic_backup(&work.backup);
+fn follows_restore(record: &BackupsRecord, work: &BackupTask) -> bool {
+    let is_automatic = |work: &BackupTask| work.is_backup() && is_automatic_backup(work.backup());
     let last = record.outcomes.iter().rfind(|outcome| !is_automatic(&outcome.work));
-    is_automatic(work) && last.is_some_and(|outcome| outcome.work.action.restores())
+    is_automatic(work) && last.is_some_and(|outcome| outcome.work.restores())
 }
 
 pub(super) async fn cancel(target: &Target) -> Done {
@@ -205,13 +207,13 @@ pub(super) async fn cancel(target: &Target) -> Done {
     loop {
         let state = state(&cluster).await?;
         if state.record.task.as_ref().is_none_or(|running| running.id != task.id) {
-            let last = state.record.outcomes.iter().rfind(|outcome| outcome.work.action == task.work.action);
+            let last = state.record.outcomes.iter().rfind(|outcome| outcome.work.action() == task.work.action());
             let error = last.and_then(|outcome| outcome.error.as_ref());
             let error = error.context("the task finished before it could be cancelled")?;
             let mut lines = vec![quiet(&format!("{}: {error}", describe(&task.work)))];
             lines.extend(view::incomplete(&state.details));
             let notes = state.details.restore_of(&task.id).into_iter().flat_map(|restore| &restore.notes);
-            lines.extend(notes.filter(|note| *note == policies::job::backup::outcome::AFTER_FENCE).cloned());
+            lines.extend(notes.filter(|note| note.as_str() == AFTER_FENCE).map(ToString::to_string));
             return print(target.output, &json!({ "cancelled": task.id }), &lines.join("\n"));
         }
         progress.show(&state).await;
@@ -233,7 +235,7 @@ pub(super) async fn release(target: &Target) -> Done {
             );
         };
         if released.as_ref() != Some(&incomplete.task) {
-            if let Some(task) = state.record.task.as_ref().filter(|task| task.work.action.restores()) {
+            if let Some(task) = state.record.task.as_ref().filter(|task| task.work.restores()) {
                 bail!("{} is running: wait for it, or run `pilot backup cancel` first", task.id);
             }
             annotate(&cluster, RELEASE_ANNOTATION, Some(incomplete.task.as_str())).await?;
@@ -269,7 +271,7 @@ impl<'a> Progress<'a> {
 
     /// Prints what has changed, and waits for the next poll.
     async fn show(&mut self, state: &State) {
-        let last_restore = state.record.outcomes.iter().rfind(|outcome| outcome.work.action.restores());
+        let last_restore = state.record.outcomes.iter().rfind(|outcome| outcome.work.restores());
         let restore_error = last_restore.and_then(|outcome| outcome.error.as_ref());
         let line = match &state.record.task {
             Some(task) => {

@@ -14,12 +14,9 @@ use driver_core::backup::format::Marker;
 use driver_core::backup::offline::Detail;
 use policies::job::backup::{describe, time};
 use policies::policy::schedule::rfc3339;
-use protocol::archive::target_time;
-use protocol::backup::retention::keeps;
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Action, BackupsRecord, Outcome, Summary, Task, drill, findings};
-use protocol::restore::target::left_out_note;
-use protocol::restore::{BackupDetails, Restore, Source};
+use protocol::backup::findings::{self, Note};
+use protocol::backup::{BackupTask, BackupsRecord, Outcome, Summary, Task, drill};
+use protocol::restore::{BackupDetails, Restore};
 use serde_json::{Value, json};
 
 pub(super) fn print(output: Output, json: &Value, text: &str) -> Done {
@@ -29,7 +26,7 @@ pub(super) fn print(output: Output, json: &Value, text: &str) -> Done {
 pub(super) fn task(task: &Task, details: &BackupDetails) -> String {
     let progress = if task.progress.is_empty() { String::new() } else { format!(" ({})", task.progress) };
     let step = details.restore_of(&task.id).and_then(|restore| restore.step);
-    let step = step.map_or_else(|| drill::describe_step(&task.work, task.step), |step| step.to_string());
+    let step = step.map_or_else(|| task.work.describe_step(task.step), |step| step.to_string());
     quiet(&format!("{}: {step}{progress}", describe(&task.work)))
 }
 
@@ -40,7 +37,7 @@ pub(super) fn restored_backup(own_cluster: &str, state: &State) -> Vec<String> {
     };
     let finished = state.record.outcomes.iter().map(|outcome| &outcome.work);
     let mut works = finished.chain(state.record.task.as_ref().map(|task| &task.work));
-    let cluster = works.rfind(|work| work.action.restores()).and_then(|work| Source::of(work).cluster);
+    let cluster = works.rfind(|work| work.restores()).and_then(|work| work.source().cluster.as_deref());
     let id = cluster_id.as_ref().map(|id| format!(" (ID {id})")).unwrap_or_default();
     let facts = [
         format!("backup:  {}", backup.name),
@@ -48,7 +45,7 @@ pub(super) fn restored_backup(own_cluster: &str, state: &State) -> Vec<String> {
         format!("taken:   {}", rfc3339(backup.created)),
         format!("size:    {}", bytes(backup.bytes)),
     ];
-    facts.iter().chain(notes).map(|line| quiet(line)).collect()
+    facts.iter().map(String::as_str).chain(notes.iter().map(Note::as_str)).map(quiet).collect()
 }
 
 pub(super) fn incomplete(details: &BackupDetails) -> Option<String> {
@@ -60,20 +57,25 @@ pub(super) fn incomplete(details: &BackupDetails) -> Option<String> {
 }
 
 /// What a backup lacks.
-pub(super) fn warnings<'a>(details: &'a BackupDetails, backup: &str) -> &'a [String] {
+pub(super) fn warnings<'a>(details: &'a BackupDetails, backup: &str) -> &'a [Note] {
     details.warnings.get(backup).map_or(&[], Vec::as_slice)
 }
 
-fn warning_line(warning: impl AsRef<str>) -> String {
-    format!("warning: {}", quiet(warning.as_ref()))
+fn warning_line(warning: &Note) -> String {
+    format!("warning: {}", quiet(warning))
+}
+
+/// Whether a failure of this task is shown without the task's description.
+pub(super) fn error_stands_alone(task: &BackupTask) -> bool {
+    matches!(task, BackupTask::Keep { .. } | BackupTask::Unknown(_))
 }
 
 fn failure(outcome: &Outcome) -> Option<String> {
     let error = quiet(outcome.error.as_ref()?);
-    Some(if TaskKind::decode(&outcome.work) == TaskKind::Unreadable {
+    Some(if error_stands_alone(&outcome.work) {
         error
     } else {
-        findings::describe_error(&quiet(&describe(&outcome.work)), &error)
+        findings::describe_error(&quiet(&describe(&outcome.work)), &Note::from(error))
     })
 }
 
@@ -118,7 +120,8 @@ pub(super) fn list(
     lines.extend(holds.warnings(&state.complete).iter().map(|warning| quiet(warning)));
     let without_log: Vec<&String> = without_log.iter().map(|backup| &backup.name).collect();
     for (backup, warnings) in &details.warnings {
-        lines.push(quiet(&format!("warning: backup {backup}: {}", warnings.join("; "))));
+        let warnings = Vec::from_iter(warnings.iter().map(Note::as_str)).join("; ");
+        lines.push(quiet(&format!("warning: backup {backup}: {warnings}")));
     }
     lines.extend(state.outcomes.last().and_then(failure));
     lines.extend(incomplete(details));
@@ -139,12 +142,7 @@ pub(super) fn list(
     print(output, &json, &lines.join("\n"))
 }
 
-pub(super) fn show(
-    backup: &Summary,
-    warnings: &[String],
-    details: Option<(&Marker, &[Detail])>,
-    output: Output,
-) -> Done {
+pub(super) fn show(backup: &Summary, warnings: &[Note], details: Option<(&Marker, &[Detail])>, output: Output) -> Done {
     let (mut json, mut lines) = (
         json!(backup),
         vec![table(std::slice::from_ref(backup), &Holds::default(), |_| findings::is_partial(warnings))],
@@ -172,9 +170,9 @@ pub(super) fn show(
 
 pub(super) fn outcome(state: &State, outcome: &Outcome, output: Output) -> Done {
     if let Some(failure) = failure(outcome) {
-        if outcome.work.action == Action::Create {
-            let warnings = warnings(&state.details, &outcome.work.backup);
-            for warning in warnings.iter().filter(|warning| findings::missing(warning).is_none()) {
+        if outcome.work.is_backup() {
+            let warnings = warnings(&state.details, outcome.work.backup());
+            for warning in warnings.iter().filter(|warning| warning.missing().is_none()) {
                 eprintln!("{}", warning_line(warning));
             }
         }
@@ -182,10 +180,10 @@ pub(super) fn outcome(state: &State, outcome: &Outcome, output: Output) -> Done 
     }
     let work = &outcome.work;
     let what = quiet(&describe(work));
-    let mut json = json!({ "action": work.action, "backup": work.backup, "summary": null });
+    let mut json = json!({ "action": work.action(), "backup": work.backup(), "summary": null });
     let mut lines = vec![format!("{what} is complete")];
-    let listed = state.record.complete.iter().find(|backup| backup.name == work.backup);
-    if let (Action::Create, Some(backup)) = (work.action, listed) {
+    let listed = state.record.complete.iter().find(|backup| backup.name == work.backup());
+    if let (BackupTask::Create { .. }, Some(backup)) = (work, listed) {
         let warnings = warnings(&state.details, &backup.name);
         json["summary"] = json!(backup);
         json["warnings"] = json!(warnings);
@@ -196,21 +194,21 @@ pub(super) fn outcome(state: &State, outcome: &Outcome, output: Output) -> Done 
         )];
         lines.extend(warnings.iter().map(warning_line));
     }
-    if let (TaskKind::Drill { .. }, Some(passed)) = (TaskKind::decode(work), state.drills.passed) {
+    if let (BackupTask::Drill { .. }, Some(passed)) = (work, state.drills.passed) {
         json["action"] = json!(drill::NAME);
         json["seconds"] = json!(passed.seconds);
         json["notes"] = json!(state.drills.notes);
         lines = vec![format!("{what} passed in {}", duration(passed.seconds))];
         lines.extend(state.drills.notes.iter().map(|note| quiet(note)));
     }
-    if let Some(keeps) = keeps(work) {
+    if let BackupTask::Keep { keeps, .. } = *work {
         json["action"] = json!(if keeps { "keep" } else { "release" });
         let result =
             if keeps { "is kept until you release it" } else { "is released, and left to the retention policy" };
-        lines = vec![quiet(&format!("backup {} {result}", work.backup))];
+        lines = vec![quiet(&format!("backup {} {result}", work.backup()))];
     }
     let restore = state.details.restore.as_ref().filter(|restore| restore.request == outcome.request);
-    if let (true, Some(restore)) = (work.action.restores(), restore) {
+    if let (true, Some(restore)) = (work.restores(), restore) {
         json["restore"] = json!(restore);
         if restore.dry_run {
             lines = vec![format!("dry run: the {what} passed its checks. Nothing was downloaded or changed")];
@@ -224,14 +222,14 @@ pub(super) fn outcome(state: &State, outcome: &Outcome, output: Output) -> Done 
 pub(super) fn approval(cluster: &Cluster, state: &State, task: &Task, output: Output) -> Done {
     let Cluster { namespace, name, .. } = cluster;
     let id = quiet(task.id.as_str());
-    let backup = quiet(&task.work.backup);
-    let since = target_time(&task.work).ok().flatten().map_or_else(|| "that backup".to_owned(), time::format);
+    let backup = quiet(task.work.backup());
+    let since = task.work.target_time().ok().flatten().map_or_else(|| "that backup".to_owned(), time::format);
     let restore = state.details.restore_of(&task.id);
-    let left_out = restore.and_then(left_out_note);
+    let left_out = restore.and_then(Restore::left_out_note);
     let left_out = left_out.map(|note| format!(" Note that {}.", quiet(note))).unwrap_or_default();
     let text = format!(
         "backup {backup} is staged, and no data has changed yet. Writes since {since} will be lost.{left_out}\n\
          Stop the clients, then run:\n  pilot approve -n {namespace} {id}\n  pilot backup wait -n {namespace} {name}"
     );
-    print(output, &json!({ "action": task.work.action, "backup": backup, "approval": id, "restore": restore }), &text)
+    print(output, &json!({ "action": task.work.action(), "backup": backup, "approval": id, "restore": restore }), &text)
 }

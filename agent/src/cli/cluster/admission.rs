@@ -27,7 +27,7 @@ pub(in crate::cli) async fn require(cluster: &Cluster, wanted: Activity) -> Resu
     let started = Instant::now();
     loop {
         let record = store.cluster_state().await?;
-        // An older coordinator records no claim.
+        // An import holds no claim while it cleans up its source.
         let import = store.read().await?.filter(|import| import.cluster == record.cluster.as_str());
         let stage = import.and_then(|import| import.report().stage).map(Activity::from);
         let Some(conflict) = Running::of(&record).paused(is_paused(cluster)).with(stage).refusal(wanted) else {
@@ -41,7 +41,7 @@ pub(in crate::cli) async fn require(cluster: &Cluster, wanted: Activity) -> Resu
     }
 }
 
-/// Fails if an import refuses a request that the coordinator answers itself, because an older coordinator would accept it.
+/// Fails if an import refuses a request. The coordinator would too, but a command need not wait for its answer.
 pub(in crate::cli) async fn require_beside_import(cluster: &Cluster, wanted: Activity) -> Result<(), Conflict> {
     match require(cluster, wanted).await {
         Err(AdmissionError::Conflict(conflict)) if is_import(&conflict) => Err(conflict),

@@ -106,6 +106,6 @@ impl Forwarding {
         };
         let body = tokio::time::timeout(timeout, read).await.ok()??;
         self.has_worked.store(true, Ordering::Relaxed);
-        Some(String::from_utf8_lossy(&body).into_owned())
+        String::from_utf8(body.into()).ok()
     }
 }

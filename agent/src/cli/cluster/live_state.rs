@@ -1,7 +1,7 @@
 //! A pilot's `/state`, for a command that reads it again and again.
 //!
 //! From the second read on, a stream of patches keeps a copy. Without a recent copy, `/state` is requested whole. That covers
-//! an older pilot, a refusal and a lost connection, and its error is the one that the user sees.
+//! a refusal and a lost connection, and its error is the one that the user sees.
 
 use super::patch_stream::{self, Received};
 use super::source::Source;
@@ -102,6 +102,7 @@ mod tests {
     use crate::cli::cluster::fetch::AskArgs;
     use crate::http::sample::{decisions, state};
     use crate::http::{Board, Handle, Health, MOST_WATCHERS, serve};
+    use protocol::admin::AdminReports;
     use std::net::SocketAddr;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpStream;
@@ -111,7 +112,7 @@ mod tests {
     fn publish(board: &Board, version: &str) {
         let mut state = state();
         state.me.version = version.to_owned();
-        board.set(state, decisions(), Health { alive: Ok(()), started: true, ready: Vec::new() });
+        board.set(state, AdminReports::new(), decisions(), Health { alive: Ok(()), started: true, ready: Vec::new() });
     }
 
     async fn pilot(address: SocketAddr, version: &str) -> (Board, Handle, Source) {

@@ -170,12 +170,13 @@ impl Cluster {
         }
     }
 
-    /// The cluster state, for a command that relies on none of its untyped [entries](entry).
+    /// The cluster state, for a command that needs none of the [entries](entry) that may be unreadable.
     pub(super) async fn unchecked_record(&self) -> anyhow::Result<Option<ClusterState>> {
         let name = format!("{}-pilots", self.name);
         let Some(object) = self.read(&format!("configmaps/{name}")).await? else { return Ok(None) };
-        serde_json::from_str(&objects::text(&object, "/data/record")?)
-            .with_context(|| format!("cannot parse the cluster state in ConfigMap {name}"))
+        let record = ClusterState::decode(&objects::text(&object, "/data/record")?)
+            .with_context(|| format!("cannot parse the cluster state in ConfigMap {name}"))?;
+        Ok(Some(record))
     }
 }
 

@@ -71,7 +71,7 @@ pub(in crate::cli) async fn read_proxied(client: &kube::Client, path: &str) -> a
     let mut body = Vec::new();
     std::pin::pin!(response).read_to_end(&mut body).await.context("the request to the Kubernetes API failed")?;
     let text = gzip::decompress(body.into(), super::fetch::LONGEST).context("cannot decompress the answer")?;
-    Ok(String::from_utf8_lossy(&text).into_owned())
+    String::from_utf8(text.into()).context("the answer is not UTF-8")
 }
 
 /// Creates an object, and returns the API server's version of it.

@@ -47,7 +47,7 @@ pub(in crate::cli) enum StreamError {
     Silent(#[from] Elapsed),
     #[error("the stream has ended, or a line is too long")]
     Ended,
-    #[error("a line is not a JSON Patch, so the pilot may be older: {0}")]
+    #[error("a line is not a JSON Patch: {0}")]
     NoPatch(#[from] serde_json::Error),
     #[error("a patch does not fit the state: {0}")]
     Misfit(#[from] json_patch::PatchError),
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn document_of_an_older_pilot_ends_the_stream() {
+    async fn line_that_is_no_patch_ends_the_stream() {
         let (state, error) = read("{\"version\":1}\n").await;
         assert_eq!(state, None);
         assert!(matches!(error, StreamError::NoPatch(_)), "{error}");

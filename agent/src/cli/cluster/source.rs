@@ -5,7 +5,7 @@ use super::kubectl::Forwarding;
 use super::objects::{self, name_of};
 use super::{Cluster, KubeArgs, istio, obstacles};
 use crate::cli::cluster;
-use anyhow::anyhow;
+use anyhow::{Context, anyhow};
 use bootstrap::pod::HTTP_PORT;
 use futures_util::{StreamExt, stream};
 use protocol::datacenter::RingDetails;
@@ -156,7 +156,9 @@ impl Source {
     /// Reads any endpoint.
     pub(in crate::cli) async fn text(&self, endpoint: &str) -> anyhow::Result<String> {
         match self {
-            Self::Url(ask) => Ok(String::from_utf8_lossy(&fetch::bytes(ask, endpoint).await?).into_owned()),
+            Self::Url(ask) => {
+                String::from_utf8(fetch::bytes(ask, endpoint).await?.into()).context("the answer is not UTF-8")
+            }
             Self::Pod { cluster, pod, port, timeout } => {
                 let forwarding = cluster.forwarding.as_deref();
                 let forwarded = async || forwarding?.get(&cluster.namespace, pod, *port, endpoint, *timeout).await;

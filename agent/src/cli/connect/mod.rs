@@ -17,7 +17,6 @@ use crate::access::users::USER_APPLIED;
 use crate::http::summary::{Level, Summary};
 use anyhow::Context;
 use bootstrap::access::client::{ClientProgram, Login, Session};
-use bootstrap::accessors::security;
 use bootstrap::pod::{BIN_AT, CLIENT_TLS, CREDENTIALS, RUN_AT, SUPERUSER};
 use clap::Args;
 use protocol::primary::{ROLE_LABEL, RoleLabel};
@@ -240,7 +239,9 @@ async fn tls_files(secrets: &Secrets, pod: &Value) -> anyhow::Result<Vec<(String
             let mapped =
                 items(&source["items"]).find(|item| item["path"] == file).and_then(|item| item["key"].as_str());
             let entry = if source["items"].is_null() { Some(file) } else { mapped };
-            files.extend(entry.map(|entry| (file.to_owned(), secret.text(entry).to_owned())));
+            if let Some(entry) = entry {
+                files.push((file.to_owned(), secret.checked_text(entry)?.to_owned()));
+            }
         }
     }
     Ok(files)
@@ -270,7 +271,7 @@ async fn client_program(
         statement: args.command.as_deref(),
         arguments: &args.arguments,
     };
-    let mut program = (security(secrets.profile).client)(&session)?;
+    let mut program = (secrets.profile.security.client)(&session)?;
     program.files.extend(files);
     Ok(program)
 }

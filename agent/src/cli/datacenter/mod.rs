@@ -121,7 +121,7 @@ async fn remove(args: RemoveArgs) -> Done {
     if let Some(Err(why)) = outcome(&record.jobs, REQUEST, &value) {
         bail!(quiet(&why));
     }
-    match record.jobs.removal() {
+    match &record.jobs.removal {
         Some(removal) => reply(&format!(
             "the removal of datacenter {} is requested: `pilot status` shows each step, and no member leaves before \
              `pilot approve`\n",

@@ -20,7 +20,7 @@ pub(super) async fn permissions(cluster: &Cluster, template: Template<'_>) -> an
         // Older Roles lack it, and only a retired member calls for it.
         let is_optional = rule == rights::Rule::Budget && document.is_none();
         verbs.retain(|verb| *verb != rights::WATCH);
-        let whole = rule.resource_for(profile);
+        let whole = rule.resource(profile);
         let (resource, subresource) = whole.split_once('/').unwrap_or((whole, ""));
         let mut objects = rule.objects(name);
         if objects.is_empty() {

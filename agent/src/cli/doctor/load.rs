@@ -18,7 +18,6 @@ pub(super) async fn checks(cluster: &Cluster, state: &PilotState, timeout: Durat
     }
     let member = state.writes.primary_name().unwrap_or(&state.document.me.name);
     let pods = cluster.pods().await.unwrap_or_default();
-    // An older pilot has no such route.
     if let Some(pod) = pods.iter().find(|pod| name_of(pod) == member.as_str())
         && let Ok(vitals) = Source::pod(cluster, pod, timeout).get::<Value>("/vitals").await
         && let Some(signs) = describe(&vitals)

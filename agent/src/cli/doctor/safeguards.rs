@@ -57,7 +57,7 @@ pub(super) fn login(state: Option<&StateDocument>, template: Template<'_>) -> Ou
     judge_logins(&reported, template)
 }
 
-/// The pod template counts only if no member says, as with older pilots.
+/// The pod template counts only if no member says, as with pilots of 0.4.0.
 fn judge_logins(reported: &[bool], template: Template<'_>) -> Outcome {
     let is_required = if reported.is_empty() { has_login(template) } else { !reported.contains(&false) };
     if is_required {

@@ -3,7 +3,7 @@
 use super::omitted::OmittedArgs;
 use crate::cli::cluster::objects::{name_of, read};
 use crate::cli::output::{Done, Reply};
-use crate::runtime::api;
+use crate::machine::kube_client;
 use anyhow::anyhow;
 use clap::Args;
 use serde_json::{Map, Value};
@@ -41,7 +41,7 @@ enum Foreign {
 }
 
 pub(in crate::cli) async fn run(args: CheckNamesArgs) -> Done {
-    let client = api::client(None).await?;
+    let client = kube_client::client(None).await?;
     let namespace = &args.namespace;
     args.omitted.check(&client, namespace, &args.set).await?;
     let set = read(&client, &format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{}", args.set)).await?;

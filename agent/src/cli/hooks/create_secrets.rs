@@ -6,11 +6,10 @@ use crate::access::users::{UserSecret, update_pooler};
 use crate::access::{AccessError, certificate};
 use crate::cli::cluster::objects::{self, name_of};
 use crate::cli::output::{Done, Reply};
-use crate::cli::process::logs;
-use crate::runtime::api;
+use crate::cli::process::start_logs;
+use crate::machine::kube_client;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bootstrap::access::{AccessSpec, Generated, PoolerLogins};
-use bootstrap::accessors::security;
 use clap::Args;
 use std::path::PathBuf;
 use std::time::SystemTime;
@@ -42,9 +41,9 @@ struct LockedOut {
 }
 
 pub(in crate::cli) async fn run(args: CreateSecretsArgs) -> Done {
-    logs(false)?;
+    start_logs(false)?;
     let spec: AccessSpec = serde_json::from_str(&args.spec)?;
-    let client = api::client(args.kubeconfig.as_deref()).await?;
+    let client = kube_client::client(args.kubeconfig.as_deref()).await?;
     // Without its Secrets, a recreated pod cannot start with passwords or TLS that the cluster does not have.
     args.omitted.check(&client, &args.namespace, &spec.cluster).await?;
     let secrets = Secrets::new(&client, &args.namespace, spec, IfMissing::Create)?;
@@ -72,7 +71,7 @@ fn new_key() -> String {
 
 async fn create_logins(client: &kube::Client, secrets: &Secrets) -> anyhow::Result<()> {
     let spec = &secrets.spec;
-    let security = security(secrets.profile);
+    let security = &secrets.profile.security;
     let login = |name: &str| -> Entries { vec![("username", name.to_owned()), ("password", new_password())] };
     let mut pilot = login("pilot");
     // An injected cluster reads the members' key from the pilots' Secret.

@@ -4,7 +4,7 @@
 use super::stuck_pods;
 use crate::cli::cluster::objects::{change, read, text};
 use crate::cli::output::{Done, Reply, say};
-use crate::runtime::api;
+use crate::machine::kube_client;
 use anyhow::{Context, bail};
 use bootstrap::cluster;
 use bootstrap::database::{self, Profile};
@@ -12,6 +12,7 @@ use bootstrap::first_size::{FIRST_SIZE, FirstSize, RecordSeen, STOPPED_SIZE, Set
 use clap::Args;
 use policies::world::Size;
 use protocol::defaults::{self, Field, WouldChange};
+use protocol::record::ClusterState;
 use protocol::request::{OMITTED, PREFIX};
 use serde_json::{Value, json};
 use std::path::PathBuf;
@@ -49,7 +50,7 @@ pub(in crate::cli) struct FirstSizeArgs {
 }
 
 pub(in crate::cli) async fn run(args: FirstSizeArgs) -> Done {
-    let client = api::client(args.kubeconfig.as_deref()).await?;
+    let client = kube_client::client(args.kubeconfig.as_deref()).await?;
     let (namespace, set) = (&args.namespace, &args.set);
     if !args.stopped {
         follow_stopped(&client, namespace, set, false).await?;
@@ -195,7 +196,7 @@ fn set_seen(name: &str, object: &Value) -> anyhow::Result<SetSeen> {
 }
 
 pub(in crate::cli) fn record_seen(object: &Value) -> anyhow::Result<RecordSeen> {
-    let record = serde_json::from_str(&text(object, "/data/record")?);
+    let record = ClusterState::decode(&text(object, "/data/record")?);
     Ok(RecordSeen {
         made: text(object, "/metadata/creationTimestamp")?,
         record: record.context("cannot parse the cluster state ConfigMap")?,

@@ -25,7 +25,7 @@ impl OmittedArgs {
         let name = bootstrap::names::record(cluster);
         let path = format!("/api/v1/namespaces/{namespace}/configmaps/{name}");
         let Some(state) = read(client, &path).await? else { return Ok(()) };
-        let record: ClusterState = serde_json::from_str(&text(&state, "/data/record")?)
+        let record = ClusterState::decode(&text(&state, "/data/record")?)
             .with_context(|| format!("cannot parse the cluster state in ConfigMap {name}"))?;
         defaults::check(&Field::parse_list(omitted), &record).with_context(|| cluster.to_owned())
     }

@@ -1,7 +1,7 @@
 //! `pilot setup`: writes Secrets from inside the cluster, so that their content is never in a manifest.
 
 use crate::cli::output::{Done, Reply};
-use crate::runtime::api;
+use crate::machine::kube_client;
 use anyhow::{anyhow, bail};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -70,7 +70,7 @@ pub(in crate::cli) async fn run(command: SetupCommand) -> Done {
         }
     };
     let request = request.header("content-type", content_type).body(body.to_string().into_bytes());
-    let client = api::client(kubeconfig.as_deref()).await?;
+    let client = kube_client::client(kubeconfig.as_deref()).await?;
     match client.request_text(request?).await {
         Ok(_) => Ok(Reply::text(format!("wrote Secret {secret}\n"))),
         Err(kube::Error::Api(status)) if status.reason == "AlreadyExists" => {

@@ -6,7 +6,7 @@ use crate::cli::cluster::objects::{self, items, name_of};
 use crate::cli::cluster::source::Source;
 use crate::cli::cluster::{Cluster, fetch, pod_world};
 use crate::cli::output::{Done, Reply};
-use crate::runtime::api;
+use crate::machine::kube_client;
 use anyhow::{Context, Error};
 use bootstrap::pod::PILOT;
 use clap::Args;
@@ -18,7 +18,7 @@ use std::time::{Duration, SystemTime};
 use steps::kubernetes::translate;
 use steps::kubernetes::translate::pods::pod as pod_facts;
 
-/// Set by the chart. An older pilot ignores a variable, but fails on a flag that it does not know.
+/// Set by the chart.
 pub(in crate::cli) const VARIABLE: &str = "PILOT_REPAIR_PODS";
 /// Any change of a pod makes its kubelet refresh the mounted ConfigMaps at once.
 const DEPLOYED: &str = "pilotmesh.io/deployed";
@@ -42,7 +42,7 @@ pub(in crate::cli) struct RepairPodsArgs {
 }
 
 pub(in crate::cli) async fn run(args: RepairPodsArgs) -> Done {
-    let client = api::client(args.kubeconfig.as_deref()).await?;
+    let client = kube_client::client(args.kubeconfig.as_deref()).await?;
     repair(&client, &args.namespace, &args.set).await;
     Ok(Reply::default())
 }
@@ -178,7 +178,7 @@ mod tests {
             "spec": { "template": { "spec": { "initContainers": [{ "name": PILOT, "image": "good" }] } } },
             "status": { "updateRevision": "new" },
         });
-        ObservedState::of(translate::set(&set).unwrap())
+        ObservedState::of(translate::set(&set).unwrap(), &pod_world::ANY_DATABASE)
     }
 
     fn pod(revision: &str, status: &Value) -> PodFacts {

@@ -10,8 +10,7 @@ use bootstrap::database;
 use bootstrap::owned::racks::Sets;
 use bootstrap::pod::DOCUMENT;
 use policies::plan::{Reason, Rule, Verdict};
-use policies::world::{DatabaseFacts, Kept, ObservedState, PilotFacts};
-use protocol::record::operation::OperationKind;
+use policies::world::{Kept, ObservedState, PilotFacts};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
@@ -45,23 +44,26 @@ impl Snapshot {
             Some(_) | None => profile.name,
         };
         let entry = driver::registry::named(driver).with_context(|| format!("StatefulSet {name}"))?;
-        let mut world = ObservedState::of(translate::set(first)?);
-        world.capabilities = entry.capabilities();
+        let mut world = ObservedState::of(translate::set(first)?, entry.traits());
         world.versions = entry.version_rules();
-        let mut facts = DatabaseFacts::new(entry.traits());
-        facts.admin = admin;
-        facts.health = writes.members;
-        let mut snapshot = Self::new(names, kept, world, facts);
+        world.admin = admin;
+        world.health = writes.members;
+        let mut snapshot = Self::new(names, kept, world);
         let mut calls = vec![Call::ListSets, Call::ListPods, Call::ListClaims, Call::GetRecord];
         calls.extend(kept.map(Call::GetDocument));
         while let Some(call) = calls.pop() {
-            let request = translate::encode_for(profile, &snapshot.names, &call, "")?;
+            let request = translate::encode(profile, &snapshot.names, &call, "")?;
             snapshot.take(&call, objects::read(&cluster.client, &request.path).await?)?;
             if call == Call::ListPods {
                 let revisions: BTreeSet<String> =
                     snapshot.world.pods.values().filter_map(|pod| pod.revision.clone()).collect();
                 calls.extend(revisions.into_iter().map(Call::GetRevision));
             }
+        }
+        // A plan cannot predict when the kubelet finds a pod ready, and it gives each pod its label anew.
+        for pod in snapshot.world.pods.values_mut() {
+            pod.ready = None;
+            pod.role = None;
         }
         snapshot.take_state(state)?;
         Ok(snapshot)
@@ -88,9 +90,7 @@ impl Snapshot {
     fn take_state(&mut self, state: StateDocument) -> anyhow::Result<()> {
         let (name, world) = (&self.names.set, &mut self.world);
         let record = world.record.as_ref().map(|facts| &facts.record);
-        let record = record.filter(|record| {
-            record.is_formed() || OperationKind::open_in(record).is_some_and(OperationKind::is_reseed)
-        });
+        let record = record.filter(|record| record.is_formed() || record.open_reseed().is_some());
         let record = record.with_context(|| format!("cluster {name} is not initialized yet: see `pilot status`"))?;
         if state.cluster.is_some_and(|cluster| cluster != record.cluster) {
             bail!("pilot {} belongs to another cluster than {name}: check --url", state.me.name);

@@ -46,7 +46,7 @@ fn stored(name: &str, mut object: Value) -> Value {
 }
 
 fn api(size: u32, kept: Option<Kept>) -> kube::Client {
-    let rendered = deploy::render(&resource(&format!("members: {size}")), "test", kept, Form::Json).unwrap();
+    let rendered = deploy::render(&resource(&format!("members: {size}")), "test", kept, Form::Json, false).unwrap();
     let rendered: Value = serde_json::from_str(&rendered.out).unwrap();
     let of_kind = |kind| {
         stored(
@@ -177,7 +177,7 @@ async fn rollout_by_rack_takes_one_member_and_then_whole_racks() {
     let (_, mut snapshot) = cluster(9, None).await;
     for ordinal in 0..9 {
         let placement = Placement { rack: format!("r{}", ordinal % 3), obstacle: None };
-        snapshot.database.health.get_mut(&name(ordinal)).unwrap().placement = Some(placement);
+        snapshot.world.health.get_mut(&name(ordinal)).unwrap().placement = Some(placement);
     }
     let forecast = restarted_by_rack(snapshot);
     let order = [8, 7, 4, 1, 6, 3, 0, 5, 2].map(|ordinal| format!("Restart c-{ordinal}"));
@@ -195,7 +195,7 @@ async fn rollout_by_rack_says_why_a_rack_goes_one_by_one() {
     for ordinal in 0..6 {
         let obstacle = (ordinal % 3 == 1).then(|| "index solo has no other copy".to_owned());
         let placement = Placement { rack: format!("r{}", ordinal % 3), obstacle };
-        snapshot.database.health.get_mut(&name(ordinal)).unwrap().placement = Some(placement);
+        snapshot.world.health.get_mut(&name(ordinal)).unwrap().placement = Some(placement);
     }
     let text = render(&restarted_by_rack(snapshot));
     assert_eq!(text.matches("a member restarts alone: index solo has no other copy").count(), 1, "{text}");
@@ -220,7 +220,7 @@ async fn member_that_is_down_blocks_a_join() {
 async fn spare_takes_over_after_the_repairs() {
     let (_, mut snapshot) = cluster(3, None).await;
     snapshot.world.pilots.get_mut(&name(1)).unwrap().liveness = protocol::view::Liveness::Silent;
-    GatedMembers([member(1).identity].into()).store(&mut snapshot.world.record.as_mut().unwrap().record);
+    snapshot.world.record.as_mut().unwrap().record.gated_members = GatedMembers([member(1).identity].into());
     let line = |n| RingMember { identity: member(n).identity, status: RingStatus::Normal, up: Some(n != 1) };
     for n in [0, 2] {
         let report = snapshot.report(&name(n)).unwrap();
@@ -292,8 +292,8 @@ async fn database_without_rules_of_its_own_is_drained_before_its_decommission() 
     report.due = vec![Goal::Drain];
     report.available = Some(true);
     report.voter = true;
-    snapshot.database.traits = &LEDGER;
-    snapshot.database.admin = snapshot.world.pilots.keys().map(|name| (name.clone(), report.clone().into())).collect();
+    snapshot.world.traits = &LEDGER;
+    snapshot.world.admin = snapshot.world.pilots.keys().map(|name| (name.clone(), report.clone().into())).collect();
     snapshot.scale(2).unwrap();
     let head = "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: { name: t }";
     let policy = Policy::parse(&format!("{head}\nspec: {{ scale: {{ bounds: {{ min: 2 }} }} }}"), "test").unwrap();
@@ -305,7 +305,7 @@ async fn database_without_rules_of_its_own_is_drained_before_its_decommission() 
 /// Three voters with the leader c-0, each of which reports this maintenance as due.
 async fn voters(due: &[Maintenance]) -> Snapshot {
     let (_, mut snapshot) = cluster(3, Some(Kept::Object)).await;
-    snapshot.database.traits = &policies::database::etcd::TRAITS;
+    snapshot.world.traits = &policies::database::etcd::TRAITS;
     for ordinal in 0..3 {
         let mut report = AdminReport::default();
         report.role = Some(if ordinal == 0 { MemberRole::Primary } else { MemberRole::Secondary });
@@ -314,7 +314,7 @@ async fn voters(due: &[Maintenance]) -> Snapshot {
         report.available = Some(true);
         report.voter = true;
         report.maintenance = due.to_vec();
-        snapshot.database.admin.insert(name(ordinal), report.into());
+        snapshot.world.admin.insert(name(ordinal), report.into());
     }
     snapshot
 }
@@ -323,7 +323,7 @@ async fn voters(due: &[Maintenance]) -> Snapshot {
 async fn maintenance_is_planned_once_and_blocks_the_primary_last() {
     for (scope, expected) in [
         (MaintenanceScope::Cluster, "Maintain c-0"),
-        (MaintenanceScope::Blocking, "Maintain c-1, Maintain c-2, HandOver c-0, Maintain c-0"),
+        (MaintenanceScope::Blocking, "Maintain c-1, Maintain c-2, Switchover c-0, Maintain c-0"),
     ] {
         let snapshot = voters(&[Maintenance::new("tidy", scope, "tidying")]).await;
         assert_eq!(summary(&forecast::run(snapshot, Policy::default(), show_progress).unwrap()), expected);

@@ -12,13 +12,9 @@ use super::output::{Done, FAILED, Output, Reply, document, say};
 use anyhow::{Context, bail};
 use bootstrap::resource::check::intent::policy_warnings;
 use clap::Subcommand;
-use policies::decide::Limits;
-use policies::policy::automation::rule::ScaleRule;
-use policies::policy::automation::short_forms::{scale_rules, written_rules};
 use policies::policy::fault::Faults;
-use policies::policy::json_settings::{changed_json_settings, json_settings};
 use policies::policy::setting::{Applies, Value};
-use policies::policy::{Change, Explained, Policy, Preset, automation};
+use policies::policy::{Change, Explained, Limits, Policy, Preset, automation};
 use serde_json::json;
 
 /// `pilot policy`. A FILE may be `-` for the standard input, or `preset:cautious`, `preset:balanced`, `preset:swift`.
@@ -147,7 +143,7 @@ fn explain(file: &str, setting: Option<&str>, output: Output) -> Done {
     let mut explained = policy.explain();
     if let Some(setting) = setting {
         let wanted = setting.trim_start_matches("spec.");
-        let mut exclusions = json_settings(&policy).into_iter();
+        let mut exclusions = policy.json_settings().into_iter();
         if let Some((path, value)) = exclusions.find(|(path, _)| path.trim_start_matches("spec.") == wanted) {
             return output.reply(&[json!({ "path": path, "value": value })], || format!("{path}: {value}\n"));
         }
@@ -170,14 +166,14 @@ fn explain(file: &str, setting: Option<&str>, output: Output) -> Done {
 }
 
 fn exclusion_lines(policy: &Policy) -> String {
-    changed_json_settings(policy).iter().map(|(path, value)| format!("{path}: {value}\n")).collect()
+    policy.changed_json_settings().iter().map(|(path, value)| format!("{path}: {value}\n")).collect()
 }
 
 /// The cooldown in effect for each rule that has one.
 fn cooldown_lines(policy: &Policy) -> String {
     let mut lines = String::new();
-    for rule in scale_rules(policy) {
-        let (duration, setting) = policies::policy::scaling::cooldown(policy, &rule.step);
+    for rule in policy.all_rules() {
+        let (duration, setting) = policy.scale.cooldown_of(&rule.step);
         if !duration.is_zero() {
             lines += &format!("cooldown of {}: {} ({setting})\n", rule.name, humantime::format_duration(duration));
         }
@@ -186,7 +182,7 @@ fn cooldown_lines(policy: &Policy) -> String {
 }
 
 fn rule_lines(policy: &Policy, prefix: &str) -> String {
-    scale_rules(policy).iter().map(|rule| format!("{prefix}rule {}: {rule}\n", rule.name)).collect()
+    policy.all_rules().iter().map(|rule| format!("{prefix}rule {}: {rule}\n", rule.name)).collect()
 }
 
 /// All settings as a table, or one with what it means.
@@ -232,13 +228,11 @@ fn diff(from: &str, to: &str, output: Output) -> Done {
     };
     let mut changes = old.diff(&new);
     changes.extend(written_minimum(&old, &new));
-    let exclusions = json_settings(&old).into_iter().zip(json_settings(&new));
+    let exclusions = old.json_settings().into_iter().zip(new.json_settings());
     let exclusions = exclusions.filter(|(from, to)| from != to);
     match output {
         Output::Json | Output::Yaml => {
-            let text = |policy: &Policy| {
-                json!(written_rules(policy).iter().map(ScaleRule::to_json).collect::<Vec<_>>()).to_string()
-            };
+            let text = |policy: &Policy| json!(policy.scale.rules).to_string();
             let rules =
                 json!({ "path": automation::PATH, "from": text(&old), "to": text(&new), "applies": Applies::AtOnce });
             let all = changes.iter().map(|change| json!(change)).chain((text(&old) != text(&new)).then_some(rules));
@@ -249,8 +243,8 @@ fn diff(from: &str, to: &str, output: Output) -> Done {
         }
         Output::Text | Output::Wide
             if changes.is_empty()
-                && scale_rules(&old) == scale_rules(&new)
-                && json_settings(&old) == json_settings(&new) =>
+                && old.all_rules() == new.all_rules()
+                && old.json_settings() == new.json_settings() =>
         {
             Ok(Reply::text(format!("no differences: both are policy {}\n", old.hash())))
         }
@@ -259,7 +253,7 @@ fn diff(from: &str, to: &str, output: Output) -> Done {
             for ((path, from), (_, to)) in exclusions {
                 lines += &format!("{path} from {from} to {to}, {}\n", Applies::AtOnce);
             }
-            if scale_rules(&old) != scale_rules(&new) {
+            if old.all_rules() != new.all_rules() {
                 lines += &(rule_lines(&old, "- ") + &rule_lines(&new, "+ "));
             }
             Ok(Reply::text(format!("{lines}policy {} becomes {}\n", old.hash(), new.hash())))

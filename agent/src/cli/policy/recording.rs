@@ -14,7 +14,7 @@ const REMEDY: &str = "pass a pilot's /state or /state/watch, or the output of `p
 
 struct Recorded {
     state: PilotState,
-    /// In Unix seconds. Older pilots do not serve it.
+    /// In Unix seconds. A recording from before 0.4.0 lacks it.
     time: Option<u64>,
 }
 

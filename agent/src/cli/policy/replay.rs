@@ -7,9 +7,7 @@ use policies::automation::sizes::least_voters;
 use policies::policy::Policy;
 use policies::policy::automation::rule::{ScaleRule, Step, Truth};
 use policies::policy::automation::sample::{MemberSample, Sample};
-use policies::policy::automation::short_forms::scale_rules;
 use policies::policy::automation::timers::RuleTimers;
-use policies::policy::scaling::{cooldown, local_time};
 use protocol::time::Timestamp;
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
@@ -79,7 +77,7 @@ pub(super) struct Replay<'a> {
 
 impl<'a> Replay<'a> {
     pub(super) fn new(policy: &'a Policy) -> Self {
-        let rules = scale_rules(policy);
+        let rules = policy.all_rules();
         let result = |rule| RuleResult {
             rule,
             fired_at: Vec::new(),
@@ -116,7 +114,7 @@ impl<'a> Replay<'a> {
             step: if moment.has_primary && !moment.members.len().is_multiple_of(2) { 2 } else { 1 },
             members: moment.members,
             has_primary: moment.has_primary,
-            time: moment.time.and_then(|unix| local_time(self.policy, unix)),
+            time: moment.time.and_then(|unix| self.policy.scale.local_time(unix)),
         };
         self.timers.update(from, &self.rules, &sample);
         let due = |rule: &ScaleRule| self.timers.true_since(rule).map(|since| since.plus(rule.hold).max(from));
@@ -132,7 +130,7 @@ impl<'a> Replay<'a> {
                 Step::AddCpu(_) | Step::RemoveCpu(_) => &mut self.cpu_changed,
                 Step::Condition(_) => &mut None,
             };
-            let (cooldown, setting) = cooldown(self.policy, &rule.step);
+            let (cooldown, setting) = self.policy.scale.cooldown_of(&rule.step);
             let at = changed.map_or(due, |changed| due.max(changed.plus(cooldown)));
             let obstacle = obstacle(self.policy, &self.rules, rule, &sample, moment.replication);
             result.held_back_by = obstacle.or((at > until).then_some(setting));

@@ -7,12 +7,11 @@ use crate::cli::output::{Done, Output};
 use crate::cli::process::blocking;
 use anyhow::{Context, bail};
 use policies::policy::Policy;
-use policies::policy::automation::short_forms::has_rules;
 use std::fs::File;
 use std::path::Path;
 
 pub(super) fn run(policy: &Policy, operand: Option<&str>, kube: &KubeArgs, output: Output) -> Done {
-    if !has_rules(policy) {
+    if !policy.has_rules() {
         bail!("policy {} has no rules to test: set spec.scale.target or spec.scale.rules", policy.name);
     }
     let mut replay = Replay::new(policy);

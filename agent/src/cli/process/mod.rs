@@ -24,7 +24,7 @@ pub(super) fn finish<T>(runtime: Runtime, work: impl Future<Output = T>) -> T {
 }
 
 /// Logs go to the standard error; `PILOT_LOG` filters them as `RUST_LOG` does elsewhere. Without it `info`.
-pub(super) fn logs(json: bool) -> anyhow::Result<()> {
+pub(super) fn start_logs(json: bool) -> anyhow::Result<()> {
     let text = std::env::var("PILOT_LOG").unwrap_or_else(|_| "info".to_owned());
     let filter = tracing_subscriber::EnvFilter::try_new(&text).map_err(|error| {
         anyhow!("PILOT_LOG is `{text}` but must be a filter such as `info,agent::gossip=debug`: {error}")

@@ -5,7 +5,7 @@ use anyhow::bail;
 use policies::assess::only_copies::OnlyCopies;
 use protocol::coverage::STAGING_PREFIX;
 use protocol::datacenter::RingDetails;
-use protocol::factors::{Factors, RecordedFactors};
+use protocol::factors::Factors;
 use protocol::record::ClusterState;
 
 /// The keyspaces that may lose rows. Fails unless `--give-up` names them all.
@@ -38,11 +38,11 @@ fn has_factors(observed: &Observed) -> bool {
 
 /// The factors in this datacenter. Which of the database's own keyspaces matter is known only to the pilots.
 fn factors(ring: &RingDetails, record: &ClusterState) -> Option<Factors> {
-    let recorded = RecordedFactors::of(record).unwrap_or_default().factors;
+    let is_recorded = |name: &String| record.replication_factors.iter().any(|known| known.factors.contains_key(name));
     let mut factors = Factors::new();
     for unit in ring.keyspaces.as_ref()? {
         let Some(factor) = unit.factor_in(&ring.datacenter) else { continue };
-        let matters = !unit.system || (factor == 1 && recorded.contains_key(&unit.name));
+        let matters = !unit.system || (factor == 1 && is_recorded(&unit.name));
         if matters && !unit.name.starts_with(STAGING_PREFIX) {
             factors.insert(unit.name.clone(), factor);
         }

@@ -199,7 +199,7 @@ fn with_keyspace(recorded: Option<u32>, present: u32) -> Observed {
     observed.ring = serde_json::from_value(json!({ "datacenter": "dc1", "keyspaces": keyspaces })).expect("details");
     if let Some(factor) = recorded {
         let factors = [("shop".to_owned(), factor)].into();
-        RecordedFactors { factors, ..RecordedFactors::default() }.store(&mut observed.record);
+        observed.record.replication_factors = Some(RecordedFactors { factors, ..RecordedFactors::default() });
     }
     observed
 }

@@ -9,7 +9,7 @@ use crate::http::sample::{decisions, healthy, name, overview};
 use crate::http::summary::protection::{AtRisk, at_risk};
 use crate::http::{Board, Health, answer};
 use http_body_util::BodyExt;
-use protocol::admin::{AdminReport, ClusterHealth, HealthLevel, MemberRole};
+use protocol::admin::{AdminReport, AdminReports, ClusterHealth, HealthLevel, MemberRole};
 use protocol::archive::{ArchiveStatus, TimeRange};
 use protocol::backup::drill::PassedDrill;
 use protocol::backup::protection::ProtectionReport;
@@ -57,7 +57,12 @@ impl Cluster {
         let board = Board::new();
         board.set_member_health(self.health.clone());
         board.set_primary(Some(self.primary.clone()));
-        board.set(self.state.clone(), decisions(), Health { alive: Ok(()), started: true, ready: Vec::new() });
+        board.set(
+            self.state.clone(),
+            AdminReports::new(),
+            decisions(),
+            Health { alive: Ok(()), started: true, ready: Vec::new() },
+        );
         let response = answer(&board, &hyper::Request::get(path).body(()).unwrap());
         String::from_utf8(response.into_body().collect().await.unwrap().to_bytes().to_vec()).unwrap()
     }

@@ -37,7 +37,7 @@ async fn get(path: &str, role: SiteRole, copy: CopyReport) -> String {
     let admin = (0..3).map(|ordinal| (name(ordinal), Arc::new(report.clone()))).collect();
     let board = Board::new();
     board.set_member_health([(name(0), MemberHealth { commits: CommitState::Ok, ..MemberHealth::default() })].into());
-    board.set_with_admin(state, admin, decisions(), Health { alive: Ok(()), started: true, ready: Vec::new() });
+    board.set(state, admin, decisions(), Health { alive: Ok(()), started: true, ready: Vec::new() });
     let response = answer(&board, &hyper::Request::get(path).body(()).unwrap());
     String::from_utf8(response.into_body().collect().await.unwrap().to_bytes().to_vec()).unwrap()
 }

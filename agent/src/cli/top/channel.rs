@@ -22,8 +22,6 @@ const LONGEST_SILENCE: Duration = Duration::from_secs(180);
 
 #[derive(Debug, thiserror::Error)]
 enum ChannelError {
-    #[error("the pilot of {0} is older than this command: upgrade the pilots (docs/tasks/upgrade-pilots.md)")]
-    OldPilot(String),
     #[error("cannot reach the pilot of {pod}: {reason}")]
     Exec { pod: String, reason: String },
     #[error("the pilot of {0} did not answer in time: see `pilot status`")]
@@ -76,9 +74,7 @@ impl Channel {
         }
         let mut reason = String::new();
         errors.read_to_string(&mut reason).await?;
-        let pod = self.pod.clone();
-        anyhow::ensure!(!reason.contains("unrecognized subcommand"), ChannelError::OldPilot(pod));
-        Err(ChannelError::Exec { pod, reason: escaped(&reason) }.into())
+        Err(ChannelError::Exec { pod: self.pod.clone(), reason: escaped(&reason) }.into())
     }
 }
 

@@ -4,7 +4,6 @@ use super::Pending;
 use crate::cli::cluster::objects::name_of;
 use crate::cli::cluster::{self, Cluster, pod_world};
 use policies::reconcile::sidecar::runs_pilot_image;
-use policies::world::resize::lacking_resources;
 use protocol::id::{Generation, PilotName};
 use protocol::primary::ROLE_LABEL;
 use serde_json::Value;
@@ -50,7 +49,7 @@ pub(super) async fn are_current(
             if world.is_outdated(&facts) {
                 return Err(format!("pod {name} has yet to restart").into());
             }
-            if let Some(change) = lacking_resources(&world, &facts) {
+            if let Some(change) = world.lacking_resources(&facts) {
                 return Err(format!("pod {name} has yet to be resized ({change})").into());
             }
             if !runs_pilot_image(&world, &facts, lives.get(&name).copied().unwrap_or(Generation(0))) {

@@ -1,11 +1,11 @@
 //! Compression, index chunks, the folder that members share, and the way from format 1.
 
 use super::{DATA, HOME, Site, large, noise, paths, refused};
-use driver_core::backup::Meter;
 use driver_core::backup::download::Reader;
-use driver_core::backup::extensions::{find_unreadable, meter_up_to};
 use driver_core::backup::format::{CHUNK_SIZE, Manifest, Member};
-use driver_core::backup::upload::Target;
+use driver_core::backup::testing::upload_format_1;
+use driver_core::backup::{Meter, Target};
+use driver_core::volume::Volume;
 use std::fs;
 use std::path::PathBuf;
 
@@ -20,11 +20,16 @@ impl Site {
     }
 
     /// Backs up a member of a token ring, and returns the backup's format.
-    async fn back_up_ring(&self, name: &str, meter: &Meter) -> u32 {
+    async fn back_up_ring(&self, name: &str, in_format_1: bool) -> u32 {
         let member = Member { pod: "orders-0".into(), tokens: vec!["1".into()], ..Member::default() };
         let manifest = Manifest { member, ..Manifest::default() };
         let target = Target { home: HOME, name, host: "host" };
-        self.open().upload(target, manifest, &paths(&self.path("data")), meter).await.unwrap();
+        let data = self.path("data");
+        if in_format_1 {
+            upload_format_1(&self.open(), target, manifest, &paths(&data)).await.unwrap();
+        } else {
+            self.open().upload(Volume::new(&data), target, manifest, &paths(&data), &Meter::new(None)).await.unwrap();
+        }
         self.open().commit(HOME, "shop", name, 1, 1).await.unwrap().format
     }
 }
@@ -110,7 +115,7 @@ async fn any_lost_chunk_of_a_kept_backup_is_found_before_a_deletion() {
     let earlier = site.chunks();
     site.back_up("2").await;
     let repository = &site.open();
-    let unreadable = async || find_unreadable(repository, HOME, &["1", "2"]).await.unwrap().map(|it| it.backup);
+    let unreadable = async || repository.find_unreadable(HOME, &["1", "2"]).await.unwrap().map(|it| it.backup);
     assert_eq!(unreadable().await, None);
     let mut added = site.chunks();
     added.retain(|name, _| !earlier.contains_key(name));
@@ -142,11 +147,10 @@ async fn corrupt_index_chunk_of_a_failed_backup_is_written_again() {
 async fn ring_member_keeps_its_chunks_of_format_1() {
     let site = Site::new();
     site.write(DATA, &indexed());
-    assert_eq!(site.back_up_ring("1", &meter_up_to(1, None)).await, 1);
+    assert_eq!(site.back_up_ring("1", true).await, 1);
     assert_eq!(site.stored_bytes(), 9 * CHUNK_SIZE as u64);
-    assert_eq!(site.back_up_ring("2", &Meter::new(None)).await, 2);
+    assert_eq!(site.back_up_ring("2", false).await, 2);
     site.open().delete(HOME, "1").await.unwrap();
     assert_eq!(site.chunks().len(), 10, "only the index chunk is new");
     assert!(site.export("2").await.unwrap()[DATA] == indexed());
-    assert_eq!(site.back_up_ring("3", &meter_up_to(1, None)).await, 1);
 }

@@ -2,11 +2,9 @@
 
 use super::{DATA, HOME, Site, contents, large, noise, paths, refused};
 use driver_core::backup::download::Reader;
-use driver_core::backup::extensions::{SortedNames, add_listed, meter_up_to, read_all_files, verify_all};
 use driver_core::backup::format::{File, Manifest, Member};
-use driver_core::backup::upload::Target;
-use driver_core::backup::{Meter, Result};
-use driver_core::volume::Volume;
+use driver_core::backup::{Meter, Result, Target};
+use driver_core::volume::{SortedNames, Volume};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use std::fs;
@@ -41,7 +39,7 @@ impl Site {
         let mut upload = repository.begin_live_upload(Volume::new(&data), target, meter).await.unwrap();
         let mut sources = paths(&data);
         let last = sources.remove(DATA).unwrap();
-        upload.add_changing(&sources).await.unwrap();
+        upload.add_changing(sources.into_iter().map(Ok), &data).await.unwrap();
         upload.add_content(DATA, &fs::read(last).unwrap()).await.unwrap();
         let member = Member { pod: "orders-0".into(), ..Member::default() };
         upload.finish(Manifest { member, ..Manifest::default() }).await.unwrap();
@@ -52,7 +50,7 @@ impl Site {
 
     async fn verify_all(&self, name: &str) -> Result<()> {
         let backup = &self.find(name).await?;
-        verify_all(Reader { repository: &self.open(), backup, host: "host", meter: &Meter::new(None) }).await
+        Reader { repository: &self.open(), backup, host: "host", meter: &Meter::new(None) }.verify_all().await
     }
 
     async fn must_restore(&self, name: &str) {
@@ -201,7 +199,7 @@ async fn damaged_pack_is_named_and_not_reused() {
             refused(site.verify_all("1").await, &name);
         } else {
             refused(site.export("1").await, "the pack with base/5/0000");
-            read_all_files(&mut meter);
+            meter.reads_all_files = true;
         }
         assert_eq!(site.back_up_live("2", &meter).await, (3, (TABLES * SIZE) as u64));
         site.verify_all("2").await.unwrap();
@@ -279,7 +277,7 @@ async fn file_that_shrinks_or_vanishes_shifts_no_other_in_its_pack() {
             fs::File::options().write(true).open(data.join(table(2))).unwrap().set_len(10).unwrap();
         }
     };
-    add_listed(&mut upload, paths(&data).into_iter().inspect(change).map(Ok), &data).await.unwrap();
+    upload.add_changing(paths(&data).into_iter().inspect(change).map(Ok), &data).await.unwrap();
     let member = Member { pod: "orders-0".into(), ..Member::default() };
     upload.finish(Manifest { member, ..Manifest::default() }).await.unwrap();
     site.commit("1").await.unwrap();
@@ -287,14 +285,17 @@ async fn file_that_shrinks_or_vanishes_shifts_no_other_in_its_pack() {
 }
 
 #[tokio::test]
-async fn format_3_needs_many_files_and_pilots_that_read_it() {
+async fn format_3_needs_many_files() {
     let site = Site::crowded();
-    assert_eq!(site.back_up_live("1", &meter_up_to(2, None)).await.0, 2);
+    fs::rename(site.path("data/empty"), site.path("aside")).unwrap();
+    let few = contents(&site.path("data"));
+    assert_eq!(site.back_up_live("1", &Meter::new(None)).await.0, 2);
+    fs::rename(site.path("aside"), site.path("data/empty")).unwrap();
     assert_eq!(site.back_up_live("2", &Meter::new(None)).await.0, 3);
-    // That is how an older pilot would read it for a commit.
+    // A release that knows only format 2 must refuse it, and not take it for a backup without files.
     assert!(serde_json::from_value::<Manifest>(site.stored_manifest("2")).is_err());
     site.open().delete(HOME, "0").await.unwrap();
-    site.must_restore("1").await;
+    assert!(site.export("1").await.unwrap() == few);
     site.must_restore("2").await;
 
     fs::remove_dir_all(site.path("data/empty")).unwrap();

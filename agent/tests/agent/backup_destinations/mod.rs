@@ -9,8 +9,8 @@ mod servers;
 
 use driver_core::backup::download::Reader;
 use driver_core::backup::format::{CHUNK_SIZE, Manifest, Member};
-use driver_core::backup::upload::Target;
-use driver_core::backup::{Destination, Meter, Repository, Result, StorageArgs, WriteArgs};
+use driver_core::backup::{Destination, Meter, Repository, Result, StorageArgs, Target, WriteArgs};
+use driver_core::volume::Volume;
 use std::fs;
 use std::path::PathBuf;
 
@@ -75,7 +75,8 @@ impl Site {
         let member = Member { pod: "orders-0".into(), ..Member::default() };
         let (manifest, files) =
             (Manifest { member, ..Manifest::default() }, [("k/t/Data.db".into(), self.path("data"))]);
-        self.open().upload(Target { home: HOME, name, host: "host" }, manifest, &files.into(), &Meter::new(None)).await
+        let target = Target { home: HOME, name, host: "host" };
+        self.open().upload(Volume::new(&self.path("")), target, manifest, &files.into(), &Meter::new(None)).await
     }
 
     /// Returns the bytes that the backup added.

@@ -2,6 +2,7 @@
 
 use agent::launch::{LaunchSettings, run_to_code};
 use agent::launch_client::{LauncherClient, LauncherEvent};
+use agent::machine::Host;
 use protocol::id::{DatabaseIdentity, OperationId, Uid};
 use protocol::launcher::{Ask, Care, DatabaseProgram, LauncherStatus, ProcessState, Program, Reply, StartPermission};
 use protocol::time::Millis;
@@ -156,7 +157,7 @@ impl Bench {
     }
 
     pub(crate) async fn agent(&self) -> Agent {
-        let (client, mut events) = LauncherClient::connect(self.path("sock"));
+        let (client, mut events) = LauncherClient::connect(Host, self.path("sock"));
         let first = tokio::time::timeout(PATIENCE, events.recv()).await.unwrap();
         let Some(LauncherEvent::Connected(last)) = first else {
             panic!("{first:?} instead of a connection");

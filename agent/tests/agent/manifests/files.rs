@@ -24,6 +24,8 @@ fn encodings_markers_and_comments_do_not_matter() {
         }
     }
     assert_contains(&run("render", b"a: 1\n# caf\xe9\n").unwrap_err(), "line 2 is not UTF-8");
+    let unmarked: Vec<u8> = RESOURCE.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert_contains(&run("render", unmarked).unwrap_err(), "it contains zero bytes: save the file as UTF-8");
 }
 
 #[test]

@@ -11,7 +11,7 @@ use super::plan::{self, Plan};
 use super::refusal::Refusal;
 use super::{obstacles, undo};
 use crate::cli::cluster::is_ready;
-use bootstrap::inject::{Extras, Options};
+use bootstrap::inject::Options;
 use serde_json::{Value, json};
 use world::World;
 
@@ -86,22 +86,8 @@ fn shapes() -> [World; 5] {
 }
 
 fn planned(world: &World) -> Result<Plan, Vec<Refusal>> {
-    let options = Options {
-        image: "pilot:1".to_owned(),
-        pull_policy: None,
-        set: None,
-        container: None,
-        claim_template: None,
-        known_layout: false,
-        adopt: true,
-        sidecar: bootstrap::pod::Sidecar::Native,
-        policy: None,
-        settings: None,
-        keys: None,
-        credentials: None,
-        tls: None,
-    };
-    let request = Request { options, extras: Extras::default(), password: "hush".into(), member_key: "hush".into() };
+    let options = Options { image: "pilot:1".to_owned(), adopt: true, ..Options::default() };
+    let request = Request { options, password: "hush".into(), member_key: "hush".into() };
     let workload = plan::workload("orders", &world.objects).unwrap();
     let plan = plan::plan(workload, &world.objects, &request).map_err(|refusal| vec![refusal])?;
     let found = obstacles::find(&plan, workload, &world.objects);
@@ -230,8 +216,12 @@ fn members_without_a_probe_get_longer_to_return_in_an_undo() {
 #[test]
 fn undo_is_refused_until_a_scale_in_has_finished() {
     let (mut world, journal) = adoption(&deployment()).pop().unwrap();
-    let record = json!({ "members": { "orders-0": {}, "orders-1": {} } }).to_string();
-    world.patch(CONFIG_MAP, "orders-pilots", json!({ "data": { "record": record } }));
+    let member = |name: &str| json!({ "claim": name, "identity": name });
+    let record = json!({
+        "cluster": "c", "epoch": 1, "roster": [], "roster_revision": 1, "next_operation": 1,
+        "members": { "orders-0": member("a"), "orders-1": member("b") },
+    });
+    world.patch(CONFIG_MAP, "orders-pilots", json!({ "data": { "record": record.to_string() } }));
     assert_eq!(undo::plan(&journal, &world.objects), Err(Refusal::Resized("orders".into(), 1)));
 }
 

@@ -128,10 +128,8 @@ fn of_state(set: &Value, seen: &Objects) -> Option<Obstacle> {
         Err(unreadable @ Busy::Unreadable(..)) => return Some(Obstacle::Busy(unreadable.to_string())),
         Ok(()) => {}
     }
-    let state = seen.get(CONFIG_MAP, &names::record(name)).unwrap_or(&Value::Null);
-    let record: Value = serde_json::from_str(text(&state["data"]["record"])).unwrap_or_default();
-    let is_settled = record["members"].as_object().is_some_and(|members| members.len() == 1)
-        && record["intent"].is_null()
+    let is_settled = running::cluster_state(name, seen)
+        .is_some_and(|state| state.members.len() == 1 && state.intent.is_none())
         && set["metadata"]["annotations"][format!("{PREFIX}{PAUSE}")].is_null()
         && seen
             .get(POD, &format!("{name}-0"))

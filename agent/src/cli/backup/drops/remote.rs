@@ -8,9 +8,8 @@ use crate::cli::cluster::objects::name_of;
 use crate::cli::cluster::{self, Cluster};
 use crate::cli::output::text::quiet;
 use crate::cli::output::{Done, Output};
-use anyhow::{Context, Error, anyhow, bail, ensure};
+use anyhow::{Context, Error, anyhow, bail};
 use protocol::primary::{ROLE_LABEL, RoleLabel};
-use protocol::restore::BackupDetails;
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::process::Stdio;
@@ -19,7 +18,7 @@ use tokio::process::{Child, Command};
 
 pub(super) async fn run(target: &Target, times: RangeInclusive<u64>, output: Output) -> Done {
     let cluster = target.connect().await?;
-    let record = cluster.record().await?.filter(|record| BackupDetails::of(&record.jobs).archives_log);
+    let record = cluster.record().await?.filter(|record| record.jobs.backup_details.archives_log);
     let Some(record) = record else {
         bail!(
             "cluster {} has no log archive: it needs `backup.destination`, a backup, and a database that restores to a time",
@@ -62,10 +61,6 @@ async fn scan(member: &Member, arguments: &[String], list: &mut List) -> anyhow:
         return Ok(());
     }
     let pod = member.name();
-    ensure!(
-        !reason.contains("unrecognized subcommand"),
-        "the pilot of {pod} is older than this command: add --backup-destination, or upgrade the pilots"
-    );
     bail!("the scan in {pod} failed: {}. With --backup-destination, it runs on this machine", reason.trim())
 }
 

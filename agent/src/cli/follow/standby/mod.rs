@@ -68,7 +68,7 @@ impl SiteHandle {
     async fn read(cluster: Cluster) -> anyhow::Result<Self> {
         let record = cluster.record().await?;
         let record = record.with_context(|| format!("{} is not initialized yet: see `pilot status`", cluster.name))?;
-        Ok(Self { site: Site::of(&record.jobs), cluster, record })
+        Ok(Self { site: record.jobs.site.clone(), cluster, record })
     }
 
     /// `None` if the commands for an import apply instead.
@@ -178,7 +178,7 @@ impl SiteHandle {
             if is_made(&change, &self.site) {
                 return Ok(());
             }
-            if let Some(refusal) = Site::setback(&self.record.jobs) {
+            if let Some(refusal) = &self.record.jobs.site_setback {
                 bail!("{}: {}", self.title(), quiet(refusal));
             }
             if self.site.role != before.role || self.site.source != before.source {

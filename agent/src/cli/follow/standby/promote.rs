@@ -14,11 +14,9 @@ use anyhow::{Context, bail};
 use clap::Args;
 use policies::assess::activity::Activity;
 use policies::job::backup::time;
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Step, Task};
+use protocol::backup::{BackupTask, Step, Task};
 use protocol::database::DatabasePhase;
-use protocol::restore::BackupDetails;
-use protocol::standby::{Change, CopyReport, PromotionGoal, Site, SiteRole};
+use protocol::standby::{Change, CopyReport, PromotionGoal, SiteRole};
 use protocol::view::Liveness;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -136,7 +134,7 @@ pub(in crate::cli) async fn promote(
             Err(error) => bail!("{why:#}. The promotion could not be called off: {error:#}"),
         }
     }
-    for note in BackupDetails::of(&standby.record.jobs).restore.iter().flat_map(|restore| &restore.notes) {
+    for note in standby.record.jobs.backup_details.restore.iter().flat_map(|restore| &restore.notes) {
         output.progress(&format!("note: {}\n", quiet(note)))?;
     }
     if let Some(source) = &source
@@ -260,14 +258,7 @@ fn fence_warning(since: u64) -> String {
 }
 
 fn task(standby: &SiteHandle) -> Option<&Task> {
-    standby
-        .record
-        .jobs
-        .backups
-        .as_ref()?
-        .task
-        .as_ref()
-        .filter(|task| matches!(TaskKind::decode(&task.work), TaskKind::Promotion { .. }))
+    standby.record.jobs.backups.as_ref()?.task.as_ref().filter(|task| matches!(task.work, BackupTask::Promote { .. }))
 }
 
 fn obstacle(copy: &CopyReport) -> Option<String> {
@@ -349,7 +340,7 @@ async fn wait(
         }
     }
     if standby.site.is_fenced() {
-        bail!(quiet(Site::setback(&standby.record.jobs).unwrap_or("another command has aborted it")));
+        bail!(quiet(standby.record.jobs.site_setback.as_deref().unwrap_or("another command has aborted it")));
     }
     if let Some(failed) = standby.record.condition(policies::job::backup::RESTORE_INCOMPLETE) {
         bail!(quiet(&failed.message));

@@ -4,7 +4,7 @@ use super::{Members, SiteHandle};
 use crate::cli::output::text::{bytes, duration, quiet};
 use crate::cli::output::{Done, Output, Reply, document};
 use policies::job::backup::time;
-use protocol::standby::{CopyReport, Site, SiteRole, StandbyReport};
+use protocol::standby::{CopyReport, SiteRole, StandbyReport};
 use serde_json::json;
 use std::time::UNIX_EPOCH;
 
@@ -49,7 +49,7 @@ pub(in crate::cli) async fn show(handle: &SiteHandle, output: Output) -> Done {
     let of_copy =
         members.iter().find_map(|(name, report)| Some(format!("{name}: {}", report.copy.as_ref()?.problem.as_ref()?)));
     let problem = handle.fence_problem(&members).or(of_copy).or_else(|| condition("StandbyBlocked"));
-    let setback = Site::setback(&handle.record.jobs);
+    let setback = handle.record.jobs.site_setback.as_deref();
     if matches!(output, Output::Json | Output::Yaml) {
         let report = json!({
             "role": site.role,

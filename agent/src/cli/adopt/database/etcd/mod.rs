@@ -3,7 +3,7 @@
 mod client;
 
 use super::{Check, Members};
-use crate::cli::adopt::object::{Objects, mounted_entry, mounted_text, text};
+use crate::cli::adopt::object::{NotText, Objects, mounted_entry, mounted_text, text};
 use crate::cli::adopt::plan::Plan;
 use crate::cli::adopt::{certificate, task};
 use crate::cli::cluster::objects::items;
@@ -32,6 +32,9 @@ const WRONG_LOGIN: &str = "--credentials-secret does not log in as a user with t
 
 async fn problems(address: SocketAddr, plan: &Plan, seen: &Objects) -> Vec<String> {
     inspect(address, plan, seen).await.unwrap_or_else(|error| {
+        if error.is::<NotText>() {
+            return vec![error.to_string()];
+        }
         vec![format!(
             "a client with the manifest's TLS settings fails at 127.0.0.1:{CLIENT_PORT} ({error:#}): write the image's own \
              flags and variables into the manifest, and check that any --tls-secret is from the server's CA and allows \
@@ -85,20 +88,22 @@ fn flag_problems(command_line: &Value, shown: &str) -> Vec<String> {
 
 async fn login_problem(client: &mut Client, set: &Value, seen: &Objects) -> anyhow::Result<Option<&'static str>> {
     let entry = |volume: &str, name: &str| mounted_text(set, volume, name, seen);
-    let login = |volume: &str| json!({ "name": entry(volume, "username"), "password": entry(volume, "password") });
-    let name = entry(CREDENTIALS, "username");
+    let login = |volume: &str| -> Result<Value, NotText> {
+        Ok(json!({ "name": entry(volume, "username")?, "password": entry(volume, "password")? }))
+    };
+    let name = entry(CREDENTIALS, "username")?;
     match (has_authentication(client).await?, name.is_empty()) {
         (false, true) => return Ok(None),
         (false, false) => return Ok(Some(WOULD_ENABLE)),
         (true, true) => return Ok(Some(NEEDS_LOGIN)),
         (true, false) => {}
     }
-    let user = user_as(client, login(CREDENTIALS), &name).await?;
+    let user = user_as(client, login(CREDENTIALS)?, &name).await?;
     if items(&user["roles"]).any(|role| role == "root") {
         return Ok(None);
     }
     // The superuser creates the pilots' user if that is new.
-    let user = user_as(client, login(SUPERUSER), &name).await?;
+    let user = user_as(client, login(SUPERUSER)?, &name).await?;
     Ok((!text(&user["message"]).contains("user name not found")).then_some(WRONG_LOGIN))
 }
 
