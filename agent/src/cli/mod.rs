@@ -2,6 +2,9 @@
 //!
 //! Exit codes: 0 all is well; 1 it failed; 2 the command line is wrong; 3 the pilot answered, but nobody coordinates or
 //! the coordinator decides nothing; 4 `status --check` finds the cluster unhealthy. `pilot launch` ends with the database's own code.
+//!
+//! `command` has the tree of all commands, and `grammar` parses it. Each command has a file or folder with its arguments, and
+//! returns a [`Reply`]. They share `cluster` (Kubernetes and the pilots' endpoints), `operands`, `output` and `process`.
 
 mod adopt;
 mod agent;

@@ -10,12 +10,10 @@ use anyhow::{anyhow, bail};
 use clap::Args;
 use policies::assess::activity::Activity;
 use policies::job::outcome;
-use protocol::admin::{AdminReports, MemberRole};
 use protocol::id::PilotName;
 use protocol::primary::SwitchoverRequest;
 use protocol::record::ClusterState;
 use protocol::request::SWITCHOVER;
-use serde::Deserialize;
 use std::time::{Duration, SystemTime};
 
 /// How long a pilot may take to say which member is the primary.
@@ -100,26 +98,10 @@ async fn find_successor(args: &SwitchoverArgs, cluster: &Cluster, former: Option
     tokio::time::timeout(STATE_TIMEOUT, polling).await.ok()
 }
 
-/// The part of `/state` that has the roles.
-#[derive(Deserialize)]
-struct Roles {
-    #[serde(default)]
-    admin: AdminReports,
-}
-
 async fn find_primary(args: &SwitchoverArgs, cluster: &Cluster) -> anyhow::Result<PilotName> {
     let source = match args.url.clone() {
         Some(url) => Source::Url(AskArgs { url, timeout: STATE_TIMEOUT }),
         None => Source::connect(&args.kube, Some(&cluster.name), STATE_TIMEOUT).await?,
     };
-    reported_primary(&source).await
-}
-
-pub(super) async fn reported_primary(source: &Source) -> anyhow::Result<PilotName> {
-    let roles: Roles = source.get("/state").await?;
-    let claims = roles.admin.into_iter().filter(|(_, report)| report.role == Some(MemberRole::Primary));
-    match claims.max_by_key(|(_, report)| report.term) {
-        Some((name, _)) => Ok(name),
-        None => Err(anyhow!("no member reports to be the primary: this database has none, or is electing one")),
-    }
+    source.primary().await
 }

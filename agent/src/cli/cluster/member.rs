@@ -4,7 +4,6 @@ use super::objects::name_of;
 use super::source::Source;
 use super::{Cluster, KubeArgs, kubectl};
 use crate::cli::cluster;
-use crate::cli::switchover::reported_primary;
 use anyhow::Context;
 use protocol::primary::{ROLE_LABEL, RoleLabel};
 use serde_json::Value;
@@ -38,7 +37,7 @@ impl Member {
             && pods.len() > 1
             && !pods.iter().any(is_labelled)
             && let Ok(source) = Source::best(&cluster, PILOT_TIMEOUT).await
-            && let Ok(primary) = reported_primary(&source).await
+            && let Ok(primary) = source.primary().await
         {
             pods.sort_by_key(|pod| name_of(pod) != primary.as_str());
         }

@@ -8,13 +8,23 @@ use crate::cli::cluster;
 use anyhow::{Context, anyhow};
 use bootstrap::pod::HTTP_PORT;
 use futures_util::{StreamExt, stream};
+use protocol::admin::{AdminReports, MemberRole};
 use protocol::datacenter::RingDetails;
+use protocol::id::PilotName;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::time::Duration;
 
 /// How many pilots are queried at once, so that a dead node does not delay the answer.
 const PARALLEL: usize = 4;
+
+/// The part of `/state` that has the roles.
+#[derive(Deserialize)]
+struct Roles {
+    #[serde(default)]
+    admin: AdminReports,
+}
 
 /// One pilot's HTTP endpoints.
 #[derive(Clone)]
@@ -125,6 +135,16 @@ impl Source {
         match self {
             Self::Url(ask) => fetch::get(ask, endpoint).await,
             Self::Pod { pod, .. } => fetch::parse(self.text(endpoint).await?.as_bytes(), &format!("pod {pod}")),
+        }
+    }
+
+    /// The member that reports to be the primary, in the highest term.
+    pub(in crate::cli) async fn primary(&self) -> anyhow::Result<PilotName> {
+        let roles: Roles = self.get("/state").await?;
+        let claims = roles.admin.into_iter().filter(|(_, report)| report.role == Some(MemberRole::Primary));
+        match claims.max_by_key(|(_, report)| report.term) {
+            Some((name, _)) => Ok(name),
+            None => Err(anyhow!("no member reports to be the primary: this database has none, or is electing one")),
         }
     }
 

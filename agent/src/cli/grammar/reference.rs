@@ -7,7 +7,7 @@ use clap::{Arg, Command};
 const INTRODUCTION: &str = "\
 # The `pilot` command
 
-Generated from the command line definitions by `agent/src/cli/reference.rs`. `pilot COMMAND --help` prints the same text,
+Generated from the command line definitions by `agent/src/cli/grammar/reference.rs`. `pilot COMMAND --help` prints the same text,
 also for the commands that only pods run, such as `pilot agent`.
 ";
 

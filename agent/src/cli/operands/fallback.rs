@@ -9,7 +9,7 @@ use std::time::Duration;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
-/// Adds no flag. It goes beside [`AskArgs`](crate::cli::cluster::fetch::AskArgs), whose fields cannot tell a typed URL from the default.
+/// Adds no flag. It goes beside `--url`, whose field cannot tell a typed URL from the default.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::cli) struct Fallback {
     has_default_url: bool,
