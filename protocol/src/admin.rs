@@ -121,7 +121,7 @@ pub struct AdminReport {
     pub removal: Option<RemovalReport>,
     /// The next step for each keyspace that does not have its declared replication factor.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) factor_steps: Vec<crate::job::replication::FactorStep>,
+    pub factor_steps: Vec<crate::job::replication::FactorStep>,
     /// The conditions that the member raises, by type, with their messages.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub conditions: BTreeMap<String, String>,

@@ -10,11 +10,15 @@ pub mod holdings;
 pub mod protection;
 pub mod retention;
 pub mod scope;
-pub mod task;
+pub(crate) mod task;
 
-use crate::cause::{Cause, Damage};
+pub use task::{BackupTask, UnknownTask};
+
+use crate::backup::findings::{Finding, Note};
+use crate::cause::{Cause, Damage, Ending};
 use crate::epoch::Epoch;
 use crate::id::{ClusterId, DatabaseIdentity, OperationId, PilotName};
+use crate::restore::{RestoreFrom, RestoreStep, StepPart};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -23,10 +27,10 @@ use std::fmt;
 /// The name that stands for the newest complete backup.
 pub const LATEST: &str = "latest";
 
-/// What a backup task does.
+/// The word for a [`BackupTask`] in a request and in JSON output.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[schemars(rename = "BackupAction")]
+#[schemars(rename = "BackupAction", description = "What a backup task does.")]
 pub enum Action {
     /// Takes a backup.
     #[default]
@@ -49,17 +53,21 @@ impl Action {
     pub fn restores(self) -> bool {
         matches!(self, Self::Restore | Self::Replace)
     }
-}
 
-impl fmt::Display for Action {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
+    fn noun(self) -> &'static str {
+        match self {
             Self::Create => "backup",
             Self::Verify => "verification",
             Self::Delete => "deletion",
             Self::Restore | Self::Replace => "restore",
             Self::Unknown => "task",
-        })
+        }
+    }
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.noun())
     }
 }
 
@@ -120,22 +128,6 @@ impl fmt::Display for Step {
     }
 }
 
-/// What to do, and with which backup.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[schemars(rename = "BackupWork")]
-pub struct Work {
-    /// What to do.
-    pub action: Action,
-    /// The backup's name, or `latest` until it has been looked up.
-    pub backup: String,
-    /// The name of the cluster that took the backup, if that is another one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub from: Option<String>,
-    /// The keyspaces, tables or indices to restore. Empty means all.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub only: Vec<String>,
-}
-
 /// The unfinished task, as recorded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -145,7 +137,7 @@ pub struct Task {
     /// The ID of the request, unless the pilots started it themselves.
     pub request: Option<String>,
     /// What it does.
-    pub work: Work,
+    pub work: BackupTask,
     /// The current step.
     pub step: Step,
     /// The members that take part. The first runs the steps that only one member runs.
@@ -163,7 +155,7 @@ pub struct Task {
 impl Task {
     /// Whether the step depends on which member owns which data, so that none may join or leave.
     pub fn holds_membership(&self) -> bool {
-        self.step == Step::Snapshot || self.work.action.restores() && self.step > Step::Queued
+        self.step == Step::Snapshot || self.work.restores() && self.step > Step::Queued
     }
 }
 
@@ -192,12 +184,12 @@ pub struct Outcome {
     /// The ID of its request.
     pub request: Option<String>,
     /// What it was to do.
-    pub work: Work,
+    pub work: BackupTask,
     /// When it ended, in Unix seconds.
     pub ended: u64,
     /// Why it failed, if it did.
-    pub error: Option<String>,
-    /// The kind of that error. Older pilots leave it out.
+    pub error: Option<Note>,
+    /// The kind of that error. Releases up to 0.4.0 leave it out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<Cause>,
 }
@@ -205,8 +197,18 @@ pub struct Outcome {
 impl Outcome {
     /// The damage that the task has failed on.
     pub fn damage(&self) -> Option<Damage> {
-        let error = self.error.as_deref()?;
-        self.cause.unwrap_or_else(|| Cause::of_older_release(error)).damage()
+        let error = self.error.as_ref()?;
+        self.cause.unwrap_or(error.worded_cause).damage()
+    }
+
+    /// How the task has ended.
+    pub fn ending(&self) -> Ending {
+        match &self.error {
+            None => Ending::Succeeded,
+            Some(error) if error.finding == Finding::Cancelled => Ending::Cancelled,
+            Some(_) if self.damage() == Some(Damage::Object) => Ending::BadObject,
+            Some(_) => Ending::Failed,
+        }
     }
 }
 
@@ -218,7 +220,7 @@ pub struct BackupsRecord {
     pub sequence: u64,
     /// The unfinished task.
     pub task: Option<Task>,
-    /// The complete backups, in the order in which they were taken.
+    /// The complete backups, held or not, in the order in which they were taken.
     pub complete: Vec<Summary>,
     /// The last finished tasks, oldest first.
     pub outcomes: Vec<Outcome>,
@@ -242,7 +244,7 @@ pub struct BackupsRecord {
 pub struct BackupReport {
     /// The `CLUSTER/BACKUP` that a new cluster is to be restored from.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub restore_from: Option<String>,
+    pub restore_from: Option<RestoreFrom>,
     /// True while the pod is kept unready, because a restore has yet to load the data.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub restoring: bool,
@@ -272,7 +274,7 @@ pub struct Overview {
 }
 
 /// The current step of a backup task.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, JsonSchema)]
 #[schemars(rename = "BackupAssignment")]
 pub struct Assignment {
     /// The task's name.
@@ -280,9 +282,12 @@ pub struct Assignment {
     /// The cluster ID.
     pub cluster: ClusterId,
     /// What the task does.
-    pub work: Work,
+    pub work: BackupTask,
     /// The step.
     pub step: Step,
+    /// The part of that step, in a restore.
+    #[schemars(skip)]
+    pub part: Option<StepPart>,
     /// When the task left the queue, in Unix seconds.
     pub started: u64,
     /// The member that runs the step. Null if all do.
@@ -293,8 +298,47 @@ pub struct Assignment {
     pub paused: bool,
 }
 
+impl Assignment {
+    /// The assigned step.
+    pub fn step_id(&self) -> StepId {
+        StepId { task: self.id.clone(), step: self.step, part: self.part.clone() }
+    }
+
+    /// The assigned step, if the task is a restore.
+    pub fn restore_step(&self) -> Option<RestoreStep> {
+        if !self.work.restores() {
+            return None;
+        }
+        RestoreStep::ALL.into_iter().find(|step| step.step() == self.step && step.part() == self.part)
+    }
+
+    /// What the members are doing.
+    pub fn describe_step(&self) -> String {
+        match self.restore_step() {
+            Some(step) => step.to_string(),
+            None => self.work.describe_step(self.step),
+        }
+    }
+
+    /// Whether a restore's pinned backup was taken by a cluster with another ID.
+    pub fn is_of_another_cluster(&self) -> bool {
+        self.work.source().id.as_ref().is_some_and(|id| id != self.cluster.as_str())
+    }
+}
+
+/// One step of one task.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct StepId {
+    /// The task's name.
+    pub task: OperationId,
+    /// The step.
+    pub step: Step,
+    /// The part of that step, in a restore.
+    pub part: Option<StepPart>,
+}
+
 /// A member's progress in a step of a backup task.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "BackupStepStatus")]
 pub struct StepStatus {
@@ -302,8 +346,11 @@ pub struct StepStatus {
     pub task: OperationId,
     /// The step.
     pub step: Step,
+    /// The part of that step, in a restore.
+    #[schemars(skip)]
+    pub part: Option<StepPart>,
     /// Present once the step is done. `check` and `commit` describe the backup in it.
-    pub done: Option<Summary>,
+    pub done: Option<StepResult>,
     /// The bytes processed so far.
     pub bytes_done: u64,
     /// The bytes to process.
@@ -312,6 +359,78 @@ pub struct StepStatus {
     pub failures: u32,
     /// Why the last attempt failed.
     pub error: Option<Failure>,
+}
+
+impl StepStatus {
+    /// The step that it reports on.
+    pub fn step_id(&self) -> StepId {
+        StepId { task: self.task.clone(), step: self.step, part: self.part.clone() }
+    }
+}
+
+/// What a member has found in a step.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct StepResult {
+    /// The backup, in the steps that find or complete one.
+    pub summary: Summary,
+    /// After [`RestoreStep::Pin`], the ID of the cluster that took it.
+    pub cluster_id: Option<String>,
+    /// With `cluster_id`, the time that a target of `latest` stands for, in Unix milliseconds.
+    pub end_of_log: Option<u64>,
+    /// None has a line break.
+    pub(crate) notes: Vec<Note>,
+}
+
+impl From<Summary> for StepResult {
+    fn from(summary: Summary) -> Self {
+        Self { summary, ..Self::default() }
+    }
+}
+
+impl StepResult {
+    /// The most bytes of notes that one call adds. A result must fit a gossip value.
+    const LONGEST_NOTES: usize = 560;
+
+    /// The result of [`RestoreStep::Pin`].
+    pub fn pinned(summary: Summary, cluster_id: &str) -> Self {
+        Self { summary, cluster_id: Some(cluster_id.to_owned()), ..Self::default() }
+    }
+
+    /// The same for a restore to the end of the log archive, which is at this time.
+    pub fn pinned_until(summary: Summary, cluster_id: &str, time: u64) -> Self {
+        Self { end_of_log: Some(time), ..Self::pinned(summary, cluster_id) }
+    }
+
+    /// A result that has only these notes.
+    pub fn of_notes(notes: impl IntoIterator<Item = impl fmt::Display>) -> Self {
+        Self::default().with_notes(notes)
+    }
+
+    /// Adds lines for the user. Lines that do not fit are cut.
+    #[must_use]
+    pub fn with_notes(mut self, notes: impl IntoIterator<Item = impl fmt::Display>) -> Self {
+        let mut lines = String::new();
+        for note in notes {
+            lines.push('\n');
+            lines.push_str(&note.to_string().replace('\n', " "));
+        }
+        if lines.len() > Self::LONGEST_NOTES {
+            lines.truncate(lines.floor_char_boundary(Self::LONGEST_NOTES));
+            lines.push_str("...");
+        }
+        self.notes.extend(lines.lines().skip(1).map(Note::from));
+        self
+    }
+
+    /// The lines for the user.
+    pub fn notes(&self) -> &[Note] {
+        &self.notes
+    }
+
+    /// Removes and returns them.
+    pub fn take_notes(&mut self) -> Vec<Note> {
+        std::mem::take(&mut self.notes)
+    }
 }
 
 /// Why a step of a backup task failed.
@@ -377,7 +496,7 @@ pub struct Checkpoint {
     /// That overview's `restoring`.
     pub restoring: bool,
     /// The step that it started last, until it has cleaned up after the task.
-    pub step: Option<(OperationId, Step)>,
+    pub step: Option<StepId>,
     /// The result of that step.
-    pub done: Option<Summary>,
+    pub done: Option<StepResult>,
 }

@@ -87,10 +87,10 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::command::{Command, CommandKind, OldData, Outcome};
     use crate::epoch::Epoch;
     use crate::id::{ClusterId, DatabaseIdentity, Generation, OperationId, PilotId, PilotName, Uid, Voter};
     use crate::message::Message;
-    use crate::order::{OldData, Order, OrderKind, Outcome};
     use crate::promise::{Promise, Refusal};
     use crate::search::Goal;
     use crate::time::Millis;
@@ -141,7 +141,7 @@ mod tests {
         golden(&Message::Announce { epoch, sequence }, "01030701");
         golden(&Message::Fetch { epoch, sequence, nonce: 70_000 }, "01040701fc70110100");
         golden(&Message::Outcome { epoch, sequence, outcome: Outcome::Obeyed }, "0106070100");
-        golden(&Message::Outcome { epoch, sequence, outcome: Outcome::Refused("no".to_owned()) }, "0106070101026e6f");
+        golden(&Message::Outcome { epoch, sequence, outcome: Outcome::Refused("no".into()) }, "0106070101026e6f");
         golden(&Message::Ended { who: c0() }, "010703632d30fb2c01");
         golden(&Message::Handover { epoch, next: None }, "01080700");
         golden(&Message::Handover { epoch, next: Some(c0()) }, "0108070103632d30fb2c01");
@@ -158,16 +158,22 @@ mod tests {
     }
 
     #[test]
-    fn the_bytes_of_an_order_never_change() {
+    fn the_bytes_of_a_command_never_change() {
         let deliver = |kind| Message::Deliver {
             nonce: 9,
             valid_for: Millis(3000),
-            order: Order { epoch: Epoch(7), sequence: 1, operation: OperationId::new("1-x"), pod: Uid::new("p"), kind },
+            command: Command {
+                epoch: Epoch(7),
+                sequence: 1,
+                operation: OperationId::new("1-x"),
+                pod: Uid::new("p"),
+                kind,
+            },
         };
         let cluster = ClusterId::new("k");
         let identity = DatabaseIdentity::new("i");
-        let join = |move_aside| OrderKind::Join { cluster: cluster.clone(), move_aside };
-        golden(&deliver(OrderKind::Found { cluster: cluster.clone() }), "010509fbb80b070103312d78017000016b");
+        let join = |move_aside| CommandKind::Join { cluster: cluster.clone(), move_aside };
+        golden(&deliver(CommandKind::Initialize { cluster: cluster.clone() }), "010509fbb80b070103312d78017000016b");
         golden(&deliver(join(None)), "010509fbb80b070103312d78017001016b00");
         golden(&deliver(join(Some(OldData::Of(identity.clone())))), "010509fbb80b070103312d78017001016b01000169");
         golden(
@@ -175,13 +181,13 @@ mod tests {
             "010509fbb80b070103312d78017001016b0101016f",
         );
         golden(
-            &deliver(OrderKind::Replace { cluster, identity: identity.clone(), move_aside: None }),
+            &deliver(CommandKind::Replace { cluster, identity: identity.clone(), move_aside: None }),
             "010509fbb80b070103312d78017005016b016900",
         );
-        golden(&deliver(OrderKind::Leave { identity }), "010509fbb80b070103312d780170020169");
-        golden(&deliver(OrderKind::EndAfterLeave), "010509fbb80b070103312d78017003");
-        golden(&deliver(OrderKind::EndAndReturn), "010509fbb80b070103312d78017004");
-        golden(&deliver(OrderKind::Administer { goal: Goal::Configure }), "010509fbb80b070103312d7801700608");
+        golden(&deliver(CommandKind::Decommission { identity }), "010509fbb80b070103312d780170020169");
+        golden(&deliver(CommandKind::EndAfterLeave), "010509fbb80b070103312d78017003");
+        golden(&deliver(CommandKind::DrainForRestart), "010509fbb80b070103312d78017004");
+        golden(&deliver(CommandKind::Administer { goal: Goal::Configure }), "010509fbb80b070103312d7801700608");
     }
 
     #[test]

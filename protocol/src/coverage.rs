@@ -1,7 +1,6 @@
 //! Which tables a repair covers, and which it has left out.
 
 use crate::id::OperationId;
-use crate::job::JobsRecord;
 use crate::maintenance::RepairHistory;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -11,8 +10,6 @@ pub const STAGING_PREFIX: &str = "pilotmesh_restore_";
 
 /// The start of a scheduled repair's job name. It tells members to apply the policy's exclusions.
 pub const SCHEDULED_PREFIX: &str = "scheduled-";
-
-pub(crate) const KEY: &str = "repairLeftOut";
 
 /// Whether this job is a repair that the schedule has started.
 pub fn is_scheduled(job: &OperationId) -> bool {
@@ -109,17 +106,5 @@ impl LeftOut {
         } else {
             history.of(table)
         }
-    }
-}
-
-impl JobsRecord {
-    /// What scheduled repairs have left out.
-    pub fn left_out(&self) -> LeftOut {
-        self.entry(KEY)
-    }
-
-    /// Replaces it.
-    pub fn set_left_out(&mut self, left_out: &LeftOut) {
-        self.set_entry(KEY, left_out);
     }
 }

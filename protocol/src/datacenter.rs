@@ -3,7 +3,6 @@
 //! [`DatacenterReport`] travels by gossip, and its size does not depend on the number of nodes or keyspaces. [`RingDetails`] has
 //! the lists, and each pilot serves its own. Build all of these from `default()` or `new`.
 
-use crate::job::JobsRecord;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -334,20 +333,6 @@ pub struct LockRecord {
     /// When a claim was last recorded or released, in seconds since 1970. It never decides who holds the lock.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub changed_at: Option<u64>,
-}
-
-pub(crate) const LOCK_KEY: &str = "topologyLock";
-
-impl JobsRecord {
-    /// This datacenter's part in the topology lock.
-    pub fn topology_lock(&self) -> LockRecord {
-        self.entry(LOCK_KEY)
-    }
-
-    /// Replaces it.
-    pub fn set_topology_lock(&mut self, lock: &LockRecord) {
-        self.set_entry(LOCK_KEY, lock);
-    }
 }
 
 /// One member's full view of the ring. It does not travel by gossip.

@@ -8,8 +8,6 @@ use crate::record::ClusterState;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-pub(crate) const KEY: &str = "replicationFactors";
-
 /// The number of replicas that each keyspace has in this datacenter.
 pub type Factors = BTreeMap<String, u32>;
 
@@ -37,19 +35,9 @@ pub struct Unrepaired {
 }
 
 impl RecordedFactors {
-    /// The recorded field. `None` until a coordinator has seen the keyspaces.
-    pub fn of(record: &ClusterState) -> Option<Self> {
-        Self::deserialize(record.later.get(KEY)?).ok()
-    }
-
-    /// Records this value.
-    pub fn store(&self, record: &mut ClusterState) {
-        record.later.insert(KEY.to_owned(), serde_json::json!(self));
-    }
-
     /// What the cluster state should have, now that a member has these factors. It forgets no keyspace.
     pub fn after_seeing(record: &ClusterState, seen: &Factors) -> Self {
-        let recorded = Self::of(record);
+        let recorded = record.replication_factors.clone();
         let is_first_sight = recorded.is_none();
         let mut next = recorded.unwrap_or_default();
         let earlier_repair = record.jobs.repair.as_ref().map(|run| &run.job);

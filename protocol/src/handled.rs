@@ -1,10 +1,6 @@
 //! The requests that a coordinator has dealt with, so that one that is written again does not run again.
 
-use crate::job::JobsRecord;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-
-pub(crate) const KEY: &str = "handledRequests";
 
 /// How many requests each of the two lists keeps.
 const KEPT: usize = 64;
@@ -61,19 +57,5 @@ impl Handled {
         self.repeated.retain(|entry| entry.digest != digest);
         self.repeated.insert(0, Entry { digest, refusal: None });
         self.repeated.truncate(KEPT);
-    }
-}
-
-impl JobsRecord {
-    /// The handled values of the request annotation with this name.
-    pub fn handled(&self, name: &str) -> Handled {
-        self.entry::<BTreeMap<String, Handled>>(KEY).remove(name).unwrap_or_default()
-    }
-
-    /// Replaces them.
-    pub fn set_handled(&mut self, name: &str, handled: Handled) {
-        let mut all: BTreeMap<String, Handled> = self.entry(KEY);
-        all.insert(name.to_owned(), handled);
-        self.set_entry(KEY, &all);
     }
 }

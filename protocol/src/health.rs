@@ -2,16 +2,15 @@
 
 pub mod bottleneck;
 
-use crate::admin::AdminReport;
 use crate::backup::protection::ProtectionReport;
 use crate::backup::retention::KeySurvey;
 use crate::health::bottleneck::Bottleneck;
 use crate::id::PilotName;
 use crate::job::replication::FactorStep;
-use crate::primary::{HandOver, Successor};
+use crate::primary::{Successor, Switchover};
 use crate::record::import_claim::ImportReport;
 use crate::record::rack_restart::Placement;
-use crate::report::{Identities, Report, ReportError, scaling};
+use crate::report::scaling;
 use crate::restore::old_data::OldDataReport;
 use crate::scaling::{Readings, RuleStatus};
 use crate::tolerance::Tolerance;
@@ -20,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The gossip key of [`MemberHealth`], as JSON. Older pilots do not send it.
+/// The gossip key of [`MemberHealth`], as JSON.
 pub const KEY: &str = "health";
 
 /// The health reports of the pilots that send one, by pod name.
@@ -196,8 +195,8 @@ pub struct RoleMove {
 
 impl RoleMove {
     /// The hand-over that the primary's pilot makes, if that runs. It is not recorded, so it has no number.
-    pub fn hand_over(&self) -> HandOver {
-        HandOver::numbered(0, "unready", &self.to)
+    pub fn hand_over(&self) -> Switchover {
+        Switchover::numbered(0, "unready", &self.to)
     }
 }
 
@@ -261,19 +260,6 @@ impl MemberHealth {
     }
 }
 
-/// As [`Report::to_values_with_admin`], with a health report.
-///
-/// # Errors
-/// As [`Report::to_values`].
-pub fn to_values(
-    report: &Report,
-    known: &Identities,
-    admin: Option<&AdminReport>,
-    health: Option<&MemberHealth>,
-) -> Result<BTreeMap<String, String>, ReportError> {
-    report.to_values_with_health(known, admin, health)
-}
-
 /// Whether a new report differs from the last in something that a decision can depend on.
 pub fn is_news(old: Option<&MemberHealth>, new: Option<&MemberHealth>) -> bool {
     let facts = |health: &MemberHealth| {
@@ -296,12 +282,12 @@ pub fn is_news(old: Option<&MemberHealth>, new: Option<&MemberHealth>) -> bool {
         || old.and_then(|health| health.placement.as_ref()) != new.and_then(|health| health.placement.as_ref())
 }
 
-/// The [`HandOver::cause`] of a hand-over that a primary makes by itself, because its volume is sick.
+/// The [`Switchover::cause`] of a hand-over that a primary makes by itself, because its volume is sick.
 pub const HAND_OVER_CAUSE: &str = "sick-volume";
 
 /// Such a hand-over. It is not recorded, so it has no number.
-pub fn hand_over_to(successor: &PilotName) -> HandOver {
-    HandOver::numbered(0, HAND_OVER_CAUSE, successor)
+pub fn hand_over_to(successor: &PilotName) -> Switchover {
+    Switchover::numbered(0, HAND_OVER_CAUSE, successor)
 }
 
 /// The state of a data volume, from a small write and flush.

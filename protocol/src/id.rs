@@ -1,9 +1,11 @@
 //! Names and identities that must not be mixed up. Their texts are shared: they are copied from fact to fact all day.
 
+use crate::reseed::Reseed;
 use crate::shared::Shared;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::ops::Deref;
 
 /// Why a text is not a valid name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -40,16 +42,16 @@ fn check_name(text: &str, most: usize) -> Result<(), NameError> {
 }
 
 macro_rules! text_newtype {
-    ($(#[$doc:meta])* $name:ident) => {
+    ($(#[$doc:meta])* $name:ident($text:ty)) => {
         $(#[$doc])*
         #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
         #[serde(transparent)]
-        pub struct $name(Shared<str>);
+        pub struct $name($text);
 
         impl $name {
             /// Takes the text as it is.
             pub fn new(text: impl Into<String>) -> Self {
-                Self(Shared::from(text.into()))
+                Self(<$text>::from(text.into()))
             }
 
             /// The text.
@@ -69,19 +71,79 @@ macro_rules! text_newtype {
 text_newtype! {
     /// The cluster's unique ID, generated at initialization and stored on the Lease, in the cluster state, and on every
     /// PVC and volume.
-    ClusterId
+    ClusterId(Shared<str>)
 }
 text_newtype! {
     /// The UID of a Kubernetes object. A recreated object has the same name but a new UID.
-    Uid
+    Uid(Shared<str>)
 }
 text_newtype! {
     /// The database's own ID for a member: in Cassandra, the host ID.
-    DatabaseIdentity
+    DatabaseIdentity(Shared<str>)
 }
 text_newtype! {
     /// The unique name of an operation. It stays the same if the coordinator changes.
-    OperationId
+    OperationId(OperationName)
+}
+
+impl OperationId {
+    /// What the operation is for. State files, launchers and approvals store only its name.
+    pub fn purpose(&self) -> OperationPurpose {
+        self.0.purpose
+    }
+}
+
+/// An operation's name, with the purpose that was decoded from it.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
+#[serde(from = "String")]
+pub(crate) struct OperationName {
+    pub(crate) text: Shared<str>,
+    pub(crate) purpose: OperationPurpose,
+}
+
+impl Deref for OperationName {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        &self.text
+    }
+}
+
+impl fmt::Debug for OperationName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.text.fmt(f)
+    }
+}
+
+/// The purposes that change what an operation's commands mean.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum OperationPurpose {
+    /// A reseed from a survivor of a lost majority.
+    Recover,
+    /// A reseed from a backup.
+    Restore,
+    /// A replacement without a repair before it.
+    Replace,
+    /// The retirement of a member that is down.
+    Retire,
+    /// Any other operation, including the first initialization.
+    Other,
+}
+
+impl OperationPurpose {
+    /// Where the staged data comes from, if this is a reseed.
+    pub fn reseed(self) -> Option<Reseed> {
+        match self {
+            Self::Recover => Some(Reseed::Recover),
+            Self::Restore => Some(Reseed::Restore),
+            Self::Replace | Self::Retire | Self::Other => None,
+        }
+    }
+
+    /// Whether this starts the cluster again from staged data.
+    pub fn is_reseed(self) -> bool {
+        self.reseed().is_some()
+    }
 }
 
 /// The name of a pilot's pod, valid as a Kubernetes name (1 to 63 of `a-z 0-9 - .`).

@@ -4,16 +4,27 @@
 //! each finished piece, so a restart repeats at most one. Assignments and progress travel by gossip: a piece is safe to repeat,
 //! and safe to run for a coordinator that has been replaced.
 
-pub mod job_type;
 pub mod replication;
 
+use crate::backup::defaults::BackupDefaults;
+use crate::backup::protection::Protection;
+use crate::backup::retention::Retention;
 use crate::backup::{BackupReport, BackupsRecord};
+use crate::coverage::LeftOut;
+use crate::datacenter::LockRecord;
+use crate::handled::Handled;
 use crate::id::{DatabaseIdentity, OperationId, PilotName};
+use crate::job::replication::ReplicationChange;
 use crate::maintenance::{
     HandledRequest, MaintenanceFacts, MaintenanceSummary, RepairHistory, RunRecord, UpgradeRecord,
 };
+use crate::rebuild::{REBUILD, RebuildRecord};
+use crate::record::entry::Preserved;
+use crate::recovery::{Recovery, is_recovery};
+use crate::removal::Removal;
+use crate::restore::BackupDetails;
+use crate::standby::Site;
 use schemars::JsonSchema;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -31,6 +42,11 @@ pub enum JobKind {
     FullRepair,
     /// Rewrites SSTables that have an older format.
     UpgradeSstables,
+    /// Streams each member's data from another datacenter. The job's name must start with
+    /// [`REBUILD_PREFIX`](crate::rebuild::REBUILD_PREFIX), and no pilot lists it as supported.
+    #[serde(rename = "unknown", skip_deserializing)]
+    #[schemars(skip_serializing)]
+    Rebuild,
     /// A kind that a newer pilot reports and this one does not know.
     #[serde(other)]
     Unknown,
@@ -42,6 +58,7 @@ impl fmt::Display for JobKind {
             Self::Cleanup => "cleanup",
             Self::Repair | Self::FullRepair => "repair",
             Self::UpgradeSstables => "SSTable upgrade",
+            Self::Rebuild => REBUILD,
             Self::Unknown => "unknown job",
         })
     }
@@ -83,7 +100,7 @@ pub struct Piece {
 }
 
 /// How far a member has come, as kept in its state file.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Checkpoint {
     /// The job.
     pub job: OperationId,
@@ -140,7 +157,7 @@ impl JobsReport {
 }
 
 /// One member's progress in a job.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct JobStatus {
     /// The job's name.
@@ -178,7 +195,7 @@ pub enum JobState {
 }
 
 /// An unfinished job, as the coordinator reports it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct JobAssignment {
     /// The job's name.
@@ -199,38 +216,54 @@ pub struct JobAssignment {
 }
 
 /// The `jobs` field of the cluster record.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct JobsRecord {
     /// Backups and restores, once a destination is configured.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backups: Option<Box<BackupsRecord>>,
     /// The last cleanup that was started. Without one, no member counts as cleaned.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup: Option<CleanupRecord>,
     /// A cleanup that a user has cancelled. It runs only if a decommission or replacement needs it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cancelled_cleanup: Option<OperationId>,
     /// A cleanup that does not wait for a maintenance window.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub urgent_cleanup: Option<OperationId>,
     /// The last full repair that was started.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repair: Option<RunRecord>,
     /// When tables were last repaired.
-    #[serde(default, skip_serializing_if = "RepairHistory::is_empty")]
     pub repaired: RepairHistory,
     /// The last SSTable upgrade that was started.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sstables: Option<RunRecord>,
     /// The last major upgrade.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<UpgradeRecord>,
     /// The last request for each job, by the annotation's name.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub requests: BTreeMap<String, HandledRequest>,
-    /// Jobs that newer pilots have recorded, kept across a rollback.
-    #[serde(flatten)]
-    pub later: BTreeMap<String, serde_json::Value>,
+    /// All handled requests, by the annotation's name.
+    pub handled: BTreeMap<String, Handled>,
+    /// The running and the incomplete restores, and the backups' warnings.
+    pub backup_details: BackupDetails,
+    /// The backups' default schedules.
+    pub backup_defaults: BackupDefaults,
+    /// Which backups stay beyond `keep` and `keepFor`.
+    pub retention: Retention,
+    /// Automatic backups, drills and old data.
+    pub protection: Protection,
+    /// The cluster's role as a site. An unreadable one is fenced, and has the oldest serial, so that members keep their own copies.
+    pub site: Site,
+    /// Why the last request for the site was refused, or the last promotion has failed.
+    pub site_setback: Option<String>,
+    /// This datacenter's part in the topology lock.
+    pub topology_lock: LockRecord,
+    /// What scheduled repairs have left out.
+    pub left_out: LeftOut,
+    /// The state of rebuilds.
+    pub rebuild: RebuildRecord,
+    /// The repair after an interrupted operation.
+    pub recovery: Recovery,
+    /// The change of a replication factor that is under way.
+    pub replication_change: Option<ReplicationChange>,
+    /// The removal of this datacenter, if one is requested or has finished.
+    pub removal: Option<Removal>,
+    /// What only a newer pilot understands, kept across a rollback.
+    pub preserved: Preserved,
 }
 
 impl JobsRecord {
@@ -244,7 +277,7 @@ impl JobsRecord {
         match kind {
             JobKind::FullRepair => self.repair.as_ref(),
             JobKind::UpgradeSstables => self.sstables.as_ref(),
-            JobKind::Cleanup | JobKind::Repair | JobKind::Unknown => None,
+            JobKind::Cleanup | JobKind::Repair | JobKind::Rebuild | JobKind::Unknown => None,
         }
     }
 
@@ -253,21 +286,14 @@ impl JobsRecord {
         match kind {
             JobKind::FullRepair => self.repair = Some(run),
             JobKind::UpgradeSstables => self.sstables = Some(run),
-            JobKind::Cleanup | JobKind::Repair | JobKind::Unknown => {}
+            JobKind::Cleanup | JobKind::Repair | JobKind::Rebuild | JobKind::Unknown => {}
         }
     }
 
-    /// The entry of `later` with this key. [`crate::record::entry`] tells an unreadable one from an empty one.
-    pub(crate) fn entry<T: DeserializeOwned + Default>(&self, key: &str) -> T {
-        self.later.get(key).and_then(|value| T::deserialize(value).ok()).unwrap_or_default()
-    }
-
-    /// Replaces that entry. An empty one is removed.
-    pub(crate) fn set_entry<T: Serialize + Default + PartialEq>(&mut self, key: &str, entry: &T) {
-        match serde_json::to_value(entry) {
-            Ok(value) if *entry != T::default() => self.later.insert(key.to_owned(), value),
-            Ok(_) | Err(_) => self.later.remove(key),
-        };
+    /// Why the last repair was started, if an interrupted operation was the cause.
+    pub fn repair_reason(&self) -> Option<String> {
+        self.repair.as_ref().filter(|run| is_recovery(&run.job))?;
+        self.recovery.started.clone()
     }
 
     /// Whether a user has cancelled the last cleanup.

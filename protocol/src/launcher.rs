@@ -51,7 +51,7 @@ pub struct StartPermission {
     /// The identity whose data may be started; `None` for the first start of a new member.
     pub identity: Option<DatabaseIdentity>,
     /// The operation under which a new member's data was begun: it tells that data from an earlier member's where the agent has lost its
-    /// memory. Older launchers do not keep it.
+    /// memory. The first launchers do not keep it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub begun_under: Option<OperationId>,
 }
@@ -214,6 +214,9 @@ pub struct LauncherStatus {
     /// What a person should know (a damaged file, a program that does not start), oldest first, at most five.
     #[serde(default)]
     pub notices: Vec<String>,
+    /// The version of the launcher's binary. Launchers up to 0.4.0 do not report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
 }
 
 /// What the database process does.

@@ -1,19 +1,21 @@
 //! What pilots say to each other, to their launcher and to durable storage.
 //!
-//! Nothing here does IO or decides: these are the words of the mesh, and the one codec that turns them into bytes.
-//! Types that carry a rule can only be built in a way that keeps it.
+//! Nothing here does IO or decides. The types are plain: a fact is a field, and a command is a variant. Where the stored or sent
+//! form differs from its type, only the module `format` knows it, and decodes it once, when it reads.
 
 pub mod admin;
 pub mod archive;
 pub mod backup;
 pub mod cause;
 pub mod codec;
+pub mod command;
 pub mod coverage;
 pub mod database;
 pub mod datacenter;
 pub mod defaults;
 pub mod epoch;
 pub mod factors;
+mod format;
 pub mod handled;
 pub mod health;
 pub mod id;
@@ -23,7 +25,6 @@ pub mod launcher;
 pub mod maintenance;
 pub mod message;
 pub mod named_call;
-pub mod order;
 pub mod overview;
 pub mod primary;
 pub mod promise;
@@ -40,7 +41,6 @@ pub mod restore;
 pub mod scaling;
 pub mod search;
 pub mod shared;
-pub mod stale;
 pub mod standby;
 pub mod time;
 pub mod tolerance;

@@ -1,8 +1,8 @@
 //! What pilots say to each other over their streams. Gossip never carries any of it.
 
+use crate::command::{Command, Outcome};
 use crate::epoch::Epoch;
 use crate::id::{ClusterId, PilotId, Uid, Voter};
-use crate::order::{Order, Outcome};
 use crate::promise::{Promise, Refusal};
 use crate::time::Millis;
 use serde::{Deserialize, Serialize};
@@ -37,7 +37,7 @@ pub enum Message {
         /// Why.
         why: Refusal,
     },
-    /// An order lies ready.
+    /// A command lies ready.
     Announce {
         /// Of this epoch.
         epoch: Epoch,
@@ -53,16 +53,16 @@ pub enum Message {
         /// Never used twice.
         nonce: u64,
     },
-    /// The order.
+    /// The command.
     Deliver {
         /// The fetch it answers.
         nonce: u64,
         /// So long after the fetch was sent it may be begun; ends inside the coordinator's Lease.
         valid_for: Millis,
         /// What to do.
-        order: Order,
+        command: Command,
     },
-    /// What became of an order.
+    /// What became of a command.
     Outcome {
         /// Of this epoch.
         epoch: Epoch,

@@ -107,10 +107,11 @@ mod tests {
     fn overview_never_displaces_the_ring() {
         for members in (100..220).step_by(5) {
             let known = Identities::default();
-            let mut values = Report { overview: large(), ..sample(members) }.to_values_among(&known).expect("fits");
+            let mut values =
+                Report { overview: large(), ..sample(members) }.to_values_among(&known, None, None).expect("fits");
             assert!(values.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>() <= keys::MOST_BYTES);
             values.remove(keys::OVERVIEW);
-            assert_eq!(values, sample(members).to_values_among(&known).expect("fits"));
+            assert_eq!(values, sample(members).to_values_among(&known, None, None).expect("fits"));
         }
     }
 }

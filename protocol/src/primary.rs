@@ -1,12 +1,9 @@
 //! The primary of a database that writes through one member: the label that routes to it, and moving the role to another member.
 
-use crate::admin::Goal;
 use crate::id::{DatabaseIdentity, OperationId, PilotName};
-use crate::order::OrderKind;
-use crate::record::ClusterState;
 use crate::request::MAX_BYTES;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
@@ -33,53 +30,18 @@ impl RoleLabel {
     }
 }
 
-/// Separates the cause of a hand-over from the successor, in the name of its operation.
-const BEFORE_SUCCESSOR: &str = "-hand-over-to-";
+/// The cause of a switchover from a terminating pod.
+pub const TERMINATION: &str = "termination";
 
-/// A command to the primary to make another member the primary.
-///
-/// The released commands cannot grow, so this one travels as an admin call for [`Goal::Unknown`], and the name of its operation
-/// carries the successor. An older pilot makes no call for that goal.
+/// A command to the primary to make another member the primary. Build it with [`Switchover::new`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HandOver {
+pub struct Switchover {
     /// The name of the command. A member reports the result under it.
     pub operation: OperationId,
+    /// What it is for, such as `restart`.
+    pub cause: String,
     /// The member that is to become the primary.
     pub successor: PilotName,
-}
-
-impl HandOver {
-    /// The goal under which the command travels.
-    pub const GOAL: Goal = Goal::Unknown;
-
-    /// A hand-over for a `cause` such as `restart`.
-    pub fn new(record: &ClusterState, cause: &str, successor: &PilotName) -> Self {
-        Self::numbered(record.next_operation, cause, successor)
-    }
-
-    pub(crate) fn numbered(number: u64, cause: &str, successor: &PilotName) -> Self {
-        let operation = OperationId::new(format!("{number}-{cause}{BEFORE_SUCCESSOR}{successor}"));
-        Self { operation, successor: successor.clone() }
-    }
-
-    /// The command to send under [`Self::operation`].
-    pub fn order(&self) -> OrderKind {
-        OrderKind::Administer { goal: Self::GOAL }
-    }
-
-    /// The hand-over that this operation names, if it names one.
-    pub fn parse(operation: &OperationId) -> Option<Self> {
-        let (_, successor) = operation.as_str().split_once(BEFORE_SUCCESSOR)?;
-        let successor = PilotName::parse(successor).ok()?;
-        Some(Self { operation: operation.clone(), successor })
-    }
-
-    /// The cause that was given to [`Self::new`].
-    pub fn cause(&self) -> &str {
-        let name = self.operation.as_str();
-        let before_successor = name.split_once(BEFORE_SUCCESSOR).map_or(name, |(before, _)| before);
-        before_successor.split_once('-').map_or("", |(_, cause)| cause)
-    }
 }
 
 /// The member that a driver hands the primary role to.
@@ -105,11 +67,14 @@ impl Successor {
 }
 
 /// A recent switchover.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct HandOverStatus {
     /// The name of the command.
     pub operation: OperationId,
+    /// The command. `None` if a newer pilot has named it.
+    #[serde(skip)]
+    pub switchover: Option<Switchover>,
     /// Why it failed. Absent while it runs, and after it has succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
@@ -119,15 +84,9 @@ pub struct HandOverStatus {
 }
 
 impl HandOverStatus {
-    /// The status of this command.
-    pub fn new(operation: OperationId, error: Option<String>, failed: Vec<PilotName>) -> Self {
-        Self { operation, error, failed }
-    }
-
     /// Whether the command was given for this cause.
-    #[allow(clippy::disallowed_methods, reason = "part of the released parser")]
     pub fn has_cause(&self, cause: &str) -> bool {
-        HandOver::parse(&self.operation).is_some_and(|hand_over| hand_over.cause() == cause)
+        self.switchover.as_ref().is_some_and(|switchover| switchover.cause == cause)
     }
 }
 
@@ -211,24 +170,8 @@ impl fmt::Display for SwitchoverRequest {
 }
 
 #[cfg(test)]
-#[allow(clippy::disallowed_methods, reason = "tests the released parser")]
 mod tests {
     use super::*;
-
-    fn pod(name: &str) -> PilotName {
-        PilotName::parse(name).expect("a pod name")
-    }
-
-    #[test]
-    fn operation_names_its_cause_and_any_successor() {
-        for name in ["orders-1", "a-hand-over-to-b-0"] {
-            let operation = OperationId::new(format!("7-switchover-ab12-hand-over-to-{name}"));
-            let hand_over = HandOver::parse(&operation).expect("a hand-over");
-            assert_eq!(hand_over.successor, pod(name));
-            assert_eq!(hand_over.cause(), "switchover-ab12");
-        }
-        assert_eq!(HandOver::parse(&OperationId::new("7-restart-orders-1")), None);
-    }
 
     #[test]
     fn request_reads_back_as_written() {

@@ -1,11 +1,7 @@
 //! The rebuild: a job in which each member streams its data from another datacenter.
 //!
-//! [`JobKind`] cannot grow, so a rebuild is assigned as [`JobKind::Unknown`], with a prefix in its name and its [`Target`] as
-//! the scope. An older pilot ignores it.
+//! Its scope is a [`Target`].
 
-use crate::id::OperationId;
-use crate::job::job_type::JobType;
-use crate::job::{JobAssignment, JobKind, JobStatus, JobsRecord};
 use crate::maintenance::RunRecord;
 use crate::request::{JobRequest, MAX_BYTES};
 use schemars::JsonSchema;
@@ -15,34 +11,10 @@ use std::fmt;
 /// The job's name for users, and the name of its request annotation. The value is a [`RebuildRequest`].
 pub const REBUILD: &str = "rebuild";
 
-/// The start of the name of each run.
+/// The start of the name of each run, and of no other job.
 pub const REBUILD_PREFIX: &str = "rebuild-";
 
 const FROM: &str = " from=";
-
-/// Whether this job is a rebuild.
-pub fn is_rebuild(job: &OperationId) -> bool {
-    job.as_str().starts_with(REBUILD_PREFIX)
-}
-
-/// What a job is called in messages.
-pub fn job_name(kind: JobKind, job: &OperationId) -> String {
-    if JobType::decode(kind, job) == JobType::Rebuild { REBUILD.to_owned() } else { kind.to_string() }
-}
-
-impl JobAssignment {
-    /// What the job is called in messages.
-    pub fn name(&self) -> String {
-        job_name(self.kind, &self.job)
-    }
-}
-
-impl JobStatus {
-    /// What the job is called in messages.
-    pub fn name(&self) -> String {
-        job_name(self.kind, &self.job)
-    }
-}
 
 /// Whether a datacenter that has joined a ring has its data. It only moves forward, so the highest stage from any source is
 /// the right one. A datacenter that has founded its ring has none.
@@ -145,20 +117,6 @@ pub struct RebuildRecord {
     pub lacking_since: Option<u64>,
 }
 
-impl JobsRecord {
-    /// The state of rebuilds.
-    pub fn rebuild(&self) -> RebuildRecord {
-        self.entry(REBUILD)
-    }
-
-    /// Changes it.
-    pub fn change_rebuild(&mut self, change: impl FnOnce(&mut RebuildRecord)) {
-        let mut rebuild = self.rebuild();
-        change(&mut rebuild);
-        self.set_entry(REBUILD, &rebuild);
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -180,12 +138,5 @@ mod tests {
         for value in ["1", "1 from= ", "from=dc1", "1 only=shop.items from=dc1", &long] {
             assert!(RebuildRequest::parse(value).is_err(), "{value}");
         }
-    }
-
-    #[test]
-    fn cluster_without_a_rebuild_records_nothing() {
-        let mut jobs = JobsRecord::default();
-        jobs.change_rebuild(|rebuild| rebuild.repair_due = false);
-        assert!(jobs.is_empty());
     }
 }

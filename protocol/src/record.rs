@@ -3,21 +3,28 @@
 pub mod copies;
 pub mod entry;
 pub mod import_claim;
-pub mod operation;
 pub mod rack_restart;
 pub mod spares;
 
+use crate::command::OldData;
 use crate::epoch::Epoch;
+use crate::factors::RecordedFactors;
 use crate::id::{ClusterId, DatabaseIdentity, OperationId, PilotName, Uid, Voter};
 use crate::job::JobsRecord;
-use crate::order::OldData;
+use crate::record::copies::AcceptedCopies;
+use crate::record::entry::Preserved;
+use crate::record::import_claim::ImportClaim;
+use crate::record::rack_restart::RackRestart;
+use crate::record::spares::{GatedMembers, Spares};
+use crate::regroup::RegroupRecord;
+use crate::reseed::Reseed;
 use crate::time::Millis;
+use crate::upgrade_pause::UpgradePause;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Display;
 
 /// The durable record of one cluster. It exists from the moment its founding was decided, and is never made twice.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterState {
     /// Its name for good.
     pub cluster: ClusterId,
@@ -30,49 +37,55 @@ pub struct ClusterState {
     /// The members, by the pod they live under.
     pub members: BTreeMap<PilotName, MemberRecord>,
     /// Identities that left, were removed or replaced: never started again.
-    #[serde(default)]
     pub retired: BTreeMap<DatabaseIdentity, Retirement>,
     /// Members whose data is lost and was given up together with that of others, with whom a new member has to replace: one after
     /// the other, before anything else is begun.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub given_up: BTreeMap<PilotName, DatabaseIdentity>,
     /// What members that are away have missed.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub missed: BTreeMap<DatabaseIdentity, Missed>,
     /// Claims of members whose volume can be used on this node only: no process of such a member can be on another one.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub only_on: BTreeMap<Uid, String>,
     /// The claims on which a join was given up after it had begun. One that was cut off only may still end it, and own data.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub abandoned: BTreeMap<PilotName, Uid>,
     /// The one operation under way, written before its first irreversible step.
-    #[serde(default)]
-    pub intent: Option<Intent>,
+    pub intent: Option<Operation>,
     /// The number of the next operation.
     pub next_operation: u64,
     /// The earliest release line that a member runs, or ran last: nobody goes on to a version that it could not follow to. None where
     /// versions have no rules.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub behind: Option<String>,
     /// The paths of the [fields](crate::defaults::Field) whose defaults the cluster runs with.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub defaults: BTreeSet<String>,
     /// The StatefulSet whose declared size has covered all members once. Only a later, lower one removes members.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size_declared_on: Option<Uid>,
     /// The PVCs that the storage driver has yet to expand, by pod. Their deadline thus outlasts a coordinator.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub expansions: BTreeMap<PilotName, ExpansionTimer>,
     /// What holds now, for people and tools.
-    #[serde(default)]
     pub conditions: Vec<Condition>,
     /// The progress of jobs, which run beside the operation in `intent`.
-    #[serde(default, skip_serializing_if = "JobsRecord::is_empty")]
     pub jobs: JobsRecord,
-    /// What later pilots have written here. The whole record is written anew each time: where the pilots' image goes back for a while,
-    /// nothing of that is lost.
-    #[serde(flatten)]
-    pub later: BTreeMap<String, serde_json::Value>,
+    /// The members that have a spare.
+    pub spares: Spares,
+    /// The members whose launchers heed the start gate.
+    pub gated_members: GatedMembers,
+    /// The generations of the replication group.
+    pub regroup: RegroupRecord,
+    /// The members that are too far behind to catch up, and must copy all data again.
+    pub stale: BTreeSet<DatabaseIdentity>,
+    /// The pause before an upgrade's point of no return.
+    pub upgrade_pause: Option<UpgradePause>,
+    /// Empty unless the cluster was made from restored volumes.
+    pub accepted_copies: AcceptedCopies,
+    /// `None` until a coordinator has seen the keyspaces.
+    pub replication_factors: Option<RecordedFactors>,
+    /// The last restart of a whole rack. [`RackRestart::open_in`] tells whether it still runs.
+    pub rack_restart: Option<RackRestart>,
+    /// An import's claim. One that cannot be read holds everything and answers no report, until it lapses.
+    pub import_claim: Option<ImportClaim>,
+    /// True while a scale-out that is stuck waits for a rolling restart.
+    pub scale_out_postponed: bool,
+    /// What only a newer pilot understands, kept across a rollback.
+    pub preserved: Preserved,
 }
 
 /// One member, as peers confirmed it.
@@ -119,24 +132,28 @@ pub struct Retirement {
 }
 
 /// One multi-step change and what is needed to carry it on.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Intent {
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Operation {
     /// Its name for good.
     pub operation: OperationId,
     /// The epoch that began it.
     pub begun: Epoch,
     /// What is to be done.
-    pub kind: IntentKind,
+    pub kind: OperationKind,
 }
 
 /// The kinds of change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum IntentKind {
-    /// The first member starts with an empty volume.
-    Form {
+pub enum OperationKind {
+    /// The first member starts, with an empty volume or with staged data.
+    #[serde(rename = "form")]
+    Initialize {
         /// Who founds.
         founder: Voter,
+        /// Where its staged data comes from. The operation must then have the name of [`Reseed::operation`].
+        #[serde(skip)]
+        reseed: Option<Reseed>,
     },
     /// A new member takes over its part.
     Join {
@@ -146,7 +163,8 @@ pub enum IntentKind {
         move_aside: Option<OldData>,
     },
     /// A member hands its part over and goes.
-    Leave {
+    #[serde(rename = "leave")]
+    Decommission {
         /// Who leaves.
         leaver: Voter,
         /// As whom.
@@ -173,13 +191,13 @@ pub enum IntentKind {
     },
 }
 
-impl IntentKind {
+impl OperationKind {
     /// Whom it is about.
     pub fn subject(&self) -> &Voter {
         match self {
-            Self::Form { founder } => founder,
+            Self::Initialize { founder, .. } => founder,
             Self::Join { joiner, .. } | Self::Replace { joiner, .. } => joiner,
-            Self::Leave { leaver, .. } => leaver,
+            Self::Decommission { leaver, .. } => leaver,
             Self::Restart { member, .. } => member,
         }
     }
@@ -188,16 +206,24 @@ impl IntentKind {
     pub fn replaces(&self) -> Option<&DatabaseIdentity> {
         match self {
             Self::Replace { identity, .. } => Some(identity),
-            Self::Form { .. } | Self::Join { .. } | Self::Leave { .. } | Self::Restart { .. } => None,
+            Self::Initialize { .. } | Self::Join { .. } | Self::Decommission { .. } | Self::Restart { .. } => None,
+        }
+    }
+
+    /// Where the staged data comes from, if this is a reseed.
+    pub fn reseed(&self) -> Option<Reseed> {
+        match self {
+            Self::Initialize { reseed, .. } => *reseed,
+            Self::Join { .. } | Self::Decommission { .. } | Self::Restart { .. } | Self::Replace { .. } => None,
         }
     }
 
     /// One word for people.
     pub fn word(&self) -> &'static str {
         match self {
-            Self::Form { .. } => "form",
+            Self::Initialize { .. } => "form",
             Self::Join { .. } => "join",
-            Self::Leave { .. } => "leave",
+            Self::Decommission { .. } => "leave",
             Self::Restart { .. } => "restart",
             Self::Replace { .. } => "replace",
         }
@@ -279,7 +305,17 @@ impl ClusterState {
             size_declared_on: None,
             conditions: Vec::new(),
             jobs: JobsRecord::default(),
-            later: BTreeMap::new(),
+            spares: Spares::default(),
+            gated_members: GatedMembers::default(),
+            regroup: RegroupRecord::default(),
+            stale: BTreeSet::new(),
+            upgrade_pause: None,
+            accepted_copies: AcceptedCopies::default(),
+            replication_factors: None,
+            rack_restart: None,
+            import_claim: None,
+            scale_out_postponed: false,
+            preserved: Preserved::default(),
         }
     }
 
@@ -288,14 +324,9 @@ impl ClusterState {
         !self.members.is_empty() || !self.retired.is_empty()
     }
 
-    /// The name of the next operation, of this kind and about this pod, or these. Names are never used twice.
-    pub fn name_operation(&self, word: &str, subject: impl Display) -> OperationId {
-        OperationId::new(format!("{}-{word}-{subject}", self.next_operation))
-    }
-
-    /// The number that [`Self::name_operation`] put into a name: a later operation of the same cluster has a higher one.
-    pub fn operation_number(operation: &OperationId) -> Option<u64> {
-        operation.as_str().split_once('-')?.0.parse().ok()
+    /// The kind of the open operation, if it is a reseed.
+    pub fn open_reseed(&self) -> Option<Reseed> {
+        self.intent.as_ref()?.kind.reseed()
     }
 
     /// Whether it was written after that operation had begun. Where it was not, it says nothing of what came of it.

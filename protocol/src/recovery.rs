@@ -1,15 +1,10 @@
 //! Stored state of the repair that follows an interrupted join or decommission.
 
-pub mod earlier_starts;
-
-use crate::id::OperationId;
-use crate::job::JobsRecord;
+use crate::id::{OperationId, Voter};
 use serde::{Deserialize, Serialize};
 
 /// The start of that repair's job name.
 pub const RECOVERY_PREFIX: &str = "recovery-";
-
-pub(crate) const KEY: &str = "recoveryRepair";
 
 /// Whether this job is such a repair.
 pub fn is_recovery(job: &OperationId) -> bool {
@@ -42,25 +37,5 @@ pub struct JoinTrouble {
     pub interrupted: bool,
     /// The new member's PVC, and how often a database had started on it before this operation.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) earlier_starts: Option<(crate::id::Voter, u64)>,
-}
-
-impl JobsRecord {
-    /// The state of the repair after an interrupted operation.
-    pub fn recovery(&self) -> Recovery {
-        self.entry(KEY)
-    }
-
-    /// Changes it.
-    pub fn change_recovery(&mut self, change: impl FnOnce(&mut Recovery)) {
-        let mut recovery = self.recovery();
-        change(&mut recovery);
-        self.set_entry(KEY, &recovery);
-    }
-
-    /// Why the last repair was started, if an interrupted operation was the cause.
-    pub fn repair_reason(&self) -> Option<String> {
-        self.repair.as_ref().filter(|run| is_recovery(&run.job))?;
-        self.recovery().started
-    }
+    pub earlier_starts: Option<(Voter, u64)>,
 }

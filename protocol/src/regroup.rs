@@ -9,18 +9,12 @@
 //!
 //! A regroup is recorded beside the open operation, which continues after it.
 
-pub mod departures;
-
 use crate::id::{DatabaseIdentity, PilotName};
-use crate::record::ClusterState;
-use crate::regroup::departures::Departures;
 use crate::view::View;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-
-pub(crate) const KEY: &str = "regroup";
 
 /// One start of a replication group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
@@ -68,6 +62,16 @@ impl GroupReport {
     pub fn holdings_for(&self, generation: u32) -> Option<&Holdings> {
         self.holdings.as_ref().filter(|holdings| holdings.generation == generation && self.promised == generation)
     }
+}
+
+/// The members whose last entry into the group was followed by their departure, as one member's transactions prove.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Departures {
+    /// The number of transactions that the reporting member had.
+    pub size: u64,
+    /// The tokens of those members. Leaving one out is always safe.
+    pub members: Vec<u64>,
 }
 
 /// Whether a member is in a group.
@@ -166,23 +170,9 @@ pub struct RegroupRecord {
     /// The members that were found to have transactions that the group lacks. No group is started from them.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub diverged: BTreeSet<DatabaseIdentity>,
-    /// The lineage of the last group that may have started. An older coordinator drops it.
+    /// The lineage of the last group that may have started. A coordinator of 0.4.0 drops it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lineage: Option<u64>,
-}
-
-impl RegroupRecord {
-    /// What the cluster state has recorded.
-    pub fn of(record: &ClusterState) -> Self {
-        record.later.get(KEY).and_then(|value| Self::deserialize(value).ok()).unwrap_or_default()
-    }
-
-    /// Changes what is recorded.
-    pub fn change(record: &mut ClusterState, change: impl FnOnce(&mut Self)) {
-        let mut state = Self::of(record);
-        change(&mut state);
-        record.later.insert(KEY.to_owned(), serde_json::json!(state));
-    }
 }
 
 /// An open regroup.

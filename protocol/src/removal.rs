@@ -1,14 +1,11 @@
 //! The removal of a cluster's own datacenter from a larger ring.
 
 use crate::datacenter::KeyspaceSet;
-use crate::job::JobsRecord;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The request annotation. Its value is a [`JobRequest`](crate::request::JobRequest) without a scope.
 pub const REQUEST: &str = "remove-datacenter";
-
-pub(crate) const KEY: &str = "datacenterRemoval";
 
 /// A removal in the cluster state, from its request on. A cancelled one is deleted, and a finished one stays.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,18 +53,6 @@ pub enum RemovalRepair {
     Over,
 }
 
-impl JobsRecord {
-    /// The removal of this datacenter, if one is requested or has finished.
-    pub fn removal(&self) -> Option<Removal> {
-        self.entry(KEY)
-    }
-
-    /// Replaces or deletes it.
-    pub fn set_removal(&mut self, removal: Option<Removal>) {
-        self.set_entry(KEY, &removal);
-    }
-}
-
 /// What a member reports between [`RemovalCall::Begin`] and [`RemovalCall::End`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
@@ -109,26 +94,5 @@ impl RemovalCall {
             Self::Prepare => "prepare",
             Self::End => "end",
         }
-    }
-
-    /// The call with this word.
-    pub fn parse(word: &str) -> Option<Self> {
-        [Self::Begin, Self::Prepare, Self::End].into_iter().find(|call| call.word() == word)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn removal_reads_back_and_a_deleted_one_leaves_nothing() {
-        let mut jobs = JobsRecord::default();
-        assert_eq!(jobs.removal(), None);
-        let removal = Removal { datacenter: "dc2".to_owned(), repair: RemovalRepair::Started, ..Removal::default() };
-        jobs.set_removal(Some(removal.clone()));
-        assert_eq!(jobs.removal(), Some(removal));
-        jobs.set_removal(None);
-        assert!(jobs.is_empty());
     }
 }

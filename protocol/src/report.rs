@@ -9,12 +9,12 @@ pub(crate) mod scaling;
 pub use among::{Identities, RingSet};
 
 use crate::backup::BackupReport;
+use crate::command::CommandName;
 use crate::database::{DatabasePhase, Disk, Progress, RingMember, Versions, VolumeState};
 use crate::epoch::Epoch;
 use crate::id::{ClusterId, DatabaseIdentity, OperationId, PilotId, Uid};
 use crate::job::JobsReport;
 use crate::keys;
-use crate::order::OrderName;
 use crate::overview::StatusOverview;
 use crate::promise::Promise;
 use crate::repair::{RepairState, RepairWish};
@@ -192,7 +192,7 @@ pub struct MeshReport {
     /// The pilots whose heartbeat has timed out.
     pub silent: Vec<PilotId>,
     /// The last command that it accepted from a coordinator.
-    pub obeyed: Option<(OperationId, OrderName)>,
+    pub obeyed: Option<(OperationId, CommandName)>,
     /// The repair that it requests, if it is the coordinator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repair: Option<RepairWish>,
@@ -539,7 +539,7 @@ pub(crate) mod tests {
             epoch: Epoch(5),
             degraded: Some("2 of 30 pilots of the roster promised lately, more than half are needed".repeat(3)),
         };
-        report.mesh.obeyed = Some((OperationId::new("12-end-and-return-cassandra-0"), OrderName::EndAndReturn));
+        report.mesh.obeyed = Some((OperationId::new("12-end-and-return-cassandra-0"), CommandName::DrainForRestart));
         report.mesh.repair = Some(RepairWish {
             before: OperationId::new("13-repair-and-replace-cassandra-10+cassandra-11+cassandra-12"),
             by: life(9).name,

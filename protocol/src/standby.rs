@@ -2,8 +2,7 @@
 //!
 //! Times are in Unix milliseconds, by the source's clock.
 
-use crate::backup::{Action, Failure, Work};
-use crate::job::JobsRecord;
+use crate::backup::Failure;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -11,18 +10,6 @@ use serde::{Deserialize, Serialize};
 pub const ANNOTATION: &str = "request.pilotmesh.io/standby";
 /// Its key among the requests.
 pub const REQUEST_KEY: &str = "standby";
-/// Stands for the backup of a promotion. No request can name it, and an older pilot does not find it.
-const COPY: &str = "(standby)";
-
-/// The restore that makes a member's copy the cluster's data. In place of a source, it has the [`Promotion::serial`].
-pub fn promotion(approval: u64) -> Work {
-    Work { action: Action::Replace, backup: COPY.to_owned(), from: Some(approval.to_string()), only: Vec::new() }
-}
-
-/// Whether this has the form of a [`promotion`]. Only [`crate::backup::task::TaskKind::decode`] may ask.
-pub fn is_promotion(work: &Work) -> bool {
-    work.backup == COPY
-}
 
 /// The cluster's part among the sites of one database. The coordinator records it, and each member keeps it on its volume.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -88,30 +75,6 @@ pub enum PromotionGoal {
 }
 
 impl Site {
-    pub(crate) const KEY: &str = "site";
-    pub(crate) const SETBACK: &str = "siteSetback";
-
-    /// The recorded site. An unreadable one is fenced, and has the oldest serial, so that members keep their own copies.
-    pub fn of(jobs: &JobsRecord) -> Self {
-        match jobs.later.get(Self::KEY).map(Self::deserialize) {
-            None => Self::default(),
-            Some(Ok(site)) => site,
-            Some(Err(_)) => Self { role: SiteRole::Demoted, ..Self::default() },
-        }
-    }
-
-    /// Why the last request was refused, or the last promotion has failed.
-    pub fn setback(jobs: &JobsRecord) -> Option<&str> {
-        jobs.later.get(Self::SETBACK)?.as_str()
-    }
-
-    /// Records both.
-    pub fn store(&self, setback: Option<&str>, jobs: &mut JobsRecord) {
-        jobs.later.insert(Self::KEY.to_owned(), serde_json::json!(self));
-        jobs.later.remove(Self::SETBACK);
-        jobs.later.extend(setback.map(|text| (Self::SETBACK.to_owned(), text.into())));
-    }
-
     /// Whether clients must not write.
     pub fn is_fenced(&self) -> bool {
         self.role != SiteRole::Primary

@@ -4,8 +4,6 @@ use crate::id::PilotName;
 use crate::record::ClusterState;
 use serde::{Deserialize, Serialize};
 
-pub(crate) const KEY: &str = "upgradePause";
-
 /// The field `upgradePause` of the cluster state. It is present while one member has yet to start the new release line, or
 /// while irreversible maintenance is due.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,21 +28,8 @@ impl UpgradePause {
         Self { member, line, since, approved: false, maintenance: None }
     }
 
-    /// The recorded pause.
-    pub fn of(record: &ClusterState) -> Option<Self> {
-        Self::deserialize(record.later.get(KEY)?).ok()
-    }
-
-    /// Records a pause, or that there is none.
-    pub fn store(pause: Option<&Self>, record: &mut ClusterState) {
-        match pause {
-            Some(pause) => record.later.insert(KEY.to_owned(), serde_json::json!(pause)),
-            None => record.later.remove(KEY),
-        };
-    }
-
     /// Whether the last member may start this release line.
     pub fn approves(record: &ClusterState, line: &str) -> bool {
-        Self::of(record).is_some_and(|pause| pause.approved && pause.line == line)
+        record.upgrade_pause.as_ref().is_some_and(|pause| pause.approved && pause.line == line)
     }
 }

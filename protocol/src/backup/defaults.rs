@@ -1,6 +1,5 @@
 //! What the cluster state holds about the protection that a destination gives without any setting.
 
-use crate::job::JobsRecord;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -17,18 +16,4 @@ pub struct BackupDefaults {
     /// The destination is gone, and a user has approved that the cluster goes without backups.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub given_up: bool,
-}
-
-impl BackupDefaults {
-    pub(crate) const KEY: &str = "backupDefaults";
-
-    /// The recorded field.
-    pub fn of(jobs: &JobsRecord) -> Self {
-        jobs.entry(Self::KEY)
-    }
-
-    /// Records this value.
-    pub fn store(&self, jobs: &mut JobsRecord) {
-        jobs.set_entry(Self::KEY, self);
-    }
 }

@@ -2,7 +2,6 @@
 
 use crate::backup::drill::{Drills, PassedDrill};
 use crate::id::{DatabaseIdentity, OperationId};
-use crate::job::JobsRecord;
 use crate::restore::old_data::OldDataRemoval;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -49,7 +48,7 @@ pub struct Closing {
     pub since: u64,
 }
 
-/// The field `jobs.protection` of the cluster state, which older coordinators preserve.
+/// The field `jobs.protection` of the cluster state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Protection {
@@ -68,20 +67,6 @@ pub struct Protection {
     /// The latest host IDs that served until their decommission was granted, oldest first. Leaving one out only keeps its data.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub decommissioned: Vec<DatabaseIdentity>,
-}
-
-impl Protection {
-    pub(crate) const KEY: &str = "protection";
-
-    /// The recorded field.
-    pub fn of(jobs: &JobsRecord) -> Self {
-        jobs.entry(Self::KEY)
-    }
-
-    /// Records this value.
-    pub fn store(&self, jobs: &mut JobsRecord) {
-        jobs.set_entry(Self::KEY, self);
-    }
 }
 
 /// The coordinator's report on automatic backups, drills and old data.

@@ -1,11 +1,5 @@
-//! What the cluster state holds about retention, and the list of all backups.
-//!
-//! An older coordinator deletes any backup in `jobs.backups.complete` that `keep` and `keepFor` do not cover, and no other.
-//! So a held backup is stored in `jobs.retention` instead, which it preserves. [`Catalog`] joins the two lists.
+//! What the cluster state holds about retention.
 
-use crate::backup::{Action, BackupsRecord, Summary, Work};
-use crate::job::JobsRecord;
-use crate::restore::BackupDetails;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,9 +7,6 @@ use std::fmt;
 
 /// The `action` of a request to keep a backup.
 pub const KEEP: &str = "keep";
-const RELEASE: &str = "release";
-/// Stands for the backup in a deletion that removes only log. An older member finds no backup of this name.
-const ONLY_LOG: &str = "(log)";
 
 /// A calendar period of which one backup is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -110,7 +101,7 @@ pub struct KeySurvey {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Retention {
-    /// By the backups' names. Each is stored with its backup.
+    /// By the backups' names. A hold without a listed backup, or without any effect, is not stored.
     #[serde(skip)]
     pub holds: BTreeMap<String, Hold>,
     /// Present while the policy lets anything expire with time.
@@ -132,118 +123,6 @@ impl Retention {
     /// Whether a user keeps this backup.
     pub fn is_kept(&self, backup: &str) -> bool {
         self.holds.get(backup).is_some_and(|hold| hold.kept)
-    }
-}
-
-/// The field `jobs.retention` of the cluster state.
-#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Stored {
-    /// Oldest first.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    held: Vec<HeldBackup>,
-    #[serde(flatten)]
-    retention: Retention,
-}
-
-impl Stored {
-    pub(crate) const KEY: &str = "retention";
-}
-
-#[derive(Debug, PartialEq, Serialize, Deserialize)]
-struct HeldBackup {
-    backup: Summary,
-    /// An older coordinator drops the warnings of a backup that it does not list.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    warnings: Vec<String>,
-    #[serde(flatten)]
-    hold: Hold,
-}
-
-/// All of a cluster's backups, held or not.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Catalog {
-    /// Its `complete` includes the held backups.
-    pub state: BackupsRecord,
-    /// Its `warnings` include theirs.
-    pub details: BackupDetails,
-    /// Which they are.
-    pub retention: Retention,
-}
-
-impl Catalog {
-    /// What is recorded. `None` until a destination is configured.
-    pub fn of(jobs: &JobsRecord) -> Option<Self> {
-        let mut state = jobs.backups.as_deref()?.clone();
-        let mut details = BackupDetails::of(jobs);
-        let Stored { held, mut retention } = jobs.entry(Stored::KEY);
-        let mut unheld = std::mem::take(&mut state.complete).into_iter().peekable();
-        for HeldBackup { backup, warnings, hold } in held {
-            while let Some(earlier) = unheld.next_if(|other| is_earlier(other, &backup)) {
-                state.complete.push(earlier);
-            }
-            if !warnings.is_empty() {
-                details.warnings.insert(backup.name.clone(), warnings);
-            }
-            retention.holds.insert(backup.name.clone(), hold);
-            state.complete.push(backup);
-        }
-        state.complete.extend(unheld);
-        Some(Self { state, details, retention })
-    }
-
-    /// Records this value.
-    pub fn store(self, jobs: &mut JobsRecord) {
-        let Self { mut state, mut details, mut retention } = self;
-        let mut holds = std::mem::take(&mut retention.holds);
-        let mut held = Vec::new();
-        for backup in std::mem::take(&mut state.complete) {
-            match holds.remove(&backup.name).filter(|hold| hold.applies() || hold.thinned) {
-                Some(hold) => {
-                    let warnings = details.warnings.remove(&backup.name).unwrap_or_default();
-                    held.push(HeldBackup { backup, warnings, hold });
-                }
-                None => state.complete.push(backup),
-            }
-        }
-        jobs.backups = Some(Box::new(state));
-        details.store(jobs);
-        jobs.set_entry(Stored::KEY, &Stored { held, retention });
-    }
-}
-
-/// A name such as `20300101-020000-42` has the number of a step, which orders the backups without a clock.
-fn is_earlier(one: &Summary, other: &Summary) -> bool {
-    let step = |backup: &Summary| backup.name.split('-').nth(2)?.parse::<u64>().ok();
-    match step(one).zip(step(other)) {
-        Some((one, other)) => one < other,
-        None => one.created < other.created,
-    }
-}
-
-/// The deletion of the log that only this held backup needs.
-pub fn thinning(backup: &str) -> Work {
-    Work { action: Action::Delete, backup: ONLY_LOG.to_owned(), from: None, only: vec![backup.to_owned()] }
-}
-
-/// The backup of a [`thinning`].
-pub fn thinned_by(work: &Work) -> Option<&str> {
-    let is_thinning = work.action == Action::Delete && work.backup == ONLY_LOG;
-    work.only.first().filter(|_| is_thinning).map(String::as_str)
-}
-
-/// A request to keep a backup, or to release it. The coordinator grants it at once, so it has an outcome but no task.
-pub fn keeping(backup: &str, keeps: bool) -> Work {
-    let verb = if keeps { KEEP } else { RELEASE };
-    Work { action: Action::Unknown, backup: backup.to_owned(), from: None, only: vec![verb.to_owned()] }
-}
-
-/// Whether a [`keeping`] keeps its backup. `None` for other work.
-pub fn keeps(work: &Work) -> Option<bool> {
-    match (work.action, work.only.as_slice()) {
-        (Action::Unknown, [verb]) if verb == KEEP => Some(true),
-        (Action::Unknown, [verb]) if verb == RELEASE => Some(false),
-        (_, _) => None,
     }
 }
 

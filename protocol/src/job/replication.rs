@@ -1,13 +1,10 @@
 //! A change of a declared replication factor, by one replica at a time.
 
-use crate::admin::AdminReport;
 use crate::job::JobsRecord;
 use crate::named_call::NamedCall;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
-
-pub(crate) const KEY: &str = "replicationChange";
 
 /// One replica more or less, on the way to a keyspace's declared factor.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -29,16 +26,6 @@ impl FactorStep {
         Self { unit: unit.to_owned(), from, to, counters: false }
     }
 
-    /// The steps that a member reports as due.
-    pub fn due(report: &AdminReport) -> &[Self] {
-        &report.factor_steps
-    }
-
-    /// The same, to change them.
-    pub fn due_mut(report: &mut AdminReport) -> &mut Vec<Self> {
-        &mut report.factor_steps
-    }
-
     /// Whether it adds a replica.
     pub fn raises(&self) -> bool {
         self.to > self.from
@@ -52,7 +39,7 @@ impl FactorStep {
 
     /// The call that takes it. A pilot compares this with its own due steps, and never parses it.
     pub fn call(&self) -> NamedCall {
-        // An older coordinator asks for no approval. It does not know this prefix, so its call has no effect.
+        // A coordinator of 0.4.0 asks for no approval. It does not know this prefix, so its call has no effect.
         let prefix = if self.counters { "approved-" } else { "" };
         NamedCall::Maintain(format!("{prefix}factor-{}-{}-{}", self.from, self.to, self.unit))
     }
@@ -95,18 +82,11 @@ impl ReplicationChange {
         Self { step, stage, repair_started: false }
     }
 
-    /// The recorded change.
-    pub fn of(jobs: &JobsRecord) -> Option<Self> {
-        jobs.entry(KEY)
-    }
-
-    /// Records a change, or that there is none.
-    pub fn store(change: Option<Self>, jobs: &mut JobsRecord) {
-        jobs.set_entry(KEY, &change);
-    }
-
     /// The recorded step, from when the factor may have changed until the repair has ended.
     pub fn unrepaired(jobs: &JobsRecord) -> Option<FactorStep> {
-        Self::of(jobs).filter(|change| change.stage != ChangeStage::RepairBefore).map(|change| change.step)
+        jobs.replication_change
+            .clone()
+            .filter(|change| change.stage != ChangeStage::RepairBefore)
+            .map(|change| change.step)
     }
 }

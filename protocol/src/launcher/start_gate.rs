@@ -3,7 +3,7 @@
 //! In a token ring, a replaced server takes its tokens back if it starts after its replacement. So where a spare may replace a
 //! member whose node is silent, that member's launcher must not act on its stored permission alone.
 //!
-//! The launcher's protocol is frozen. The request is a variable in the database's program, which older launchers ignore, and the
+//! The launcher's protocol is frozen. The request is a variable in the database's program, which a launcher without the gate ignores, and the
 //! answer is a higher protocol version in the status.
 
 use crate::launcher::{DatabaseProgram, LauncherStatus};

@@ -1,15 +1,13 @@
 //! What the cluster state keeps of the approval that made restored volumes a cluster of their own.
 
 use crate::id::{ClusterId, Uid};
-use crate::record::ClusterState;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-pub(super) const KEY: &str = "acceptedCopies";
 /// So many characters of a cluster ID are part of the name that the database has stored.
 const STEM_LENGTH: usize = 10;
 
-/// The field `acceptedCopies` of the cluster state, which older coordinators preserve.
+/// The field `acceptedCopies` of the cluster state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AcceptedCopies {
@@ -17,18 +15,6 @@ pub struct AcceptedCopies {
     pub earlier_ids: BTreeSet<ClusterId>,
     /// The PVCs of a bare majority. If a database keeps copies from voting, only these vote again.
     pub voting_claims: BTreeSet<Uid>,
-}
-
-impl AcceptedCopies {
-    /// The recorded field. It is empty if the cluster is no copy.
-    pub fn of(record: &ClusterState) -> Self {
-        record.later.get(KEY).and_then(|value| Self::deserialize(value).ok()).unwrap_or_default()
-    }
-
-    /// Records this value.
-    pub fn store(&self, record: &mut ClusterState) {
-        record.later.insert(KEY.to_owned(), serde_json::json!(self));
-    }
 }
 
 /// The start of a cluster ID. It is part of the database's own cluster name, so a copy keeps it.

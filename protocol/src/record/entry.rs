@@ -1,110 +1,48 @@
-//! The entries that the cluster state keeps as untyped JSON in its `later` maps, and whether this pilot can read them.
+//! The entries of the cluster state that are read one by one, and whether this pilot can read them.
 //!
-//! Their released accessors cannot fail, and return an empty value for an unreadable entry. So code that acts on a
-//! cluster state calls [`check`] first, or [`Entry::is_readable`] for each entry that it needs.
+//! The field of an unreadable entry has an empty or a cautious value. So code that acts on a cluster state calls [`check`]
+//! first, or [`Entry::is_readable`] for each entry that it needs.
 
-use crate::backup::defaults::BackupDefaults;
-use crate::backup::protection::Protection;
-use crate::backup::retention;
-use crate::coverage::{self, LeftOut};
-use crate::datacenter::{LOCK_KEY, LockRecord};
-use crate::factors::{self, RecordedFactors};
-use crate::handled::{self, Handled};
-use crate::id::DatabaseIdentity;
-use crate::job::replication::{self, ReplicationChange};
-use crate::rebuild::{REBUILD, RebuildRecord};
 use crate::record::ClusterState;
-use crate::record::copies::{self, AcceptedCopies};
-use crate::record::rack_restart::{self, RackRestart};
-use crate::record::spares::{self, GatedMembers, Spares};
-use crate::recovery::{self, Recovery};
-use crate::regroup::{self, RegroupRecord};
-use crate::removal::{self, Removal};
-use crate::restore::BackupDetails;
-use crate::stale;
-use crate::standby::Site;
-use crate::upgrade_pause::{self, UpgradePause};
-use serde::de::DeserializeOwned;
 use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-/// One entry that this release knows. Other keys are preserved, and never read.
-#[derive(Debug, Clone, Copy)]
-pub struct Entry {
-    place: Place,
-    key: &'static str,
-    parses: fn(&Value) -> bool,
+/// The stored entries that the fields beside this cannot reproduce. They are written back as they were read.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Preserved {
+    /// The entries that are unknown or unreadable, or that have unknown parts.
+    pub(crate) values: BTreeMap<String, Value>,
+    pub(crate) unreadable: Vec<Entry>,
 }
 
-#[derive(Debug, Clone, Copy)]
-enum Place {
-    Top,
-    Jobs,
-}
+/// An entry that this release knows, by its path in the ConfigMap.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Entry(pub(crate) &'static str);
 
 impl Entry {
     /// The members that have a spare.
-    pub const SPARES: Self = Self::new::<Spares>(Place::Top, spares::KEY);
+    pub const SPARES: Self = Self("spares");
     /// The generations of a replication group.
-    pub const REGROUP: Self = Self::new::<RegroupRecord>(Place::Top, regroup::KEY);
+    pub const REGROUP: Self = Self("regroup");
     /// The members that must copy all data again.
-    pub const STALE: Self = Self::new::<BTreeSet<DatabaseIdentity>>(Place::Top, stale::KEY);
+    pub const STALE: Self = Self("stale");
     /// The pause of an upgrade.
-    pub const UPGRADE_PAUSE: Self = Self::new::<UpgradePause>(Place::Top, upgrade_pause::KEY);
+    pub const UPGRADE_PAUSE: Self = Self("upgradePause");
     /// The running and the incomplete restores.
-    pub const BACKUP_DETAILS: Self = Self::new::<BackupDetails>(Place::Jobs, BackupDetails::KEY);
+    pub const BACKUP_DETAILS: Self = Self("jobs.backupDetails");
     /// The cluster's role as a site.
-    pub const SITE: Self = Self::new::<Site>(Place::Jobs, Site::KEY);
+    pub const SITE: Self = Self("jobs.site");
     /// The lock that datacenters share.
-    pub const TOPOLOGY_LOCK: Self = Self::new::<LockRecord>(Place::Jobs, LOCK_KEY);
-
-    const ALL: &[Self] = &[
-        Self::SPARES,
-        Self::REGROUP,
-        Self::STALE,
-        Self::UPGRADE_PAUSE,
-        Self::BACKUP_DETAILS,
-        Self::SITE,
-        Self::TOPOLOGY_LOCK,
-        Self::new::<GatedMembers>(Place::Top, spares::GATED_KEY),
-        Self::new::<AcceptedCopies>(Place::Top, copies::KEY),
-        Self::new::<RecordedFactors>(Place::Top, factors::KEY),
-        Self::new::<RackRestart>(Place::Top, rack_restart::KEY),
-        Self::new::<BackupDefaults>(Place::Jobs, BackupDefaults::KEY),
-        Self::new::<Protection>(Place::Jobs, Protection::KEY),
-        Self::new::<retention::Stored>(Place::Jobs, retention::Stored::KEY),
-        Self::new::<String>(Place::Jobs, Site::SETBACK),
-        Self::new::<BTreeMap<String, Handled>>(Place::Jobs, handled::KEY),
-        Self::new::<LeftOut>(Place::Jobs, coverage::KEY),
-        Self::new::<RebuildRecord>(Place::Jobs, REBUILD),
-        Self::new::<Recovery>(Place::Jobs, recovery::KEY),
-        Self::new::<ReplicationChange>(Place::Jobs, replication::KEY),
-        Self::new::<Removal>(Place::Jobs, removal::KEY),
-    ];
-
-    const fn new<T: DeserializeOwned>(place: Place, key: &'static str) -> Self {
-        Self { place, key, parses: |value| T::deserialize(value).is_ok() }
-    }
+    pub const TOPOLOGY_LOCK: Self = Self("jobs.topologyLock");
 
     /// Whether the entry is absent, or has a form that this pilot knows.
-    pub fn is_readable(self, record: &ClusterState) -> bool {
-        self.unreadable_value(record).is_none()
+    pub fn is_readable(self, state: &ClusterState) -> bool {
+        unreadable(state).all(|entry| *entry != self)
     }
+}
 
-    fn unreadable_value(self, record: &ClusterState) -> Option<&Value> {
-        let entries = match self.place {
-            Place::Top => &record.later,
-            Place::Jobs => &record.jobs.later,
-        };
-        entries.get(self.key).filter(|value| !(self.parses)(value))
-    }
-
-    fn path(self) -> String {
-        match self.place {
-            Place::Top => format!("`{}`", self.key),
-            Place::Jobs => format!("`jobs.{}`", self.key),
-        }
-    }
+fn unreadable(state: &ClusterState) -> impl Iterator<Item = &Entry> {
+    state.preserved.unreadable.iter().chain(&state.jobs.preserved.unreadable)
 }
 
 /// The entries that a newer pilot or a manual edit has left in an unknown form.
@@ -114,24 +52,11 @@ pub struct Unreadable {
     paths: Vec<String>,
 }
 
-/// Checks that every accessor returns what this cluster state holds.
+/// Checks that every field has what the ConfigMap holds.
 ///
 /// # Errors
 /// If any entry is unreadable.
-pub fn check(record: &ClusterState) -> Result<(), Unreadable> {
-    let unreadable = Entry::ALL.iter().filter(|entry| !entry.is_readable(record));
-    let paths: Vec<String> = unreadable.map(|entry| entry.path()).collect();
+pub fn check(state: &ClusterState) -> Result<(), Unreadable> {
+    let paths: Vec<String> = unreadable(state).map(|entry| format!("`{}`", entry.0)).collect();
     if paths.is_empty() { Ok(()) } else { Err(Unreadable { paths }) }
-}
-
-/// Carries the unreadable entries of a cluster state over to the one that replaces it.
-pub fn keep_unreadable(read: &ClusterState, next: &mut ClusterState) {
-    for entry in Entry::ALL {
-        let Some(value) = entry.unreadable_value(read) else { continue };
-        let entries = match entry.place {
-            Place::Top => &mut next.later,
-            Place::Jobs => &mut next.jobs.later,
-        };
-        entries.insert(entry.key.to_owned(), value.clone());
-    }
 }

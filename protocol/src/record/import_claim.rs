@@ -7,8 +7,6 @@ use crate::record::ClusterState;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-const KEY: &str = "importClaim";
-
 /// What an import needs of its cluster. A later stage includes the earlier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -31,7 +29,7 @@ pub struct ImportReport {
     pub begun: bool,
 }
 
-/// The field `importClaim` of the cluster state, which older coordinators preserve.
+/// The field `importClaim` of the cluster state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ImportClaim {
@@ -62,7 +60,7 @@ pub enum Obstacle {
 pub enum Answer {
     /// It may.
     Granted,
-    /// The coordinator has not answered. An older one never does.
+    /// The coordinator has not answered.
     Pending,
     /// See [`Obstacle::Waits`].
     Waits(String),
@@ -71,23 +69,9 @@ pub enum Answer {
 }
 
 impl ImportClaim {
-    /// The recorded claim. One that cannot be read holds everything and answers no report, until it lapses.
-    pub fn of(record: &ClusterState) -> Option<Self> {
-        let stored = record.later.get(KEY)?;
-        Some(Self::deserialize(stored).unwrap_or(Self::holding(u64::MAX, Some(ImportStage::CutOver))))
-    }
-
     /// A claim without an obstacle.
     pub fn holding(sequence: u64, held: Option<ImportStage>) -> Self {
         Self { sequence, held, obstacle: None, unreported_since: None }
-    }
-
-    /// Records a claim, or that there is none.
-    pub fn store(claim: Option<&Self>, record: &mut ClusterState) {
-        match claim {
-            Some(claim) => record.later.insert(KEY.to_owned(), serde_json::json!(claim)),
-            None => record.later.remove(KEY),
-        };
     }
 }
 
@@ -98,9 +82,9 @@ impl ImportReport {
             return Answer::Granted;
         }
         // The claim of an earlier step, or one that is lapsing, may be released at any moment.
-        let is_current = |claim: &ImportClaim| claim.sequence == self.sequence && claim.unreported_since.is_none();
-        let Some(claim) = ImportClaim::of(record).filter(is_current) else { return Answer::Pending };
-        match claim.obstacle {
+        let is_current = |claim: &&ImportClaim| claim.sequence == self.sequence && claim.unreported_since.is_none();
+        let Some(claim) = record.import_claim.as_ref().filter(is_current) else { return Answer::Pending };
+        match claim.obstacle.clone() {
             Some(Obstacle::Waits(why)) => Answer::Waits(why),
             Some(Obstacle::Refused(why)) => Answer::Refused(why),
             None if claim.held >= self.stage => Answer::Granted,

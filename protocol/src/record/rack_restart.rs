@@ -1,12 +1,11 @@
 //! The members that a rollout restarts together, and what their database says about that.
 
 use crate::id::{OperationId, PilotName, Uid};
-use crate::record::{ClusterState, IntentKind};
+use crate::record::{ClusterState, OperationKind};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-pub(crate) const KEY: &str = "rackRestart";
 /// A step names at most this many members of its rack.
 const MOST_NAMES: usize = 4;
 
@@ -22,8 +21,6 @@ pub struct Placement {
 }
 
 /// The field `rackRestart` of the cluster state. It extends the restart that is open under the same name, and means nothing afterwards.
-///
-/// An older coordinator sees only that restart, and counts the other members as unavailable.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RackRestart {
     /// The restart.
@@ -36,20 +33,9 @@ pub struct RackRestart {
 
 impl RackRestart {
     /// The field, if its restart is open.
-    pub fn open_in(record: &ClusterState) -> Option<Self> {
-        let intent = record.intent.as_ref().filter(|intent| matches!(intent.kind, IntentKind::Restart { .. }))?;
-        let stored = record.later.get(KEY).filter(|stored| stored["operation"] == intent.operation.as_str())?;
-        Self::deserialize(stored).ok()
-    }
-
-    /// Whether the cluster has ever restarted a rack at once.
-    pub fn has_run_in(record: &ClusterState) -> bool {
-        record.later.contains_key(KEY)
-    }
-
-    /// Writes the field.
-    pub fn store(&self, record: &mut ClusterState) {
-        record.later.insert(KEY.to_owned(), serde_json::json!(self));
+    pub fn open_in(record: &ClusterState) -> Option<&Self> {
+        let intent = record.intent.as_ref().filter(|intent| matches!(intent.kind, OperationKind::Restart { .. }))?;
+        record.rack_restart.as_ref().filter(|restart| restart.operation == intent.operation)
     }
 
     /// Whether this member is one of those that restart.

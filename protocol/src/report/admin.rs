@@ -9,19 +9,13 @@ use crate::standby::StandbyReport;
 use std::collections::BTreeMap;
 
 impl Report {
-    /// As [`Self::to_values_among`], with an admin report. That gets its room before the ring does.
+    /// As [`Self::to_values`], with the admin and health reports, which get their room before the ring does.
+    ///
+    /// A ring whose lines do not fit is sent as a set of the `known` identities, if that fits.
     ///
     /// # Errors
     /// As [`Self::to_values`].
-    pub fn to_values_with_admin(
-        &self,
-        known: &Identities,
-        admin: Option<&AdminReport>,
-    ) -> Result<BTreeMap<String, String>, ReportError> {
-        self.to_values_with_health(known, admin, None)
-    }
-
-    pub(crate) fn to_values_with_health(
+    pub fn to_values_among(
         &self,
         known: &Identities,
         admin: Option<&AdminReport>,
@@ -141,10 +135,10 @@ mod tests {
     fn admin_report_reads_back_and_leaves_the_rest_alone() {
         let report = sample(3);
         let known = Identities::default();
-        let mut values = report.to_values_with_admin(&known, Some(&primary())).expect("fits");
+        let mut values = report.to_values_among(&known, Some(&primary()), None).expect("fits");
         assert_eq!(AdminReport::from_values(&values), Ok(Some(primary())));
         values.remove(keys::ADMIN);
-        assert_eq!(Ok(values), report.to_values_among(&known));
+        assert_eq!(Ok(values), report.to_values_among(&known, None, None));
     }
 
     #[test]
@@ -154,7 +148,7 @@ mod tests {
         admin.columns = vec![Column::new("NAME", "x".repeat(300)); 10];
         admin.notes = vec!["y".repeat(300); 10];
         for members in (100..220).step_by(7) {
-            let values = sample(members).to_values_with_admin(&Identities::default(), Some(&admin)).expect("fits");
+            let values = sample(members).to_values_among(&Identities::default(), Some(&admin), None).expect("fits");
             assert!(super::super::budget::bytes(&values) <= keys::MOST_BYTES, "{members} members");
             let read = AdminReport::from_values(&values).expect("valid").expect("present");
             assert_eq!(read.role, Some(MemberRole::Primary));
@@ -170,7 +164,7 @@ mod tests {
             commit_error: Some("\u{1}".repeat(5_000)),
             ..MemberHealth::default()
         };
-        let values = sample(3).to_values_with_health(&Identities::default(), None, Some(&health.for_gossip()));
+        let values = sample(3).to_values_among(&Identities::default(), None, Some(&health.for_gossip()));
         let read = MemberHealth::from_values(&values.expect("fits")).expect("present");
         assert_eq!(read.volume, health::VolumeCondition::Hung);
         assert_eq!(read.flush_millis, Some(10_240));

@@ -121,15 +121,6 @@ fn hash(ring: &[RingMember]) -> String {
 }
 
 impl Report {
-    /// As [`Report::to_values`]; a ring whose lines do not fit is told as a set of these identities, if that fits. An older
-    /// pilot reads such a ring as one that cannot be asked.
-    ///
-    /// # Errors
-    /// As [`Report::to_values`].
-    pub fn to_values_among(&self, known: &Identities) -> Result<BTreeMap<String, String>, ReportError> {
-        self.add_ring_set(self.to_values()?, known)
-    }
-
     /// Adds the ring as a set, if its lines did not fit into `values`.
     pub(super) fn add_ring_set(
         &self,
@@ -166,7 +157,7 @@ mod tests {
     }
 
     fn told(report: &Report, known: &Identities) -> BTreeMap<String, String> {
-        let values = report.to_values_among(known).expect("fits");
+        let values = report.to_values_among(known, None, None).expect("fits");
         assert!(values.iter().all(|(key, value)| key.len() + value.len() <= keys::LONGEST_VALUE));
         values
     }
@@ -183,7 +174,7 @@ mod tests {
         let values = told(&report, &known);
         let read = RingSet::read(&values).expect("told").resolve(&known);
         assert_eq!(read.as_deref(), report.ring.as_deref());
-        assert_eq!(Report::from_values(&values).expect("reads"), Report { ring: None, ..report }, "to an older pilot");
+        assert_eq!(Report::from_values(&values).expect("reads"), Report { ring: None, ..report }, "without the set");
     }
 
     #[test]

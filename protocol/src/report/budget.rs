@@ -73,7 +73,7 @@ pub(super) fn shorten_backup(backup: &mut BackupReport) -> bool {
         return true;
     }
     let Some(result) = &mut own.done else { return false };
-    result.name.rfind('\n').map(|end| result.name.truncate(end)).is_some()
+    result.notes.pop().is_some()
 }
 
 /// Halves the longest of the explanations and index names.

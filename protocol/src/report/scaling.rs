@@ -75,7 +75,7 @@ mod tests {
     }
 
     fn gossip(health: &MemberHealth) -> Values {
-        sample(3).to_values_with_health(&Identities::default(), None, Some(health)).expect("fits")
+        sample(3).to_values_among(&Identities::default(), None, Some(health)).expect("fits")
     }
 
     #[test]

@@ -1,18 +1,18 @@
 //! What a coordinator asks of one pilot, or allows it.
 
-pub mod command;
-pub mod hand_over;
-
+use crate::cause::Refusal;
 use crate::epoch::Epoch;
 use crate::id::{ClusterId, DatabaseIdentity, OperationId, Uid};
+use crate::named_call::NamedCall;
+use crate::primary::Switchover;
 use crate::search::Goal;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// One order to one pod. Repeating it is harmless: it is known by its operation and kind.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Order {
+/// One command to one pod. Repeating it is harmless: it is known by its operation and kind.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Command {
     /// Whose time it belongs to.
     pub epoch: Epoch,
     /// Its number within the epoch.
@@ -22,15 +22,14 @@ pub struct Order {
     /// The only pod that may obey it.
     pub pod: Uid,
     /// What to do.
-    pub kind: OrderKind,
+    pub kind: CommandKind,
 }
 
 /// What a pilot may be told.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum OrderKind {
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum CommandKind {
     /// Start as the first member of a new cluster: its volume must be empty, or hold what an earlier try left.
-    Found {
+    Initialize {
         /// The new cluster.
         cluster: ClusterId,
     },
@@ -38,32 +37,38 @@ pub enum OrderKind {
     Join {
         /// The cluster.
         cluster: ClusterId,
-        /// This data is moved aside first. Any other data on the volume refuses the order.
+        /// This data is moved aside first. Any other data on the volume refuses the command.
         move_aside: Option<OldData>,
     },
     /// Hand the data over and leave for good. Irreversible once it streams.
-    Leave {
+    Decommission {
         /// Only if it still is this member.
         identity: DatabaseIdentity,
     },
     /// Peers have confirmed the leave: stop for good.
     EndAfterLeave,
     /// Drain and end; this member is expected back on its claim.
-    EndAndReturn,
+    DrainForRestart,
     /// Start as a new member that takes over the part of one whose data is lost.
     Replace {
         /// The cluster.
         cluster: ClusterId,
         /// Whose part: it is retired, and its process can never run again.
         identity: DatabaseIdentity,
-        /// As for [`OrderKind::Join`].
+        /// As for [`CommandKind::Join`].
         move_aside: Option<OldData>,
     },
     /// Make one admin call towards a goal. Only pilots that report such a call as due receive this.
     Administer {
-        /// The goal.
+        /// The goal, which is never [`Goal::Unknown`].
         goal: Goal,
     },
+    /// Make another member the primary. The command's operation must be [`Switchover::operation`].
+    Switchover(Switchover),
+    /// Make this call. The command's operation must be [`NamedCall::operation`].
+    Call(NamedCall),
+    /// An admin command of a newer pilot. It is accepted, and nothing is done.
+    Unknown,
 }
 
 /// Data on a new member's volume that nobody needs any more. It is moved aside, never deleted.
@@ -88,54 +93,58 @@ impl std::fmt::Display for OldData {
 /// The kind of a coordinator's command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub enum OrderName {
+#[schemars(rename = "OrderName")]
+pub enum CommandName {
     /// Start as the first member of a new cluster.
-    Found,
+    #[serde(rename = "found")]
+    Initialize,
     /// Bootstrap as a new member, or as the replacement of a lost one.
     Join,
     /// Decommission.
-    Leave,
+    #[serde(rename = "leave")]
+    Decommission,
     /// Stop the database after its decommission.
     EndAfterLeave,
     /// Drain and stop the database for a restart.
-    EndAndReturn,
+    #[serde(rename = "end-and-return")]
+    DrainForRestart,
     /// Make one admin call. This is never persisted or reported as the last accepted command.
     Administer,
 }
 
-impl OrderKind {
+impl CommandKind {
     /// Its kind alone.
-    pub fn name(&self) -> OrderName {
+    pub fn name(&self) -> CommandName {
         match self {
-            Self::Found { .. } => OrderName::Found,
-            Self::Join { .. } | Self::Replace { .. } => OrderName::Join,
-            Self::Leave { .. } => OrderName::Leave,
-            Self::EndAfterLeave => OrderName::EndAfterLeave,
-            Self::EndAndReturn => OrderName::EndAndReturn,
-            Self::Administer { .. } => OrderName::Administer,
+            Self::Initialize { .. } => CommandName::Initialize,
+            Self::Join { .. } | Self::Replace { .. } => CommandName::Join,
+            Self::Decommission { .. } => CommandName::Decommission,
+            Self::EndAfterLeave => CommandName::EndAfterLeave,
+            Self::DrainForRestart => CommandName::DrainForRestart,
+            Self::Administer { .. } | Self::Switchover(_) | Self::Call(_) | Self::Unknown => CommandName::Administer,
         }
     }
 }
 
-impl fmt::Display for OrderName {
+impl fmt::Display for CommandName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Found => "found",
+            Self::Initialize => "found",
             Self::Join => "join",
-            Self::Leave => "leave",
+            Self::Decommission => "leave",
             Self::EndAfterLeave => "end-after-leave",
-            Self::EndAndReturn => "end-and-return",
+            Self::DrainForRestart => "end-and-return",
             Self::Administer => "administer",
         })
     }
 }
 
-/// What became of an order; durable at the pilot that obeyed it.
+/// What became of a command; durable at the pilot that obeyed it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
     /// It is being carried out; the reports show how far it is.
     Obeyed,
     /// It was refused, and nothing was changed.
-    Refused(String),
+    Refused(Refusal),
 }
