@@ -73,7 +73,7 @@ class SqlSession(Session):
         pipe = subprocess.PIPE
         self.process = subprocess.Popen(command, env=environment, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT)
 
-    def sql(self, text: str) -> list[bytes]:
+    def sql(self, text: str, within: float = 60) -> list[bytes]:
         assert self.process.stdin and self.process.stdout
         try:
             os.write(self.process.stdin.fileno(), f"{text};\nSELECT 'acknowledged';\n".encode())
@@ -81,7 +81,7 @@ class SqlSession(Session):
             raise Failed(self.process.stdout.read().decode()) from error
         output = b""
         while not output.endswith(b"acknowledged\n"):
-            readable, _, _ = select.select([self.process.stdout], [], [], 60)
+            readable, _, _ = select.select([self.process.stdout], [], [], within)
             more = os.read(self.process.stdout.fileno(), 1 << 16) if readable else b""
             if not more:
                 raise Failed(output.decode() or "no answer")

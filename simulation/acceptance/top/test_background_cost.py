@@ -67,7 +67,8 @@ def test_benchmark_of_background_readings(cluster: Cluster, stack: ExitStack, py
     stop_autovacuum(cluster, stack)
     session = connect(cluster, stack, cluster.login("postgres"))
     session.sql("CREATE DATABASE crowded")
-    stack.callback(session.sql, "\\c shop\nDROP DATABASE crowded WITH (FORCE)")
+    # Deleting 90,000 files takes minutes on a slow disk.
+    stack.callback(session.sql, "\\c shop\nDROP DATABASE crowded WITH (FORCE)", within=600)
     session.sql("\\c crowded\nSELECT 1")
     fill(session)
     postmaster = postmaster_of(session)
