@@ -143,7 +143,7 @@ pub fn rfc3339(unix: u64) -> String {
 }
 
 /// Parses what [`rfc3339`] writes.
-pub(crate) fn parse_rfc3339(text: &str) -> Option<u64> {
+pub fn parse_rfc3339(text: &str) -> Option<u64> {
     u64::try_from(text.parse::<Timestamp>().ok()?.as_second()).ok()
 }
 
