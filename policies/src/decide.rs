@@ -3,9 +3,6 @@
 //! Nothing is remembered outside the cluster state, so a new coordinator continues where the last one stopped. The lists in
 //! this file are the order of priority.
 
-pub use crate::plan::record::{JOIN_FAILING, SIZE_REFUSED};
-pub use crate::policy::{Limits, Roll};
-
 use crate::assess::racks;
 use crate::assess::removal::is_finished;
 use crate::operation::join::{self, Joining, failures};
@@ -16,16 +13,17 @@ use crate::operation::{
 };
 use crate::plan::condition::{PAUSED, STATE_UNREADABLE};
 use crate::plan::{Action, Decision, Plan, Rule};
+use crate::policy::Limits;
 use crate::reconcile::{
     absence, conditions, datacenters, deployment, diverged, document, drift, expansion, group_size, marks, members,
     memory, pilots, pods, replicas, resize, routing, rows_at_risk, sets, sidecar, stale, stop, storage_mode,
     stuck_scale_out, upgrade_pause, versions, volumes,
 };
-use crate::world::{Context, DatabaseFacts, Observed, ObservedState, Outranked, RecordFacts};
-use crate::{automation, database, job};
+use crate::world::{Context, ObservedState, Outranked, RecordFacts};
+use crate::{automation, job};
 use protocol::record::entry::{Entry, Unreadable};
 use protocol::record::rack_restart::label_step;
-use protocol::record::{Intent, IntentKind, entry};
+use protocol::record::{Operation, OperationKind, entry};
 use protocol::report::OperationReport;
 use protocol::request;
 
@@ -179,20 +177,12 @@ const OPERATIONS: &[fn(&Context<'_>, Plan) -> Decision] = &[
     restart::begin,
 ];
 
-/// Decides the next step of a cluster that has a cluster state. The `bootstrap` crate decides its initialization.
+/// Decides the next step of a cluster that has a cluster state. [`formation`](crate::formation) decides its initialization.
 ///
 /// # Errors
 /// If an object carries a higher epoch: this pilot is no longer the coordinator.
-pub fn decide(limits: Limits, world: &ObservedState, facts: &RecordFacts) -> Decision {
-    decide_with(world, &database::implied_by(world), limits, facts)
-}
-
-/// [`decide`] for any family of databases.
-///
-/// # Errors
-/// As [`decide`].
-pub fn decide_with(world: &ObservedState, database: &DatabaseFacts, limits: Limits, facts: &RecordFacts) -> Decision {
-    let world = &Observed::new(world, database);
+pub fn decide(world: &ObservedState, limits: Limits, facts: &RecordFacts) -> Decision {
+    debug_assert!(world.derived_admin == world.derived_reports(), "call `derive_admin_reports` first");
     let cx = &Context::new(limits, world, facts);
     if world.is_stopped() {
         return stop::stop(world);
@@ -240,15 +230,6 @@ pub fn decide_with(world: &ObservedState, database: &DatabaseFacts, limits: Limi
 /// # Errors
 /// As [`decide`].
 pub fn without_majority(world: &ObservedState) -> Decision {
-    without_majority_with(world, &database::implied_by(world))
-}
-
-/// [`without_majority`] for any family of databases.
-///
-/// # Errors
-/// As [`decide`].
-pub fn without_majority_with(world: &ObservedState, database: &DatabaseFacts) -> Decision {
-    let world = &Observed::new(world, database);
     if world.is_stopped() {
         return stop::stop(world);
     }
@@ -348,7 +329,7 @@ fn report_pause(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked
     cx.update_condition(plan, PAUSED, message, None)
 }
 
-fn describe(cx: &Context<'_>, intent: &Intent, step: &str) -> OperationReport {
+fn describe(cx: &Context<'_>, intent: &Operation, step: &str) -> OperationReport {
     OperationReport {
         operation: intent.operation.clone(),
         kind: intent.kind.word().to_owned(),
@@ -374,24 +355,24 @@ fn begin_operation(cx: &Context<'_>, mut plan: Plan) -> Decision {
     Ok(plan)
 }
 
-fn advance_operation(cx: &Context<'_>, mut plan: Plan, intent: &Intent) -> Decision {
+fn advance_operation(cx: &Context<'_>, mut plan: Plan, intent: &Operation) -> Decision {
     let operation = &intent.operation;
     plan.operation = Some(describe(cx, intent, ""));
     if let Some(plan) = run(cx, &mut plan, DURING_OPERATION)? {
         return Ok(plan);
     }
     let mut plan = match &intent.kind {
-        IntentKind::Form { founder } => form::advance(cx, plan, intent, founder),
-        IntentKind::Join { joiner, move_aside } => {
+        OperationKind::Initialize { founder, .. } => form::advance(cx, plan, intent, founder),
+        OperationKind::Join { joiner, move_aside } => {
             join::advance(cx, plan, Joining { operation, joiner, move_aside: move_aside.as_ref(), replaces: None })
         }
-        IntentKind::Replace { joiner, identity } => {
+        OperationKind::Replace { joiner, identity } => {
             join::advance(cx, plan, Joining { operation, joiner, move_aside: None, replaces: Some(identity) })
         }
-        IntentKind::Leave { leaver, identity, granted } => {
+        OperationKind::Decommission { leaver, identity, granted } => {
             leave::advance(cx, plan, Leaving { intent, leaver, identity, granted: *granted })
         }
-        IntentKind::Restart { member, pod } => restart::advance(cx, plan, &member.name, pod),
+        OperationKind::Restart { member, pod } => restart::advance(cx, plan, &member.name, pod),
     }?;
     if let (Some(operation), Some(reason)) = (&mut plan.operation, plan.reasons.last()) {
         let step: String = reason.fact.chars().take(200).collect();
@@ -401,7 +382,7 @@ fn advance_operation(cx: &Context<'_>, mut plan: Plan, intent: &Intent) -> Decis
 }
 
 /// If the plan has no action: counts downtime, corrects drift, or updates the status of the cluster or of a pilot.
-fn housekeeping(mut plan: Plan, world: &Observed<'_>) -> Decision {
+fn housekeeping(mut plan: Plan, world: &ObservedState) -> Decision {
     if plan.act.is_some() {
         return Ok(plan);
     }
@@ -445,7 +426,7 @@ fn wait_for_missing_stateful_set(cx: &Context<'_>, plan: &Plan) -> Option<Plan> 
     let name = racks::without_set(cx.world, cx.record)?;
     let why = format!(
         "the StatefulSet of its {} is missing or the pilots may not read it: all operations wait",
-        cx.world.traits().terms.pool
+        cx.world.traits.terms.pool
     );
     Some(plan.clone().wait(name, Rule::UnknownHolds, why))
 }

@@ -20,11 +20,12 @@ pub struct SilentAgents {
 
 impl SilentAgents {
     /// Takes in one look at the cluster, and marks each pilot that stays silent as not running. It can then get another image.
-    pub fn follow(&mut self, now: Timestamp, world: &mut ObservedState, is_ready: fn(&PodFacts) -> bool) {
+    pub fn follow(&mut self, now: Timestamp, world: &mut ObservedState) {
         if now.since(std::mem::replace(&mut self.last_look, now)) > DOWN_AFTER {
             self.since.clear();
         }
-        let silent = world.pods.iter().filter(|(name, pod)| is_ready(pod) && world.live_report(name).is_none());
+        let silent =
+            world.pods.iter().filter(|(name, pod)| pod.ready == Some(true) && world.live_report(name).is_none());
         let uids = silent.map(|(_, pod)| &pod.object.uid);
         self.since = uids.map(|uid| (uid.clone(), self.since.get(uid).copied().unwrap_or(now))).collect();
         for pod in world.pods.values_mut() {

@@ -3,8 +3,8 @@
 use super::{cleanup, fence, loss, regroup, spares, survivors, voters};
 use crate::assess::loss::{Lost, all_lost, names};
 use crate::assess::only_copies::OnlyCopies;
+use crate::world::ObservedState;
 use crate::world::traits::Replacement;
-use crate::world::{DatabaseFacts, Observed, ObservedState};
 use protocol::id::{OperationId, PilotName, Voter};
 use protocol::record::ClusterState;
 use std::collections::BTreeSet;
@@ -55,7 +55,7 @@ pub fn isolation_warning(why: &str) -> String {
 
 /// The word that these may be given up: a person's for just them; or, of one alone that can only have run on a node that is out of
 /// service, that of whoever marked it so and deleted the claim. Of several there may be data that only they had: then it is asked for.
-pub(crate) fn approval(world: &Observed<'_>, record: &ClusterState, lost: &[Lost<'_>]) -> Option<OperationId> {
+pub(crate) fn approval(world: &ObservedState, record: &ClusterState, lost: &[Lost<'_>]) -> Option<OperationId> {
     let (first, repairing) = (lost.first()?, repairing_operation(record, lost));
     let is_for_these = |word: OperationId| word == operation(record, lost) || word == repairing;
     let given = first.claim.approved.as_ref().filter(|word| is_for_these(without_isolation(word)));
@@ -68,9 +68,9 @@ pub(crate) fn approval(world: &Observed<'_>, record: &ClusterState, lost: &[Lost
 /// Whether these members are replaced without approval, because the others have all data.
 ///
 /// An old process that still runs somewhere does no harm: once its replacement is admitted, it is given no data. A mesh that
-/// has lost its majority needs the approval all the same, see [`electorate_with`].
-pub(crate) fn is_not_needed(world: &Observed<'_>, record: &ClusterState, lost: &[Lost<'_>]) -> bool {
-    world.traits().replacement == Replacement::RemoveThenAdd
+/// has lost its majority needs the approval all the same, see [`electorate`].
+pub(crate) fn is_not_needed(world: &ObservedState, record: &ClusterState, lost: &[Lost<'_>]) -> bool {
+    world.traits.replacement == Replacement::RemoveThenAdd
         && world.available() == Some(true)
         && !voters::majority_is_lost(world, lost)
         && loss::can_decide(record, lost)
@@ -84,7 +84,7 @@ pub(crate) fn is_fenced(world: &ObservedState, record: &ClusterState, lost: &Los
     fence::is_fenced(world, record, &lost.member.claim)
 }
 
-pub(crate) fn is_approved(world: &Observed<'_>, record: &ClusterState, lost: &[Lost<'_>]) -> bool {
+pub(crate) fn is_approved(world: &ObservedState, record: &ClusterState, lost: &[Lost<'_>]) -> bool {
     approval(world, record, lost).is_some()
 }
 
@@ -100,7 +100,7 @@ pub(crate) enum Repairs {
 }
 
 pub(crate) fn repairs(world: &ObservedState, lost: &[Lost<'_>]) -> Repairs {
-    if world.capabilities.rebalances_itself {
+    if world.traits.rebalances_itself {
         Repairs::NotNeeded
     } else if lost.len() > MOST_LOST {
         Repairs::ByPerson
@@ -110,7 +110,7 @@ pub(crate) fn repairs(world: &ObservedState, lost: &[Lost<'_>]) -> Repairs {
 }
 
 /// Whether the approval leaves cleanup and repair to the pilots.
-pub(crate) fn pilots_prepare(world: &Observed<'_>, record: &ClusterState, lost: &[Lost<'_>]) -> bool {
+pub(crate) fn pilots_prepare(world: &ObservedState, record: &ClusterState, lost: &[Lost<'_>]) -> bool {
     let is_approved =
         approval(world, record, lost).is_some_and(|word| without_isolation(&word) == repairing_operation(record, lost));
     let is_for_spare =
@@ -119,14 +119,14 @@ pub(crate) fn pilots_prepare(world: &Observed<'_>, record: &ClusterState, lost: 
 }
 
 /// Why the approved replacement waits for cleanup, if it does.
-pub(crate) fn cleanup_first(world: &Observed<'_>, record: &ClusterState, lost: &[Lost<'_>]) -> Option<String> {
+pub(crate) fn cleanup_first(world: &ObservedState, record: &ClusterState, lost: &[Lost<'_>]) -> Option<String> {
     let names = pilots_prepare(world, record, lost).then(|| lost.iter().map(|lost| lost.name).collect())?;
     cleanup::blocks_replacement(world, record, &names)
 }
 
 /// The lost members whose approved replacement waits for cleanup.
 pub(crate) fn waiting_for_cleanup<'a>(
-    world: &'a Observed<'_>,
+    world: &'a ObservedState,
     record: &'a ClusterState,
 ) -> Option<BTreeSet<&'a PilotName>> {
     let lost = perhaps_approved(world, record)?;
@@ -134,7 +134,7 @@ pub(crate) fn waiting_for_cleanup<'a>(
 }
 
 /// The lost members, unless no replacement can have been approved. That is the usual case, and quicker to find out.
-pub(crate) fn perhaps_approved<'a>(world: &'a Observed<'_>, record: &'a ClusterState) -> Option<Vec<Lost<'a>>> {
+pub(crate) fn perhaps_approved<'a>(world: &'a ObservedState, record: &'a ClusterState) -> Option<Vec<Lost<'a>>> {
     if let Some(dead) = spares::awaits_takeover(world, record) {
         return Some(vec![dead]);
     }
@@ -144,11 +144,11 @@ pub(crate) fn perhaps_approved<'a>(world: &'a Observed<'_>, record: &'a ClusterS
 
 /// Whether these members may be declared lost together. A database that rebalances itself may have no quorum to admit
 /// their replacements, and a member that still has its data may hold the last replica.
-pub(crate) fn may_be_given_up(world: &Observed<'_>, lost: &[Lost<'_>]) -> bool {
-    if world.traits().replacement == Replacement::RemoveThenAdd {
+pub(crate) fn may_be_given_up(world: &ObservedState, lost: &[Lost<'_>]) -> bool {
+    if world.traits.replacement == Replacement::RemoveThenAdd {
         return world.available().is_some() && !voters::majority_is_lost(world, lost);
     }
-    lost.len() < 2 || !(world.capabilities.rebalances_itself || lost.iter().any(|lost| lost.outlived.is_some()))
+    lost.len() < 2 || !(world.traits.rebalances_itself || lost.iter().any(|lost| lost.outlived.is_some()))
 }
 
 /// The annotation of a claim by which a person approves an operation that is about it. Its value is the operation's name, which
@@ -160,8 +160,7 @@ pub const APPROVE: &str = "pilotmesh.io/approve";
 ///
 /// Whoever coordinated before cannot act beside them: it would need promises of those that are gone. (The person's word is what
 /// `docs/concepts/coordination.md` builds on here, as a replacement does.)
-pub fn electorate_with(world: &ObservedState, database: &DatabaseFacts, record: &ClusterState) -> Vec<Voter> {
-    let world = &Observed::new(world, database);
+pub fn electorate(world: &ObservedState, record: &ClusterState) -> Vec<Voter> {
     let lost: Vec<Lost<'_>> = loss::all_lost(world, record).collect();
     if loss::can_decide(record, &lost)
         || loss::left_to_decide(record, &lost).next().is_none()

@@ -1,10 +1,10 @@
 //! Whether the clients of a member that is being scaled in have finished.
 
 use super::primary;
-use crate::world::{Context, DatabaseFacts, ObservedState};
+use crate::world::{Context, ObservedState};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,23 +19,23 @@ const LIMIT_IF_TERMINATING: Duration = Duration::from_secs(20);
 pub struct OutOfService(BTreeMap<PilotName, Timestamp>);
 
 impl OutOfService {
-    /// Takes in one reconcile pass, and adds the durations to its facts, which must have the labels already.
-    pub fn follow(&mut self, now: Timestamp, world: &ObservedState, database: &mut DatabaseFacts) {
+    /// Takes in one reconcile pass, and adds the durations to its state.
+    pub fn follow(&mut self, now: Timestamp, world: &mut ObservedState) {
         let before = std::mem::take(&mut self.0);
         let leaver = world.record.as_ref().and_then(|facts| leaver(&facts.record));
         for (name, pod) in &world.pods {
-            let has_lost_label = leaver == Some(name) && !database.labels.contains_key(name);
+            let has_lost_label = leaver == Some(name) && pod.role.is_none();
             if pod.terminating || has_lost_label {
                 self.0.insert(name.clone(), before.get(name).copied().unwrap_or(now));
             }
         }
-        database.out_of_service_for = self.0.iter().map(|(name, since)| (name.clone(), now.since(*since))).collect();
+        world.out_of_service_for = self.0.iter().map(|(name, since)| (name.clone(), now.since(*since))).collect();
     }
 }
 
 /// The member whose decommission is open.
 fn leaver(record: &ClusterState) -> Option<&PilotName> {
-    let intent = record.intent.as_ref().filter(|intent| matches!(intent.kind, IntentKind::Leave { .. }))?;
+    let intent = record.intent.as_ref().filter(|intent| matches!(intent.kind, OperationKind::Decommission { .. }))?;
     Some(&intent.kind.subject().name)
 }
 
@@ -43,9 +43,9 @@ fn leaver(record: &ClusterState) -> Option<&PilotName> {
 ///
 /// A pod that cannot be taken out of the Services keeps getting clients, so nothing would be gained by waiting.
 pub(crate) fn wait_reason(cx: &Context<'_>, name: &PilotName) -> Option<String> {
-    let elapsed = *cx.world.database.out_of_service_for.get(name)?;
+    let elapsed = *cx.world.out_of_service_for.get(name)?;
     let health = cx.world.health(name).filter(|health| health.counts_transactions)?;
-    let timeout = cx.world.policy.scaling.drain_timeout.0;
+    let timeout = cx.world.policy.scale.drain_timeout;
     let limit = if primary::is_terminating(cx, name) { timeout.min(LIMIT_IF_TERMINATING) } else { timeout };
     if elapsed >= limit || cx.world.live_report(name)?.database.phase != DatabasePhase::Serving {
         return None;

@@ -8,17 +8,14 @@ use crate::world::rules::CopyRule;
 use crate::world::traits::DatabaseTraits;
 use protocol::backup::BackupsRecord;
 use protocol::backup::protection::{BackupCause, DueBackup, Protection};
-use protocol::backup::retention::{Catalog, Retention};
+use protocol::backup::retention::Retention;
 use protocol::database::VolumeState;
 use protocol::id::{ClusterId, OperationId, PilotName, Uid};
 use protocol::job::JobsRecord;
-use protocol::record::copies::{AcceptedCopies, stem};
+use protocol::record::copies::stem;
 use protocol::record::entry::Unreadable;
-use protocol::record::import_claim::ImportClaim;
-use protocol::record::spares::Spares;
 use protocol::record::{ClusterState, entry};
 use protocol::report::Report;
-use protocol::standby::Site;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 
@@ -41,7 +38,7 @@ pub enum Obstacle {
          restore one of the pilots' backups"
     )]
     OtherNamespace(String),
-    /// An older pilot has not noted the namespace.
+    /// The pilot that last wrote the state file did not note the namespace.
     #[error(
         "the data names its members, and the volume does not say in which namespace: restore one of the pilots' backups, \
          or start the copies by hand"
@@ -130,13 +127,13 @@ fn check_at_rest(record: &ClusterState) -> Result<(), Obstacle> {
     entry::check(record)?;
     let when = if let Some(intent) = &record.intent {
         &format!("during operation {}", intent.operation)
-    } else if Site::of(&record.jobs).is_fenced() {
+    } else if record.jobs.site.is_fenced() {
         "of a standby or a demoted site"
     } else if Running::of(record).has_restore() {
         "during a restore"
-    } else if ImportClaim::of(record).is_some_and(|claim| claim.held.is_some()) {
+    } else if record.import_claim.as_ref().is_some_and(|claim| claim.held.is_some()) {
         "during an import"
-    } else if !Spares::of(record).0.is_empty() || !record.given_up.is_empty() {
+    } else if !record.spares.0.is_empty() || !record.given_up.is_empty() {
         "while a member was being replaced"
     } else {
         return Ok(());
@@ -162,16 +159,25 @@ pub fn accept(original: &ClusterState, claims: &BTreeMap<PilotName, Uid>, now: u
         behind: original.behind.clone(),
         defaults: original.defaults.clone(),
         jobs: original.jobs.clone(),
-        later: original.later.clone(),
+        spares: original.spares.clone(),
+        gated_members: original.gated_members.clone(),
+        regroup: original.regroup.clone(),
+        stale: original.stale.clone(),
+        upgrade_pause: original.upgrade_pause.clone(),
+        accepted_copies: original.accepted_copies.clone(),
+        replication_factors: original.replication_factors.clone(),
+        rack_restart: original.rack_restart.clone(),
+        import_claim: original.import_claim.clone(),
+        preserved: original.preserved.clone(),
+        scale_out_postponed: original.scale_out_postponed,
         ..ClusterState::of_members(new_id(&original.cluster, claims), original.epoch, members)
     };
     forget_backups(&mut copy.jobs, now);
 
     let majority = copy.roster.len() / 2 + 1;
-    let mut accepted = AcceptedCopies::of(original);
+    let accepted = &mut copy.accepted_copies;
     accepted.earlier_ids.insert(original.cluster.clone());
     accepted.voting_claims = copy.roster.iter().take(majority).map(|voter| voter.claim.clone()).collect();
-    accepted.store(&mut copy);
     Ok(copy)
 }
 
@@ -185,19 +191,19 @@ fn new_id(original: &ClusterId, claims: &BTreeMap<PilotName, Uid>) -> ClusterId 
 
 /// Drops the original's backups and its task. The handled requests stay, because their annotations were restored too.
 fn forget_backups(jobs: &mut JobsRecord, now: u64) {
-    let Some(Catalog { state: original, mut details, .. }) = Catalog::of(jobs) else { return };
-    let state = BackupsRecord {
-        sequence: original.sequence.saturating_add(1),
-        request: original.request,
+    let Some(state) = jobs.backups.as_deref_mut() else { return };
+    *state = BackupsRecord {
+        sequence: state.sequence.saturating_add(1),
+        request: state.request.take(),
         since: now,
         last_scheduled: now,
         last_verify_scheduled: now,
         ..BackupsRecord::default()
     };
-    details.restore = None;
-    details.gap_backup = None;
-    details.warnings.clear();
-    Catalog { state, details, retention: Retention::default() }.store(jobs);
+    jobs.backup_details.restore = None;
+    jobs.backup_details.gap_backup = None;
+    jobs.backup_details.warnings.clear();
+    jobs.retention = Retention::default();
     let due = Some(DueBackup { cause: BackupCause::Restore, since: now });
-    Protection { due, ..Protection::default() }.store(jobs);
+    jobs.protection = Protection { due, ..Protection::default() };
 }

@@ -1,13 +1,13 @@
 //! The other datacenters of the ring, as the members report them. A member's view may lag, so the worst one counts.
 
-use crate::world::Observed;
-use protocol::database::{DatabasePhase, RingMember, RingStatus};
+use crate::world::ObservedState;
+use protocol::database::DatabasePhase;
 use protocol::datacenter::{Claim, DatacenterReport, LockObstacle, OtherDatacenter};
 use protocol::id::PilotName;
 
 /// The reports of the members that serve, in order of name.
-pub(crate) fn by_member<'a>(world: &'a Observed<'_>) -> impl Iterator<Item = (&'a PilotName, &'a DatacenterReport)> {
-    world.database.admin.iter().filter_map(move |(name, admin)| {
+pub(crate) fn by_member(world: &ObservedState) -> impl Iterator<Item = (&PilotName, &DatacenterReport)> {
+    world.admin.iter().filter_map(move |(name, admin)| {
         let report = admin.datacenters.as_ref()?;
         let is_member = world.record.as_ref()?.record.members.contains_key(name);
         let serves = matches!(world.live_report(name)?.database.phase, DatabasePhase::Serving | DatabasePhase::Leaving);
@@ -16,71 +16,53 @@ pub(crate) fn by_member<'a>(world: &'a Observed<'_>) -> impl Iterator<Item = (&'
 }
 
 /// The same without the names.
-pub(crate) fn reports<'a>(world: &'a Observed<'_>) -> impl Iterator<Item = &'a DatacenterReport> {
+pub(crate) fn reports(world: &ObservedState) -> impl Iterator<Item = &DatacenterReport> {
     by_member(world).map(|(_, report)| report)
 }
 
 /// The first of them.
-pub(crate) fn view<'a>(world: &'a Observed<'_>) -> Option<&'a DatacenterReport> {
+pub(crate) fn view(world: &ObservedState) -> Option<&DatacenterReport> {
     reports(world).next()
 }
 
 /// Whether the ring has a node outside this datacenter, listed or not.
-pub(crate) fn has_others(world: &Observed<'_>) -> bool {
+pub(crate) fn has_others(world: &ObservedState) -> bool {
     reports(world).any(DatacenterReport::has_others)
 }
 
 /// Names a datacenter in which a node joins, leaves or moves.
-pub(crate) fn changing(world: &Observed<'_>) -> Option<String> {
+pub(crate) fn changing(world: &ObservedState) -> Option<String> {
     reports(world).find_map(topology_change)
 }
 
 /// The same for a replacement, which does not wait for an unreachable datacenter.
-pub(crate) fn changing_in_reach(world: &Observed<'_>) -> Option<String> {
+pub(crate) fn changing_in_reach(world: &ObservedState) -> Option<String> {
     reports(world).find_map(change_in_reach)
 }
 
 /// Why a join or decommission that has not begun gives way. While it is open, no restart or replacement can start.
-pub(crate) fn reason_to_postpone(world: &Observed<'_>) -> Option<String> {
+pub(crate) fn reason_to_postpone(world: &ObservedState) -> Option<String> {
     changing(world).or_else(|| unreachable(world))
 }
 
 /// Names a datacenter in which a node is down.
-pub(crate) fn any_down(world: &Observed<'_>) -> Option<String> {
+pub(crate) fn any_down(world: &ObservedState) -> Option<String> {
     let other = reports(world).flat_map(DatacenterReport::present).find(|other| other.nodes.down > 0)?;
     Some(format!("a node of datacenter {} is down", other.name))
 }
 
 /// Names a datacenter of which at most half of the nodes are up.
-pub(crate) fn unreachable(world: &Observed<'_>) -> Option<String> {
+pub(crate) fn unreachable(world: &ObservedState) -> Option<String> {
     reports(world).find_map(unreachable_datacenter)
 }
 
 /// Names the datacenters that are in the ring and not listed, with the remedy.
-pub(crate) fn unlisted(world: &Observed<'_>) -> Option<String> {
-    reports(world).find_map(unlisted_datacenters).or_else(|| older_pilot(world))
-}
-
-/// A pilot of an earlier release ignores the list, and reports the other datacenters' nodes as unknown members.
-fn older_pilot(world: &Observed<'_>) -> Option<String> {
-    if !has_others(world) {
-        return None;
-    }
-    let record = &world.record.as_ref()?.record;
-    let is_unknown = |line: &RingMember| {
-        line.status != RingStatus::Left && record.members.values().all(|member| member.identity != line.identity)
-    };
-    for name in record.members.keys().filter(|name| !world.database.admin.contains_key(*name)) {
-        let ring = world.live_report(name).and_then(|report| report.ring.as_deref());
-        if ring.is_some_and(|ring| ring.iter().any(is_unknown)) {
-            return Some(format!("the pilot of {name} is too old to know `ring.datacenters`: upgrade it"));
-        }
-    }
-    None
+pub(crate) fn unlisted(world: &ObservedState) -> Option<String> {
+    reports(world).find_map(unlisted_datacenters)
 }
 
 /// Why the topology lock is needed and cannot be claimed.
-pub(crate) fn isolation(world: &Observed<'_>) -> Option<String> {
+pub(crate) fn isolation(world: &ObservedState) -> Option<String> {
     reports(world).find_map(why_no_lock)
 }
 
@@ -144,7 +126,7 @@ pub fn why_no_lock(report: &DatacenterReport) -> Option<String> {
     let why = match report.lock.as_ref()?.obstacle? {
         LockObstacle::MixedVersions => "the ring runs several major versions until all datacenters are upgraded",
         LockObstacle::NoSuperuser => "the database requires a login, and the pilots have no `superuser` Secret",
-        LockObstacle::Unknown | _ => "a newer pilot reports an obstacle",
+        LockObstacle::Unknown => "a newer pilot reports an obstacle",
     };
     Some(why.to_owned())
 }

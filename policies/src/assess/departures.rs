@@ -6,7 +6,6 @@
 use super::regroup::{Attendance, Participant};
 use protocol::id::{DatabaseIdentity, PilotName};
 use protocol::record::ClusterState;
-use protocol::regroup::RegroupRecord;
 use sha2::{Digest, Sha256};
 
 /// The 48 bits that stand for a member in those transactions. They are stored, so this must never change.
@@ -17,7 +16,7 @@ pub fn member_token(identity: &DatabaseIdentity) -> u64 {
 
 /// The member with the most transactions, if a majority is present and those transactions show that all others have departed.
 pub(crate) fn witness<'a>(record: &ClusterState, attendance: &Attendance<'a>) -> Option<Participant<'a>> {
-    let diverged = RegroupRecord::of(record).diverged;
+    let diverged = &record.regroup.diverged;
     let mut members = attendance.present.clone();
     members.retain(|member| !member.is_new && !diverged.contains(member.identity));
     if members.len() * 2 <= record.members.len()
@@ -44,7 +43,7 @@ pub(crate) fn awaits_only_expected(record: &ClusterState, attendance: &Attendanc
 /// Whether this member's transactions show that every missing member has departed from the latest lineage.
 pub(crate) fn shows_all_departed(record: &ClusterState, attendance: &Attendance<'_>, member: &Participant<'_>) -> bool {
     let (Some(departures), Some(last)) = (&member.report.departures, member.report.last) else { return false };
-    let state = RegroupRecord::of(record);
+    let state = &record.regroup;
     // With an approval, a departed member may have started another lineage.
     let is_latest = match state.lineage {
         Some(lineage) => lineage == last.lineage,

@@ -1,8 +1,8 @@
 //! The members that stay down, and whether the cluster can go on without them.
 
 use super::peers::{line_of, rings};
+use crate::world::ObservedState;
 use crate::world::traits::Replacement;
-use crate::world::{Observed, ObservedState};
 use protocol::database::DatabasePhase;
 use protocol::health::VolumeCondition;
 use protocol::id::PilotName;
@@ -31,7 +31,7 @@ pub(crate) enum Cause {
 }
 
 /// What the pilots see of this pod, whatever the database says.
-pub(crate) fn cause(world: &Observed<'_>, name: &PilotName) -> Option<Cause> {
+pub(crate) fn cause(world: &ObservedState, name: &PilotName) -> Option<Cause> {
     let Some(report) = world.live_report(name) else { return Some(Cause::Unreachable) };
     let volume = world.volume_condition(name);
     if volume.is_unwritable() {
@@ -51,8 +51,8 @@ pub(crate) fn database_sees_it_down(world: &ObservedState, record: &ClusterState
 }
 
 /// For how long the pilots and the database have both seen this pod down, if that is longer than a restart takes.
-pub(crate) fn downtime(world: &Observed<'_>, name: &PilotName) -> Option<Duration> {
-    world.database.down_for.get(name).copied().filter(|time| *time >= LONGER_THAN_A_RESTART)
+pub(crate) fn downtime(world: &ObservedState, name: &PilotName) -> Option<Duration> {
+    world.down_for.get(name).copied().filter(|time| *time >= LONGER_THAN_A_RESTART)
 }
 
 /// How long a member must be down before the pilots stop waiting for it.
@@ -61,19 +61,19 @@ pub(crate) fn patience(world: &ObservedState) -> Duration {
 }
 
 /// The members that have a [`downtime`].
-pub(crate) fn members<'a>(world: &Observed<'_>, record: &'a ClusterState) -> BTreeSet<&'a PilotName> {
-    let down = world.database.down_for.keys().filter(|name| downtime(world, name).is_some());
+pub(crate) fn members<'a>(world: &ObservedState, record: &'a ClusterState) -> BTreeSet<&'a PilotName> {
+    let down = world.down_for.keys().filter(|name| downtime(world, name).is_some());
     down.filter_map(|name| Some(record.members.get_key_value(name)?.0)).collect()
 }
 
 /// The members that operations do not wait for: they stay down, and a majority serves all data without them.
-pub(crate) fn left_out<'a>(world: &Observed<'_>, record: &'a ClusterState) -> BTreeSet<&'a PilotName> {
+pub(crate) fn left_out<'a>(world: &ObservedState, record: &'a ClusterState) -> BTreeSet<&'a PilotName> {
     let down = members(world, record);
     if down.is_empty() || majority_has_all_data(world, record) { down } else { BTreeSet::new() }
 }
 
 /// The cluster state without the members that are [`left_out`].
-pub(crate) fn without_left_out<'a>(world: &Observed<'_>, record: &'a ClusterState) -> Cow<'a, ClusterState> {
+pub(crate) fn without_left_out<'a>(world: &ObservedState, record: &'a ClusterState) -> Cow<'a, ClusterState> {
     let mut rest = Cow::Borrowed(record);
     for name in left_out(world, record) {
         rest.to_mut().members.remove(name);
@@ -82,14 +82,14 @@ pub(crate) fn without_left_out<'a>(world: &Observed<'_>, record: &'a ClusterStat
 }
 
 /// Whether the database reports that all data is served, by a majority. In a token ring, no member can tell that.
-pub(crate) fn majority_has_all_data(world: &Observed<'_>, record: &ClusterState) -> bool {
-    world.traits().replacement == Replacement::RemoveThenAdd
+pub(crate) fn majority_has_all_data(world: &ObservedState, record: &ClusterState) -> bool {
+    world.traits.replacement == Replacement::RemoveThenAdd
         && world.available() == Some(true)
         && majority_serves(world, record, None)
 }
 
 /// Whether most members and most voters serve, once `leaver` is gone.
-pub(crate) fn majority_serves(world: &Observed<'_>, record: &ClusterState, leaver: Option<&PilotName>) -> bool {
+pub(crate) fn majority_serves(world: &ObservedState, record: &ClusterState, leaver: Option<&PilotName>) -> bool {
     let serves = |name: &PilotName| {
         let phase = world.live_report(name).map(|report| report.database.phase);
         matches!(phase, Some(DatabasePhase::Serving | DatabasePhase::Leaving)) && cause(world, name).is_none()
@@ -102,7 +102,7 @@ pub(crate) fn majority_serves(world: &Observed<'_>, record: &ClusterState, leave
 }
 
 /// Whether this pod may be down because of its template, with which any other would fail too.
-pub(crate) fn template_is_suspect(world: &Observed<'_>, record: &ClusterState, name: &PilotName) -> bool {
+pub(crate) fn template_is_suspect(world: &ObservedState, record: &ClusterState, name: &PilotName) -> bool {
     let Some(pod) = world.pods.get(name).filter(|pod| !pod.terminating) else { return false };
     let pilot_cannot_start = pod.sidecar.as_ref().is_some_and(|sidecar| sidecar.waits.is_some());
     let fails_to_start = match cause(world, name) {
@@ -121,13 +121,13 @@ pub(crate) fn template_is_suspect(world: &Observed<'_>, record: &ClusterState, n
 }
 
 /// Whether this member's server fails without known damage, and would be retired before a new server could prove the settings.
-pub(crate) fn settings_are_unproven(world: &Observed<'_>, name: &PilotName) -> bool {
+pub(crate) fn settings_are_unproven(world: &ObservedState, name: &PilotName) -> bool {
     let is_retired_first =
-        world.traits().replacement == Replacement::TakeOver || !world.database_rules().joins_beside_down_voter();
+        world.traits.replacement == Replacement::TakeOver || !world.database_rules().joins_beside_down_voter();
     is_retired_first && !is_damaged(world, name) && matches!(cause(world, name), Some(Cause::Crashing) | None)
 }
 
 /// Whether this member's pilot has found damaged files since its server last answered.
-pub(crate) fn is_damaged(world: &Observed<'_>, name: &PilotName) -> bool {
+pub(crate) fn is_damaged(world: &ObservedState, name: &PilotName) -> bool {
     world.admin(name).is_some_and(|admin| admin.conditions.contains_key(DATA_DAMAGED))
 }

@@ -2,11 +2,10 @@
 
 use crate::assess::down::{self, Cause};
 use crate::assess::spares;
-use crate::policy::Policy;
-use crate::world::{DatabaseFacts, Observed, ObservedState};
+use crate::world::ObservedState;
 use protocol::database::DatabasePhase;
+use protocol::id::OperationPurpose;
 use protocol::id::PilotName;
-use protocol::record::operation::OperationKind;
 use protocol::record::spares::vacancies;
 use protocol::time::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +13,6 @@ use std::time::Duration;
 
 pub use crate::assess::down::DATA_DAMAGED;
 pub use crate::policy::replace::{Delay, ReplacePolicy};
-pub use crate::world::spares::spare_takes_over;
 
 /// After a longer gap between two looks, a member may have served meanwhile.
 const LONGEST_GAP: Duration = Duration::from_secs(60);
@@ -36,18 +34,12 @@ struct Outage {
 }
 
 impl Downtimes {
-    /// Takes in one look at the cluster, and returns the value of `DatabaseFacts::down_for`.
-    pub fn follow(
-        &mut self,
-        now: Timestamp,
-        world: &ObservedState,
-        database: &DatabaseFacts,
-    ) -> BTreeMap<PilotName, Duration> {
+    /// Takes in one look at the cluster, and returns the value of [`ObservedState::down_for`].
+    pub fn follow(&mut self, now: Timestamp, world: &ObservedState) -> BTreeMap<PilotName, Duration> {
         let mut before = std::mem::take(&mut self.outages);
         if now.since(std::mem::replace(&mut self.last_look, now)) > LONGEST_GAP {
             before.clear();
         }
-        let world = &Observed::new(world, database);
         let Some(record) = world.record.as_ref().map(|facts| &facts.record) else { return BTreeMap::new() };
         let mut names: BTreeSet<_> = record.members.keys().chain(vacancies(record).into_keys()).collect();
         names.extend(record.intent.as_ref().map(|intent| &intent.kind.subject().name));
@@ -75,11 +67,6 @@ fn is_starting(world: &ObservedState, name: &PilotName) -> bool {
     matches!(phase, Some(DatabasePhase::Starting | DatabasePhase::Restarting))
 }
 
-/// The policy's `replace.after`.
-pub fn replace_after(policy: &Policy) -> Option<Duration> {
-    policy.replace.delay()
-}
-
 /// How many pods count as unavailable in a PodDisruptionBudget, although the cluster has no member in them.
 ///
 /// With fewer than three members, no eviction leaves a majority. So none is reported, unless the cluster is meant to be that small.
@@ -98,5 +85,5 @@ pub fn vacant_pods(world: &ObservedState) -> usize {
 /// Whether a member was ever retired while it was down, so that an earlier coordinator may have raised the budget.
 pub fn has_had_vacant_pods(world: &ObservedState) -> bool {
     let mut retirements = world.record.iter().flat_map(|facts| facts.record.retired.values());
-    retirements.any(|retirement| OperationKind::decode(&retirement.operation) == OperationKind::Retire)
+    retirements.any(|retirement| retirement.operation.purpose() == OperationPurpose::Retire)
 }

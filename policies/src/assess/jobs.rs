@@ -3,7 +3,6 @@
 use crate::world::ObservedState;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
 use protocol::job::{JobAssignment, JobKind, JobState, JobStatus};
-use protocol::rebuild::job_name;
 use sha2::{Digest, Sha256};
 
 /// A short digest of a set of host IDs, given in order.
@@ -22,7 +21,6 @@ pub(crate) fn status<'a>(world: &'a ObservedState, member: &PilotName, job: &Ope
 
 /// What the assigned member is doing, for example "cleanup is running on orders-1: shop.items (2 of 5 pieces done)".
 pub(crate) fn describe(world: &ObservedState, kind: JobKind, job: &OperationId, member: &PilotName) -> String {
-    let kind = job_name(kind, job);
     let Some(status) = status(world, member, job).filter(|status| status.pieces_total > 0 || status.error.is_some())
     else {
         return format!("{kind} is starting on {member}");

@@ -2,11 +2,10 @@
 
 use crate::plan::record::DATA_LOST;
 use crate::world::traits::Replacement;
-use crate::world::{ClaimFacts, Observed, ObservedState};
+use crate::world::{ClaimFacts, ObservedState};
 use protocol::database::VolumeState;
 use protocol::id::{PilotName, Voter};
 use protocol::record::{ClusterState, MemberRecord, Missed};
-use protocol::stale;
 use std::collections::BTreeSet;
 
 /// A member whose data is lost.
@@ -50,7 +49,7 @@ pub(crate) fn loss<'a>(
     let report = world.live_report(name).filter(|r| r.about.claim.as_ref() == Some(&claim.object.uid));
     let ends = world.pods.get(name).is_none_or(|pod| pod.terminating);
     // A stale member still runs, but its data is of no use to the others.
-    if report.is_some() && !other && !ends && stale::members(record).contains(&member.identity) {
+    if report.is_some() && !other && !ends && record.stale.contains(&member.identity) {
         return Loss::Lost(Lost { name, member, claim, outlived: None });
     }
     let found = report.filter(|r| r.database.wants_start && !ends).and_then(|r| r.database.volume.as_ref());
@@ -87,12 +86,12 @@ pub(crate) fn all_lost<'a>(world: &'a ObservedState, record: &'a ClusterState) -
 
 /// A member that is not started before a person has decided about its data: what waits for all to serve would wait for ever, and gives
 /// way where nothing has begun.
-pub(crate) fn undecided(world: &Observed<'_>, record: &ClusterState) -> Option<String> {
+pub(crate) fn undecided(world: &ObservedState, record: &ClusterState) -> Option<String> {
     if let Some(dead) = super::spares::awaits_takeover(world, record) {
         return Some(format!("{} is down, and its spare takes over first", dead.name));
     }
     let lost = all_lost(world, record).next()?;
-    if world.traits().replacement == Replacement::RemoveThenAdd {
+    if world.traits.replacement == Replacement::RemoveThenAdd {
         return Some(format!("{} has lost its data and must be replaced first", lost.name));
     }
     Some(format!("{} needs manual intervention (condition {DATA_LOST}): run `pilot approve` for details", lost.name))

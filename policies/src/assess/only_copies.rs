@@ -23,7 +23,7 @@ enum Cause {
 impl OnlyCopies {
     /// As far as the cluster state tells.
     pub fn of(record: &ClusterState) -> Self {
-        Self::with(record, &RecordedFactors::of(record).unwrap_or_default())
+        Self::with(record, record.replication_factors.as_ref().unwrap_or(&RecordedFactors::default()))
     }
 
     /// Also counts what a member has now. The coordinator records no change while its own database is down.

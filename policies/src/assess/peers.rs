@@ -4,7 +4,7 @@ use super::loss;
 use crate::world::ObservedState;
 use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::record::{ClusterState, Intent};
+use protocol::record::{ClusterState, Operation};
 use protocol::report::Report;
 use std::collections::BTreeSet;
 
@@ -219,6 +219,6 @@ pub fn phase_word(phase: DatabasePhase) -> &'static str {
 }
 
 /// Whether the member's launcher has accepted this decommission. It then retries on its own, whatever its pilot remembers.
-pub(crate) fn is_asked_to_leave(report: &Report, intent: &Intent) -> bool {
+pub(crate) fn is_asked_to_leave(report: &Report, intent: &Operation) -> bool {
     report.database.leave.as_ref().is_some_and(|(operation, _)| *operation == intent.operation)
 }

@@ -5,9 +5,9 @@
 use super::{primary, size};
 use crate::plan::condition::ROWS_AT_RISK;
 use crate::world::{Context, ObservedState};
+use protocol::id::OperationPurpose;
 use protocol::id::{OperationId, PilotName};
 use protocol::record::ClusterState;
-use protocol::record::operation::OperationKind;
 use protocol::unreplicated::TablesAtRisk;
 use sha2::{Digest, Sha256};
 
@@ -70,7 +70,7 @@ pub(crate) fn risk<'a>(cx: &Context<'a>) -> Option<Risk<'a>> {
         || cx.record.members.keys().find_map(|name| primary::serving_report(cx, name)?.tables_at_risk.as_ref());
     let tables = report.tables_at_risk.as_ref().or_else(of_others)?;
     // A preview has a policy that the members have not read yet.
-    let disposable = tables.names.iter().filter(|name| is_given_up(name, &cx.world.policy.disposable_tables));
+    let disposable = tables.names.iter().filter(|name| is_given_up(name, &cx.world.policy.rollout.disposable_tables));
     if disposable.count() >= tables.count {
         return None;
     }
@@ -116,7 +116,7 @@ pub(crate) fn is_reported(cx: &Context<'_>) -> bool {
 fn restores_redundancy(cx: &Context<'_>, name: &PilotName) -> bool {
     let mut retirements = cx.record.retired.values().filter(|retirement| retirement.name == *name);
     size::requested(cx).exclude(cx.world, name)
-        || retirements.any(|retirement| OperationKind::decode(&retirement.operation) != OperationKind::Other)
+        || retirements.any(|retirement| retirement.operation.purpose() != OperationPurpose::Other)
 }
 
 /// Whether a node drain could move the primary and lose rows, and the pilots have no other member to restart.

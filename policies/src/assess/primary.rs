@@ -118,7 +118,7 @@ pub(crate) fn successor<'a>(cx: &Context<'a>, excluded: &[PilotName]) -> Option<
         let is_outdated = cx.world.pods.get(*name).is_some_and(|pod| cx.world.is_outdated(pod));
         let lag = cx.world.admin(name).and_then(|report| report.lag).map(|lag| lag.behind);
         // The write Service would stay empty until its next readiness probe.
-        let is_unready = cx.world.database.unready.contains(*name);
+        let is_unready = cx.world.is_unready(name);
         let is_sick = cx.world.volume_condition(name).is_sick();
         (is_sick, is_unfit, is_scaled_in, is_outdated, is_unready, lag, name.ordinal())
     })

@@ -1,14 +1,13 @@
 //! The state of a restart that takes a whole rack.
 
 use super::availability::{away, broken_on_the_present_template};
-use crate::policy::rollout_unit::rolls_by_rack;
-use crate::world::{DatabaseFacts, Observed, ObservedState, PodFacts};
+use crate::world::{ObservedState, PodFacts};
 use protocol::id::{PilotName, Uid};
 use protocol::record::ClusterState;
 use protocol::record::rack_restart::{Placement, RackRestart};
 
 /// What a member's database says about its rack.
-pub(crate) fn placement<'a>(world: &'a Observed<'_>, name: &PilotName) -> Option<&'a Placement> {
+pub(crate) fn placement<'a>(world: &'a ObservedState, name: &PilotName) -> Option<&'a Placement> {
     world.health(name)?.placement.as_ref()
 }
 
@@ -31,24 +30,19 @@ pub fn further_evictions(world: &ObservedState) -> usize {
     let is_evicting = rack.pods.iter().any(|(name, old)| pod_to_evict(world, name, old).is_some());
     let is_held_up = || {
         world.is_paused()
-            || !rolls_by_rack(&world.policy)
+            || !world.policy.rollout.is_by_rack()
             || has_failed(world, record, &rack)
             || away(world, record, None).keys().any(|name| !rack.includes(record, name))
     };
     if is_evicting && !is_held_up() { rack.pods.len() } else { 0 }
 }
 
-/// Notes that the budget allows this many further evictions now, or never will.
-pub fn set_budget_raised_for(database: &mut DatabaseFacts, evictions: usize) {
-    database.budget_raised_for = Some(evictions);
-}
-
 /// Whether the pilots are still raising that budget.
-pub(crate) fn awaits_budget(world: &Observed<'_>) -> bool {
-    world.database.budget_raised_for.is_some_and(|evictions| evictions < further_evictions(world))
+pub(crate) fn awaits_budget(world: &ObservedState) -> bool {
+    world.budget_raised_for.is_some_and(|evictions| evictions < further_evictions(world))
 }
 
 /// Whether a coordinator may have raised that budget for a rack.
 pub fn may_have_raised_budget(world: &ObservedState) -> bool {
-    world.record.as_ref().is_some_and(|facts| RackRestart::has_run_in(&facts.record))
+    world.record.as_ref().is_some_and(|facts| facts.record.rack_restart.is_some())
 }

@@ -5,10 +5,10 @@
 
 use super::{down, rollout, size};
 use crate::assess::size::{PoolSizes, with_whom_is_replaced};
-use crate::world::{Context, Observed, ObservedState};
+use crate::world::{Context, ObservedState};
 use protocol::id::PilotName;
 use protocol::record::spares::vacancies;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 
 /// Whom the record needs a pod for, sooner or later.
 pub fn recorded(record: &ClusterState) -> impl Iterator<Item = &PilotName> {
@@ -21,7 +21,7 @@ pub(crate) fn without_set<'a>(world: &ObservedState, record: &'a ClusterState) -
 }
 
 /// Of those who are wanted and are no members yet, one with the lowest ordinal: its set and that ordinal.
-fn next_to_join<'a>(world: &'a Observed<'_>, record: &ClusterState, wanted: &PoolSizes<'_>) -> Option<(&'a str, u32)> {
+fn next_to_join<'a>(world: &'a ObservedState, record: &ClusterState, wanted: &PoolSizes<'_>) -> Option<(&'a str, u32)> {
     let vacancies = vacancies(record);
     // Nothing waits for the pod of a retired member that is still down.
     let needs_no_join = |name: &PilotName| {
@@ -37,17 +37,17 @@ fn next_to_join<'a>(world: &'a Observed<'_>, record: &ClusterState, wanted: &Poo
 
 /// Why this one does not join yet: another rack has fewer members than its own.
 pub(crate) fn is_ahead(
-    world: &Observed<'_>,
+    world: &ObservedState,
     record: &ClusterState,
     wanted: &PoolSizes<'_>,
     name: &PilotName,
 ) -> Option<String> {
     // Pools with roles are not balanced against each other, and a Pending pod in one must not hold the others back.
-    if world.traits().has_roles {
+    if world.traits.has_roles {
         return None;
     }
     let (set, ordinal) = next_to_join(world, record, wanted)?;
-    let noun = world.traits().terms.pool;
+    let noun = world.traits.terms.pool;
     (set != name.set() && Some(ordinal) < name.ordinal())
         .then(|| format!("{set}-{ordinal} joins first: its {noun} has fewer members"))
 }
@@ -60,7 +60,7 @@ pub(crate) fn joins_come_first(cx: &Context<'_>) -> Option<String> {
     }
     let (set, ordinal) = next_to_join(world, record, &size::wanted(cx))?;
     let has_room = u32::try_from(record.members.len()).is_ok_and(|members| members < limits.max);
-    let noun = world.traits().terms.pool;
+    let noun = world.traits.terms.pool;
     has_room.then(|| format!("{set}-{ordinal} must join before a member of another {noun} is decommissioned"))
 }
 
@@ -69,7 +69,7 @@ pub(crate) fn joins_come_first(cx: &Context<'_>) -> Option<String> {
 pub(crate) fn joins_wait_for_a_leave(cx: &Context<'_>) -> bool {
     let Context { world, record, .. } = *cx;
     // That they gave way is said no more once the leave has begun.
-    let begun = record.intent.as_ref().is_some_and(|intent| matches!(intent.kind, IntentKind::Leave { .. }));
+    let begun = record.intent.as_ref().is_some_and(|intent| matches!(intent.kind, OperationKind::Decommission { .. }));
     let wanted = size::wanted(cx);
     let is_kept = |idle: &PilotName| {
         let is_above = |member: &PilotName| member.set() == idle.set() && member.ordinal() > idle.ordinal();

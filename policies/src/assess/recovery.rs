@@ -34,15 +34,14 @@ pub(crate) fn repair_unknown_factors(world: &ObservedState, record: &mut Cluster
 /// This ends no operation, so what has gone wrong in the open join stays recorded.
 fn owe_beside_join(world: &ObservedState, record: &mut ClusterState, reason: String) {
     if is_supported(world, JobKind::FullRepair) {
-        record.jobs.change_recovery(|recovery| recovery.owed = Some(reason));
+        record.jobs.recovery.owed = Some(reason);
     }
 }
 
 fn owe(world: &ObservedState, record: &mut ClusterState, reason: String) {
     if is_supported(world, JobKind::FullRepair) {
-        record.jobs.change_recovery(|recovery| {
-            recovery.join = None;
-            recovery.owed = Some(reason);
-        });
+        let recovery = &mut record.jobs.recovery;
+        recovery.join = None;
+        recovery.owed = Some(reason);
     }
 }

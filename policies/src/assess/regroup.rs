@@ -3,11 +3,11 @@
 use super::availability::hangs;
 use super::loss::all_lost_names;
 use super::peers::phase_word;
-use crate::world::{ClaimFacts, Observed};
+use crate::world::{ClaimFacts, ObservedState};
+use protocol::command::CommandName;
 use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
-use protocol::order::OrderName;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use protocol::regroup::{Group, GroupReport, RegroupRecord, Standing};
 
 /// The condition of a member whose server answers, but refuses its pilot's login or privileges.
@@ -63,21 +63,21 @@ impl Waiver<'_> {
 }
 
 /// All members that report their place in the group, including one that is being added.
-pub(crate) fn participants<'a>(world: &'a Observed<'_>, record: &'a ClusterState) -> Vec<Participant<'a>> {
+pub(crate) fn participants<'a>(world: &'a ObservedState, record: &'a ClusterState) -> Vec<Participant<'a>> {
     let names = required(record).into_iter().chain(joiner(record));
     names.filter_map(|name| participant(world, record, name)).collect()
 }
 
 /// The newest group with a majority. One that some member may not join does not count, or that member would stay out.
-pub(crate) fn running_group(world: &Observed<'_>, record: &ClusterState) -> Option<Group> {
+pub(crate) fn running_group(world: &ObservedState, record: &ClusterState) -> Option<Group> {
     let participants = participants(world, record);
     let floor = participants.iter().map(Participant::floor).max()?;
     participants.iter().filter_map(|member| member.report.active()).filter(|group| group.generation >= floor).max()
 }
 
 /// Why no member can be added: the database needs a group for that, and has none.
-pub(crate) fn why_no_join(world: &Observed<'_>, record: &ClusterState) -> Option<String> {
-    if !world.traits().regroups || running_group(world, record).is_some() {
+pub(crate) fn why_no_join(world: &ObservedState, record: &ClusterState) -> Option<String> {
+    if !world.traits.regroups || running_group(world, record).is_some() {
         return None;
     }
     Some(match standalone(world, record) {
@@ -87,14 +87,14 @@ pub(crate) fn why_no_join(world: &Observed<'_>, record: &ClusterState) -> Option
 }
 
 /// The member that serves without a group.
-pub(crate) fn standalone<'a>(world: &'a Observed<'_>, record: &'a ClusterState) -> Option<&'a PilotName> {
+pub(crate) fn standalone<'a>(world: &'a ObservedState, record: &'a ClusterState) -> Option<&'a PilotName> {
     let found = participants(world, record).into_iter().find(|member| member.report.standing == Standing::Standalone);
     found.map(|member| member.name)
 }
 
 /// Which members are present and which are missing, while no group runs.
-pub(crate) fn attendance<'a>(world: &'a Observed<'_>, record: &'a ClusterState) -> Attendance<'a> {
-    let state = RegroupRecord::of(record);
+pub(crate) fn attendance<'a>(world: &'a ObservedState, record: &'a ClusterState) -> Attendance<'a> {
+    let state = &record.regroup;
     let mut present = Vec::new();
     let mut missing = Vec::new();
     for name in required(record).into_iter().filter(|name| !has_left(world, record, name)) {
@@ -116,13 +116,13 @@ pub(crate) fn attendance<'a>(world: &'a Observed<'_>, record: &'a ClusterState) 
 
 impl<'a> Attendance<'a> {
     /// The missing members whose servers refuse their pilots. They have their data, and may still be serving as a group.
-    pub(crate) fn locked_out(&self, world: &Observed<'_>) -> Vec<&'a str> {
+    pub(crate) fn locked_out(&self, world: &ObservedState) -> Vec<&'a str> {
         let is_refused = |name| world.admin(name).is_some_and(|report| report.conditions.contains_key(LOGIN_REFUSED));
         self.missing.iter().filter(|member| is_refused(member.name)).map(|member| member.name.as_str()).collect()
     }
 
     /// What the user can approve, if some members are missing and some are not.
-    pub(crate) fn waiver(&self, world: &'a Observed<'_>, record: &ClusterState) -> Option<Waiver<'a>> {
+    pub(crate) fn waiver(&self, world: &'a ObservedState, record: &ClusterState) -> Option<Waiver<'a>> {
         if self.missing.is_empty() || !self.locked_out(world).is_empty() {
             return None;
         }
@@ -137,8 +137,8 @@ impl<'a> Attendance<'a> {
 }
 
 /// Whether the user has approved to start the group without the members that are missing now.
-pub(crate) fn is_approved(world: &Observed<'_>, record: &ClusterState) -> bool {
-    if !world.traits().regroups || running_group(world, record).is_some() {
+pub(crate) fn is_approved(world: &ObservedState, record: &ClusterState) -> bool {
+    if !world.traits.regroups || running_group(world, record).is_some() {
         return false;
     }
     attendance(world, record).waiver(world, record).is_some_and(|waiver| waiver.is_approved())
@@ -147,7 +147,7 @@ pub(crate) fn is_approved(world: &Observed<'_>, record: &ClusterState) -> bool {
 /// The recorded members, and the first member of a formation.
 fn required(record: &ClusterState) -> Vec<&PilotName> {
     let mut names: Vec<&PilotName> = record.members.keys().collect();
-    if let Some(IntentKind::Form { founder }) = record.intent.as_ref().map(|intent| &intent.kind) {
+    if let Some(OperationKind::Initialize { founder, .. }) = record.intent.as_ref().map(|intent| &intent.kind) {
         names.push(&founder.name);
     }
     names
@@ -155,12 +155,12 @@ fn required(record: &ClusterState) -> Vec<&PilotName> {
 
 fn joiner(record: &ClusterState) -> Option<&PilotName> {
     match &record.intent.as_ref()?.kind {
-        IntentKind::Join { joiner, .. } | IntentKind::Replace { joiner, .. } => Some(&joiner.name),
-        IntentKind::Form { .. } | IntentKind::Leave { .. } | IntentKind::Restart { .. } => None,
+        OperationKind::Join { joiner, .. } | OperationKind::Replace { joiner, .. } => Some(&joiner.name),
+        OperationKind::Initialize { .. } | OperationKind::Decommission { .. } | OperationKind::Restart { .. } => None,
     }
 }
 
-fn participant<'a>(world: &'a Observed<'_>, record: &ClusterState, name: &'a PilotName) -> Option<Participant<'a>> {
+fn participant<'a>(world: &'a ObservedState, record: &ClusterState, name: &'a PilotName) -> Option<Participant<'a>> {
     let live = world.live_report(name)?;
     let identity = live.database.identity.as_ref()?;
     let is_itself = match record.members.get(name) {
@@ -178,18 +178,19 @@ fn participant<'a>(world: &'a Observed<'_>, record: &ClusterState, name: &'a Pil
 }
 
 /// A decommissioned member left a group that had all of its transactions. It is only retired once a group runs again.
-fn has_left(world: &Observed<'_>, record: &ClusterState, name: &PilotName) -> bool {
+fn has_left(world: &ObservedState, record: &ClusterState, name: &PilotName) -> bool {
     let Some(intent) = &record.intent else { return false };
     let Some(report) = world.live_report(name) else { return false };
     let database = &report.database;
-    let is_granted = matches!(&intent.kind, IntentKind::Leave { leaver, granted: true, .. } if leaver.name == *name);
+    let is_granted =
+        matches!(&intent.kind, OperationKind::Decommission { leaver, granted: true, .. } if leaver.name == *name);
     let is_done = database.leave.as_ref().is_some_and(|(operation, done)| *done && *operation == intent.operation);
-    let was_stopped = report.mesh.obeyed == Some((intent.operation.clone(), OrderName::EndAfterLeave));
+    let was_stopped = report.mesh.obeyed == Some((intent.operation.clone(), CommandName::EndAfterLeave));
     is_granted && (is_done || was_stopped || database.phase == DatabasePhase::Left)
 }
 
 /// Why a member that answers cannot take part.
-fn obstacle<'a>(world: &Observed<'_>, state: &RegroupRecord, member: Participant<'a>) -> Option<Missing<'a>> {
+fn obstacle<'a>(world: &ObservedState, state: &RegroupRecord, member: Participant<'a>) -> Option<Missing<'a>> {
     let Participant { name, report, .. } = member;
     if state.open.is_some() {
         let failure = report.failure.as_ref()?;
@@ -209,7 +210,7 @@ fn obstacle<'a>(world: &Observed<'_>, state: &RegroupRecord, member: Participant
     None
 }
 
-fn without_report<'a>(world: &Observed<'_>, record: &ClusterState, name: &'a PilotName) -> Missing<'a> {
+fn without_report<'a>(world: &ObservedState, record: &ClusterState, name: &'a PilotName) -> Missing<'a> {
     let Some(report) = world.live_report(name) else {
         return Missing { name, why: format!("the pilot of {name} is unreachable"), is_expected: false };
     };

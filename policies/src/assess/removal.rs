@@ -3,7 +3,7 @@
 use super::datacenters;
 use crate::plan::Rule;
 use crate::plan::condition::DATACENTER_REMOVED;
-use crate::world::{Context, Observed};
+use crate::world::{Context, ObservedState};
 use protocol::datacenter::{DatacenterReport, KeyspaceSummary, LockRecord};
 use protocol::id::{OperationId, PilotName};
 use protocol::record::{ClusterState, Condition, MemberRecord};
@@ -36,7 +36,7 @@ pub(crate) struct Facts<'a> {
 }
 
 /// The facts, or why there are none. Every member must report: one that is down may have a keyspace that the others lack.
-pub(crate) fn facts<'a>(world: &'a Observed<'_>, record: &ClusterState) -> Result<Facts<'a>, NoFacts> {
+pub(crate) fn facts<'a>(world: &'a ObservedState, record: &ClusterState) -> Result<Facts<'a>, NoFacts> {
     let mut agreed: Option<Facts<'a>> = None;
     for name in record.members.keys() {
         let Some(ring) = world.admin(name).and_then(|report| report.datacenters.as_ref()) else {
@@ -59,35 +59,35 @@ fn is_same(one: &KeyspaceSummary, other: &KeyspaceSummary) -> bool {
 }
 
 /// Whether members serve, and none of them sees a node of a listed datacenter.
-pub(crate) fn is_alone(world: &Observed<'_>) -> bool {
+pub(crate) fn is_alone(world: &ObservedState) -> bool {
     let mut others = datacenters::reports(world).flat_map(DatacenterReport::present);
     datacenters::view(world).is_some() && !others.any(|other| other.listed)
 }
 
 /// A member's part in the removal, once it has been notified.
-pub(crate) fn report<'a>(world: &'a Observed<'_>, name: &PilotName) -> Option<&'a RemovalReport> {
+pub(crate) fn report<'a>(world: &'a ObservedState, name: &PilotName) -> Option<&'a RemovalReport> {
     world.admin(name)?.removal.as_ref()
 }
 
 /// A member that does not report that one of the recorded members can leave.
-pub(crate) fn unprepared<'a>(world: &Observed<'_>, record: &'a ClusterState) -> Option<&'a PilotName> {
+pub(crate) fn unprepared<'a>(world: &ObservedState, record: &'a ClusterState) -> Option<&'a PilotName> {
     let members = u32::try_from(record.members.len()).ok();
     record.members.keys().find(|name| report(world, name).and_then(|report| report.ready_with) != members)
 }
 
 /// Whether members may be decommissioned for the removal.
 pub(crate) fn is_approved(record: &ClusterState) -> bool {
-    record.jobs.removal().is_some_and(|removal| removal.approved)
+    record.jobs.removal.as_ref().is_some_and(|removal| removal.approved)
 }
 
 /// Whether the last member has left.
 pub(crate) fn is_finished(record: &ClusterState) -> bool {
-    record.jobs.removal().is_some_and(|removal| removal.finished)
+    record.jobs.removal.as_ref().is_some_and(|removal| removal.finished)
 }
 
 /// Whether keyspaces may have lost their replicas here. A backup without them would push the complete ones out of retention.
 pub(crate) fn ends_backups(record: &ClusterState) -> bool {
-    let Some(removal) = record.jobs.removal() else { return false };
+    let Some(removal) = &record.jobs.removal else { return false };
     removal.repair == RemovalRepair::Over || removal.unrepaired || removal.shrunk
 }
 
@@ -101,7 +101,7 @@ pub(crate) fn leaver<'a>(cx: &Context<'a>) -> Option<(&'a PilotName, &'a MemberR
 }
 
 /// Why no member may leave now, although the removal is approved.
-pub(crate) fn objection(world: &Observed<'_>, record: &ClusterState) -> Option<(Rule, String)> {
+pub(crate) fn objection(world: &ObservedState, record: &ClusterState) -> Option<(Rule, String)> {
     let facts = match facts(world, record) {
         Ok(facts) => facts,
         Err(why) => return Some((Rule::UnknownHolds, why.to_string())),
@@ -127,10 +127,9 @@ pub(crate) fn last_member_has_left(cx: &Context<'_>, name: &PilotName, operation
 
 /// Part of the write that retires the last member. The conditions and the lock end with the datacenter.
 pub(crate) fn finish(record: &mut ClusterState) {
-    let Some(mut removal) = record.jobs.removal() else { return };
+    let Some(removal) = &mut record.jobs.removal else { return };
     removal.finished = true;
-    let message = final_message(&removal, &record.jobs.topology_lock());
-    record.jobs.set_removal(Some(removal));
+    let message = final_message(removal, &record.jobs.topology_lock);
     record.conditions = vec![Condition {
         kind: DATACENTER_REMOVED.name.to_owned(),
         status: true,

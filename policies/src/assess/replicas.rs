@@ -1,6 +1,6 @@
 //! How many copies of the data exist. The schema can promise more: a new replica is empty until it is repaired.
 
-use crate::world::{DatabaseTraits, Observed};
+use crate::world::{DatabaseTraits, ObservedState};
 use protocol::factors::RecordedFactors;
 use protocol::health::MemberHealth;
 use protocol::id::PilotName;
@@ -47,8 +47,8 @@ impl Replicas {
 
     /// Of the changes of a factor that are not repaired yet, the one that may have left the fewest copies.
     pub fn unrepaired_step(record: &ClusterState) -> Option<FactorStep> {
-        let recorded = RecordedFactors::of(record).unwrap_or_default();
-        let steps = ReplicationChange::unrepaired(&record.jobs).into_iter().chain(recorded.changes().cloned());
+        let changes = record.replication_factors.iter().flat_map(RecordedFactors::changes);
+        let steps = ReplicationChange::unrepaired(&record.jobs).into_iter().chain(changes.cloned());
         steps.min_by_key(|step| (!step.may_leave_one_copy(), step.from.min(step.to)))
     }
 
@@ -98,13 +98,13 @@ impl Replicas {
     }
 
     /// As all members report them.
-    pub(crate) fn of(world: &Observed<'_>, record: &ClusterState) -> Self {
+    pub(crate) fn of(world: &ObservedState, record: &ClusterState) -> Self {
         Self::reported_by(world, record, record.members.keys())
     }
 
     /// As these members report them.
     pub(crate) fn reported_by<'a>(
-        world: &Observed<'_>,
+        world: &ObservedState,
         record: &ClusterState,
         members: impl Iterator<Item = &'a PilotName>,
     ) -> Self {

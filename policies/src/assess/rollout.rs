@@ -30,6 +30,5 @@ pub(crate) fn gave_way(record: &ClusterState) -> bool {
 /// Why new pods would only be in the way of a roll.
 pub(crate) fn not_before_the_roll(world: &ObservedState, record: &ClusterState) -> Option<String> {
     let rolls = gave_way(record) && (record.intent.is_some() || is_due(world, record));
-    upgrade::blocks_streaming(world, record)
-        .or_else(|| rolls.then(|| "the rolling restart must finish first".to_owned()))
+    upgrade::mixed(world, record).or_else(|| rolls.then(|| "the rolling restart must finish first".to_owned()))
 }

@@ -7,7 +7,6 @@ use crate::world::declared_size::MEMBERS;
 use crate::world::traits::Quorum;
 use crate::world::{Context, ObservedState, SetFacts, spares};
 use protocol::id::PilotName;
-use protocol::record::spares::Spares;
 use protocol::record::{ClusterState, MemberRecord};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -29,7 +28,7 @@ pub(crate) fn of_members(world: &ObservedState, record: &ClusterState) -> u32 {
 
 /// The same for one StatefulSet. Spares do not count.
 pub(crate) fn held_by(record: &ClusterState, set: &SetFacts) -> u32 {
-    spares::without_spares(&Spares::of(record), set, set.including(with_whom_is_replaced(record)))
+    spares::without_spares(&record.spares, set, set.including(with_whom_is_replaced(record)))
 }
 
 /// The number of recorded members in this StatefulSet.
@@ -112,8 +111,7 @@ pub(crate) fn never(cx: &Context<'_>, size: u32) -> Option<Refused> {
         let why = format!(
             "moving a member to another {} adds the new member first, and the policy allows at most {}: raise \
              `scale.bounds.max`",
-            world.traits().terms.pool,
-            limits.max
+            world.traits.terms.pool, limits.max
         );
         return Some(Refused { rule: Rule::RacksBalanced, why, instead: members });
     }
@@ -133,7 +131,7 @@ pub(crate) fn never(cx: &Context<'_>, size: u32) -> Option<Refused> {
         return Some(Refused { rule, why, instead: members });
     }
     let limit = if rule == Rule::Bounds { "`scale.bounds.min`" } else { "the replication factor" };
-    let note = if rule == Rule::Bounds { "" } else { super::replicas::own_data_note(world.traits(), least) };
+    let note = if rule == Rule::Bounds { "" } else { super::replicas::own_data_note(world.traits, least) };
     // It may be a slip, as of who applies a set without a size: nobody leaves by it.
     Some(Refused { rule, why: format!("at least {least} are required by {limit}{note}"), instead: members })
 }
@@ -173,7 +171,7 @@ pub(crate) fn wanted<'a>(cx: &Context<'a>) -> PoolSizes<'a> {
 
 /// The size of this StatefulSet with its spares.
 pub(crate) fn with_spares(record: &ClusterState, set: &SetFacts, requested: u32) -> u32 {
-    let spares = spares::covered(&Spares::of(record), set, requested).len();
+    let spares = spares::covered(&record.spares, set, requested).len();
     requested.saturating_add(spares.try_into().unwrap_or(u32::MAX))
 }
 
@@ -229,12 +227,12 @@ pub(crate) fn allowed(cx: &Context<'_>) -> Option<u32> {
 pub(crate) fn least(cx: &Context<'_>) -> Option<(Rule, u32)> {
     let Context { world, record, .. } = *cx;
     let minimum = minimum(cx);
-    if world.traits().quorum == Quorum::Voters {
+    if world.traits.quorum == Quorum::Voters {
         return Some((Rule::Bounds, minimum));
     }
     let factor = replication(world, record)?;
     // With roles, only some members count against the copies: see `DatabaseRules::shortfall`.
-    Some(if factor > cx.limits.min && factor >= minimum && !world.traits().has_roles {
+    Some(if factor > cx.limits.min && factor >= minimum && !world.traits.has_roles {
         (Rule::ReplicasKeepHomes, factor)
     } else {
         (Rule::Bounds, minimum)

@@ -7,29 +7,28 @@ use super::loss::Lost;
 use super::only_copies::OnlyCopies;
 use super::replicas::{Replicas, SingleCopies};
 use super::{upgrade, upgrade_pause};
-use crate::world::spares::spare_takes_over;
-use crate::world::{Observed, ObservedState, PodFacts};
+use crate::world::{ObservedState, PodFacts};
 use protocol::id::PilotName;
 use protocol::record::ClusterState;
-use protocol::record::spares::{GatedMembers, Spares, vacancies};
+use protocol::record::spares::vacancies;
 use std::collections::BTreeSet;
 
 /// Whether a spare takes over the member's tokens. Otherwise it joins like any new member.
-pub(crate) fn take_over(world: &Observed<'_>) -> bool {
-    spare_takes_over(world.traits(), world.capabilities)
+pub(crate) fn take_over(world: &ObservedState) -> bool {
+    world.traits.spare_takes_over()
 }
 
 /// Whether a majority serves, but some data has no copy on it. A spare then restores the replicas of the rest, and
 /// the member is not retired.
-pub(crate) fn some_data_is_unavailable(world: &Observed<'_>, record: &ClusterState) -> bool {
+pub(crate) fn some_data_is_unavailable(world: &ObservedState, record: &ClusterState) -> bool {
     world.available() == Some(false)
         && world.database_rules().lacks_replicas(world)
         && down::majority_serves(world, record, None)
 }
 
 /// What holds up both a spare and a retirement, as the end of a sentence that starts with "while".
-pub(crate) fn objection(world: &Observed<'_>, record: &ClusterState, name: &PilotName) -> Option<&'static str> {
-    // An older pilot rejects a policy with `replace`, and keeps its last one.
+pub(crate) fn objection(world: &ObservedState, record: &ClusterState, name: &PilotName) -> Option<&'static str> {
+    // A pilot that rejects a policy keeps its last one.
     let policies: BTreeSet<&String> =
         world.pods.keys().filter_map(|name| Some(&world.live_report(name)?.about.policy)).collect();
     let is_member = record.members.contains_key(name);
@@ -55,8 +54,8 @@ pub(crate) fn objection(world: &Observed<'_>, record: &ClusterState, name: &Pilo
     }
 }
 
-fn objection_in_ring(world: &Observed<'_>, record: &ClusterState, name: &PilotName) -> Option<&'static str> {
-    let is_gated = record.members.get(name).is_some_and(|member| GatedMembers::of(record).0.contains(&member.identity));
+fn objection_in_ring(world: &ObservedState, record: &ClusterState, name: &PilotName) -> Option<&'static str> {
+    let is_gated = record.members.get(name).is_some_and(|member| record.gated_members.0.contains(&member.identity));
     let others = record.members.keys().filter(|other| *other != name);
     if !is_gated {
         Some(
@@ -73,7 +72,7 @@ fn objection_in_ring(world: &Observed<'_>, record: &ClusterState, name: &PilotNa
         )
     } else if Running::observed(world, record).admit(Activity::Takeover).is_err() {
         Some("a restore waits for it, which a takeover would end half done: bring it back, or run `pilot replace`")
-    } else if upgrade::blocks_streaming(world, record).is_some() {
+    } else if upgrade::mixed(world, record).is_some() {
         Some("the members run different major versions: bring it back, or run `pilot replace`")
     } else {
         None
@@ -81,14 +80,14 @@ fn objection_in_ring(world: &Observed<'_>, record: &ClusterState, name: &PilotNa
 }
 
 /// The pods of members that a spare has replaced, and that run again.
-pub(crate) fn returned<'a>(world: &Observed<'_>, record: &'a ClusterState) -> Vec<&'a PilotName> {
+pub(crate) fn returned<'a>(world: &ObservedState, record: &'a ClusterState) -> Vec<&'a PilotName> {
     vacancies(record).into_keys().filter(|name| world.declares(name) && down::cause(world, name).is_none()).collect()
 }
 
 /// Why this pod, whose member was retired, cannot copy the data again. Its old data stays on the volume.
-pub(crate) fn lacks_room(world: &Observed<'_>, record: &ClusterState, name: &PilotName) -> Option<&'static str> {
+pub(crate) fn lacks_room(world: &ObservedState, record: &ClusterState, name: &PilotName) -> Option<&'static str> {
     // Otherwise a new member starts without data, and the database gives it what fits.
-    let copies_a_share = world.traits().has_primary || take_over(world);
+    let copies_a_share = world.traits.has_primary || take_over(world);
     if !copies_a_share || !vacancies(record).contains_key(name) {
         return None;
     }
@@ -114,8 +113,8 @@ pub(crate) fn competes_for_node<'a>(
 }
 
 /// The pods beside a spare, such as that spare itself, whose node went silent before they had joined.
-pub(crate) fn lost_before_join<'a>(world: &'a Observed<'_>, record: &ClusterState) -> Vec<&'a PilotName> {
-    let spares = Spares::of(record);
+pub(crate) fn lost_before_join<'a>(world: &'a ObservedState, record: &ClusterState) -> Vec<&'a PilotName> {
+    let spares = &record.spares;
     if spares.0.is_empty() {
         return Vec::new();
     }
@@ -133,7 +132,7 @@ pub(crate) fn lost_before_join<'a>(world: &'a Observed<'_>, record: &ClusterStat
 }
 
 /// Whether the pilots see this member of a token ring down for a reason that a spare remedies.
-pub(crate) fn needs_takeover(world: &Observed<'_>, name: &PilotName) -> bool {
+pub(crate) fn needs_takeover(world: &ObservedState, name: &PilotName) -> bool {
     match down::cause(world, name) {
         Some(Cause::Unreachable | Cause::Volume(_)) => true,
         Some(Cause::Crashing) | None => down::is_damaged(world, name),
@@ -141,11 +140,11 @@ pub(crate) fn needs_takeover(world: &Observed<'_>, name: &PilotName) -> bool {
 }
 
 /// The member whose spare takes over as soon as the others are cleaned up and repaired.
-pub(crate) fn awaits_takeover<'a>(world: &'a Observed<'_>, record: &'a ClusterState) -> Option<Lost<'a>> {
+pub(crate) fn awaits_takeover<'a>(world: &'a ObservedState, record: &'a ClusterState) -> Option<Lost<'a>> {
     if !take_over(world) {
         return None;
     }
-    let spares = Spares::of(record);
+    let spares = &record.spares;
     let (name, member) = spares.0.keys().find_map(|name| record.members.get_key_value(name))?;
     if !needs_takeover(world, name)
         || !down::database_sees_it_down(world, record, name)
@@ -158,14 +157,11 @@ pub(crate) fn awaits_takeover<'a>(world: &'a Observed<'_>, record: &'a ClusterSt
 
 /// The pods that are to take over the tokens of a recorded member.
 pub(crate) fn pods_for_takeover(record: &ClusterState) -> Vec<PilotName> {
-    let mut spares = Spares::of(record).0;
-    spares.retain(|name, _| record.members.contains_key(name));
-    spares.into_values().filter_map(|spare| spare.pod).collect()
+    let of_members = record.spares.0.iter().filter(|(name, _)| record.members.contains_key(*name));
+    of_members.filter_map(|(_, spare)| spare.pod.clone()).collect()
 }
 
 /// The recorded member whose tokens this pod is to take over. No server has started in that pod yet.
 pub(crate) fn member_awaiting<'a>(record: &'a ClusterState, pod: &PilotName) -> Option<&'a PilotName> {
-    let mut spares = Spares::of(record).0;
-    spares.retain(|_, spare| spare.pod.as_ref() == Some(pod));
-    record.members.keys().find(|name| spares.contains_key(*name))
+    record.members.keys().find(|name| record.spares.0.get(*name).is_some_and(|spare| spare.pod.as_ref() == Some(pod)))
 }

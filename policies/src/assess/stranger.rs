@@ -2,7 +2,7 @@
 
 use super::{datacenters, loss};
 use crate::assess::peers::{line_of, peers_see_it_own_data};
-use crate::world::{Observed, ObservedState};
+use crate::world::ObservedState;
 use protocol::database::{RingMember, RingStatus, VolumeState};
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
 use protocol::record::ClusterState;
@@ -27,16 +27,16 @@ pub(crate) fn strangers(world: &ObservedState, record: &ClusterState) -> BTreeSe
 }
 
 /// Why nobody who serves may be taken away: copies of their data may be where nobody is heard.
-pub(crate) fn one_owns_data(world: &Observed<'_>, record: &ClusterState) -> Option<String> {
+pub(crate) fn one_owns_data(world: &ObservedState, record: &ClusterState) -> Option<String> {
     let (identity, _) = strangers(world, record).into_iter().find(|(_, status)| status.is_of_a_member())?;
     if let Some(why) = datacenters::unlisted(world) {
         return Some(why);
     }
-    Some(format!("unknown host ID {identity} owns data in the cluster: check `{}`", world.traits().terms.list_members))
+    Some(format!("unknown host ID {identity} owns data in the cluster: check `{}`", world.traits.terms.list_members))
 }
 
 /// The only stranger there is, where members see it own data and none sees it up, or cannot tell.
-pub(crate) fn owner_that_is_down(world: &Observed<'_>, record: &ClusterState) -> Option<DatabaseIdentity> {
+pub(crate) fn owner_that_is_down(world: &ObservedState, record: &ClusterState) -> Option<DatabaseIdentity> {
     if datacenters::unlisted(world).is_some() {
         return None;
     }

@@ -3,7 +3,7 @@
 use super::loss::Lost;
 use super::peers::phase_word;
 use super::voters;
-use crate::world::{ClaimFacts, Observed};
+use crate::world::{ClaimFacts, ObservedState};
 use protocol::database::DatabasePhase;
 use protocol::id::{OperationId, PilotName};
 use protocol::record::ClusterState;
@@ -37,11 +37,11 @@ pub(crate) enum NoRecovery {
 
 /// Compares all members that have not lost their data.
 pub(crate) fn best<'a>(
-    world: &'a Observed<'_>,
+    world: &'a ObservedState,
     record: &'a ClusterState,
     lost: &[Lost<'_>],
 ) -> Result<Recovery<'a>, NoRecovery> {
-    let recovers = world.traits().reseeds && !world.traits().regroups;
+    let recovers = world.traits.reseeds && !world.traits.regroups;
     if !recovers || lost.is_empty() || !voters::majority_is_lost(world, lost) {
         return Err(NoRecovery::Impossible);
     }
@@ -77,7 +77,7 @@ pub(crate) fn best<'a>(
 
 /// The recovery, if the user has approved it.
 pub(crate) fn approved<'a>(
-    world: &'a Observed<'_>,
+    world: &'a ObservedState,
     record: &'a ClusterState,
     lost: &[Lost<'_>],
 ) -> Option<Recovery<'a>> {
@@ -85,7 +85,7 @@ pub(crate) fn approved<'a>(
 }
 
 /// The recorded members that are not lost, and a new member that votes but was not recorded in time.
-fn survivors<'a>(world: &'a Observed<'_>, record: &'a ClusterState, lost: &[Lost<'_>]) -> Vec<&'a PilotName> {
+fn survivors<'a>(world: &'a ObservedState, record: &'a ClusterState, lost: &[Lost<'_>]) -> Vec<&'a PilotName> {
     let is_lost = |name: &PilotName| lost.iter().any(|lost| lost.name == name);
     let mut names: Vec<&PilotName> = record.members.keys().filter(|name| !is_lost(name)).collect();
     if let Some(intent) = &record.intent {
@@ -109,13 +109,13 @@ enum NoPosition {
 }
 
 /// How much of the log a survivor has applied. `None` if it will not tell, and an error if it may yet.
-fn position(world: &Observed<'_>, name: &PilotName) -> Result<Option<u64>, NoPosition> {
+fn position(world: &ObservedState, name: &PilotName) -> Result<Option<u64>, NoPosition> {
     let Some(report) = world.live_report(name) else {
         return Err(NoPosition::Unreachable(name.clone()));
     };
     let admin = world.admin(name);
     if admin.is_some_and(|admin| admin.available.is_some()) {
-        return Err(NoPosition::HasLeader { member: name.clone(), leader: world.traits().terms.leader });
+        return Err(NoPosition::HasLeader { member: name.clone(), leader: world.traits.terms.leader });
     }
     match admin.and_then(|admin| admin.position) {
         Some(position) => Ok(Some(position)),

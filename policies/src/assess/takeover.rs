@@ -2,29 +2,30 @@
 
 use crate::assess::loss::Lost;
 use crate::assess::peers::line_of;
+use crate::world::ObservedState;
 use crate::world::traits::Replacement;
-use crate::world::{Observed, ObservedState};
 use protocol::database::{DatabasePhase, RingStatus, VolumeState};
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 
 /// Whether the open operation streams from every other member, so that it can neither finish without one of them nor
 /// be withdrawn. A database that rebalances itself needs only some of them.
 pub(crate) fn takes_from_all(world: &ObservedState, record: &ClusterState) -> bool {
-    takes_over(world, record) && !world.capabilities.rebalances_itself
+    takes_over(world, record) && !world.traits.rebalances_itself
 }
 
 /// Whether a new member streams data under the open operation, or must. A join that has not started gives way instead.
 pub(crate) fn takes_over(world: &ObservedState, record: &ClusterState) -> bool {
     match record.intent.as_ref().map(|intent| &intent.kind) {
-        Some(IntentKind::Replace { .. }) => true,
-        Some(IntentKind::Join { joiner, .. }) => world.live_report(&joiner.name).is_some_and(|report| {
+        Some(OperationKind::Replace { .. }) => true,
+        Some(OperationKind::Join { joiner, .. }) => world.live_report(&joiner.name).is_some_and(|report| {
             // What cannot be named may have been begun under this very join.
             let begun = report.database.volume == Some(VolumeState::HoldsUnknown);
             let phase = report.database.phase;
             (begun || !phase.is_down()) && phase != DatabasePhase::Unknown
         }),
-        Some(IntentKind::Form { .. } | IntentKind::Leave { .. } | IntentKind::Restart { .. }) | None => false,
+        Some(OperationKind::Initialize { .. } | OperationKind::Decommission { .. } | OperationKind::Restart { .. })
+        | None => false,
     }
 }
 
@@ -33,8 +34,8 @@ pub(crate) fn takes_over(world: &ObservedState, record: &ClusterState) -> bool {
 /// A range whose replicas were all on them has no source, and the database refuses to bootstrap without one. In
 /// Cassandra 5.0, two lost members are enough, because `system_traces` has two replicas. It also refuses while a member
 /// is leaving, which a member may have been when its disk was lost.
-pub(crate) fn in_the_way<'a, 'b>(world: &Observed<'_>, record: &ClusterState, lost: &'b [Lost<'a>]) -> &'b [Lost<'a>] {
-    if world.traits().replacement != Replacement::TakeOver {
+pub(crate) fn in_the_way<'a, 'b>(world: &ObservedState, record: &ClusterState, lost: &'b [Lost<'a>]) -> &'b [Lost<'a>] {
+    if world.traits.replacement != Replacement::TakeOver {
         return &[];
     }
     let leaves = |lost: &Lost<'_>| {
@@ -48,8 +49,8 @@ pub(crate) fn in_the_way<'a, 'b>(world: &Observed<'_>, record: &ClusterState, lo
 
 /// Names a member that was declared lost and removed, but is in the ring again. A peer that was down during the removal
 /// can bring it back, and a joining member then tries to stream from it.
-pub(crate) fn is_back_in_the_ring(world: &Observed<'_>, record: &ClusterState) -> Option<String> {
-    if world.traits().replacement != Replacement::TakeOver {
+pub(crate) fn is_back_in_the_ring(world: &ObservedState, record: &ClusterState) -> Option<String> {
+    if world.traits.replacement != Replacement::TakeOver {
         return None;
     }
     record.given_up.iter().find_map(|(name, identity)| still_in_the_ring(world, record, name, identity))
@@ -57,7 +58,7 @@ pub(crate) fn is_back_in_the_ring(world: &Observed<'_>, record: &ClusterState) -
 
 /// Names one of `others` that still has this lost member in its ring, or has not reported its ring.
 pub(crate) fn still_in_the_ring(
-    world: &Observed<'_>,
+    world: &ObservedState,
     others: &ClusterState,
     name: &PilotName,
     identity: &DatabaseIdentity,

@@ -1,7 +1,7 @@
 //! Members of different versions, and those that are held because theirs does not fit their data.
 
 use crate::world::version::{Version, skips_gate, to_keep_up_with};
-use crate::world::{Observed, ObservedState, PodFacts};
+use crate::world::{ObservedState, PodFacts};
 use protocol::database::Versions;
 use protocol::id::PilotName;
 use protocol::maintenance::StorageMode;
@@ -24,7 +24,7 @@ pub(crate) fn refused_beside(world: &ObservedState, running: &Running<'_>, name:
     }
     let others = || running.iter().map(|(runs, who)| (*who, *runs));
     let refused = world.versions?.refuse_beside(&database.versions, others());
-    refused.or_else(|| skips_gate(world.capabilities.upgrade_gates, &database.versions, others()))
+    refused.or_else(|| skips_gate(world.traits.upgrade_gates, &database.versions, others()))
 }
 
 /// The versions that run, or ran last where nothing runs, each with one of those who run it.
@@ -36,7 +36,7 @@ pub(crate) fn goes_too_far(world: &ObservedState, name: &PilotName) -> Option<St
     let without_data = Versions { program, ..Versions::default() };
     let others = || who_runs_what(world).filter(|(_, who)| *who != name).map(|(runs, who)| (who, runs));
     let refused = world.versions?.refuse_beside(&without_data, others());
-    refused.or_else(|| skips_gate(world.capabilities.upgrade_gates, &without_data, others()))
+    refused.or_else(|| skips_gate(world.traits.upgrade_gates, &without_data, others()))
 }
 
 /// Finds that out; nothing where versions have no rules.
@@ -63,8 +63,7 @@ pub(crate) fn template_refused(world: &ObservedState, offered: &BTreeSet<&str>, 
     let (rules, now) = (world.versions?, &world.live_report(name)?.database.versions);
     let in_new_pod = |program: &&str| Versions { program: Some((*program).to_owned()), ..now.clone() };
     let others = || who_runs_what(world).map(|(runs, who)| (who, runs));
-    let refused =
-        |new: Versions| rules.refuse(&new).or_else(|| skips_gate(world.capabilities.upgrade_gates, &new, others()));
+    let refused = |new: Versions| rules.refuse(&new).or_else(|| skips_gate(world.traits.upgrade_gates, &new, others()));
     offered.iter().map(in_new_pod).find_map(refused)
 }
 
@@ -102,16 +101,8 @@ pub(crate) fn mixed(world: &ObservedState, record: &ClusterState) -> Option<Stri
     world.next_storage_mode().map(|mode| format!("the upgrade is moving all members to storage mode {mode} first"))
 }
 
-/// The same, unless this database exchanges data across release lines.
-pub(crate) fn blocks_streaming(world: &ObservedState, record: &ClusterState) -> Option<String> {
-    if world.capabilities.joins_across_versions { None } else { mixed(world, record) }
-}
-
 /// Why this new member does not join: its image holds another release line than the members run.
-pub(crate) fn keeps_out(world: &Observed<'_>, record: &ClusterState, joiner: &Report) -> Option<String> {
-    if world.capabilities.joins_across_versions {
-        return None;
-    }
+pub(crate) fn keeps_out(world: &ObservedState, record: &ClusterState, joiner: &Report) -> Option<String> {
     let program = joiner.database.versions.program.as_ref()?;
     let line = world.versions?.line_of(program)?;
     // Such a member runs the old line like the others. Without it, the upgrade could not begin after a lost volume.

@@ -1,8 +1,8 @@
 //! Whether an upgrade has reached its last member, whose restart cannot be undone.
 
-use crate::world::Observed;
+use crate::world::ObservedState;
 use crate::world::version::Version;
-use protocol::backup::{Action, BackupsRecord};
+use protocol::backup::BackupsRecord;
 use protocol::id::PilotName;
 use protocol::record::ClusterState;
 use protocol::upgrade_pause::UpgradePause;
@@ -17,8 +17,8 @@ pub(crate) enum Progress<'a> {
     LastMember(&'a PilotName, Version),
 }
 
-pub(crate) fn progress<'a>(world: &Observed<'_>, record: &'a ClusterState) -> Progress<'a> {
-    let Some(rules) = world.versions.filter(|_| world.traits().last_restart_finalizes) else {
+pub(crate) fn progress<'a>(world: &ObservedState, record: &'a ClusterState) -> Progress<'a> {
+    let Some(rules) = world.versions.filter(|_| world.traits.last_restart_finalizes) else {
         return Progress::NotAtLastMember;
     };
     let mut lines = Vec::new();
@@ -40,18 +40,18 @@ pub(crate) fn progress<'a>(world: &Observed<'_>, record: &'a ClusterState) -> Pr
 }
 
 /// Whether a rollout may be an upgrade whose last member waits for an approval.
-pub(crate) fn may_pause(world: &Observed<'_>, record: &ClusterState) -> bool {
-    world.traits().last_restart_finalizes && super::upgrade::mixed(world, record).is_some()
+pub(crate) fn may_pause(world: &ObservedState, record: &ClusterState) -> bool {
+    world.traits.last_restart_finalizes && super::upgrade::mixed(world, record).is_some()
 }
 
 /// The member that alone keeps the old version while the upgrade awaits its approval.
 pub(crate) fn last_old_member(record: &ClusterState) -> Option<PilotName> {
-    let pause = UpgradePause::of(record)?;
-    (!pause.approved && pause.maintenance.is_none()).then_some(pause.member)
+    let pause = record.upgrade_pause.as_ref()?;
+    (!pause.approved && pause.maintenance.is_none()).then(|| pause.member.clone())
 }
 
 /// Why this member is not restarted before an approval.
-pub(crate) fn holds(world: &Observed<'_>, record: &ClusterState, name: &PilotName) -> Option<String> {
+pub(crate) fn holds(world: &ObservedState, record: &ClusterState, name: &PilotName) -> Option<String> {
     let Progress::LastMember(last, line) = progress(world, record) else { return None };
     let has_new_image = world.live_report(name)?.database.versions.program.as_deref().is_some_and(|program| {
         world.versions.and_then(|rules| rules.line_of(program)).is_some_and(|program| program == line)
@@ -66,8 +66,8 @@ pub(crate) fn holds(world: &Observed<'_>, record: &ClusterState, name: &PilotNam
 /// Whether the backup that the pause begins with has yet to end. A single member that waits for its restart cannot take one.
 pub(crate) fn awaits_backup(record: &ClusterState, backups: &BackupsRecord) -> bool {
     let can_back_up = |pause: &UpgradePause| record.members.len() > 1 || pause.maintenance.is_some();
-    let Some(pause) = UpgradePause::of(record).filter(|pause| !pause.approved && can_back_up(pause)) else {
+    let Some(pause) = record.upgrade_pause.as_ref().filter(|pause| !pause.approved && can_back_up(pause)) else {
         return false;
     };
-    !backups.outcomes.iter().any(|outcome| outcome.work.action == Action::Create && outcome.ended >= pause.since)
+    !backups.outcomes.iter().any(|outcome| outcome.work.is_backup() && outcome.ended >= pause.since)
 }

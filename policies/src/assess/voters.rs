@@ -3,31 +3,31 @@
 use super::loss::Lost;
 use super::peers::{line_of, rings};
 use super::spares;
-use crate::world::Observed;
+use crate::world::ObservedState;
 use crate::world::traits::Quorum;
 use protocol::database::{RingMember, RingStatus};
+use protocol::id::OperationPurpose;
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::record::operation::OperationKind;
 use protocol::record::spares::vacancies;
 use protocol::record::{ClusterState, Retirement};
 use std::collections::BTreeSet;
 
-fn applies(world: &Observed<'_>) -> bool {
-    world.traits().quorum == Quorum::Voters
+fn applies(world: &ObservedState) -> bool {
+    world.traits.quorum == Quorum::Voters
 }
 
 /// Whether this member's volume is not lost, and yet has nothing to vote with or to recover from.
-pub(crate) fn lacks_data(world: &Observed<'_>, name: &PilotName) -> bool {
+pub(crate) fn lacks_data(world: &ObservedState, name: &PilotName) -> bool {
     world.admin(name).is_some_and(|report| world.database_rules().lacks_data(report))
 }
 
 /// Whether half of the voters or more are among these members, or lack data. A survivor may report a leader for some seconds after that.
-pub(crate) fn majority_is_lost(world: &Observed<'_>, lost: &[Lost<'_>]) -> bool {
+pub(crate) fn majority_is_lost(world: &ObservedState, lost: &[Lost<'_>]) -> bool {
     if !applies(world) {
         return false;
     }
     // A group forgets the members that are gone, and whatever group runs has all data.
-    if world.traits().regroups {
+    if world.traits.regroups {
         return world.available().is_none();
     }
     let Some(facts) = &world.record else { return false };
@@ -43,23 +43,22 @@ pub(crate) fn majority_is_lost(world: &Observed<'_>, lost: &[Lost<'_>]) -> bool 
 }
 
 /// Why joins and restarts wait: the database still lists a retired member. Its vote is missing, and an empty member could get it.
-pub(crate) fn retired_member_is_listed(world: &Observed<'_>, record: &ClusterState) -> Option<String> {
+pub(crate) fn retired_member_is_listed(world: &ObservedState, record: &ClusterState) -> Option<String> {
     let (name, identity) = listed_retired_member(world, record)?;
     Some(format!("waiting until {name} no longer lists the retired member {identity}"))
 }
 
 /// A member whose database still lists a retired one, and that one's identity.
 pub(crate) fn listed_retired_member<'a>(
-    world: &'a Observed<'_>,
+    world: &'a ObservedState,
     record: &'a ClusterState,
 ) -> Option<(&'a PilotName, &'a DatabaseIdentity)> {
     if spares::take_over(world) {
         return replaced_member_in_ring(world, record);
     }
     // Other databases drop a member when it is decommissioned, or when its replacement takes its place.
-    let must_be_removed = |retirement: &Retirement| {
-        applies(world) || OperationKind::decode(&retirement.operation) == OperationKind::Retire
-    };
+    let must_be_removed =
+        |retirement: &Retirement| applies(world) || retirement.operation.purpose() == OperationPurpose::Retire;
     if !record.retired.values().any(must_be_removed) {
         return None;
     }
@@ -76,7 +75,7 @@ pub(crate) fn listed_retired_member<'a>(
 
 /// The same in a token ring. The takeover itself needs the retired member's tokens, and only waits for its server to stop.
 fn replaced_member_in_ring<'a>(
-    world: &'a Observed<'_>,
+    world: &'a ObservedState,
     record: &'a ClusterState,
 ) -> Option<(&'a PilotName, &'a DatabaseIdentity)> {
     let taken_over = record.intent.as_ref().and_then(|intent| intent.kind.replaces());
@@ -92,7 +91,7 @@ fn replaced_member_in_ring<'a>(
 }
 
 /// Why this member cannot leave: no other is known to vote and to hold data.
-pub(crate) fn needs_member(world: &Observed<'_>, record: &ClusterState, leaver: &PilotName) -> Option<String> {
+pub(crate) fn needs_member(world: &ObservedState, record: &ClusterState, leaver: &PilotName) -> Option<String> {
     let can_be_elected = |name| world.admin(name).is_some_and(|report| report.voter && !report.holds_no_data);
     if !applies(world) || record.members.keys().filter(|name| *name != leaver).any(can_be_elected) {
         return None;
@@ -101,7 +100,7 @@ pub(crate) fn needs_member(world: &Observed<'_>, record: &ClusterState, leaver: 
 }
 
 /// Why a serving voter does not count towards the majority that must stay up while `restarted` is down.
-pub(crate) fn why_not_counted(world: &Observed<'_>, voter: &PilotName, restarted: &PilotName) -> Option<String> {
+pub(crate) fn why_not_counted(world: &ObservedState, voter: &PilotName, restarted: &PilotName) -> Option<String> {
     let lags = |name| world.admin(name).and_then(|report| report.lag).is_some_and(|lag| !lag.caught_up);
     if !world.admin(voter).is_some_and(|report| report.voter) {
         return Some(format!("it is unknown whether {voter} votes"));

@@ -2,15 +2,15 @@
 
 use crate::plan::condition::RULE_UNSUPPORTED;
 use crate::plan::{Plan, Rule};
-use crate::policy::automation::{Outcome, Step, scale_rules};
+use crate::policy::automation::{Outcome, Step};
 use crate::world::{Context, Outranked};
 use protocol::record::Condition;
 
 /// Sets the condition of a rule that is due, and clears that of a rule that is false or gone. Otherwise a condition stays as it is,
 /// so it survives a failover and missing reports.
 pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
-    let rules = scale_rules(&cx.world.policy);
-    let unsupported = rules.iter().find_map(|rule| cx.world.traits().objection_to(rule));
+    let rules = cx.world.policy.all_rules();
+    let unsupported = rules.iter().find_map(|rule| cx.world.traits.objection_to(rule));
     if let Some(plan) = cx.update_condition(plan, RULE_UNSUPPORTED, unsupported, None)? {
         return Ok(Some(plan));
     }

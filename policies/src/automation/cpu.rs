@@ -5,7 +5,7 @@
 use super::{Change, cooled_down, refuse, sample, scale, wait};
 use crate::assess::rollout;
 use crate::guard::{Blocked, Check};
-use crate::policy::automation::{CpuStep, Outcome, ScaleRule, Step, Truth, scale_rules};
+use crate::policy::automation::{CpuStep, Outcome, ScaleRule, Step, Truth};
 use crate::policy::scaling::Millicores;
 use crate::policy::schedule::rfc3339;
 use crate::world::resize::{CPU_BY_RULE, CPU_CHANGED_AT};
@@ -108,7 +108,7 @@ fn change<'a>(world: &ObservedState, request: Request<'a>, to: u64) -> Change<'a
 /// not keep CPU from the primary.
 fn last_change_arrived(cx: &Context<'_>, set: &SetFacts) -> Check {
     let Context { world, record, .. } = *cx;
-    let has_primary = world.traits().has_primary && record.members.keys().any(|name| world.is_leader(name));
+    let has_primary = world.traits.has_primary && record.members.keys().any(|name| world.is_leader(name));
     let lags = |name: &&PilotName| {
         let is_covered = world.racks.fixed_total().is_none() || name.set() == set.object.name;
         let counts = if has_primary { world.is_leader(name) } else { world.live_report(name).is_some() };
@@ -121,7 +121,7 @@ fn last_change_arrived(cx: &Context<'_>, set: &SetFacts) -> Check {
 
 /// The rule that may want to add CPU, which wins.
 fn opposing_rule(world: &ObservedState, rule: &ScaleRule) -> Option<String> {
-    let mut others = scale_rules(&world.policy);
+    let mut others = world.policy.all_rules();
     others.retain(|other| matches!(other.step, Step::AddCpu(_)) && rule.overlaps(other));
     let other = others.iter().find(|other| world.rules.outcomes.get(&other.name) != Some(&Outcome::False))?;
     Some(format!("rule {}, which adds CPU, is true or unknown", other.name))
@@ -129,7 +129,7 @@ fn opposing_rule(world: &ObservedState, rule: &ScaleRule) -> Option<String> {
 
 /// Removes the annotation once the user has chosen another request, so that it cannot apply again later.
 pub(super) fn forget_superseded(world: &ObservedState) -> Option<Change<'_>> {
-    let set = world.sets().find(|set| set.requests.contains_key(CPU_BY_RULE) && set.cpu_by_rule().is_none())?;
+    let set = world.sets().find(|set| set.automation.cpu_by_rule.is_some() && set.cpu_by_rule().is_none())?;
     Some(Change {
         set,
         patch: json!({ "metadata": { "annotations": { CPU_BY_RULE: null } } }),
@@ -139,9 +139,10 @@ pub(super) fn forget_superseded(world: &ObservedState) -> Option<Change<'_>> {
 
 /// Gives a further rack the choice that is recorded on the first. Pools change separately.
 pub(super) fn align_racks(world: &ObservedState) -> Option<Change<'_>> {
-    let chosen = world.set.requests.get(CPU_BY_RULE);
-    let lags =
-        |set: &&SetFacts| set.requests.get(CPU_BY_RULE) != chosen && set.declared_cpu() == world.set.declared_cpu();
+    let chosen = world.set.automation.cpu_by_rule.as_ref();
+    let lags = |set: &&SetFacts| {
+        set.automation.cpu_by_rule.as_ref() != chosen && set.declared_cpu() == world.set.declared_cpu()
+    };
     let set = world.sets().find(lags).filter(|_| world.racks.fixed_total().is_none())?;
     Some(Change {
         set,

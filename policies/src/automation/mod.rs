@@ -6,7 +6,7 @@ mod conditions;
 mod cpu;
 mod scale;
 pub mod sizes;
-pub mod status;
+mod status;
 mod tracker;
 mod volumes;
 
@@ -16,9 +16,8 @@ pub use tracker::Tracker;
 use crate::assess::window;
 use crate::guard::{Blocked, Check, defer_if};
 use crate::plan::{Action, Plan, Rule};
-use crate::policy::automation::{Outcome, Sample, ScaleRule, Step, scale_rules};
-use crate::policy::scaling::{cooldown, local_time};
-use crate::world::{Context, Observed, ObservedState, Outranked, Owned, SetFacts};
+use crate::policy::automation::{Outcome, Sample, ScaleRule, Step};
+use crate::world::{Context, ObservedState, Outranked, Owned, SetFacts};
 use humantime::format_duration;
 use protocol::scaling::Reading;
 use serde_json::Value;
@@ -47,7 +46,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
     if let Some(change) = upkeep.into_iter().flatten().find(|change| accepts_writes(world, change.set).is_ok()) {
         return write(world, plan, &world.set.object.name, change).map(Some);
     }
-    for rule in &scale_rules(&world.policy) {
+    for rule in &world.policy.all_rules() {
         let subject = format!("rule {}", rule.name);
         match change(cx, rule) {
             Ok(None) => {}
@@ -86,7 +85,7 @@ fn change<'a>(cx: &Context<'a>, rule: &ScaleRule) -> Result<Option<Change<'a>>, 
 }
 
 /// The end of a decision's message: the rule's expression, and the values that made it true.
-fn because(world: &Observed<'_>, rule: &ScaleRule) -> String {
+fn because(world: &ObservedState, rule: &ScaleRule) -> String {
     let mut text = format!(", because {}", rule.when);
     if !rule.hold.is_zero() {
         text.push_str(&format!(" for {}", format_duration(rule.hold)));
@@ -102,11 +101,11 @@ fn because(world: &Observed<'_>, rule: &ScaleRule) -> String {
 }
 
 /// The cluster as rules see it.
-fn sample(world: &Observed<'_>) -> Sample {
-    let mut sample = Sample::of(&world.member_reports(), &world.database.admin, &world.database.health);
-    sample.has_primary = world.traits().has_primary;
+fn sample(world: &ObservedState) -> Sample {
+    let mut sample = Sample::of(&world.member_reports(), &world.admin, &world.health);
+    sample.has_primary = world.traits.has_primary;
     sample.step = sizes::step_down(world);
-    sample.time = world.clock.and_then(|unix| local_time(&world.policy, unix));
+    sample.time = world.clock.and_then(|unix| world.policy.scale.local_time(unix));
     sample
 }
 
@@ -128,7 +127,7 @@ fn accepts_writes(world: &ObservedState, set: &SetFacts) -> Check {
 
 /// How much of this rule's cooldown is left.
 fn cooldown_left(world: &ObservedState, rule: &ScaleRule) -> Duration {
-    let (cooldown, _) = cooldown(&world.policy, &rule.step);
+    let (cooldown, _) = world.policy.scale.cooldown_of(&rule.step);
     cooldown.saturating_sub(world.rules.settled_for(world, &rule.step))
 }
 
@@ -136,7 +135,7 @@ fn cooled_down(world: &ObservedState, rule: &ScaleRule) -> Check {
     if cooldown_left(world, rule).is_zero() {
         return Ok(());
     }
-    let (cooldown, setting) = cooldown(&world.policy, &rule.step);
+    let (cooldown, setting) = world.policy.scale.cooldown_of(&rule.step);
     wait(Some(format!("waiting for `{setting}` ({})", format_duration(cooldown))))
 }
 

@@ -7,8 +7,8 @@ use crate::assess::jobs::count;
 use crate::assess::{cleanup, rollout, size, window};
 use crate::guard::{Blocked, Check, defer_if};
 use crate::plan::Rule;
-use crate::policy::automation::{Outcome, ScaleRule, Step, scale_rules};
-use crate::world::{Context, Observed, ObservedState, SCALED_BY_RULE, Scaled, SetFacts, Size, WANTED_SIZE};
+use crate::policy::automation::{Outcome, ScaleRule, Step};
+use crate::world::{Context, ObservedState, SCALED_BY_RULE, Scaled, SetFacts, Size, WANTED_SIZE};
 use protocol::record::ClusterState;
 use serde_json::json;
 
@@ -28,7 +28,7 @@ pub(super) fn unsettled(world: &ObservedState, record: &ClusterState) -> Option<
 pub(super) fn add<'a>(cx: &Context<'a>, rule: &ScaleRule, members: u32) -> Result<Change<'a>, Blocked> {
     let (set, size) = target(cx.world, rule)?;
     if !cx.world.database_rules().members_share_load() {
-        wait(cx.world.traits().objection_to(rule))?;
+        wait(cx.world.traits.objection_to(rule))?;
     }
     scale_out(cx, rule, set, size, sizes::larger(cx.world, size, members))
 }
@@ -81,11 +81,11 @@ pub(super) fn remove<'a>(cx: &Context<'a>, rule: &ScaleRule, members: u32) -> Re
 }
 
 /// The rule that may want to add members, which wins. One that can never act on this database has no say.
-fn opposing_rule(world: &Observed<'_>, rule: &ScaleRule) -> Option<String> {
-    let mut others = scale_rules(&world.policy);
+fn opposing_rule(world: &ObservedState, rule: &ScaleRule) -> Option<String> {
+    let mut others = world.policy.all_rules();
     others.retain(|other| matches!(other.step, Step::Add(_)) && rule.overlaps(other));
     others.iter().find_map(|other| {
-        let is_supported = world.traits().objection_to(other).is_none();
+        let is_supported = world.traits.objection_to(other).is_none();
         let value = match world.rules.outcomes.get(&other.name) {
             Some(Outcome::Pending | Outcome::Due) if is_supported || world.database_rules().members_share_load() => {
                 "true"
@@ -159,7 +159,7 @@ fn total(world: &ObservedState) -> u32 {
 }
 
 /// The StatefulSet that records the rule's change, and the size of the pool or cluster that it changes.
-fn target<'a>(world: &'a Observed<'_>, rule: &ScaleRule) -> Result<(&'a SetFacts, u32), Blocked> {
+fn target<'a>(world: &'a ObservedState, rule: &ScaleRule) -> Result<(&'a SetFacts, u32), Blocked> {
     if world.racks.fixed_total().is_none() {
         return Ok((&world.set, total(world)));
     }
@@ -195,7 +195,7 @@ fn may_scale(cx: &Context<'_>, rule: &ScaleRule, set: &SetFacts) -> Check {
 }
 
 /// The work that makes the members' load say nothing about their clients.
-pub(super) fn bulk_work(world: &Observed<'_>, record: &ClusterState) -> Option<String> {
+pub(super) fn bulk_work(world: &ObservedState, record: &ClusterState) -> Option<String> {
     let running = Running::observed(world, record);
     let has = |activity: Activity| running.activities().contains(&activity);
     if running.has_restore() || has(Activity::SideRestore) || has(Activity::Promotion) {

@@ -3,37 +3,37 @@
 use crate::assess::jobs::count;
 use crate::database::Quorum;
 use crate::policy::Policy;
-use crate::policy::automation::{Outcome, ScaleRule, Step, scale_rules};
-use crate::world::{Observed, SetFacts};
+use crate::policy::automation::{Outcome, ScaleRule, Step};
+use crate::world::{ObservedState, SetFacts};
 
 /// The fewest voters that survive the failure of one.
 const FAILOVER_SIZE: u32 = 3;
 
 /// Whether a member's data moves to or from the others when the size changes.
-pub(super) fn moves_data(world: &Observed<'_>) -> bool {
-    world.traits().quorum == Quorum::Replicas
+pub(super) fn moves_data(world: &ObservedState) -> bool {
+    world.traits.quorum == Quorum::Replicas
 }
 
 /// Whether this many voters would tolerate no more failures than one fewer.
-fn is_wasteful(world: &Observed<'_>, size: u32) -> bool {
+fn is_wasteful(world: &ObservedState, size: u32) -> bool {
     let all_vote = size <= count(world.database_rules().most_voters());
-    world.traits().quorum == Quorum::Voters && all_vote && size.is_multiple_of(2)
+    world.traits.quorum == Quorum::Voters && all_vote && size.is_multiple_of(2)
 }
 
 /// The size after adding at least so many members.
-pub(super) fn larger(world: &Observed<'_>, size: u32, members: u32) -> u32 {
+pub(super) fn larger(world: &ObservedState, size: u32, members: u32) -> u32 {
     let to = size + members;
     if is_wasteful(world, to) { to + 1 } else { to }
 }
 
 /// The size after removing at least so many members.
-pub(super) fn smaller(world: &Observed<'_>, size: u32, members: u32) -> u32 {
+pub(super) fn smaller(world: &ObservedState, size: u32, members: u32) -> u32 {
     let to = size.saturating_sub(members);
     if is_wasteful(world, to) { to.saturating_sub(1) } else { to }
 }
 
 /// How many members `remove: 1` removes from the recorded ones.
-pub(super) fn step_down(world: &Observed<'_>) -> u32 {
+pub(super) fn step_down(world: &ObservedState) -> u32 {
     let size = world.record.as_ref().map_or(0, |facts| count(facts.record.members.len()));
     size - smaller(world, size, 1)
 }
@@ -44,9 +44,9 @@ pub fn least_voters(policy: &Policy, size: u32) -> u32 {
 }
 
 /// The size below which this rule does not go, besides `scale.bounds.min` and what the database needs.
-pub(super) fn floor(world: &Observed<'_>, rule: &ScaleRule, set: &SetFacts, size: u32) -> u32 {
+pub(super) fn floor(world: &ObservedState, rule: &ScaleRule, set: &SetFacts, size: u32) -> u32 {
     let mut floor = 1;
-    for other in scale_rules(&world.policy) {
+    for other in world.policy.all_rules() {
         let may_apply = world.rules.outcomes.get(&other.name) != Some(&Outcome::False);
         if let Step::AtLeast(members) = other.step
             && may_apply
@@ -58,7 +58,7 @@ pub(super) fn floor(world: &Observed<'_>, rule: &ScaleRule, set: &SetFacts, size
     if world.policy.has_written_minimum() {
         return floor;
     }
-    let has_voters = world.traits().quorum == Quorum::Voters;
+    let has_voters = world.traits.quorum == Quorum::Voters;
     if has_voters {
         floor = floor.max(least_voters(&world.policy, size));
     }

@@ -3,51 +3,45 @@
 use super::{Tracker, change, cooldown_left, cooled_down, sample};
 use crate::policy::Limits;
 use crate::policy::automation::{Sample, Timer, Truth};
-use crate::world::{Context, DatabaseFacts, Observed, ObservedState};
+use crate::world::{Context, ObservedState};
 use protocol::scaling::{Reading, RuleState, RuleStatus};
 use protocol::time::Timestamp;
 use std::time::Duration;
 
-/// Whether a rule's `for` or cooldown has ended since the tracker's last update.
-pub fn is_rule_due(tracker: &Tracker, now: Timestamp) -> bool {
-    tracker.next_due.is_some_and(|due| due <= now)
-}
-
-/// The state of every rule. `world.rules` must come from the tracker's update at `now`.
-pub fn rule_statuses(
-    tracker: &Tracker,
-    now: Timestamp,
-    world: &ObservedState,
-    database: &DatabaseFacts,
-    limits: Limits,
-) -> Vec<RuleStatus> {
-    let Some(facts) = &world.record else { return Vec::new() };
-    if tracker.timers.all().is_empty() {
-        return Vec::new();
-    }
-    let world = &Observed::new(world, database);
-    let cx = &Context::new(limits, world, facts);
-    let sample = sample(world);
-    let status = |timer: &Timer| {
-        let rule = &timer.rule;
-        let hold_left = rule.hold.saturating_sub(now.since(timer.since));
-        let (state, reason) = explain(cx, &sample, timer, hold_left);
-        let wait = hold_left.max(cooldown_left(world, rule));
-        let is_waiting = matches!(state, RuleState::Pending | RuleState::Held) && !wait.is_zero();
-        let since = tracker.started.get(&rule.name).map(|(_, unix)| *unix);
-        let facts = rule.facts(&sample).into_iter();
-        RuleStatus {
-            name: rule.name.clone(),
-            rule: None,
-            state,
-            facts: facts.map(|(name, value)| (name.to_owned(), value.and_then(Reading::rounded))).collect(),
-            since: if state == RuleState::False { None } else { since },
-            due_at: if is_waiting { since.map(|unix| unix + (now.since(timer.since) + wait).as_secs()) } else { None },
-            reason,
-            last_action: None,
+impl Tracker {
+    /// The state of every rule. `world.rules` must come from the update at `now`.
+    pub fn statuses(&self, now: Timestamp, world: &ObservedState, limits: Limits) -> Vec<RuleStatus> {
+        let Some(facts) = &world.record else { return Vec::new() };
+        if self.timers.all().is_empty() {
+            return Vec::new();
         }
-    };
-    tracker.timers.all().iter().map(status).collect()
+        let cx = &Context::new(limits, world, facts);
+        let sample = sample(world);
+        let status = |timer: &Timer| {
+            let rule = &timer.rule;
+            let hold_left = rule.hold.saturating_sub(now.since(timer.since));
+            let (state, reason) = explain(cx, &sample, timer, hold_left);
+            let wait = hold_left.max(cooldown_left(world, rule));
+            let is_waiting = matches!(state, RuleState::Pending | RuleState::Held) && !wait.is_zero();
+            let since = self.started.get(&rule.name).map(|(_, unix)| *unix);
+            let facts = rule.facts(&sample).into_iter();
+            RuleStatus {
+                name: rule.name.clone(),
+                rule: None,
+                state,
+                facts: facts.map(|(name, value)| (name.to_owned(), value.and_then(Reading::rounded))).collect(),
+                since: if state == RuleState::False { None } else { since },
+                due_at: if is_waiting {
+                    since.map(|unix| unix + (now.since(timer.since) + wait).as_secs())
+                } else {
+                    None
+                },
+                reason,
+                last_action: None,
+            }
+        };
+        self.timers.all().iter().map(status).collect()
+    }
 }
 
 fn explain(cx: &Context<'_>, sample: &Sample, timer: &Timer, hold_left: Duration) -> (RuleState, Option<String>) {
@@ -55,7 +49,7 @@ fn explain(cx: &Context<'_>, sample: &Sample, timer: &Timer, hold_left: Duration
     match timer.truth {
         Truth::False => (RuleState::False, None),
         Truth::Unknown => {
-            let unsupported = cx.world.traits().objection_to(rule);
+            let unsupported = cx.world.traits.objection_to(rule);
             (RuleState::Unknown, unsupported.or_else(|| rule.why_unknown(sample)))
         }
         Truth::PrimaryOnly => {

@@ -1,11 +1,8 @@
 //! What a coordinator remembers about rules between reconcile passes.
 
 use super::{sample, scale, volumes};
-use crate::database;
-use crate::policy::automation::{RuleTimers, Truth, has_rules, scale_rules};
-use crate::policy::scaling::cooldown;
-use crate::world::automation::GROWN_AT;
-use crate::world::{DatabaseFacts, Observed, ObservedState, RuleFacts};
+use crate::policy::automation::{RuleTimers, Truth};
+use crate::world::{ObservedState, RuleFacts};
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,7 +15,7 @@ pub struct Tracker {
     /// For each timer, its start and the wall-clock time that it had then.
     pub(super) started: BTreeMap<String, (Timestamp, u64)>,
     /// The next moment at which a rule's `for` or cooldown ends.
-    pub(super) next_due: Option<Timestamp>,
+    next_due: Option<Timestamp>,
     members_settled: Option<Timestamp>,
     /// The last pass that saw a PVC being expanded.
     expansion_seen: Option<Timestamp>,
@@ -27,22 +24,16 @@ pub struct Tracker {
 impl Tracker {
     /// Evaluates the rules on this pass's reports.
     pub fn update(&mut self, now: Timestamp, world: &ObservedState) -> RuleFacts {
-        self.update_with(now, world, &database::implied_by(world))
-    }
-
-    /// [`Self::update`] for any family of databases.
-    pub fn update_with(&mut self, now: Timestamp, world: &ObservedState, database: &DatabaseFacts) -> RuleFacts {
-        let Some(facts) = world.record.as_ref().filter(|_| has_rules(&world.policy)) else {
+        let Some(facts) = world.record.as_ref().filter(|_| world.policy.has_rules()) else {
             *self = Self::default();
             return RuleFacts::default();
         };
-        let observed = &Observed::new(world, database);
-        let sample = sample(observed);
-        let outcomes = self.timers.update(now, &scale_rules(&world.policy), &sample);
+        let sample = sample(world);
+        let outcomes = self.timers.update(now, &world.policy.all_rules(), &sample);
         self.note_starts(now, world.clock);
 
         // A rule that became due under the load of a restore or an import must not act the moment that it ends.
-        if scale::unsettled(world, &facts.record).is_some() || scale::bulk_work(observed, &facts.record).is_some() {
+        if scale::unsettled(world, &facts.record).is_some() || scale::bulk_work(world, &facts.record).is_some() {
             self.members_settled = None;
         } else if self.members_settled.is_none() {
             self.members_settled = Some(now);
@@ -54,10 +45,15 @@ impl Tracker {
         let rules = RuleFacts {
             outcomes,
             members_settled_for: now.since(self.members_settled.unwrap_or(now)),
-            volumes_settled_for: since_seen.min(world.since_annotated(GROWN_AT)),
+            volumes_settled_for: since_seen.min(world.since_annotated(|set| set.grown_at)),
         };
         self.next_due = self.next_due(now, world, &rules);
         rules
+    }
+
+    /// Whether a rule's `for` or cooldown has ended since the last update.
+    pub fn is_due(&self, now: Timestamp) -> bool {
+        self.next_due.is_some_and(|due| due <= now)
     }
 
     /// The two clocks tick apart, so a start is converted once, and stays the same in gossip.
@@ -74,7 +70,7 @@ impl Tracker {
     fn next_due(&self, now: Timestamp, world: &ObservedState, rules: &RuleFacts) -> Option<Timestamp> {
         let mut waits = Vec::new();
         for timer in self.timers.all().iter().filter(|timer| timer.truth == Truth::True) {
-            let (cooldown, _) = cooldown(&world.policy, &timer.rule.step);
+            let (cooldown, _) = world.policy.scale.cooldown_of(&timer.rule.step);
             waits.push(timer.rule.hold.saturating_sub(now.since(timer.since)));
             waits.push(cooldown.saturating_sub(rules.settled_for(world, &timer.rule.step)));
         }

@@ -5,9 +5,7 @@ use super::{Change, cooled_down, refuse, sample, wait};
 use crate::assess::expansion::{failure, is_infeasible};
 use crate::guard::Blocked;
 use crate::plan::Rule;
-use crate::policy::automation::{
-    Growth, Measure, NOT_FILLING_HOURS, Sample, ScaleRule, Step, Truth, format_size, scale_rules,
-};
+use crate::policy::automation::{Growth, Measure, NOT_FILLING_HOURS, Sample, ScaleRule, Step, Truth, format_size};
 use crate::policy::schedule::rfc3339;
 use crate::reconcile::expansion;
 use crate::world::automation::GROWN_AT;
@@ -127,7 +125,7 @@ pub(super) fn withdraw_infeasible<'a>(cx: &Context<'a>) -> Option<Change<'a>> {
 /// The largest size that a rule may give the volumes of this StatefulSet.
 fn largest_size(world: &ObservedState, set: &SetFacts) -> Option<u64> {
     let mut largest = None;
-    for rule in &scale_rules(&world.policy) {
+    for rule in &world.policy.all_rules() {
         let applies = world.racks.fixed_total().is_none() || rule.covers(&set.object.name);
         if applies && let Step::Grow(growth) = rule.step {
             largest = largest.max(Some(growth.max));

@@ -3,11 +3,9 @@
 //! A folder holds the family's [`DatabaseTraits`] and the rules that only it has. Shared decisions read those and the neutral
 //! [`AdminReport`](protocol::admin::AdminReport), and never ask which database it is.
 
-mod cassandra;
+pub mod cassandra;
 pub mod etcd;
 mod even_size;
-pub mod families;
-pub mod implied;
 pub mod mongodb;
 pub mod mysql;
 pub mod postgresql;
@@ -16,8 +14,17 @@ mod size_limit;
 mod unknown_member;
 
 pub use crate::world::traits::{BackupBy, DatabaseTraits, Predicted, Quorum, Replacement, Terms};
-pub(crate) use implied::implied_by;
 pub use unknown_member::UNKNOWN_MEMBER;
 
-static ALL: [&DatabaseTraits; 6] =
+use protocol::report::DatabaseReport;
+
+/// The traits of every family.
+pub static FAMILIES: [&DatabaseTraits; 6] =
     [&postgresql::TRAITS, &mysql::TRAITS, &mongodb::TRAITS, &cassandra::TRAITS, &search::TRAITS, &etcd::TRAITS];
+
+impl DatabaseTraits {
+    /// The family of pilots that send no admin report, judging by their main reports.
+    pub fn of_reports<'a>(reports: impl IntoIterator<Item = &'a DatabaseReport>) -> &'static Self {
+        if reports.into_iter().any(|report| report.search.is_some()) { &search::TRAITS } else { &cassandra::TRAITS }
+    }
+}

@@ -51,7 +51,7 @@ pub(crate) fn holds_no_last_replica(cx: &Context<'_>, name: &PilotName) -> Check
         Some(false) => cx.world.database_rules().why_indispensable(cx.world, name),
         // A missing report does not mean that the member is safe to restart: a pilot that has just started has not
         // queried its database yet.
-        None if may_serve && cx.world.capabilities.rebalances_itself => {
+        None if may_serve && cx.world.traits.rebalances_itself => {
             format!("{name} has not reported whether it holds the only replica of any data")
         }
         Some(true) | None => return Ok(()),
@@ -88,7 +88,7 @@ fn few_enough_unavailable(cx: &Context<'_>, name: &PilotName) -> Check {
         let why = format!("{why}; `rollout.maxUnavailable` is {max}, including the member to restart");
         return Err(Blocked::wait(Rule::RollInBudget, why));
     }
-    if cx.world.traits().quorum != Quorum::Replicas {
+    if cx.world.traits.quorum != Quorum::Replicas {
         return Ok(());
     }
     let tolerated = Replicas::of(cx.world, cx.record).filled.map_or(0, |factor| factor.saturating_sub(1) / 2);
@@ -105,7 +105,7 @@ fn few_enough_unavailable(cx: &Context<'_>, name: &PilotName) -> Check {
 /// A majority of the database's voters stays up. With fewer than three it cannot, and one at a time is the best there is.
 fn voters_keep_quorum(cx: &Context<'_>, name: &PilotName) -> Check {
     let Context { world, record, .. } = *cx;
-    if world.traits().quorum != Quorum::Voters {
+    if world.traits.quorum != Quorum::Voters {
         return Ok(());
     }
     let voters = world.database_rules().voters(world, record);

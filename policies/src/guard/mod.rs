@@ -15,7 +15,7 @@ use crate::assess::{datacenters, down, upgrade};
 use crate::database::BackupBy;
 use crate::plan::{AN_ORDER_MAY_RUN, Plan, Rule, Verdict};
 use crate::world::rules::Objection;
-use crate::world::{Context, Observed, ObservedState};
+use crate::world::{Context, ObservedState};
 use humantime::format_duration;
 use protocol::id::PilotName;
 use protocol::record::ClusterState;
@@ -119,13 +119,13 @@ pub(crate) fn all_serving(world: &ObservedState, record: &ClusterState, except: 
 }
 
 /// As [`all_serving`], but without the members that stay down beside a majority that has all data.
-pub(crate) fn enough_serving(world: &Observed<'_>, record: &ClusterState, except: Option<&PilotName>) -> Check {
+pub(crate) fn enough_serving(world: &ObservedState, record: &ClusterState, except: Option<&PilotName>) -> Check {
     all_serving(world, &down::without_left_out(world, record), except)
 }
 
 /// The members of `record`, apart from `except`, have the same schema, if the database needs that.
 pub(crate) fn schema_agreed(world: &ObservedState, record: &ClusterState, except: Option<&PilotName>) -> Check {
-    if !world.capabilities.needs_schema_agreement {
+    if !world.traits.needs_schema_agreement {
         return Ok(());
     }
     wait_if(Rule::SchemaAgreed, schema_unsettled(world, record, except))
@@ -133,7 +133,7 @@ pub(crate) fn schema_agreed(world: &ObservedState, record: &ClusterState, except
 
 /// All members run the same release line, if the database needs that. This defers, because only a rolling restart can make it true.
 pub(crate) fn one_release_line(cx: &Context<'_>) -> Check {
-    defer_if(Rule::OneVersion, upgrade::blocks_streaming(cx.world, cx.record))
+    defer_if(Rule::OneVersion, upgrade::mixed(cx.world, cx.record))
 }
 
 /// A new member's image has the release line that the members run.
@@ -155,7 +155,7 @@ pub(crate) fn admitted(running: &Running, wanted: Activity) -> Check {
 pub(crate) fn member_change_admitted(cx: &Context<'_>, wanted: Activity) -> Check {
     // `scale_in` asks about rebuilds, because it knows whether a decommission moves any data.
     let running = Running::observed(cx.world, cx.record).without(Activity::REBUILDS);
-    if cx.world.traits().backup == BackupBy::EveryMember {
+    if cx.world.traits.backup == BackupBy::EveryMember {
         admitted(&running, Activity::RingChange)?;
     }
     admitted(&running, wanted)
@@ -167,7 +167,7 @@ pub(crate) fn no_unknown_ring_member(cx: &Context<'_>) -> Check {
     let Some((identity, _)) = strangers(cx.world, cx.record).into_iter().next() else { return Ok(()) };
     Err(Blocked::wait(
         Rule::OneAtATime,
-        format!("the cluster contains unknown host ID {identity}: check `{}`", cx.world.traits().terms.list_members),
+        format!("the cluster contains unknown host ID {identity}: check `{}`", cx.world.traits.terms.list_members),
     ))
 }
 

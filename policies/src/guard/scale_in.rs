@@ -12,7 +12,7 @@ use crate::plan::Rule;
 use crate::world::{Context, ObservedState};
 use protocol::factors::RecordedFactors;
 use protocol::id::Voter;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use std::cell::LazyCell;
 
 type ClusterGuard = fn(&Context<'_>) -> Check;
@@ -71,7 +71,7 @@ fn enough_members_remain(cx: &Context<'_>) -> Check {
         let why = format!("{left} members would remain, but `scale.bounds.min` is {minimum}");
         return Err(Blocked::defer(Rule::Bounds, why));
     }
-    let traits = cx.world.traits();
+    let traits = cx.world.traits;
     if traits.quorum == Quorum::Voters {
         return database_rules_allow(cx);
     }
@@ -89,10 +89,10 @@ fn enough_members_remain(cx: &Context<'_>) -> Check {
 
 /// The final size has been checked already. This checks the next step, because new members may not have joined yet.
 fn database_rules_allow(cx: &Context<'_>) -> Check {
-    let open = cx.record.intent.as_ref().filter(|intent| matches!(intent.kind, IntentKind::Leave { .. }));
+    let open = cx.record.intent.as_ref().filter(|intent| matches!(intent.kind, OperationKind::Decommission { .. }));
     // Most families have no rule that asks.
     let leaver = LazyCell::new(|| open.map(|intent| &intent.kind.subject().name).or_else(|| size::next_leaver(cx)));
-    if cx.world.traits().quorum == Quorum::Voters
+    if cx.world.traits.quorum == Quorum::Voters
         && let Some(leaver) = *leaver
     {
         defer_if(Rule::RolesKept, voters::needs_member(cx.world, cx.record, leaver))?;
@@ -109,7 +109,7 @@ fn database_rules_allow(cx: &Context<'_>) -> Check {
 fn majority_remains(cx: &Context<'_>) -> Check {
     let Context { world, record, .. } = *cx;
     let Some(down) = down::left_out(world, record).pop_first() else { return Ok(()) };
-    let open = record.intent.as_ref().filter(|intent| matches!(intent.kind, IntentKind::Leave { .. }));
+    let open = record.intent.as_ref().filter(|intent| matches!(intent.kind, OperationKind::Decommission { .. }));
     let Some(leaver) = open.map(|intent| &intent.kind.subject().name).or_else(|| size::next_leaver(cx)) else {
         return Ok(());
     };
@@ -141,8 +141,7 @@ fn is_rebuilt(cx: &Context<'_>) -> Check {
 fn replication_is_settled(cx: &Context<'_>) -> Check {
     let changes = Running::of(cx.record).only(&[Activity::ReplicationChange]);
     defer_if(Rule::AllServing, changes.wait_reason(Activity::Decommission))?;
-    let recorded = RecordedFactors::of(cx.record).unwrap_or_default();
-    let unrepaired = recorded.changes().next();
+    let unrepaired = cx.record.replication_factors.iter().flat_map(RecordedFactors::changes).next();
     defer_if(
         Rule::RepairInTime,
         unrepaired.map(|step| format!("the repair after {step} has not finished: see `pilot job list`")),

@@ -17,12 +17,5 @@ pub use kill_delay::kill_delay;
 pub use logins::{LoginMonitor, may_restart_for_logins};
 pub use response::{Obstacle, Peer, Response, SickMember, respond};
 pub use roles::has_sole_role;
-pub use unready::{UnreadyPrimary, note_unready_pods};
+pub use unready::UnreadyPrimary;
 pub use volume::{DeviceCounters, FLUSH_INTERVAL, FlushError, Space, VolumeMonitor};
-
-use crate::policy::Policy;
-
-/// The `health` section of this policy.
-pub fn settings(policy: &Policy) -> &HealthPolicy {
-    &policy.health
-}

@@ -48,7 +48,7 @@ pub struct SickMember<'a> {
 pub struct Peer<'a> {
     /// Its pod.
     pub name: &'a PilotName,
-    /// Its report. `None` if its pilot is unreachable or too old to send one.
+    /// Its report. `None` if its pilot is unreachable, or has sent none yet.
     pub health: Option<&'a MemberHealth>,
     /// Whether its server serves, and is not about to stop.
     pub is_serving: bool,

@@ -5,7 +5,7 @@
 use crate::assess::primary;
 use crate::policy::Limits;
 use crate::policy::health::FailoverMode;
-use crate::world::{Context, DatabaseFacts, Observed, ObservedState, PodFacts};
+use crate::world::{Context, ObservedState, PodFacts};
 use protocol::health::RoleMove;
 use protocol::id::{PilotName, Uid};
 use protocol::primary::RoleLabel;
@@ -29,21 +29,13 @@ pub struct UnreadyPrimary {
 
 impl UnreadyPrimary {
     /// Takes in one look at the cluster.
-    pub fn follow(
-        &mut self,
-        now: Timestamp,
-        world: &ObservedState,
-        database: &DatabaseFacts,
-        limits: Limits,
-        is_unready: fn(&PodFacts) -> bool,
-    ) {
+    pub fn follow(&mut self, now: Timestamp, world: &ObservedState, limits: Limits) {
         let before = std::mem::take(self);
         let Some(facts) = &world.record else { return };
-        let observed = Observed::new(world, database);
-        let cx = Context::new(limits, &observed, facts);
+        let cx = Context::new(limits, world, facts);
         let Some((name, pod)) = presumed_primary(&cx) else { return };
-        let Some(role_move) = possible_move(&cx, name, is_unready) else { return };
-        let is_endpoint = has_label(&cx, name, RoleLabel::Primary) && !is_unready(pod);
+        let Some(role_move) = possible_move(&cx, name) else { return };
+        let is_endpoint = has_label(&cx, name, RoleLabel::Primary) && !pod.is_unready();
         self.is_in_doubt = role_move.without_pilot || !is_endpoint;
         if is_endpoint {
             return;
@@ -66,13 +58,8 @@ impl UnreadyPrimary {
     }
 }
 
-/// Adds the pods that are not ready to the facts.
-pub fn note_unready_pods(world: &ObservedState, database: &mut DatabaseFacts, is_unready: fn(&PodFacts) -> bool) {
-    database.unready = world.pods.iter().filter(|(_, pod)| is_unready(pod)).map(|(name, _)| name.clone()).collect();
-}
-
 fn has_label(cx: &Context<'_>, name: &PilotName, label: RoleLabel) -> bool {
-    cx.world.database.labels.get(name) == Some(&label)
+    cx.world.role_label(name) == Some(label)
 }
 
 /// The primary, unless its label is about to change anyway.
@@ -92,11 +79,11 @@ fn presumed_primary<'a>(cx: &Context<'a>) -> Option<(&'a PilotName, &'a PodFacts
 }
 
 /// `None` unless the other members include a ready majority that has caught up.
-fn possible_move(cx: &Context<'_>, from: &PilotName, is_unready: fn(&PodFacts) -> bool) -> Option<RoleMove> {
+fn possible_move(cx: &Context<'_>, from: &PilotName) -> Option<RoleMove> {
     if cx.world.policy.health.failover == FailoverMode::Manual {
         return None;
     }
-    let is_ready = |name: &&PilotName| cx.world.pods.get(*name).is_some_and(|pod| !is_unready(pod));
+    let is_ready = |name: &&PilotName| cx.world.pods.get(*name).is_some_and(|pod| !pod.is_unready());
     // A fenced site has no labels, and no clients.
     let others = cx.record.members.keys().filter(|name| *name != from && has_label(cx, name, RoleLabel::Replica));
     let fit = others.filter(is_ready).filter(|name| primary::why_ineligible(cx, name).is_none());

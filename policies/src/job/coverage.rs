@@ -14,21 +14,19 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     let Context { world, record, .. } = *cx;
     let is_running = run::active(record, JobKind::FullRepair).is_some_and(|run| is_scheduled(&run.job));
     let Some(tables) = world.tables.as_ref().filter(|_| is_running) else { return Ok(None) };
-    let recorded = record.jobs.left_out();
+    let recorded = &record.jobs.left_out;
     let mut left_out = recorded.clone();
-    left_out.by_scheduled_run.add(&world.policy.repair_exclusions.resolve(tables));
-    if left_out == recorded {
+    left_out.by_scheduled_run.add(&world.policy.repair.excluded(tables));
+    if left_out == *recorded {
         return Ok(None);
     }
     let fact = "the scheduled repair leaves out time-window or excluded tables: `pilot job list` names them";
-    cx.write(plan.clone(), |record| record.jobs.set_left_out(&left_out), Rule::RepairInTime, fact).map(Some)
+    cx.write(plan.clone(), |record| record.jobs.left_out = left_out, Rule::RepairInTime, fact).map(Some)
 }
 
 /// Forgets what the previous scheduled repair has left out, when the next one starts.
 pub(super) fn reset(jobs: &mut JobsRecord) {
-    let mut left_out = jobs.left_out();
-    left_out.by_scheduled_run = TableSet::default();
-    jobs.set_left_out(&left_out);
+    jobs.left_out.by_scheduled_run = TableSet::default();
 }
 
 /// Why a scheduled repair waits: each member applies the exclusions of its own copy of the policy.
@@ -41,7 +39,7 @@ pub(super) fn policies_differ(world: &ObservedState, record: &ClusterState) -> O
 
 /// Records a finished repair for the tables that it covered, and forgets dropped tables.
 pub(super) fn record_success(world: &ObservedState, jobs: &mut JobsRecord, run: &RunRecord) {
-    let mut left_out = jobs.left_out();
+    let left_out = &mut jobs.left_out;
     let skipped = if is_scheduled(&run.job) { left_out.by_scheduled_run.clone() } else { TableSet::default() };
     let history = &mut jobs.repaired;
     let time = |table: &String| {
@@ -67,5 +65,4 @@ pub(super) fn record_success(world: &ObservedState, jobs: &mut JobsRecord, run: 
     }
     left_out.by_last_complete = skipped;
     history.all = Some(run.started);
-    jobs.set_left_out(&left_out);
 }

@@ -2,7 +2,7 @@
 
 use crate::assess::datacenters;
 use crate::assess::jobs::ring_digest;
-use crate::world::{Context, Observed};
+use crate::world::{Context, ObservedState};
 use protocol::datacenter::{DatacenterReport, digest};
 use protocol::job::JobKind;
 use std::collections::BTreeSet;
@@ -32,7 +32,7 @@ pub(super) fn has_changed(cx: &Context<'_>, kind: JobKind, recorded: &str) -> bo
 }
 
 /// Why a repair waits for another datacenter. It never goes on without one, so a finished repair has compared all replicas.
-pub(super) fn foreign_obstacle(world: &Observed<'_>, kind: JobKind) -> Option<String> {
+pub(super) fn foreign_obstacle(world: &ObservedState, kind: JobKind) -> Option<String> {
     if kind != JobKind::FullRepair {
         return None;
     }
@@ -49,7 +49,7 @@ fn members(cx: &Context<'_>) -> String {
     ring_digest(cx.record.members.values().map(|member| &member.identity))
 }
 
-fn others(world: &Observed<'_>, kind: JobKind) -> BTreeSet<String> {
+fn others(world: &ObservedState, kind: JobKind) -> BTreeSet<String> {
     if kind != JobKind::FullRepair {
         return BTreeSet::new();
     }

@@ -8,7 +8,7 @@ use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
 use protocol::coverage::is_scheduled;
 use protocol::factors::{RecordedFactors, Unrepaired};
-use protocol::job::replication::{FactorStep, ReplicationChange};
+use protocol::job::replication::FactorStep;
 use protocol::job::{CleanupRecord, JobKind, JobsRecord};
 use protocol::maintenance::{RunState, Trigger};
 use protocol::record::ClusterState;
@@ -16,23 +16,23 @@ use protocol::record::ClusterState;
 /// Keeps the recorded factors up to date. It runs before any step that replaces the last repair with the next.
 pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
-    let recorded = RecordedFactors::of(record);
-    let Some(mut next) = wanted(cx, recorded.as_ref()) else { return Ok(None) };
+    let recorded = record.replication_factors.as_ref();
+    let Some(mut next) = wanted(cx, recorded) else { return Ok(None) };
     next.unrepaired
         .retain(|unit, unrepaired| state_of_repair(&record.jobs, unit, unrepaired) != Some(RunState::Finished));
-    if recorded.as_ref() == Some(&next) {
+    if recorded == Some(&next) {
         return Ok(None);
     }
-    let changes = recorded.as_ref().map(|recorded| changes_between(recorded, &next)).unwrap_or_default();
+    let changes = recorded.map(|recorded| changes_between(recorded, &next)).unwrap_or_default();
     let fact = match changes.first() {
         Some(step) => format!("the schema shows a change, {step}: its replicas count once they are repaired"),
-        None => format!("recording each {}'s replication factor and repair", world.traits().terms.replicated_unit),
+        None => format!("recording each {}'s replication factor and repair", world.traits.terms.replicated_unit),
     };
     let is_lowered_by_user = changes.iter().any(|step| !step.raises() && !is_declared(record, &step.unit));
     // A spare cannot ask for an approval, so it must not have to wait for the first scheduled repair.
     let holds_up_spares = recorded.is_none() && !next.unrepaired.is_empty() && world.policy.replace.delay().is_some();
     let change = |record: &mut ClusterState| {
-        next.store(record);
+        record.replication_factors = Some(next);
         if is_lowered_by_user {
             owe_cleanup(cx, record);
         }
@@ -46,7 +46,7 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
 /// The record with what the coordinator's own database shows.
 fn wanted(cx: &Context<'_>, recorded: Option<&RecordedFactors>) -> Option<RecordedFactors> {
     let Context { world, record, .. } = *cx;
-    let Some(seen) = &world.database.factors else { return recorded.cloned() };
+    let Some(seen) = &world.factors else { return recorded.cloned() };
     let mut next = RecordedFactors::after_seeing(record, seen);
     // A member with an outdated schema lacks keyspaces that still exist.
     if run::unsteady(world, record).is_none() && schema_unsettled(world, record, None).is_none() {
@@ -68,7 +68,7 @@ fn changes_between(before: &RecordedFactors, after: &RecordedFactors) -> Vec<Fac
 
 /// Whether the pilots themselves are changing this keyspace's factor, which has its own repair and cleanup.
 fn is_declared(record: &ClusterState, unit: &str) -> bool {
-    ReplicationChange::of(&record.jobs).is_some_and(|change| change.step.unit == unit)
+    record.jobs.replication_change.as_ref().is_some_and(|change| change.step.unit == unit)
 }
 
 /// The former replicas keep rows that miss all later deletions, so no range may return to them before a cleanup.
@@ -89,7 +89,7 @@ fn state_of_repair(jobs: &JobsRecord, unit: &str, unrepaired: &Unrepaired) -> Op
     if unrepaired.earlier_repair.as_ref() == Some(&run.job) || run.scope.as_ref().is_some_and(|scope| scope != unit) {
         return None;
     }
-    if is_scheduled(&run.job) && jobs.left_out().by_scheduled_run.has_part_of(unit) {
+    if is_scheduled(&run.job) && jobs.left_out.by_scheduled_run.has_part_of(unit) {
         return None;
     }
     Some(run.state)
@@ -104,7 +104,7 @@ pub(crate) struct Pending {
 
 /// The change to repair next.
 pub(crate) fn pending(record: &ClusterState) -> Option<Pending> {
-    let recorded = RecordedFactors::of(record)?;
+    let recorded = record.replication_factors.as_ref()?;
     let mut all = Vec::new();
     for (unit, unrepaired) in &recorded.unrepaired {
         if let Some(step) = unrepaired.change.clone()

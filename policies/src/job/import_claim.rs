@@ -4,7 +4,6 @@ use super::request;
 use crate::assess::activity::{Activity, Running};
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
-use protocol::id::PilotName;
 use protocol::record::import_claim::{ImportClaim, ImportReport, ImportStage, Obstacle};
 use protocol::request::SWITCHOVER;
 
@@ -13,19 +12,18 @@ const LAPSES_AFTER: u64 = 60;
 
 /// Brings the recorded claim up to date.
 pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
-    let recorded = ImportClaim::of(cx.record);
-    let next = match (newest_report(cx), &recorded) {
+    let recorded = cx.record.import_claim.as_ref();
+    let next = match (newest_report(cx), recorded) {
         (Some(report), Some(claim)) if report.sequence >= claim.sequence => Some(answer(cx, report, Some(claim))),
         (Some(report), None) if report.stage.is_some() => Some(answer(cx, report, None)),
         (_, Some(claim)) => unreported(cx, claim),
         (_, None) => None,
     };
-    if next == recorded {
+    if next.as_ref() == recorded {
         return Ok(None);
     }
     let fact = describe(next.as_ref());
-    let mut plan =
-        cx.write(plan.clone(), |record| ImportClaim::store(next.as_ref(), record), Rule::OneAtATime, fact)?;
+    let mut plan = cx.write(plan.clone(), |record| record.import_claim.clone_from(&next), Rule::OneAtATime, fact)?;
     if recorded.zip(next).is_some_and(|(old, new)| old.held == new.held && old.obstacle == new.obstacle) {
         // A new sequence alone is not worth an Event.
         plan = plan.without_event();
@@ -35,13 +33,13 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
 
 /// Every pilot reports the import, so its claim outlasts a failover.
 fn newest_report(cx: &Context<'_>) -> Option<ImportReport> {
-    let reports = cx.world.database.health.keys().filter_map(|name| cx.world.health(name)?.import);
+    let reports = cx.world.health.keys().filter_map(|name| cx.world.health(name)?.import);
     reports.max_by_key(|report| (report.sequence, report.stage))
 }
 
 fn answer(cx: &Context<'_>, report: ImportReport, recorded: Option<&ImportClaim>) -> ImportClaim {
     let granted = ImportClaim::holding(report.sequence, report.stage);
-    // What has begun needs the protection, even if an older pilot began it without asking.
+    // What has begun needs the protection, even if its claim was lost.
     if report.begun {
         return granted;
     }
@@ -66,18 +64,9 @@ fn answer(cx: &Context<'_>, report: ImportReport, recorded: Option<&ImportClaim>
 
 fn obstacle(cx: &Context<'_>, stage: ImportStage) -> Option<Obstacle> {
     let switchover = request::unhandled(cx, SWITCHOVER).map(|_| Activity::Switchover);
-    if let Err(conflict) = Running::observed(cx.world, cx.record).with(switchover).admit(stage.into()) {
-        let why = conflict.to_string();
-        return Some(if conflict.is_refusal { Obstacle::Refused(why) } else { Obstacle::Waits(why) });
-    }
-    // Such a pilot would ignore the claim if it became the coordinator.
-    let is_older = |name: &&PilotName| cx.world.health(name).is_some_and(|health| !health.import_claims);
-    let older = cx.record.members.keys().find(is_older)?;
-    let why = format!("the pilot of {older} is too old to protect an import: finish the upgrade of the pilots");
-    Some(match stage {
-        ImportStage::Import => Obstacle::Waits(why),
-        ImportStage::CutOver => Obstacle::Refused(why),
-    })
+    let conflict = Running::observed(cx.world, cx.record).with(switchover).admit(stage.into()).err()?;
+    let why = conflict.to_string();
+    Some(if conflict.is_refusal { Obstacle::Refused(why) } else { Obstacle::Waits(why) })
 }
 
 /// Lets a claim lapse, as after `follow` was removed or the import's ConfigMap was deleted.

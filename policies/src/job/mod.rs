@@ -22,15 +22,14 @@ mod summary;
 
 pub use crate::assess::jobs::ring_digest;
 pub use request::outcome;
-pub use summary::{summary, summary_with};
+pub use summary::summary;
 
 use crate::assess::jobs;
-use crate::database;
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::Limits;
-use crate::world::{Context, DatabaseFacts, Observed, ObservedState};
+use crate::world::{Context, ObservedState};
 use protocol::job::JobAssignment;
-use protocol::job::job_type::JobType;
+use protocol::job::JobKind;
 use protocol::record::{ClusterState, Condition, entry};
 
 /// The type of the condition that reports a job whose current piece keeps failing.
@@ -40,19 +39,8 @@ pub const JOB_FAILING: &str = "JobFailing";
 const FAILURES_REPORTED: u32 = 3;
 
 /// The unfinished job and the member that should work on it now. `record` is the cluster state of `world`.
-pub fn assignment(limits: Limits, world: &ObservedState, record: &ClusterState) -> Option<JobAssignment> {
-    assignment_with(world, &database::implied_by(world), limits, record)
-}
-
-/// [`assignment`] for any family of databases.
-pub fn assignment_with(
-    world: &ObservedState,
-    database: &DatabaseFacts,
-    limits: Limits,
-    record: &ClusterState,
-) -> Option<JobAssignment> {
+pub fn assignment(world: &ObservedState, limits: Limits, record: &ClusterState) -> Option<JobAssignment> {
     entry::check(record).ok()?;
-    let world = &Observed::new(world, database);
     unfinished(&Context { world, record, object: &world.record.as_ref()?.object, limits })
 }
 
@@ -114,14 +102,14 @@ fn report_failures(cx: &Context<'_>, plan: Plan) -> Decision {
 fn failing(world: &ObservedState, job: &JobAssignment) -> Option<(Rule, String)> {
     let member = job.member.as_ref()?;
     jobs::status(world, member, &job.job).filter(|status| status.failures >= FAILURES_REPORTED)?;
-    let (rule, blocked) = match JobType::decode(job.kind, &job.job) {
-        JobType::Rebuild => (Rule::JobRequested, "the remaining members wait"),
-        JobType::Repair => (Rule::ReplaceByApproval, "the replacement waits"),
-        JobType::FullRepair => (Rule::RepairInTime, "the remaining ranges wait"),
-        JobType::UpgradeSstables => (Rule::UpgradeInSteps, "the remaining members wait"),
-        JobType::Cleanup | JobType::Unknown => (Rule::CleanupFirst, "decommissions wait"),
+    let (rule, blocked) = match job.kind {
+        JobKind::Rebuild => (Rule::JobRequested, "the remaining members wait"),
+        JobKind::Repair => (Rule::ReplaceByApproval, "the replacement waits"),
+        JobKind::FullRepair => (Rule::RepairInTime, "the remaining ranges wait"),
+        JobKind::UpgradeSstables => (Rule::UpgradeInSteps, "the remaining members wait"),
+        JobKind::Cleanup | JobKind::Unknown => (Rule::CleanupFirst, "decommissions wait"),
     };
-    let kind = job.name();
+    let kind = job.kind;
     Some((
         rule,
         format!("{kind} keeps failing on {member} and is being retried; {blocked}. `pilot status` shows the error"),

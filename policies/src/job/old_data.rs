@@ -9,11 +9,9 @@ use crate::plan::record::DATA_LOST;
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::schedule::rfc3339;
 use crate::world::{Context, Outranked};
-use protocol::backup::protection::Protection;
-use protocol::backup::retention::Catalog;
+use protocol::id::OperationPurpose;
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::record::operation::OperationKind;
-use protocol::record::{ClusterState, IntentKind, Retirement};
+use protocol::record::{ClusterState, OperationKind, Retirement};
 use protocol::request::PREFIX;
 use protocol::restore::old_data::{KEPT, OldDataRemoval, OldDataReport, REQUEST};
 
@@ -58,8 +56,7 @@ impl Removable<'_> {
 
 /// Records whether this host ID is being decommissioned in an orderly way, so that the other members have all of its data.
 pub(crate) fn record_decommission(record: &mut ClusterState, identity: &DatabaseIdentity, is_orderly: bool) {
-    let mut protection = Protection::of(&record.jobs);
-    let decommissioned = &mut protection.decommissioned;
+    let decommissioned = &mut record.jobs.protection.decommissioned;
     decommissioned.retain(|known| known != identity);
     if is_orderly {
         decommissioned.push(identity.clone());
@@ -67,12 +64,11 @@ pub(crate) fn record_decommission(record: &mut ClusterState, identity: &Database
     if decommissioned.len() > MOST_DECOMMISSIONS {
         decommissioned.remove(0);
     }
-    protection.store(&mut record.jobs);
 }
 
 /// The pod whose join is open. A replacement does not count.
 pub(super) fn joiner(record: &ClusterState) -> Option<&PilotName> {
-    let IntentKind::Join { joiner, .. } = &record.intent.as_ref()?.kind else { return None };
+    let OperationKind::Join { joiner, .. } = &record.intent.as_ref()?.kind else { return None };
     Some(&joiner.name)
 }
 
@@ -88,13 +84,13 @@ pub(crate) fn make_room_for_join(cx: &Context<'_>, plan: &Plan) -> Result<Option
 
 /// Plans the write that permits the removal of this copy and no other, unless that is recorded.
 fn permit(cx: &Context<'_>, plan: &Plan, copy: Option<Removable<'_>>) -> Result<Option<Plan>, Outranked> {
-    let recorded = Protection::of(&cx.record.jobs);
+    let recorded = &cx.record.jobs.protection;
     let removal = copy.as_ref().map(Removable::removal);
     if recorded.removal == removal {
         return Ok(None);
     }
     let fact = copy.map_or_else(|| "the removal of old data has ended".to_owned(), |copy| copy.fact());
-    let change = |record: &mut ClusterState| Protection { removal, ..recorded }.store(&mut record.jobs);
+    let change = |record: &mut ClusterState| record.jobs.protection.removal = removal;
     cx.write(plan.clone(), change, Rule::JobRequested, fact).map(Some)
 }
 
@@ -108,7 +104,7 @@ pub(super) fn advance(cx: &Context<'_>, mut plan: Plan) -> Decision {
             None
         }
     };
-    let recorded = Protection::of(&cx.record.jobs);
+    let recorded = &cx.record.jobs.protection;
     // A copy whose removal has begun has the time 0. What is left of it is of no use.
     let until = requested.max(expired_until(cx)).unwrap_or(0);
     let decommissioned =
@@ -164,14 +160,14 @@ fn copy_of_joiner<'a>(cx: &Context<'a>) -> Option<Removable<'a>> {
     if report.oldest == 0 {
         return Some(Removable { member, report, cause: Cause::Age });
     }
-    decommissioned_copy(cx, member, report, &Protection::of(&record.jobs).decommissioned)
+    decommissioned_copy(cx, member, report, &record.jobs.protection.decommissioned)
 }
 
 /// Whether this retirement and all later ones are decommissions. A restore, a recovery or the loss of a member may lose data.
 fn has_only_scaled_since(record: &ClusterState, first: &Retirement) -> bool {
     let number = |retirement: &Retirement| ClusterState::operation_number(&retirement.operation);
     let mut since = record.retired.values().filter(|retirement| number(retirement) >= number(first));
-    since.all(|retirement| OperationKind::decode(&retirement.operation) == OperationKind::Other)
+    since.all(|retirement| retirement.operation.purpose() == OperationPurpose::Other)
 }
 
 /// Why the request to remove old data is ignored.
@@ -194,20 +190,19 @@ fn requested_until(cx: &Context<'_>) -> Result<Option<u64>, BadRequest> {
 
 /// The time up to which `backup.keepOldDataFor` has passed, and a newer backup exists that no check has failed.
 fn expired_until(cx: &Context<'_>) -> Option<u64> {
-    let keep = cx.world.policy.protection.keep_old_data_for?;
-    let catalog = Catalog::of(&cx.record.jobs)?;
-    let newest = catalog.state.complete.last().filter(|backup| !backup.damaged)?;
+    let keep = cx.world.policy.backup.keep_old_data_for?;
+    let newest = cx.record.jobs.backups.as_ref()?.complete.last().filter(|backup| !backup.damaged)?;
     // A member that was replaced may have had the only replica of some rows.
     let has_single_replicas = match Replicas::of(cx.world, cx.record).single {
         SingleCopies::All | SingleCopies::Unrepaired(_) | SingleCopies::Some => true,
         // Only the members of a token ring report it.
         SingleCopies::Unknown | SingleCopies::None => false,
     };
-    let protection = Protection::of(&cx.record.jobs);
+    let protection = &cx.record.jobs.protection;
     if has_single_replicas || protection.due.is_some() || protection.drills.failure.is_some() {
         return None;
     }
-    let now = clock::trusted(catalog.retention.clock.as_ref(), cx.world.clock?);
+    let now = clock::trusted(cx.record.jobs.retention.clock.as_ref(), cx.world.clock?);
     Some(now.checked_sub(keep.as_secs())?.min(newest.created))
 }
 

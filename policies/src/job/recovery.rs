@@ -15,8 +15,8 @@ use protocol::database::{RingStatus, VolumeState};
 use protocol::id::{OperationId, PilotName};
 use protocol::job::JobKind;
 use protocol::maintenance::Trigger;
-use protocol::record::{ClusterState, IntentKind};
-use protocol::recovery::{JoinTrouble, RECOVERY_PREFIX, earlier_starts, is_recovery};
+use protocol::record::{ClusterState, OperationKind};
+use protocol::recovery::{JoinTrouble, RECOVERY_PREFIX, is_recovery};
 use protocol::report::Report;
 
 /// Peers forget a bootstrapping member after five minutes of silence. They take a while to mark it down, hence the margin.
@@ -28,7 +28,9 @@ pub(crate) fn watch_join(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, 
     let Some(intent) = record.intent.as_ref().filter(|_| is_supported(world, JobKind::FullRepair)) else {
         return Ok(None);
     };
-    let (IntentKind::Join { joiner, .. } | IntentKind::Replace { joiner, .. }) = &intent.kind else { return Ok(None) };
+    let (OperationKind::Join { joiner, .. } | OperationKind::Replace { joiner, .. }) = &intent.kind else {
+        return Ok(None);
+    };
     let (name, operation) = (&joiner.name, &intent.operation);
     let recorded = trouble(record, operation);
     if recorded.interrupted {
@@ -64,12 +66,12 @@ pub(crate) fn watch_join(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, 
     } else {
         format!("its peers see the bootstrapping member {name} as up again")
     };
-    let change = |record: &mut ClusterState| record.jobs.change_recovery(|recovery| recovery.join = Some(seen));
+    let change = |record: &mut ClusterState| record.jobs.recovery.join = Some(seen);
     cx.write(plan.clone(), change, Rule::PeersDecide, fact).map(Some)
 }
 
 fn trouble(record: &ClusterState, operation: &OperationId) -> JoinTrouble {
-    let recorded = record.jobs.recovery().join.filter(|join| join.operation.as_ref() == Some(operation));
+    let recorded = record.jobs.recovery.join.clone().filter(|join| join.operation.as_ref() == Some(operation));
     let mut trouble = recorded.unwrap_or_default();
     trouble.operation = Some(operation.clone());
     trouble
@@ -90,14 +92,14 @@ pub(crate) fn after_join(world: &ObservedState, record: &mut ClusterState, opera
     if trouble.interrupted || starts > u64::from(trouble.failed_attempts) + 1 {
         repair_after_join(world, record, name);
     } else {
-        record.jobs.change_recovery(|recovery| recovery.join = None);
+        record.jobs.recovery.join = None;
     }
 }
 
 /// The launcher counts starts for as long as its PVC lives. A count that has not risen has begun again.
 fn starts_in_join(report: &Report, trouble: &JoinTrouble) -> u64 {
     let starts = report.database.starts;
-    match earlier_starts::of(trouble) {
+    match &trouble.earlier_starts {
         Some((joiner, earlier)) if report.about.claim.as_ref() == Some(&joiner.claim) && starts > *earlier => {
             starts - earlier
         }
@@ -108,7 +110,7 @@ fn starts_in_join(report: &Report, trouble: &JoinTrouble) -> u64 {
 /// Starts the repair that is owed.
 pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let record = cx.record;
-    let Some(reason) = record.jobs.recovery().owed.filter(|_| record.intent.is_none()) else { return Ok(None) };
+    let Some(reason) = record.jobs.recovery.owed.as_ref().filter(|_| record.intent.is_none()) else { return Ok(None) };
     // It covers everything that an automatic repair would. A user's repair finishes first.
     if run::active(record, JobKind::FullRepair).is_some_and(|run| !is_scheduled(&run.job) && !is_recovery(&run.job)) {
         return Ok(None);
@@ -117,7 +119,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
     let change = |record: &mut ClusterState| {
         record.jobs.repair =
             Some(run::prefixed(RECOVERY_PREFIX, run::new(cx, JobKind::FullRepair, Trigger::Automatic, None)));
-        record.jobs.change_recovery(|recovery| recovery.started = recovery.owed.take());
+        record.jobs.recovery.started = record.jobs.recovery.owed.take();
     };
     cx.write(plan.clone(), change, Rule::RepairInTime, fact).map(Some)
 }

@@ -10,7 +10,7 @@ use protocol::coverage::is_scheduled;
 use protocol::datacenter::KeyspaceSummary;
 use protocol::job::JobKind;
 use protocol::maintenance::{RunRecord, RunState, Trigger};
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use protocol::removal::{REQUEST, Removal, RemovalRepair};
 use protocol::request::JobRequest;
 
@@ -46,7 +46,7 @@ pub(crate) fn handle(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
             Some(removal) => format!("the removal of datacenter {} is requested", removal.datacenter),
             None => "the removal of this datacenter is cancelled".to_owned(),
         };
-        jobs.set_removal(removal);
+        jobs.removal = removal;
         fact
     });
     request::record(cx, plan, REQUEST, value, jobs, result).map(Some)
@@ -56,7 +56,7 @@ pub(crate) fn handle(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
 fn apply(cx: &Context<'_>, value: &str) -> Result<Option<Removal>, Refusal> {
     let parsed = JobRequest::parse(value).ok().filter(|parsed| parsed.scope.is_none());
     let Some(parsed) = parsed else { return Err(Refusal::Malformed) };
-    match (cx.record.jobs.removal(), parsed.cancel) {
+    match (cx.record.jobs.removal.clone(), parsed.cancel) {
         (Some(removal), _) if removal.finished => Err(Refusal::AlreadyRemoved(removal.datacenter)),
         (Some(_), true) if last_member_may_be_leaving(cx.record) => Err(Refusal::LastMemberLeaves),
         (Some(_), true) => Ok(None),
@@ -78,7 +78,7 @@ fn apply(cx: &Context<'_>, value: &str) -> Result<Option<Removal>, Refusal> {
 
 fn last_member_may_be_leaving(record: &ClusterState) -> bool {
     let kind = record.intent.as_ref().map(|intent| &intent.kind);
-    record.members.len() == 1 && matches!(kind, Some(IntentKind::Leave { granted: true, .. }))
+    record.members.len() == 1 && matches!(kind, Some(OperationKind::Decommission { granted: true, .. }))
 }
 
 /// Records a change of the keyspaces that have replicas here, and starts or ends their repair.
@@ -94,7 +94,7 @@ pub(crate) fn follow_repair(
     let name = &recorded.datacenter;
     let fact = if *dependent != recorded.dependent {
         note_change(&mut removal, summary);
-        let unit = cx.world.traits().terms.replicated_unit;
+        let unit = cx.world.traits.terms.replicated_unit;
         format!("the number of {unit}s with replicas in datacenter {name} is now {}", dependent.count)
     } else if dependent.count == 0 {
         return Ok(None);
@@ -125,7 +125,7 @@ pub(crate) fn follow_repair(
         return Ok(None);
     };
     let change = |record: &mut ClusterState| {
-        record.jobs.set_removal(Some(removal));
+        record.jobs.removal = Some(removal);
         if let Some(run) = started {
             record.jobs.repair = Some(run);
         }

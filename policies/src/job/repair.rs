@@ -9,8 +9,7 @@
 use crate::assess::approval::{self, cleanup_first, repairing_operation, with_repairs_done};
 use crate::assess::jobs::{count, describe, is_supported};
 use crate::assess::loss::Lost;
-use crate::database;
-use crate::world::{DatabaseFacts, Observed, ObservedState};
+use crate::world::ObservedState;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
 use protocol::job::{JobAssignment, JobKind};
 use protocol::record::ClusterState;
@@ -28,18 +27,12 @@ pub(crate) fn next<'a>(
     let (done, left): (Vec<&PilotName>, Vec<&PilotName>) = others.partition(is_done);
     // Who is left alone has nobody to agree with.
     let by = (*left.first().filter(|_| done.len() + left.len() > 1)?).clone();
-    let in_pieces = world.live_report(&by).is_some_and(|report| report.jobs.supports(JobKind::Repair));
-    let step = match state(&by) {
-        _ if in_pieces => describe(world, JobKind::Repair, before, &by),
-        // Only a pilot of an earlier release repairs without a job.
-        Some(RepairState::Failed(of)) if of == before => {
-            format!("repair failed on {by} or missed a member that was down, and is being retried; see its pilot's log")
-        }
-        Some(RepairState::Running(of)) if of == before => format!("repair is running on {by}"),
-        _ if !is_supported(world, JobKind::Repair) => without_repair_job(&by, before),
-        Some(RepairState::Failed(_) | RepairState::Running(_) | RepairState::Done(_)) | None => {
-            format!("repair is starting on {by}")
-        }
+    let step = if world.live_report(&by).is_some_and(|report| report.jobs.supports(JobKind::Repair)) {
+        describe(world, JobKind::Repair, before, &by)
+    } else if is_supported(world, JobKind::Repair) {
+        format!("repair is starting on {by}")
+    } else {
+        without_repair_job(&by, before)
     };
     let job = JobAssignment {
         job: before.clone(),
@@ -64,7 +57,7 @@ fn without_repair_job(member: &PilotName, before: &OperationId) -> String {
 
 /// The next repair that is wanted before what is approved may begin, and how far they are.
 pub(crate) fn next_repair(
-    world: &Observed<'_>,
+    world: &ObservedState,
     record: &ClusterState,
     lost: &[Lost<'_>],
 ) -> Option<(RepairWish, JobAssignment)> {
@@ -81,16 +74,6 @@ pub(crate) fn next_repair(
 
 /// The repair that a coordinator asks for now: what it does otherwise does not depend on it.
 pub fn repair_wanted(world: &ObservedState, record: &ClusterState) -> Option<RepairWish> {
-    repair_wanted_with(world, &database::implied_by(world), record)
-}
-
-/// [`repair_wanted`] for any family of databases.
-pub fn repair_wanted_with(
-    world: &ObservedState,
-    database: &DatabaseFacts,
-    record: &ClusterState,
-) -> Option<RepairWish> {
-    let world = &Observed::new(world, database);
     if world.is_paused() {
         return None;
     }
@@ -98,7 +81,7 @@ pub fn repair_wanted_with(
 }
 
 /// The progress of that repair.
-pub(crate) fn repair_assignment(world: &Observed<'_>, record: &ClusterState) -> Option<JobAssignment> {
+pub(crate) fn repair_assignment(world: &ObservedState, record: &ClusterState) -> Option<JobAssignment> {
     if world.is_paused() {
         return None;
     }

@@ -34,7 +34,7 @@ pub(crate) enum Next<'a> {
 /// The step that is under way or due, and what it needs.
 pub(crate) fn next<'a>(cx: &Context<'a>) -> Option<(FactorStep, Next<'a>)> {
     let caller = caller(cx)?;
-    let Some(change) = ReplicationChange::of(&cx.record.jobs) else {
+    let Some(change) = cx.record.jobs.replication_change.as_ref() else {
         let step = first_due(cx, caller)?;
         return Some((step.clone(), begin(cx, step, caller)));
     };
@@ -43,9 +43,9 @@ pub(crate) fn next<'a>(cx: &Context<'a>) -> Option<(FactorStep, Next<'a>)> {
         ChangeStage::RepairBefore if is_no_longer_due(cx, &change.step, caller) => {
             Next::Record(jobs_with(cx, None), "it is no longer declared")
         }
-        ChangeStage::RepairBefore | ChangeStage::RepairAfter => repair(cx, &change, caller),
+        ChangeStage::RepairBefore | ChangeStage::RepairAfter => repair(cx, change, caller),
     };
-    Some((change.step, next))
+    Some((change.step.clone(), next))
 }
 
 /// The approval that the next step needs before it begins.
@@ -55,7 +55,7 @@ pub(crate) fn next<'a>(cx: &Context<'a>) -> Option<(FactorStep, Next<'a>)> {
 pub(crate) fn approval(cx: &Context<'_>) -> Option<Approval> {
     let caller = caller(cx)?;
     let step = first_due(cx, caller)?;
-    if !step.counters || ReplicationChange::of(&cx.record.jobs).is_some() {
+    if !step.counters || cx.record.jobs.replication_change.is_some() {
         return None;
     }
     let operation = cx.record.name_operation("raise", format!("{}-to-{}", step.unit, step.to));
@@ -78,7 +78,7 @@ fn first_due<'a>(cx: &Context<'a>, caller: &PilotName) -> Option<&'a FactorStep>
 }
 
 fn due_on<'a>(cx: &Context<'a>, member: &PilotName) -> &'a [FactorStep] {
-    cx.world.admin(member).map_or(&[], FactorStep::due)
+    cx.world.admin(member).map_or(&[], |report| &report.factor_steps)
 }
 
 /// Whether the step has been taken or withdrawn, and all members know the result.
@@ -91,7 +91,7 @@ fn is_no_longer_due(cx: &Context<'_>, step: &FactorStep, caller: &PilotName) -> 
 
 fn jobs_with(cx: &Context<'_>, change: Option<ReplicationChange>) -> Box<JobsRecord> {
     let mut jobs = cx.record.jobs.clone();
-    ReplicationChange::store(change, &mut jobs);
+    jobs.replication_change = change;
     Box::new(jobs)
 }
 

@@ -70,7 +70,7 @@ pub(crate) fn ignore_repeated(
     }
     handled.repeat(digest(value));
     let mut jobs = cx.record.jobs.clone();
-    jobs.set_handled(name, handled);
+    jobs.handled.insert(name.to_owned(), handled);
     let last = HandledRequest { value: value.to_owned(), refusal: Some(REPEATED.to_owned()) };
     jobs.requests.insert(name.to_owned(), last);
     let fact = format!("ignoring annotation {}{name}: {REPEATED}", request::PREFIX);
@@ -90,7 +90,7 @@ pub(crate) fn record(
     let refusal = result.as_ref().err().map(ToString::to_string);
     let mut handled = history(&jobs, name);
     handled.add(digest(value), refusal.clone());
-    jobs.set_handled(name, handled);
+    jobs.handled.insert(name.to_owned(), handled);
     jobs.requests.insert(name.to_owned(), HandledRequest { value: value.to_owned(), refusal });
     let write = |fact| cx.write(plan.clone(), |record| record.jobs = jobs, Rule::JobRequested, fact);
     match result {
@@ -105,8 +105,8 @@ fn stored(value: &str) -> &str {
 }
 
 fn history(jobs: &JobsRecord, name: &str) -> Handled {
-    let mut handled = jobs.handled(name);
-    // An earlier release records only the last request.
+    let mut handled = jobs.handled.get(name).cloned().unwrap_or_default();
+    // A cluster state from before 0.4.0 may have only the last request.
     if let Some(last) = jobs.requests.get(name) {
         handled.add(digest(&last.value), last.refusal.clone());
     }
@@ -115,11 +115,10 @@ fn history(jobs: &JobsRecord, name: &str) -> Handled {
 
 /// Whether the coordinator accepted this value of the annotation `name`, or why not. `None` until it has dealt with it.
 pub fn outcome(jobs: &JobsRecord, name: &str, value: &str) -> Option<Result<(), String>> {
-    let (handled, digest) = (jobs.handled(name), digest(value));
+    let digest = digest(value);
     let refusal = match jobs.requests.get(name) {
         Some(last) if last.value == value => last.refusal.as_deref(),
-        Some(_) | None if handled.contains(&digest) => handled.refusal(&digest),
-        Some(_) | None => return None,
+        Some(_) | None => jobs.handled.get(name).filter(|handled| handled.contains(&digest))?.refusal(&digest),
     };
     Some(refusal.map_or(Ok(()), |why| Err(why.to_owned())))
 }
@@ -142,7 +141,7 @@ fn apply(cx: &Context<'_>, jobs: &mut JobsRecord, kind: JobKind, request: JobReq
 fn start(cx: &Context<'_>, jobs: &mut JobsRecord, kind: JobKind, request: JobRequest) -> Result<(), Refusal> {
     if let Some(scope) = &request.scope {
         if kind != JobKind::FullRepair {
-            return Err(Refusal::TakesNoScope { unit: cx.world.traits().terms.replicated_unit });
+            return Err(Refusal::TakesNoScope { unit: cx.world.traits.terms.replicated_unit });
         }
         if cx.world.tables.as_ref().is_some_and(|tables| !tables.keys().any(|table| covers(Some(scope), table))) {
             return Err(Refusal::EmptyScope(scope.clone()));

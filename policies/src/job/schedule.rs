@@ -8,7 +8,7 @@ use crate::plan::condition::{REPAIR_DELEGATED, REPAIR_OVERDUE};
 use crate::plan::{Plan, Rule, Verdict};
 use crate::policy::recurrence::Recurrence;
 use crate::policy::schedule::{Schedule, rfc3339};
-use crate::world::{Context, Observed, ObservedState, Outranked};
+use crate::world::{Context, ObservedState, Outranked};
 use protocol::coverage::{SCHEDULED_PREFIX, TableFacts};
 use protocol::job::JobKind;
 use protocol::maintenance::{Tables, Trigger};
@@ -30,7 +30,7 @@ pub(super) fn next_due(world: &ObservedState, record: &ClusterState) -> Option<u
 }
 
 /// Why the pilots leave repairs to the database.
-pub(super) fn delegated(world: &Observed<'_>, record: &ClusterState) -> Option<String> {
+pub(super) fn delegated(world: &ObservedState, record: &ClusterState) -> Option<String> {
     let is_on = record.members.keys().any(|name| world.maintenance_facts(name).is_some_and(|facts| facts.auto_repair));
     is_on.then(|| format!("{} is on, so the pilots run no scheduled repairs", world.wording().own_repairs))
 }
@@ -39,7 +39,7 @@ pub(super) fn delegated(world: &Observed<'_>, record: &ClusterState) -> Option<S
 pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
     let Some(now) = world.clock else { return Ok(None) };
-    // An older coordinator has no default schedule, and would erase the times that are recorded for it.
+    // A coordinator of 0.4.0 has no default schedule, and would erase the times that are recorded for it.
     let is_written = matches!(world.policy.repair.schedule, Recurrence::At(_));
     if !is_supported(world, JobKind::FullRepair) || !(is_written || world.pilots_have_one_version()) {
         return Ok(None);
@@ -103,11 +103,11 @@ pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
 /// The warning for the table whose tombstones expire first.
 fn overdue(cx: &Context<'_>, tables: &Tables, now: u64) -> Option<String> {
     let (history, percent) = (&cx.record.jobs.repaired, u64::from(cx.world.policy.repair.warn_at_percent));
-    let (left_out, exclusions) = (cx.record.jobs.left_out(), &cx.world.policy.repair_exclusions);
+    let (left_out, policy) = (&cx.record.jobs.left_out, &cx.world.policy.repair);
     let late = tables.iter().filter_map(|(table, facts)| {
         let facts = TableFacts::unpack(*facts);
         let grace = facts.grace;
-        if grace < SHORTEST_GRACE || exclusions.leaves_out(table, facts) {
+        if grace < SHORTEST_GRACE || policy.leaves_out(table, facts) {
             return None;
         }
         let last = left_out.last_repair(history, table).filter(|last| is_plausible(*last, now));

@@ -2,22 +2,15 @@
 
 use super::{cleanup, run, schedule};
 use crate::assess::rebuild;
-use crate::database;
 use crate::plan::condition::{REPAIR_OVERDUE, UPGRADE_UNFINISHED};
 use crate::policy::Limits;
-use crate::world::{Context, DatabaseFacts, Observed, ObservedState};
-use protocol::job::job_type::JobType;
+use crate::world::{Context, ObservedState};
+use protocol::job::JobKind;
 use protocol::job::{JobState, JobStatus};
 use protocol::maintenance::MaintenanceSummary;
 
 /// The summary, unless there is nothing to report.
-pub fn summary(limits: Limits, world: &ObservedState) -> Option<MaintenanceSummary> {
-    summary_with(world, &database::implied_by(world), limits)
-}
-
-/// [`summary`] for any family of databases.
-pub fn summary_with(world: &ObservedState, database: &DatabaseFacts, limits: Limits) -> Option<MaintenanceSummary> {
-    let world = &Observed::new(world, database);
+pub fn summary(world: &ObservedState, limits: Limits) -> Option<MaintenanceSummary> {
     let cx = &Context::new(limits, world, world.record.as_ref()?);
     let record = cx.record;
     let mut statuses = record.members.keys().filter_map(|name| world.live_report(name)?.jobs.own.as_ref());
@@ -35,12 +28,12 @@ pub fn summary_with(world: &ObservedState, database: &DatabaseFacts, limits: Lim
 }
 
 fn is_unwanted(cx: &Context<'_>, own: &JobStatus) -> bool {
-    match JobType::decode(own.kind, &own.job) {
-        JobType::Cleanup => cleanup::is_cancelled(cx),
-        JobType::FullRepair | JobType::UpgradeSstables => {
+    match own.kind {
+        JobKind::Cleanup => cleanup::is_cancelled(cx),
+        JobKind::FullRepair | JobKind::UpgradeSstables => {
             run::active(cx.record, own.kind).is_none_or(|run| run.job != own.job)
         }
-        JobType::Rebuild => rebuild::active(cx.record).is_none_or(|run| run.job != own.job),
-        JobType::Repair | JobType::Unknown => false,
+        JobKind::Rebuild => rebuild::active(cx.record).is_none_or(|run| run.job != own.job),
+        JobKind::Repair | JobKind::Unknown => false,
     }
 }

@@ -9,18 +9,17 @@ use crate::assess::peers::all_see;
 use crate::assess::stranger::strangers;
 use crate::guard::{Blocked, Check};
 use crate::plan::{Plan, Rule};
-use crate::world::{Context, Observed};
+use crate::world::{Context, ObservedState};
 use protocol::admin::{Drain, Goal};
+use protocol::command::CommandKind;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::order::OrderKind;
-use protocol::record::spares::Spares;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 
 /// If the plan has no action: commands what no stage of an operation waits for. That is admitting nodes, undoing what is no longer
 /// wanted, applying settings, and maintenance.
 pub(crate) fn maintain(cx: &Context<'_>, plan: Plan) -> Plan {
-    if plan.act.is_some() || !cx.world.traits().takes_admin_calls {
+    if plan.act.is_some() || !cx.world.traits.takes_admin_calls {
         return plan;
     }
     let for_member = cx.world.admin_reports().find_map(|(name, _)| {
@@ -31,7 +30,7 @@ pub(crate) fn maintain(cx: &Context<'_>, plan: Plan) -> Plan {
 }
 
 /// Whether a goal for the whole cluster is wanted now.
-type Wanted = fn(&Observed<'_>, &ClusterState) -> bool;
+type Wanted = fn(&ObservedState, &ClusterState) -> bool;
 
 /// Commands the first of the goals that concern the whole cluster.
 fn for_cluster(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
@@ -60,23 +59,23 @@ fn for_cluster(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
 }
 
 /// Whether the nodes in the cluster are exactly the recorded members.
-fn nodes_are_the_members(world: &Observed<'_>, record: &ClusterState) -> bool {
+fn nodes_are_the_members(world: &ObservedState, record: &ClusterState) -> bool {
     not_all_serving(world, record, None).is_none() && strangers(world, record).is_empty()
 }
 
-fn no_member_restarts(world: &Observed<'_>, record: &ClusterState) -> bool {
+fn no_member_restarts(world: &ObservedState, record: &ClusterState) -> bool {
     !is_restarting(world, record) && !awaits_return(world, record)
 }
 
 /// Whether the member has to be drained before its decommission is granted.
-pub(super) fn needs_drain(world: &Observed<'_>, name: &PilotName) -> bool {
-    let traits = world.traits();
+pub(super) fn needs_drain(world: &ObservedState, name: &PilotName) -> bool {
+    let traits = world.traits;
     traits.takes_admin_calls && traits.drains && world.admin(name).is_none_or(|report| report.drain != Drain::Done)
 }
 
 /// Starts the drain, or says how far it is.
 pub(super) fn drain(cx: &Context<'_>, plan: Plan, name: &PilotName) -> Plan {
-    let fact = format!("moving its {} to the other members", cx.world.traits().terms.data);
+    let fact = format!("moving its {} to the other members", cx.world.traits.terms.data);
     if let Some(plan) = command(cx, &plan, name, Goal::Drain, Rule::DrainFirst, &fact) {
         return plan;
     }
@@ -85,8 +84,8 @@ pub(super) fn drain(cx: &Context<'_>, plan: Plan, name: &PilotName) -> Plan {
 }
 
 /// Whether the database has to be prepared before the member's pod is evicted.
-pub(super) fn needs_preparation(world: &Observed<'_>, name: &PilotName) -> bool {
-    world.traits().takes_admin_calls && world.database_rules().needs_restart_preparation(world, name)
+pub(super) fn needs_preparation(world: &ObservedState, name: &PilotName) -> bool {
+    world.traits.takes_admin_calls && world.database_rules().needs_restart_preparation(world, name)
 }
 
 /// Prepares the database for the member's restart.
@@ -104,7 +103,7 @@ pub(super) fn request_preparation(cx: &Context<'_>, plan: &Plan, name: &PilotNam
 
 /// The preparation for the previous restart is undone. Until then, that member may not get its data back.
 pub(super) fn last_restart_finished(cx: &Context<'_>) -> Check {
-    if !cx.world.traits().takes_admin_calls {
+    if !cx.world.traits.takes_admin_calls {
         return Ok(());
     }
     let mut members = cx.record.members.keys().filter_map(|name| cx.world.admin(name));
@@ -125,11 +124,11 @@ fn wanted_for(cx: &Context<'_>, name: &PilotName) -> Option<(Goal, Rule, &'stati
     let recorded = record.members.get(name).is_some_and(|member| member.identity == *identity);
     let own_operation = record.intent.as_ref().map(|intent| &intent.kind).filter(|kind| kind.subject().name == *name);
     let (joins, leaves) = match own_operation {
-        Some(kind @ (IntentKind::Form { .. } | IntentKind::Join { .. } | IntentKind::Replace { .. })) => {
-            (!retired && report.about.claim.as_ref() == Some(&kind.subject().claim), None)
-        }
-        Some(IntentKind::Leave { granted, .. }) => (false, Some(*granted)),
-        Some(IntentKind::Restart { .. }) | None => (false, None),
+        Some(
+            kind @ (OperationKind::Initialize { .. } | OperationKind::Join { .. } | OperationKind::Replace { .. }),
+        ) => (!retired && report.about.claim.as_ref() == Some(&kind.subject().claim), None),
+        Some(OperationKind::Decommission { granted, .. }) => (false, Some(*granted)),
+        Some(OperationKind::Restart { .. }) | None => (false, None),
     };
     // While its launcher runs the decommission, that makes the calls.
     let decommissions =
@@ -149,8 +148,8 @@ fn wanted_for(cx: &Context<'_>, name: &PilotName) -> Option<(Goal, Rule, &'stati
 }
 
 /// Whether a restart is under way whose member is up or expected back soon. If it is not, its replicas have to be rebuilt.
-fn is_restarting(world: &Observed<'_>, record: &ClusterState) -> bool {
-    let Some(IntentKind::Restart { member, .. }) = record.intent.as_ref().map(|intent| &intent.kind) else {
+fn is_restarting(world: &ObservedState, record: &ClusterState) -> bool {
+    let Some(OperationKind::Restart { member, .. }) = record.intent.as_ref().map(|intent| &intent.kind) else {
         return false;
     };
     let name = &member.name;
@@ -172,15 +171,16 @@ fn is_restarting(world: &Observed<'_>, record: &ClusterState) -> bool {
 }
 
 /// Whether a member with data that a user has deleted or evicted is about to stop, or is expected back soon.
-fn awaits_return(world: &Observed<'_>, record: &ClusterState) -> bool {
-    let was_just_held = |name: &PilotName| world.told_to_administer.contains(&(name.clone(), Goal::PrepareRestart));
+fn awaits_return(world: &ObservedState, record: &ClusterState) -> bool {
+    let was_just_held =
+        |name: &PilotName| world.told_to_administer.contains(&(name.clone(), Some(Goal::PrepareRestart)));
     let is_about_to_stop = |name: &PilotName| {
         was_just_held(name) && world.live_report(name).is_some_and(|report| report.database.terminating)
     };
     let is_expected = |name: &PilotName| {
         let is_stuck = world.pods.get(name).is_some_and(|pod| pod.stuck.is_some());
         // The preparation would keep its spare from getting replicas.
-        let has_spare = Spares::of(record).0.contains_key(name);
+        let has_spare = record.spares.0.contains_key(name);
         !is_stuck && !has_spare && world.declares(name) && world.database_rules().holds_data(world, name.set())
     };
     // Another terminating member keeps serving until its last copies have replicas, which the preparation may prevent.
@@ -197,10 +197,10 @@ fn awaits_return(world: &Observed<'_>, record: &ClusterState) -> bool {
 /// Commands one call towards the goal, if one is due and was not commanded a moment ago.
 fn command(cx: &Context<'_>, plan: &Plan, name: &PilotName, goal: Goal, rule: Rule, fact: &str) -> Option<Plan> {
     let Context { world, record, .. } = *cx;
-    if !world.admin(name)?.due.contains(&goal) || world.told_to_administer.contains(&(name.clone(), goal)) {
+    if !world.admin(name)?.due.contains(&goal) || world.told_to_administer.contains(&(name.clone(), Some(goal))) {
         return None;
     }
     let own = record.intent.as_ref().filter(|intent| intent.kind.subject().name == *name);
     let operation = own.map_or_else(|| record.name_operation(&goal.to_string(), name), |own| own.operation.clone());
-    Some(plan.clone().order((name, world.live_report(name)?), &operation, OrderKind::Administer { goal }, rule, fact))
+    Some(plan.clone().order((name, world.live_report(name)?), &operation, CommandKind::Administer { goal }, rule, fact))
 }

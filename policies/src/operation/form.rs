@@ -6,17 +6,17 @@ use crate::plan::record::close_with_member;
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::Context;
 use crate::world::rules::SecondMember;
+use protocol::command::{CommandKind, CommandName};
 use protocol::database::DatabasePhase;
+use protocol::id::OperationPurpose;
 use protocol::id::{PilotName, Voter};
-use protocol::order::{OrderKind, OrderName};
-use protocol::record::operation::OperationKind;
-use protocol::record::{ClusterState, Intent, MemberRecord};
+use protocol::record::{ClusterState, MemberRecord, Operation};
 
 /// Plans the next step, until the first member serves.
-pub(crate) fn advance(cx: &Context<'_>, plan: Plan, intent: &Intent, first: &Voter) -> Decision {
+pub(crate) fn advance(cx: &Context<'_>, plan: Plan, intent: &Operation, first: &Voter) -> Decision {
     let name = &first.name;
     let has_new_claim = cx.world.claims.get(name).is_some_and(|claim| claim.object.uid != first.claim);
-    if has_new_claim && OperationKind::decode(&intent.operation).is_reseed() {
+    if has_new_claim && intent.operation.purpose().is_reseed() {
         return reseed::report_lost_claim(cx, plan, name);
     }
     if let Some(plan) = reseed::stop_old_members(cx, &plan, intent)? {
@@ -59,12 +59,12 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, intent: &Intent, first: &Vot
         return Ok(plan.wait(name, Rule::FoundOnce, format!("{name} is {}", phase_word(report.database.phase))));
     }
     // An accepted command does not prove a successful start, so it is repeated for as long as the pilot requests one.
-    let kind = OrderKind::Found { cluster: cx.record.cluster.clone() };
-    let fact = match OperationKind::decode(&intent.operation) {
-        OperationKind::Recover | OperationKind::Restore => {
+    let kind = CommandKind::Initialize { cluster: cx.record.cluster.clone() };
+    let fact = match intent.operation.purpose() {
+        OperationPurpose::Recover | OperationPurpose::Restore => {
             "all members have stopped: moving its data aside, and starting it on the staged data"
         }
-        OperationKind::Replace | OperationKind::Retire | OperationKind::Other => {
+        OperationPurpose::Replace | OperationPurpose::Retire | OperationPurpose::Other => {
             "every volume is empty: starting the first member of a new cluster"
         }
     };
@@ -72,13 +72,13 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, intent: &Intent, first: &Vot
 }
 
 /// Starts the member that the first one needs to serve.
-fn start_second(cx: &Context<'_>, plan: Plan, intent: &Intent, first: &PilotName, second: &SecondMember) -> Plan {
+fn start_second(cx: &Context<'_>, plan: Plan, intent: &Operation, first: &PilotName, second: &SecondMember) -> Plan {
     let fits = |name: &PilotName| name != first && (second.fits)(cx.world, name);
     let chosen = started_second(cx, intent).cloned().or_else(|| cx.world.declared().into_iter().find(fits));
     let Some(name) = chosen else { return plan.wait(first, Rule::FoundOnce, second.if_none_fits) };
     match cx.world.live_report(&name) {
         Some(report) if report.database.wants_start => {
-            let kind = OrderKind::Join { cluster: cx.record.cluster.clone(), move_aside: None };
+            let kind = CommandKind::Join { cluster: cx.record.cluster.clone(), move_aside: None };
             let fact = format!("{first} {}", second.why);
             plan.order((&name, report), &intent.operation, kind, Rule::FoundOnce, fact)
         }
@@ -89,9 +89,9 @@ fn start_second(cx: &Context<'_>, plan: Plan, intent: &Intent, first: &PilotName
 }
 
 /// The second member that this operation has started.
-fn started_second<'a>(cx: &Context<'a>, intent: &Intent) -> Option<&'a PilotName> {
+fn started_second<'a>(cx: &Context<'a>, intent: &Operation) -> Option<&'a PilotName> {
     let mut pilots = cx.world.pilots.iter();
-    pilots.find(|(_, pilot)| has_obeyed(&pilot.report, &intent.operation, OrderName::Join)).map(|(name, _)| name)
+    pilots.find(|(_, pilot)| has_obeyed(&pilot.report, &intent.operation, CommandName::Join)).map(|(name, _)| name)
 }
 
 fn serving_member(cx: &Context<'_>, name: &PilotName) -> Option<MemberRecord> {

@@ -8,9 +8,10 @@ use crate::guard::{Blocked, Check};
 use crate::plan::{Plan, Rule};
 use crate::reconcile::sidecar::BeforeUpdate;
 use crate::world::Context;
+use protocol::command::CommandKind;
 use protocol::id::PilotName;
-use protocol::primary::{HandOver, RoleLabel};
-use protocol::standby::Site;
+use protocol::primary::TERMINATION;
+use protocol::primary::{RoleLabel, Switchover};
 
 /// The causes of a hand-over, which are part of its command's name.
 pub(super) const RESTART: &str = "restart";
@@ -18,12 +19,11 @@ pub(super) const REMOVAL: &str = "removal";
 pub(super) const MAINTENANCE: &str = "maintenance";
 pub(super) const SPARE: &str = "spare";
 const PILOT_UPDATE: &str = "pilot";
-pub(super) const TERMINATION: &str = protocol::order::hand_over::TERMINATION;
 
 /// Where a member stands that is to stop while it is the primary.
 pub(super) enum Progress {
     /// The command can be sent.
-    Due(HandOver),
+    Due(Switchover),
     /// The database is working on it, or no member reports to be the new primary yet.
     Running,
     /// No hand-over can be tried now, for this reason. That may last.
@@ -32,7 +32,7 @@ pub(super) enum Progress {
 
 /// What is left to do before this member can stop. `None` if it is not the primary, or no other member could ever be.
 pub(super) fn before_stop(cx: &Context<'_>, name: &PilotName, cause: &str) -> Option<Progress> {
-    if !cx.world.traits().has_primary {
+    if !cx.world.traits.has_primary {
         return None;
     }
     let primary = primary::current(cx);
@@ -48,14 +48,14 @@ pub(super) fn before_stop(cx: &Context<'_>, name: &PilotName, cause: &str) -> Op
         return None;
     }
     if primary.is_none() {
-        let was_primary = cx.world.database.labels.get(name) == Some(&RoleLabel::Primary);
+        let was_primary = cx.world.role_label(name) == Some(RoleLabel::Primary);
         let why = "it was the primary, and it is unknown whether it still is";
         return was_primary.then(|| Progress::Stalled(why.to_owned()));
     }
     let failure = status.filter(|status| status.has_cause(cause));
     let failed = failure.map_or(&[][..], |status| &status.failed);
     if let Some(successor) = primary::successor(cx, failed) {
-        return Some(Progress::Due(HandOver::new(cx.record, cause, successor)));
+        return Some(Progress::Due(Switchover::new(cx.record, cause, successor)));
     }
     if failure.is_none()
         && let Some(loss) = primary::any_loss(cx)
@@ -88,7 +88,7 @@ pub(super) fn advance(cx: &Context<'_>, plan: Plan, name: &PilotName, progress: 
 /// Moves the primary role away from a member whose pilot is to be updated.
 pub(crate) fn before_pilot_update(cx: &Context<'_>, plan: &Plan, name: &PilotName) -> BeforeUpdate {
     // A fenced site has no clients.
-    if Site::of(&cx.record.jobs).is_fenced() {
+    if cx.record.jobs.site.is_fenced() {
         return BeforeUpdate::Nothing;
     }
     let next = match before_stop(cx, name, PILOT_UPDATE) {
@@ -100,7 +100,7 @@ pub(crate) fn before_pilot_update(cx: &Context<'_>, plan: &Plan, name: &PilotNam
         Some(Progress::Due(next)) => next,
     };
     // Its own pilot may have started only a moment ago.
-    if cx.world.database.unready.contains(&next.successor) {
+    if cx.world.is_unready(&next.successor) {
         let why = format!("the switchover before its pilot image update waits until pod {} is ready", next.successor);
         return BeforeUpdate::Wait(why);
     }
@@ -118,7 +118,7 @@ pub(crate) fn before_pilot_update(cx: &Context<'_>, plan: &Plan, name: &PilotNam
 
 /// Commands a terminating primary to hand over, whether or not it may stop yet. Its pod has left the Services already.
 pub(super) fn of_terminating_primary(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
-    if !cx.world.traits().has_primary {
+    if !cx.world.traits.has_primary {
         return None;
     }
     let name = primary::current(cx).filter(|name| primary::is_terminating(cx, name))?;
@@ -135,10 +135,10 @@ pub(super) fn command(
     cx: &Context<'_>,
     plan: &Plan,
     name: &PilotName,
-    hand_over: &HandOver,
+    hand_over: &Switchover,
     rule: Rule,
 ) -> Option<Plan> {
-    if cx.world.told_to_administer.contains(&(name.clone(), HandOver::GOAL)) {
+    if cx.world.told_to_administer.contains(&(name.clone(), None)) {
         return None;
     }
     let report = cx.world.live_report(name)?;
@@ -146,5 +146,6 @@ pub(super) fn command(
     if let Some(risk) = planned_loss::risk(cx) {
         fact = format!("{fact}, without the rows of {}", risk.tables);
     }
-    Some(plan.clone().order((name, report), &hand_over.operation, hand_over.order(), rule, fact))
+    let kind = CommandKind::Switchover(hand_over.clone());
+    Some(plan.clone().order((name, report), &hand_over.operation, kind, rule, fact))
 }

@@ -28,8 +28,8 @@ pub(crate) mod termination;
 pub(crate) mod topology_lock;
 
 use crate::assess::peers::phase_word;
+use protocol::command::CommandName;
 use protocol::id::{OperationId, PilotName};
-use protocol::order::OrderName;
 use protocol::report::Report;
 
 /// What a member is doing, for example "orders-3 is joining, 10 of 20 bytes".
@@ -39,6 +39,6 @@ fn streaming_status(name: &PilotName, report: &Report) -> String {
 }
 
 /// Whether this was the last command that the pilot accepted.
-fn has_obeyed(report: &Report, operation: &OperationId, order: OrderName) -> bool {
+fn has_obeyed(report: &Report, operation: &OperationId, order: CommandName) -> bool {
     report.mesh.obeyed.as_ref().is_some_and(|(of, obeyed)| of == operation && *obeyed == order)
 }

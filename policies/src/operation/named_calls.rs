@@ -9,6 +9,7 @@ use crate::assess::{finalization, voters};
 use crate::guard::{self, budget};
 use crate::plan::{Plan, Rule, Verdict};
 use crate::world::Context;
+use protocol::command::CommandKind;
 use protocol::id::PilotName;
 use protocol::named_call::{Maintenance, MaintenanceScope, NamedCall};
 
@@ -25,7 +26,7 @@ fn remove_retired(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
     let (_, identity) = voters::listed_retired_member(world, record)?;
     // Without a primary, any member can make the call, and the retired one may be the leader.
     let can_call = |name: &&PilotName| world.admin(name).is_some_and(|report| report.available.is_some());
-    let stand_in = || if world.traits().has_primary { None } else { record.members.keys().find(can_call) };
+    let stand_in = || if world.traits.has_primary { None } else { record.members.keys().find(can_call) };
     let leader = record.members.keys().find(|name| world.is_leader(name)).or_else(stand_in)?;
     let fact = format!("removing the retired member {identity} from the database");
     command(cx, plan, leader, &NamedCall::RemoveMember(identity.clone()), Rule::RetiredStaysOut, &fact)
@@ -65,7 +66,7 @@ fn may_finalize(cx: &Context<'_>, name: &PilotName, maintenance: &Maintenance) -
 }
 
 fn is_any_call_running(cx: &Context<'_>) -> bool {
-    let was_just_commanded = cx.world.told_to_administer.iter().any(|(_, goal)| *goal == NamedCall::GOAL);
+    let was_just_commanded = cx.world.told_to_administer.iter().any(|(_, goal)| goal.is_none());
     was_just_commanded || cx.world.admin_reports().any(|(_, report)| report.busy)
 }
 
@@ -102,9 +103,9 @@ pub(super) fn command(
     rule: Rule,
     fact: &str,
 ) -> Option<Plan> {
-    if cx.world.admin(name)?.busy || cx.world.told_to_administer.contains(&(name.clone(), NamedCall::GOAL)) {
+    if cx.world.admin(name)?.busy || cx.world.told_to_administer.contains(&(name.clone(), None)) {
         return None;
     }
     let report = cx.world.live_report(name)?;
-    Some(plan.clone().order((name, report), &call.operation(cx.record), NamedCall::ORDER, rule, fact))
+    Some(plan.clone().order((name, report), &call.operation(cx.record), CommandKind::Call(call.clone()), rule, fact))
 }

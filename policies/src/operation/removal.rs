@@ -13,7 +13,7 @@ use crate::world::{Context, Outranked};
 use protocol::datacenter::digest;
 use protocol::id::{OperationId, PilotName};
 use protocol::named_call::NamedCall;
-use protocol::record::{Approval, ClusterState, IntentKind};
+use protocol::record::{Approval, ClusterState, OperationKind};
 use protocol::removal::{Removal, RemovalCall, RemovalRepair};
 
 const RULE: Rule = Rule::LeaveByGrant;
@@ -42,8 +42,8 @@ enum Stage<'a> {
 
 /// Plans the next step that is not part of a decommission.
 pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {
-    let Some(recorded) = cx.record.jobs.removal() else { return undo(cx, plan) };
-    if let Some(plan) = record_last_statement(cx, plan, &recorded)? {
+    let Some(recorded) = &cx.record.jobs.removal else { return undo(cx, plan) };
+    if let Some(plan) = record_last_statement(cx, plan, recorded)? {
         return Ok(Some(plan));
     }
     if cx.record.intent.is_some() {
@@ -64,11 +64,11 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
             return Ok(None);
         }
     };
-    if let Some(plan) = job::removal::follow_repair(cx, plan, &recorded, facts.summary)? {
+    if let Some(plan) = job::removal::follow_repair(cx, plan, recorded, facts.summary)? {
         return Ok(Some(plan));
     }
-    let unit = cx.world.traits().terms.replicated_unit;
-    let message = match stage(cx, &recorded, &facts) {
+    let unit = cx.world.traits.terms.replicated_unit;
+    let message = match stage(cx, recorded, &facts) {
         Stage::OnlyCopy => format!(
             "the removal of datacenter {name} waits, because {} {unit}(s) may have no copy elsewhere: `pilot datacenter \
              check {name}` names them. Give each one replicas in another datacenter and KEEP those here until the \
@@ -93,7 +93,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
             return Ok(call(cx, plan, member, RemovalCall::Begin, &fact));
         }
         Stage::Obstructed(why) => format!("the removal of datacenter {name} waits: {why}"),
-        Stage::AwaitingApproval => return await_approval(cx, plan, &recorded, &facts),
+        Stage::AwaitingApproval => return await_approval(cx, plan, recorded, &facts),
         Stage::Unprepared(member) => return Ok(prepare(cx, plan, member)),
         Stage::Decommissioning => decommissioning(cx.record, name),
     };
@@ -102,7 +102,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
 
 /// Keeps decommissioned members from joining again, and the others from a rolling restart.
 pub(crate) fn hold_other_operations(cx: &Context<'_>, mut plan: Plan) -> Plan {
-    plan.holds_others_up |= cx.record.jobs.removal().is_some_and(|removal| removal.begun);
+    plan.holds_others_up |= cx.record.jobs.removal.as_ref().is_some_and(|removal| removal.begun);
     plan
 }
 
@@ -148,7 +148,7 @@ fn await_approval(
         approved.approved = true;
         approved.begun = true;
         let change = |record: &mut ClusterState| {
-            record.jobs.set_removal(Some(approved));
+            record.jobs.removal = Some(approved);
             job::removal::cancel_repair(record);
             if let Some(condition) = record.conditions.iter_mut().find(|said| said.kind == DATACENTER_REMOVAL.name) {
                 condition.message = format!("the removal of datacenter {name} is approved");
@@ -166,7 +166,7 @@ fn await_approval(
     };
     let warning = record.members.keys().find_map(|member| removal::report(world, member)?.warning.as_ref());
     let warning = warning.map(|warning| format!(" {warning}.")).unwrap_or_default();
-    let unit = world.traits().terms.replicated_unit;
+    let unit = world.traits.terms.replicated_unit;
     let message = format!(
         "no {unit} has replicas in datacenter {name} any more. {repair}.{warning} To decommission all its members and leave \
          the ring to {remaining}, run `pilot approve {operation}`. To keep it, run `pilot datacenter remove --cancel`"
@@ -205,7 +205,7 @@ fn record_last_statement(cx: &Context<'_>, plan: &Plan, recorded: &Removal) -> R
     let mut removal = recorded.clone();
     removal.last_statement = reported;
     let fact = "recording the statement that follows the decommission of the last member";
-    cx.write(plan.clone(), |record| record.jobs.set_removal(Some(removal)), RULE, fact).map(Some)
+    cx.write(plan.clone(), |record| record.jobs.removal = Some(removal), RULE, fact).map(Some)
 }
 
 /// Clears what a cancelled removal has left in the cluster state and on the members.
@@ -214,10 +214,10 @@ fn undo(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
         return Ok(Some(plan));
     }
     // The members would raise the replication of system data, and the database would then refuse the decommission.
-    if cx.record.intent.as_ref().is_some_and(|intent| matches!(intent.kind, IntentKind::Leave { .. })) {
+    if cx.record.intent.as_ref().is_some_and(|intent| matches!(intent.kind, OperationKind::Decommission { .. })) {
         return Ok(None);
     }
-    let reports = cx.world.database.admin.iter();
+    let reports = cx.world.admin.iter();
     let mut notified = reports.filter(|(_, admin)| admin.removal.as_ref().is_some_and(|report| !report.left));
     let end = NamedCall::Removal(RemovalCall::End);
     let fact = "notifying it that the removal of its datacenter is cancelled";

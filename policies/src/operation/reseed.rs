@@ -11,12 +11,12 @@ use crate::plan::record::DATA_LOST;
 use crate::plan::{self, ClaimMarks, Decision, Plan, Rule};
 use crate::reconcile::marks;
 use crate::world::{Context, Outranked};
+use protocol::command::{CommandKind, CommandName};
+use protocol::id::OperationPurpose;
 use protocol::id::{PilotName, Voter};
 use protocol::named_call::NamedCall;
-use protocol::order::{OrderKind, OrderName};
-use protocol::record::operation::OperationKind;
 use protocol::record::spares::vacancies;
-use protocol::record::{Condition, Intent};
+use protocol::record::{Condition, Operation};
 use protocol::reseed::Reseed;
 
 const RULE: Rule = Rule::ReplaceByApproval;
@@ -24,7 +24,7 @@ const RULE: Rule = Rule::ReplaceByApproval;
 /// Advances an approved recovery until its reseed is open. Any other operation would wait for the lost majority forever.
 pub(crate) fn recover(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
-    if !world.traits().reseeds {
+    if !world.traits.reseeds {
         return Ok(None);
     }
     let lost: Vec<Lost<'_>> = loss::all_lost(world, record).collect();
@@ -50,12 +50,12 @@ pub(crate) fn recover(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
 ///
 /// Otherwise clients could go on writing to the old members, and those writes would be lost. A member that was joining may not
 /// have reported an identity to retire, so this covers every pod.
-pub(super) fn stop_old_members(cx: &Context<'_>, plan: &Plan, intent: &Intent) -> Result<Option<Plan>, Outranked> {
+pub(super) fn stop_old_members(cx: &Context<'_>, plan: &Plan, intent: &Operation) -> Result<Option<Plan>, Outranked> {
     let world = cx.world;
-    let rule = match OperationKind::decode(&intent.operation) {
-        OperationKind::Recover => RULE,
-        OperationKind::Restore => Rule::Restore,
-        OperationKind::Replace | OperationKind::Retire | OperationKind::Other => return Ok(None),
+    let rule = match intent.operation.purpose() {
+        OperationPurpose::Recover => RULE,
+        OperationPurpose::Restore => Rule::Restore,
+        OperationPurpose::Replace | OperationPurpose::Retire | OperationPurpose::Other => return Ok(None),
     };
     let first = &intent.kind.subject().name;
     let has_begun = !has_retired_identity(cx, first);
@@ -72,15 +72,15 @@ pub(super) fn stop_old_members(cx: &Context<'_>, plan: &Plan, intent: &Intent) -
             }
             continue;
         };
-        if report.database.wants_start || has_obeyed(report, &intent.operation, OrderName::Found) {
+        if report.database.wants_start || has_obeyed(report, &intent.operation, CommandName::Initialize) {
             continue;
         }
-        if !has_obeyed(report, &intent.operation, OrderName::EndAfterLeave) {
+        if !has_obeyed(report, &intent.operation, CommandName::EndAfterLeave) {
             let fact = "stopping its database, because the cluster starts again from staged data";
             return Ok(Some(plan.clone().order(
                 (name, report),
                 &intent.operation,
-                OrderKind::EndAfterLeave,
+                CommandKind::EndAfterLeave,
                 rule,
                 fact,
             )));
@@ -96,7 +96,7 @@ pub(super) fn stop_old_members(cx: &Context<'_>, plan: &Plan, intent: &Intent) -
 }
 
 /// A cluster state that is rebuilt from the PVCs must not take the old members for current ones.
-fn mark_retired_claim(cx: &Context<'_>, plan: &Plan, intent: &Intent) -> Result<Option<Plan>, Outranked> {
+fn mark_retired_claim(cx: &Context<'_>, plan: &Plan, intent: &Operation) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
     for (identity, retirement) in record.retired.iter().filter(|(_, retired)| retired.operation == intent.operation) {
         let name = &retirement.name;

@@ -10,9 +10,9 @@ use crate::plan::record::without_voter;
 use crate::plan::{ClaimMarks, Plan, Rule};
 use crate::reconcile::marks;
 use crate::world::{Context, Outranked};
+use protocol::command::{CommandKind, CommandName};
 use protocol::database::{DatabasePhase, RingStatus, VolumeState};
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::order::{OrderKind, OrderName};
 use protocol::record::spares::vacancies;
 use protocol::report::Report;
 
@@ -46,11 +46,11 @@ pub(crate) fn stop_returned(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
         // A pilot persists a command before it obeys.
         let can_obey = !cx.world.volume_condition(name).is_unwritable();
         let operation = &retirement.operation;
-        if !can_obey || has_obeyed(report, operation, OrderName::EndAfterLeave) || !may_stop(cx, name, identity) {
+        if !can_obey || has_obeyed(report, operation, CommandName::EndAfterLeave) || !may_stop(cx, name, identity) {
             return None;
         }
         let fact = "it was retired while it was down: stopping its database, so that it can join as a new member";
-        Some(plan.clone().order((name, report), operation, OrderKind::EndAfterLeave, RULE, fact))
+        Some(plan.clone().order((name, report), operation, CommandKind::EndAfterLeave, RULE, fact))
     })
 }
 
@@ -67,10 +67,10 @@ fn may_stop(cx: &Context<'_>, name: &PilotName, identity: &DatabaseIdentity) -> 
     let mut lines = rings(world, record, name).filter_map(|(_, ring)| line_of(ring, identity));
     let is_listed = lines.any(|line| line.status != RingStatus::Left && line.status != RingStatus::Joining);
     // A primary cannot remove itself, and a member leaves a replication group by stopping.
-    let is_primary = world.traits().has_primary && world.is_leader(name);
+    let is_primary = world.traits.has_primary && world.is_leader(name);
     if take_over(world) {
         let is_down = world.live_report(name).is_some_and(|report| report.database.phase.is_down());
         return !is_listed || is_down || not_all_serving(world, record, None).is_none();
     }
-    !is_listed || world.traits().regroups || (is_primary && not_all_serving(world, record, None).is_none())
+    !is_listed || world.traits.regroups || (is_primary && not_all_serving(world, record, None).is_none())
 }

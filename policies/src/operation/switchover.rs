@@ -7,7 +7,7 @@ use crate::job::request;
 use crate::plan::{Plan, Rule, Verdict};
 use crate::world::{Context, Outranked};
 use protocol::id::PilotName;
-use protocol::primary::{HandOver, HandOverStatus, MalformedSwitchover, SwitchoverRequest};
+use protocol::primary::{HandOverStatus, MalformedSwitchover, Switchover, SwitchoverRequest};
 use protocol::request::SWITCHOVER;
 
 /// Why a request ends without the wanted primary.
@@ -44,7 +44,7 @@ enum Refusal {
 enum Stage<'a> {
     Refused(Refusal),
     /// The primary can be commanded.
-    Due(&'a PilotName, HandOver),
+    Due(&'a PilotName, Switchover),
     /// This member is handing over.
     Running(&'a PilotName),
     /// This member was the primary, and may have handed over, but no member is known to be the primary now.
@@ -82,7 +82,7 @@ fn wait(plan: &Plan, member: &PilotName) -> Plan {
 }
 
 fn stage<'a>(cx: &Context<'a>, value: &str) -> Stage<'a> {
-    if !cx.world.traits().has_primary {
+    if !cx.world.traits.has_primary {
         return Stage::Refused(Refusal::Unsupported);
     }
     let request: SwitchoverRequest = match value.parse() {
@@ -113,7 +113,7 @@ fn stage<'a>(cx: &Context<'a>, value: &str) -> Stage<'a> {
     }
     let Some(primary) = primary else {
         // Another member can report the new term before the commanded one reports its hand-over.
-        if let Some((member, _)) = cx.world.told_to_administer.iter().find(|(_, goal)| *goal == HandOver::GOAL) {
+        if let Some((member, _)) = cx.world.told_to_administer.iter().find(|(_, goal)| goal.is_none()) {
             return Stage::Running(member);
         }
         let mut members = cx.record.members.keys();
@@ -123,7 +123,7 @@ fn stage<'a>(cx: &Context<'a>, value: &str) -> Stage<'a> {
         return Stage::Refused(Refusal::UnknownPrimary);
     };
     match successor(cx, &request, primary) {
-        Ok(successor) => Stage::Due(primary, HandOver::new(cx.record, &cause, successor)),
+        Ok(successor) => Stage::Due(primary, Switchover::new(cx.record, &cause, successor)),
         Err(why) => Stage::Refused(why),
     }
 }

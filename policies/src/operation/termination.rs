@@ -6,10 +6,11 @@ use crate::assess::{availability, clients, rack_restart, size};
 use crate::guard::scale_in;
 use crate::plan::{Plan, Rule, Verdict};
 use crate::world::{Context, ObservedState};
+use protocol::command::CommandKind;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::order::OrderKind;
-use protocol::record::IntentKind;
+use protocol::primary::TERMINATION;
+use protocol::record::OperationKind;
 use protocol::record::rack_restart::RackRestart;
 use protocol::report::Report;
 
@@ -34,7 +35,7 @@ pub(crate) fn drain_for_restart(cx: &Context<'_>, plan: &mut Plan) -> Option<Pla
     let returning = availability::returning(world, record);
     let rack = RackRestart::open_in(record);
     let go_together = |name: &PilotName, other: &PilotName| {
-        rack.as_ref().is_some_and(|rack| rack.includes(record, name) && rack.includes(record, other))
+        rack.is_some_and(|rack| rack.includes(record, name) && rack.includes(record, other))
             && rack_restart::placement(world, name).is_some_and(|placement| placement.obstacle.is_none())
     };
     let why_needed = |name: &PilotName| {
@@ -65,7 +66,7 @@ pub(crate) fn drain_for_restart(cx: &Context<'_>, plan: &mut Plan) -> Option<Pla
 
     let (name, report) = waiting
         .find(|(name, report)| !leaves(name) && !keeps_serving(name, report.database.phase) && !has_clients(name))?;
-    match hand_over::before_stop(cx, &name, hand_over::TERMINATION) {
+    match hand_over::before_stop(cx, &name, TERMINATION) {
         Some(Progress::Due(_) | Progress::Running) => return None,
         // The pod's deletion cannot be withdrawn, and an orderly stop is better than one at the end of its grace period.
         Some(Progress::Stalled(_)) | None => {}
@@ -79,7 +80,7 @@ pub(crate) fn drain_for_restart(cx: &Context<'_>, plan: &mut Plan) -> Option<Pla
         "its pod is terminating and the replica count is {}: draining the database for a restart",
         world.replicas()
     );
-    Some(plan.clone().order((&name, report), &operation, OrderKind::EndAndReturn, Rule::ReturnOnClaim, fact))
+    Some(plan.clone().order((&name, report), &operation, CommandKind::DrainForRestart, Rule::ReturnOnClaim, fact))
 }
 
 /// This member and its report, if it is terminating and has not been told what to do. The database's phase counts here,
@@ -94,14 +95,17 @@ fn awaits_command(world: &ObservedState, name: PilotName) -> Option<(PilotName, 
 /// The member being decommissioned, and whether the next one can expect its turn soon.
 fn decommissions<'a>(cx: &Context<'a>) -> (Option<&'a PilotName>, bool) {
     match cx.record.intent.as_ref().map(|intent| &intent.kind) {
-        Some(IntentKind::Leave { leaver, .. }) => {
+        Some(OperationKind::Decommission { leaver, .. }) => {
             // Its own pod may be gone before the others' grace period ends.
             let terminating = cx.world.pods.get(&leaver.name).is_some_and(|pod| pod.terminating);
             (Some(&leaver.name), terminating || !cx.record.members.contains_key(&leaver.name))
         }
         None => (None, scale_in::may_start(cx).is_ok()),
         Some(
-            IntentKind::Form { .. } | IntentKind::Join { .. } | IntentKind::Restart { .. } | IntentKind::Replace { .. },
+            OperationKind::Initialize { .. }
+            | OperationKind::Join { .. }
+            | OperationKind::Restart { .. }
+            | OperationKind::Replace { .. },
         ) => (None, false),
     }
 }

@@ -17,7 +17,7 @@ use crate::world::{Context, Outranked};
 use protocol::datacenter::{Claim, ClaimId, LockRecord, LockReport};
 use protocol::id::PilotName;
 use protocol::named_call::NamedCall;
-use protocol::record::{Approval, ClusterState, IntentKind};
+use protocol::record::{Approval, ClusterState, OperationKind};
 
 const RULE: Rule = Rule::OneAtATime;
 /// The seconds between a release and the next claim, in which a waiting datacenter can make its own.
@@ -54,7 +54,7 @@ pub(crate) fn admit(cx: &Context<'_>, mut plan: Plan) -> Decision {
     if cx.record.intent.is_some() || !changes_topology(kind) || !datacenters::has_others(cx.world) {
         return Ok(plan);
     }
-    let lock = cx.record.jobs.topology_lock();
+    let lock = cx.record.jobs.topology_lock.clone();
     let stage = stage(cx, &lock, kind, next);
     let name = kind.subject().name.clone();
     let is_isolated = without_lock(cx, kind, next, "").is_ok();
@@ -104,7 +104,7 @@ pub(crate) fn admit(cx: &Context<'_>, mut plan: Plan) -> Decision {
 
 /// If the plan has no action: releases a claim that no operation needs, drops leftover ones, and clears the condition.
 pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
-    let lock = cx.record.jobs.topology_lock();
+    let lock = cx.record.jobs.topology_lock.clone();
     if lock.claim.is_some() && !is_needed(cx, plan, &lock) {
         return release(cx, plan.clone(), lock, "no operation needs it").map(Some);
     }
@@ -134,12 +134,12 @@ fn describe_rival(cx: &Context<'_>, rival: &Claim) -> String {
     )
 }
 
-fn changes_topology(kind: &IntentKind) -> bool {
-    matches!(kind, IntentKind::Join { .. } | IntentKind::Leave { .. } | IntentKind::Replace { .. })
+fn changes_topology(kind: &OperationKind) -> bool {
+    matches!(kind, OperationKind::Join { .. } | OperationKind::Decommission { .. } | OperationKind::Replace { .. })
 }
 
 /// `next` is the cluster state that opens the operation.
-fn stage<'a>(cx: &Context<'a>, lock: &LockRecord, kind: &IntentKind, next: &ClusterState) -> Stage<'a> {
+fn stage<'a>(cx: &Context<'a>, lock: &LockRecord, kind: &OperationKind, next: &ClusterState) -> Stage<'a> {
     let world = cx.world;
     if lock.claim.is_some() && lock.operation != cx.record.next_operation {
         return Stage::MustRelease("its operation has ended".to_owned());
@@ -196,7 +196,7 @@ fn stage<'a>(cx: &Context<'a>, lock: &LockRecord, kind: &IntentKind, next: &Clus
 /// and that approval.
 fn without_lock(
     cx: &Context<'_>,
-    kind: &IntentKind,
+    kind: &OperationKind,
     next: &ClusterState,
     why: &str,
 ) -> Result<(), (String, Option<Approval>)> {
@@ -307,5 +307,5 @@ fn release(cx: &Context<'_>, plan: Plan, mut lock: LockRecord, why: &str) -> Dec
 }
 
 fn store(cx: &Context<'_>, plan: Plan, lock: &LockRecord, fact: &str) -> Decision {
-    cx.write(plan, |record| record.jobs.set_topology_lock(lock), RULE, fact)
+    cx.write(plan, |record| record.jobs.topology_lock.clone_from(lock), RULE, fact)
 }

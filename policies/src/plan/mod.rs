@@ -1,16 +1,16 @@
 //! What a decision comes to: at most one act, and the reasons for it and for everything that waits.
 
 pub mod condition;
-pub mod pod_patch;
 pub mod record;
 pub(crate) mod reseed;
 pub(crate) mod retirement;
 
 pub use crate::rule::Rule;
 
+use crate::world::amounts::{Amounts, Resize};
 use crate::world::{DocumentStatus, GivenImage, Kept, Outranked, Owned, PilotStatus, Size, Target};
+use protocol::command::CommandKind;
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotName, Uid};
-use protocol::order::OrderKind;
 use protocol::primary::RoleLabel;
 use protocol::record::ClusterState;
 use protocol::report::{OperationReport, Report};
@@ -37,6 +37,36 @@ pub enum Action {
     MarkClaim(Target, ClaimMarks),
     /// Writes the epoch on a pod, so that an earlier coordinator's eviction of it is refused.
     StampPod(Target),
+    /// Changes a pod's role label.
+    LabelPod {
+        /// The pod.
+        pod: Target,
+        /// The new label. `None` removes it.
+        role: Option<RoleLabel>,
+    },
+    /// Writes the annotation [`RESIZE`](crate::world::amounts::RESIZE) on a pod.
+    RecordResize {
+        /// The pod.
+        pod: Target,
+        /// The change of its CPU and memory.
+        resize: Box<Resize>,
+    },
+    /// Sets or removes a pod's annotation [`MEMORY_LOWERED`](crate::world::amounts::MEMORY_LOWERED).
+    MarkMemoryLowered {
+        /// The pod.
+        pod: Target,
+        /// Whether it gets the annotation.
+        lowered: bool,
+    },
+    /// Gives a container of a running pod other CPU and memory.
+    ResizePod {
+        /// The pod.
+        pod: Target,
+        /// The container's name.
+        container: String,
+        /// What it gets.
+        resources: Amounts,
+    },
     /// Asks for a pod's end, within the budgets that users set.
     Evict(Target),
     /// Changes the image of the pilot in a pod, which goes on.
@@ -61,8 +91,8 @@ pub enum Action {
         /// What.
         status: Box<PilotStatus>,
     },
-    /// Orders something of a pilot.
-    Order {
+    /// Sends a command to a pilot.
+    Command {
         /// To whom.
         to: PilotName,
         /// Which life of the pod.
@@ -70,7 +100,7 @@ pub enum Action {
         /// Of which operation.
         operation: OperationId,
         /// What.
-        kind: OrderKind,
+        kind: CommandKind,
     },
 }
 
@@ -87,9 +117,13 @@ impl Action {
             | Self::Correct(..)
             | Self::MarkClaim(..)
             | Self::StampPod(_)
+            | Self::LabelPod { .. }
+            | Self::RecordResize { .. }
+            | Self::MarkMemoryLowered { .. }
+            | Self::ResizePod { .. }
             | Self::Evict(_)
             | Self::GiveImage { .. }
-            | Self::Order { .. } => false,
+            | Self::Command { .. } => false,
         }
     }
 }
@@ -161,8 +195,6 @@ pub struct Plan {
     pub(crate) holds_others_up: bool,
     /// Why an operation that could otherwise be opened waits for the topology lock.
     pub(crate) lock_wait: Option<LockWait>,
-    relabel: Option<Relabel>,
-    pod_patch: Option<pod_patch::PodPatch>,
 }
 
 /// Why an operation waits for the topology lock.
@@ -176,28 +208,7 @@ pub(crate) enum LockWait {
     Blocked,
 }
 
-/// A change of a pod's role label. [`Action`] cannot grow, so it is part of the write of an [`Action::StampPod`].
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Relabel {
-    /// The pod, as it was read.
-    pub pod: Target,
-    /// The new label. `None` removes it.
-    pub label: Option<RoleLabel>,
-}
-
 impl Plan {
-    /// The change of a role label that goes with this plan's action.
-    pub fn relabel(&self) -> Option<&Relabel> {
-        self.relabel.as_ref()
-    }
-
-    /// Changes the role label of a pod.
-    pub(crate) fn label(mut self, pod: Target, label: Option<RoleLabel>, rule: Rule, fact: &str) -> Self {
-        let name = pod.name().to_owned();
-        self.relabel = Some(Relabel { pod: pod.clone(), label });
-        self.act(Action::StampPod(pod), name, rule, fact)
-    }
-
     pub(crate) fn note(&mut self, verdict: Verdict, subject: impl ToString, rule: Rule, fact: impl Into<String>) {
         self.reasons.push(Reason { verdict, subject: subject.to_string(), rule, fact: fact.into() });
     }
@@ -209,7 +220,7 @@ impl Plan {
     }
 
     /// Waits as everybody does who coordinates after another, before anything that destroys or changes membership.
-    pub fn wait_one_old_lease(self, subject: impl ToString) -> Self {
+    pub(crate) fn wait_one_old_lease(self, subject: impl ToString) -> Self {
         self.wait(subject, Rule::OneOldLease, AN_ORDER_MAY_RUN)
     }
 
@@ -218,11 +229,12 @@ impl Plan {
         self,
         (name, report): (&PilotName, &Report),
         operation: &OperationId,
-        kind: OrderKind,
+        kind: CommandKind,
         rule: Rule,
         fact: impl Into<String>,
     ) -> Self {
-        let act = Action::Order { to: name.clone(), pod: report.about.pod.clone(), operation: operation.clone(), kind };
+        let act =
+            Action::Command { to: name.clone(), pod: report.about.pod.clone(), operation: operation.clone(), kind };
         self.act(act, name, rule, fact)
     }
 

@@ -5,8 +5,8 @@ use crate::world::{Context, ObservedState};
 use protocol::database::VolumeState;
 use protocol::id::{DatabaseIdentity, PilotName, Voter};
 use protocol::job::JobKind;
-use protocol::record::{ClusterState, Condition, Intent, IntentKind, MemberRecord, entry};
-use protocol::recovery::{JoinTrouble, earlier_starts};
+use protocol::record::{ClusterState, Condition, MemberRecord, Operation, OperationKind};
+use protocol::recovery::JoinTrouble;
 
 /// The type of the condition that says a size was asked for and is not carried out.
 pub const SIZE_REFUSED: &str = "SizeRefused";
@@ -30,7 +30,6 @@ impl<L> Context<'_, L> {
         let mut record = self.record.clone();
         record.epoch = self.world.epoch;
         change(&mut record);
-        entry::keep_unreadable(self.record, &mut record);
         let members = &record.members;
         record.abandoned.retain(|name, _| !members.contains_key(name));
         forget_the_first_retired(&mut record);
@@ -39,7 +38,7 @@ impl<L> Context<'_, L> {
     }
 
     /// Plans a write that opens an operation.
-    pub(crate) fn open_operation(&self, plan: Plan, kind: IntentKind, rule: Rule, fact: String) -> Decision {
+    pub(crate) fn open_operation(&self, plan: Plan, kind: OperationKind, rule: Rule, fact: String) -> Decision {
         self.write(plan, |record| open(record, self.world, kind), rule, fact)
     }
 
@@ -62,33 +61,32 @@ fn forget_the_first_retired(record: &mut ClusterState) {
 }
 
 /// Opens an intent under the next operation's name.
-pub(crate) fn open(record: &mut ClusterState, world: &ObservedState, kind: IntentKind) {
+pub(crate) fn open(record: &mut ClusterState, world: &ObservedState, kind: OperationKind) {
     let operation = record.name_operation(kind.word(), &kind.subject().name);
     record.next_operation += 1;
     // A document goes on asking for what a roll has refused: until that is over.
-    if world.document.is_none() || !matches!(kind, IntentKind::Restart { .. }) {
+    if world.document.is_none() || !matches!(kind, OperationKind::Restart { .. }) {
         record.say_no_more(SIZE_REFUSED);
     }
     if let Some(earlier) = starts_before_join(record, world, &kind) {
-        let mut join = JoinTrouble::default();
-        join.operation = Some(operation.clone());
-        earlier_starts::set(&mut join, earlier);
-        record.jobs.change_recovery(|recovery| recovery.join = Some(join));
+        let operation = Some(operation.clone());
+        record.jobs.recovery.join =
+            Some(JoinTrouble { operation, earlier_starts: Some(earlier), ..JoinTrouble::default() });
     }
-    record.intent = Some(Intent { operation, begun: world.epoch, kind });
+    record.intent = Some(Operation { operation, begun: world.epoch, kind });
     record.say_no_more(DATA_LOST);
 }
 
 /// The starts that a joiner's PVC has counted for data that the join does not use. They are no sign of an interruption.
-fn starts_before_join(record: &ClusterState, world: &ObservedState, kind: &IntentKind) -> Option<(Voter, u64)> {
-    let (IntentKind::Join { joiner, .. } | IntentKind::Replace { joiner, .. }) = kind else { return None };
+fn starts_before_join(record: &ClusterState, world: &ObservedState, kind: &OperationKind) -> Option<(Voter, u64)> {
+    let (OperationKind::Join { joiner, .. } | OperationKind::Replace { joiner, .. }) = kind else { return None };
     let report = world.live_report(&joiner.name).filter(|report| report.jobs.supports(JobKind::FullRepair))?;
     let starts_empty = match report.database.volume.as_ref()? {
         VolumeState::Empty => true,
         VolumeState::Holds(identity) => record.retired.contains_key(identity) || kind.replaces() == Some(identity),
         VolumeState::HoldsUnknown | VolumeState::Unreadable | VolumeState::Begun(_) => false,
     };
-    let moves_aside = matches!(kind, IntentKind::Join { move_aside: Some(_), .. });
+    let moves_aside = matches!(kind, OperationKind::Join { move_aside: Some(_), .. });
     let starts = report.database.starts;
     ((starts_empty || moves_aside) && starts > 0).then(|| (joiner.clone(), starts))
 }

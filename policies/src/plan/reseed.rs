@@ -2,9 +2,9 @@
 
 use super::record::{DATA_LOST, without_voter};
 use crate::world::ObservedState;
-use protocol::backup::protection::{BackupCause, DueBackup, Protection};
+use protocol::backup::protection::{BackupCause, DueBackup};
 use protocol::id::Voter;
-use protocol::record::{ClusterState, Intent, IntentKind, Retirement};
+use protocol::record::{ClusterState, Operation, OperationKind, Retirement};
 use protocol::reseed::Reseed;
 
 /// Retires every member, and opens the formation from the data that `first` has staged. This replaces any open operation.
@@ -27,12 +27,13 @@ pub(crate) fn open(record: &mut ClusterState, world: &ObservedState, kind: Resee
         }
     }
     if record.jobs.backups.is_some() {
-        let due = Some(DueBackup { cause: BackupCause::Reseed, since: world.clock.unwrap_or_default() });
-        Protection { due, ..Protection::of(&record.jobs) }.store(&mut record.jobs);
+        record.jobs.protection.due =
+            Some(DueBackup { cause: BackupCause::Reseed, since: world.clock.unwrap_or_default() });
     }
     record.given_up.clear();
     record.missed.clear();
     record.say_no_more(DATA_LOST);
     record.next_operation += 1;
-    record.intent = Some(Intent { operation, begun: world.epoch, kind: IntentKind::Form { founder: first } });
+    let kind = OperationKind::Initialize { founder: first, reseed: Some(kind) };
+    record.intent = Some(Operation { operation, begun: world.epoch, kind });
 }

@@ -3,13 +3,12 @@
 use super::{Decision, Plan, Rule};
 use crate::world::Context;
 use protocol::id::PilotName;
-use protocol::record::operation::RETIRE;
 use protocol::record::{ClusterState, Retirement};
 
 /// Retires this member, and closes an operation on it. Later steps take its votes in the mesh and in the database.
 pub(crate) fn retire(record: &mut ClusterState, name: &PilotName) {
     let Some(member) = record.members.remove(name) else { return };
-    let operation = record.name_operation(RETIRE, name);
+    let operation = record.name_retirement(name);
     record.next_operation += 1;
     record.missed.remove(&member.identity);
     record.intent.take_if(|intent| intent.kind.subject().name == *name);

@@ -3,7 +3,7 @@
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::Context;
 use crate::world::rules::ConditionCheck;
-use protocol::backup::protection::{BackupCause, DueBackup, Protection};
+use protocol::backup::protection::{BackupCause, DueBackup};
 use protocol::record::{ClusterState, Condition};
 
 /// The condition of a cluster whose generated certificate cannot be renewed.
@@ -72,8 +72,7 @@ pub(crate) fn report<L>(cx: &Context<'_, L>, plan: Plan) -> Decision {
 
 fn request_backup(record: &mut ClusterState, now: Option<u64>) {
     if let (Some(_), Some(since)) = (&record.jobs.backups, now) {
-        let due = Some(DueBackup { cause: BackupCause::Restore, since });
-        Protection { due, ..Protection::of(&record.jobs) }.store(&mut record.jobs);
+        record.jobs.protection.due = Some(DueBackup { cause: BackupCause::Restore, since });
     }
 }
 

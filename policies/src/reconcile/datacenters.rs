@@ -37,7 +37,7 @@ pub(crate) fn report(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
 /// Any pod can report a problem: the first member does before it starts.
 fn report_problem(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {
     let world = cx.world;
-    let found = world.database.admin.iter().find_map(|(name, report)| {
+    let found = world.admin.iter().find_map(|(name, report)| {
         let problem = report.datacenters.as_ref()?.problem.as_ref()?;
         world.live_report(name)?;
         Some((name, problem))

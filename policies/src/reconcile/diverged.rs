@@ -8,8 +8,6 @@ use crate::plan::condition::MEMBER_DIVERGED;
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
 use protocol::record::{Approval, ClusterState};
-use protocol::regroup::RegroupRecord;
-use protocol::stale;
 use std::collections::BTreeSet;
 
 const RULE: Rule = Rule::ReplaceByApproval;
@@ -19,10 +17,10 @@ const RULE: Rule = Rule::ReplaceByApproval;
 /// A regroup ignores the transactions of a recorded member, so this must run before that member can get the write Service.
 pub(crate) fn record_members(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
-    if !world.traits().regroups {
+    if !world.traits.regroups {
         return Ok(None);
     }
-    let recorded = RegroupRecord::of(record).diverged;
+    let recorded = &record.regroup.diverged;
     let mut names = Vec::new();
     let mut identities = BTreeSet::new();
     for (name, member) in &record.members {
@@ -34,7 +32,7 @@ pub(crate) fn record_members(cx: &Context<'_>, plan: &Plan) -> Result<Option<Pla
             identities.insert(member.identity.clone());
         }
     }
-    if identities == recorded {
+    if identities == *recorded {
         return Ok(None);
     }
     let fact = if names.is_empty() {
@@ -42,17 +40,17 @@ pub(crate) fn record_members(cx: &Context<'_>, plan: &Plan) -> Result<Option<Pla
     } else {
         format!("the group lacks transactions of {}", names.join(" and "))
     };
-    let change = |record: &mut ClusterState| RegroupRecord::change(record, |state| state.diverged = identities);
+    let change = |record: &mut ClusterState| record.regroup.diverged = identities;
     cx.write(plan.clone(), change, RULE, fact).map(Some)
 }
 
 /// Sets or clears the condition, and applies its approval.
 pub(crate) fn await_approval(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
-    if !world.traits().regroups {
+    if !world.traits.regroups {
         return Ok(None);
     }
-    let mut stale = stale::members(record);
+    let stale = &record.stale;
     let mut undecided = record.members.iter().filter(|(_, member)| !stale.contains(&member.identity));
     let found = undecided.find_map(|(name, member)| {
         Some((name, member, world.admin(name)?.diverged.as_ref()?, world.claims.get(name)?))
@@ -66,9 +64,8 @@ pub(crate) fn await_approval(cx: &Context<'_>, plan: &Plan) -> Result<Option<Pla
     };
     let operation = record.name_operation("resync", name);
     if claim.approved.as_ref() == Some(&operation) {
-        stale.insert(member.identity.clone());
         let change = |record: &mut ClusterState| {
-            stale::store(&stale, record);
+            record.stale.insert(member.identity.clone());
             MEMBER_DIVERGED.withdraw(record);
         };
         return cx.write(plan.clone(), change, RULE, format!("{name} will copy all data again, as approved")).map(Some);

@@ -4,10 +4,10 @@ use crate::assess::rebuild::is_awaited;
 use crate::plan::Rule;
 use crate::plan::condition::REBUILD_NEEDED;
 use crate::world::digests::Digests;
-use crate::world::{DocumentFacts, DocumentStatus, Observed, ObservedState, StatusCondition, Truth};
+use crate::world::{DocumentFacts, DocumentStatus, ObservedState, StatusCondition, Truth};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use protocol::report::Role;
 
 /// The types of the conditions that a document tells beside those of the record.
@@ -18,7 +18,7 @@ const RENDERED: &str = "Rendered";
 const RACKS_REFUSED: &str = "RacksRefused";
 
 /// What the document is to tell, where that is anything else than it tells already.
-pub(crate) fn news<'a>(world: &'a Observed<'_>) -> Option<(&'a DocumentFacts, DocumentStatus)> {
+pub(crate) fn news(world: &ObservedState) -> Option<(&DocumentFacts, DocumentStatus)> {
     let document = world.document.as_ref()?;
     let mut status = status(world, document);
     let before = document.status.as_ref();
@@ -36,7 +36,7 @@ fn outdated_set(world: &ObservedState) -> Option<&String> {
     world.racks.drift.iter().find(|(_, drift)| !drift.is_of_owner_only()).map(|(set, _)| set)
 }
 
-fn status(world: &Observed<'_>, document: &DocumentFacts) -> DocumentStatus {
+fn status(world: &ObservedState, document: &DocumentFacts) -> DocumentStatus {
     let record = world.record.as_ref().map(|facts| &facts.record);
     let phase = |name: &PilotName| world.live_report(name).map(|report| report.database.phase);
     let serves = |name: &&PilotName| matches!(phase(name), Some(DatabasePhase::Serving | DatabasePhase::Leaving));
@@ -50,7 +50,7 @@ fn status(world: &Observed<'_>, document: &DocumentFacts) -> DocumentStatus {
 
     let all_serve = members > 0 && serving == members;
     let lacks_data = record.is_some_and(|record| is_awaited(world, record));
-    let ready = all_serve && !lacks_data && (!world.traits().takes_admin_calls || world.available() == Some(true));
+    let ready = all_serve && !lacks_data && (!world.traits.takes_admin_calls || world.available() == Some(true));
     let why = |name: &PilotName| Some((name.clone(), away_for_a_reason(world, name)?));
     let away = record.into_iter().flat_map(|record| record.members.keys()).filter(|name| !serves(name)).find_map(why);
     let why = away.map_or(String::new(), |(name, why)| format!("; {name}: {why}"));
@@ -72,7 +72,7 @@ fn status(world: &Observed<'_>, document: &DocumentFacts) -> DocumentStatus {
     };
     let mut conditions = vec![condition(READY, ready.into(), reason, message)];
     let wanted = world.requested_size().unwrap_or_else(|| world.wanted());
-    let restarted = intent.filter(|intent| matches!(intent.kind, IntentKind::Restart { .. }));
+    let restarted = intent.filter(|intent| matches!(intent.kind, OperationKind::Restart { .. }));
     let stops = restarted.and_then(|intent| roll_stops(world, &intent.kind.subject().name));
     let (moving, reason, message) = match (stops, &operation) {
         (Some(why), _) => (true, Rule::RollStops.word(), why),

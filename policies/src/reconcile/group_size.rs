@@ -8,7 +8,7 @@ use protocol::id::PilotName;
 
 /// Returns a plan if the condition has to be set, changed or cleared.
 pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
-    if !cx.world.traits().regroups {
+    if !cx.world.traits.regroups {
         return Ok(None);
     }
     cx.update_condition(plan, GROUP_TOO_SMALL, message(cx), None)

@@ -1,10 +1,8 @@
 //! Reacts to a memory limit that has changed under a server which cannot follow it, and reports kills for lack of memory.
 
 use crate::plan::condition::{MEMORY_LIMIT_LOWERED, MEMORY_LIMIT_RAISED, OOM_KILLED};
-use crate::plan::pod_patch::PodChange;
-use crate::plan::{Plan, Rule};
+use crate::plan::{Action, Plan, Rule};
 use crate::policy::schedule::rfc3339;
-use crate::world::amounts::MEMORY_LOWERED;
 use crate::world::{Context, Outranked};
 use protocol::health::MemoryReport;
 use protocol::id::PilotName;
@@ -69,8 +67,7 @@ fn mark(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     for name in cx.record.members.keys() {
         let (Some(pod), Some(memory)) = (world.pods.get(name), memory_of(cx, name)) else { continue };
         let is_due = is_lowered(&memory) && !world.set.rolls_itself;
-        let is_marked = pod.template.containers.contains_key(MEMORY_LOWERED);
-        if is_due == is_marked || pod.terminating || world.evictions_refused.contains_key(&pod.object.uid) {
+        if is_due == pod.memory_lowered || pod.terminating || world.evictions_refused.contains_key(&pod.object.uid) {
             continue;
         }
         let fact = if is_due {
@@ -78,9 +75,8 @@ fn mark(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
         } else {
             "its memory limit is sufficient again, so it needs no restart"
         };
-        let change = PodChange::Annotate(MEMORY_LOWERED, is_due.then(|| "true".to_owned()));
-        let target = pod.object.target(world.epoch)?;
-        return Ok(Some(plan.clone().patch_pod(target, change, Rule::RollInBudget, fact.to_owned())));
+        let action = Action::MarkMemoryLowered { pod: pod.object.target(world.epoch)?, lowered: is_due };
+        return Ok(Some(plan.clone().act(action, name, Rule::RollInBudget, fact)));
     }
     Ok(None)
 }

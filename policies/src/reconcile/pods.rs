@@ -6,7 +6,7 @@ use crate::plan::{Action, Decision, Plan, Rule};
 use crate::world::{Context, ObservedState, Outranked, PodFacts};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::record::IntentKind;
+use protocol::record::OperationKind;
 
 /// Recreates an outdated pod that has never run, or whose database is blocked because its version does not fit its data.
 ///
@@ -31,7 +31,7 @@ pub(crate) fn recreate_idle(plan: &Plan, world: &ObservedState) -> Result<Option
 /// for that member, and the new template may fix it. A restart operation handles its own member.
 pub(crate) fn recreate_failing(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
-    let restart = record.intent.as_ref().filter(|intent| matches!(intent.kind, IntentKind::Restart { .. }));
+    let restart = record.intent.as_ref().filter(|intent| matches!(intent.kind, OperationKind::Restart { .. }));
     let restarted = restart.map(|intent| &intent.kind.subject().name);
     for name in world.declared() {
         let phase = world.live_report(&name).map(|report| report.database.phase);

@@ -16,7 +16,7 @@ use crate::world::declared_size::MEMBERS;
 use crate::world::{Context, ObservedState, Outranked, SetFacts, Size};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::record::{ClusterState, Condition, IntentKind, MemberRecord};
+use protocol::record::{ClusterState, Condition, MemberRecord, OperationKind};
 use protocol::request::PREFIX;
 
 /// Tells of a size that the document asks for and the cluster never has; and no more of one when it is as the document asks.
@@ -178,8 +178,8 @@ fn in_use<'a>(world: &'a ObservedState, record: &'a ClusterState) -> impl Iterat
         )
     };
     // It would fail for ever, and nothing else begin: its join is given up when its pod has ended.
-    let fails_to_join = |kind: &&IntentKind| {
-        matches!(kind, IntentKind::Join { joiner, .. } if matches!(
+    let fails_to_join = |kind: &&OperationKind| {
+        matches!(kind, OperationKind::Join { joiner, .. } if matches!(
             phase(&joiner.name),
             Some(DatabasePhase::Restarting | DatabasePhase::CrashLooping | DatabasePhase::JoinFailed)
         ))

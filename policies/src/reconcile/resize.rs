@@ -5,15 +5,13 @@
 
 use crate::assess::availability;
 use crate::plan::condition::RESIZE_BLOCKED;
-use crate::plan::pod_patch::PodChange;
-use crate::plan::{Plan, Rule, Verdict};
+use crate::plan::{Action, Plan, Rule, Verdict};
 use crate::policy::scaling::Millicores;
-use crate::world::amounts::{CONTAINER, Container, RESIZE, Resize};
+use crate::world::amounts::Resize;
 use crate::world::resize::{CPU_BY_RULE, NO_SUPPORT, OpenResize, ResizeStage};
-use crate::world::{Context, Observed, Outranked, PodFacts};
+use crate::world::{Context, ObservedState, Outranked, PodFacts};
 use protocol::health::bottleneck::BottleneckCause;
 use protocol::id::PilotName;
-use serde_json::json;
 use std::time::Duration;
 
 /// How long a member must serve with a lower CPU limit at least. It reports throttling only after half a minute of it.
@@ -42,16 +40,18 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
             continue;
         }
         let resize = &open.resize;
-        let record = |resize: &Resize| PodChange::Annotate(RESIZE, Some(json!(resize).to_string()));
-        let (change, rule, fact) = match next(cx, name, pod, &open) {
-            Next::Record => (record(resize), Rule::StampFirst, "recording its new resources on its pod".to_owned()),
+        let target = || pod.object.target(world.epoch);
+        let (recorded, rule, fact) = match next(cx, name, pod, &open) {
+            Next::Record => (resize.clone(), Rule::StampFirst, "recording its new resources on its pod".to_owned()),
             Next::Request => {
-                let change = PodChange::Resize(open.container.name.clone(), resize.to());
-                (change, Rule::SettingsApplied, format!("resizing its pod in place: {resize}"))
+                let container = open.container.name.clone();
+                let action = Action::ResizePod { pod: target()?, container, resources: resize.to() };
+                let fact = format!("resizing its pod in place: {resize}");
+                return Ok(Some(plan.clone().act(action, name, Rule::SettingsApplied, fact)));
             }
             Next::LeaveToRestart(why) => {
                 let fact = format!("its new resources need a restart: {why}");
-                (record(&Resize { restart: Some(why), ..resize.clone() }), Rule::RollInBudget, fact)
+                (Resize { restart: Some(why), ..resize.clone() }, Rule::RollInBudget, fact)
             }
             Next::AwaitKubelet => {
                 // The kubelet of an unreachable member may be gone for good.
@@ -70,11 +70,12 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
             }
         };
         // A pod that takes no annotation must not hold up the rest of the coordinator's work.
-        if let (PodChange::Annotate(..), Some(why)) = (&change, world.evictions_refused.get(&pod.object.uid)) {
+        if let Some(why) = world.evictions_refused.get(&pod.object.uid) {
             blocked.get_or_insert_with(|| format!("the resize of {name} cannot be recorded on its pod: {why}"));
             continue;
         }
-        return Ok(Some(plan.clone().patch_pod(pod.object.target(world.epoch)?, change, rule, fact)));
+        let action = Action::RecordResize { pod: target()?, resize: Box::new(recorded) };
+        return Ok(Some(plan.clone().act(action, name, rule, fact)));
     }
     cx.update_condition(plan, RESIZE_BLOCKED, blocked, None)
 }
@@ -85,7 +86,7 @@ fn next(cx: &Context<'_>, name: &PilotName, pod: &PodFacts, open: &OpenResize) -
     if container.status.is_none() && *is_by_rule {
         return Next::Blocked(format!("{NO_SUPPORT}. Change `resources` instead"));
     }
-    let refusal = world.database.resizes_refused.get(&pod.object.uid).filter(|refusal| refusal.to == resize.to());
+    let refusal = world.resizes_refused.get(&pod.object.uid).filter(|refusal| refusal.to == resize.to());
     match (stage, refusal) {
         (ResizeStage::Unrecorded, _) if needs_restart_for_memory(world, name, resize) => {
             Next::LeaveToRestart("the server takes its memory size at its start".to_owned())
@@ -125,8 +126,7 @@ fn hold_tighter_limit(cx: &Context<'_>, name: &PilotName, resize: &Resize) -> Op
     let trial = cx.limits.rollout.settle.max(SHORTEST_TRIAL);
     let mut awaited = None;
     for (other, pod) in world.pods.iter().filter(|(other, pod)| *other != name && !pod.terminating) {
-        let container: Container = pod.template.carried(CONTAINER).unwrap_or_default();
-        let has_limit = container.is_running && container.spec.cpu.limit == Some(limit);
+        let has_limit = pod.container.is_running && pod.container.spec.cpu.limit == Some(limit);
         if has_limit && let Some(why) = unavailable.get(other) {
             let limit = Millicores(limit);
             return Some(Next::Blocked(format!(
@@ -145,7 +145,7 @@ fn hold_tighter_limit(cx: &Context<'_>, name: &PilotName, resize: &Resize) -> Op
             Some(open) if open.container.is_running => open.stage != ResizeStage::Unrecorded || world.is_leader(name),
             Some(_) | None => false,
         };
-        let resized_at = pod.template.carried::<Resize>(RESIZE).and_then(|resize| resize.at);
+        let resized_at = pod.resize.as_ref().and_then(|resize| resize.at);
         let age = world.clock.zip(resized_at).map(|(now, at)| now.abs_diff(at));
         if goes_first || (has_limit && age.is_some_and(|age| age < trial.as_secs())) {
             awaited = Some(other);
@@ -157,12 +157,12 @@ fn hold_tighter_limit(cx: &Context<'_>, name: &PilotName, resize: &Resize) -> Op
 }
 
 /// A starved server can answer its probes for a minute before it fails them.
-fn is_throttled(world: &Observed<'_>, name: &PilotName) -> bool {
+fn is_throttled(world: &ObservedState, name: &PilotName) -> bool {
     let mut bottlenecks = world.health(name).into_iter().flat_map(|health| &health.bottlenecks);
     bottlenecks.any(|bottleneck| bottleneck.cause == BottleneckCause::CpuLimit)
 }
 
-fn needs_restart_for_memory(world: &Observed<'_>, name: &PilotName, resize: &Resize) -> bool {
+fn needs_restart_for_memory(world: &ObservedState, name: &PilotName, resize: &Resize) -> bool {
     let report = world.health(name).and_then(|health| health.memory);
     if report.is_some_and(|report| report.online) {
         return false;

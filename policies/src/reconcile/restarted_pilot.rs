@@ -1,7 +1,7 @@
 //! Follows the pod whose pilot was restarted last, until Kubernetes sends it clients again.
 
 use super::sidecar;
-use crate::world::{DatabaseFacts, ObservedState, PodFacts};
+use crate::world::ObservedState;
 use protocol::id::PilotName;
 use protocol::time::Timestamp;
 use std::time::Duration;
@@ -20,14 +20,8 @@ pub struct RestartedPilot {
 }
 
 impl RestartedPilot {
-    /// Adds the pod that may still be missing from its Services to the facts.
-    pub fn follow(
-        &mut self,
-        now: Timestamp,
-        world: &ObservedState,
-        database: &mut DatabaseFacts,
-        is_unready: fn(&PodFacts) -> bool,
-    ) {
+    /// Adds the pod that may still be missing from its Services to the state.
+    pub fn follow(&mut self, now: Timestamp, world: &mut ObservedState) {
         if let Some((name, ..)) = sidecar::away(world) {
             self.name = Some(name.clone());
             self.back_since = None;
@@ -35,10 +29,10 @@ impl RestartedPilot {
         }
         let Some(name) = &self.name else { return };
         let back_for = now.since(*self.back_since.get_or_insert(now));
-        let limit = if world.pods.get(name).is_some_and(is_unready) { READY_WITHIN } else { READINESS_LAGS };
+        let limit = if world.is_unready(name) { READY_WITHIN } else { READINESS_LAGS };
         if back_for >= limit {
             self.name = None;
         }
-        database.returning_to_service.clone_from(&self.name);
+        world.returning_to_service.clone_from(&self.name);
     }
 }

@@ -5,25 +5,24 @@
 
 use crate::assess::{agents, down, primary};
 use crate::guard;
-use crate::plan::{Plan, Rule, Verdict};
+use crate::plan::{Action, Plan, Rule, Verdict};
 use crate::world::{Context, Outranked};
 use protocol::admin::MemberRole;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::primary::{ROLE_LABEL, RoleLabel};
-use protocol::record::IntentKind;
+use protocol::record::OperationKind;
 use protocol::record::entry::Entry;
-use protocol::standby::Site;
 
 /// Changes one label. The former primary loses its label before the new one gets it.
 pub(crate) fn follow(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {
-    if !cx.world.traits().has_primary {
+    if !cx.world.traits.has_primary {
         return Ok(None);
     }
     let primary = primary::current(cx);
     let mut changes = Vec::new();
     for (name, pod) in &cx.world.pods {
-        let found = cx.world.database.labels.get(name).copied();
+        let found = pod.role;
         let wanted = wanted_label(cx, name, found, primary);
         if wanted != found {
             changes.push((name, pod, found, wanted));
@@ -34,7 +33,7 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
 
     let mut former_primary_is_labelled = false;
     for (name, pod, found, wanted) in changes {
-        if let Some(why) = cx.world.database.labels_refused.get(&pod.object.uid) {
+        if let Some(why) = cx.world.labels_refused.get(&pod.object.uid) {
             let fact = format!(
                 "cannot change its label {ROLE_LABEL}, so a Service that selects on it may lead to the wrong member: {why}"
             );
@@ -54,8 +53,8 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
             None if is_leaving(cx, name) => "it is being decommissioned: removing its pod's role label",
             None => "it is not a caught-up secondary: removing its pod's role label",
         };
-        let target = pod.object.target(cx.world.epoch)?;
-        return Ok(Some(plan.clone().label(target, wanted, Rule::DriftCorrected, fact)));
+        let action = Action::LabelPod { pod: pod.object.target(cx.world.epoch)?, role: wanted };
+        return Ok(Some(plan.clone().act(action, name, Rule::DriftCorrected, fact)));
     }
     Ok(None)
 }
@@ -66,15 +65,17 @@ fn withholds_label(cx: &Context<'_>, name: &PilotName) -> bool {
     if !Entry::SITE.is_readable(cx.record) {
         // Only the members' own copies can tell. A site that serves must still fail over, and a closed one must not open.
         let is_fenced = report.is_some_and(|report| report.fenced || report.site.is_fenced());
-        return is_fenced || cx.world.database.labels.is_empty();
+        return is_fenced || cx.world.pods.values().all(|pod| pod.role.is_none());
     }
-    let site = Site::of(&cx.record.jobs);
+    let site = &cx.record.jobs.site;
     site.is_fenced() && (site.successor.is_none() || report.is_none_or(|report| report.fenced))
 }
 
 /// Whether this member's decommission is open and can go on. One that is held up may be the only replica left for reads.
 fn is_leaving(cx: &Context<'_>, name: &PilotName) -> bool {
-    let Some(IntentKind::Leave { leaver, granted, .. }) = cx.record.intent.as_ref().map(|intent| &intent.kind) else {
+    let Some(OperationKind::Decommission { leaver, granted, .. }) =
+        cx.record.intent.as_ref().map(|intent| &intent.kind)
+    else {
         return false;
     };
     if leaver.name != *name {

@@ -9,7 +9,7 @@ use protocol::record::Approval;
 
 /// Returns a plan if the condition has to be set, changed or cleared.
 pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
-    if !cx.world.traits().has_primary {
+    if !cx.world.traits.has_primary {
         return Ok(None);
     }
     // During an election, nothing is known either way.

@@ -15,9 +15,6 @@ use std::time::Duration;
 /// once a minute at least (`syncFrequency`): this is twice that.
 pub const KUBELET_FOLLOWS_WITHIN: Duration = Duration::from_secs(120);
 
-/// The key of the pilot's image among the containers of a revision's template. No container can have this name.
-pub const PILOT_OF_REVISION: &str = "/pilot";
-
 /// What comes before a primary gets a new pilot image, which takes its pod out of the write Service for the whole pull.
 pub(crate) enum BeforeUpdate {
     Nothing,
@@ -79,7 +76,7 @@ pub(crate) fn upgrade(
             sidecar.waits.is_none(),
             !availability::is_away(world, name),
             // Its pod leaves the write Service until the new pilot runs, so the image has to prove itself elsewhere.
-            world.traits().has_primary && world.is_leader(name),
+            world.traits.has_primary && world.is_leader(name),
             coordinates(world, name),
             Reverse((name.set(), name.ordinal())),
         )
@@ -110,7 +107,7 @@ pub(crate) fn upgrade(
         return Ok(None);
     }
     if sidecar.waits.is_none()
-        && let Some(last) = &world.database.returning_to_service
+        && let Some(last) = &world.returning_to_service
     {
         let why = format!("the pilot image update waits until pod {last} is back in its Services");
         plan.note(Verdict::Wait, name, Rule::PilotsInPlace, why);
@@ -188,7 +185,7 @@ pub(crate) fn awaiting_image(world: &ObservedState) -> impl Iterator<Item = &Pil
 /// is changed back has its former revision, whatever its pods were given meanwhile.
 fn has_image(world: &ObservedState, pod: &PodFacts, sidecar: &SidecarFacts, wanted: &str) -> bool {
     let origin = pod.revision.as_ref().and_then(|made| world.revisions.get(made));
-    let first_image = origin.and_then(|template| template.containers.get(PILOT_OF_REVISION));
+    let first_image = origin.and_then(|template| template.pilot.as_ref());
     let is_in_revision =
         pod.revision.as_ref() == world.revision_for(pod) || first_image.is_some_and(|image| image == wanted);
     let was_made_with_it = is_in_revision && sidecar.given.is_none() && sidecar.waits.is_none();

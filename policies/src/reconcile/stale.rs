@@ -4,18 +4,16 @@
 
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
-use protocol::regroup::RegroupRecord;
-use protocol::stale;
 use std::collections::BTreeSet;
 
 /// Returns a plan if the cluster state has to be written.
 pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
-    if !world.traits().resyncs {
+    if !world.traits.resyncs {
         return Ok(None);
     }
-    let recorded = stale::members(record);
-    let diverged = RegroupRecord::of(record).diverged;
+    let recorded = &record.stale;
+    let diverged = &record.regroup.diverged;
     let mut names = Vec::new();
     let mut identities = BTreeSet::new();
     for (name, member) in &record.members {
@@ -31,7 +29,7 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
             identities.insert(member.identity.clone());
         }
     }
-    if identities == recorded {
+    if identities == *recorded {
         return Ok(None);
     }
     let fact = if names.is_empty() {
@@ -39,5 +37,5 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     } else {
         format!("{} cannot catch up any more, and must copy all data again", names.join(" and "))
     };
-    cx.write(plan.clone(), |record| stale::store(&identities, record), Rule::ReplaceFromCopies, fact).map(Some)
+    cx.write(plan.clone(), |record| record.stale = identities, Rule::ReplaceFromCopies, fact).map(Some)
 }

@@ -7,13 +7,11 @@ use crate::assess::{rollout, size};
 use crate::plan::{Action, Plan, Rule, Verdict};
 use crate::world::{Context, Outranked, Owned, PodFacts, SetFacts, Size, WANTED_SIZE};
 use protocol::id::PilotName;
-use protocol::record::spares::{Spares, vacancies};
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::spares::vacancies;
+use protocol::record::{ClusterState, OperationKind};
 use serde_json::json;
 use std::time::Duration;
 
-/// The field of the cluster state that is present while the scale-out waits.
-const POSTPONED: &str = "scaleOutPostponed";
 /// A rollout that has not gone on this long after `rollout.settle` waits for something else, and lets the scale-out try again.
 const ROLLOUT_RESTS: Duration = Duration::from_mins(2);
 const WHY: &str = "its new pods could not start, and would hold up the rolling restart";
@@ -21,17 +19,18 @@ const WHY: &str = "its new pods could not start, and would hold up the rolling r
 /// Records the start or the end of the postponement.
 pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, limits, .. } = *cx;
-    let is_restarting = record.intent.as_ref().is_some_and(|intent| matches!(intent.kind, IntentKind::Restart { .. }));
+    let is_restarting =
+        record.intent.as_ref().is_some_and(|intent| matches!(intent.kind, OperationKind::Restart { .. }));
     // The pods beyond the members may be spares then.
-    let is_complete = || Spares::of(record).0.is_empty() && vacancies(record).is_empty();
-    if !record.later.contains_key(POSTPONED) {
+    let is_complete = || record.spares.0.is_empty() && vacancies(record).is_empty();
+    if !record.scale_out_postponed {
         if !is_restarting
             || !world.pods.iter().any(|(name, pod)| is_stuck_beyond_members(cx, name, pod))
             || !is_complete()
         {
             return Ok(None);
         }
-        let postpone = |record: &mut ClusterState| _ = record.later.insert(POSTPONED.to_owned(), true.into());
+        let postpone = |record: &mut ClusterState| record.scale_out_postponed = true;
         return cx
             .write(plan.clone(), postpone, Rule::RollInBudget, format!("postponing the scale-out: {WHY}"))
             .map(Some);
@@ -44,7 +43,7 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     if (is_restarting || is_between_restarts) && is_complete() {
         return Ok(None);
     }
-    let resume = |record: &mut ClusterState| _ = record.later.remove(POSTPONED);
+    let resume = |record: &mut ClusterState| record.scale_out_postponed = false;
     cx.write(plan.clone(), resume, Rule::RollInBudget, "scaling no longer waits for the rolling restart").map(Some)
 }
 
@@ -61,7 +60,7 @@ pub(super) fn postponed_size(cx: &Context<'_>, set: &SetFacts, size: Size, kept:
     // A first StatefulSet without replicas would stop the cluster.
     let least = u32::from(set.object.name == cx.world.set.object.name);
     let now = size::held_by(cx.record, set).max(kept).max(least);
-    (cx.record.later.contains_key(POSTPONED) && now < size.wanted).then_some(Size { now, ..size })
+    (cx.record.scale_out_postponed && now < size.wanted).then_some(Size { now, ..size })
 }
 
 /// Gives it that size.

@@ -5,8 +5,7 @@ use crate::assess::upgrade_pause::{Progress, awaits_backup, progress};
 use crate::plan::condition::UPGRADE_PAUSED;
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
-use protocol::backup::retention::Catalog;
-use protocol::backup::{Action, Step};
+use protocol::backup::Step;
 use protocol::id::{OperationId, PilotName};
 use protocol::record::{Approval, ClusterState};
 use protocol::upgrade_pause::UpgradePause;
@@ -14,8 +13,8 @@ use protocol::upgrade_pause::UpgradePause;
 /// Returns a plan if the cluster state has to be written.
 pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
-    let recorded = UpgradePause::of(record);
-    if !world.traits().last_restart_finalizes {
+    let recorded = record.upgrade_pause.clone();
+    if !world.traits.last_restart_finalizes {
         return before_maintenance(cx, plan, recorded);
     }
     let pause = match (progress(world, record), recorded) {
@@ -43,15 +42,12 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
 fn has_earlier_backup(cx: &Context<'_>) -> bool {
     let Context { world, record, .. } = *cx;
     let Some(backups) = record.jobs.backups.as_deref() else { return false };
-    if !world.traits().backs_up_secondary || record.members.len() < 2 {
+    if !world.traits.backs_up_secondary || record.members.len() < 2 {
         return false;
     }
-    let is_running =
-        backups.task.as_ref().is_some_and(|task| task.work.action == Action::Create && task.step != Step::Queued);
-    let has_just_ended = backups
-        .outcomes
-        .iter()
-        .any(|outcome| outcome.work.action == Action::Create && Some(outcome.ended) == world.clock);
+    let is_running = backups.task.as_ref().is_some_and(|task| task.work.is_backup() && task.step != Step::Queued);
+    let has_just_ended =
+        backups.outcomes.iter().any(|outcome| outcome.work.is_backup() && Some(outcome.ended) == world.clock);
     is_running || has_just_ended
 }
 
@@ -85,7 +81,7 @@ fn await_approval(cx: &Context<'_>, plan: &Plan, mut pause: UpgradePause) -> Res
     // A restart changes the number of the next operation, so the name has the start of the pause instead.
     let operation = OperationId::new(format!("finish-upgrade-{line}-{}", pause.since));
     let is_backing_up = record.jobs.backups.as_deref().is_some_and(|backups| {
-        backups.task.as_ref().is_some_and(|task| task.work.action == Action::Create && task.step != Step::Queued)
+        backups.task.as_ref().is_some_and(|task| task.work.is_backup() && task.step != Step::Queued)
             && awaits_backup(record, backups)
     });
     if claim.approved.as_ref() == Some(&operation) && !is_backing_up {
@@ -103,7 +99,7 @@ fn await_approval(cx: &Context<'_>, plan: &Plan, mut pause: UpgradePause) -> Res
 
 fn message(cx: &Context<'_>, last: &PilotName, pause: &UpgradePause, operation: &OperationId) -> String {
     let during_pause = pause.since..=cx.world.clock.unwrap_or(u64::MAX);
-    let newest = Catalog::of(&cx.record.jobs).and_then(|mut catalog| catalog.state.complete.pop());
+    let newest = cx.record.jobs.backups.as_ref().and_then(|backups| backups.complete.last());
     let newest = newest.filter(|backup| during_pause.contains(&backup.created));
     let backup = match newest {
         Some(backup) if backup.damaged => format!("Backup {} is damaged or partial, so take another", backup.name),
@@ -139,7 +135,7 @@ fn store(cx: &Context<'_>, plan: &Plan, pause: Option<UpgradePause>, fact: Strin
         if pause.as_ref().is_some_and(|pause| !pause.approved) {
             correct_future_outcomes(record, cx.world.clock);
         }
-        UpgradePause::store(pause.as_ref(), record);
+        record.upgrade_pause = pause;
         record.say_no_more(UPGRADE_PAUSED.name);
     };
     cx.write(plan.clone(), change, Rule::UpgradeInSteps, fact).map(Some)

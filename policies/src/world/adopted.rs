@@ -1,7 +1,6 @@
 //! A cluster that was adopted as several StatefulSets. Each is a pool, and its replica count is the pool's desired size.
 
 use super::{ObservedState, PoolSize, SetFacts, spares};
-use protocol::record::spares::Spares;
 use protocol::request::{POOLS, REMOVE_POOL};
 
 impl SetFacts {
@@ -30,7 +29,7 @@ impl ObservedState {
                 pool.size = PoolSize::Fixed(0);
             } else if set.wanted() == 0 {
                 let occupied = set.including(record.members.keys().chain(record.given_up.keys()));
-                pool.size = PoolSize::Fixed(spares::without_spares(&Spares::of(record), set, occupied));
+                pool.size = PoolSize::Fixed(spares::without_spares(&record.spares, set, occupied));
             }
         }
     }

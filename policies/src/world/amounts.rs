@@ -1,11 +1,7 @@
 //! The CPU and memory of the database's container, as templates and pods state them.
-//!
-//! [`Template`] is a released type, so these facts travel as JSON among its containers, under keys that no container can have.
 
-use super::Template;
 use crate::policy::automation::format_size;
 use crate::policy::scaling::Millicores;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::fmt;
@@ -14,10 +10,6 @@ use std::fmt;
 pub const RESIZE: &str = "pilotmesh.io/resize";
 /// The annotation of a pod whose server is sized for more memory than its container still has.
 pub const MEMORY_LOWERED: &str = "pilotmesh.io/memory-lowered";
-/// The key of a template's [`Amounts`]. A template without it cannot be applied in place.
-pub const AMOUNTS: &str = "/amounts";
-/// The key of a pod's [`Container`].
-pub const CONTAINER: &str = "/container";
 
 /// A request and a limit.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,7 +34,7 @@ pub struct Amounts {
 }
 
 /// The database's container in a pod.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Container {
     /// Its name.
     pub name: String,
@@ -64,7 +56,7 @@ pub struct Container {
 ///
 /// Only a change of what is wanted is applied, so amounts that an autoscaler or a webhook has given the pod stay until then.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Resize {
+pub struct Resize {
     /// What the template and the rules wanted before.
     pub(crate) was: Amounts,
     /// What they want now.
@@ -113,7 +105,24 @@ impl Amounts {
     }
 }
 
+impl Container {
+    /// A container that runs with these amounts.
+    pub fn running(name: String, amounts: Amounts) -> Self {
+        Self { name, spec: amounts, status: Some(amounts), is_running: true, ..Self::default() }
+    }
+}
+
 impl Resize {
+    /// Reads the annotation [`RESIZE`].
+    pub fn parse(annotation: &str) -> Option<Self> {
+        serde_json::from_str(annotation).ok()
+    }
+
+    /// The value of that annotation.
+    pub fn annotation(&self) -> String {
+        json!(self).to_string()
+    }
+
     /// What the pod is to have.
     pub(crate) fn to(&self) -> Amounts {
         Amounts {
@@ -156,21 +165,5 @@ impl fmt::Display for Resize {
             }
         }
         f.write_str(&changes.join(", "))
-    }
-}
-
-impl Template {
-    pub(crate) fn carried<T: DeserializeOwned>(&self, key: &str) -> Option<T> {
-        serde_json::from_str(self.containers.get(key)?).ok()
-    }
-
-    /// The digests of the containers, without what travels among them.
-    pub(super) fn digests(&self) -> impl Iterator<Item = (&String, &String)> {
-        self.containers.iter().filter(|(name, _)| !name.contains('/'))
-    }
-
-    /// Whether both say the same, apart from the database's CPU and memory.
-    pub(super) fn equals_but_for_amounts(&self, other: &Self) -> bool {
-        self.restarted == other.restarted && self.pieces == other.pieces && self.digests().eq(other.digests())
     }
 }

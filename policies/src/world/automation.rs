@@ -1,9 +1,7 @@
 //! What decisions know about the policy's rules, and what rules have left on the StatefulSets.
 
-use super::resize::CPU_CHANGED_AT;
 use super::{ObservedState, PoolSize, SetFacts};
 use crate::policy::automation::{Members, Outcome, Step};
-use crate::policy::schedule::parse_rfc3339;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
@@ -12,8 +10,7 @@ use std::time::Duration;
 pub const SCALED_BY_RULE: &str = "pilotmesh.io/scaled-by-rule";
 /// The annotation of a StatefulSet with the size that a rule has grown its PVCs to.
 pub const GROWN_BY_RULE: &str = "pilotmesh.io/grown-by-rule";
-/// The annotation with the time of that growth, so that the cooldown outlasts a coordinator. [`SetAutomation`] is a released
-/// type, so it travels in [`SetFacts::requests`], under its whole name.
+/// The annotation with the time of that growth, so that the cooldown outlasts a coordinator.
 pub const GROWN_AT: &str = "pilotmesh.io/grown-at";
 
 /// The state of the policy's rules.
@@ -31,7 +28,7 @@ impl RuleFacts {
     /// The time that counts towards the cooldown of this step.
     pub(crate) fn settled_for(&self, world: &ObservedState, step: &Step) -> Duration {
         match step {
-            Step::AddCpu(_) | Step::RemoveCpu(_) => world.since_annotated(CPU_CHANGED_AT),
+            Step::AddCpu(_) | Step::RemoveCpu(_) => world.since_annotated(|set| set.cpu_changed_at),
             Step::Grow(_) => self.volumes_settled_for,
             Step::Add(_) | Step::AtLeast(_) | Step::Remove(_) | Step::Condition(_) => self.members_settled_for,
         }
@@ -45,6 +42,12 @@ pub struct SetAutomation {
     pub scaled: Option<Scaled>,
     /// The annotation [`GROWN_BY_RULE`], in bytes.
     pub grown: Option<u64>,
+    /// The annotation [`GROWN_AT`], in Unix seconds.
+    pub grown_at: Option<u64>,
+    /// The annotation [`CPU_BY_RULE`](super::resize::CPU_BY_RULE) as it is written, because an invalid one is removed.
+    pub cpu_by_rule: Option<String>,
+    /// The annotation [`CPU_CHANGED_AT`](super::resize::CPU_CHANGED_AT), in Unix seconds.
+    pub cpu_changed_at: Option<u64>,
     /// The autoscaler or deployment tool that sets its replica count, if one does.
     pub size_owner: Option<String>,
     /// The size in the cluster resource, before [`ObservedState::apply_rule_sizes`] replaced it.
@@ -86,8 +89,8 @@ impl fmt::Display for Scaled {
 
 impl ObservedState {
     /// The time since the latest time in this annotation of the StatefulSets. One in the future comes from a wrong clock, and holds nothing up.
-    pub(crate) fn since_annotated(&self, annotation: &str) -> Duration {
-        let age = |set: &SetFacts| self.clock?.checked_sub(parse_rfc3339(set.requests.get(annotation)?)?);
+    pub(crate) fn since_annotated(&self, time: fn(&SetAutomation) -> Option<u64>) -> Duration {
+        let age = |set: &SetFacts| self.clock?.checked_sub(time(&set.automation)?);
         self.sets().filter_map(age).min().map_or(Duration::MAX, Duration::from_secs)
     }
 

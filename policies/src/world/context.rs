@@ -1,6 +1,6 @@
 //! The inputs of one decision.
 
-use super::{ObjectRead, Observed, RecordFacts};
+use super::{ObjectRead, ObservedState, RecordFacts};
 use crate::policy::Limits;
 use protocol::record::ClusterState;
 
@@ -8,7 +8,7 @@ use protocol::record::ClusterState;
 ///
 /// `L` is `()` for the few decisions that are also made without a majority. They cannot read the policy.
 pub(crate) struct Context<'a, L = Limits> {
-    pub(crate) world: &'a Observed<'a>,
+    pub(crate) world: &'a ObservedState,
     /// The cluster state.
     pub(crate) record: &'a ClusterState,
     /// The ConfigMap that `record` was read from.
@@ -17,7 +17,7 @@ pub(crate) struct Context<'a, L = Limits> {
 }
 
 impl<'a, L> Context<'a, L> {
-    pub(crate) fn new(limits: L, world: &'a Observed<'a>, facts: &'a RecordFacts) -> Self {
+    pub(crate) fn new(limits: L, world: &'a ObservedState, facts: &'a RecordFacts) -> Self {
         Self { world, record: &facts.record, object: &facts.object, limits }
     }
 }

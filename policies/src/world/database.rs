@@ -1,87 +1,47 @@
-//! What decisions know about the database, beside the [`ObservedState`].
+//! What the observed state says about the database, in terms that fit every family.
 
-use super::resize::ResizeRefusal;
 use super::wording::Wording;
-use super::{DatabaseRules, DatabaseTraits, ObservedState};
+use super::{DatabaseRules, ObservedState, PodFacts};
 use protocol::admin::{AdminReport, MemberRole};
-use protocol::factors::Factors;
-use protocol::health::{HealthReports, MemberHealth, VolumeCondition};
-use protocol::id::{PilotName, Uid};
+use protocol::health::{MemberHealth, VolumeCondition};
+use protocol::id::PilotName;
 use protocol::primary::RoleLabel;
-use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Deref;
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
-/// The database's family, and what its pilots report in neutral terms.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DatabaseFacts {
-    /// The family.
-    pub traits: &'static DatabaseTraits,
-    /// The last admin report that each pilot sent. For a pilot that sends none, it is derived from its main report if possible.
-    pub admin: BTreeMap<PilotName, Arc<AdminReport>>,
-    /// The role label of each pod that has one.
-    pub labels: BTreeMap<PilotName, RoleLabel>,
-    /// The pods whose role label could not be written a moment ago, and why.
-    pub labels_refused: BTreeMap<Uid, String>,
-    /// The volumes and commits of the reachable members.
-    pub health: HealthReports,
-    /// For how long each member that is down has been so.
-    pub down_for: BTreeMap<PilotName, Duration>,
-    /// The replication factor of each keyspace, if the coordinator's own database serves.
-    pub factors: Option<Factors>,
-    /// For how long each pod that terminates or is being decommissioned has been out of the Services.
-    pub(crate) out_of_service_for: BTreeMap<PilotName, Duration>,
-    /// The pods that are not ready, and so in no Service.
-    pub(crate) unready: BTreeSet<PilotName>,
-    /// The pod whose pilot has just restarted, while it may still be in no Service.
-    pub(crate) returning_to_service: Option<PilotName>,
-    /// The last resize of each pod, if the API server has not accepted it.
-    pub(crate) resizes_refused: BTreeMap<Uid, ResizeRefusal>,
-    /// For how many further evictions the coordinator has finished raising its PodDisruptionBudget. `None` in a preview or a test.
-    pub(crate) budget_raised_for: Option<usize>,
-}
+impl ObservedState {
+    /// Derives the admin reports that follow from the pilots' main reports. Call it after a change of `pilots` or `admin`,
+    /// before any decision.
+    pub fn derive_admin_reports(&mut self) {
+        self.derived_admin = self.derived_reports();
+    }
 
-impl DatabaseFacts {
-    /// The facts of a cluster whose pilots have sent no admin report.
-    pub fn new(traits: &'static DatabaseTraits) -> Self {
-        Self {
-            traits,
-            admin: BTreeMap::new(),
-            labels: BTreeMap::new(),
-            labels_refused: BTreeMap::new(),
-            health: HealthReports::new(),
-            down_for: BTreeMap::new(),
-            factors: None,
-            out_of_service_for: BTreeMap::new(),
-            unready: BTreeSet::new(),
-            returning_to_service: None,
-            resizes_refused: BTreeMap::new(),
-            budget_raised_for: None,
+    /// Such a pilot sends an admin report only to raise conditions, and leaves its other fields empty.
+    pub(crate) fn derived_reports(&self) -> BTreeMap<PilotName, AdminReport> {
+        let mut derived = BTreeMap::new();
+        for (name, pilot) in &self.pilots {
+            if let Some(mut report) = AdminReport::derived_facts(&pilot.report.database) {
+                if let Some(sent) = self.admin.get(name) {
+                    report.conditions.extend(sent.conditions.clone());
+                }
+                derived.insert(name.clone(), report);
+            }
         }
-    }
-}
-
-/// A [`ObservedState`] with its [`DatabaseFacts`]. Queries that depend on the database take this.
-pub(crate) struct Observed<'a> {
-    world: &'a ObservedState,
-    pub(crate) database: &'a DatabaseFacts,
-    /// The reports that follow from the pilots' main reports, derived on first use.
-    derived: OnceCell<BTreeMap<PilotName, AdminReport>>,
-}
-
-impl<'a> Observed<'a> {
-    pub(crate) fn new(world: &'a ObservedState, database: &'a DatabaseFacts) -> Self {
-        Self { world, database, derived: OnceCell::new() }
+        derived
     }
 
-    pub(crate) fn traits(&self) -> &'static DatabaseTraits {
-        self.database.traits
+    /// The role label of this pod.
+    pub(crate) fn role_label(&self, name: &PilotName) -> Option<RoleLabel> {
+        self.pods.get(name)?.role
+    }
+
+    /// Whether this pod exists, and is not ready.
+    pub(crate) fn is_unready(&self, name: &PilotName) -> bool {
+        self.pods.get(name).is_some_and(PodFacts::is_unready)
     }
 
     pub(crate) fn database_rules(&self) -> &'static dyn DatabaseRules {
-        self.database.traits.rules
+        self.traits.rules
     }
 
     pub(crate) fn wording(&self) -> &'static Wording {
@@ -91,13 +51,12 @@ impl<'a> Observed<'a> {
     /// The admin report of a live pilot.
     pub(crate) fn admin(&self, name: &PilotName) -> Option<&AdminReport> {
         self.live_report(name)?;
-        let derived = self.derived.get_or_init(|| derive(self.world, self.database));
-        derived.get(name).or_else(|| self.database.admin.get(name).map(Arc::as_ref))
+        self.derived_admin.get(name).or_else(|| self.admin.get(name).map(Arc::as_ref))
     }
 
     /// The health report of a live pilot.
     pub(crate) fn health(&self, name: &PilotName) -> Option<&MemberHealth> {
-        let health = self.database.health.get(name)?;
+        let health = self.health.get(name)?;
         self.live_report(name).and(Some(health))
     }
 
@@ -122,26 +81,4 @@ impl<'a> Observed<'a> {
     pub(crate) fn available(&self) -> Option<bool> {
         self.admin_reports().filter_map(|(_, report)| report.available).min()
     }
-}
-
-impl Deref for Observed<'_> {
-    type Target = ObservedState;
-
-    fn deref(&self) -> &ObservedState {
-        self.world
-    }
-}
-
-/// Such a pilot sends an admin report only to raise conditions, and leaves its other fields empty.
-fn derive(world: &ObservedState, database: &DatabaseFacts) -> BTreeMap<PilotName, AdminReport> {
-    let mut derived = BTreeMap::new();
-    for (name, pilot) in &world.pilots {
-        if let Some(mut report) = AdminReport::derived_facts(&pilot.report.database) {
-            if let Some(sent) = database.admin.get(name) {
-                report.conditions.extend(sent.conditions.clone());
-            }
-            derived.insert(name.clone(), report);
-        }
-    }
-    derived
 }

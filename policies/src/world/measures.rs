@@ -4,12 +4,13 @@ use super::DatabaseTraits;
 use crate::policy::automation::{Measure, ScaleRule, Step};
 
 impl DatabaseTraits {
-    pub(crate) fn has_measure(&self, measure: Measure) -> bool {
+    /// Whether the pilots of this database report this measure.
+    pub fn has_measure(&self, measure: Measure) -> bool {
         Measure::COMMON.contains(&measure) || self.rules.measures().contains(&measure)
     }
 
     /// Why this rule cannot work on this database, with the remedy. The chart's `_cautions.tpl` has the same sentences.
-    pub(crate) fn objection_to(&self, rule: &ScaleRule) -> Option<String> {
+    pub fn objection_to(&self, rule: &ScaleRule) -> Option<String> {
         let name = &rule.name;
         let measures = rule.when.measures();
         let adds_for_load = matches!(rule.step, Step::Add(_)) && measures.iter().any(|measure| measure.is_load());
@@ -24,25 +25,15 @@ impl DatabaseTraits {
             lacking.name()
         ))
     }
-}
 
-/// Whether the pilots of this database report this measure.
-pub fn has_measure(traits: &DatabaseTraits, measure: Measure) -> bool {
-    traits.has_measure(measure)
-}
+    /// The measures for which a rule may not add members to this database.
+    pub fn unshared_load(&self) -> Vec<Measure> {
+        let is_unshared = |measure: &Measure| measure.is_load() && !self.rules.members_share_load();
+        Measure::ALL.iter().copied().filter(is_unshared).collect()
+    }
 
-/// Why this rule cannot work on this database, with the remedy.
-pub fn rule_objection(traits: &DatabaseTraits, rule: &ScaleRule) -> Option<String> {
-    traits.objection_to(rule)
-}
-
-/// The measures for which a rule may not add members to this database.
-pub fn unshared_load(traits: &DatabaseTraits) -> Vec<Measure> {
-    let is_unshared = |measure: &Measure| measure.is_load() && !traits.rules.members_share_load();
-    Measure::ALL.iter().copied().filter(is_unshared).collect()
-}
-
-/// The largest size that a rule can give this database.
-pub fn most_members(traits: &DatabaseTraits) -> u32 {
-    u32::try_from(traits.rules.most_members()).unwrap_or(u32::MAX)
+    /// The largest size that a rule can give this database.
+    pub fn most_members(&self) -> u32 {
+        u32::try_from(self.rules.most_members()).unwrap_or(u32::MAX)
+    }
 }

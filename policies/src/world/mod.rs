@@ -6,7 +6,6 @@
 mod adopted;
 pub mod amounts;
 pub mod automation;
-mod capabilities;
 mod context;
 mod database;
 pub mod declared_size;
@@ -16,7 +15,7 @@ mod document;
 mod drift;
 mod expansion;
 mod fence;
-pub mod measures;
+mod measures;
 mod pilots;
 mod pool;
 pub mod resize;
@@ -27,30 +26,32 @@ pub mod version;
 pub(crate) mod wording;
 
 pub use automation::{GROWN_BY_RULE, RuleFacts, SCALED_BY_RULE, Scaled, SetAutomation};
-pub use capabilities::Capabilities;
 pub(crate) use context::Context;
-pub use database::DatabaseFacts;
-pub(crate) use database::Observed;
 pub use document::{DocumentStatus, Kept, SearchMemberStatus, SearchStatus, StatusCondition, Truth};
 pub use drift::{Drift, Owned};
 pub use expansion::{Expansion, ExpansionStage};
 pub use fence::{Finding, OUT_OF_SERVICE, Question};
 pub use pilots::{PilotObject, PilotStatus};
-pub use pool::{Pool, PoolFacts, PoolSize, Rack, RackFacts, ZONE_AWARENESS, share};
+pub use pool::{Pool, PoolFacts, PoolSize, Rack, ZONE_AWARENESS, share};
 pub(crate) use rules::DatabaseRules;
 pub(crate) use traits::DatabaseTraits;
 
 use crate::policy::Policy;
+use amounts::{Amounts, Container, Resize};
 use digests::Digests;
-use protocol::admin::Goal;
+use protocol::admin::{AdminReport, AdminReports, Goal};
 use protocol::database::DatabasePhase;
 use protocol::epoch::Epoch;
+use protocol::factors::Factors;
+use protocol::health::HealthReports;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, PilotName, Uid};
 use protocol::maintenance::{MaintenanceFacts, StorageMode, Tables};
+use protocol::primary::RoleLabel;
 use protocol::record::ClusterState;
 use protocol::report::Report;
 use protocol::request;
 use protocol::view::Liveness;
+use resize::ResizeRefusal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -201,7 +202,7 @@ impl SetFacts {
     }
 
     /// Whether its controller gives this pod the template before, whoever makes it anew.
-    pub fn keeps_back(&self, ordinal: u32) -> bool {
+    pub(crate) fn keeps_back(&self, ordinal: u32) -> bool {
         self.rolls_itself && ordinal < self.start.saturating_add(self.kept_back)
     }
 
@@ -216,12 +217,12 @@ impl SetFacts {
     }
 
     /// The same for another size.
-    pub fn would_be_beyond(&self, size: u32, ordinal: u32) -> bool {
+    pub(crate) fn would_be_beyond(&self, size: u32, ordinal: u32) -> bool {
         ordinal >= self.start.saturating_add(size)
     }
 
     /// The size that just includes this ordinal.
-    pub fn size_including(&self, ordinal: u32) -> u32 {
+    pub(crate) fn size_including(&self, ordinal: u32) -> u32 {
         ordinal.saturating_sub(self.start).saturating_add(1)
     }
 
@@ -253,6 +254,42 @@ pub struct PodFacts {
     /// Why it does not come up, as Kubernetes says: no node takes it, or a container cannot be made. None where nothing is wrong, or
     /// where it has only begun.
     pub stuck: Option<String>,
+    /// Its condition `Ready`. `None` until the kubelet reports it: unknown is not the same as unready.
+    pub ready: Option<bool>,
+    /// Its role label.
+    pub role: Option<RoleLabel>,
+    /// The database's container. It has the default value if it cannot be resized in place.
+    pub container: Container,
+    /// The annotation [`amounts::RESIZE`].
+    pub resize: Option<Resize>,
+    /// Whether it has the annotation [`amounts::MEMORY_LOWERED`].
+    pub memory_lowered: bool,
+}
+
+impl PodFacts {
+    /// A pod of which nothing else is known.
+    pub fn of(object: ObjectRead) -> Self {
+        Self {
+            object,
+            terminating: false,
+            revision: None,
+            template: Template::default(),
+            sidecar: None,
+            pending: false,
+            untouched: false,
+            stuck: None,
+            ready: None,
+            role: None,
+            container: Container::default(),
+            resize: None,
+            memory_lowered: false,
+        }
+    }
+
+    /// Whether the kubelet reports it as not ready, so that it is in no Service.
+    pub fn is_unready(&self) -> bool {
+        self.ready == Some(false)
+    }
 }
 
 /// The pilot's container in a pod.
@@ -287,6 +324,10 @@ pub struct Template {
     pub restarted: Option<String>,
     /// All else that it says, piece by piece: labels, annotations, volumes, where pods may run.
     pub pieces: BTreeSet<u64>,
+    /// The database's CPU and memory, if they can change in place. Otherwise they are part of its container's digest.
+    pub amounts: Option<Amounts>,
+    /// The pilot's image, in the template of a revision. Admission may have renamed it in the pods.
+    pub pilot: Option<String>,
 }
 
 impl Template {
@@ -294,7 +335,12 @@ impl Template {
     fn differs_from(&self, made: &Self) -> bool {
         self.restarted != made.restarted
             || !self.pieces.is_subset(&made.pieces)
-            || self.digests().any(|(name, digest)| made.containers.get(name) != Some(digest))
+            || self.containers.iter().any(|(name, digest)| made.containers.get(name) != Some(digest))
+    }
+
+    /// Whether both say the same, apart from what changes in place.
+    fn equals_but_for_amounts(&self, other: &Self) -> bool {
+        self.restarted == other.restarted && self.pieces == other.pieces && self.containers == other.containers
     }
 }
 
@@ -422,7 +468,8 @@ pub struct ObservedState {
     /// Likewise pilots that were told to join: that they have not begun says nothing yet.
     pub told_to_join: BTreeSet<PilotName>,
     /// The admin calls that were commanded a moment ago. Reports may not show their results yet.
-    pub told_to_administer: BTreeSet<(PilotName, Goal)>,
+    /// A switchover and the named calls have no goal.
+    pub told_to_administer: BTreeSet<(PilotName, Option<Goal>)>,
     /// For how long the decider has seen the others serve without these, since the record counted that last.
     pub uncounted: BTreeMap<DatabaseIdentity, Duration>,
     /// What people were told a moment ago. An API server that does not keep all of it is not told the same again at once.
@@ -434,6 +481,10 @@ pub struct ObservedState {
     pub sizes_refused: BTreeMap<Uid, String>,
     /// Likewise the pods that it does not let have this image for their pilot.
     pub images_refused: BTreeMap<(Uid, String), String>,
+    /// Likewise the pods whose role label could not be written.
+    pub labels_refused: BTreeMap<Uid, String>,
+    /// The last resize of each pod, if the API server has not accepted it.
+    pub resizes_refused: BTreeMap<Uid, ResizeRefusal>,
     /// Steps that destroy or change membership must wait: a coordinator before us may still have an order running.
     pub patience: bool,
     /// For so long the decider has seen no operation under way. A new coordinator begins at nothing.
@@ -444,8 +495,24 @@ pub struct ObservedState {
     pub image_ignored_for: Duration,
     /// How the database's versions follow each other; none where it has no such rules.
     pub versions: Option<VersionRules>,
-    /// What the database can do by itself, as its driver declares.
-    pub capabilities: Capabilities,
+    /// The database's family, as its driver declares it.
+    pub traits: &'static DatabaseTraits,
+    /// The last admin report that each pilot sent.
+    pub admin: AdminReports,
+    /// The admin reports that follow from the pilots' main reports. [`Self::derive_admin_reports`] fills them in.
+    pub derived_admin: BTreeMap<PilotName, AdminReport>,
+    /// The volumes and commits of the reachable members.
+    pub health: HealthReports,
+    /// For how long each member that is down has been so.
+    pub down_for: BTreeMap<PilotName, Duration>,
+    /// The replication factor of each keyspace, if the coordinator's own database serves.
+    pub factors: Option<Factors>,
+    /// For how long each pod that terminates or is being decommissioned has been out of the Services.
+    pub out_of_service_for: BTreeMap<PilotName, Duration>,
+    /// The pod whose pilot has just restarted, while it may still be in no Service.
+    pub returning_to_service: Option<PilotName>,
+    /// For how many further evictions the coordinator has finished raising its PodDisruptionBudget. `None` in a preview or a test.
+    pub budget_raised_for: Option<usize>,
     /// The templates that pods were made from, by their revisions, as far as they could be read.
     pub revisions: BTreeMap<String, Template>,
     /// What was read lately that belongs to no namespace.
@@ -463,11 +530,12 @@ pub struct ObservedState {
 }
 
 impl ObservedState {
-    /// A world in which only this StatefulSet is known.
-    pub fn of(set: SetFacts) -> Self {
+    /// The state of a cluster of which only the first StatefulSet and the database's family are known.
+    pub fn of(set: SetFacts, traits: &'static DatabaseTraits) -> Self {
         Self {
             epoch: set.object.stamp,
             set,
+            traits,
             patience: false,
             was_stopped: false,
             document: None,
@@ -477,6 +545,9 @@ impl ObservedState {
             versions: None,
             clock: None,
             tables: None,
+            factors: None,
+            returning_to_service: None,
+            budget_raised_for: None,
             racks: Default::default(),
             drift: Default::default(),
             corrections_paused: Default::default(),
@@ -495,7 +566,13 @@ impl ObservedState {
             quiet_for: Default::default(),
             steady_for: Default::default(),
             image_ignored_for: Default::default(),
-            capabilities: Default::default(),
+            labels_refused: Default::default(),
+            resizes_refused: Default::default(),
+            admin: Default::default(),
+            derived_admin: Default::default(),
+            health: Default::default(),
+            down_for: Default::default(),
+            out_of_service_for: Default::default(),
             revisions: Default::default(),
             outside: Default::default(),
             policy: Default::default(),
@@ -532,7 +609,7 @@ impl ObservedState {
     }
 
     /// That mode, if this pod must restart to get it. A database that was started with it and ignored it is not restarted again.
-    pub fn lacks_storage_mode(&self, pod: &PodFacts) -> Option<StorageMode> {
+    pub(crate) fn lacks_storage_mode(&self, pod: &PodFacts) -> Option<StorageMode> {
         let mode = self.next_storage_mode()?;
         let facts = self.maintenance_facts(&PilotName::parse(&pod.object.name).ok()?)?;
         (facts.storage_mode? < mode && facts.pinned_mode < Some(mode)).then_some(mode)
@@ -549,7 +626,7 @@ impl ObservedState {
     }
 
     /// The set that has made this pod.
-    pub fn maker_of(&self, pod: &PodFacts) -> Option<&SetFacts> {
+    pub(crate) fn maker_of(&self, pod: &PodFacts) -> Option<&SetFacts> {
         self.set_named(pod.object.name.rsplit_once('-')?.0)
     }
 
@@ -601,7 +678,7 @@ impl ObservedState {
     }
 
     /// The pod of this name, unless nothing has ever run in it: then there is nobody in it to wait for.
-    pub fn pod_that_ran(&self, name: &PilotName) -> Option<&PodFacts> {
+    pub(crate) fn pod_that_ran(&self, name: &PilotName) -> Option<&PodFacts> {
         self.pods.get(name).filter(|pod| !pod.untouched)
     }
 

@@ -54,9 +54,6 @@ pub struct PoolFacts {
     pub drift: BTreeMap<String, Drift>,
 }
 
-/// The pools of a Cassandra cluster.
-pub type RackFacts = PoolFacts;
-
 impl PoolFacts {
     /// Whether the cluster has pools. Only the cluster resource sets their sizes then.
     pub fn are_in_use(&self) -> bool {

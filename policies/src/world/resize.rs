@@ -1,15 +1,12 @@
 //! Which CPU and memory a pod should have, and whether it can get them while it runs.
 
-use super::amounts::{AMOUNTS, Amounts, CONTAINER, Container, MEMORY_LOWERED, RESIZE, Resize};
-use super::{DatabaseFacts, Observed, ObservedState, PodFacts, SetFacts, Template};
+use super::amounts::{Amounts, Container, Resize};
+use super::{ObservedState, PodFacts, SetFacts, Template};
 use crate::policy::scaling::Millicores;
-use protocol::id::Uid;
-use std::collections::BTreeMap;
 
 /// The annotation of a StatefulSet with the CPU request that a rule has chosen, after that of the template: `500m to 2`.
-/// It travels in [`SetFacts::requests`], under its whole name.
 pub const CPU_BY_RULE: &str = "pilotmesh.io/cpu-by-rule";
-/// The annotation with the time of that choice, so that the cooldown outlasts a coordinator. It travels in the same way.
+/// The annotation with the time of that choice, so that the cooldown outlasts a coordinator.
 pub const CPU_CHANGED_AT: &str = "pilotmesh.io/cpu-changed-at";
 
 /// Why a node that does not report a container's resources cannot change them.
@@ -49,12 +46,12 @@ pub(crate) enum ResizeStage {
 impl SetFacts {
     /// The CPU request of the template.
     pub(crate) fn declared_cpu(&self) -> Option<u64> {
-        self.template.carried::<Amounts>(AMOUNTS)?.cpu.request.filter(|request| *request > 0)
+        self.template.amounts?.cpu.request.filter(|request| *request > 0)
     }
 
     /// The request that a rule has chosen, while the template's is unchanged, or was raised but is still the smaller.
     pub(crate) fn cpu_by_rule(&self) -> Option<u64> {
-        let (from, to) = self.requests.get(CPU_BY_RULE)?.split_once(" to ")?;
+        let (from, to) = self.automation.cpu_by_rule.as_ref()?.split_once(" to ")?;
         let Millicores(from) = Millicores::parse(from)?;
         let Millicores(to) = Millicores::parse(to)?;
         let declared = self.declared_cpu()?;
@@ -108,15 +105,15 @@ impl ObservedState {
     pub(crate) fn open_resize(&self, pod: &PodFacts) -> Option<OpenResize> {
         let set = self.maker_of(pod).filter(|set| set.revision.is_some())?;
         let origin = self.origin(set, pod);
-        let recorded: Option<Resize> = pod.template.carried(RESIZE);
+        let recorded = pod.resize.clone();
         let by_rule = set.cpu_by_rule();
-        let is_unchanged = origin.containers.get(AMOUNTS) == set.template.containers.get(AMOUNTS);
+        let is_unchanged = origin.amounts == set.template.amounts;
         if is_unchanged && recorded.is_none() && by_rule.is_none() {
             return None;
         }
-        let declared: Amounts = set.template.carried(AMOUNTS)?;
+        let declared = set.template.amounts?;
         let wanted = with_cpu(declared, by_rule);
-        let container: Container = pod.template.carried(CONTAINER).unwrap_or_default();
+        let container = pod.container.clone();
         let is_unsent =
             |resize: &Resize| resize.restart.is_some() || (container.spec == resize.from && resize.to() != resize.from);
         let (resize, stage) = match recorded {
@@ -134,7 +131,7 @@ impl ObservedState {
                         (resize.was, resize.is_by_template || resize.declared != declared)
                     }
                     Some(resize) => (resize.wanted, resize.declared != declared),
-                    None => (origin.carried(AMOUNTS)?, !is_unchanged),
+                    None => (origin.amounts?, !is_unchanged),
                 };
                 if was == wanted {
                     return None;
@@ -150,20 +147,24 @@ impl ObservedState {
 
     /// Why this pod must be recreated for its CPU or memory.
     pub(crate) fn restart_for_resources(&self, pod: &PodFacts) -> Option<String> {
-        if pod.template.containers.contains_key(MEMORY_LOWERED) {
+        if pod.memory_lowered {
             return Some("its memory limit was lowered while it ran, and the server cannot shrink".to_owned());
         }
         let open = self.open_resize(pod)?;
         let cause = open.restart_cause(self.maker_of(pod)?)?;
         Some(format!("its resources cannot change in place: {cause}"))
     }
-}
 
-impl Observed<'_> {
+    /// The change of the template's CPU or memory that this pod still lacks. What only a rule wants does not count.
+    pub fn lacking_resources(&self, pod: &PodFacts) -> Option<String> {
+        let open = self.open_resize(pod).filter(|open| !open.is_by_rule && open.resize.to() != open.resize.from)?;
+        Some(open.resize.to_string())
+    }
+
     /// Why this pod cannot have the template's amounts, if a new pod might not start with them either.
     pub(crate) fn template_does_not_fit(&self, pod: &PodFacts) -> Option<String> {
         let open = self.open_resize(pod).filter(|open| !open.is_by_rule)?;
-        let refusal = self.database.resizes_refused.get(&pod.object.uid);
+        let refusal = self.resizes_refused.get(&pod.object.uid);
         match refusal.filter(|refusal| refusal.to == open.resize.to() && !refusal.allows_new_pod) {
             Some(refusal) => Some(refusal.why.clone()),
             None if open.container.needs_new_pod => None,
@@ -179,15 +180,4 @@ fn with_cpu(mut amounts: Amounts, request: Option<u64>) -> Amounts {
         amounts.cpu.limit = amounts.cpu.limit.map(|limit| limit.saturating_mul(request).div_ceil(declared));
     }
     amounts
-}
-
-/// Adds the resizes that the API server has not accepted.
-pub fn set_refusals(facts: &mut DatabaseFacts, refusals: BTreeMap<Uid, ResizeRefusal>) {
-    facts.resizes_refused = refusals;
-}
-
-/// The change of the template's CPU or memory that this pod still lacks. What only a rule wants does not count.
-pub fn lacking_resources(world: &ObservedState, pod: &PodFacts) -> Option<String> {
-    let open = world.open_resize(pod).filter(|open| !open.is_by_rule && open.resize.to() != open.resize.from)?;
-    Some(open.resize.to_string())
 }

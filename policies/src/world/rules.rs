@@ -2,7 +2,7 @@
 
 use super::traits::Predicted;
 use super::wording::Wording;
-use super::{DocumentStatus, Observed, ObservedState, Truth};
+use super::{DocumentStatus, ObservedState, Truth};
 use crate::policy::automation::Measure;
 use crate::rule::Rule;
 use protocol::admin::{AdminReport, Drain, Goal, Lag, MemberRole};
@@ -42,9 +42,9 @@ pub(crate) trait DatabaseRules: Sync {
     }
 
     /// The members that vote in the database's elections.
-    fn voters<'a>(&self, world: &Observed<'_>, record: &'a ClusterState) -> Vec<&'a PilotName> {
+    fn voters<'a>(&self, world: &ObservedState, record: &'a ClusterState) -> Vec<&'a PilotName> {
         // The group's own majority shrinks with each member that stops, so all recorded members count.
-        if world.traits().regroups {
+        if world.traits.regroups {
             return record.members.keys().collect();
         }
         // A member that does not know its role may vote once it is back.
@@ -83,7 +83,7 @@ pub(crate) trait DatabaseRules: Sync {
     }
 
     /// Why the new member of an open join does not start now.
-    fn start_objection(&self, _world: &Observed<'_>) -> Option<Objection> {
+    fn start_objection(&self, _world: &ObservedState) -> Option<Objection> {
         None
     }
 
@@ -143,8 +143,8 @@ pub(crate) trait DatabaseRules: Sync {
     }
 
     /// How far the drain of this member is. `None` if it only needs to be commanded, or there is nothing to add.
-    fn drain_progress(&self, world: &Observed<'_>, name: &PilotName) -> Option<String> {
-        let terms = world.traits().terms;
+    fn drain_progress(&self, world: &ObservedState, name: &PilotName) -> Option<String> {
+        let terms = world.traits.terms;
         let Some(report) = world.admin(name).filter(|report| report.available.is_some()) else {
             return Some(format!("the drain waits until it reports an elected {}", terms.leader));
         };
@@ -206,7 +206,7 @@ pub(crate) trait DatabaseRules: Sync {
     }
 
     /// Whether `Goal::PrepareRestart` must be reached before this member stops.
-    fn needs_restart_preparation(&self, world: &Observed<'_>, name: &PilotName) -> bool {
+    fn needs_restart_preparation(&self, world: &ObservedState, name: &PilotName) -> bool {
         world.admin(name).is_some_and(|report| report.due.contains(&Goal::PrepareRestart))
     }
 

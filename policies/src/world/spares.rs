@@ -1,14 +1,8 @@
 //! How spares replace members, and how they change the size of a StatefulSet.
 
-use super::traits::Replacement;
-use super::{Capabilities, DatabaseTraits, SetFacts};
+use super::SetFacts;
 use protocol::id::PilotName;
 use protocol::record::spares::Spares;
-
-/// Whether a spare in this database takes over the tokens of the member that it replaces.
-pub fn spare_takes_over(traits: &DatabaseTraits, capabilities: Capabilities) -> bool {
-    traits.replacement == Replacement::TakeOver && !capabilities.rebalances_itself
-}
 
 /// The pods that a spare stands in for in this StatefulSet, if the user requests this size. A spare may itself have one.
 pub(crate) fn covered<'a>(spares: &'a Spares, set: &SetFacts, requested: u32) -> Vec<&'a PilotName> {

@@ -2,14 +2,16 @@
 
 use super::Pool;
 use super::rules::{DatabaseRules, NeutralRules};
+use super::version::UpgradeGate;
 use protocol::admin::{AdminReport, Goal};
 use protocol::regroup::{Group, GroupReport, Standing};
 use protocol::report::DatabaseReport;
 use std::fmt;
 
-/// The properties of a family of databases, beside its [`Capabilities`](super::Capabilities).
+/// The properties of a family of databases.
 ///
-/// A family has one static value, built from [`DatabaseTraits::neutral`]. Values are equal if their names are.
+/// They are declared, not inferred from reports, because a cluster in an outage reports little. A family has a static value,
+/// built from [`DatabaseTraits::neutral`]. Values are equal if their names and upgrade gates are.
 #[derive(Clone, Copy)]
 pub struct DatabaseTraits {
     /// The family's name, such as `cassandra`.
@@ -17,6 +19,18 @@ pub struct DatabaseTraits {
     /// Membership changes through admin calls. Pilots report the goals that are due, and the coordinator commands them. They also
     /// report `available`, without which the cluster is not ready.
     pub takes_admin_calls: bool,
+    /// The database moves and rebuilds replicas on its own, as a search cluster does. If true:
+    ///
+    /// - A serving member is restarted only after it reports `dispensable`, so the driver must report that.
+    /// - A granted decommission is never withdrawn without admin calls, because the database keeps draining the member.
+    /// - A join or decommission does not need every other member, and goes on when one loses its data.
+    /// - A replacement needs no cleanup or repair first.
+    /// - Several members are not declared lost at once, because the rest may have no database quorum.
+    pub rebalances_itself: bool,
+    /// Joins, decommissions and replacements wait until every member reports `schema_agreed`.
+    pub needs_schema_agreement: bool,
+    /// The versions that an upgrade has to pass through, besides one of each major version.
+    pub upgrade_gates: &'static [UpgradeGate],
     /// What must stay up for the database to serve.
     pub quorum: Quorum,
     /// How a member that has lost its data is replaced.
@@ -57,6 +71,9 @@ impl DatabaseTraits {
         Self {
             name,
             takes_admin_calls: true,
+            rebalances_itself: false,
+            needs_schema_agreement: true,
+            upgrade_gates: &[],
             quorum: Quorum::Voters,
             replacement: Replacement::RemoveThenAdd,
             backup: BackupBy::OneMember,
@@ -72,6 +89,11 @@ impl DatabaseTraits {
             terms: Terms::NEUTRAL,
             rules: &NeutralRules,
         }
+    }
+
+    /// Whether a spare takes over the tokens of the member that it replaces. Otherwise it joins like any new member.
+    pub fn spare_takes_over(&self) -> bool {
+        self.replacement == Replacement::TakeOver && !self.rebalances_itself
     }
 
     /// Changes a member's reports as they would be after `event`. `pilot plan` uses this in place of a database.
@@ -92,7 +114,7 @@ impl DatabaseTraits {
 
 impl PartialEq for DatabaseTraits {
     fn eq(&self, other: &Self) -> bool {
-        self.name == other.name
+        self.name == other.name && self.upgrade_gates == other.upgrade_gates
     }
 }
 

@@ -2,10 +2,10 @@
 
 use crate::world::*;
 use policies::automation::Tracker;
-use policies::decide::Limits;
 use policies::plan::{Action, Plan, Rule};
+use policies::policy::Limits;
 use policies::policy::Policy;
-use policies::policy::automation::{Expression, Outcome};
+use policies::policy::automation::{Expression, Outcome, Sample, ScaleRule, Step, Truth};
 use policies::world::{ClaimSize, GROWN_BY_RULE, ObservedState, Pool, PoolSize, SCALED_BY_RULE, Scaled, WANTED_SIZE};
 use proptest::prelude::*;
 use protocol::database::{DatabasePhase, Disk};
@@ -70,6 +70,24 @@ fn assert_held_back(world: &ObservedState, why: &str) {
     );
 }
 
+/// The value of this expression as a rule's `when`. `None` if it is unknown.
+fn evaluate(when: Expression, world: &ObservedState) -> Option<bool> {
+    let step = Step::Condition("Due".to_owned());
+    let rule = ScaleRule {
+        name: "a".to_owned(),
+        when,
+        hold: Default::default(),
+        stateful_set: None,
+        step,
+        is_short_form: false,
+    };
+    match rule.evaluate(&Sample::of(&world.member_reports(), &world.admin, &world.health)) {
+        Truth::True | Truth::PrimaryOnly => Some(true),
+        Truth::False => Some(false),
+        Truth::Unknown => None,
+    }
+}
+
 #[test]
 fn expressions_compute_over_all_members_and_unknown_is_a_third_value() {
     let world = cluster("");
@@ -84,7 +102,7 @@ fn expressions_compute_over_all_members_and_unknown_is_a_third_value() {
         ("true && writes.perSecond.max > 1", None),
         ("!(data.shards.max > 1)", None),
     ] {
-        assert_eq!(Expression::compile(text).unwrap().evaluate(&world.member_reports()), expected, "{text}");
+        assert_eq!(evaluate(Expression::compile(text).unwrap(), &world), expected, "{text}");
     }
 }
 
@@ -107,7 +125,7 @@ fn expression_is_known_if_no_missing_member_could_change_it() {
         ("disk.usedPercent.max != 30", Some(true)),
         ("(disk.usedPercent.max > 45 ? 2 : 3) > 1", Some(true)),
     ] {
-        assert_eq!(Expression::compile(text).unwrap().evaluate(&world.member_reports()), expected, "{text}");
+        assert_eq!(evaluate(Expression::compile(text).unwrap(), &world), expected, "{text}");
     }
 }
 
@@ -144,7 +162,7 @@ proptest! {
     #[test]
     fn no_text_makes_compiling_or_evaluating_panic(text in r#"(cluster\.members|[-+*/<>=!&|?:()\[\]{}.,'"\\ \n0-9a-fxué]|true){0,30}"#) {
         match Expression::compile(&text) {
-            Ok(expression) => _ = expression.evaluate(&cluster("").member_reports()),
+            Ok(expression) => _ = evaluate(expression, &cluster("")),
             Err(error) => prop_assert!(!error.remedy.is_empty()),
         }
     }

@@ -2,15 +2,13 @@
 
 use crate::world::*;
 use policies::automation::Tracker;
-use policies::automation::status::{is_rule_due, rule_statuses};
 use policies::database::{DatabaseTraits, etcd, mongodb, postgresql};
-use policies::decide::{Limits, decide_with};
 use policies::plan::{Action, Plan, Rule};
+use policies::policy::Limits;
 use policies::policy::Policy;
-use policies::policy::automation::short_forms::scale_rules;
 use policies::policy::schedule::{Cron, rfc3339};
 use policies::world::automation::GROWN_AT;
-use policies::world::{ClaimSize, DatabaseFacts, GROWN_BY_RULE, ObservedState, SCALED_BY_RULE, Scaled};
+use policies::world::{ClaimSize, GROWN_BY_RULE, ObservedState, SCALED_BY_RULE, Scaled};
 use protocol::admin::{AdminReport, Lag, MemberRole};
 use protocol::database::Disk;
 use protocol::scaling::{Reading, RuleState, RuleStatus};
@@ -35,7 +33,6 @@ fn parse(scale: &str) -> Result<Policy, String> {
 #[derive(Clone)]
 struct Cluster {
     world: ObservedState,
-    database: DatabaseFacts,
 }
 
 struct Pass {
@@ -49,22 +46,21 @@ impl Cluster {
         let ordinals: Vec<u32> = (0..size).collect();
         let mut world = healthy(&ordinals, size);
         world.policy = parse(scale).expect("valid").into();
-        world.capabilities = postgresql::CAPABILITIES;
+        world.traits = traits;
         world.clock = Some(MONDAY);
-        let mut database = DatabaseFacts::new(traits);
         for ordinal in ordinals {
             let mut admin = AdminReport::default();
             admin.role = Some(if ordinal == 0 { MemberRole::Primary } else { MemberRole::Secondary });
             admin.voter = true;
             admin.available = Some(true);
             admin.lag = (ordinal > 0).then(|| Lag::new(0, true));
-            database.admin.insert(name(ordinal), Arc::new(admin));
+            world.admin.insert(name(ordinal), Arc::new(admin));
             pilot(&mut world, ordinal).database.disk = Some(Disk { used: 6 << 30, total: 10 << 30 });
         }
         for claim in world.claims.values_mut() {
             claim.size = Some(ClaimSize { requested: 10 << 30, capacity: 10 << 30 });
         }
-        Self { world, database }
+        Self { world }
     }
 
     fn postgresql(size: u32, scale: &str) -> Self {
@@ -74,7 +70,7 @@ impl Cluster {
     /// Sets a fact on the first members.
     fn with(mut self, measure: &str, values: &[f64]) -> Self {
         for (ordinal, value) in (0..).zip(values) {
-            let facts = &mut self.database.health.entry(name(ordinal)).or_default().facts;
+            let facts = &mut self.world.health.entry(name(ordinal)).or_default().facts;
             facts.insert(measure.to_owned(), Reading::rounded(*value).expect("finite"));
         }
         self
@@ -87,24 +83,23 @@ impl Cluster {
 
     /// The pass of a coordinator that has seen this cluster for so many minutes, after it has updated labels and conditions.
     fn after(&self, minutes: u64) -> Pass {
-        let Self { mut world, mut database } = self.clone();
+        let mut world = self.world.clone();
         let now = Timestamp::from_millis(minutes * 60_000);
         let limits = Limits::from(&*world.policy);
         let mut tracker = Tracker::default();
         world.apply_rule_sizes();
-        tracker.update_with(Timestamp::default(), &world, &database);
-        world.rules = tracker.update_with(now, &world, &database);
-        let statuses = rule_statuses(&tracker, now, &world, &database, limits);
+        tracker.update(Timestamp::default(), &world);
+        world.rules = tracker.update(now, &world);
+        let statuses = tracker.statuses(now, &world, limits);
         for _ in 0..50 {
-            let plan = decide_with(&world, &database, limits, world.record.as_ref().expect("recorded")).expect("leads");
-            if let Some(relabel) = plan.relabel() {
-                let pod = protocol::id::PilotName::parse(relabel.pod.name()).expect("a pod");
-                database.labels.extend(relabel.label.map(|label| (pod, label)));
-            } else if matches!(plan.act, None | Some(Action::Correct(..))) {
-                return Pass { plan, statuses };
-            } else {
-                *record(&mut world) = rewritten(&plan).expect("a write").clone();
+            let plan = plan_under(limits, &world);
+            if apply_label(&mut world, &plan).is_some() {
+                continue;
             }
+            if matches!(plan.act, None | Some(Action::Correct(..))) {
+                return Pass { plan, statuses };
+            }
+            *record(&mut world) = rewritten(&plan).expect("a write").clone();
         }
         panic!("the decisions do not settle");
     }
@@ -134,7 +129,7 @@ impl Pass {
 #[test]
 fn short_forms_expand_to_ordinary_rules() {
     let policy = parse(&format!("{TARGET}, volumes: {{max: 500Gi}}")).unwrap();
-    let rules: Vec<String> = scale_rules(&policy).iter().map(|rule| format!("{}: {rule}", rule.name)).collect();
+    let rules: Vec<String> = policy.all_rules().iter().map(|rule| format!("{}: {rule}", rule.name)).collect();
     let expected = [
         "volumes: grow the volumes by 20% or to last 6h up to 500Gi when disk.usedPercent.max > 80 || \
          (disk.usedPercent.max > 50 && disk.hoursUntilFull.min < 1) for 30s",
@@ -148,13 +143,13 @@ fn short_forms_expand_to_ordinary_rules() {
 #[test]
 fn longest_short_forms_still_compile() {
     let target = "target: {cpuPercent: 999, connections: 999999, requestsPerSecond: 9999999}";
-    assert_eq!(scale_rules(&parse(target).unwrap()).len(), 2);
+    assert_eq!(parse(target).unwrap().all_rules().len(), 2);
     let names = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
     for bits in 1..128 {
         let days: Vec<&str> = (0..7).filter(|day| bits >> day & 1 == 1).map(|day| names[day]).collect();
         let period = format!("{{min: 5, days: '{}', from: '22:01', to: '05:59'}}", days.join(","));
         assert_eq!(
-            scale_rules(&parse(&format!("bounds: {{min: 3}}, schedule: [{period}]")).unwrap()).len(),
+            parse(&format!("bounds: {{min: 3}}, schedule: [{period}]")).unwrap().all_rules().len(),
             3,
             "{days:?}"
         );
@@ -217,10 +212,10 @@ fn target_adds_two_replicas_after_its_time_and_cooldown() {
 
 #[test]
 fn coordinator_looks_again_when_a_timer_ends() {
-    let Cluster { world, database } = Cluster::postgresql(3, TARGET).with(CPU, &[10.0, 70.0, 80.0]);
+    let Cluster { world } = Cluster::postgresql(3, TARGET).with(CPU, &[10.0, 70.0, 80.0]);
     let mut tracker = Tracker::default();
-    tracker.update_with(Timestamp::default(), &world, &database);
-    assert_eq!([119_999, 120_000].map(|at| is_rule_due(&tracker, Timestamp::from_millis(at))), [false, true]);
+    tracker.update(Timestamp::default(), &world);
+    assert_eq!([119_999, 120_000].map(|at| tracker.is_due(Timestamp::from_millis(at))), [false, true]);
 }
 
 #[test]
@@ -327,7 +322,7 @@ fn stuck_pvc_of_a_member_that_is_down_does_not_stop_growth() {
 fn cooldown_of_volumes_counts_from_the_last_growth() {
     let after = |grown_at: u64| {
         let mut cluster = Cluster::postgresql(3, "volumes: {max: 500Gi}").filled(0, 9);
-        cluster.world.set.requests.insert(GROWN_AT.into(), rfc3339(grown_at));
+        cluster.world.set.automation.grown_at = Some(grown_at);
         cluster.after(1).annotation(GROWN_AT)
     };
     let now = Some(rfc3339(MONDAY));

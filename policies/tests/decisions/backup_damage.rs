@@ -6,16 +6,14 @@ use crate::retention::run_until;
 use crate::voters::Cluster;
 use policies::job::backup::overview;
 use policies::policy::Policy;
-use policies::policy::backup_exclusions::backup_exclusions;
+use protocol::backup::StepResult;
 use protocol::backup::holdings::Holdings;
-use protocol::backup::scope::Scope;
 use protocol::backup::{Action, Failure, Summary, findings};
 use protocol::cause::{bad_data, bad_object};
 use protocol::job::replication::{ChangeStage, FactorStep, ReplicationChange};
-use protocol::restore::with_notes;
 
 fn running(cluster: &mut Cluster) -> Option<(Action, String)> {
-    task(cluster).map(|task| (task.work.action, task.work.backup))
+    task(cluster).map(|task| (task.work.action(), task.work.backup().to_owned()))
 }
 
 fn damaged(cluster: &mut Cluster) -> Vec<bool> {
@@ -24,8 +22,8 @@ fn damaged(cluster: &mut Cluster) -> Vec<bool> {
 
 /// Ends the running drill or verification.
 fn finish(cluster: &mut Cluster, name: &str, failure: Option<Failure>) {
-    step_ends(cluster, Ok(named(name)));
-    step_ends(cluster, failure.map_or_else(|| Ok(named(name)), Err));
+    step_ends(cluster, Ok(named(name).into()));
+    step_ends(cluster, failure.map_or_else(|| Ok(named(name).into()), Err));
 }
 
 fn check(cluster: &mut Cluster, action: &str, name: &str, failure: Option<Failure>) {
@@ -36,13 +34,13 @@ fn check(cluster: &mut Cluster, action: &str, name: &str, failure: Option<Failur
 /// Takes a backup. Returns its name, and whether the member had to reuse nothing.
 fn back_up(cluster: &mut Cluster, note: Option<String>) -> (String, bool) {
     request(cluster, r#""action": "create""#);
-    let name = task(cluster).expect("a backup").work.backup;
+    let name = task(cluster).expect("a backup").work.backup().to_owned();
     let record = cluster.record().clone();
     let assigned = overview(&cluster.world, &record).and_then(|overview| overview.task).expect("an assignment");
-    step_ends(cluster, Ok(Summary::default()));
-    step_ends(cluster, Ok(with_notes(Summary::default(), note)));
-    step_ends(cluster, Ok(named(&name)));
-    (name, Scope::of(&assigned.work).fresh)
+    step_ends(cluster, Ok(Default::default()));
+    step_ends(cluster, Ok(StepResult::of_notes(note)));
+    step_ends(cluster, Ok(named(&name).into()));
+    (name, assigned.work.scope().fresh)
 }
 
 #[test]
@@ -58,9 +56,9 @@ fn backup_is_told_of_rows_that_a_factor_change_leaves_without_a_majority() {
     ] {
         let mut record = cluster.record().clone();
         let step = FactorStep::new("shop", from, to);
-        ReplicationChange::store(Some(ReplicationChange::new(step, stage)), &mut record.jobs);
+        record.jobs.replication_change = Some(ReplicationChange::new(step, stage));
         let assigned = overview(&cluster.world, &record).and_then(|overview| overview.task).expect("an assignment");
-        assert_eq!(Scope::of(&assigned.work).unrepaired.as_deref(), expected, "{from} to {to}");
+        assert_eq!(assigned.work.scope().unrepaired.as_deref(), expected, "{from} to {to}");
     }
 }
 
@@ -253,7 +251,7 @@ fn older_backup_does_not_pass_for_the_lost_newest() {
     let mut holdings = Holdings::default();
     holdings.add(["first".to_owned()].iter());
     request(cluster, r#""action": "verify""#);
-    step_ends(cluster, Ok(named("first")));
+    step_ends(cluster, Ok(named("first").into()));
     assert_eq!(running(cluster), Some((Action::Verify, "third".to_owned())));
     step_ends(cluster, Err(bad_object(holdings)));
     assert_eq!(damaged(cluster), [false, true, true]);
@@ -273,7 +271,7 @@ fn last_good_backup_outlasts_any_number_of_damaged_ones() {
 fn exclusions_are_validated_hashed_and_written_back() {
     let parse = |list: &str| Policy::parse(&policy_text(&format!("exclude: {list}")), "test");
     let policy = parse("[cache, 'tmp-*']").expect("valid");
-    assert_eq!(backup_exclusions(&policy), ["cache", "tmp-*"]);
+    assert_eq!(policy.backup.exclude, ["cache", "tmp-*"]);
     assert_ne!(policy.hash(), Policy::default().hash());
     assert_eq!(Policy::parse(&policy.to_yaml(), "test").expect("valid"), policy);
     for invalid in ["cache", "['*']", "['']", "['a,b']", "['a*b']"] {

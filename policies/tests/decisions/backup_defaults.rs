@@ -6,12 +6,11 @@ use crate::voters::Cluster;
 use crate::world::{name, pilot};
 use policies::job::backup::automatic::protection_report;
 use policies::policy::Policy;
-use protocol::backup::retention::{Catalog, KeySurvey};
-use protocol::backup::task::TaskKind;
+use protocol::backup::BackupTask;
+use protocol::backup::retention::KeySurvey;
 use protocol::backup::{Action, BackupReport, Failure, Summary};
 use protocol::cause::no_room;
 use protocol::database::Disk;
-use protocol::restore::target::is_to_latest;
 
 const HOUR: u64 = 3_600;
 const DAY: u64 = 24 * HOUR;
@@ -28,14 +27,14 @@ fn by_default() -> Cluster {
 }
 
 fn action(cluster: &mut Cluster) -> Option<Action> {
-    task(cluster).map(|task| task.work.action)
+    task(cluster).map(|task| task.work.action())
 }
 
 /// Lets all tasks succeed.
 fn finish_tasks(cluster: &mut Cluster) {
     while let Some(task) = task(cluster) {
         let created = cluster.world.clock.expect("a clock");
-        step_ends(cluster, Ok(Summary { name: task.work.backup, created, ..Summary::default() }));
+        step_ends(cluster, Ok(Summary { name: task.work.backup().to_owned(), created, ..Summary::default() }.into()));
     }
 }
 
@@ -47,12 +46,8 @@ fn pass_nights(cluster: &mut Cluster, days: std::ops::Range<u64>) {
     }
 }
 
-fn catalog(cluster: &mut Cluster) -> Catalog {
-    Catalog::of(&cluster.record().jobs).expect("a destination")
-}
-
 fn days(cluster: &mut Cluster) -> Vec<u64> {
-    catalog(cluster).state.complete.iter().map(|backup| backup.created / DAY).collect()
+    backups(cluster).complete.iter().map(|backup| backup.created / DAY).collect()
 }
 
 fn set_destination(cluster: &mut Cluster, is_set: bool) {
@@ -64,7 +59,7 @@ fn destination_that_is_added_later_gets_a_backup_that_latest_restores() {
     let cluster = &mut by_default();
     cluster.record().jobs.backups = None;
     let work = task(cluster).expect("a backup").work;
-    assert!(work.action == Action::Create && work.backup.ends_with("-auto"), "{work:?}");
+    assert!(work.is_backup() && work.backup().ends_with("-auto"), "{work:?}");
     finish_tasks(cluster);
     assert_eq!(backups(cluster).complete.len(), 1);
 }
@@ -84,7 +79,7 @@ fn cancelled_first_backup_is_not_started_again() {
 fn changed_destination_gets_a_backup() {
     let cluster = &mut by_default();
     let survey = KeySurvey { sequence: backups(cluster).sequence, missing: None, empty: true };
-    cluster.facts.health.entry(name(0)).or_default().backup_keys = Some(survey);
+    cluster.world.health.entry(name(0)).or_default().backup_keys = Some(survey);
     assert_eq!(action(cluster), Some(Action::Create));
 }
 
@@ -94,7 +89,8 @@ fn daily_backups_displace_only_each_other_and_the_log() {
     surveys(cluster, false);
     pass_nights(cluster, 0..12);
     assert_eq!(days(cluster), [0, 5, 6, 7, 8, 9, 10, 11]);
-    let Catalog { state, retention, .. } = catalog(cluster);
+    let state = backups(cluster).clone();
+    let retention = cluster.record().jobs.retention.clone();
     assert_eq!(state.complete[0].name, "first");
     assert!(retention.holds["first"].thinned && !retention.is_held("first"));
 }
@@ -166,7 +162,7 @@ fn weekly_drill_runs_only_if_the_volume_has_room() {
 
     pilot(&mut cluster.world, 0).database.disk = Some(Disk { used: 40, total: 200 });
     let work = task(cluster).expect("a drill").work;
-    assert!(matches!(TaskKind::decode(&work), TaskKind::Drill { .. }));
+    assert!(matches!(work, BackupTask::Drill { .. }));
 }
 
 #[test]
@@ -180,7 +176,7 @@ fn only_the_default_drill_may_lack_room_without_an_alarm() {
         pilot(&mut cluster.world, 0).database.disk = Some(Disk { used: 0, total: 100 });
         cluster.settle();
         cluster.world.clock = Some(DRILL_TIME);
-        step_ends(cluster, Ok(named("first")));
+        step_ends(cluster, Ok(named("first").into()));
         step_ends(cluster, Err(failure));
         assert_eq!(has_condition(cluster, "DrillFailed"), alarms, "{section}");
         assert_eq!(action(cluster), None, "the next attempt is in a week");
@@ -235,6 +231,6 @@ fn only_a_rebuild_from_another_cluster_replays_the_log_unasked() {
         let cluster = &mut by_default();
         surveys(cluster, false);
         request(cluster, fields);
-        assert_eq!(is_to_latest(&task(cluster).expect("a restore").work), replays, "{fields}");
+        assert_eq!(task(cluster).expect("a restore").work.is_to_latest(), replays, "{fields}");
     }
 }

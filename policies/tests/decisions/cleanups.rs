@@ -10,7 +10,7 @@ use policies::world::{ObservedState, Size};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::{OperationId, PilotName};
 use protocol::job::{JobAssignment, JobKind, JobState, JobStatus};
-use protocol::record::{Intent, IntentKind, MemberRecord};
+use protocol::record::{MemberRecord, Operation, OperationKind};
 use std::sync::Arc;
 
 /// The same cluster with pilots that run jobs. Its record has no cleanup, as after an adoption or an earlier release.
@@ -28,7 +28,7 @@ fn cleaned(world: &mut ObservedState, ordinals: &[u32]) {
 }
 
 fn job(world: &ObservedState) -> Option<JobAssignment> {
-    assignment(LIMITS, world, &world.record.as_ref().expect("a record").record)
+    assignment(world, LIMITS, &world.record.as_ref().expect("a record").record)
 }
 
 fn assigned(world: &ObservedState) -> Option<PilotName> {
@@ -139,7 +139,7 @@ fn decommission_waits_until_every_other_member_is_cleaned() {
     assert!(waiting.reasons.iter().any(|reason| reason.fact.ends_with(progress)), "{waiting:?}");
     cleaned(&mut world, &[0, 1, 2]);
     assert_eq!(assigned(&world), None, "the leaving member is not cleaned");
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Leave { .. })));
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Decommission { .. })));
 }
 
 #[test]
@@ -168,8 +168,8 @@ fn decommission_that_is_not_granted_yet_is_withdrawn_for_cleanup() {
 fn withdrawing_a_granted_decommission_requires_a_new_cleanup() {
     let mut world = scaling_in();
     cleaned(&mut world, &[0, 1, 2, 3]);
-    let kind = IntentKind::Leave { leaver: voter(3), identity: identity(3), granted: true };
-    record(&mut world).intent = Some(Intent { operation: OperationId::new("9-leave"), begun: EPOCH, kind });
+    let kind = OperationKind::Decommission { leaver: voter(3), identity: identity(3), granted: true };
+    record(&mut world).intent = Some(Operation { operation: OperationId::new("9-leave"), begun: EPOCH, kind });
     pilot(&mut world, 0).database.replication = Some(4);
     sized(&mut world);
     written(&mut world);

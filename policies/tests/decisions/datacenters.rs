@@ -1,34 +1,29 @@
 //! A cluster that is datacenter `b` of a larger ring: the topology lock, and what goes on without it.
 
 use crate::world::*;
-use policies::database::DatabaseTraits;
-use policies::decide::decide_with;
 use policies::plan::{Action, Plan, Rule};
-use policies::world::{DatabaseFacts, ObservedState};
+use policies::world::ObservedState;
 use protocol::admin::AdminReport;
+use protocol::command::CommandKind;
 use protocol::database::{RingMember, RingStatus, VolumeState};
 use protocol::datacenter::{
     Claim, ClaimId, DatacenterReport, LockObstacle, LockRecord, LockReport, NodeCounts, OtherDatacenter,
 };
-use protocol::id::PilotName;
 use protocol::named_call::NamedCall;
-use protocol::order::command::AdminCommand;
-use protocol::record::IntentKind;
+use protocol::record::OperationKind;
 use std::sync::Arc;
 
 struct Ring {
     world: ObservedState,
     other: OtherDatacenter,
     lock: LockReport,
-    /// The member whose pilot sends no admin report.
-    older: Option<PilotName>,
 }
 
 impl Ring {
     fn new(mut world: ObservedState) -> Self {
         world.clock = Some(1_000);
         let other = OtherDatacenter::new("a", true, NodeCounts::new(3, 0));
-        Self { world, other, lock: LockReport::default(), older: None }
+        Self { world, other, lock: LockReport::default() }
     }
 
     fn scaling_out() -> Self {
@@ -44,10 +39,9 @@ impl Ring {
         report.lock = Some(self.lock.clone());
         let mut admin = AdminReport::default();
         admin.datacenters = Some(report);
-        let mut database = DatabaseFacts::new(DatabaseTraits::of(self.world.capabilities));
-        database.admin = self.world.pilots.keys().map(|name| (name.clone(), Arc::new(admin.clone()))).collect();
-        database.admin.retain(|name, _| Some(name) != self.older.as_ref());
-        decide_with(&self.world, &database, LIMITS, self.world.record.as_ref().expect("formed")).expect("coordinates")
+        let mut world = self.world.clone();
+        world.admin = self.world.pilots.keys().map(|name| (name.clone(), Arc::new(admin.clone()))).collect();
+        plan(&world)
     }
 
     /// Applies writes, up to the first plan that opens an operation or writes nothing.
@@ -65,13 +59,12 @@ impl Ring {
     }
 
     fn call(&mut self) -> Option<NamedCall> {
-        let Some(Action::Order { operation, .. }) = self.settle().act else { return None };
-        let AdminCommand::Call(call) = AdminCommand::named(&operation) else { return None };
+        let Some(Action::Command { kind: CommandKind::Call(call), .. }) = self.settle().act else { return None };
         Some(call)
     }
 
     fn recorded(&mut self) -> LockRecord {
-        record(&mut self.world).jobs.topology_lock()
+        record(&mut self.world).jobs.topology_lock.clone()
     }
 
     fn condition(&mut self, kind: &str) -> String {
@@ -99,7 +92,7 @@ fn join_is_opened_under_a_held_claim_and_the_next_waits_for_the_others_turn() {
     let first = ring.claim();
     assert_eq!(intent_of(&ring.settle()), None);
     ring.lock.held = true;
-    assert!(matches!(intent_of(&ring.settle()), Some(IntentKind::Join { .. })));
+    assert!(matches!(intent_of(&ring.settle()), Some(OperationKind::Join { .. })));
     ring.world.pilots.remove(&name(3));
     ring.settle();
     assert!(ring.recorded().held, "it is kept while the operation is open");
@@ -154,7 +147,7 @@ fn no_claim_is_made_while_the_other_datacenter_is_busy_or_away() {
 fn listed_datacenter_without_nodes_needs_no_lock() {
     let mut ring = Ring::scaling_out();
     ring.other.nodes = NodeCounts::default();
-    assert!(matches!(intent_of(&ring.settle()), Some(IntentKind::Join { .. })));
+    assert!(matches!(intent_of(&ring.settle()), Some(OperationKind::Join { .. })));
 }
 
 #[test]
@@ -162,7 +155,7 @@ fn restart_goes_before_a_join_that_waits_for_an_unreachable_datacenter() {
     let mut ring = Ring::scaling_out();
     ring.other.nodes = NodeCounts::new(0, 3);
     outdated(&mut ring.world, &[0]);
-    assert!(matches!(intent_of(&ring.settle()), Some(IntentKind::Restart { .. })), "{:?}", ring.plan());
+    assert!(matches!(intent_of(&ring.settle()), Some(OperationKind::Restart { .. })), "{:?}", ring.plan());
 }
 
 #[test]
@@ -244,7 +237,7 @@ fn claim_that_was_dropped_by_hand_is_not_held() {
     ring.claim();
     let mut lock = ring.recorded();
     lock.held = true;
-    record(&mut ring.world).jobs.set_topology_lock(&lock);
+    record(&mut ring.world).jobs.topology_lock = lock;
     ring.lock.own.clear();
     assert_eq!(intent_of(&ring.settle()), None);
     assert_eq!(ring.recorded().claim, None);
@@ -255,7 +248,7 @@ fn join_that_has_not_begun_gives_way_if_the_other_datacenter_is_cut_off() {
     let mut ring = Ring::scaling_out();
     ring.claim();
     ring.lock.held = true;
-    assert!(matches!(intent_of(&ring.settle()), Some(IntentKind::Join { .. })));
+    assert!(matches!(intent_of(&ring.settle()), Some(OperationKind::Join { .. })));
     ring.other.nodes = NodeCounts::new(0, 3);
     ring.settle();
     assert_eq!(record(&mut ring.world).intent, None);
@@ -271,16 +264,4 @@ fn unlisted_datacenter_is_to_be_listed() {
     let plan = ring.settle();
     assert!(plan.reasons.iter().any(|reason| reason.fact.contains("add a to `ring.datacenters`")), "{plan:?}");
     assert!(ring.condition("DatacenterUnlisted").contains("add a to `ring.datacenters`"));
-}
-
-#[test]
-fn foreign_node_that_an_older_pilot_reports_is_not_to_be_removed() {
-    let mut ring = Ring::scaling_out();
-    ring.older = Some(name(1));
-    let mut lines = crate::world::ring(&[0, 1, 2]);
-    lines.push(RingMember { identity: identity(9), status: RingStatus::Normal, up: Some(false) });
-    pilot(&mut ring.world, 1).ring = Some(lines.into());
-    let plan = ring.settle();
-    assert!(plan.reasons.iter().all(|reason| !reason.fact.contains("removenode")), "{plan:?}");
-    assert!(ring.condition("DatacenterUnlisted").contains("is too old"));
 }

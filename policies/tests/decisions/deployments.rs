@@ -1,8 +1,9 @@
 //! A deployment that would surprise an existing cluster: by an omitted value, a stale size, or a size without redundancy.
 
 use crate::world::*;
-use policies::decide::{Limits, SIZE_REFUSED};
+use policies::plan::record::SIZE_REFUSED;
 use policies::plan::{Action, Rule};
+use policies::policy::Limits;
 use policies::policy::Policy;
 use policies::world::{ObservedState, Size};
 use protocol::defaults::{Field, hold};

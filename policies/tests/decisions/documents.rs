@@ -1,14 +1,16 @@
 //! The cluster document in the API.
 
 use crate::world::*;
-use policies::decide::{Limits, SIZE_REFUSED, without_majority};
+use policies::decide::without_majority;
+use policies::plan::record::SIZE_REFUSED;
 use policies::plan::{Action, Rule, Verdict};
+use policies::policy::Limits;
 use policies::world::digests::Digests;
 use policies::world::{DocumentStatus, Kept, ObservedState, Size, StatusCondition, Truth};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::OperationId;
 use protocol::rebuild::RebuildStage;
-use protocol::record::{Condition, IntentKind};
+use protocol::record::{Condition, OperationKind};
 use protocol::view::Liveness;
 
 #[test]
@@ -36,7 +38,7 @@ fn members_that_the_document_asks_no_more_for_leave_before_their_pods_end() {
     let mut world = healthy(&[0, 1, 2, 3], 4);
     asks(&mut world, 3);
     assert_eq!(scaled(&mut world), Size { now: 4, wanted: 3 });
-    let Some(IntentKind::Leave { leaver, .. }) = intent_of(&plan(&world)) else {
+    let Some(OperationKind::Decommission { leaver, .. }) = intent_of(&plan(&world)) else {
         panic!("{:?}", plan(&world));
     };
     assert_eq!(leaver, voter(3));
@@ -52,7 +54,11 @@ fn members_that_the_document_asks_for_again_stay_though_others_have_left_for_it(
     asks(&mut world, 3);
     sized(&mut world);
     written(&mut world);
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Leave { granted: true, .. })), "{:?}", plan(&world));
+    assert!(
+        matches!(intent_of(&plan(&world)), Some(OperationKind::Decommission { granted: true, .. })),
+        "{:?}",
+        plan(&world)
+    );
     asks(&mut world, 6);
     sized(&mut world);
     assert_eq!(rewritten(&plan(&world)).map(|record| record.intent.is_none()), Some(true), "{:?}", plan(&world));
@@ -195,7 +201,7 @@ fn what_a_roll_has_refused_stays_refused_while_it_restarts_members_for_a_documen
         outdated(&mut world, &[2]);
         let plan = plan(&world);
         let record = rewritten(&plan).expect("a restart begins");
-        assert!(matches!(record.intent.as_ref().map(|i| &i.kind), Some(IntentKind::Restart { .. })), "{plan:?}");
+        assert!(matches!(record.intent.as_ref().map(|i| &i.kind), Some(OperationKind::Restart { .. })), "{plan:?}");
         assert_eq!(record.condition(SIZE_REFUSED).is_some(), document);
     }
 }
@@ -213,7 +219,7 @@ fn who_is_beyond_the_set_already_leaves_as_its_pod_ends_where_the_document_asks_
     let mut world = healthy(&[0, 1, 2, 4], 3);
     one_copy(&mut world);
     asks(&mut world, 3);
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Leave { .. })), "{:?}", plan(&world));
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Decommission { .. })), "{:?}", plan(&world));
     asks(&mut world, 4);
     assert_eq!(scaled(&mut world), Size { now: 5, wanted: 4 });
 }
@@ -284,7 +290,7 @@ fn new_datacenter_is_ready_only_after_its_rebuild() {
     for (stage, ready, reason) in
         [(RebuildStage::Awaited, Truth::False, "RebuildNeeded"), (RebuildStage::Complete, Truth::True, "AllServing")]
     {
-        record(&mut world).jobs.change_rebuild(|rebuild| rebuild.stage = Some(stage));
+        record(&mut world).jobs.rebuild.stage = Some(stage);
         assert_eq!(told(&world, "Ready"), Some((ready, reason.to_owned())));
     }
 }

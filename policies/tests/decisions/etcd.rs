@@ -3,19 +3,18 @@
 use crate::voters::{Cluster, serving};
 use crate::world::*;
 use policies::assess::evictions::holds_evictions;
-use policies::database::etcd::{CAPABILITIES, TRAITS, VERSION_RULES};
+use policies::database::etcd::{TRAITS, VERSION_RULES};
 use policies::plan::record::DATA_LOST;
 use policies::plan::{Plan, Rule};
 use policies::world::ObservedState;
 use protocol::admin::{AdminReport, Goal};
-use protocol::backup::{Action, BackupReport, BackupsRecord, StepStatus, Summary, Task, Work};
+use protocol::backup::{Action, BackupReport, BackupTask, BackupsRecord, StepStatus, Task};
+use protocol::command::{CommandKind, CommandName};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
 use protocol::named_call::{Maintenance, MaintenanceScope, NamedCall};
-use protocol::order::command::AdminCommand;
-use protocol::order::{OrderKind, OrderName};
-use protocol::record::IntentKind;
-use protocol::record::operation::OperationKind;
+use protocol::record::OperationKind;
+use protocol::reseed::Reseed;
 use protocol::restore::{BackupDetails, Restore, RestoreStep};
 use protocol::upgrade_pause::UpgradePause;
 use protocol::view::Liveness;
@@ -26,7 +25,7 @@ const NOW: u64 = 1_000;
 
 impl Cluster {
     fn of(world: ObservedState) -> Self {
-        Self::new(world, &TRAITS, CAPABILITIES, VERSION_RULES)
+        Self::new(world, &TRAITS, VERSION_RULES)
     }
 
     fn of_three() -> Self {
@@ -58,7 +57,11 @@ impl Cluster {
         let task = Task {
             id: id.clone(),
             request: None,
-            work: Work { action, backup: "nightly".to_owned(), ..Work::default() },
+            work: if action == Action::Replace {
+                BackupTask::replace("nightly")
+            } else {
+                BackupTask::restore("nightly")
+            },
             step: step.step(),
             members: [(name(0), identity(0))].into(),
             step_started: NOW,
@@ -67,9 +70,10 @@ impl Cluster {
             progress_at: NOW,
         };
         let status = StepStatus {
-            task: step.assignment_id(&id),
+            task: id.clone(),
+            part: step.part(),
             step: step.step(),
-            done: Some(Summary::default()),
+            done: Some(Default::default()),
             bytes_done: 0,
             bytes_total: 0,
             failures: 0,
@@ -85,7 +89,7 @@ impl Cluster {
         pilot(&mut cluster.world, 0).jobs.backup = Some(report.into());
         let jobs = &mut cluster.record().jobs;
         jobs.backups = Some(Box::new(BackupsRecord { task: Some(task), since: NOW, ..BackupsRecord::default() }));
-        details.store(jobs);
+        jobs.backup_details = details;
         cluster
     }
 
@@ -119,8 +123,8 @@ impl Cluster {
     #[track_caller]
     fn accepts_stop(&mut self, member: u32) {
         let (to, operation, kind) = self.command().expect("a command");
-        assert_eq!((to, kind), (name(member), OrderKind::EndAfterLeave));
-        pilot(&mut self.world, member).mesh.obeyed = Some((operation, OrderName::EndAfterLeave));
+        assert_eq!((to, kind), (name(member), CommandKind::EndAfterLeave));
+        pilot(&mut self.world, member).mesh.obeyed = Some((operation, CommandName::EndAfterLeave));
     }
 
     fn has_stopped(&mut self, member: u32) {
@@ -136,10 +140,10 @@ impl Cluster {
     #[track_caller]
     fn starts_first(&mut self, member: u32) -> DatabaseIdentity {
         let (to, operation, kind) = self.command().expect("a command");
-        assert_eq!((to, kind.name()), (name(member), OrderName::Found));
+        assert_eq!((to, kind.name()), (name(member), CommandName::Initialize));
         *self.admin(member) = serving(true);
         let report = pilot(&mut self.world, member);
-        report.mesh.obeyed = Some((operation, OrderName::Found));
+        report.mesh.obeyed = Some((operation, CommandName::Initialize));
         report.ring = Some(ring(&[7]).into());
         report.database.phase = DatabasePhase::Serving;
         report.database.identity = Some(identity(7));
@@ -149,7 +153,7 @@ impl Cluster {
     }
 
     fn restore_step(&mut self) -> Option<RestoreStep> {
-        BackupDetails::of(&self.record().jobs).restore?.step
+        self.record().jobs.backup_details.restore.as_ref()?.step
     }
 }
 
@@ -178,7 +182,7 @@ fn leader_removes_a_retired_member_before_its_replacement_starts() {
 
     pilot(&mut cluster.world, 1).ring = Some(ring(&[0, 1]).into());
     let (to, _, kind) = cluster.command().expect("a command");
-    assert!(to == name(2) && matches!(kind, OrderKind::Replace { .. }), "{kind:?}");
+    assert!(to == name(2) && matches!(kind, CommandKind::Replace { .. }), "{kind:?}");
 }
 
 #[test]
@@ -211,7 +215,7 @@ fn blocking_maintenance_runs_on_one_member_at_a_time() {
     assert_eq!(cluster.call(), work_on(1));
 
     cluster.admin(1).maintenance.clear();
-    cluster.world.told_to_administer.insert((name(1), NamedCall::GOAL));
+    cluster.world.told_to_administer.insert((name(1), None));
     assert_eq!(cluster.command(), None, "the command is in flight");
     cluster.world.told_to_administer.clear();
     cluster.admin(1).busy = true;
@@ -228,9 +232,8 @@ fn blocking_maintenance_runs_on_one_member_at_a_time() {
 fn leader_hands_over_before_its_blocking_maintenance() {
     let mut cluster = Cluster::of_three();
     cluster.needs(0, MaintenanceScope::Blocking);
-    let (to, operation, _) = cluster.command().expect("a command");
-    let successor = AdminCommand::named(&operation).into_hand_over().expect("a hand-over").successor;
-    assert_eq!((to, successor), (name(0), name(1)));
+    let Some((to, _, CommandKind::Switchover(switchover))) = cluster.command() else { panic!("no switchover") };
+    assert_eq!((to, switchover.successor), (name(0), name(1)));
 
     *cluster.admin(1) = serving(true);
     *cluster.admin(0) = serving(false);
@@ -252,7 +255,7 @@ fn no_maintenance_runs_during_an_operation() {
 
         cluster.admin(3).due = vec![Goal::Admit];
         let (to, _, kind) = cluster.command().expect("the join goes on");
-        assert_eq!((to, kind), (name(3), OrderKind::Administer { goal: Goal::Admit }));
+        assert_eq!((to, kind), (name(3), CommandKind::Administer { goal: Goal::Admit }));
     }
 }
 
@@ -318,11 +321,14 @@ fn recovery_stages_before_it_retires() {
     assert_eq!(cluster.plan().act, None, "a former coordinator's commands may still arrive");
 
     cluster.world.patience = false;
-    assert_eq!(intent_of(&cluster.plan()), Some(IntentKind::Form { founder: voter(4) }));
+    assert_eq!(
+        intent_of(&cluster.plan()),
+        Some(OperationKind::Initialize { founder: voter(4), reseed: Some(Reseed::Recover) })
+    );
     cluster.write();
     let record = cluster.record();
     assert_eq!((record.members.len(), record.retired.len()), (0, 5));
-    assert_eq!((OperationKind::open_in(record), record.condition(DATA_LOST)), (Some(OperationKind::Recover), None));
+    assert_eq!((record.open_reseed(), record.condition(DATA_LOST)), (Some(Reseed::Recover), None));
 }
 
 #[test]
@@ -361,9 +367,12 @@ fn staged_restore_goes_straight_to_its_approval_or_last_check() {
 #[test]
 fn restore_reseeds_from_the_member_that_staged_it() {
     let mut cluster = Cluster::before_switch(Action::Replace);
-    assert_eq!(intent_of(&cluster.plan()), Some(IntentKind::Form { founder: voter(0) }));
+    assert_eq!(
+        intent_of(&cluster.plan()),
+        Some(OperationKind::Initialize { founder: voter(0), reseed: Some(Reseed::Restore) })
+    );
     cluster.write();
-    assert_eq!(OperationKind::open_in(cluster.record()), Some(OperationKind::Restore));
+    assert_eq!(cluster.record().open_reseed(), Some(Reseed::Restore));
     assert_eq!(cluster.record().retired.len(), 3);
 
     for member in 0..3 {
@@ -403,7 +412,7 @@ fn restore_retires_no_member_while_one_is_down() {
 }
 
 fn restart_of(plan: &Plan) -> Option<PilotName> {
-    let Some(IntentKind::Restart { member, .. }) = intent_of(plan) else { return None };
+    let Some(OperationKind::Restart { member, .. }) = intent_of(plan) else { return None };
     Some(member.name)
 }
 
@@ -411,7 +420,7 @@ fn restart_of(plan: &Plan) -> Option<PilotName> {
 fn upgrade_does_not_pause_before_the_last_but_one_member() {
     let mut cluster = Cluster::upgrading(&[0, 1]);
     assert_eq!(restart_of(&cluster.settle()), Some(name(1)));
-    assert_eq!(UpgradePause::of(cluster.record()), None);
+    assert_eq!(cluster.record().upgrade_pause.as_ref(), None);
 }
 
 #[test]
@@ -452,6 +461,6 @@ fn rollback_ends_the_pause_of_an_upgrade() {
     cluster.condition(UPGRADE_PAUSED);
     runs(&mut cluster.world, 1, "3.5.32");
     cluster.settle();
-    assert_eq!(UpgradePause::of(cluster.record()), None);
+    assert_eq!(cluster.record().upgrade_pause.as_ref(), None);
     assert_eq!(cluster.record().condition(UPGRADE_PAUSED), None);
 }

@@ -1,7 +1,7 @@
 //! The condition that reports a join that keeps failing.
 
 use crate::world::*;
-use policies::decide::JOIN_FAILING;
+use policies::plan::record::JOIN_FAILING;
 use policies::world::ObservedState;
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::OperationId;

@@ -6,7 +6,7 @@ use crate::world::*;
 use policies::plan::Rule;
 use protocol::health::MemberHealth;
 use protocol::record::import_claim::ImportStage::{CutOver, Import};
-use protocol::record::import_claim::{Answer, ImportClaim, ImportReport, ImportStage};
+use protocol::record::import_claim::{Answer, ImportReport, ImportStage};
 use protocol::request::PAUSE;
 use serde_json::json;
 
@@ -15,7 +15,7 @@ fn cluster() -> Cluster {
 }
 
 fn reports(cluster: &mut Cluster, import: Option<ImportReport>) {
-    cluster.facts.health.insert(name(0), MemberHealth { import, import_claims: true, ..MemberHealth::default() });
+    cluster.world.health.insert(name(0), MemberHealth { import, ..MemberHealth::default() });
     cluster.settle();
 }
 
@@ -27,7 +27,7 @@ fn claims(cluster: &mut Cluster, sequence: u64, stage: impl Into<Option<ImportSt
 
 fn held(cluster: &mut Cluster) -> Option<ImportStage> {
     cluster.settle();
-    ImportClaim::of(cluster.record())?.held
+    cluster.record().import_claim.as_ref()?.held
 }
 
 fn requests(cluster: &mut Cluster, key: &str, value: &str) {
@@ -39,7 +39,7 @@ fn requests(cluster: &mut Cluster, key: &str, value: &str) {
 fn import_refuses_a_restore_unless_that_only_adds_a_part() {
     let mut cluster = cluster();
     assert_eq!(claims(&mut cluster, 2, Import), Answer::Granted);
-    assert_eq!(cluster.record().later["importClaim"], json!({ "sequence": 2, "held": "import" }));
+    assert_eq!(json!(cluster.record())["importClaim"], json!({ "sequence": 2, "held": "import" }));
     requests(&mut cluster, "backup", r#"{"id": "1", "action": "replace"}"#);
     assert_eq!(task(&mut cluster), None);
     assert!(backups(&mut cluster).outcomes[0].error.as_ref().unwrap().contains("pilot follow cancel"));
@@ -90,19 +90,17 @@ fn older_report_releases_a_claim_only_after_a_minute() {
 }
 
 #[test]
-fn unreadable_claim_holds_everything_until_it_lapses() {
+fn cut_over_that_has_begun_gets_its_claim() {
     let mut cluster = cluster();
-    cluster.record().later.insert("importClaim".to_owned(), json!("newer"));
+    reports(&mut cluster, Some(ImportReport { sequence: 6, stage: Some(CutOver), begun: true }));
     assert_eq!(held(&mut cluster), Some(CutOver));
-    cluster.world.clock = Some(NOW + 60);
-    assert_eq!(held(&mut cluster), None);
 }
 
 #[test]
-fn older_pilot_delays_a_new_import_but_not_one_that_has_begun() {
+fn unreadable_claim_holds_everything_until_it_lapses() {
     let mut cluster = cluster();
-    cluster.facts.health.insert(name(1), MemberHealth::default());
-    assert!(matches!(claims(&mut cluster, 2, Import), Answer::Waits(why) if why.contains("c-1 is too old")));
-    reports(&mut cluster, Some(ImportReport { sequence: 6, stage: Some(CutOver), begun: true }));
+    edit_stored(cluster.record(), |stored| stored["importClaim"] = json!("newer"));
     assert_eq!(held(&mut cluster), Some(CutOver));
+    cluster.world.clock = Some(NOW + 60);
+    assert_eq!(held(&mut cluster), None);
 }

@@ -1,15 +1,17 @@
 //! Who may join, and what becomes of the data that lies there.
 
 use crate::world::*;
-use policies::decide::{Limits, SIZE_REFUSED, decide};
+use policies::decide::decide;
 use policies::plan::record::DATA_LOST;
+use policies::plan::record::SIZE_REFUSED;
 use policies::plan::{Action, Plan, Rule, Verdict};
+use policies::policy::Limits;
 use policies::world::ObservedState;
+use protocol::command::{CommandKind, CommandName, OldData};
 use protocol::database::{DatabasePhase, RingStatus, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, OperationId, Uid, Voter};
-use protocol::order::{OldData, OrderKind, OrderName};
-use protocol::record::{Intent, IntentKind};
+use protocol::record::{Operation, OperationKind};
 
 #[test]
 fn a_healthy_cluster_of_the_wanted_size_is_left_alone() {
@@ -21,7 +23,7 @@ fn a_healthy_cluster_of_the_wanted_size_is_left_alone() {
 fn a_new_pod_joins_under_an_intent_when_all_members_serve() {
     let mut world = healthy(&[0, 1, 2], 4);
     newcomer(&mut world, 3, VolumeState::Empty);
-    assert_eq!(intent_of(&plan(&world)), Some(IntentKind::Join { joiner: voter(3), move_aside: None }));
+    assert_eq!(intent_of(&plan(&world)), Some(OperationKind::Join { joiner: voter(3), move_aside: None }));
 }
 
 #[test]
@@ -29,7 +31,7 @@ fn of_two_new_pods_only_the_lower_one_joins() {
     let mut world = healthy(&[0, 1, 2], 5);
     newcomer(&mut world, 4, VolumeState::Empty);
     newcomer(&mut world, 3, VolumeState::Empty);
-    assert_eq!(intent_of(&plan(&world)), Some(IntentKind::Join { joiner: voter(3), move_aside: None }));
+    assert_eq!(intent_of(&plan(&world)), Some(OperationKind::Join { joiner: voter(3), move_aside: None }));
 }
 
 #[test]
@@ -76,7 +78,7 @@ fn data_of_a_retired_identity_is_moved_aside_before_its_claim_is_used_again() {
     retired(&mut world, 3, "4-leave");
     assert_eq!(
         intent_of(&plan(&world)),
-        Some(IntentKind::Join { joiner: voter(3), move_aside: Some(OldData::Of(identity(3))) })
+        Some(OperationKind::Join { joiner: voter(3), move_aside: Some(OldData::Of(identity(3))) })
     );
 }
 
@@ -101,7 +103,7 @@ fn data_whose_identity_was_never_heard_is_moved_aside_if_this_clusters_join_bega
         world
     };
     let mut world = healthy_with(VolumeState::Begun(begun.clone()));
-    let joins = Some(IntentKind::Join { joiner: voter(3), move_aside: Some(OldData::BegunUnder(begun.clone())) });
+    let joins = Some(OperationKind::Join { joiner: voter(3), move_aside: Some(OldData::BegunUnder(begun.clone())) });
     assert_eq!(intent_of(&plan(&world)), joins);
     // Who came of that join has left since, and its pilot was given an older copy of its memory.
     retired(&mut world, 3, "4-leave");
@@ -127,7 +129,7 @@ fn who_left_or_whose_join_was_given_up_joins_anew_although_its_pilot_has_forgott
         happens(&mut world);
         assert_eq!(
             intent_of(&plan(&world)),
-            Some(IntentKind::Join { joiner: voter(3), move_aside: None }),
+            Some(OperationKind::Join { joiner: voter(3), move_aside: None }),
             "the join moves aside what lies there"
         );
         pilot(&mut world, 3).about.cluster = Some(protocol::id::ClusterId::new("another"));
@@ -140,10 +142,10 @@ fn what_a_join_began_is_moved_aside_when_its_pilot_has_lost_its_memory_and_nobod
     let mut world = healthy(&[0, 1, 2], 4);
     newcomer(&mut world, 3, VolumeState::HoldsUnknown);
     let operation = OperationId::new("8-join-c-3");
-    let kind = IntentKind::Join { joiner: voter(3), move_aside: None };
-    record(&mut world).intent = Some(Intent { operation: operation.clone(), begun: EPOCH, kind });
+    let kind = OperationKind::Join { joiner: voter(3), move_aside: None };
+    record(&mut world).intent = Some(Operation { operation: operation.clone(), begun: EPOCH, kind });
     let ordered = |world: &ObservedState| match plan(world).act {
-        Some(Action::Order { kind: OrderKind::Join { move_aside, .. }, .. }) => move_aside,
+        Some(Action::Command { kind: CommandKind::Join { move_aside, .. }, .. }) => move_aside,
         other => {
             assert_eq!(other, None);
             None
@@ -163,7 +165,7 @@ fn what_a_join_began_is_moved_aside_when_its_pilot_has_lost_its_memory_and_nobod
     // Also where an older copy of its memory names who had left before the join began, and whose data was to be moved aside then.
     retired(&mut world, 3, "4-leave");
     pilot(&mut world, 3).database.volume = Some(VolumeState::Holds(identity(3)));
-    let kind = IntentKind::Join { joiner: voter(3), move_aside: Some(OldData::Of(identity(3))) };
+    let kind = OperationKind::Join { joiner: voter(3), move_aside: Some(OldData::Of(identity(3))) };
     record(&mut world).intent.as_mut().expect("a join").kind = kind;
     for status in [RingStatus::Normal, RingStatus::Shutdown] {
         for n in 0..3 {
@@ -187,8 +189,8 @@ fn what_a_joiners_pilot_says_of_old_data_is_not_believed_while_nobody_else_has_w
         newcomer(&mut world, 3, volume);
         newcomer(&mut world, 4, VolumeState::Empty);
         retired(&mut world, 3, "4-leave");
-        let kind = IntentKind::Join { joiner: voter(3), move_aside: Some(data.clone()) };
-        record(&mut world).intent = Some(Intent { operation: open.clone(), begun: EPOCH, kind });
+        let kind = OperationKind::Join { joiner: voter(3), move_aside: Some(data.clone()) };
+        record(&mut world).intent = Some(Operation { operation: open.clone(), begun: EPOCH, kind });
         for n in 0..3 {
             pilot(&mut world, n).ring = Some(ring(&[0, 1, 2, 42]).into());
             sees(&mut world, n, 42, |line| (line.status, line.up) = (RingStatus::Shutdown, Some(false)));
@@ -196,7 +198,9 @@ fn what_a_joiners_pilot_says_of_old_data_is_not_believed_while_nobody_else_has_w
         assert!(waits_for(&plan(&world), Rule::UnknownDataStays), "{data:?}");
         pilot(&mut world, 4).database.volume = Some(VolumeState::Holds(identity(42)));
         match plan(&world).act {
-            Some(Action::Order { kind: OrderKind::Join { move_aside, .. }, .. }) => assert_eq!(move_aside, Some(data)),
+            Some(Action::Command { kind: CommandKind::Join { move_aside, .. }, .. }) => {
+                assert_eq!(move_aside, Some(data))
+            }
             other => panic!("{data:?}: {other:?}"),
         }
     }
@@ -206,13 +210,13 @@ fn what_a_joiners_pilot_says_of_old_data_is_not_believed_while_nobody_else_has_w
 fn a_joiner_that_ended_while_only_some_saw_it_own_data_starts_again_on_it() {
     let mut world = healthy(&[0, 1, 2], 4);
     newcomer(&mut world, 3, VolumeState::Holds(identity(42)));
-    let kind = IntentKind::Join { joiner: voter(3), move_aside: None };
-    record(&mut world).intent = Some(Intent { operation: OperationId::new("8-join-c-3"), begun: EPOCH, kind });
+    let kind = OperationKind::Join { joiner: voter(3), move_aside: None };
+    record(&mut world).intent = Some(Operation { operation: OperationId::new("8-join-c-3"), begun: EPOCH, kind });
     for (n, status) in [(0, RingStatus::Normal), (1, RingStatus::Joining), (2, RingStatus::Joining)] {
         pilot(&mut world, n).ring = Some(ring(&[0, 1, 2, 42]).into());
         sees(&mut world, n, 42, |line| (line.status, line.up) = (status, Some(false)));
     }
-    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::Join { move_aside: None, .. }, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::Join { move_aside: None, .. }, .. })));
 }
 
 #[test]
@@ -221,7 +225,7 @@ fn data_of_a_join_that_was_given_up_is_moved_aside_but_not_while_a_member_sees_i
     newcomer(&mut world, 3, VolumeState::Holds(identity(42)));
     assert_eq!(
         intent_of(&plan(&world)),
-        Some(IntentKind::Join { joiner: voter(3), move_aside: Some(OldData::Of(identity(42))) })
+        Some(OperationKind::Join { joiner: voter(3), move_aside: Some(OldData::Of(identity(42))) })
     );
     pilot(&mut world, 1).ring = Some(ring(&[0, 1, 2, 42]).into());
     assert_eq!(plan(&world).act, None);
@@ -385,7 +389,7 @@ fn a_joiner_that_came_to_own_data_and_lost_it_before_anybody_recorded_that_is_a_
     for n in 0..3 {
         sees(&mut begun, n, 3, |line| line.status = RingStatus::Joining);
     }
-    assert!(matches!(plan(&begun).act, Some(Action::Order { .. })), "it owned nothing yet, and begins anew");
+    assert!(matches!(plan(&begun).act, Some(Action::Command { .. })), "it owned nothing yet, and begins anew");
     written(&mut world);
     assert_eq!(record(&mut world).intent, None);
     assert_eq!(record(&mut world).members.get(&name(3)).map(|m| m.identity.clone()), Some(identity(3)));
@@ -443,7 +447,7 @@ fn a_joiner_that_lost_its_disk_as_it_had_joined_is_nobody_else_before_its_peers_
     let mut world = healthy(&[0, 1, 2], 4);
     newcomer(&mut world, 3, VolumeState::Empty);
     joining(&mut world, 3);
-    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::Join { .. }, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::Join { .. }, .. })));
     for n in 0..3 {
         pilot(&mut world, n).ring = Some(ring(&[0, 1, 2, 3]).into());
     }
@@ -528,8 +532,8 @@ fn a_joiner_whose_start_failed_is_ordered_again() {
     let mut world = healthy(&[0, 1, 2], 4);
     newcomer(&mut world, 3, VolumeState::Empty);
     joining(&mut world, 3);
-    pilot(&mut world, 3).mesh.obeyed = Some((OperationId::new("9-join"), OrderName::Join));
-    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::Join { .. }, .. })));
+    pilot(&mut world, 3).mesh.obeyed = Some((OperationId::new("9-join"), CommandName::Join));
+    assert!(matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::Join { .. }, .. })));
     pilot(&mut world, 3).database.wants_start = false;
     assert!(plan(&world).act.is_none(), "while it tries, it is not told again");
 }
@@ -538,7 +542,7 @@ fn a_joiner_whose_start_failed_is_ordered_again() {
 fn whoever_finds_a_higher_stamp_is_not_the_coordinator() {
     let mut world = healthy(&[0, 1, 2], 3);
     world.set.object.stamp = Epoch(6);
-    assert!(decide(LIMITS, &world, world.record.as_ref().expect("there")).is_err());
+    assert!(decide(&world, LIMITS, world.record.as_ref().expect("there")).is_err());
 }
 
 #[test]
@@ -590,9 +594,9 @@ fn nobody_has_to_leave_because_the_policy_allows_fewer_now() {
 fn whoever_founds_does_so_on_the_claim_that_was_named_and_is_the_first_member_when_it_serves() {
     let mut world = healthy(&[], 3);
     newcomer(&mut world, 0, VolumeState::Empty);
-    let kind = IntentKind::Form { founder: voter(0) };
-    record(&mut world).intent = Some(Intent { operation: OperationId::new("1-form"), begun: EPOCH, kind });
-    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::Found { .. }, .. })));
+    let kind = OperationKind::Initialize { founder: voter(0), reseed: None };
+    record(&mut world).intent = Some(Operation { operation: OperationId::new("1-form"), begun: EPOCH, kind });
+    assert!(matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::Initialize { .. }, .. })));
     let mut another = world.clone();
     pilot(&mut another, 0).about.claim = Some(claim(7));
     assert!(waits_for(&plan(&another), Rule::FoundOnce), "{:?}", plan(&another));
@@ -660,7 +664,7 @@ fn data_of_who_has_left_is_moved_aside_also_while_its_peers_remember_it() {
         sees(&mut world, n, 3, |line| (line.status, line.up) = (RingStatus::Left, Some(false)));
     }
     let aside = Some(OldData::Of(identity(3)));
-    assert_eq!(intent_of(&plan(&world)), Some(IntentKind::Join { joiner: voter(3), move_aside: aside }));
+    assert_eq!(intent_of(&plan(&world)), Some(OperationKind::Join { joiner: voter(3), move_aside: aside }));
 }
 
 #[test]
@@ -738,7 +742,7 @@ fn what_a_joiner_finds_is_moved_aside_only_where_it_is_nobodys() {
         holds(&mut world, 3, "5.0.9");
         change(&mut world);
         match plan(&world).act {
-            Some(Action::Order { kind: OrderKind::Join { move_aside, .. }, .. }) => move_aside,
+            Some(Action::Command { kind: CommandKind::Join { move_aside, .. }, .. }) => move_aside,
             other => panic!("{other:?}"),
         }
     };
@@ -797,7 +801,7 @@ fn a_new_pod_of_an_older_template_is_made_anew_before_it_joins() {
     outdated(&mut world, &[3]);
     assert!(matches!(plan(&world).act, Some(Action::Evict(target)) if target.name() == "c-3"));
     world.set.rolls_itself = true;
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Join { .. })), "the set's controller does that");
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Join { .. })), "the set's controller does that");
 }
 
 #[test]

@@ -3,8 +3,7 @@
 use crate::log_archive::{NOW, backed_up, backups, surveys};
 use crate::voters::Cluster;
 use crate::world::*;
-use protocol::backup::protection::Protection;
-use protocol::backup::{Action, BackupReport, StepStatus, Summary, Task, Work};
+use protocol::backup::{BackupReport, BackupTask, StepStatus, Task};
 use protocol::database::DatabasePhase;
 use protocol::id::OperationId;
 use protocol::restore::{BackupDetails, Restore, RestoreStep};
@@ -17,9 +16,10 @@ fn before_switch() -> Cluster {
     let id = OperationId::new("restore-1");
     let step = RestoreStep::Recheck;
     let status = StepStatus {
-        task: step.assignment_id(&id),
+        task: id.clone(),
+        part: step.part(),
         step: step.step(),
-        done: Some(Summary::default()),
+        done: Some(Default::default()),
         bytes_done: 0,
         bytes_total: 0,
         failures: 0,
@@ -30,7 +30,7 @@ fn before_switch() -> Cluster {
     backups(&mut cluster).task = Some(Task {
         id: id.clone(),
         request: None,
-        work: Work { action: Action::Replace, backup: "first".to_owned(), ..Work::default() },
+        work: BackupTask::replace("first"),
         step: step.step(),
         members: [(name(1), identity(1))].into(),
         step_started: NOW,
@@ -42,7 +42,7 @@ fn before_switch() -> Cluster {
     restore.step = Some(step);
     let mut details = BackupDetails::default();
     details.restore = Some(restore);
-    details.store(&mut cluster.record().jobs);
+    cluster.record().jobs.backup_details = details;
     surveys(&mut cluster, false).complete_until = Some(CLOSED_AT - 2_000);
     cluster.admin(0).standby = Some(Box::default());
     cluster
@@ -53,13 +53,23 @@ fn switches(cluster: &mut Cluster) -> bool {
 }
 
 fn is_closing(cluster: &mut Cluster) -> bool {
-    Protection::of(&cluster.record().jobs).closing.is_some()
+    cluster.record().jobs.protection.closing.is_some()
 }
 
 fn notes_after_switch(cluster: &mut Cluster) -> String {
     assert!(switches(cluster));
     cluster.write();
-    BackupDetails::of(&cluster.record().jobs).restore.expect("a restore").notes.concat()
+    cluster
+        .record()
+        .jobs
+        .backup_details
+        .restore
+        .as_ref()
+        .expect("a restore")
+        .notes
+        .iter()
+        .map(|note| note.as_str())
+        .collect()
 }
 
 #[test]

@@ -1,14 +1,15 @@
 //! Who leaves, and which size that needs.
 
 use crate::world::*;
-use policies::decide::{Limits, SIZE_REFUSED};
+use policies::plan::record::SIZE_REFUSED;
 use policies::plan::{Action, ClaimMarks, Rule, Verdict};
+use policies::policy::Limits;
 use policies::world::{ObservedState, Size};
+use protocol::command::{CommandKind, CommandName};
 use protocol::database::{DatabasePhase, RingStatus, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, OperationId};
-use protocol::order::{OrderKind, OrderName};
-use protocol::record::IntentKind;
+use protocol::record::OperationKind;
 use std::time::Duration;
 
 #[test]
@@ -19,10 +20,10 @@ fn one_that_stayed_after_its_leave_and_is_wanted_again_is_told_to_end() {
     pilot(&mut world, 3).database.identity = Some(identity(3));
     pilot(&mut world, 3).database.phase = DatabasePhase::Left;
     pilot(&mut world, 3).database.wants_start = false;
-    let Some(Action::Order { operation, kind: OrderKind::EndAfterLeave, .. }) = plan(&world).act else {
+    let Some(Action::Command { operation, kind: CommandKind::EndAfterLeave, .. }) = plan(&world).act else {
         panic!("it is not told: {:?}", plan(&world));
     };
-    pilot(&mut world, 3).mesh.obeyed = Some((operation, OrderName::EndAfterLeave));
+    pilot(&mut world, 3).mesh.obeyed = Some((operation, CommandName::EndAfterLeave));
     assert!(waits_for(&plan(&world), Rule::JoinByGrant));
 }
 
@@ -102,13 +103,13 @@ fn a_joiner_gets_a_member_back_that_was_scaled_away_under_it_and_that_one_leaves
     for ordinal in [1, 4] {
         marked(&mut world, ordinal);
     }
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Leave { leaver, .. }) if leaver == voter(4)));
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Decommission { leaver, .. }) if leaver == voter(4)));
 }
 
 #[test]
 fn a_member_beyond_the_size_leaves_under_an_intent() {
     let world = healthy(&[0, 1, 2, 3], 3);
-    let leave = IntentKind::Leave { leaver: voter(3), identity: identity(3), granted: false };
+    let leave = OperationKind::Decommission { leaver: voter(3), identity: identity(3), granted: false };
     assert_eq!(intent_of(&plan(&world)), Some(leave));
 }
 
@@ -118,7 +119,7 @@ fn of_several_surplus_members_the_highest_ordinal_leaves_first_also_beyond_nine(
     let mut world = healthy(&members, 9);
     sized(&mut world);
     match intent_of(&plan(&world)) {
-        Some(IntentKind::Leave { leaver, .. }) => assert_eq!(leaver, voter(11)),
+        Some(OperationKind::Decommission { leaver, .. }) => assert_eq!(leaver, voter(11)),
         other => panic!("{other:?}"),
     }
 }
@@ -152,7 +153,7 @@ fn a_terminating_member_that_is_wanted_is_told_to_return() {
     world.pods.get_mut(&name(1)).expect("there").terminating = true;
     pilot(&mut world, 1).database.terminating = true;
     match plan(&world).act {
-        Some(Action::Order { to, kind: OrderKind::EndAndReturn, .. }) => assert_eq!(to, name(1)),
+        Some(Action::Command { to, kind: CommandKind::DrainForRestart, .. }) => assert_eq!(to, name(1)),
         other => panic!("{other:?}"),
     }
 }
@@ -165,7 +166,7 @@ fn of_several_that_end_at_once_one_returns_after_the_other_and_that_holds_nothin
         pilot(&mut world, n).database.terminating = true;
     }
     let told = |world: &ObservedState| match plan(world).act {
-        Some(Action::Order { to, kind: OrderKind::EndAndReturn, .. }) => Some(to),
+        Some(Action::Command { to, kind: CommandKind::DrainForRestart, .. }) => Some(to),
         Some(_) | None => None,
     };
     assert_eq!(told(&world), Some(name(0)));
@@ -192,10 +193,10 @@ fn a_member_that_obeyed_an_earlier_ending_is_told_again_in_the_next() {
     let mut world = healthy(&[0, 1, 2], 3);
     world.pods.get_mut(&name(1)).expect("there").terminating = true;
     pilot(&mut world, 1).database.terminating = true;
-    pilot(&mut world, 1).mesh.obeyed = Some((OperationId::new("9-return"), OrderName::EndAndReturn));
-    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAndReturn, .. })));
+    pilot(&mut world, 1).mesh.obeyed = Some((OperationId::new("9-return"), CommandName::DrainForRestart));
+    assert!(matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::DrainForRestart, .. })));
     pilot(&mut world, 1).database.phase = DatabasePhase::Draining;
-    assert!(!matches!(plan(&world).act, Some(Action::Order { .. })));
+    assert!(!matches!(plan(&world).act, Some(Action::Command { .. })));
 }
 
 #[test]
@@ -218,10 +219,10 @@ fn a_leave_is_granted_once_and_then_only_watched() {
     written(&mut world);
     assert!(matches!(
         record(&mut world).intent.as_ref().map(|i| &i.kind),
-        Some(IntentKind::Leave { granted: true, .. })
+        Some(OperationKind::Decommission { granted: true, .. })
     ));
-    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::Leave { .. }, .. })));
-    pilot(&mut world, 3).mesh.obeyed = Some((OperationId::new("9-leave"), OrderName::Leave));
+    assert!(matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::Decommission { .. }, .. })));
+    pilot(&mut world, 3).mesh.obeyed = Some((OperationId::new("9-leave"), CommandName::Decommission));
     pilot(&mut world, 3).database.phase = DatabasePhase::Leaving;
     assert!(waits_for(&plan(&world), Rule::PeersDecide));
 }
@@ -248,7 +249,7 @@ fn a_granted_leave_of_who_serves_is_withdrawn_only_where_it_is_needed_and_no_ord
     leaving(&mut world, 3);
     written(&mut world);
     world.set.replicas = 4;
-    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::Leave { .. }, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::Decommission { .. }, .. })));
     for n in 0..4 {
         pilot(&mut world, n).database.replication = Some(4);
     }
@@ -335,7 +336,7 @@ fn a_member_seen_gone_that_cannot_start_any_more_is_told_to_end_and_then_retired
         let mut starts = world.clone();
         pilot(&mut starts, 3).database.phase = DatabasePhase::Starting;
         assert_eq!(plan(&starts).act, None, "it may come up as a member");
-        assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAfterLeave, .. })));
+        assert!(matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::EndAfterLeave, .. })));
         pilot(&mut world, 3).database.phase = DatabasePhase::Stopped;
         written(&mut world);
         assert!(record(&mut world).retired.contains_key(&identity(3)));
@@ -346,7 +347,7 @@ fn a_member_seen_gone_that_cannot_start_any_more_is_told_to_end_and_then_retired
 fn a_leave_is_done_when_peers_say_so_and_not_when_the_leaver_says_so() {
     let mut world = healthy(&[0, 1, 2, 3], 3);
     leaving(&mut world, 3);
-    pilot(&mut world, 3).mesh.obeyed = Some((OperationId::new("9-leave"), OrderName::Leave));
+    pilot(&mut world, 3).mesh.obeyed = Some((OperationId::new("9-leave"), CommandName::Decommission));
     pilot(&mut world, 3).database.phase = DatabasePhase::Left;
     assert!(waits_for(&plan(&world), Rule::PeersDecide));
     for n in 0..3 {
@@ -388,7 +389,7 @@ fn the_pod_of_who_has_left_stays_until_its_leave_is_over() {
     world.claims.remove(&name(3));
     pilot(&mut world, 3).database.phase = DatabasePhase::Left;
     assert!(
-        matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAfterLeave, .. })),
+        matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::EndAfterLeave, .. })),
         "{:?}",
         plan(&world)
     );
@@ -406,7 +407,7 @@ fn only_who_is_wanted_joins_while_the_pods_of_others_are_kept() {
     joining(&mut begun, 3);
     assert_eq!(rewritten(&plan(&begun)).map(|record| record.intent.is_none()), Some(true), "{:?}", plan(&begun));
     newcomer(&mut world, 2, VolumeState::Empty);
-    assert_eq!(intent_of(&plan(&world)), Some(IntentKind::Join { joiner: voter(2), move_aside: None }));
+    assert_eq!(intent_of(&plan(&world)), Some(OperationKind::Join { joiner: voter(2), move_aside: None }));
 }
 
 #[test]
@@ -419,14 +420,15 @@ fn one_whose_database_ended_by_itself_after_its_leave_is_told_to_end_before_the_
     record(&mut world).members.remove(&name(4));
     let operation = OperationId::new("9-leave");
     let left = pilot(&mut world, 4);
-    (left.database.phase, left.mesh.obeyed) = (DatabasePhase::Stopped, Some((operation.clone(), OrderName::Leave)));
+    (left.database.phase, left.mesh.obeyed) =
+        (DatabasePhase::Stopped, Some((operation.clone(), CommandName::Decommission)));
     retired(&mut world, 4, "9-leave");
     assert!(
-        matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAfterLeave, .. })),
+        matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::EndAfterLeave, .. })),
         "{:?}",
         plan(&world)
     );
-    pilot(&mut world, 4).mesh.obeyed = Some((operation, OrderName::EndAfterLeave));
+    pilot(&mut world, 4).mesh.obeyed = Some((operation, CommandName::EndAfterLeave));
     assert_eq!(rewritten(&plan(&world)).map(|record| record.intent.is_none()), Some(true), "{:?}", plan(&world));
 }
 
@@ -441,7 +443,7 @@ fn one_that_is_given_a_part_again_after_its_leave_hands_that_over_before_it_is_t
     assert!(waits_for(&plan(&world), Rule::PeersDecide), "{:?}", plan(&world));
     pilot(&mut world, 3).database.phase = DatabasePhase::Left;
     assert!(
-        matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAfterLeave, .. })),
+        matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::EndAfterLeave, .. })),
         "{:?}",
         plan(&world)
     );
@@ -460,9 +462,9 @@ fn members_whose_pods_end_together_leave_in_turn_while_the_size_is_kept() {
         assert_eq!(scaled(&mut world), Size { now: size, wanted: after });
         written(&mut world);
         let next = plan(&world);
-        assert!(!matches!(next.act, Some(Action::Order { kind: OrderKind::EndAndReturn, .. })), "{next:?}");
+        assert!(!matches!(next.act, Some(Action::Command { kind: CommandKind::DrainForRestart, .. })), "{next:?}");
         assert!(
-            matches!(intent_of(&next), Some(IntentKind::Leave { leaver, granted: true, .. }) if leaver == voter(size - 1))
+            matches!(intent_of(&next), Some(OperationKind::Decommission { leaver, granted: true, .. }) if leaver == voter(size - 1))
         );
     }
 }
@@ -478,7 +480,7 @@ fn after_a_size_that_was_a_slip_those_that_stay_return_one_by_one_before_anybody
         sized(&mut world);
         assert_eq!(world.set.wanted(), wanted);
         assert!(
-            matches!(plan(&world).act, Some(Action::Order { to, kind: OrderKind::EndAndReturn, .. }) if to == name(1))
+            matches!(plan(&world).act, Some(Action::Command { to, kind: CommandKind::DrainForRestart, .. }) if to == name(1))
         );
         world.told_to_return.insert(name(1));
         assert_eq!(plan(&world).act, None, "the others serve on");
@@ -496,7 +498,7 @@ fn who_is_to_leave_next_is_not_restarted_when_the_first_has_left_and_its_pod_is_
     world.pilots.remove(&name(4));
     world.pods.get_mut(&name(3)).expect("a pod").terminating = true;
     pilot(&mut world, 3).database.terminating = true;
-    assert!(!matches!(plan(&world).act, Some(Action::Order { .. })), "{:?}", plan(&world));
+    assert!(!matches!(plan(&world).act, Some(Action::Command { .. })), "{:?}", plan(&world));
 }
 
 #[test]
@@ -524,7 +526,12 @@ fn who_was_taken_out_of_the_ring_by_hand_leaves_however_few_stay_unless_it_may_c
         for ordinal in [0, 1] {
             pilot(&mut world, ordinal).ring = Some(ring(&[0, 1]).into());
         }
-        assert_eq!(matches!(intent_of(&plan(&world)), Some(IntentKind::Leave { .. })), leaves, "{:?}", plan(&world));
+        assert_eq!(
+            matches!(intent_of(&plan(&world)), Some(OperationKind::Decommission { .. })),
+            leaves,
+            "{:?}",
+            plan(&world)
+        );
     }
 }
 
@@ -543,7 +550,7 @@ fn a_size_that_the_api_refuses_keeps_nobody_else_waiting() {
 fn the_pod_of_the_only_one_to_leave_is_kept_where_the_majority_would_end_with_it() {
     let mut world = healthy(&[0, 1, 2, 3], 3);
     one_copy(&mut world);
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Leave { .. })));
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Decommission { .. })));
     world.pilots.remove(&name(1));
     assert_eq!(scaled(&mut world), Size { now: 4, wanted: 3 });
 }
@@ -554,7 +561,7 @@ fn one_that_ends_does_not_wait_for_another_one_that_is_away_for_long() {
     world.pods.get_mut(&name(1)).expect("there").terminating = true;
     pilot(&mut world, 1).database.terminating = true;
     assert!(
-        matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAndReturn, .. })),
+        matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::DrainForRestart, .. })),
         "{:?}",
         plan(&world)
     );
@@ -564,7 +571,9 @@ fn one_that_ends_does_not_wait_for_another_one_that_is_away_for_long() {
 fn a_member_whose_container_ends_alone_is_told_to_return() {
     let mut world = healthy(&[0, 1, 2], 3);
     pilot(&mut world, 1).database.terminating = true;
-    assert!(matches!(plan(&world).act, Some(Action::Order { to, kind: OrderKind::EndAndReturn, .. }) if to == name(1)));
+    assert!(
+        matches!(plan(&world).act, Some(Action::Command { to, kind: CommandKind::DrainForRestart, .. }) if to == name(1))
+    );
 }
 
 #[test]
@@ -584,7 +593,7 @@ fn who_is_to_leave_later_returns_at_once_where_its_pod_alone_ends() {
     kept_for(&mut world, 3);
     world.pods.get_mut(&name(3)).expect("a pod").terminating = true;
     pilot(&mut world, 3).database.terminating = true;
-    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAndReturn, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::DrainForRestart, .. })));
 }
 
 #[test]
@@ -625,7 +634,11 @@ fn a_size_below_the_fewest_members_is_raised_back_with_the_rule_on_record_and_on
     for (min, leaves) in [(5, false), (4, true)] {
         let mut world = healthy(&[0, 1, 2, 3, 4], 4);
         let plan = plan_within(Limits { min, max: 100, ..LIMITS }, &mut world);
-        assert_eq!(matches!(intent_of(&plan), Some(IntentKind::Leave { .. })), leaves, "at least {min}: {plan:?}");
+        assert_eq!(
+            matches!(intent_of(&plan), Some(OperationKind::Decommission { .. })),
+            leaves,
+            "at least {min}: {plan:?}"
+        );
         assert_eq!(
             matches!(plan.act, Some(Action::Scale(_, Size { now: 5, .. }))),
             !leaves,
@@ -663,7 +676,7 @@ fn who_leaves_is_not_told_to_return_although_its_pod_ends_and_is_wanted() {
     kept_for(&mut world, 3);
     world.pods.get_mut(&name(3)).expect("there").terminating = true;
     pilot(&mut world, 3).database.terminating = true;
-    assert!(!matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAndReturn, .. })));
+    assert!(!matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::DrainForRestart, .. })));
 }
 
 #[test]
@@ -696,7 +709,7 @@ fn the_claim_of_who_has_left_is_marked_as_retired_and_a_new_one_under_its_name_i
     let marks = ClaimMarks { cluster, identity: Some(identity(3)), retired: true };
     assert!(matches!(plan(&world).act, Some(Action::MarkClaim(_, marked)) if marked == marks));
     world.claims.get_mut(&name(3)).expect("there").object.uid = claim(33);
-    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAfterLeave, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::EndAfterLeave, .. })));
 }
 
 #[test]
@@ -710,7 +723,7 @@ fn after_a_leave_only_what_waits_for_the_word_is_told_to_end_and_the_pods_end_is
     assert!(waits_for(&plan(&world), Rule::LeaveByGrant));
     // Its launcher was told to end, and asks.
     pilot(&mut world, 3).database.terminating = true;
-    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAfterLeave, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::EndAfterLeave, .. })));
 }
 
 #[test]

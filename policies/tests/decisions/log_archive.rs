@@ -2,13 +2,12 @@
 
 use crate::voters::Cluster;
 use crate::world::*;
-use policies::database::mongodb::{CAPABILITIES, TRAITS, VERSION_RULES};
+use policies::database::mongodb::{TRAITS, VERSION_RULES};
 use policies::job::backup::{LOG_ARCHIVE_FAILING, LOG_ARCHIVE_GAP};
 use protocol::admin::Lag;
-use protocol::archive::{ArchiveStatus, target_time};
+use protocol::archive::ArchiveStatus;
 use protocol::backup::{Action, BackupReport, BackupsRecord, Outcome, Step, Summary, Task};
 use protocol::id::PilotName;
-use protocol::restore::Source;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +16,7 @@ pub(crate) const NOW: u64 = 1_000;
 /// A cluster with one backup.
 pub(crate) fn backed_up(members: &[u32]) -> Cluster {
     let size = u32::try_from(members.len()).expect("a small cluster");
-    let mut cluster = Cluster::new(healthy(members, size), &TRAITS, CAPABILITIES, VERSION_RULES);
+    let mut cluster = Cluster::new(healthy(members, size), &TRAITS, VERSION_RULES);
     cluster.world.clock = Some(NOW);
     for member in members {
         pilot(&mut cluster.world, *member).jobs.backup = Some(BackupReport::default().into());
@@ -48,14 +47,14 @@ pub(crate) fn task(cluster: &mut Cluster) -> Option<Task> {
 #[track_caller]
 fn backup_ends(cluster: &mut Cluster, error: Option<&str>) {
     let work = task(cluster).expect("a backup").work;
-    assert_eq!(work.action, Action::Create);
+    assert_eq!(work.action(), Action::Create);
     let state = backups(cluster);
     state.task = None;
     state.sequence += 1;
     if error.is_none() {
-        state.complete.push(Summary { name: work.backup.clone(), ..Summary::default() });
+        state.complete.push(Summary { name: work.backup().to_owned(), ..Summary::default() });
     }
-    state.outcomes.push(Outcome { request: None, work, ended: NOW, error: error.map(str::to_owned), cause: None });
+    state.outcomes.push(Outcome { request: None, work, ended: NOW, error: error.map(Into::into), cause: None });
 }
 
 pub(crate) fn has_condition(cluster: &mut Cluster, kind: &str) -> bool {
@@ -130,7 +129,7 @@ pub(crate) fn add_backup(cluster: &mut Cluster, name: &str, created: u64) {
 #[track_caller]
 fn assert_first_is_deleted(cluster: &mut Cluster) {
     let work = task(cluster).expect("a deletion").work;
-    assert_eq!((work.action, work.backup.as_str()), (Action::Delete, "first"));
+    assert_eq!((work.action(), work.backup()), (Action::Delete, "first"));
 }
 
 #[test]
@@ -222,7 +221,7 @@ fn cluster_without_any_backup_has_no_gap() {
     let mut cluster = backed_up(&[0, 1, 2]);
     backups(&mut cluster).complete.clear();
     surveys(&mut cluster, true);
-    assert!(task(&mut cluster).expect("a first backup").work.backup.ends_with("-auto"));
+    assert!(task(&mut cluster).expect("a first backup").work.backup().ends_with("-auto"));
     assert!(!has_condition(&mut cluster, LOG_ARCHIVE_GAP));
 }
 
@@ -258,8 +257,8 @@ fn backup_pauses_writes_only_for_a_member_that_stays_down() {
     for (seconds, pause, expected) in [(5, 30, None), (60, 30, Some(vec![name(1)])), (60, 0, None)] {
         let mut cluster = backed_up(&[0, 1, 2]);
         cluster.world.pilots.remove(&name(2));
-        cluster.facts.admin.remove(&name(2));
-        cluster.facts.down_for.insert(name(2), Duration::from_secs(seconds));
+        cluster.world.admin.remove(&name(2));
+        cluster.world.down_for.insert(name(2), Duration::from_secs(seconds));
         let spec = format!("spec: {{ health: {{ backupPause: {pause}s }} }}");
         let text = format!("apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: {{ name: t }}\n{spec}");
         cluster.world.policy = policies::policy::Policy::parse(&text, "test").expect("a policy").into();
@@ -270,7 +269,7 @@ fn backup_pauses_writes_only_for_a_member_that_stays_down() {
 #[test]
 fn secondary_that_keeps_acknowledging_takes_the_backup_at_once() {
     let mut cluster = backed_up(&[0, 1, 2]);
-    cluster.facts.traits = &policies::database::mysql::TRAITS;
+    cluster.world.traits = &policies::database::mysql::TRAITS;
     cluster.admin(2).lag = Some(Lag::new(900, false));
     assert_eq!(takers(&mut cluster), Some(vec![name(1)]));
 }
@@ -279,17 +278,17 @@ fn secondary_that_keeps_acknowledging_takes_the_backup_at_once() {
 fn restore_from_keeps_its_time() {
     let mut cluster = backed_up(&[0, 1, 2]);
     backups(&mut cluster).awaits_restore = true;
-    let report = BackupReport { restore_from: Some("old@2500/latest".to_owned()), ..BackupReport::default() };
+    let report = BackupReport { restore_from: Some("old@2500/latest".into()), ..BackupReport::default() };
     pilot(&mut cluster.world, 0).jobs.backup = Some(report.into());
     let work = task(&mut cluster).expect("a restore").work;
-    assert_eq!(Source::of(&work).cluster, Some("old"));
-    assert_eq!(target_time(&work), Ok(Some(2_500)));
+    assert_eq!(work.source().cluster.as_deref(), Some("old"));
+    assert_eq!(work.target_time(), Ok(Some(2_500)));
 }
 
 #[test]
 fn backup_before_the_last_restart_of_an_upgrade_is_of_the_old_version() {
     let mut cluster = backed_up(&[0, 1, 2]);
-    cluster.facts.traits = &policies::database::mysql::TRAITS;
+    cluster.world.traits = &policies::database::mysql::TRAITS;
     for (member, version) in [(0, "8.4.2"), (1, "9.6.0"), (2, "9.6.0")] {
         runs(&mut cluster.world, member, version);
     }

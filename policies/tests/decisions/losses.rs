@@ -1,14 +1,14 @@
 //! The data of several members is lost at once, and with it, perhaps, the majority of those who decide.
 
 use crate::world::*;
-use policies::database::implied::electorate;
+use policies::assess::approval::electorate;
 use policies::decide::without_majority;
 use policies::plan::record::DATA_LOST;
 use policies::plan::{Action, Rule};
 use policies::world::{ObservedState, Size};
 use protocol::database::{DatabasePhase, RingStatus, VolumeState};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid, Voter};
-use protocol::record::{Approval, ClusterState, IntentKind};
+use protocol::record::{Approval, ClusterState, OperationKind};
 
 /// Members 1 and 2 of three have nothing on their volumes any more, and 2 was taken out of the ring.
 fn two_of_three() -> ObservedState {
@@ -74,7 +74,7 @@ fn the_loss_of_two_is_approved_as_that_of_both_and_by_no_word_for_one_of_them() 
     assert_eq!(record.members.keys().collect::<Vec<_>>(), [&name(0)]);
     assert!(record.retired.contains_key(&identity(1)) && record.retired.contains_key(&identity(2)));
     assert_eq!(given_up(record), [(name(2), identity(2))]);
-    let first = IntentKind::Replace { joiner: voter(1), identity: identity(1) };
+    let first = OperationKind::Replace { joiner: voter(1), identity: identity(1) };
     assert_eq!(record.intent.as_ref().map(|intent| intent.kind.clone()), Some(first));
     assert_eq!(record.condition(DATA_LOST), None);
 }
@@ -185,7 +185,7 @@ fn a_cluster_of_two_that_lost_one_goes_on_by_a_persons_word() {
     assert_eq!(counted(&world), [voter(0)]);
     written(&mut world);
     let joiner = Voter { name: name(1), claim: another(1) };
-    let replacement = IntentKind::Replace { joiner, identity: identity(1) };
+    let replacement = OperationKind::Replace { joiner, identity: identity(1) };
     assert_eq!(record(&mut world).intent.as_ref().map(|intent| intent.kind.clone()), Some(replacement));
 }
 
@@ -198,7 +198,7 @@ fn an_operation_that_waits_for_lost_members_ends_with_them() {
     written(&mut world);
     assert_eq!(record(&mut world).intent, None, "it was about one of them");
     assert_eq!(record(&mut world).given_up.len(), 2);
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Replace { .. })));
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Replace { .. })));
 }
 
 #[test]
@@ -211,14 +211,14 @@ fn where_nobody_is_left_who_has_any_data_there_is_nothing_to_approve() {
     let told = told(&world).expect("told");
     assert_eq!(told.awaited().count(), 0);
     assert!(told.condition(DATA_LOST).is_some_and(|condition| condition.message.contains("Restore a backup")));
-    assert!(!matches!(plan(&world).act, Some(Action::Order { .. })));
+    assert!(!matches!(plan(&world).act, Some(Action::Command { .. })));
     assert_eq!(electorate(&world, &told).len(), 3);
 }
 
 #[test]
 fn a_database_that_moves_its_copies_by_itself_gives_up_no_two_at_once() {
     let mut world = with_their_claims(two_of_three(), &[1, 2]);
-    world.capabilities.rebalances_itself = true;
+    change_traits(&mut world, |traits| traits.rebalances_itself = true);
     approves(&mut world, 1, "9-replace-c-1+c-2");
     let told = told(&world).expect("told");
     assert_eq!(told.awaited().count(), 0);
@@ -256,12 +256,12 @@ fn who_is_lost_while_another_is_replaced_is_given_up_out_of_the_ring_and_comes_n
     newcomer(&mut world, 1, VolumeState::Empty);
     marked(&mut world, 1);
     sees(&mut world, 0, 1, |line| line.up = Some(false));
-    world.capabilities.rebalances_itself = true;
+    change_traits(&mut world, |traits| traits.rebalances_itself = true);
     written(&mut world);
     let told = record(&mut world).condition(DATA_LOST).and_then(|told| told.approval.clone()).expect("told under way");
     approves(&mut world, 1, told.operation.as_str());
     assert_eq!(rewritten(&plan(&world)), None, "a database that moves its copies by itself goes on without it");
-    world.capabilities.rebalances_itself = false;
+    change_traits(&mut world, |traits| traits.rebalances_itself = false);
     written(&mut world);
     let told = record(&mut world).condition(DATA_LOST).cloned().expect("told under way");
     assert!(told.message.contains(&format!("remove {} from the ring", identity(1))), "{}", told.message);
@@ -308,7 +308,10 @@ fn a_loss_is_told_while_somebody_takes_its_part_over_and_not_before_a_join_has_b
     }
     written(&mut world);
     assert_eq!(given_up(record(&mut world)), [(name(2), identity(2))]);
-    assert!(matches!(record(&mut world).intent.as_ref().map(|i| &i.kind), Some(IntentKind::Join { .. })), "it goes on");
+    assert!(
+        matches!(record(&mut world).intent.as_ref().map(|i| &i.kind), Some(OperationKind::Join { .. })),
+        "it goes on"
+    );
 }
 
 #[test]

@@ -2,25 +2,23 @@
 
 use crate::voters::{Cluster, serving};
 use crate::world::*;
-use policies::database::mongodb::{CAPABILITIES, EVEN_SIZE, OpTime, TRAITS, VERSION_RULES};
+use policies::database::mongodb::{EVEN_SIZE, OpTime, TRAITS, VERSION_RULES};
 use policies::plan::record::DATA_LOST;
 use policies::plan::{Plan, Rule};
 use policies::world::ObservedState;
 use protocol::admin::{AdminReport, MemberRole};
+use protocol::command::{CommandKind, CommandName, OldData};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::OperationId;
 use protocol::named_call::{Maintenance, MaintenanceScope, NamedCall};
-use protocol::order::command::AdminCommand;
-use protocol::order::{OldData, OrderKind, OrderName};
-use protocol::record::{Intent, IntentKind};
-use protocol::stale;
+use protocol::record::{Operation, OperationKind};
 use protocol::upgrade_pause::UpgradePause;
 
 const UPGRADE_PAUSED: &str = "UpgradePaused";
 const FINALIZE: &str = "set-fcv-8.0";
 
 fn of(world: ObservedState) -> Cluster {
-    Cluster::new(world, &TRAITS, CAPABILITIES, VERSION_RULES)
+    Cluster::new(world, &TRAITS, VERSION_RULES)
 }
 
 fn of_size(size: u32) -> Cluster {
@@ -76,7 +74,7 @@ fn stale_member_is_removed_then_stopped_then_joins_again() {
     assert_eq!(intent_of(&cluster.settle()), Some(replacement()));
     cluster.write();
     cluster.write();
-    assert!(stale::members(cluster.record()).is_empty());
+    assert!(cluster.record().stale.is_empty());
     assert_eq!(cluster.call(), Some((name(0), NamedCall::RemoveMember(identity(2)))));
 
     for other in [0, 1] {
@@ -85,17 +83,17 @@ fn stale_member_is_removed_then_stopped_then_joins_again() {
     assert_eq!(cluster.command(), None, "it has not noticed its removal");
     pilot(&mut cluster.world, 2).database.phase = DatabasePhase::Left;
     let (to, operation, kind) = cluster.command().expect("a command");
-    assert_eq!((to, kind), (name(2), OrderKind::EndAfterLeave));
+    assert_eq!((to, kind), (name(2), CommandKind::EndAfterLeave));
 
     let report = pilot(&mut cluster.world, 2);
-    report.mesh.obeyed = Some((operation, OrderName::EndAfterLeave));
+    report.mesh.obeyed = Some((operation, CommandName::EndAfterLeave));
     report.database.phase = DatabasePhase::Stopped;
     report.database.volume = Some(VolumeState::Holds(identity(2)));
     report.database.wants_start = true;
     cluster.admin(0).busy = true;
     assert_eq!(cluster.command(), None, "a removal may still be running");
     cluster.admin(0).busy = false;
-    let Some((_, _, OrderKind::Replace { move_aside, .. })) = cluster.command() else { panic!("it is not started") };
+    let Some((_, _, CommandKind::Replace { move_aside, .. })) = cluster.command() else { panic!("it is not started") };
     assert_eq!(move_aside, Some(OldData::Of(identity(2))));
 }
 
@@ -104,11 +102,11 @@ fn stale_member_keeps_its_data_while_another_is_down() {
     let mut cluster = with_a_stale_member();
     stops_serving(&mut cluster, 1);
     assert_eq!(intent_of(&cluster.settle()), None);
-    assert!(stale::members(cluster.record()).contains(&identity(2)));
+    assert!(cluster.record().stale.contains(&identity(2)));
 
     cluster.admin(2).stale = false;
     cluster.settle();
-    assert!(stale::members(cluster.record()).is_empty());
+    assert!(cluster.record().stale.is_empty());
     assert!(cluster.record().retired.is_empty());
 }
 
@@ -136,17 +134,16 @@ fn leaver_that_is_elected_meanwhile_hands_over_again() {
     let mut cluster = of_size(3);
     kept_for(&mut cluster.world, 2);
     let operation = OperationId::new("8-leave-c-2");
-    let kind = IntentKind::Leave { leaver: voter(2), identity: identity(2), granted: true };
-    cluster.record().intent = Some(Intent { operation: operation.clone(), begun: EPOCH, kind });
+    let kind = OperationKind::Decommission { leaver: voter(2), identity: identity(2), granted: true };
+    cluster.record().intent = Some(Operation { operation: operation.clone(), begun: EPOCH, kind });
     let report = pilot(&mut cluster.world, 2);
-    report.mesh.obeyed = Some((operation, OrderName::Leave));
+    report.mesh.obeyed = Some((operation, CommandName::Decommission));
     report.database.phase = DatabasePhase::Leaving;
     *cluster.admin(0) = serving(false);
     *cluster.admin(2) = serving(true);
 
-    let (to, operation, _) = cluster.command().expect("a command");
-    assert_eq!(to, name(2));
-    assert_eq!(AdminCommand::named(&operation).into_hand_over().map(|hand_over| hand_over.successor), Some(name(0)));
+    let Some((to, _, CommandKind::Switchover(switchover))) = cluster.command() else { panic!("no switchover") };
+    assert_eq!((to, switchover.successor), (name(2), name(0)));
 }
 
 #[test]
@@ -186,7 +183,7 @@ fn upgrade_is_finished_only_after_its_approval() {
         cluster.admin(member).maintenance.clear();
     }
     cluster.settle();
-    assert_eq!(UpgradePause::of(cluster.record()), None);
+    assert_eq!(cluster.record().upgrade_pause.as_ref(), None);
 }
 
 #[test]
@@ -194,7 +191,7 @@ fn upgrade_does_not_pause_before_every_member_reports_it() {
     let mut cluster = upgraded();
     cluster.admin(1).maintenance.clear();
     assert_eq!(cluster.settle().act, None);
-    assert_eq!(UpgradePause::of(cluster.record()), None);
+    assert_eq!(cluster.record().upgrade_pause.as_ref(), None);
 }
 
 #[test]
@@ -206,7 +203,7 @@ fn approval_outlasts_an_outage_but_not_a_rollback() {
 
     runs(&mut cluster.world, 1, "7.0.34");
     cluster.settle();
-    assert_eq!(UpgradePause::of(cluster.record()), None);
+    assert_eq!(cluster.record().upgrade_pause.as_ref(), None);
 }
 
 #[test]

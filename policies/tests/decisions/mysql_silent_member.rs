@@ -2,15 +2,14 @@
 
 use crate::voters::Cluster;
 use crate::world::*;
-use policies::database::mysql::{CAPABILITIES, TRAITS, VERSION_RULES};
+use policies::database::mysql::{TRAITS, VERSION_RULES};
 use policies::job::outcome;
 use policies::plan::Reason;
 use policies::world::SidecarFacts;
+use protocol::command::CommandKind;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::order::OrderKind;
-use protocol::primary::HandOver;
-use protocol::regroup::{Group, RegroupRecord, Standing};
+use protocol::regroup::{Group, Standing};
 use protocol::request::SWITCHOVER;
 
 const GROUP: Group = Group { generation: 4, lineage: 77 };
@@ -19,25 +18,25 @@ const WHY: &str = "the messages of c-0 do not reach another member";
 
 /// Member 0 is the primary.
 fn group(is_stalled: bool) -> Cluster {
-    let mut cluster = Cluster::new(healthy(&MEMBERS, 3), &TRAITS, CAPABILITIES, VERSION_RULES);
+    let mut cluster = Cluster::new(healthy(&MEMBERS, 3), &TRAITS, VERSION_RULES);
     for member in MEMBERS {
         let report = cluster.admin(member).group.get_or_insert_default();
         report.standing = Standing::Active;
         report.promised = GROUP.generation;
         report.last = Some(GROUP);
     }
-    RegroupRecord::change(cluster.record(), |state| state.generation = GROUP.generation);
+    cluster.record().regroup.generation = GROUP.generation;
     pilot(&mut cluster.world, 0).database.dispensable = Some(!is_stalled);
     cluster.settle();
     cluster
 }
 
-fn commanded(cluster: &mut Cluster) -> Option<(PilotName, OrderKind)> {
+fn commanded(cluster: &mut Cluster) -> Option<(PilotName, CommandKind)> {
     cluster.command().map(|(member, _, kind)| (member, kind))
 }
 
 fn hands_over(cluster: &mut Cluster) -> bool {
-    commanded(cluster) == Some((name(0), OrderKind::Administer { goal: HandOver::GOAL }))
+    matches!(commanded(cluster), Some((to, CommandKind::Switchover(_))) if to == name(0))
 }
 
 #[test]
@@ -80,7 +79,7 @@ fn deleted_secondary_keeps_serving() {
     for is_stalled in [false, true] {
         let mut cluster = group(is_stalled);
         pilot(&mut cluster.world, 1).database.terminating = true;
-        let expected = (!is_stalled).then(|| (name(1), OrderKind::EndAndReturn));
+        let expected = (!is_stalled).then(|| (name(1), CommandKind::DrainForRestart));
         assert_eq!(commanded(&mut cluster), expected);
         let is_explained = |reason: &Reason| reason.subject == "c-1" && reason.fact.contains("keeps serving");
         assert_eq!(cluster.plan().reasons.iter().any(is_explained), is_stalled);

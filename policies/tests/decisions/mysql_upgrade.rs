@@ -2,12 +2,12 @@
 
 use crate::voters::Cluster;
 use crate::world::*;
-use policies::database::mysql::{CAPABILITIES, TRAITS, VERSION_RULES};
+use policies::database::mysql::{TRAITS, VERSION_RULES};
 use policies::plan::condition::UPGRADE_PAUSED;
-use protocol::backup::{Action, BackupReport, BackupsRecord, Outcome, Step, Summary, Task, Work};
+use protocol::backup::{BackupReport, BackupTask, BackupsRecord, Outcome, Step, Summary, Task};
 use protocol::database::DatabasePhase;
 use protocol::id::OperationId;
-use protocol::regroup::{Group, RegroupRecord, Standing};
+use protocol::regroup::{Group, Standing};
 use protocol::upgrade_pause::UpgradePause;
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ const MEMBERS: [u32; 5] = [0, 1, 2, 3, 4];
 
 /// A group with a backup destination, in which all members but `last` run 9.6.
 fn upgraded_except(last: u32) -> Cluster {
-    let mut cluster = Cluster::new(healthy(&MEMBERS, 5), &TRAITS, CAPABILITIES, VERSION_RULES);
+    let mut cluster = Cluster::new(healthy(&MEMBERS, 5), &TRAITS, VERSION_RULES);
     cluster.world.clock = Some(NOW);
     for member in MEMBERS {
         runs(&mut cluster.world, member, if member == last { "8.4.2" } else { "9.6.0" });
@@ -28,7 +28,7 @@ fn upgraded_except(last: u32) -> Cluster {
         report.last = Some(GROUP);
     }
     outdated(&mut cluster.world, &[last]);
-    RegroupRecord::change(cluster.record(), |state| state.generation = GROUP.generation);
+    cluster.record().regroup.generation = GROUP.generation;
     let state = BackupsRecord {
         complete: vec![Summary { name: "earlier".to_owned(), ..Summary::default() }],
         since: NOW,
@@ -44,8 +44,8 @@ fn backups(cluster: &mut Cluster) -> &mut BackupsRecord {
     cluster.record().jobs.backups.as_deref_mut().expect("a destination")
 }
 
-fn work() -> Work {
-    Work { action: Action::Create, backup: "nightly".to_owned(), ..Work::default() }
+fn work() -> BackupTask {
+    BackupTask::create("nightly")
 }
 
 fn queued() -> Task {
@@ -65,13 +65,7 @@ fn queued() -> Task {
 fn backup_ends(cluster: &mut Cluster, error: Option<&str>) {
     let state = backups(cluster);
     state.task = None;
-    state.outcomes.push(Outcome {
-        request: None,
-        work: work(),
-        ended: NOW,
-        error: error.map(str::to_owned),
-        cause: None,
-    });
+    state.outcomes.push(Outcome { request: None, work: work(), ended: NOW, error: error.map(Into::into), cause: None });
 }
 
 #[test]
@@ -100,7 +94,7 @@ fn running_backup_of_an_upgraded_member_is_followed_by_one_of_the_old_version() 
 fn no_upgraded_member_takes_a_backup_before_the_approval() {
     let mut cluster = upgraded_except(1);
     let pause = UpgradePause::new(name(1), "9.6".to_owned(), NOW);
-    UpgradePause::store(Some(&pause), cluster.record());
+    cluster.record().upgrade_pause = Some(pause.clone());
     backup_ends(&mut cluster, Some("the volume is full"));
     pilot(&mut cluster.world, 1).database.phase = DatabasePhase::Starting;
     backups(&mut cluster).task = Some(queued());
@@ -122,7 +116,7 @@ fn backup_dated_in_the_future_is_not_that_of_a_later_pause() {
 fn pause_dated_in_the_future_takes_one_backup() {
     let mut cluster = upgraded_except(0);
     let pause = UpgradePause::new(name(0), "9.6".to_owned(), NOW + 1_000_000);
-    UpgradePause::store(Some(&pause), cluster.record());
+    cluster.record().upgrade_pause = Some(pause.clone());
     cluster.settle();
     assert!(backups(&mut cluster).task.is_some());
     backup_ends(&mut cluster, None);

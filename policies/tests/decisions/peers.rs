@@ -2,17 +2,17 @@
 
 use crate::world::*;
 use policies::plan::{Action, Rule};
+use protocol::command::CommandName;
 use protocol::database::{DatabasePhase, RingStatus};
 use protocol::id::OperationId;
-use protocol::order::OrderName;
-use protocol::record::IntentKind;
+use protocol::record::OperationKind;
 
 /// The leaver has done what it was told, by its own account, and these of its peers see it gone.
 fn left(members: &[u32], leaver: u32, seen_gone_by: &[u32]) -> policies::world::ObservedState {
     let mut world = healthy(members, u32::try_from(members.len() - 1).expect("few"));
     one_copy(&mut world);
     leaving(&mut world, leaver);
-    pilot(&mut world, leaver).mesh.obeyed = Some((OperationId::new("9-leave"), OrderName::Leave));
+    pilot(&mut world, leaver).mesh.obeyed = Some((OperationId::new("9-leave"), CommandName::Decommission));
     pilot(&mut world, leaver).database.phase = DatabasePhase::Left;
     for peer in seen_gone_by {
         sees(&mut world, *peer, leaver, |line| line.status = RingStatus::Left);
@@ -130,7 +130,7 @@ fn a_leave_is_over_when_the_pod_is_wanted_again_and_its_process_has_ended() {
     record(&mut world).roster.retain(|voter| voter.name != name(3));
     let claim = world.claims.get_mut(&name(3)).expect("there");
     (claim.identity, claim.retired) = (Some(identity(3)), true);
-    pilot(&mut world, 3).mesh.obeyed = Some((OperationId::new("9-leave"), OrderName::EndAfterLeave));
+    pilot(&mut world, 3).mesh.obeyed = Some((OperationId::new("9-leave"), CommandName::EndAfterLeave));
     assert_eq!(rewritten(&plan(&world)).map(|record| record.intent.is_none()), Some(true));
     world.set.replicas = 3;
     assert!(waits_for(&plan(&world), Rule::LeaveByGrant), "its pod is about to be told");
@@ -144,7 +144,7 @@ fn each_operation_has_a_number_of_its_own_and_who_joins_stays_in_the_roster() {
     let plan = plan(&world);
     let record = rewritten(&plan).expect("a join begins");
     assert_eq!((record.next_operation, record.roster.len()), (10, 4));
-    assert!(matches!(record.intent.as_ref().map(|i| &i.kind), Some(IntentKind::Join { .. })));
+    assert!(matches!(record.intent.as_ref().map(|i| &i.kind), Some(OperationKind::Join { .. })));
 }
 
 #[test]
@@ -166,7 +166,7 @@ fn what_a_join_began_itself_is_gone_on_with() {
     joining(&mut world, 3);
     for _ in 0..3 {
         match plan(&world).act {
-            Some(Action::Order { kind: protocol::order::OrderKind::Join { move_aside, .. }, .. }) => {
+            Some(Action::Command { kind: protocol::command::CommandKind::Join { move_aside, .. }, .. }) => {
                 assert_eq!(move_aside, None);
                 return;
             }

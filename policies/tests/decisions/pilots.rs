@@ -7,7 +7,7 @@ use policies::reconcile::sidecar::KUBELET_FOLLOWS_WITHIN;
 use policies::world::{GivenImage, ObservedState, PilotObject};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::{Generation, Uid};
-use protocol::record::IntentKind;
+use protocol::record::OperationKind;
 use protocol::report::Role;
 use protocol::view::Liveness;
 use std::collections::BTreeMap;
@@ -57,7 +57,7 @@ fn a_pilot_whose_new_image_cannot_be_had_keeps_the_others_from_it_and_nothing_el
     let mut grows = world.clone();
     newcomer(&mut grows, 3, VolumeState::Empty);
     grows.set.replicas = 4;
-    assert!(matches!(intent_of(&plan(&grows)), Some(IntentKind::Join { .. })), "{:?}", plan(&grows));
+    assert!(matches!(intent_of(&plan(&grows)), Some(OperationKind::Join { .. })), "{:?}", plan(&grows));
     // The old one is put back: the template has the revision again that its pods were made from.
     (world.set.revision, world.set.pilot) = (Some("new".into()), Some("pilot:1".to_owned()));
     assert_eq!(given(&world).map(|(who, _)| who), Some("c-2".to_owned()));

@@ -78,7 +78,7 @@ fn policy_gives_up_a_table_by_name() {
     let text = "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: { name: orders }\n\
                 spec: { rollout: { disposableTables: [\"shop.*\"] } }";
     cluster.world.policy = policies::policy::Policy::parse(text, "test").expect("valid").into();
-    assert_eq!(cluster.hand_over(2).cause(), "restart");
+    assert_eq!(cluster.hand_over(2).cause, "restart");
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn terminating_primary_hands_over_and_names_the_loss() {
     let (mut cluster, _) = with_rows(&[0, 1, 2]);
     pilot(&mut cluster.world, 2).database.terminating = true;
     let plan = cluster.plan();
-    assert!(matches!(plan.act, Some(Action::Order { .. })), "{plan:?}");
+    assert!(matches!(plan.act, Some(Action::Command { .. })), "{plan:?}");
     assert!(plan.reasons.iter().any(|reason| reason.fact.contains(CARTS)), "{plan:?}");
 }
 

@@ -2,7 +2,7 @@
 
 use crate::voters::Cluster;
 use crate::world::*;
-use policies::database::postgresql::{CAPABILITIES, TRAITS, VERSION_RULES, position};
+use policies::database::postgresql::{TRAITS, VERSION_RULES, position};
 use policies::plan::record::DATA_LOST;
 use protocol::admin::AdminReport;
 use protocol::database::{Versions, VolumeState};
@@ -15,7 +15,7 @@ fn recovery_prefers_the_later_timeline_to_the_longer_wal() {
         newcomer(&mut world, emptied, VolumeState::Empty);
         marked(&mut world, emptied);
     }
-    let mut cluster = Cluster::new(world, &TRAITS, CAPABILITIES, VERSION_RULES);
+    let mut cluster = Cluster::new(world, &TRAITS, VERSION_RULES);
     for (survivor, timeline, lsn) in [(3, 6, 0x9000), (4, 7, 0x5000)] {
         let report = cluster.admin(survivor);
         *report = AdminReport::default();
@@ -36,7 +36,7 @@ fn member_without_consistent_data_is_neither_a_voter_nor_a_survivor() {
         let mut world = healthy(&[0, 1, 2], 3);
         newcomer(&mut world, 0, VolumeState::Empty);
         marked(&mut world, 0);
-        let mut cluster = Cluster::new(world, &TRAITS, CAPABILITIES, VERSION_RULES);
+        let mut cluster = Cluster::new(world, &TRAITS, VERSION_RULES);
         for (member, position) in [1, 2].into_iter().zip(positions) {
             let report = cluster.admin(member);
             *report = AdminReport::default();
@@ -69,7 +69,7 @@ fn upgrade_is_due(cluster: &mut Cluster, maintenance: &str) {
 
 #[test]
 fn major_upgrade_names_the_images_version_and_each_attempt_needs_an_approval() {
-    let mut cluster = Cluster::new(healthy(&[0, 1, 2], 3), &TRAITS, CAPABILITIES, VERSION_RULES);
+    let mut cluster = Cluster::new(healthy(&[0, 1, 2], 3), &TRAITS, VERSION_RULES);
     upgrade_is_due(&mut cluster, "attempt-1");
     let condition = cluster.condition("UpgradePaused");
     assert!(condition.message.contains("the image of version 18, and still run"), "{}", condition.message);

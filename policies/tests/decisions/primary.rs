@@ -3,20 +3,15 @@
 use crate::world::*;
 use policies::assess::clients::OutOfService;
 use policies::database::{DatabaseTraits, Quorum};
-use policies::decide::decide_with;
-use policies::health::{SilentAgents, UnreadyPrimary, note_unready_pods};
+use policies::health::{SilentAgents, UnreadyPrimary};
 use policies::job::outcome;
 use policies::plan::{Action, Plan, Rule, Verdict};
-use policies::reconcile::sidecar::PILOT_OF_REVISION;
-use policies::world::{DatabaseFacts, GivenImage, ObservedState, SidecarFacts};
+use policies::world::{GivenImage, ObservedState, SidecarFacts};
 use protocol::admin::{AdminReport, Lag, MemberRole};
-use protocol::backup::protection::Protection;
+use protocol::command::CommandKind;
 use protocol::database::DatabasePhase;
-use protocol::id::OperationId;
-use protocol::order::OrderKind;
-use protocol::order::command::AdminCommand;
-use protocol::primary::{HandOver, HandOverStatus, RoleLabel};
-use protocol::record::IntentKind;
+use protocol::primary::{HandOverStatus, RoleLabel, Switchover};
+use protocol::record::OperationKind;
 use protocol::request::{PAUSE, SWITCHOVER};
 use protocol::time::Timestamp;
 use protocol::view::Liveness;
@@ -32,17 +27,17 @@ static TRAITS: DatabaseTraits = {
 
 pub(crate) struct Cluster {
     pub(crate) world: ObservedState,
-    facts: DatabaseFacts,
 }
 
 impl Cluster {
     /// Healthy members in term 1, all with the right label.
     pub(crate) fn of(members: &[u32], primary: u32) -> Self {
-        let mut cluster = Self { world: healthy(members, members.len() as u32), facts: DatabaseFacts::new(&TRAITS) };
+        let mut cluster = Self { world: healthy(members, members.len() as u32) };
+        cluster.world.traits = &TRAITS;
         for &member in members {
             cluster.reports(member, if member == primary { MemberRole::Primary } else { MemberRole::Secondary }, 1);
             let label = if member == primary { RoleLabel::Primary } else { RoleLabel::Replica };
-            cluster.facts.labels.insert(name(member), label);
+            set_role(&mut cluster.world, member, Some(label));
         }
         cluster
     }
@@ -53,58 +48,54 @@ impl Cluster {
         report.term = Some(term);
         report.voter = true;
         report.lag = (role == MemberRole::Secondary).then(|| Lag::new(0, true));
-        self.facts.admin.insert(name(member), Arc::new(report));
+        self.world.admin.insert(name(member), Arc::new(report));
     }
 
     pub(crate) fn admin(&mut self, member: u32) -> &mut AdminReport {
-        Arc::make_mut(self.facts.admin.get_mut(&name(member)).expect("a report"))
+        Arc::make_mut(self.world.admin.get_mut(&name(member)).expect("a report"))
     }
 
     fn falls_behind(&mut self, member: u32) {
         self.admin(member).lag = Some(Lag::new(1_000, false));
-        self.facts.labels.remove(&name(member));
+        set_role(&mut self.world, member, None);
     }
 
     pub(crate) fn plan(&self) -> Plan {
-        decide_with(&self.world, &self.facts, LIMITS, self.world.record.as_ref().expect("a record")).expect("a plan")
+        plan(&self.world)
     }
 
     /// Applies label changes until there are no more, and lists them.
     fn relabel(&mut self) -> Vec<(u32, Option<RoleLabel>)> {
         let mut changes = Vec::new();
-        while let Some(change) = self.plan().relabel().cloned() {
-            assert_eq!(self.plan().act, Some(Action::StampPod(change.pod.clone())));
-            let member: u32 = change.pod.name().trim_start_matches("c-").parse().expect("an ordinal");
-            match change.label {
-                Some(label) => self.facts.labels.insert(name(member), label),
-                None => self.facts.labels.remove(&name(member)),
-            };
-            changes.push((member, change.label));
+        loop {
+            let plan = self.plan();
+            let Some(change) = apply_label(&mut self.world, &plan) else { return changes };
+            changes.push(change);
             assert!(changes.len() < 10, "the labels never settle: {changes:?}");
         }
-        changes
     }
 
     /// The hand-over that the plan commands this member to make.
-    pub(crate) fn hand_over(&self, from: u32) -> HandOver {
+    pub(crate) fn hand_over(&self, from: u32) -> Switchover {
         let plan = self.plan();
-        let Some(Action::Order { to, operation, kind, .. }) = &plan.act else { panic!("no command: {plan:?}") };
-        let hand_over = AdminCommand::named(operation).into_hand_over().expect("a hand-over");
-        assert_eq!((to, kind), (&name(from), &hand_over.order()));
-        hand_over
+        let Some(Action::Command { to, operation, kind, .. }) = &plan.act else { panic!("no command: {plan:?}") };
+        let CommandKind::Switchover(switchover) = kind else { panic!("no switchover: {plan:?}") };
+        assert_eq!((to, operation), (&name(from), &switchover.operation));
+        switchover.clone()
     }
 
-    fn attempts(&mut self, member: u32, operation: &OperationId, error: Option<&str>) {
+    fn attempts(&mut self, member: u32, switchover: &Switchover, error: Option<&str>) {
         let mut failed = self.admin(member).hand_over.take().map_or(Vec::new(), |status| status.failed);
-        failed.extend(error.map(|_| AdminCommand::named(operation).into_hand_over().expect("a hand-over").successor));
-        self.admin(member).hand_over = Some(HandOverStatus::new(operation.clone(), error.map(str::to_owned), failed));
+        failed.extend(error.map(|_| switchover.successor.clone()));
+        self.admin(member).hand_over =
+            Some(HandOverStatus::new(switchover.operation.clone(), error.map(str::to_owned), failed));
     }
 
     fn elects(&mut self, new: u32, former: u32) {
         self.admin(former).role = Some(MemberRole::Secondary);
         self.admin(former).lag = Some(Lag::new(0, true));
         self.admin(new).role = Some(MemberRole::Primary);
-        for report in self.facts.admin.values_mut().map(Arc::make_mut) {
+        for report in self.world.admin.values_mut().map(Arc::make_mut) {
             report.term = report.term.map(|term| term + 1);
         }
         self.relabel();
@@ -155,7 +146,7 @@ fn former_primary_loses_its_label_before_the_new_one_gets_it() {
 fn stale_or_disputed_claim_gets_no_label() {
     for (role, term) in [(MemberRole::Secondary, 2), (MemberRole::Primary, 1)] {
         let mut cluster = Cluster::of(&[0, 1, 2], 2);
-        cluster.facts.labels.remove(&name(2));
+        set_role(&mut cluster.world, 2, None);
         cluster.reports(1, role, term);
         assert!(cluster.relabel().iter().all(|(_, label)| label.is_none()), "{role:?}");
     }
@@ -182,7 +173,7 @@ fn lagging_secondary_leaves_the_read_service_also_while_paused() {
 #[test]
 fn refused_removal_of_the_old_label_holds_the_new_one_back() {
     let mut cluster = Cluster::of(&[0, 1, 2], 2);
-    cluster.facts.labels_refused.insert(cluster.world.pods[&name(2)].object.uid.clone(), "forbidden".to_owned());
+    cluster.world.labels_refused.insert(cluster.world.pods[&name(2)].object.uid.clone(), "forbidden".to_owned());
     cluster.reports(0, MemberRole::Primary, 2);
     cluster.reports(1, MemberRole::Secondary, 2);
     assert_eq!(cluster.relabel(), []);
@@ -196,7 +187,7 @@ fn primary_is_evicted_only_after_another_has_taken_over() {
     let hand_over = cluster.hand_over(2);
     assert_eq!(hand_over.successor, name(0));
     cluster.reports(2, MemberRole::Secondary, 1);
-    cluster.attempts(2, &hand_over.operation, None);
+    cluster.attempts(2, &hand_over, None);
     cluster.relabel();
     assert!(waits_for(&cluster.plan(), Rule::RollInBudget));
     cluster.elects(0, 2);
@@ -219,7 +210,9 @@ fn restart_without_a_successor_lets_other_members_restart_first() {
     cluster.falls_behind(1);
     cluster.postpones_restart("to catch up and take over");
     outdated(&mut cluster.world, &[0, 1]);
-    assert!(matches!(intent_of(&cluster.plan()), Some(IntentKind::Restart { member, .. }) if member.name == name(1)));
+    assert!(
+        matches!(intent_of(&cluster.plan()), Some(OperationKind::Restart { member, .. }) if member.name == name(1))
+    );
 }
 
 #[test]
@@ -264,7 +257,7 @@ fn switchover_ends_if_a_third_member_is_elected() {
     let mut cluster = Cluster::of(&[0, 1, 2], 2);
     cluster.requests("a to=c-1");
     let hand_over = cluster.hand_over(2);
-    cluster.attempts(2, &hand_over.operation, None);
+    cluster.attempts(2, &hand_over, None);
     cluster.elects(0, 2);
     assert_eq!(cluster.records(), Err("the database elected c-0 instead".to_owned()));
 }
@@ -275,7 +268,7 @@ fn switchover_waits_while_only_the_new_term_is_known() {
     cluster.requests("a to=c-1");
     cluster.admin(0).term = Some(9);
     cluster.relabel();
-    cluster.world.told_to_administer.insert((name(2), HandOver::GOAL));
+    cluster.world.told_to_administer.insert((name(2), None));
     assert!(waits_for(&cluster.plan(), Rule::JobRequested));
     cluster.world.told_to_administer.clear();
     assert!(cluster.records().is_err_and(|why| why.contains("no member is known to be the primary")));
@@ -285,10 +278,10 @@ fn switchover_waits_while_only_the_new_term_is_known() {
 fn failed_hand_over_tries_each_member_once_then_says_why() {
     let mut cluster = Cluster::restarting_primary();
     let first = cluster.hand_over(2);
-    cluster.attempts(2, &first.operation, Some("refused"));
+    cluster.attempts(2, &first, Some("refused"));
     let second = cluster.hand_over(2);
     assert_eq!(second.successor, name(1));
-    cluster.attempts(2, &second.operation, Some("refused again"));
+    cluster.attempts(2, &second, Some("refused again"));
     cluster.postpones_restart("refused again");
 }
 
@@ -307,9 +300,9 @@ fn terminating_primary_drains_even_if_its_hand_over_fails() {
     pilot(&mut cluster.world, 2).database.terminating = true;
     for _ in 0..2 {
         let hand_over = cluster.hand_over(2);
-        cluster.attempts(2, &hand_over.operation, Some("refused"));
+        cluster.attempts(2, &hand_over, Some("refused"));
     }
-    assert!(matches!(cluster.plan().act, Some(Action::Order { kind: OrderKind::EndAndReturn, .. })));
+    assert!(matches!(cluster.plan().act, Some(Action::Command { kind: CommandKind::DrainForRestart, .. })));
 }
 
 #[test]
@@ -317,9 +310,9 @@ fn primary_hands_over_before_its_decommission_is_granted() {
     let mut cluster = Cluster::of(&[0, 1, 2, 3], 3);
     kept_for(&mut cluster.world, 3);
     leaving(&mut cluster.world, 3);
-    assert_eq!(cluster.hand_over(3).cause(), "removal");
+    assert_eq!(cluster.hand_over(3).cause, "removal");
     cluster.elects(0, 3);
-    assert!(matches!(intent_of(&cluster.plan()), Some(IntentKind::Leave { granted: true, .. })));
+    assert!(matches!(intent_of(&cluster.plan()), Some(OperationKind::Decommission { granted: true, .. })));
 }
 
 /// Member 3 is a secondary whose decommission has been opened, and whose pilot counts transactions.
@@ -327,7 +320,7 @@ fn scaling_in() -> Cluster {
     let mut cluster = Cluster::of(&[0, 1, 2, 3], 0);
     kept_for(&mut cluster.world, 3);
     leaving(&mut cluster.world, 3);
-    cluster.facts.health.entry(name(3)).or_default().counts_transactions = true;
+    cluster.world.health.entry(name(3)).or_default().counts_transactions = true;
     cluster
 }
 
@@ -335,14 +328,14 @@ fn scaling_in() -> Cluster {
 fn plan_after(cluster: &mut Cluster, seconds: u64, running: Option<u32>) -> Plan {
     let mut out = OutOfService::default();
     for millis in [1_000, 1_000 + seconds * 1_000] {
-        out.follow(Timestamp::from_millis(millis), &cluster.world, &mut cluster.facts);
+        out.follow(Timestamp::from_millis(millis), &mut cluster.world);
     }
-    cluster.facts.health.entry(name(3)).or_default().running_transactions = running;
+    cluster.world.health.entry(name(3)).or_default().running_transactions = running;
     cluster.plan()
 }
 
 fn grants(plan: &Plan) -> bool {
-    matches!(intent_of(plan), Some(IntentKind::Leave { granted: true, .. }))
+    matches!(intent_of(plan), Some(OperationKind::Decommission { granted: true, .. }))
 }
 
 #[test]
@@ -376,7 +369,7 @@ fn terminating_member_waits_for_transactions_within_its_grace_period() {
 #[test]
 fn scale_in_does_not_wait_for_a_pilot_that_counts_no_transactions() {
     let cluster = &mut scaling_in();
-    cluster.facts.health.clear();
+    cluster.world.health.clear();
     cluster.relabel();
     assert!(grants(&plan_after(cluster, 0, None)));
 }
@@ -412,7 +405,7 @@ fn decommission_of_a_diverged_member_is_not_recorded_as_orderly() {
         cluster.relabel();
         let plan = plan_after(cluster, 5, Some(0));
         assert!(grants(&plan), "{plan:?}");
-        assert_eq!(Protection::of(&rewritten(&plan).expect("a write").jobs).decommissioned, expected);
+        assert_eq!(rewritten(&plan).expect("a write").jobs.protection.decommissioned, expected);
     }
 }
 
@@ -422,7 +415,7 @@ fn switchover_runs_once_however_often_it_is_written() {
     cluster.requests("a to=c-1");
     let hand_over = cluster.hand_over(2);
     assert_eq!(hand_over.successor, name(1));
-    cluster.attempts(2, &hand_over.operation, None);
+    cluster.attempts(2, &hand_over, None);
     assert!(waits_for(&cluster.plan(), Rule::JobRequested));
     cluster.elects(1, 2);
     assert_eq!(cluster.records(), Ok(()));
@@ -432,7 +425,7 @@ fn switchover_runs_once_however_often_it_is_written() {
     assert_eq!(cluster.records(), Ok(()));
     cluster.requests("a to=c-1");
     assert!(cluster.records().is_err_and(|why| why.contains("handled before")));
-    assert!(!matches!(cluster.plan().act, Some(Action::Order { .. })));
+    assert!(!matches!(cluster.plan().act, Some(Action::Command { .. })));
 }
 
 #[test]
@@ -445,11 +438,7 @@ fn switchover_that_cannot_work_is_refused_with_the_reason() {
         ("a from=c-0 to=c-1", |_| {}, "the primary is c-2, not c-0"),
         ("a to=c-1", |cluster| cluster.falls_behind(1), "c-1 has not caught up"),
         ("a to=c-1", |cluster| restarting(&mut cluster.world), "operation 8-restart-c-2 is running"),
-        (
-            "a to=c-1",
-            |cluster| cluster.facts = DatabaseFacts::new(DatabaseTraits::of(Default::default())),
-            "no primary",
-        ),
+        ("a to=c-1", |cluster| cluster.world.traits = &policies::database::cassandra::TRAITS, "no primary"),
     ];
     for (value, change, expected) in cases {
         let mut cluster = Cluster::of(&[0, 1, 2], 2);
@@ -465,15 +454,24 @@ fn failed_switchover_ends_with_the_error_of_the_database() {
     let mut cluster = Cluster::of(&[0, 1, 2], 2);
     cluster.requests("a from=c-2");
     let hand_over = cluster.hand_over(2);
-    cluster.attempts(2, &hand_over.operation, Some("no lease"));
+    cluster.attempts(2, &hand_over, Some("no lease"));
     assert_eq!(cluster.records(), Err("the switchover from c-2 failed: no lease".to_owned()));
+}
+
+/// Makes these pods unready, and the others ready.
+fn set_unready(world: &mut ObservedState, unready: &[u32]) {
+    for (member, pod) in &mut world.pods {
+        pod.ready = Some(unready.iter().all(|ordinal| name(*ordinal) != *member));
+    }
 }
 
 /// The successor that is called for after the primary's pod has been unready for so many seconds.
 fn successor_of_unready(cluster: &Cluster, seconds: u64) -> Option<u32> {
+    let mut world = cluster.world.clone();
+    set_unready(&mut world, &[0]);
     let mut unready = UnreadyPrimary::default();
     for at in [0, seconds * 1_000].map(Timestamp::from_millis) {
-        unready.follow(at, &cluster.world, &cluster.facts, LIMITS, |pod| pod.object.name == "c-0");
+        unready.follow(at, &world, LIMITS);
     }
     unready.role_move()?.to.ordinal()
 }
@@ -496,9 +494,9 @@ fn primary_without_a_pilot_keeps_its_role_only_as_an_endpoint() {
     let mut cluster = Cluster::of(&[0, 1, 2, 3, 4], 1);
     cluster.world.pilots.get_mut(&name(1)).expect("a pilot").liveness = Liveness::Silent;
     assert_eq!(successor_of_unready(&cluster, 99), None);
-    cluster.facts.labels.insert(name(1), RoleLabel::Replica);
+    set_role(&mut cluster.world, 1, Some(RoleLabel::Replica));
     assert_eq!(successor_of_unready(&cluster, 3), Some(2), "it was elected without its pilot");
-    cluster.facts.labels.clear();
+    cluster.world.pods.values_mut().for_each(|pod| pod.role = None);
     assert_eq!(successor_of_unready(&cluster, 99), None, "the site is fenced");
 }
 
@@ -511,9 +509,10 @@ fn agent_that_stays_down_in_a_ready_pod_costs_its_label_and_gets_a_reverted_imag
     let sidecar = SidecarFacts { image: "bad".to_owned(), native: true, given, waits: None };
     cluster.world.pods.get_mut(&name(2)).expect("a pod").sidecar = Some(sidecar);
     cluster.world.set.pilot = Some("good".to_owned());
+    set_unready(&mut cluster.world, &[]);
     let mut silent = SilentAgents::default();
     for (millis, is_down) in [(0, false), (59_000, false), (60_000, true)] {
-        silent.follow(Timestamp::from_millis(millis), &mut cluster.world, |_| true);
+        silent.follow(Timestamp::from_millis(millis), &mut cluster.world);
         assert_eq!(cluster.relabel() == [(2, None)], is_down);
         assert_eq!(matches!(cluster.plan().act, Some(Action::GiveImage { .. })), is_down);
     }
@@ -535,14 +534,14 @@ fn new_pilot_image_reaches_the_primary_last_and_after_a_switchover() {
     }
     assert_eq!(order, [name(1), name(0)]);
 
-    note_unready_pods(&cluster.world, &mut cluster.facts, |pod| pod.object.name != "c-2");
+    set_unready(&mut cluster.world, &[0, 1]);
     assert_eq!(cluster.plan().act, None);
-    note_unready_pods(&cluster.world, &mut cluster.facts, |pod| pod.object.name == "c-0");
+    set_unready(&mut cluster.world, &[0]);
     assert_eq!(cluster.hand_over(2).successor, name(1));
-    note_unready_pods(&cluster.world, &mut cluster.facts, |_| false);
+    set_unready(&mut cluster.world, &[]);
 
     let hand_over = cluster.hand_over(2);
-    cluster.attempts(2, &hand_over.operation, None);
+    cluster.attempts(2, &hand_over, None);
     assert_eq!(cluster.plan().act, None);
     assert!(waits_for(&cluster.plan(), Rule::PilotsInPlace));
     cluster.elects(0, 2);
@@ -553,7 +552,7 @@ fn new_pilot_image_reaches_the_primary_last_and_after_a_switchover() {
 fn renamed_pilot_image_is_not_given_again_after_another_change_of_the_template() {
     let mut cluster = Cluster::of(&[0, 1, 2], 2);
     let mut first = cluster.world.set.template.clone();
-    first.containers.insert(PILOT_OF_REVISION.to_owned(), "pilot:1".to_owned());
+    first.pilot = Some("pilot:1".to_owned());
     let made = cluster.world.set.revision.replace("next".to_owned()).expect("a revision");
     cluster.world.revisions.insert(made, first);
     for pod in cluster.world.pods.values_mut() {

@@ -4,20 +4,16 @@ use crate::log_archive::{NOW, add_backup, backed_up, backups, has_condition, sur
 use crate::voters::Cluster;
 use crate::world::*;
 use policies::job::backup::automatic::protection_report;
-use policies::job::backup::request::ExtendedRequest;
+use policies::job::backup::request::Request;
 use policies::plan;
 use policies::policy::Policy;
-use policies::policy::protection::drill_queries;
 use protocol::admin::Lag;
-use protocol::archive::target_time;
+use protocol::backup::drill;
 use protocol::backup::protection::{BackupCause, DueBackup, Protection};
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Action, BackupReport, Failure, Step, StepStatus, Summary, drill};
+use protocol::backup::{Action, BackupReport, BackupTask, Failure, Step, StepResult, StepStatus, Summary};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::health::MemberHealth;
 use protocol::restore::old_data::{OldDataReport, REQUEST};
-use protocol::restore::target::pinned_until;
-use protocol::restore::{BackupDetails, pinned};
 
 const DRILL: &str = r#""action": "drill""#;
 const DRY_RUN: &str = r#""action": "replace", "dryRun": true"#;
@@ -35,19 +31,17 @@ pub(crate) fn cluster(members: &[u32], section: &str) -> Cluster {
     let mut cluster = backed_up(members);
     cluster.world.policy = Policy::parse(&policy_text(section), "test").expect("a policy").into();
     backups(&mut cluster).last_scheduled = NOW;
-    for member in members {
-        health(&mut cluster, *member).drills = true;
-    }
+    cluster.world.health = members.iter().map(|member| (name(*member), MemberHealth::default())).collect();
     cluster
 }
 
 fn health(cluster: &mut Cluster, member: u32) -> &mut MemberHealth {
-    cluster.facts.health.entry(name(member)).or_default()
+    cluster.world.health.entry(name(member)).or_default()
 }
 
 fn protection(cluster: &mut Cluster) -> Protection {
     cluster.settle();
-    Protection::of(&cluster.record().jobs)
+    cluster.record().jobs.protection.clone()
 }
 
 pub(crate) fn request(cluster: &mut Cluster, fields: &str) {
@@ -60,12 +54,13 @@ pub(crate) fn named(name: &str) -> Summary {
 }
 
 #[track_caller]
-pub(crate) fn step_ends(cluster: &mut Cluster, result: Result<Summary, Failure>) {
+pub(crate) fn step_ends(cluster: &mut Cluster, result: Result<StepResult, Failure>) {
     let task = task(cluster).expect("a task");
     let member = task.members.keys().next().and_then(|name| name.ordinal()).expect("a member");
     let own = StepStatus {
         task: task.id,
         step: task.step,
+        part: None,
         done: result.clone().ok(),
         bytes_done: 0,
         bytes_total: 0,
@@ -92,9 +87,9 @@ fn drill_runs_on_one_secondary_unless_the_primary_is_alone() {
 }
 
 #[test]
-fn drill_waits_for_an_older_pilot() {
+fn drill_waits_for_a_pilot_without_a_destination() {
     let mut mixed = cluster(&[0, 1, 2], "");
-    health(&mut mixed, 1).drills = false;
+    pilot(&mut mixed.world, 1).jobs.backup = None;
     assert!(drilled_by(mixed).is_empty());
 }
 
@@ -106,16 +101,16 @@ fn failed_drill_damages_no_backup_and_is_reported_until_one_passes() {
     assert!(!has_condition(cluster, "DrillFailed"));
 
     request(cluster, DRILL);
-    step_ends(cluster, Ok(named("first")));
+    step_ends(cluster, Ok(named("first").into()));
     step_ends(cluster, Err(Failure::permanent("no room")));
     assert!(cluster.condition("DrillFailed").message.ends_with("no room"));
     assert_eq!(backups(cluster).complete, [named("first")]);
     assert_eq!(protection(cluster).drills.passed, None);
 
     request(cluster, DRILL);
-    step_ends(cluster, Ok(named("first")));
+    step_ends(cluster, Ok(named("first").into()));
     cluster.world.clock = Some(NOW + 42);
-    step_ends(cluster, Ok(named("first")));
+    step_ends(cluster, Ok(named("first").into()));
     assert_eq!(protection(cluster).drills.passed.map(|drill| drill.seconds), Some(42));
     assert!(!has_condition(cluster, "DrillFailed"));
 }
@@ -126,11 +121,8 @@ fn backup_that_a_drill_cannot_read_is_verified_once() {
     request(cluster, DRILL);
     for expected in [Action::Unknown, Action::Verify] {
         assert_eq!(action(cluster), Some(expected));
-        step_ends(cluster, Ok(named("first")));
-        step_ends(
-            cluster,
-            Err(Failure { cause: None, ..Failure::permanent(format!("a chunk {}", drill::BAD_OBJECT)) }),
-        );
+        step_ends(cluster, Ok(named("first").into()));
+        step_ends(cluster, Err(Failure { cause: None, ..Failure::permanent("a chunk is missing or corrupt") }));
     }
     assert_eq!(action(cluster), None);
     assert!(backups(cluster).complete[0].damaged);
@@ -140,13 +132,13 @@ fn in_scheduled_drill() -> Cluster {
     let mut cluster = cluster(&[0, 1, 2], "drillSchedule: '20 0 * * *', schedule: '0 1 * * *'");
     assert_eq!(task(&mut cluster), None);
     cluster.world.clock = Some(1_200);
-    step_ends(&mut cluster, Ok(named("first")));
+    step_ends(&mut cluster, Ok(named("first").into()));
     assert_eq!(task(&mut cluster).map(|task| task.step), Some(drill::STEP));
     cluster
 }
 
 fn action(cluster: &mut Cluster) -> Option<Action> {
-    task(cluster).map(|task| task.work.action)
+    task(cluster).map(|task| task.work.action())
 }
 
 #[test]
@@ -156,9 +148,9 @@ fn scheduled_drill_gives_way_to_a_restore_and_then_runs_once() {
     assert_eq!(action(cluster), Some(Action::Replace));
     assert!(!has_condition(cluster, "DrillFailed"));
     step_ends(cluster, Err(Failure::permanent("no such backup")));
-    assert!(task(cluster).is_some_and(|task| matches!(TaskKind::decode(&task.work), TaskKind::Drill { .. })));
-    step_ends(cluster, Ok(named("first")));
-    step_ends(cluster, Ok(named("first")));
+    assert!(task(cluster).is_some_and(|task| matches!(task.work, BackupTask::Drill { .. })));
+    step_ends(cluster, Ok(named("first").into()));
+    step_ends(cluster, Ok(named("first").into()));
     assert_eq!(task(cluster), None);
 }
 
@@ -166,7 +158,7 @@ fn scheduled_drill_gives_way_to_a_restore_and_then_runs_once() {
 fn drill_runs_once_if_backups_were_enabled_under_a_future_date() {
     let cluster = &mut in_scheduled_drill();
     backups(cluster).since = 1_000_000;
-    step_ends(cluster, Ok(named("first")));
+    step_ends(cluster, Ok(named("first").into()));
     assert_eq!(task(cluster), None);
 }
 
@@ -174,7 +166,7 @@ fn drill_runs_once_if_backups_were_enabled_under_a_future_date() {
 fn drill_delays_a_scheduled_backup_by_an_hour_at_most() {
     let cluster = &mut in_scheduled_drill();
     cluster.world.clock = Some(7_200);
-    assert!(task(cluster).is_some_and(|task| matches!(TaskKind::decode(&task.work), TaskKind::Drill { .. })));
+    assert!(task(cluster).is_some_and(|task| matches!(task.work, BackupTask::Drill { .. })));
     cluster.world.clock = Some(7_201);
     assert_eq!(action(cluster), Some(Action::Create));
     assert!(has_condition(cluster, "DrillFailed"));
@@ -193,27 +185,29 @@ fn drill_gives_way_to_the_backup_for_a_gap() {
 fn drill_queries_are_validated_hashed_and_written_back() {
     let parse = |section| Policy::parse(&policy_text(section), "test");
     let policy = parse(r#"drillQueries: ['SELECT "a" # b']"#).expect("valid");
-    assert_eq!(drill_queries(&policy), [r#"SELECT "a" # b"#]);
+    assert_eq!(policy.backup.drill_queries, [r#"SELECT "a" # b"#]);
     assert_ne!(policy.hash(), Policy::default().hash());
     assert_eq!(Policy::parse(&policy.to_yaml(), "test").expect("valid"), policy);
     let mut without_drills = Policy::default();
     without_drills.backup.keep = 3;
-    assert!(!without_drills.to_yaml().contains("drill"), "older pilots must read it");
+    assert!(!without_drills.to_yaml().contains("drill"));
     assert!(parse("drillQueries: SELECT").is_err() && parse("drillQueries: ['']").is_err());
 
     let long = format!(r#"{{"id": "1", {DRILL}, "queries": ["{}"]}}"#, "x".repeat(500));
-    assert!(ExtendedRequest::parse(&long).is_err_and(|error| error.contains("drillQueries")));
+    assert!(Request::parse(&long).is_err_and(|error| error.contains("drillQueries")));
 }
 
 #[test]
 fn latest_becomes_a_fixed_time_or_none_when_the_backup_is_pinned() {
-    for (result, target) in [(pinned_until(named("b"), "7", 2_500), Some(2_500)), (pinned(named("b"), "7"), None)] {
+    for (result, target) in
+        [(StepResult::pinned_until(named("b"), "7", 2_500), Some(2_500)), (StepResult::pinned(named("b"), "7"), None)]
+    {
         let cluster = &mut cluster(&[0, 1, 2], "");
         request(cluster, r#""action": "replace", "to": "latest", "from": "old/7""#);
-        assert!(target_time(&task(cluster).expect("a restore").work).is_err(), "an older pilot must refuse it");
+        assert!(task(cluster).expect("a restore").work.target_time().is_err(), "it has no time yet");
         step_ends(cluster, Ok(result));
-        assert_eq!(target_time(&task(cluster).expect("a restore").work), Ok(target));
-        let restore = BackupDetails::of(&cluster.record().jobs).restore.expect("a restore");
+        assert_eq!(task(cluster).expect("a restore").work.target_time(), Ok(target));
+        let restore = cluster.record().jobs.backup_details.restore.clone().expect("a restore");
         assert_eq!(restore.cluster_id.as_deref(), Some("7"));
     }
 }
@@ -222,32 +216,32 @@ fn latest_becomes_a_fixed_time_or_none_when_the_backup_is_pinned() {
 fn backup_after_a_restore_yields_to_the_next_and_displaces_nothing() {
     let cluster = &mut cluster(&[0, 1, 2], "keep: 1");
     let due = Some(DueBackup { cause: BackupCause::Restore, since: NOW });
-    Protection { due, ..Protection::default() }.store(&mut cluster.record().jobs);
+    cluster.record().jobs.protection = Protection { due, ..Protection::default() };
     assert_eq!(action(cluster), Some(Action::Create));
     request(cluster, r#""action": "replace""#);
     assert_eq!(action(cluster), Some(Action::Replace));
     step_ends(cluster, Err(Failure::permanent("no such backup")));
 
-    let backup = task(cluster).expect("the backup again").work.backup;
+    let backup = task(cluster).expect("the backup again").work.backup().to_owned();
     for _ in [Step::Snapshot, Step::Upload, Step::Commit] {
-        step_ends(cluster, Ok(named(&backup)));
+        step_ends(cluster, Ok(named(&backup).into()));
     }
     assert_eq!(task(cluster), None, "retention keeps the earlier backup");
     request(cluster, r#""action": "replace""#);
-    assert_eq!(task(cluster).expect("a restore").work.backup, "first");
+    assert_eq!(task(cluster).expect("a restore").work.backup(), "first");
 }
 
 #[test]
 fn dry_run_waits_for_the_gap_backup() {
     let cluster = &mut cluster(&[0, 1, 2], "");
     let due = Some(DueBackup { cause: BackupCause::Reseed, since: NOW });
-    Protection { due, ..Protection::default() }.store(&mut cluster.record().jobs);
+    cluster.record().jobs.protection = Protection { due, ..Protection::default() };
     surveys(cluster, true);
-    let backup = task(cluster).expect("a backup").work.backup;
+    let backup = task(cluster).expect("a backup").work.backup().to_owned();
     request(cluster, DRY_RUN);
     for _ in [Step::Snapshot, Step::Upload, Step::Commit] {
-        assert_eq!(task(cluster).expect("the backup").work.backup, backup);
-        step_ends(cluster, Ok(named(&backup)));
+        assert_eq!(task(cluster).expect("the backup").work.backup(), backup);
+        step_ends(cluster, Ok(named(&backup).into()));
     }
     assert_eq!(action(cluster), Some(Action::Replace));
 }
@@ -304,7 +298,7 @@ fn after_a_cycle() -> Cluster {
     report.newest_id = "copy".to_owned();
     report.newest_name = format!("6-join-{}-{}", name(1), identity(9));
     retired(&mut cluster.world, 9, "5-leave-c-1");
-    Protection { decommissioned: vec![identity(9)], ..Protection::default() }.store(&mut cluster.record().jobs);
+    cluster.record().jobs.protection = Protection { decommissioned: vec![identity(9)], ..Protection::default() };
     cluster
 }
 
@@ -321,7 +315,7 @@ fn data_of_a_decommission_is_removed_once_all_members_serve() {
 #[test]
 fn data_that_may_exist_nowhere_else_outlives_a_scale_out() {
     let cluster = &mut after_a_cycle();
-    Protection::default().store(&mut cluster.record().jobs);
+    cluster.record().jobs.protection = Protection::default();
     assert_eq!(protection(cluster).removal, None, "the decommission was not orderly");
 
     for (host, operation) in [(9, "5-retire-c-1"), (8, "7-restore-c-0"), (8, "7-recover-c-0"), (8, "7-replace-c-0")] {
@@ -350,7 +344,7 @@ fn joining_on_a_retired_volume() -> Cluster {
         ..OldDataReport::default()
     });
     retired(&mut cluster.world, 9, "5-leave-c-3");
-    Protection { decommissioned: vec![identity(9)], ..Protection::default() }.store(&mut cluster.record().jobs);
+    cluster.record().jobs.protection = Protection { decommissioned: vec![identity(9)], ..Protection::default() };
     cluster
 }
 
@@ -385,7 +379,7 @@ fn data_of_a_decommission_makes_room_for_the_join() {
 #[test]
 fn data_that_may_be_needed_stays_during_the_join() {
     let cluster = &mut joining_on_a_retired_volume();
-    Protection::default().store(&mut cluster.record().jobs);
+    cluster.record().jobs.protection = Protection::default();
     assert_eq!(permitted_during_join(cluster), None, "the decommission was not orderly");
 
     for operation in ["7-restore-c-0", "7-recover-c-0", "7-replace-c-0", "7-retire-c-0"] {

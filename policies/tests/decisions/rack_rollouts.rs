@@ -1,12 +1,10 @@
 //! `rollout.by: rack`.
 
 use crate::world::*;
-use policies::assess::rack_restart::{further_evictions, set_budget_raised_for};
-use policies::database::DatabaseTraits;
-use policies::decide::decide_with;
-use policies::plan::{Action, Plan, Rule};
+use policies::assess::rack_restart::further_evictions;
+use policies::plan::{Action, Rule};
 use policies::policy::Policy;
-use policies::world::{Capabilities, DatabaseFacts, ObservedState};
+use policies::world::ObservedState;
 use protocol::database::DatabasePhase;
 use protocol::health::{MemberHealth, is_news};
 use protocol::id::Uid;
@@ -19,34 +17,29 @@ const BY_RACK: &str =
 const RACK_A: [u32; 4] = [0, 1, 2, 3];
 
 /// A cluster that has opened the restart of rack `a`. The members of its other racks serve on the new template.
-fn restarting_rack(size: u32) -> (ObservedState, DatabaseFacts) {
+fn restarting_rack(size: u32) -> ObservedState {
     restarting(&RACK_A, size)
 }
 
-fn restarting(rack_a: &[u32], size: u32) -> (ObservedState, DatabaseFacts) {
+fn restarting(rack_a: &[u32], size: u32) -> ObservedState {
     let members: Vec<u32> = (0..size).collect();
     let mut world = healthy(&members, size);
     world.policy = Arc::new(Policy::parse(BY_RACK, "test").expect("a valid policy"));
     outdated(&mut world, rack_a);
-    let mut database = DatabaseFacts::new(DatabaseTraits::of(world.capabilities));
     for ordinal in members {
         let rack = if rack_a.contains(&ordinal) { "a".to_owned() } else { format!("other-{}", ordinal % 2) };
         let placement = Some(Placement { rack, obstacle: None });
-        database.health.insert(name(ordinal), MemberHealth { placement, ..MemberHealth::default() });
+        world.health.insert(name(ordinal), MemberHealth { placement, ..MemberHealth::default() });
     }
-    let opening = decided(&world, &database);
+    let opening = plan(&world);
     *record(&mut world) = rewritten(&opening).expect("a restart is opened").clone();
-    (world, database)
-}
-
-fn decided(world: &ObservedState, database: &DatabaseFacts) -> Plan {
-    decide_with(world, database, LIMITS, world.record.as_ref().expect("a record")).expect("not outranked")
+    world
 }
 
 #[test]
 fn rack_leaves_the_pilots_their_majority() {
     for (size, restarting) in [(9, 4), (8, 3), (7, 3), (6, 2)] {
-        let (mut world, _) = restarting_rack(size);
+        let mut world = restarting_rack(size);
         let rack = RackRestart::open_in(record(&mut world)).unwrap();
         assert_eq!(rack.pods.len() + 1, restarting, "of {size} members");
     }
@@ -55,10 +48,8 @@ fn rack_leaves_the_pilots_their_majority() {
 #[test]
 fn zone_with_every_ingest_node_goes_one_by_one() {
     for (ingest_outside, together) in [(false, None), (true, Some(3))] {
-        let (mut world, database) = restarting(&[0, 1, 2], 9);
-        world.capabilities = Capabilities::SEARCH;
-        let mut search = DatabaseFacts::new(DatabaseTraits::of(world.capabilities));
-        search.health = database.health;
+        let mut world = restarting(&[0, 1, 2], 9);
+        world.traits = &policies::database::search::TRAITS;
         record(&mut world).intent = None;
         for ordinal in 0..9 {
             let has_ingest = ordinal < 3 || (ingest_outside && ordinal == 8);
@@ -74,7 +65,7 @@ fn zone_with_every_ingest_node_goes_one_by_one() {
                 ..SearchReport::default()
             }));
         }
-        let plan = decided(&world, &search);
+        let plan = plan(&world);
         let opened = rewritten(&plan).filter(|record| record.intent.is_some()).unwrap_or_else(|| panic!("{plan:?}"));
         assert_eq!(RackRestart::open_in(opened).map(|rack| rack.pods.len() + 1), together, "{plan:?}");
     }
@@ -92,13 +83,13 @@ fn new_obstacle_reaches_the_coordinator_at_once() {
 
 #[test]
 fn large_rack_restarts_forty_members_at_a_time() {
-    let (mut world, _) = restarting(&(0..42).collect::<Vec<_>>(), 90);
+    let mut world = restarting(&(0..42).collect::<Vec<_>>(), 90);
     assert_eq!(RackRestart::open_in(record(&mut world)).unwrap().pods.len() + 1, 40);
 }
 
 #[test]
 fn budget_is_lowered_while_the_evictions_are_held_up() {
-    let (mut world, _) = restarting_rack(9);
+    let mut world = restarting_rack(9);
     assert_eq!(further_evictions(&world), 3);
 
     pilot(&mut world, 3).database.phase = DatabasePhase::Draining;
@@ -116,26 +107,26 @@ fn budget_is_lowered_while_the_evictions_are_held_up() {
 
 #[test]
 fn evictions_resume_only_after_the_budget_is_raised_again() {
-    let (mut world, mut database) = restarting_rack(9);
+    let mut world = restarting_rack(9);
     world.pods.get_mut(&name(3)).unwrap().terminating = true;
 
-    set_budget_raised_for(&mut database, 0);
-    assert!(waits_for(&decided(&world, &database), Rule::RollInBudget));
+    world.budget_raised_for = Some(0);
+    assert!(waits_for(&plan(&world), Rule::RollInBudget));
 
-    set_budget_raised_for(&mut database, 3);
-    assert!(matches!(decided(&world, &database).act, Some(Action::Evict(target)) if target.name() == "c-2"));
+    world.budget_raised_for = Some(3);
+    assert!(matches!(plan(&world).act, Some(Action::Evict(target)) if target.name() == "c-2"));
 }
 
 #[test]
 fn reported_step_names_the_rack_and_its_members() {
-    let (mut world, database) = restarting_rack(9);
-    let step = decided(&world, &database).operation.unwrap().step;
+    let mut world = restarting_rack(9);
+    let step = plan(&world).operation.unwrap().step;
     let expected = ("rack a (c-0, c-1, c-2, c-3)", "evicting its pod to apply the new pod template");
     assert_eq!(split_step(&step), Some(expected));
 
-    let mut rack = RackRestart::open_in(record(&mut world)).unwrap();
+    let mut rack = RackRestart::open_in(record(&mut world)).unwrap().clone();
     rack.pods.insert(name(10), Uid::new("uid-c-10"));
-    rack.store(record(&mut world));
+    record(&mut world).rack_restart = Some(rack);
     assert_eq!(label_step(record(&mut world), "paused"), "rack a (c-0, c-1, c-2, c-3 and 1 more): paused");
 
     record(&mut world).intent = None;

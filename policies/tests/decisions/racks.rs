@@ -1,15 +1,18 @@
 //! Several sets, and objects that have drifted.
 
 use crate::world::{
-    LIMITS, asks, healthy, intent_of, name, newcomer, object, pilot, plan, record, template, waits_for, written,
+    LIMITS, asks, healthy, intent_of, name, newcomer, object, pilot, plan, plan_under, record, template, waits_for,
+    written,
 };
-use policies::decide::{Limits, SIZE_REFUSED, decide, without_majority};
+use policies::decide::without_majority;
+use policies::plan::record::SIZE_REFUSED;
 use policies::plan::{Action, Plan, Rule};
+use policies::policy::Limits;
 use policies::world::{Drift, ObservedState, Owned, Pool, PoolFacts, PoolSize, SetFacts, share};
 use protocol::database::VolumeState;
 use protocol::epoch::Epoch;
 use protocol::id::PilotName;
-use protocol::record::{Condition, IntentKind};
+use protocol::record::{Condition, OperationKind};
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -182,9 +185,7 @@ fn nobody_is_told_to_lower_the_replication_while_a_member_joins_in_the_place_of_
 fn a_member_leaves_for_another_rack_only_after_as_many_have_joined_as_there_is_room_for() {
     let mut world = two([4, 0], [4, 2], 4);
     assert_eq!(begun(&sized(&mut world).1).as_deref(), Some("join c-b-0"));
-    let at_most = |max, world: &ObservedState| {
-        decide(Limits { max, ..LIMITS }, world, world.record.as_ref().expect("there")).expect("coordinates")
-    };
+    let at_most = |max, world: &ObservedState| plan_under(Limits { max, ..LIMITS }, world);
     let mut full = two([4, 1], [4, 2], 4);
     sized(&mut full);
     assert_eq!(begun(&at_most(5, &full)).as_deref(), Some("leave c-3"));
@@ -223,12 +224,11 @@ fn a_member_leaves_first_where_the_join_waits_for_a_roll_and_that_for_a_pod_belo
         assert_eq!(next(other).as_deref(), Some("restart c-b-0"), "{why}");
     }
     sized(&mut world);
-    let too_few =
-        decide(Limits { min: 4, ..LIMITS }, &world, world.record.as_ref().expect("there")).expect("coordinates");
+    let too_few = plan_under(Limits { min: 4, ..LIMITS }, &world);
     assert!(too_few.reasons.iter().any(|why| why.subject == "c-3" && why.rule == Rule::RacksBalanced), "{too_few:?}");
     written(&mut world);
     let granted = intent_of(&sized(&mut world).1);
-    assert!(matches!(granted, Some(IntentKind::Leave { granted: true, .. })), "{granted:?}");
+    assert!(matches!(granted, Some(OperationKind::Decommission { granted: true, .. })), "{granted:?}");
 }
 
 #[test]
@@ -376,7 +376,7 @@ fn adopted_pool_keeps_its_request_while_the_pools_are_refused() {
 #[test]
 fn last_nodes_of_one_of_two_aware_zones_stay() {
     let mut world = two([3, 3], [3, 3], 6);
-    world.capabilities = policies::world::Capabilities::SEARCH;
+    world.traits = &policies::database::search::TRAITS;
     world.document.as_mut().unwrap().pools = json!({ "zoneAwareness": true });
     for (set, size) in [("c", 3), (SECOND, 0)] {
         let pool = Pool { zone: Some(set.to_owned()), size: PoolSize::Fixed(size), ..Pool::default() };

@@ -2,35 +2,35 @@
 
 use crate::voters::Cluster;
 use crate::world::*;
-use policies::assess::approval::electorate_with;
+use policies::assess::approval::electorate;
 use policies::assess::regroup::LOGIN_REFUSED;
-use policies::database::mysql::{CAPABILITIES, TRAITS, VERSION_RULES};
-use policies::decide::without_majority_with;
+use policies::database::mysql::{TRAITS, VERSION_RULES};
+use policies::decide::without_majority;
 use policies::plan::condition::{GROUP_DOWN, GROUP_TOO_SMALL, MEMBER_DIVERGED};
 use policies::world::ObservedState;
 use protocol::admin::AdminReport;
+use protocol::command::{CommandKind, CommandName};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::OperationId;
 use protocol::named_call::NamedCall;
-use protocol::order::{OrderKind, OrderName};
-use protocol::record::{Intent, IntentKind, Missed};
+use protocol::record::{Missed, Operation, OperationKind};
 use protocol::regroup::{FirstMember, Group, GroupReport, Holdings, RegroupRecord, Standing};
+use protocol::request;
 use protocol::time::Millis;
-use protocol::{request, stale};
 
 const OLD: Group = Group { generation: 4, lineage: 77 };
 const NEXT: u32 = 5;
 
 fn of(world: ObservedState) -> Cluster {
-    let mut cluster = Cluster::new(world, &TRAITS, CAPABILITIES, VERSION_RULES);
-    let members: Vec<u32> = cluster.facts.admin.keys().filter_map(|name| name.ordinal()).collect();
+    let mut cluster = Cluster::new(world, &TRAITS, VERSION_RULES);
+    let members: Vec<u32> = cluster.world.admin.keys().filter_map(|name| name.ordinal()).collect();
     for member in members {
         let report = group(&mut cluster, member);
         report.standing = Standing::Active;
         report.promised = OLD.generation;
         report.last = Some(OLD);
     }
-    RegroupRecord::change(cluster.record(), |state| state.generation = OLD.generation);
+    cluster.record().regroup.generation = OLD.generation;
     cluster
 }
 
@@ -43,7 +43,7 @@ fn group(cluster: &mut Cluster, member: u32) -> &mut GroupReport {
 }
 
 fn state(cluster: &mut Cluster) -> RegroupRecord {
-    RegroupRecord::of(cluster.record())
+    cluster.record().regroup.clone()
 }
 
 /// The member runs outside any group.
@@ -104,8 +104,8 @@ fn pause(cluster: &mut Cluster) {
     cluster.world.set.requests.insert(request::PAUSE.to_owned(), "maintenance".to_owned());
 }
 
-fn opens(cluster: &mut Cluster, operation: &str, kind: IntentKind) {
-    cluster.record().intent = Some(Intent { operation: OperationId::new(operation), begun: EPOCH, kind });
+fn opens(cluster: &mut Cluster, operation: &str, kind: OperationKind) {
+    cluster.record().intent = Some(Operation { operation: OperationId::new(operation), begun: EPOCH, kind });
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn start_in_doubt_is_never_repeated_in_its_generation() {
 #[test]
 fn generation_exceeds_every_promise_after_the_cluster_state_was_rebuilt() {
     let mut cluster = outage();
-    cluster.record().later.clear();
+    cluster.record().regroup = RegroupRecord::default();
     group(&mut cluster, 2).promised = 11;
     cluster.settle();
     assert_eq!(state(&mut cluster).generation, 12);
@@ -187,7 +187,7 @@ fn missing_member_is_named_and_left_out_only_after_an_approval() {
     assert_ne!(first.lineage, OLD.lineage);
     assert!(cluster.record().members.contains_key(&name(2)), "it may return");
 
-    RegroupRecord::change(cluster.record(), |state| state.open = None);
+    cluster.record().regroup.open = None;
     cluster.settle();
     assert_eq!(state(&mut cluster).open, None, "the approval has been used");
 }
@@ -224,7 +224,7 @@ fn member_that_cannot_be_prepared_can_be_left_out() {
     let report = group(&mut cluster, 2);
     report.holdings = None;
     report.failure = Some("the disk is full".to_owned());
-    cluster.world.told_to_administer.insert((name(2), NamedCall::GOAL));
+    cluster.world.told_to_administer.insert((name(2), None));
     let condition = cluster.condition(GROUP_DOWN.name);
     assert!(condition.message.contains("the disk is full") && condition.approval.is_some(), "{condition:?}");
 }
@@ -247,7 +247,7 @@ fn member_that_hangs_before_its_promise_can_be_left_out() {
 fn no_approval_is_offered_that_no_coordinator_could_act_on() {
     let mut cluster = outage();
     cluster.world.pilots.retain(|member, _| *member == name(0));
-    let plan = without_majority_with(&cluster.world, &cluster.facts).expect("not outranked");
+    let plan = without_majority(&cluster.world).expect("not outranked");
     let condition = rewritten(&plan).and_then(|record| record.condition(GROUP_DOWN.name)).expect("the condition");
     assert!(condition.message.contains("pilot replace") && condition.approval.is_none(), "{condition:?}");
 }
@@ -264,7 +264,7 @@ fn lost_majority_of_volumes_is_recovered_from_the_survivor() {
     drops_out(&mut cluster, 0);
     approves_what_is_offered(&mut cluster, GROUP_DOWN.name, 0);
     let recorded = cluster.record().clone();
-    assert_eq!(electorate_with(&cluster.world, &cluster.facts, &recorded), [voter(0)]);
+    assert_eq!(electorate(&cluster.world, &recorded), [voter(0)]);
 
     cluster.write();
     assert_eq!(cluster.record().roster, [voter(0)]);
@@ -294,7 +294,7 @@ fn group_never_starts_from_data_that_was_given_up_or_has_diverged() {
     assert_eq!(first(&mut cluster).map(|first| (first.name, first.lineage)), Some((name(2), OLD.lineage)));
 
     let mut cluster = compared([7, 9, 8]);
-    RegroupRecord::change(cluster.record(), |state| state.diverged = [identity(1)].into());
+    cluster.record().regroup.diverged = [identity(1)].into();
     assert_eq!(first(&mut cluster).map(|first| first.name), Some(name(2)));
 }
 
@@ -302,7 +302,7 @@ fn group_never_starts_from_data_that_was_given_up_or_has_diverged() {
 fn first_member_of_a_formation_starts_a_new_lineage() {
     let mut cluster = of(healthy(&[0], 1));
     cluster.record().members.clear();
-    opens(&mut cluster, "1-form-c-0", IntentKind::Form { founder: voter(0) });
+    opens(&mut cluster, "1-form-c-0", OperationKind::Initialize { founder: voter(0), reseed: None });
     drops_out(&mut cluster, 0);
     cluster.write();
     prepared(&mut cluster, 0, 0);
@@ -348,7 +348,7 @@ fn gets_recorded(cluster: &mut Cluster, member: u32) -> bool {
 fn joiner_alone_in_the_group_is_recorded_unless_a_regroup_has_begun() {
     for (generation, is_recorded) in [(OLD.generation, true), (NEXT, false)] {
         let mut cluster = of(healthy(&[0], 2));
-        RegroupRecord::change(cluster.record(), |state| state.generation = generation);
+        cluster.record().regroup.generation = generation;
         joining(&mut cluster.world, 1);
         drops_out(&mut cluster, 0);
         enters_unrecorded(&mut cluster, 1, &[1]);
@@ -372,7 +372,7 @@ fn joiner_in_the_group_is_recorded_even_if_its_join_was_cancelled() {
 fn no_member_joins_a_server_that_has_no_group() {
     let mut cluster = of(healthy(&[0], 2));
     newcomer(&mut cluster.world, 1, VolumeState::Empty);
-    assert!(matches!(intent_of(&cluster.settle()), Some(IntentKind::Join { .. })));
+    assert!(matches!(intent_of(&cluster.settle()), Some(OperationKind::Join { .. })));
     group(&mut cluster, 0).standing = Standing::Standalone;
     assert_eq!(cluster.settle().act, None);
 }
@@ -385,14 +385,14 @@ fn diverged_member_keeps_its_data_until_an_approval() {
     cluster.admin(2).diverged = Some("1 transaction that the group lacks".to_owned());
     cluster.admin(2).stale = true;
     assert_eq!(cluster.settle().act, None);
-    assert!(stale::members(cluster.record()).is_empty());
+    assert!(cluster.record().stale.is_empty());
 
     approves_what_is_offered(&mut cluster, MEMBER_DIVERGED.name, 2);
     assert_eq!(intent_of(&cluster.settle()), Some(replacement()));
     for _ in 0..3 {
         cluster.write();
     }
-    assert_eq!(cluster.command().map(|(to, _, kind)| (to, kind)), Some((name(2), OrderKind::EndAfterLeave)));
+    assert_eq!(cluster.command().map(|(to, _, kind)| (to, kind)), Some((name(2), CommandKind::EndAfterLeave)));
 }
 
 #[test]
@@ -414,13 +414,17 @@ fn shrunken_group_is_reported_and_restarts_no_further_member() {
 fn decommission_ends_while_another_member_is_out_of_the_view() {
     let mut cluster = of(healthy(&[0, 1, 2, 3], 4));
     kept_for(&mut cluster.world, 3);
-    opens(&mut cluster, "8-leave-c-3", IntentKind::Leave { leaver: voter(3), identity: identity(3), granted: true });
+    opens(
+        &mut cluster,
+        "8-leave-c-3",
+        OperationKind::Decommission { leaver: voter(3), identity: identity(3), granted: true },
+    );
     drops_out(&mut cluster, 2);
     drops_out(&mut cluster, 3);
     shrinks_to(&mut cluster, &[0, 1]);
     let leaver = pilot(&mut cluster.world, 3);
     leaver.database.phase = DatabasePhase::Left;
-    leaver.mesh.obeyed = Some((OperationId::new("8-leave-c-3"), OrderName::Leave));
+    leaver.mesh.obeyed = Some((OperationId::new("8-leave-c-3"), CommandName::Decommission));
     cluster.write();
     assert!(cluster.record().retired.contains_key(&identity(3)));
 }
@@ -444,7 +448,7 @@ fn pause_holds_the_first_start_of_a_group_but_no_later_one() {
 #[test]
 fn member_that_rejoins_during_a_pause_counts_in_the_next_regroup() {
     let mut cluster = three();
-    RegroupRecord::change(cluster.record(), |state| state.diverged = [identity(1)].into());
+    cluster.record().regroup.diverged = [identity(1)].into();
     pause(&mut cluster);
     cluster.settle();
     for member in 0..3 {

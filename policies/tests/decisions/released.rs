@@ -2,7 +2,6 @@
 
 use crate::log_archive::backed_up;
 use policies::policy::Policy;
-use protocol::restore::BackupDetails;
 
 /// With another fingerprint, a request that Git still holds would run again after an upgrade.
 #[test]
@@ -30,7 +29,7 @@ fn backup_requests_keep_their_fingerprints() {
         let mut cluster = backed_up(&[0, 1, 2]);
         cluster.world.set.requests.insert("backup".to_owned(), request.to_owned());
         cluster.settle();
-        let details = BackupDetails::of(&cluster.record().jobs);
+        let details = cluster.record().jobs.backup_details.clone();
         assert_eq!([details.restore_requests, details.other_requests].concat(), [fingerprint], "{request}");
     }
 }

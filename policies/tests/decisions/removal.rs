@@ -1,20 +1,17 @@
 //! The removal of the cluster's own datacenter.
 
 use crate::world::*;
-use policies::database::DatabaseTraits;
-use policies::decide::decide_with;
 use policies::job::outcome;
 use policies::plan::{Action, Plan};
-use policies::world::{DatabaseFacts, ObservedState};
+use policies::world::ObservedState;
 use protocol::admin::AdminReport;
+use protocol::command::{CommandKind, CommandName};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::datacenter::{DatacenterReport, KeyspaceSet, KeyspaceSummary, LockReport, NodeCounts, OtherDatacenter};
 use protocol::id::OperationId;
 use protocol::maintenance::RunState;
 use protocol::named_call::NamedCall;
-use protocol::order::command::AdminCommand;
-use protocol::order::{OrderKind, OrderName};
-use protocol::record::{ClusterState, Condition, IntentKind};
+use protocol::record::{ClusterState, Condition, OperationKind};
 use protocol::removal::{REQUEST, RemovalCall, RemovalReport};
 use std::sync::Arc;
 
@@ -103,9 +100,9 @@ impl Datacenter {
 
     fn plan(&self) -> Plan {
         let facts = self.world.record.as_ref().expect("a cluster state");
-        let mut database = DatabaseFacts::new(DatabaseTraits::of(self.world.capabilities));
-        database.admin = facts.record.members.keys().map(|name| (name.clone(), Arc::new(self.admin.clone()))).collect();
-        decide_with(&self.world, &database, LIMITS, facts).expect("coordinates")
+        let mut world = self.world.clone();
+        world.admin = facts.record.members.keys().map(|name| (name.clone(), Arc::new(self.admin.clone()))).collect();
+        plan(&world)
     }
 
     fn settle(&mut self) {
@@ -131,31 +128,31 @@ impl Datacenter {
         } else if let Action::MarkClaim(target, marks) = act {
             let claim = self.world.claims.values_mut().find(|claim| claim.object.name == target.name());
             claim.expect("a PVC").retired = marks.retired;
-        } else if let Action::Order { to, operation, kind, .. } = act {
+        } else if let Action::Command { to, operation, kind, .. } = act {
             self.obey(to.ordinal().expect("an ordinal"), operation, &kind);
         } else {
             panic!("unexpected action: {act:?}");
         }
     }
 
-    fn obey(&mut self, ordinal: u32, operation: OperationId, kind: &OrderKind) {
-        if let AdminCommand::Call(call) = AdminCommand::named(&operation) {
-            return self.call(&call);
+    fn obey(&mut self, ordinal: u32, operation: OperationId, kind: &CommandKind) {
+        if let CommandKind::Call(call) = kind {
+            return self.call(call);
         }
         let report = pilot(&mut self.world, ordinal);
-        if *kind == OrderKind::EndAfterLeave {
-            report.mesh.obeyed = Some((operation, OrderName::EndAfterLeave));
+        if *kind == CommandKind::EndAfterLeave {
+            report.mesh.obeyed = Some((operation, CommandName::EndAfterLeave));
             report.database.phase = DatabasePhase::Stopped;
             report.database.volume = Some(VolumeState::Holds(identity(ordinal)));
             report.database.wants_start = true;
             return;
         }
-        assert!(matches!(kind, OrderKind::Leave { .. }), "{kind:?}");
-        report.mesh.obeyed = Some((operation.clone(), OrderName::Leave));
+        assert!(matches!(kind, CommandKind::Decommission { .. }), "{kind:?}");
+        report.mesh.obeyed = Some((operation.clone(), CommandName::Decommission));
         report.database.phase = DatabasePhase::Left;
         report.database.leave = Some((operation, true));
         report.ring = None;
-        assert!(self.record().jobs.topology_lock().held, "a decommission without the lock");
+        assert!(self.record().jobs.topology_lock.held, "a decommission without the lock");
         self.left.push(ordinal);
         let remaining: Vec<u32> = (0..ordinal).collect();
         for other in &remaining {
@@ -178,7 +175,10 @@ impl Datacenter {
             self.admin.removal = Some(report);
         } else {
             assert_eq!(*call, NamedCall::Removal(RemovalCall::Prepare));
-            assert!(self.record().jobs.removal().is_some_and(|removal| removal.approved), "changed before approval");
+            assert!(
+                self.record().jobs.removal.as_ref().is_some_and(|removal| removal.approved),
+                "changed before approval"
+            );
             report.ready_with = u32::try_from(self.record().members.len()).ok();
             if report.ready_with == Some(1) {
                 report.last_statement = Some(LAST_STATEMENT.to_owned());
@@ -210,7 +210,7 @@ fn only_datacenter_is_never_removed() {
     let mut datacenter = Datacenter::new(3);
     datacenter.ring().others = vec![OtherDatacenter::new("new", true, NodeCounts::new(0, 0))];
     assert!(datacenter.request("1").is_err_and(|why| why.contains("only datacenter")));
-    assert_eq!(datacenter.record().jobs.removal(), None);
+    assert_eq!(datacenter.record().jobs.removal, None);
 }
 
 #[test]
@@ -330,10 +330,10 @@ fn members_learn_of_a_cancellation_only_after_the_granted_decommission() {
     datacenter.approve();
     datacenter.run_until(|datacenter| {
         let kind = datacenter.recorded().intent.as_ref().map(|intent| &intent.kind);
-        matches!(kind, Some(IntentKind::Leave { granted: true, .. }))
+        matches!(kind, Some(OperationKind::Decommission { granted: true, .. }))
     });
     datacenter.world.set.requests.insert(REQUEST.to_owned(), "2 cancel".to_owned());
     datacenter.run_until(|datacenter| datacenter.recorded().intent.is_none() || datacenter.admin.removal.is_none());
-    assert_eq!(datacenter.recorded().jobs.removal(), None);
+    assert_eq!(datacenter.recorded().jobs.removal, None);
     assert!(datacenter.admin.removal.is_some());
 }

@@ -3,17 +3,17 @@
 use crate::world::*;
 use policies::assess::approval::with_repairs_done;
 use policies::assess::fence::questions;
-use policies::decide::Limits;
 use policies::job::repair::repair_wanted;
 use policies::plan::record::DATA_LOST;
 use policies::plan::{Action, Rule};
+use policies::policy::Limits;
 use policies::world::{Finding, ObservedState, Question};
+use protocol::command::CommandKind;
 use protocol::database::{DatabasePhase, RingMember, RingStatus, VolumeState};
 use protocol::id::{ClusterId, OperationId, Uid, Voter};
 use protocol::job::JobKind;
 use protocol::job::replication::{ChangeStage, FactorStep, ReplicationChange};
-use protocol::order::OrderKind;
-use protocol::record::{Approval, Intent, IntentKind, MemberRecord};
+use protocol::record::{Approval, MemberRecord, Operation, OperationKind};
 use protocol::repair::{RepairState, RepairWish};
 use std::collections::BTreeMap;
 
@@ -76,7 +76,7 @@ fn without_a_repair_job_the_wait_names_the_approval_that_ends_it() {
     assert!(waits_for(&plan(&world), Rule::ReplaceByApproval));
     assert!(says(&world, "no repair job") && says(&world, "`pilot approve 9-replace-c-2`"), "{:?}", plan(&world));
 
-    // In a mixed mesh, c-0 is an earlier release that repairs without a job.
+    // Only c-1 has reported its jobs so far.
     let mut mixed = world.clone();
     pilot(&mut mixed, 1).jobs.supported = vec![JobKind::Repair];
     assert!(says(&mixed, "repair is starting on c-0"), "{:?}", plan(&mixed));
@@ -99,7 +99,7 @@ fn nobody_is_repaired_where_a_person_has_done_it_or_the_database_reads_no_copy_t
     approve(&mut world, "9-repair-and-replace-c-2");
     assert_eq!(repair_wanted(&world, &record(&mut world.clone()).clone()), None, "nobody is there to agree with");
     let mut world = with_a_lost_disk();
-    world.capabilities.rebalances_itself = true;
+    change_traits(&mut world, |traits| traits.rebalances_itself = true);
     written(&mut world);
     assert!(record(&mut world).awaited().any(|(_, awaited)| awaited.operation.as_str() == "9-replace-c-2"));
 }
@@ -135,7 +135,7 @@ fn unrepaired_step_to_two_replicas_needs_an_approval_despite_the_taint() {
     let mut world = with_a_deleted_claim();
     world.outside.insert(Question::Node("worker-3".to_owned()), Finding::OutOfService(true));
     let change = ReplicationChange::new(FactorStep::new("shop", 1, 2), ChangeStage::RepairAfter);
-    ReplicationChange::store(Some(change), &mut record(&mut world).jobs);
+    record(&mut world).jobs.replication_change = Some(change);
     repaired(&mut world, "9-repair-and-replace-c-2");
     written(&mut world);
     assert_eq!(record(&mut world).intent, None);
@@ -233,9 +233,9 @@ fn nothing_is_replaced_while_anything_else_is_not_as_it_should_be() {
 #[test]
 fn a_replacement_is_told_whose_part_it_takes_over_and_is_a_member_when_its_peers_see_it() {
     let mut world = replacing();
-    let Some(Action::Order { to, kind, .. }) = plan(&world).act else { panic!("{:?}", plan(&world)) };
+    let Some(Action::Command { to, kind, .. }) = plan(&world).act else { panic!("{:?}", plan(&world)) };
     let cluster = ClusterId::new("k");
-    assert_eq!((to, kind), (name(2), OrderKind::Replace { cluster, identity: identity(2), move_aside: None }));
+    assert_eq!((to, kind), (name(2), CommandKind::Replace { cluster, identity: identity(2), move_aside: None }));
     pilot(&mut world, 2).database.wants_start = false;
     pilot(&mut world, 2).database.phase = DatabasePhase::Serving;
     pilot(&mut world, 2).database.identity = Some(identity(5));
@@ -262,7 +262,7 @@ fn a_replacement_is_not_given_up_because_its_pod_is_scaled_away_or_its_claim_is_
     world.claims.get_mut(&name(2)).expect("there").object.uid = other.clone();
     pilot(&mut world, 2).about.claim = Some(other.clone());
     written(&mut world);
-    let again = IntentKind::Replace { joiner: Voter { name: name(2), claim: other }, identity: identity(2) };
+    let again = OperationKind::Replace { joiner: Voter { name: name(2), claim: other }, identity: identity(2) };
     assert_eq!(record(&mut world).intent.as_ref().map(|i| i.kind.clone()), Some(again));
 }
 
@@ -282,8 +282,8 @@ fn what_has_not_begun_gives_way_to_a_member_whose_data_is_lost() {
 
     let mut world = with_a_lost_disk();
     let pod = Uid::new("the old one");
-    let kind = IntentKind::Restart { member: voter(2), pod };
-    record(&mut world).intent = Some(Intent { operation: OperationId::new("9-restart"), begun: EPOCH, kind });
+    let kind = OperationKind::Restart { member: voter(2), pod };
+    record(&mut world).intent = Some(Operation { operation: OperationId::new("9-restart"), begun: EPOCH, kind });
     assert_eq!(rewritten(&plan(&world)).map(|r| r.intent.is_none()), Some(true));
 }
 
@@ -315,8 +315,8 @@ fn a_member_that_was_taken_out_of_the_ring_long_ago_is_replaced_as_well() {
 #[test]
 fn a_restart_gives_way_to_a_lost_disk_whoever_has_lost_it() {
     let mut world = with_a_lost_disk();
-    let kind = IntentKind::Restart { member: voter(1), pod: Uid::new("the old one") };
-    record(&mut world).intent = Some(Intent { operation: OperationId::new("9-restart"), begun: EPOCH, kind });
+    let kind = OperationKind::Restart { member: voter(1), pod: Uid::new("the old one") };
+    record(&mut world).intent = Some(Operation { operation: OperationId::new("9-restart"), begun: EPOCH, kind });
     assert_eq!(rewritten(&plan(&world)).map(|r| r.intent.is_none()), Some(true));
 }
 
@@ -336,7 +336,7 @@ fn nobody_leaves_as_long_as_the_data_of_one_is_lost() {
         if approved {
             approve(&mut world, "9-replace-c-2");
         }
-        assert!(!matches!(intent_of(&plan(&world)), Some(IntentKind::Leave { .. })), "approved: {approved}");
+        assert!(!matches!(intent_of(&plan(&world)), Some(OperationKind::Decommission { .. })), "approved: {approved}");
     }
 }
 
@@ -375,7 +375,9 @@ fn who_was_to_leave_and_has_lost_its_disk_stays_to_be_replaced() {
         one_copy(&mut world);
         leaving(&mut world, 2);
         kept_for(&mut world, 2);
-        if let Some(Intent { kind: IntentKind::Leave { granted: is, .. }, .. }) = &mut record(&mut world).intent {
+        if let Some(Operation { kind: OperationKind::Decommission { granted: is, .. }, .. }) =
+            &mut record(&mut world).intent
+        {
             *is = granted;
         }
         written(&mut world);
@@ -432,7 +434,7 @@ fn a_member_that_is_lost_in_the_middle_of_an_upgrade_is_replaced() {
         pilot(&mut world, ordinal).database.schema_agreed = Some(false);
     }
     holds(&mut world, 2, "5.0.9");
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Replace { .. })), "{:?}", plan(&world));
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Replace { .. })), "{:?}", plan(&world));
     runs(&mut world, 0, "5.0.9");
     assert!(waits_for(&plan(&world), Rule::SchemaAgreed), "of one release line they agree in a moment");
 }
@@ -463,7 +465,7 @@ fn data_of_who_was_replaced_is_no_data_of_its_replacement() {
     let told = record(&mut world).condition(DATA_LOST).expect("told").message.clone();
     assert!(told.contains("its volume holds the data of retired host ID host-7"), "{told}");
     approve(&mut world, "9-replace-c-2");
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Replace { .. })), "{:?}", plan(&world));
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Replace { .. })), "{:?}", plan(&world));
 }
 
 #[test]

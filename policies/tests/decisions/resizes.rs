@@ -2,20 +2,18 @@
 
 use crate::world::*;
 use policies::automation::Tracker;
-use policies::database::DatabaseTraits;
-use policies::decide::{Limits, decide_with};
 use policies::plan::Action;
-use policies::plan::pod_patch::{PodChange, assume, pod_patch};
+use policies::policy::Limits;
 use policies::policy::Policy;
-use policies::world::amounts::{AMOUNTS, Amount, Amounts, CONTAINER, Container};
-use policies::world::resize::{CPU_BY_RULE, ResizeRefusal, lacking_resources, set_refusals};
-use policies::world::{DatabaseFacts, ObservedState, PodFacts};
+use policies::policy::schedule::parse_rfc3339;
+use policies::world::amounts::{Amount, Amounts, Container, Resize};
+use policies::world::resize::{CPU_BY_RULE, CPU_CHANGED_AT, ResizeRefusal};
+use policies::world::{ObservedState, PodFacts, Target};
 use protocol::health::MemoryReport;
 use protocol::health::bottleneck::{Bottleneck, BottleneckCause};
-use protocol::record::IntentKind;
+use protocol::record::OperationKind;
 use protocol::scaling::Reading;
 use protocol::time::Timestamp;
-use serde_json::json;
 
 const GIB: u64 = 1 << 30;
 
@@ -37,7 +35,6 @@ fn parse(scale: &str) -> Result<Policy, String> {
 
 struct Cluster {
     world: ObservedState,
-    database: DatabaseFacts,
     /// The reason of the restart that was opened.
     restart: Option<String>,
     /// Whether time passes while a member waits for the others.
@@ -49,11 +46,10 @@ impl Cluster {
     fn new() -> Self {
         let mut world = healthy(&[0, 1, 2], 3);
         world.clock = Some(1_000_000);
-        world.set.template.containers.insert(AMOUNTS.to_owned(), json!(amounts(500, 2)).to_string());
+        world.set.template.amounts = Some(amounts(500, 2));
         world.revisions.insert(world.set.revision.clone().expect("a revision"), world.set.template.clone());
         world.policy = parse("").expect("valid").into();
-        let database = DatabaseFacts::new(DatabaseTraits::of(world.capabilities));
-        let mut cluster = Self { database, world, restart: None, is_patient: true };
+        let mut cluster = Self { world, restart: None, is_patient: true };
         (0..3).for_each(|ordinal| cluster.resize(ordinal, amounts(500, 2)));
         cluster
     }
@@ -62,18 +58,20 @@ impl Cluster {
         self.world.pods.get_mut(&name(ordinal)).expect("a pod")
     }
 
+    fn targeted(&mut self, target: &Target) -> &mut PodFacts {
+        self.world.pods.values_mut().find(|pod| pod.object.uid == *target.uid()).expect("a pod")
+    }
+
     fn resize(&mut self, ordinal: u32, to: Amounts) {
-        assume(self.pod(ordinal), &PodChange::Resize("database".to_owned(), to));
+        self.pod(ordinal).container = Container::running("database".to_owned(), to);
     }
 
     fn container(&self, ordinal: u32) -> Container {
-        serde_json::from_str(&self.world.pods[&name(ordinal)].template.containers[CONTAINER]).expect("valid")
+        self.world.pods[&name(ordinal)].container.clone()
     }
 
     fn edit_container(&mut self, ordinal: u32, edit: impl FnOnce(&mut Container)) {
-        let mut container = self.container(ordinal);
-        edit(&mut container);
-        self.pod(ordinal).template.containers.insert(CONTAINER.to_owned(), json!(container).to_string());
+        edit(&mut self.pod(ordinal).container);
     }
 
     fn specs(&self) -> [Amounts; 3] {
@@ -81,20 +79,20 @@ impl Cluster {
     }
 
     fn deploy(&mut self, wanted: Amounts) {
-        self.world.set.template.containers.insert(AMOUNTS.to_owned(), json!(wanted).to_string());
+        self.world.set.template.amounts = Some(wanted);
         self.world.set.revision = Some(format!("{wanted:?}"));
     }
 
     fn report_memory(&mut self, limit_mib: u64, sized_for_mib: u64, online: bool) {
         for ordinal in 0..3 {
-            let health = self.database.health.entry(name(ordinal)).or_default();
+            let health = self.world.health.entry(name(ordinal)).or_default();
             health.memory = Some(MemoryReport { limit_mib, sized_for_mib, online });
         }
     }
 
     fn report_cpu(&mut self, percentages: &[f64]) {
         for (ordinal, percent) in (0..).zip(percentages) {
-            let facts = &mut self.database.health.entry(name(ordinal)).or_default().facts;
+            let facts = &mut self.world.health.entry(name(ordinal)).or_default().facts;
             facts.insert("cpu.usedPercent".to_owned(), Reading::rounded(*percent).expect("finite"));
         }
     }
@@ -102,7 +100,7 @@ impl Cluster {
     fn refuse(&mut self, to: Amounts, allows_new_pod: bool) {
         let refusal = ResizeRefusal { to, why: "no".to_owned(), allows_new_pod, is_due_again: false };
         let refusals = self.world.pods.values().map(|pod| (pod.object.uid.clone(), refusal.clone()));
-        set_refusals(&mut self.database, refusals.collect());
+        self.world.resizes_refused = refusals.collect();
     }
 
     fn condition(&mut self, kind: &str) -> Option<String> {
@@ -115,21 +113,26 @@ impl Cluster {
         self.restart = None;
         for _ in 0..50 {
             let mut tracker = Tracker::default();
-            tracker.update_with(Timestamp::default(), &self.world, &self.database);
-            self.world.rules = tracker.update_with(Timestamp::from_millis(3_600_000), &self.world, &self.database);
-            let facts = self.world.record.as_ref().expect("recorded");
-            let plan =
-                decide_with(&self.world, &self.database, Limits::from(&*self.world.policy), facts).expect("leads");
-            if let Some(patch) = pod_patch(&plan) {
-                let pod = self.world.pods.values_mut().find(|pod| pod.object.uid == *patch.pod.uid());
-                assume(pod.expect("a pod"), &patch.change);
+            tracker.update(Timestamp::default(), &self.world);
+            self.world.rules = tracker.update(Timestamp::from_millis(3_600_000), &self.world);
+            let plan = plan_under(Limits::from(&*self.world.policy), &self.world);
+            if let Some(Action::RecordResize { pod, resize }) = &plan.act {
+                self.targeted(pod).resize = Resize::parse(&resize.annotation());
+            } else if let Some(Action::MarkMemoryLowered { pod, lowered }) = &plan.act {
+                self.targeted(pod).memory_lowered = *lowered;
+            } else if let Some(Action::ResizePod { pod, container, resources }) = &plan.act {
+                self.targeted(pod).container = Container::running(container.clone(), *resources);
             } else if let Some(Action::Correct(_, _, patch)) = &plan.act {
-                for (name, value) in patch["metadata"]["annotations"].as_object().expect("annotations") {
-                    self.world.set.requests.remove(name);
-                    self.world.set.requests.extend(value.as_str().map(|value| (name.clone(), value.to_owned())));
+                let annotations = &patch["metadata"]["annotations"];
+                let automation = &mut self.world.set.automation;
+                if let Some(chosen) = annotations.get(CPU_BY_RULE) {
+                    automation.cpu_by_rule = chosen.as_str().map(str::to_owned);
+                }
+                if let Some(at) = annotations.get(CPU_CHANGED_AT) {
+                    automation.cpu_changed_at = at.as_str().and_then(parse_rfc3339);
                 }
             } else if let Some(written) = rewritten(&plan) {
-                if written.intent.as_ref().is_some_and(|intent| matches!(intent.kind, IntentKind::Restart { .. })) {
+                if written.intent.as_ref().is_some_and(|intent| matches!(intent.kind, OperationKind::Restart { .. })) {
                     self.restart = plan.reasons.last().map(|reason| reason.fact.clone());
                     return;
                 }
@@ -162,7 +165,7 @@ fn cpu_of_the_template_reaches_running_pods_and_so_does_its_revert() {
     let mut cluster = Cluster::new();
     let first = cluster.world.set.revision.clone();
     cluster.deploy(amounts(1000, 2));
-    let lacking = |cluster: &Cluster| lacking_resources(&cluster.world, &cluster.world.pods[&name(0)]);
+    let lacking = |cluster: &Cluster| cluster.world.lacking_resources(&cluster.world.pods[&name(0)]);
     assert_eq!(lacking(&cluster).as_deref(), Some("CPU request 500m to 1, CPU limit 1 to 2"));
     cluster.assert_settles_at(amounts(1000, 2));
     assert_eq!(lacking(&cluster), None);
@@ -195,7 +198,7 @@ fn lower_cpu_limit_goes_no_further_than_a_member_that_it_throttles() {
     cluster.deploy(amounts(2, 2));
     cluster.settle();
     let throttled = Bottleneck { cause: BottleneckCause::CpuLimit, message: String::new(), urgent: false };
-    cluster.database.health.entry(name(0)).or_default().bottlenecks = vec![throttled];
+    cluster.world.health.entry(name(0)).or_default().bottlenecks = vec![throttled];
     cluster.is_patient = true;
     cluster.settle();
     assert_eq!(cluster.specs(), [amounts(2, 2), amounts(500, 2), amounts(500, 2)]);
@@ -211,7 +214,7 @@ fn rule_adds_cpu_while_its_lower_limit_is_held_back() {
     cluster.report_cpu(&[95.0; 3]);
     cluster.assert_settles_at(amounts(750, 2));
     let throttled = Bottleneck { cause: BottleneckCause::CpuLimit, message: String::new(), urgent: false };
-    cluster.database.health.entry(name(0)).or_default().bottlenecks = vec![throttled];
+    cluster.world.health.entry(name(0)).or_default().bottlenecks = vec![throttled];
     cluster.report_cpu(&[10.0; 3]);
     cluster.settle();
     assert_eq!(cluster.specs(), [amounts(562, 2), amounts(750, 2), amounts(750, 2)]);
@@ -290,7 +293,7 @@ fn quota_or_full_node_raises_a_condition_and_restarts_nothing() {
     cluster.refuse(amounts(1000, 2), false);
     cluster.assert_settles_at(amounts(500, 2));
     assert!(cluster.condition("ResizeBlocked").is_some());
-    set_refusals(&mut cluster.database, Default::default());
+    cluster.world.resizes_refused.clear();
     cluster.assert_settles_at(amounts(1000, 2));
     assert_eq!(cluster.condition("ResizeBlocked"), None);
 
@@ -300,7 +303,7 @@ fn quota_or_full_node_raises_a_condition_and_restarts_nothing() {
     });
     cluster.assert_settles_at(amounts(1000, 2));
     assert!(cluster.condition("ResizeBlocked").is_some_and(|why| why.contains("c-1") && why.contains("Deferred")));
-    assert!(lacking_resources(&cluster.world, &cluster.world.pods[&name(1)]).is_some());
+    assert!(cluster.world.lacking_resources(&cluster.world.pods[&name(1)]).is_some());
 }
 
 /// Its kubelet keeps the first amounts, as one with the static CPU manager does.
@@ -324,7 +327,7 @@ fn resize_that_only_a_new_pod_can_get_falls_back_to_a_restart() {
 #[test]
 fn rule_restarts_nothing_on_a_node_that_cannot_resize() {
     let mut cluster = Cluster::new();
-    cluster.world.set.requests.insert(CPU_BY_RULE.to_owned(), "500m to 1".to_owned());
+    cluster.world.set.automation.cpu_by_rule = Some("500m to 1".to_owned());
     cluster.settle();
     (0..3).for_each(|ordinal| cluster.edit_container(ordinal, refuse_in_place));
     cluster.assert_settles_at(amounts(1000, 2));
@@ -366,14 +369,14 @@ fn busiest_member_raises_the_cpu_of_all_up_to_the_bound_and_back() {
     for cpu in [750, 1000, 1000] {
         cluster.assert_settles_at(amounts(cpu, 2));
     }
-    assert_eq!(cluster.world.set.requests[CPU_BY_RULE], "500m to 1");
+    assert_eq!(cluster.world.set.automation.cpu_by_rule.as_deref(), Some("500m to 1"));
     cluster.report_cpu(&[10.0]);
     cluster.assert_settles_at(amounts(1000, 2));
     cluster.report_cpu(&[10.0; 3]);
     for cpu in [750, 562, 500, 500] {
         cluster.assert_settles_at(amounts(cpu, 2));
     }
-    assert!(!cluster.world.set.requests.contains_key(CPU_BY_RULE));
+    assert!(cluster.world.set.automation.cpu_by_rule.is_none());
 }
 
 #[test]
@@ -384,20 +387,20 @@ fn refused_choice_of_a_rule_restarts_nothing_and_goes_no_further() {
     cluster.refuse(amounts(750, 2), true);
     cluster.settle();
     cluster.assert_settles_at(amounts(500, 2));
-    assert_eq!(cluster.world.set.requests[CPU_BY_RULE], "500m to 750m");
+    assert_eq!(cluster.world.set.automation.cpu_by_rule.as_deref(), Some("500m to 750m"));
     assert!(cluster.condition("ResizeBlocked").is_some());
-    assert_eq!(lacking_resources(&cluster.world, &cluster.world.pods[&name(0)]), None);
+    assert_eq!(cluster.world.lacking_resources(&cluster.world.pods[&name(0)]), None);
 }
 
 #[test]
 fn larger_request_in_the_template_supersedes_a_rules_choice() {
     let mut cluster = Cluster::new();
-    cluster.world.set.requests.insert(CPU_BY_RULE.to_owned(), "500m to 1".to_owned());
+    cluster.world.set.automation.cpu_by_rule = Some("500m to 1".to_owned());
     cluster.deploy(amounts(600, 2));
     cluster.assert_settles_at(amounts(1000, 2));
     cluster.deploy(amounts(1500, 2));
     cluster.assert_settles_at(amounts(1500, 2));
-    assert!(!cluster.world.set.requests.contains_key(CPU_BY_RULE));
+    assert!(cluster.world.set.automation.cpu_by_rule.is_none());
 }
 
 #[test]

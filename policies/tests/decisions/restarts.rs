@@ -1,15 +1,15 @@
 //! Pods that follow their template.
 
 use crate::world::*;
-use policies::decide::{Limits, Roll};
 use policies::plan::record::DATA_LOST;
 use policies::plan::{Action, Rule, Verdict};
+use policies::policy::{Limits, Roll};
 use policies::world::ObservedState;
 use protocol::database::{DatabasePhase, RingMember, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{OperationId, Uid};
 use protocol::job::replication::{ChangeStage, FactorStep, ReplicationChange};
-use protocol::record::{Intent, IntentKind};
+use protocol::record::{Operation, OperationKind};
 use protocol::view::Liveness;
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ fn pods_of_an_older_template_are_made_anew_the_highest_ordinal_first() {
     let mut world = healthy(&[0, 1, 2], 3);
     assert_eq!(plan(&world).act, None, "all are of the present template");
     outdated(&mut world, &[0, 2]);
-    let kind = IntentKind::Restart { member: voter(2), pod: Uid::new("uid-c-2") };
+    let kind = OperationKind::Restart { member: voter(2), pod: Uid::new("uid-c-2") };
     assert_eq!(intent_of(&plan(&world)), Some(kind));
 }
 
@@ -98,7 +98,7 @@ fn replica_that_is_not_repaired_yet_allows_no_further_restart() {
     let two = Limits { rollout: Roll { max_unavailable: 2, ..LIMITS.rollout }, ..LIMITS };
     assert!(intent_of(&plan_under(two, &world)).is_some());
     let change = ReplicationChange::new(FactorStep::new("shop", 4, 5), ChangeStage::RepairAfter);
-    ReplicationChange::store(Some(change), &mut record(&mut world).jobs);
+    record(&mut world).jobs.replication_change = Some(change);
     assert_eq!(intent_of(&plan_under(two, &world)), None);
 }
 
@@ -124,7 +124,7 @@ fn self_rebalancing_member_is_not_restarted_before_it_reports() {
     outdated(&mut world, &[2]);
     let begins = |world: &ObservedState| intent_of(&plan(world)).is_some();
     assert!(begins(&world), "this database has no word for it");
-    world.capabilities.rebalances_itself = true;
+    change_traits(&mut world, |traits| traits.rebalances_itself = true);
     assert!(waits_for(&plan(&world), Rule::RollInBudget), "it serves, and has not been asked yet");
     pilot(&mut world, 2).database.phase = DatabasePhase::Unresponsive;
     assert!(begins(&world), "who answers nobody serves nobody");
@@ -178,12 +178,15 @@ fn an_eviction_that_a_budget_refused_is_put_off_and_holds_up_nothing_else() {
     assert!(rewritten(&plan(&world)).is_some_and(|r| r.intent.is_none()), "nothing has begun, so the operation ends");
     record(&mut world).intent = None;
     newcomer(&mut world, 3, VolumeState::Empty);
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Join { .. })), "a join has its turn meanwhile");
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Join { .. })), "a join has its turn meanwhile");
     world.pods.remove(&name(3));
     world.set.replicas = 3;
     assert!(waits_for(&plan(&world), Rule::RollInBudget));
     world.evictions_refused.clear();
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Restart { .. })), "after the pause it is asked again");
+    assert!(
+        matches!(intent_of(&plan(&world)), Some(OperationKind::Restart { .. })),
+        "after the pause it is asked again"
+    );
 }
 
 #[test]
@@ -198,12 +201,10 @@ fn second_budget_needs_the_user() {
 
 #[test]
 fn scale_out_stays_postponed_while_the_revision_is_unknown() {
-    const POSTPONED: &str = "scaleOutPostponed";
-    let resumes =
-        |world: &ObservedState| rewritten(&plan(world)).is_some_and(|record| !record.later.contains_key(POSTPONED));
+    let resumes = |world: &ObservedState| rewritten(&plan(world)).is_some_and(|record| !record.scale_out_postponed);
     let mut world = healthy(&[0, 1, 2], 3);
     world.quiet_for = Duration::ZERO;
-    record(&mut world).later.insert(POSTPONED.to_owned(), true.into());
+    record(&mut world).scale_out_postponed = true;
     world.set.revision = Some("current".to_owned());
     assert!(resumes(&world));
     world.set.revision = None;
@@ -227,7 +228,7 @@ fn a_new_pod_that_has_never_run_holds_up_no_restart_and_is_made_anew_when_the_te
     world.pilots.remove(&name(3));
     world.pods.get_mut(&name(3)).expect("a pod").untouched = true;
     outdated(&mut world, &[2]);
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Restart { .. })), "a restart has its turn");
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Restart { .. })), "a restart has its turn");
     outdated(&mut world, &[3]);
     world.pods.get_mut(&name(3)).expect("a pod").object.stamp = Epoch(4);
     assert!(matches!(plan(&world).act, Some(Action::StampPod(target)) if target.name() == "c-3"));
@@ -259,14 +260,14 @@ fn a_roll_stops_at_a_member_that_does_not_come_back_and_goes_on_when_the_templat
     // Mended: the broken pod is of an older template again, and is made anew whoever else is away.
     outdated(&mut world, &[2]);
     let again = rewritten(&plan(&world)).and_then(|r| r.intent.clone()).map(|i| i.kind);
-    assert_eq!(again, Some(IntentKind::Restart { member: voter(2), pod: Uid::new("anew") }));
+    assert_eq!(again, Some(OperationKind::Restart { member: voter(2), pod: Uid::new("anew") }));
 }
 
 #[test]
 fn a_member_scaled_away_while_it_restarts_is_free_to_leave() {
     let mut world = healthy(&[0, 1, 2, 3], 3);
-    let kind = IntentKind::Restart { member: voter(3), pod: Uid::new("uid-c-3") };
-    record(&mut world).intent = Some(Intent { operation: OperationId::new("8-restart-c-3"), begun: EPOCH, kind });
+    let kind = OperationKind::Restart { member: voter(3), pod: Uid::new("uid-c-3") };
+    record(&mut world).intent = Some(Operation { operation: OperationId::new("8-restart-c-3"), begun: EPOCH, kind });
     world.pods.get_mut(&name(3)).expect("a pod").terminating = true;
     assert!(rewritten(&plan(&world)).is_some_and(|r| r.intent.is_none()));
 }
@@ -280,14 +281,17 @@ fn a_member_that_does_not_come_back_from_its_restart_and_is_wanted_no_more_is_fr
     };
     for does_not_come_up in [crashes, is_stuck] {
         let mut world = healthy(&[0, 1, 2, 3], 4);
-        let kind = IntentKind::Restart { member: voter(3), pod: Uid::new("uid-c-3") };
-        record(&mut world).intent = Some(Intent { operation: OperationId::new("8-restart-c-3"), begun: EPOCH, kind });
+        let kind = OperationKind::Restart { member: voter(3), pod: Uid::new("uid-c-3") };
+        record(&mut world).intent =
+            Some(Operation { operation: OperationId::new("8-restart-c-3"), begun: EPOCH, kind });
         does_not_come_up(&mut world);
         assert_eq!(plan(&world).act, None, "the roll stops at it");
         kept_for(&mut world, 3);
         written(&mut world);
         assert_eq!(record(&mut world).intent, None);
-        assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Leave { leaver, .. }) if leaver == voter(3)));
+        assert!(
+            matches!(intent_of(&plan(&world)), Some(OperationKind::Decommission { leaver, .. }) if leaver == voter(3))
+        );
     }
 }
 
@@ -300,7 +304,7 @@ fn a_pod_follows_whatever_else_its_template_says_and_keeps_what_others_put_into_
     }
     assert_eq!(plan(&world).act, None, "somebody put that into the pods");
     world.set.template.pieces.insert(8);
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Restart { member, .. }) if member == voter(2)));
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Restart { member, .. }) if member == voter(2)));
 }
 
 #[test]
@@ -311,7 +315,7 @@ fn where_its_revision_is_known_a_pod_goes_by_that_whatever_became_of_it() {
     assert_eq!(plan(&world).act, None, "another pilot, and a container that admission changed");
     world.revisions.entry("old".to_owned()).or_default().pieces.insert(7);
     let taken_out = plan(&world);
-    assert!(matches!(intent_of(&taken_out), Some(IntentKind::Restart { member, .. }) if member == voter(2)));
+    assert!(matches!(intent_of(&taken_out), Some(OperationKind::Restart { member, .. }) if member == voter(2)));
 }
 
 #[test]
@@ -319,7 +323,7 @@ fn of_several_outdated_pods_that_of_a_broken_member_is_made_anew_first() {
     let mut world = healthy(&[0, 1, 2], 3);
     outdated(&mut world, &[0, 1, 2]);
     pilot(&mut world, 0).database.phase = DatabasePhase::CrashLooping;
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Restart { member, .. }) if member == voter(0)));
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Restart { member, .. }) if member == voter(0)));
 }
 
 #[test]
@@ -380,7 +384,7 @@ fn a_broken_member_that_nobody_wants_leaves_and_is_not_made_anew() {
     let mut world = healthy(&[0, 1, 2, 3], 3);
     outdated(&mut world, &[3]);
     pilot(&mut world, 3).database.phase = DatabasePhase::CrashLooping;
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Leave { .. })), "{:?}", plan(&world));
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Decommission { .. })), "{:?}", plan(&world));
 }
 
 #[test]
@@ -406,8 +410,8 @@ fn a_roll_says_what_keeps_a_new_pod_from_coming_up() {
 #[test]
 fn the_restart_of_an_only_member_ends_without_anybody_who_sees_it() {
     let mut world = healthy(&[0], 1);
-    let kind = IntentKind::Restart { member: voter(0), pod: Uid::new("uid-c-0") };
-    record(&mut world).intent = Some(Intent { operation: OperationId::new("8-restart-c-0"), begun: EPOCH, kind });
+    let kind = OperationKind::Restart { member: voter(0), pod: Uid::new("uid-c-0") };
+    record(&mut world).intent = Some(Operation { operation: OperationId::new("8-restart-c-0"), begun: EPOCH, kind });
     in_a_new_pod(&mut world, 0, DatabasePhase::Starting);
     assert!(waits_for(&plan(&world), Rule::PeersDecide));
     in_a_new_pod(&mut world, 0, DatabasePhase::Serving);
@@ -423,7 +427,7 @@ fn of_all_that_is_due_the_first_has_its_turn_and_nothing_takes_its_place() {
     let mut broken = with_a_lost_disk();
     outdated(&mut broken, &[1]);
     pilot(&mut broken, 1).database.phase = DatabasePhase::CrashLooping;
-    assert!(matches!(intent_of(&plan(&broken)), Some(IntentKind::Restart { .. })), "before a loss is told");
+    assert!(matches!(intent_of(&plan(&broken)), Some(OperationKind::Restart { .. })), "before a loss is told");
 
     let mut lost = with_a_lost_disk();
     counts_a_stranger(&mut lost);
@@ -435,13 +439,13 @@ fn of_all_that_is_due_the_first_has_its_turn_and_nothing_takes_its_place() {
     for mut world in [asked, scaled] {
         sized(&mut world);
         counts_a_stranger(&mut world);
-        assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Leave { .. })), "{:?}", plan(&world));
+        assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Decommission { .. })), "{:?}", plan(&world));
     }
 
     let mut grows = healthy(&[0, 1, 2], 4);
     newcomer(&mut grows, 3, VolumeState::Empty);
     outdated(&mut grows, &[2]);
-    assert!(matches!(intent_of(&plan(&grows)), Some(IntentKind::Join { .. })), "{:?}", plan(&grows));
+    assert!(matches!(intent_of(&plan(&grows)), Some(OperationKind::Join { .. })), "{:?}", plan(&grows));
 }
 
 #[test]
@@ -456,7 +460,10 @@ fn who_is_away_is_made_anew_before_anybody_who_serves() {
         outdated(&mut world, &[0, 1, 2]);
         change(&mut world);
         let next = intent_of(&plan(&world));
-        assert!(matches!(&next, Some(IntentKind::Restart { member, .. }) if *member == voter(1)), "{case}: {next:?}");
+        assert!(
+            matches!(&next, Some(OperationKind::Restart { member, .. }) if *member == voter(1)),
+            "{case}: {next:?}"
+        );
     }
 }
 
@@ -466,7 +473,7 @@ fn a_member_that_hangs_in_its_new_pod_is_made_anew_when_the_template_has_changed
     restarting(&mut world);
     in_a_new_pod(&mut world, 2, DatabasePhase::Unresponsive);
     outdated(&mut world, &[2]);
-    let anew = Some(IntentKind::Restart { member: voter(2), pod: Uid::new("anew") });
+    let anew = Some(OperationKind::Restart { member: voter(2), pod: Uid::new("anew") });
     assert_eq!(intent_of(&plan(&world)), anew);
     // Another one is away, too: it may be this one that still answers.
     world.pilots.remove(&name(0));
@@ -530,7 +537,7 @@ fn of_several_that_are_away_the_one_that_is_down_is_made_anew_first() {
         sees(&mut world, other, 1, |line| line.up = Some(false));
     }
     sees(&mut world, 0, 2, |line| line.up = Some(false));
-    let kind = IntentKind::Restart { member: voter(1), pod: Uid::new("uid-c-1") };
+    let kind = OperationKind::Restart { member: voter(1), pod: Uid::new("uid-c-1") };
     assert_eq!(intent_of(&plan(&world)), Some(kind), "c-2 is only cut off, and has to wait for it");
 }
 
@@ -627,7 +634,7 @@ fn nobody_is_restarted_whose_claim_somebody_has_deleted_and_the_others_are() {
     let mut world = healthy(&[0, 1, 2], 3);
     outdated(&mut world, &[1, 2]);
     world.claims.get_mut(&name(2)).expect("a claim").terminating = true;
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Restart { member, .. }) if member.name == name(1)));
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Restart { member, .. }) if member.name == name(1)));
     world.claims.get_mut(&name(1)).expect("a claim").terminating = true;
     let plan = plan(&world);
     assert_eq!(plan.act, None, "{plan:?}");

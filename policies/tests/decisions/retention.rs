@@ -3,12 +3,13 @@
 use crate::log_archive::{NOW, backups, has_condition, surveys, task};
 use crate::protection::{cluster, policy_text, request, step_ends};
 use crate::voters::Cluster;
-use crate::world::name;
+use crate::world::{edit_stored, name};
 use policies::job::backup::{overview, time};
 use policies::policy::Policy;
 use protocol::backup::findings::nothing_deleted;
-use protocol::backup::retention::{Catalog, KeySurvey, MissingKey, thinned_by};
-use protocol::backup::{Action, Failure, Summary};
+use protocol::backup::retention::{KeySurvey, MissingKey};
+use protocol::backup::{Action, BackupTask, Summary};
+use serde_json::json;
 
 const HOUR: u64 = 3_600;
 const DAY: u64 = 24 * HOUR;
@@ -17,20 +18,10 @@ fn at(date: &str) -> u64 {
     time::parse(&format!("{date}T02:00:00Z")).expect("a date") / 1000
 }
 
-fn catalog(cluster: &mut Cluster) -> Catalog {
-    Catalog::of(&cluster.record().jobs).expect("a destination")
-}
-
-fn change(cluster: &mut Cluster, edit: impl FnOnce(&mut Catalog)) {
-    let mut catalog = catalog(cluster);
-    edit(&mut catalog);
-    catalog.store(&mut cluster.record().jobs);
-}
-
 /// Lets time pass under a coordinator, which has recorded its clock all along.
 pub(crate) fn run_until(cluster: &mut Cluster, now: u64) {
     cluster.world.clock = Some(now);
-    change(cluster, |catalog| catalog.retention.clock.iter_mut().for_each(|clock| clock.seen = now));
+    cluster.record().jobs.retention.clock.iter_mut().for_each(|clock| clock.seen = now);
 }
 
 /// A cluster without backups. It takes one by itself, unless the test adds one first.
@@ -41,7 +32,7 @@ fn empty(section: &str, has_log: bool, date: &str) -> Cluster {
     }
     run_until(&mut cluster, at(date));
     cluster.settle();
-    change(&mut cluster, |catalog| catalog.state.complete.clear());
+    backups(&mut cluster).complete.clear();
     cluster
 }
 
@@ -61,8 +52,8 @@ fn add(cluster: &mut Cluster) -> String {
 
 fn run_retention(cluster: &mut Cluster) {
     while let Some(task) = task(cluster) {
-        assert_eq!(task.work.action, Action::Delete);
-        step_ends(cluster, Ok(Summary::default()));
+        assert_eq!(task.work.action(), Action::Delete);
+        step_ends(cluster, Ok(Default::default()));
     }
 }
 
@@ -74,13 +65,13 @@ fn back_up_on(cluster: &mut Cluster, date: &str) -> String {
 }
 
 fn dates(cluster: &mut Cluster) -> Vec<String> {
-    catalog(cluster).state.complete.iter().map(|backup| backup.name[..8].to_owned()).collect()
+    backups(cluster).complete.iter().map(|backup| backup.name[..8].to_owned()).collect()
 }
 
 fn last_error(cluster: &mut Cluster, fields: &str) -> Option<String> {
     request(cluster, fields);
     cluster.settle();
-    backups(cluster).outcomes.last().expect("an outcome").error.clone()
+    backups(cluster).outcomes.last().expect("an outcome").error.as_ref().map(ToString::to_string)
 }
 
 #[test]
@@ -91,13 +82,15 @@ fn years_of_daily_backups_leave_each_tier_and_a_short_log() {
         run_until(cluster, now);
         add(cluster);
         run_retention(cluster);
-        let Catalog { state, retention, .. } = catalog(cluster);
+        let state = backups(cluster).clone();
+        let retention = cluster.record().jobs.retention.clone();
         assert!(state.complete.len() <= 16 && state.complete.is_sorted_by_key(|backup| backup.created));
         let has_log = |backup: &&Summary| !retention.holds.get(&backup.name).is_some_and(|hold| hold.thinned);
         let log_starts = state.complete.iter().find(has_log).expect("a backup").created;
         assert_eq!(log_starts, (now - 5 * DAY).max(at("2030-11-20")));
     }
-    let Catalog { state, retention, .. } = catalog(cluster);
+    let state = backups(cluster).clone();
+    let retention = cluster.record().jobs.retention.clone();
     let describe = |backup: &Summary| {
         let tiers = retention.holds.get(&backup.name).into_iter().flat_map(|hold| &hold.tiers);
         tiers.fold(backup.name[..8].to_owned(), |text, tier| format!("{text} {tier}"))
@@ -131,20 +124,21 @@ fn periods_follow_the_time_zone_and_only_those_with_a_backup_count() {
 }
 
 #[test]
-fn older_coordinator_finds_no_held_backup_to_delete() {
+fn held_backups_are_stored_apart_from_the_others() {
     let cluster = &mut empty("keepMonthly: 2", false, "2030-01-01");
     let [monthly, plain, kept] = ["2030-01-01", "2030-01-02", "2030-01-03"].map(|date| back_up_on(cluster, date));
     assert_eq!(last_error(cluster, r#""action": "keep", "backup": "latest""#), None);
-    let visible: Vec<String> = backups(cluster).complete.iter().map(|backup| backup.name.clone()).collect();
-    assert_eq!(visible, [plain]);
+    let stored = json!(cluster.record());
+    let listed = stored["jobs"]["backups"]["complete"].as_array().expect("a list");
+    assert_eq!(listed.iter().map(|backup| &backup["name"]).collect::<Vec<_>>(), [&json!(plain)]);
     let record = cluster.record().clone();
     assert_eq!(overview(&cluster.world, &record).expect("an overview").newest, Some(at("2030-01-03")));
 
-    // The older coordinator deletes its backup, and takes another.
-    backups(cluster).complete.clear();
+    // A coordinator that sees only that list deletes its backup, and takes another.
+    edit_stored(cluster.record(), |stored| stored["jobs"]["backups"]["complete"] = json!([]));
     run_until(cluster, at("2030-01-04"));
     let later = add(cluster);
-    let names: Vec<String> = catalog(cluster).state.complete.into_iter().map(|backup| backup.name).collect();
+    let names: Vec<String> = backups(cluster).complete.iter().map(|backup| backup.name.clone()).collect();
     assert_eq!(names, [monthly, kept, later]);
 }
 
@@ -168,10 +162,10 @@ fn damaged_backup_displaces_no_period_and_gets_a_successor() {
     let cluster = &mut empty("keep: 1, keepMonthly: 2", false, "2030-01-01");
     back_up_on(cluster, "2030-01-01");
     back_up_on(cluster, "2030-02-01");
-    change(cluster, |catalog| catalog.state.complete[1].damaged = true);
+    backups(cluster).complete[1].damaged = true;
     back_up_on(cluster, "2030-03-01");
     assert_eq!(dates(cluster), ["20300101", "20300201", "20300301"]);
-    change(cluster, |catalog| catalog.state.complete[2].damaged = true);
+    backups(cluster).complete[2].damaged = true;
     back_up_on(cluster, "2030-03-02");
     assert_eq!(dates(cluster), ["20300101", "20300201", "20300302"]);
 }
@@ -201,9 +195,9 @@ fn log_stays_if_the_backup_that_would_replace_it_is_damaged() {
     let cluster = &mut empty("keep: 1, keepYearly: 1", true, "2030-01-01");
     let yearly = back_up_on(cluster, "2030-01-01");
     let newest = add(cluster);
-    assert_eq!(thinned_by(&task(cluster).expect("a thinning").work), Some(yearly.as_str()));
-    step_ends(cluster, Err::<Summary, Failure>(nothing_deleted(&newest, "a chunk is gone")));
-    assert!(!catalog(cluster).retention.holds[&yearly].thinned);
+    assert_eq!(task(cluster).expect("a thinning").work, BackupTask::Thin { after: yearly.clone() });
+    step_ends(cluster, Err(nothing_deleted(&newest, "a chunk is gone")));
+    assert!(!cluster.record().jobs.retention.holds[&yearly].thinned);
 }
 
 #[test]
@@ -246,7 +240,7 @@ fn time_of_a_stop_counts_after_a_day_of_running_despite_more_stops() {
 fn finds_key_missing(cluster: &mut Cluster, backup: Option<&str>) {
     let missing = backup.map(|backup| MissingKey { id: "0a1b".to_owned(), backup: backup.to_owned() });
     let sequence = backups(cluster).sequence;
-    cluster.facts.health.entry(name(0)).or_default().backup_keys = Some(KeySurvey { sequence, missing, empty: false });
+    cluster.world.health.entry(name(0)).or_default().backup_keys = Some(KeySurvey { sequence, missing, empty: false });
 }
 
 #[test]
@@ -256,9 +250,9 @@ fn missing_key_without_a_log_archive_is_reported_and_gets_a_backup() {
     assert!(cluster.condition("BackupKeyMissing").message.contains("key ID 0a1b"));
     let record = cluster.record().clone();
     assert_eq!(overview(&cluster.world, &record).expect("an overview").newest, None);
-    let name = task(cluster).expect("a backup").work.backup;
+    let name = task(cluster).expect("a backup").work.backup().to_owned();
     for _ in 0..3 {
-        step_ends(cluster, Ok(Summary { name: name.clone(), created: NOW, ..Summary::default() }));
+        step_ends(cluster, Ok(Summary { name: name.clone(), created: NOW, ..Summary::default() }.into()));
     }
     finds_key_missing(cluster, Some(&name));
     assert_eq!(task(cluster), None, "the next attempt waits for the Secret to spread");
@@ -267,7 +261,7 @@ fn missing_key_without_a_log_archive_is_reported_and_gets_a_backup() {
     let record = cluster.record().clone();
     assert_eq!(overview(&cluster.world, &record).expect("an overview").newest, Some(NOW));
 
-    cluster.facts.health.clear();
+    cluster.world.health.clear();
     assert!(has_condition(cluster, "BackupKeyMissing"), "a new coordinator proves nothing");
     finds_key_missing(cluster, None);
     assert!(!has_condition(cluster, "BackupKeyMissing"));

@@ -5,20 +5,21 @@ use policies::database::search::conditions::{
     DISK_PRESSURE, DRAIN_BLOCKED, FOREIGN_VOLUME, INDEX_CREATION_BLOCKED, NO_MANAGER, SETTINGS_REJECTED,
     SHARDS_UNAVAILABLE,
 };
+use policies::database::search::{ELASTICSEARCH, OPENSEARCH};
 use policies::plan::record::DATA_LOST;
 use policies::plan::{Action, Rule};
 use policies::world::version::VersionRules;
-use policies::world::{Capabilities, ObservedState, Truth};
+use policies::world::{ObservedState, Truth};
+use protocol::command::{CommandKind, CommandName};
 use protocol::database::{DatabasePhase, Disk, VolumeState};
 use protocol::id::{OperationId, PilotName};
-use protocol::order::{OrderKind, OrderName};
-use protocol::record::{Intent, IntentKind};
+use protocol::record::{Operation, OperationKind};
 use protocol::search::{Goal, Health, HealthStatus, SearchReport};
 
 /// A green cluster whose manager is member 0.
 fn cluster(members: &[u32], replicas: u32) -> ObservedState {
     let mut world = healthy(members, replicas);
-    world.capabilities = Capabilities::SEARCH;
+    world.traits = &policies::database::search::TRAITS;
     for ordinal in members {
         pilot(&mut world, *ordinal).database.dispensable = Some(true);
         *node(&mut world, *ordinal) = SearchReport {
@@ -42,7 +43,7 @@ fn node(world: &mut ObservedState, ordinal: u32) -> &mut SearchReport {
 }
 
 fn commanded(world: &ObservedState) -> Option<(PilotName, Goal)> {
-    let Some(Action::Order { to, kind: OrderKind::Administer { goal }, .. }) = plan(world).act else { return None };
+    let Some(Action::Command { to, kind: CommandKind::Administer { goal }, .. }) = plan(world).act else { return None };
     Some((to, goal))
 }
 
@@ -74,7 +75,7 @@ fn node_is_admitted_only_under_its_join() {
     assert_eq!(commanded(&world), None);
     joining(&mut world, 3);
     assert_eq!(commanded(&world), Some((name(3), Goal::Admit)));
-    world.told_to_administer.insert((name(3), Goal::Admit));
+    world.told_to_administer.insert((name(3), Some(Goal::Admit)));
     assert_eq!(commanded(&world), None, "it was commanded a moment ago");
 }
 
@@ -86,7 +87,7 @@ fn decommission_is_granted_only_after_the_drain() {
     let mut world = draining();
     assert!(waits_for(&plan(&world), Rule::DrainFirst));
     node(&mut world, 3).drained = true;
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Leave { granted: true, .. })));
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Decommission { granted: true, .. })));
 }
 
 #[test]
@@ -113,7 +114,7 @@ fn elected_manager_restarts_last() {
     let mut world = cluster(&[0, 1, 2], 3);
     (node(&mut world, 0).manager, node(&mut world, 2).manager) = (false, true);
     outdated(&mut world, &[0, 2]);
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Restart { member, .. }) if member == voter(0)));
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Restart { member, .. }) if member == voter(0)));
 }
 
 #[test]
@@ -159,7 +160,7 @@ fn next_restart_waits_until_the_hold_has_ended() {
     let mut world = cluster(&[0, 1, 2], 3);
     outdated(&mut world, &[1]);
     node(&mut world, 0).due = vec![Goal::FinishRestart];
-    world.told_to_administer.insert((name(0), Goal::FinishRestart));
+    world.told_to_administer.insert((name(0), Some(Goal::FinishRestart)));
     assert!(waits_for(&plan(&world), Rule::AllocationHeld));
 }
 
@@ -171,7 +172,7 @@ fn terminating_member_serves_on_while_it_has_a_last_copy() {
     assert_eq!(plan(&world).act, None);
     node(&mut world, 1).needed_by = None;
     node(&mut world, 1).allocation_restricted = true;
-    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAndReturn, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::DrainForRestart, .. })));
 }
 
 #[test]
@@ -229,17 +230,19 @@ fn dedicated_manager_is_recorded_together_with_its_first_data_node() {
     let mut world = cluster(&[0], 2);
     record(&mut world).members.clear();
     let operation = OperationId::new("1-form-c-0");
-    let kind = IntentKind::Form { founder: voter(0) };
-    record(&mut world).intent = Some(Intent { operation: operation.clone(), begun: EPOCH, kind });
+    let kind = OperationKind::Initialize { founder: voter(0), reseed: None };
+    record(&mut world).intent = Some(Operation { operation: operation.clone(), begun: EPOCH, kind });
     newcomer(&mut world, 1, VolumeState::Empty);
     pilot(&mut world, 0).database.phase = DatabasePhase::Starting;
     assert_eq!(plan(&world).act, None);
     node(&mut world, 0).awaits_data_node = true;
-    assert!(matches!(plan(&world).act, Some(Action::Order { to, kind: OrderKind::Join { .. }, .. }) if to == name(1)));
+    assert!(
+        matches!(plan(&world).act, Some(Action::Command { to, kind: CommandKind::Join { .. }, .. }) if to == name(1))
+    );
 
     pilot(&mut world, 0).database.phase = DatabasePhase::Serving;
     let second = pilot(&mut world, 1);
-    (second.mesh.obeyed, second.database.wants_start) = (Some((operation, OrderName::Join)), false);
+    (second.mesh.obeyed, second.database.wants_start) = (Some((operation, CommandName::Join)), false);
     assert!(waits_for(&plan(&world), Rule::FoundOnce));
     let second = &mut pilot(&mut world, 1).database;
     (second.phase, second.identity) = (DatabasePhase::Serving, Some(identity(1)));
@@ -358,16 +361,17 @@ fn lost_manager_majority_cannot_be_approved() {
 
 #[test]
 fn major_upgrade_needs_the_last_minor_version_everywhere() {
-    for (capabilities, last, others, image, remedy) in [
-        (Capabilities::OPENSEARCH, "2.11.1", "2.11.1", "3.8.0", Some("to 2.19 first")),
-        (Capabilities::OPENSEARCH, "2.19.6", "2.11.1", "3.8.0", Some("runs 2.11.1")),
-        (Capabilities::OPENSEARCH, "2.19.6", "2.19.6", "2.19.4", Some("2.19.6 or later")),
-        (Capabilities::OPENSEARCH, "2.19.6", "2.19.6", "3.8.0", None),
-        (Capabilities::ELASTICSEARCH, "8.18.2", "8.18.2", "9.0.4", None),
-        (Capabilities::ELASTICSEARCH, "8.18.2", "8.18.2", "9.5.4", Some("to 8.19 first")),
+    for (traits, last, others, image, remedy) in [
+        (&OPENSEARCH, "2.11.1", "2.11.1", "3.8.0", Some("to 2.19 first")),
+        (&OPENSEARCH, "2.19.6", "2.11.1", "3.8.0", Some("runs 2.11.1")),
+        (&OPENSEARCH, "2.19.6", "2.19.6", "2.19.4", Some("2.19.6 or later")),
+        (&OPENSEARCH, "2.19.6", "2.19.6", "3.8.0", None),
+        (&ELASTICSEARCH, "8.18.2", "8.18.2", "9.0.4", None),
+        (&ELASTICSEARCH, "8.18.2", "8.18.2", "9.5.4", Some("to 8.19 first")),
     ] {
         let mut world = cluster(&[0, 1, 2], 3);
-        (world.capabilities, world.versions) = (capabilities, Some(VersionRules { line: 3, step: 0 }));
+        world.traits = traits;
+        world.versions = Some(VersionRules { line: 3, step: 0 });
         for (ordinal, version) in [(0, others), (1, others), (2, last)] {
             runs(&mut world, ordinal, version);
         }
@@ -411,7 +415,7 @@ fn second_loss_does_not_block_an_open_replacement() {
     written(&mut world);
     assert!(record(&mut world).given_up.contains_key(&name(3)));
     assert!(
-        matches!(plan(&world).act, Some(Action::Order { to, kind: OrderKind::Replace { .. }, .. }) if to == name(2))
+        matches!(plan(&world).act, Some(Action::Command { to, kind: CommandKind::Replace { .. }, .. }) if to == name(2))
     );
 }
 
@@ -436,7 +440,7 @@ fn deleted_pod_stops_only_under_a_hold_that_lasts_until_it_is_back() {
         node(&mut world, ordinal).allocation_restricted = true;
         node(&mut world, ordinal).due = vec![Goal::FinishRestart];
     }
-    assert!(matches!(plan(&world).act, Some(Action::Order { kind: OrderKind::EndAndReturn, .. })));
+    assert!(matches!(plan(&world).act, Some(Action::Command { kind: CommandKind::DrainForRestart, .. })));
     pilot(&mut world, 2).database.terminating = false;
     pilot(&mut world, 2).database.phase = DatabasePhase::Starting;
     assert_eq!(commanded(&world), None);
@@ -464,8 +468,7 @@ fn condition_of_a_pilot_does_not_hold_up_its_drain() {
     node(&mut world, 3).drained = true;
     let mut sent = protocol::admin::AdminReport::default();
     sent.conditions.insert("UsersNotApplied".to_owned(), "cannot apply a template".to_owned());
-    let mut database = policies::world::DatabaseFacts::new(policies::database::DatabaseTraits::of(world.capabilities));
-    database.admin.insert(name(3), sent.into());
-    let plan = policies::decide::decide_with(&world, &database, LIMITS, world.record.as_ref().unwrap()).unwrap();
-    assert!(matches!(intent_of(&plan), Some(IntentKind::Leave { granted: true, .. })));
+    world.admin.insert(name(3), sent.into());
+    let plan = plan(&world);
+    assert!(matches!(intent_of(&plan), Some(OperationKind::Decommission { granted: true, .. })));
 }

@@ -3,22 +3,24 @@
 use crate::world::*;
 use policies::automation::Tracker;
 use policies::database::DatabaseTraits;
-use policies::decide::{Limits, Roll, decide_with};
 use policies::plan::record::DATA_LOST;
 use policies::plan::{Action, Plan, Rule};
 use policies::policy::Policy;
 use policies::policy::automation::Outcome;
-use policies::world::{Capabilities, DatabaseFacts, ObservedState};
+use policies::policy::{Limits, Roll};
+use policies::world::ObservedState;
 use protocol::admin::{AdminReport, Drain, Goal, Lag, MemberRole};
+use protocol::command::CommandKind;
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::PilotName;
-use protocol::order::OrderKind;
-use protocol::record::IntentKind;
+use protocol::record::OperationKind;
 use protocol::time::Timestamp;
 use std::sync::Arc;
 
 static LEDGER: DatabaseTraits = {
     let mut traits = DatabaseTraits::neutral("ledger");
+    traits.rebalances_itself = true;
+    traits.needs_schema_agreement = false;
     traits.terms.leader = "chair";
     traits.terms.data = "entries";
     traits.terms.list_members = "ledgerctl members";
@@ -29,16 +31,13 @@ const FOREIGN_WORDS: [&str; 7] = ["nodetool", "keyspace", "shard", "_cat", "mana
 
 struct Cluster {
     world: ObservedState,
-    database: DatabaseFacts,
     limits: Limits,
 }
 
 impl Cluster {
     /// Member 0 is the leader. No member reports a replication factor.
     fn of(mut world: ObservedState) -> Self {
-        world.capabilities =
-            Capabilities { rebalances_itself: true, needs_schema_agreement: false, ..Capabilities::default() };
-        let mut database = DatabaseFacts::new(&LEDGER);
+        world.traits = &LEDGER;
         for (member, pilot) in &mut world.pilots {
             let report = &mut Arc::make_mut(&mut pilot.report).database;
             report.replication = None;
@@ -50,19 +49,18 @@ impl Cluster {
             admin.role = Some(if *member == name(0) { MemberRole::Primary } else { MemberRole::Secondary });
             admin.voter = true;
             admin.available = Some(true);
-            database.admin.insert(member.clone(), Arc::new(admin));
+            world.admin.insert(member.clone(), Arc::new(admin));
         }
-        Self { world, database, limits: LIMITS }
+        Self { world, limits: LIMITS }
     }
 
     fn admin(&mut self, ordinal: u32) -> &mut AdminReport {
-        Arc::make_mut(self.database.admin.entry(name(ordinal)).or_default())
+        Arc::make_mut(self.world.admin.entry(name(ordinal)).or_default())
     }
 
     /// The next plan, which must not use the words of another database.
     fn plan(&self) -> Plan {
-        let facts = self.world.record.as_ref().expect("a cluster state");
-        let plan = decide_with(&self.world, &self.database, self.limits, facts).expect("not outranked");
+        let plan = plan_under(self.limits, &self.world);
         for reason in &plan.reasons {
             assert!(!FOREIGN_WORDS.iter().any(|word| reason.fact.contains(word)), "{}", reason.fact);
         }
@@ -70,12 +68,14 @@ impl Cluster {
     }
 
     fn commanded(&self) -> Option<(PilotName, Goal)> {
-        let Some(Action::Order { to, kind: OrderKind::Administer { goal }, .. }) = self.plan().act else { return None };
+        let Some(Action::Command { to, kind: CommandKind::Administer { goal }, .. }) = self.plan().act else {
+            return None;
+        };
         Some((to, goal))
     }
 
     fn restarted(&self) -> Option<PilotName> {
-        let Some(IntentKind::Restart { member, .. }) = intent_of(&self.plan()) else { return None };
+        let Some(OperationKind::Restart { member, .. }) = intent_of(&self.plan()) else { return None };
         Some(member.name)
     }
 
@@ -117,7 +117,7 @@ fn scale_in_drains_first_and_needs_no_replication_factor() {
     cluster.assert_says("an elected chair");
 
     cluster.admin(2).drain = Drain::Done;
-    assert!(matches!(intent_of(&cluster.plan()), Some(IntentKind::Leave { granted: true, .. })));
+    assert!(matches!(intent_of(&cluster.plan()), Some(OperationKind::Decommission { granted: true, .. })));
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn policy_rule_reads_the_lag() {
     cluster.world.policy = Arc::new(Policy::parse(policy, "test").expect("a valid policy"));
     for (lag, expected) in [(None, Outcome::Unknown), (Some(100), Outcome::False), (Some(101), Outcome::Due)] {
         cluster.admin(1).lag = lag.map(|behind| Lag::new(behind, false));
-        let facts = Tracker::default().update_with(Timestamp::default(), &cluster.world, &cluster.database);
+        let facts = Tracker::default().update(Timestamp::default(), &cluster.world);
         assert_eq!(facts.outcomes["behind"], expected, "{lag:?}");
     }
 }
@@ -229,7 +229,7 @@ fn lost_member_is_removed_before_its_replacement_starts() {
         pilot(&mut cluster.world, survivor).ring = Some(ring(&[0, 1]).into());
     }
     let plan = cluster.plan();
-    assert!(matches!(plan.act, Some(Action::Order { kind: OrderKind::Replace { .. }, .. })), "{plan:?}");
+    assert!(matches!(plan.act, Some(Action::Command { kind: CommandKind::Replace { .. }, .. })), "{plan:?}");
 }
 
 #[test]

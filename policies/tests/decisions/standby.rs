@@ -13,7 +13,7 @@ fn copy(cluster: &mut Cluster, member: u32) -> &mut CopyReport {
 
 fn site(cluster: &mut Cluster) -> Site {
     cluster.settle();
-    Site::of(&cluster.record().jobs)
+    cluster.record().jobs.site.clone()
 }
 
 /// Returns the annotation's value.
@@ -80,12 +80,12 @@ fn lost_cluster_state_keeps_the_fence_but_no_approval() {
 }
 
 #[test]
-fn source_with_an_older_pilot_is_not_demoted() {
+fn source_with_a_member_that_cannot_fence_is_not_demoted() {
     let mut cluster = configured();
     cluster.admin(2).standby = None;
     request(&mut cluster, Change::Demote(None));
     assert!(!site(&mut cluster).is_fenced());
-    assert!(Site::setback(&cluster.record().jobs).unwrap().contains("too old"));
+    assert!(cluster.record().jobs.site_setback.as_ref().unwrap().contains("has no log archive"));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use policies::plan::{Action, Rule};
 use policies::world::ObservedState;
 use protocol::database::{RingStatus, VolumeState};
 use protocol::id::Uid;
-use protocol::record::IntentKind;
+use protocol::record::OperationKind;
 
 /// Two members, outdated, who see a third own data that is down. Its join was given up, and its pod is gone.
 fn with_a_stranger() -> ObservedState {
@@ -32,7 +32,7 @@ fn who_ended_its_join_after_that_was_given_up_is_a_member_on_the_only_claim_that
     marked(&mut world, 2);
     one_copy(&mut world);
     sized(&mut world);
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Leave { leaver, .. }) if leaver == voter(2)));
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Decommission { leaver, .. }) if leaver == voter(2)));
 }
 
 #[test]

@@ -13,7 +13,7 @@ const TOO_FEW_REPLICAS: &str = "TooFewReplicas";
 const DURABILITY_REDUCED: &str = "DurabilityReduced";
 
 fn answers(cluster: &mut Cluster, member: u32, tolerance: Option<Tolerance>) {
-    cluster.facts.health.entry(name(member)).or_default().tolerance = tolerance;
+    cluster.world.health.entry(name(member)).or_default().tolerance = tolerance;
 }
 
 fn with_voters(voters: usize) -> Option<Tolerance> {

@@ -18,8 +18,8 @@ fn with_fourth_member() -> ObservedState {
 
 fn clusters(world: &ObservedState) -> [Cluster; 2] {
     [
-        Cluster::new(world.clone(), &etcd::TRAITS, etcd::CAPABILITIES, etcd::VERSION_RULES),
-        Cluster::new(world.clone(), &mongodb::TRAITS, mongodb::CAPABILITIES, mongodb::VERSION_RULES),
+        Cluster::new(world.clone(), &etcd::TRAITS, etcd::VERSION_RULES),
+        Cluster::new(world.clone(), &mongodb::TRAITS, mongodb::VERSION_RULES),
     ]
 }
 

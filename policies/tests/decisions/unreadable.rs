@@ -2,12 +2,11 @@
 
 use crate::log_archive::{backed_up, has_condition, surveys, task};
 use crate::voters::{Cluster, serving};
-use crate::world::{given, name, pilot, plan, record, rewritten, with_pilots};
+use crate::world::{edit_stored, given, name, pilot, plan, record, rewritten, set_role, with_pilots};
 use policies::job::backup::overview;
 use protocol::primary::RoleLabel;
 use protocol::standby::{Site, SiteRole};
-use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use serde_json::{Map, Value, json};
 
 const TOP: [&str; 7] = ["spares", "gatedMembers", "regroup", "stale", "upgradePause", "acceptedCopies", "rackRestart"];
 const JOBS: [&str; 12] = [
@@ -25,13 +24,13 @@ const JOBS: [&str; 12] = [
     "topologyLock",
 ];
 
-fn map_of<'a>(cluster: &'a mut Cluster, key: &str) -> &'a mut BTreeMap<String, Value> {
-    let record = cluster.record();
-    if TOP.contains(&key) { &mut record.later } else { &mut record.jobs.later }
+fn map_of<'a>(stored: &'a mut Value, key: &str) -> &'a mut Map<String, Value> {
+    let place = if TOP.contains(&key) { stored } else { &mut stored["jobs"] };
+    place.as_object_mut().expect("an object")
 }
 
 fn store(cluster: &mut Cluster, key: &str, value: Value) {
-    map_of(cluster, key).insert(key.to_owned(), value);
+    edit_stored(cluster.record(), |stored| _ = map_of(stored, key).insert(key.to_owned(), value));
 }
 
 #[test]
@@ -43,7 +42,7 @@ fn unreadable_entry_is_reported_and_kept_and_holds_up_work() {
         assert!(cluster.condition("StateUnreadable").message.contains(key));
         assert_eq!(task(cluster), None, "{key}");
 
-        assert_eq!(map_of(cluster, key).remove(key), Some(json!(7)));
+        edit_stored(cluster.record(), |stored| assert_eq!(map_of(stored, key).remove(key), Some(json!(7))));
         assert!(!has_condition(cluster, "StateUnreadable"));
         assert!(task(cluster).is_some(), "{key}");
     }
@@ -72,21 +71,21 @@ fn with_unreadable_site(known_role: SiteRole) -> Cluster {
 #[test]
 fn unreadable_site_is_neither_primary_nor_replaced() {
     let mut cluster = with_unreadable_site(SiteRole::Demoted);
-    assert!(Site::of(&cluster.record().jobs).is_fenced());
-    assert!(cluster.facts.labels.is_empty());
-    assert_eq!(cluster.record().jobs.later["site"]["role"], "witness");
+    assert!(cluster.record().jobs.site.is_fenced());
+    assert!(cluster.world.pods.values().all(|pod| pod.role.is_none()));
+    assert_eq!(json!(cluster.record())["jobs"]["site"]["role"], "witness");
 }
 
 #[test]
 fn serving_cluster_fails_over_while_its_site_is_unreadable() {
     let mut cluster = with_unreadable_site(SiteRole::Primary);
     // The successor may have lost its label during the election.
-    cluster.facts.labels.remove(&name(1));
+    set_role(&mut cluster.world, 1, None);
     for member in [0, 1] {
         *cluster.admin(member) = serving(member == 1);
     }
     cluster.settle();
-    assert_eq!(cluster.facts.labels.get(&name(1)), Some(&RoleLabel::Primary));
+    assert_eq!(cluster.world.pods[&name(1)].role, Some(RoleLabel::Primary));
 }
 
 #[test]
@@ -103,7 +102,7 @@ fn pilots_are_upgraded_beside_work_that_cannot_end() {
     let mut world = with_pilots(&[0, 1, 2], "pilot:1", "pilot:2");
     // An unreadable claim counts as a cut-over.
     for key in ["spares", "importClaim"] {
-        record(&mut world).later.insert(key.to_owned(), json!(7));
+        edit_stored(record(&mut world), |stored| stored[key] = json!(7));
     }
     *record(&mut world) = rewritten(&plan(&world)).expect("the condition").clone();
     assert!(given(&world).is_some());

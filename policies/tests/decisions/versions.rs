@@ -1,13 +1,13 @@
 //! Members of different versions.
 
 use crate::world::*;
-use policies::decide::SIZE_REFUSED;
+use policies::plan::record::SIZE_REFUSED;
 use policies::plan::{Action, Rule, Verdict};
 use policies::reconcile::versions::VERSION_REFUSED;
 use policies::world::{ObservedState, Size};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::{OperationId, Uid};
-use protocol::record::{Intent, IntentKind};
+use protocol::record::{Operation, OperationKind};
 
 #[test]
 fn the_record_says_how_far_behind_a_member_is_also_one_that_is_not_heard() {
@@ -36,7 +36,7 @@ fn the_record_says_how_far_behind_a_member_is_also_one_that_is_not_heard() {
 fn while_members_run_two_release_lines_nobody_joins_and_the_roll_goes_on() {
     let world = half_upgraded();
     let plan = plan(&world);
-    assert!(matches!(intent_of(&plan), Some(IntentKind::Restart { member, .. }) if member == voter(1)), "{plan:?}");
+    assert!(matches!(intent_of(&plan), Some(OperationKind::Restart { member, .. }) if member == voter(1)), "{plan:?}");
     assert!(plan.reasons.iter().any(|r| r.rule == Rule::OneVersion && r.subject == "c-3"), "{plan:?}");
 }
 
@@ -53,7 +53,7 @@ fn a_pod_that_waits_for_a_roll_which_a_budget_stops_because_of_it_gives_way() {
 fn who_runs_the_oldest_version_is_the_first_to_get_an_image_that_nobody_knows_yet() {
     let mut world = half_upgraded();
     outdated(&mut world, &[2]);
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Restart { member, .. }) if member == voter(1)));
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Restart { member, .. }) if member == voter(1)));
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn a_member_that_is_scaled_away_in_the_middle_of_an_upgrade_leaves_after_it_for_
     world.set.replicas = 2;
     gone(&mut world, 3);
     assert_eq!(scaled(&mut world), Size { now: 3, wanted: 2 });
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Restart { .. })), "{:?}", plan(&world));
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Restart { .. })), "{:?}", plan(&world));
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn a_member_that_crashes_on_an_older_template_is_made_anew_before_anybody_who_wa
     newcomer(&mut world, 3, VolumeState::Empty);
     pilot(&mut world, 1).database.phase = DatabasePhase::CrashLooping;
     outdated(&mut world, &[1]);
-    assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Restart { member, .. }) if member == voter(1)));
+    assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Restart { member, .. }) if member == voter(1)));
 }
 
 #[test]
@@ -167,7 +167,7 @@ fn nobody_takes_a_lost_members_part_over_with_a_version_that_the_others_could_no
     };
     assert!(matches!(with_image(lost(), "5.0.9"), Some(Action::WriteRecord(..))), "it begins");
     assert_eq!(with_image(lost(), "6.0.1"), None, "before it is retired");
-    assert!(matches!(with_image(replacing(), "5.0.9"), Some(Action::Order { .. })), "it starts");
+    assert!(matches!(with_image(replacing(), "5.0.9"), Some(Action::Command { .. })), "it starts");
     assert_eq!(with_image(replacing(), "6.0.1"), None, "the template has changed since");
 }
 
@@ -185,8 +185,8 @@ fn who_serves_is_not_restarted_for_an_image_that_does_not_read_its_data() {
     assert!(
         stays.reasons.iter().any(|r| r.rule == Rule::VersionFits && r.fact.contains("c-1 is not restarted, because"))
     );
-    let kind = IntentKind::Restart { member: voter(1), pod: Uid::new("uid-c-1") };
-    record(&mut world).intent = Some(Intent { operation: OperationId::new("9-restart"), begun: EPOCH, kind });
+    let kind = OperationKind::Restart { member: voter(1), pod: Uid::new("uid-c-1") };
+    record(&mut world).intent = Some(Operation { operation: OperationId::new("9-restart"), begun: EPOCH, kind });
     let withdrawn = plan(&world);
     assert!(rewritten(&withdrawn).is_some_and(|record| record.intent.is_none()), "{withdrawn:?}");
 }

@@ -2,44 +2,35 @@
 
 use crate::world::*;
 use policies::database::DatabaseTraits;
-use policies::decide::decide_with;
 use policies::plan::{Action, Plan};
+use policies::world::ObservedState;
 use policies::world::version::VersionRules;
-use policies::world::{Capabilities, DatabaseFacts, ObservedState};
 use protocol::admin::{AdminReport, Lag, MemberRole};
+use protocol::command::CommandKind;
 use protocol::database::DatabasePhase;
 use protocol::id::{OperationId, PilotName};
 use protocol::named_call::NamedCall;
-use protocol::order::OrderKind;
-use protocol::order::command::AdminCommand;
 use protocol::record::{ClusterState, Condition};
 use std::sync::Arc;
 
 pub(crate) struct Cluster {
     pub(crate) world: ObservedState,
-    pub(crate) facts: DatabaseFacts,
 }
 
 impl Cluster {
     /// Member 0 is the leader, and every other serving member has caught up.
-    pub(crate) fn new(
-        mut world: ObservedState,
-        traits: &'static DatabaseTraits,
-        capabilities: Capabilities,
-        versions: VersionRules,
-    ) -> Self {
-        world.capabilities = capabilities;
+    pub(crate) fn new(mut world: ObservedState, traits: &'static DatabaseTraits, versions: VersionRules) -> Self {
+        world.traits = traits;
         world.versions = Some(versions);
-        let mut facts = DatabaseFacts::new(traits);
         for (member, pilot) in &mut world.pilots {
             let database = &mut Arc::make_mut(&mut pilot.report).database;
             database.replication = None;
             if database.phase == DatabasePhase::Serving {
                 database.dispensable = Some(true);
-                facts.admin.insert(member.clone(), Arc::new(serving(*member == name(0))));
+                world.admin.insert(member.clone(), Arc::new(serving(*member == name(0))));
             }
         }
-        Self { world, facts }
+        Self { world }
     }
 
     pub(crate) fn record(&mut self) -> &mut ClusterState {
@@ -47,7 +38,7 @@ impl Cluster {
     }
 
     pub(crate) fn admin(&mut self, member: u32) -> &mut AdminReport {
-        Arc::make_mut(self.facts.admin.entry(name(member)).or_default())
+        Arc::make_mut(self.world.admin.entry(name(member)).or_default())
     }
 
     pub(crate) fn approves(&mut self, member: u32, operation: &str) {
@@ -57,8 +48,7 @@ impl Cluster {
     /// The next plan, once the role labels and the PVCs' annotations are right.
     pub(crate) fn plan(&mut self) -> Plan {
         for _ in 0..10 {
-            let state = self.world.record.as_ref().expect("a cluster state");
-            let plan = decide_with(&self.world, &self.facts, LIMITS, state).expect("not outranked");
+            let plan = plan(&self.world);
             if let Some(Action::MarkClaim(target, marks)) = &plan.act {
                 let claim = self.world.claims.values_mut().find(|claim| claim.object.name == target.name());
                 let claim = claim.expect("a PVC");
@@ -67,12 +57,9 @@ impl Cluster {
                 claim.retired = marks.retired;
                 continue;
             }
-            let Some(change) = plan.relabel().cloned() else { return plan };
-            let member = PilotName::parse(change.pod.name()).expect("a pod's name");
-            match change.label {
-                Some(label) => self.facts.labels.insert(member, label),
-                None => self.facts.labels.remove(&member),
-            };
+            if apply_label(&mut self.world, &plan).is_none() {
+                return plan;
+            }
         }
         panic!("the labels never settle");
     }
@@ -97,15 +84,14 @@ impl Cluster {
         panic!("the cluster state never settles");
     }
 
-    pub(crate) fn command(&mut self) -> Option<(PilotName, OperationId, OrderKind)> {
-        let Some(Action::Order { to, operation, kind, .. }) = self.plan().act else { return None };
+    pub(crate) fn command(&mut self) -> Option<(PilotName, OperationId, CommandKind)> {
+        let Some(Action::Command { to, operation, kind, .. }) = self.plan().act else { return None };
         Some((to, operation, kind))
     }
 
     pub(crate) fn call(&mut self) -> Option<(PilotName, NamedCall)> {
-        let (to, operation, kind) = self.command()?;
-        let AdminCommand::Call(call) = AdminCommand::named(&operation) else { return None };
-        (kind == NamedCall::ORDER).then_some((to, call))
+        let (to, _, CommandKind::Call(call)) = self.command()? else { return None };
+        Some((to, call))
     }
 
     #[track_caller]

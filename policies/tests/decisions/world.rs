@@ -1,17 +1,21 @@
 //! A healthy cluster, and what may have happened to it.
 
-use policies::decide::{Limits, Roll, SIZE_REFUSED, decide};
+use policies::database::{DatabaseTraits, cassandra};
+use policies::decide::decide;
+use policies::plan::record::SIZE_REFUSED;
 use policies::plan::{Action, Plan, Rule, Verdict};
+use policies::policy::{Limits, Roll};
 use policies::world::version::VersionRules;
 use policies::world::{
-    ClaimFacts, DocumentFacts, GivenImage, Kept, ObjectRead, ObservedState, PilotFacts, PodFacts, RackFacts,
-    RecordFacts, ResourceVersion, SetFacts, SidecarFacts, Size, Template, Told,
+    ClaimFacts, DocumentFacts, GivenImage, Kept, ObjectRead, ObservedState, PilotFacts, PodFacts, RecordFacts,
+    ResourceVersion, SetFacts, SidecarFacts, Size, Template,
 };
+use protocol::command::CommandName;
 use protocol::database::{DatabasePhase, RingMember, RingStatus, Versions, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, PilotName, Uid, Voter};
-use protocol::order::OrderName;
-use protocol::record::{ClusterState, Intent, IntentKind, MemberRecord, Retirement};
+use protocol::primary::RoleLabel;
+use protocol::record::{ClusterState, MemberRecord, Operation, OperationKind, Retirement};
 use protocol::repair::RepairState;
 use protocol::report::{About, ApiReach, DatabaseReport, MeshReport, Report, Role};
 use protocol::view::Liveness;
@@ -46,7 +50,7 @@ pub(crate) fn voter(ordinal: u32) -> Voter {
 
 pub(crate) fn template(image: &str) -> Template {
     let containers = BTreeMap::from([("database".to_owned(), image.to_owned())]);
-    Template { containers, restarted: None, pieces: BTreeSet::from([1]) }
+    Template { containers, pieces: BTreeSet::from([1]), ..Template::default() }
 }
 
 pub(crate) fn object(name: &str) -> ObjectRead {
@@ -133,79 +137,35 @@ pub(crate) fn sees(world: &mut ObservedState, ordinal: u32, other: u32, change: 
 
 /// A healthy cluster of these members, with a set of `replicas`.
 pub(crate) fn healthy(members: &[u32], replicas: u32) -> ObservedState {
+    let recorded = members.iter().map(|n| (name(*n), MemberRecord { claim: claim(*n), identity: identity(*n) }));
     let record = ClusterState {
-        cluster: ClusterId::new("k"),
-        epoch: EPOCH,
         roster: members.iter().map(|n| voter(*n)).collect(),
-        roster_revision: 1,
-        members: members
-            .iter()
-            .map(|n| (name(*n), MemberRecord { claim: claim(*n), identity: identity(*n) }))
-            .collect(),
-        retired: BTreeMap::new(),
-        given_up: BTreeMap::new(),
-        missed: BTreeMap::new(),
-        only_on: BTreeMap::new(),
-        abandoned: BTreeMap::new(),
-        intent: None,
         next_operation: 9,
-        behind: None,
-        defaults: Default::default(),
-        expansions: BTreeMap::new(),
-        size_declared_on: None,
-        conditions: vec![],
-        jobs: Default::default(),
-        later: BTreeMap::new(),
+        ..ClusterState::of_members(ClusterId::new("k"), EPOCH, recorded.collect())
+    };
+    let set = SetFacts {
+        object: object("c"),
+        replicas,
+        noted: None,
+        start: 0,
+        revision: Some("new".into()),
+        template: template("new"),
+        pilot: None,
+        document: None,
+        rolls_itself: false,
+        kept_back: 0,
+        automation: Default::default(),
+        requests: Default::default(),
+        storage: None,
     };
     let mut world = ObservedState {
-        racks: RackFacts::default(),
-        drift: BTreeMap::new(),
-        corrections_paused: BTreeMap::new(),
         epoch: EPOCH,
-        set: SetFacts {
-            object: object("c"),
-            replicas,
-            noted: None,
-            start: 0,
-            revision: Some("new".into()),
-            template: template("new"),
-            pilot: None,
-            document: None,
-            rolls_itself: false,
-            kept_back: 0,
-            automation: Default::default(),
-            requests: Default::default(),
-            storage: None,
-        },
-        pods: BTreeMap::new(),
-        claims: BTreeMap::new(),
-        document: None,
-        pilot_objects: None,
         record: Some(RecordFacts { object: object("c-pilots"), record }),
-        pilots: BTreeMap::new(),
         lease_cluster: Some(ClusterId::new("k")),
-        told_to_return: BTreeSet::new(),
-        told_to_join: BTreeSet::new(),
-        told_to_administer: BTreeSet::new(),
-        told_to_leave: BTreeSet::new(),
-        told: Told::default(),
-        uncounted: BTreeMap::new(),
-        evictions_refused: BTreeMap::new(),
-        sizes_refused: BTreeMap::new(),
-        images_refused: BTreeMap::new(),
-        patience: false,
         quiet_for: Duration::from_secs(3600),
         steady_for: Duration::from_secs(3600),
-        image_ignored_for: Duration::ZERO,
         versions: Some(VersionRules { line: 2, step: 0 }),
-        capabilities: Default::default(),
-        revisions: BTreeMap::new(),
-        outside: BTreeMap::new(),
-        clock: None,
-        tables: None,
-        was_stopped: false,
-        rules: Default::default(),
-        policy: Default::default(),
+        ..ObservedState::of(set, &cassandra::TRAITS)
     };
     for n in members {
         add(&mut world, *n, report(*n, ring(members)));
@@ -219,14 +179,9 @@ pub(crate) fn healthy(members: &[u32], replicas: u32) -> ObservedState {
 
 pub(crate) fn add(world: &mut ObservedState, ordinal: u32, report: Report) {
     let pod = PodFacts {
-        object: object(&format!("c-{ordinal}")),
-        terminating: false,
         revision: Some("new".into()),
         template: template("new"),
-        sidecar: None,
-        pending: false,
-        untouched: false,
-        stuck: None,
+        ..PodFacts::of(object(&format!("c-{ordinal}")))
     };
     world.pods.insert(name(ordinal), pod);
     let mut read = object(&format!("data-c-{ordinal}"));
@@ -269,10 +224,35 @@ pub(crate) fn record(world: &mut ObservedState) -> &mut ClusterState {
 }
 
 pub(crate) fn plan(world: &ObservedState) -> Plan {
-    decide(LIMITS, world, world.record.as_ref().expect("there")).expect("coordinates")
+    plan_under(LIMITS, world)
 }
 
-pub(crate) fn intent_of(plan: &Plan) -> Option<IntentKind> {
+pub(crate) fn plan_under(limits: Limits, world: &ObservedState) -> Plan {
+    let mut world = world.clone();
+    world.derive_admin_reports();
+    decide(&world, limits, world.record.as_ref().expect("there")).expect("coordinates")
+}
+
+/// Gives the cluster a database that differs in this from its present one.
+pub(crate) fn change_traits(world: &mut ObservedState, change: impl FnOnce(&mut DatabaseTraits)) {
+    let mut traits = *world.traits;
+    change(&mut traits);
+    world.traits = Box::leak(Box::new(traits));
+}
+
+pub(crate) fn set_role(world: &mut ObservedState, ordinal: u32, role: Option<RoleLabel>) {
+    world.pods.get_mut(&name(ordinal)).expect("a pod").role = role;
+}
+
+/// Applies the plan's change of a role label, if it has one. Returns the pod's ordinal and its new label.
+pub(crate) fn apply_label(world: &mut ObservedState, plan: &Plan) -> Option<(u32, Option<RoleLabel>)> {
+    let Some(Action::LabelPod { pod, role }) = &plan.act else { return None };
+    let ordinal = PilotName::parse(pod.name()).expect("a pod's name").ordinal().expect("an ordinal");
+    set_role(world, ordinal, *role);
+    Some((ordinal, *role))
+}
+
+pub(crate) fn intent_of(plan: &Plan) -> Option<OperationKind> {
     match &plan.act {
         Some(Action::WriteRecord(_, record)) => record.intent.as_ref().map(|i| i.kind.clone()),
         Some(
@@ -281,13 +261,17 @@ pub(crate) fn intent_of(plan: &Plan) -> Option<IntentKind> {
             | Action::Scale(..)
             | Action::MarkClaim(..)
             | Action::StampPod(_)
+            | Action::LabelPod { .. }
+            | Action::RecordResize { .. }
+            | Action::MarkMemoryLowered { .. }
+            | Action::ResizePod { .. }
             | Action::Evict(_)
             | Action::GiveImage { .. }
             | Action::Tell(..)
             | Action::TellPilot { .. }
             | Action::Make(..)
             | Action::Correct(..)
-            | Action::Order { .. },
+            | Action::Command { .. },
         )
         | None => None,
     }
@@ -321,8 +305,8 @@ pub(crate) fn gone(world: &mut ObservedState, ordinal: u32) {
 }
 
 pub(crate) fn leaving(world: &mut ObservedState, ordinal: u32) {
-    let kind = IntentKind::Leave { leaver: voter(ordinal), identity: identity(ordinal), granted: false };
-    record(world).intent = Some(Intent { operation: OperationId::new("9-leave"), begun: EPOCH, kind });
+    let kind = OperationKind::Decommission { leaver: voter(ordinal), identity: identity(ordinal), granted: false };
+    record(world).intent = Some(Operation { operation: OperationId::new("9-leave"), begun: EPOCH, kind });
 }
 
 /// The set is kept at the size that it has until all members beyond this one have left.
@@ -365,10 +349,10 @@ pub(crate) fn plainly(now: u32) -> Size {
 }
 
 pub(crate) fn joining(world: &mut ObservedState, ordinal: u32) {
-    record(world).intent = Some(Intent {
+    record(world).intent = Some(Operation {
         operation: OperationId::new("9-join"),
         begun: EPOCH,
-        kind: IntentKind::Join { joiner: voter(ordinal), move_aside: None },
+        kind: OperationKind::Join { joiner: voter(ordinal), move_aside: None },
     });
 }
 
@@ -376,10 +360,10 @@ pub(crate) fn joining(world: &mut ObservedState, ordinal: u32) {
 pub(crate) fn broke_off(world: &mut ObservedState, ordinal: u32) {
     leaving(world, ordinal);
     let operation = OperationId::new("9-leave");
-    if let Some(Intent { kind: IntentKind::Leave { granted, .. }, .. }) = &mut record(world).intent {
+    if let Some(Operation { kind: OperationKind::Decommission { granted, .. }, .. }) = &mut record(world).intent {
         *granted = true;
     }
-    pilot(world, ordinal).mesh.obeyed = Some((operation, OrderName::Leave));
+    pilot(world, ordinal).mesh.obeyed = Some((operation, CommandName::Decommission));
 }
 
 /// Takes the record that a plan writes as written.
@@ -408,11 +392,6 @@ pub(crate) fn asks(world: &mut ObservedState, members: u32) {
     });
 }
 
-/// The plan under other limits.
-pub(crate) fn plan_under(limits: Limits, world: &ObservedState) -> Plan {
-    decide(limits, world, world.record.as_ref().expect("a record")).expect("not outranked")
-}
-
 /// The pods of these members were made from an older template.
 pub(crate) fn outdated(world: &mut ObservedState, members: &[u32]) {
     for n in members {
@@ -435,8 +414,8 @@ pub(crate) fn rewritten(plan: &Plan) -> Option<&ClusterState> {
 
 /// A restart of member 2 under way.
 pub(crate) fn restarting(world: &mut ObservedState) {
-    let kind = IntentKind::Restart { member: voter(2), pod: Uid::new("uid-c-2") };
-    record(world).intent = Some(Intent { operation: OperationId::new("8-restart-c-2"), begun: EPOCH, kind });
+    let kind = OperationKind::Restart { member: voter(2), pod: Uid::new("uid-c-2") };
+    record(world).intent = Some(Operation { operation: OperationId::new("8-restart-c-2"), begun: EPOCH, kind });
 }
 
 /// Its new pod, with this phase of its database.
@@ -465,7 +444,7 @@ pub(crate) fn joining_without_a_source() -> ObservedState {
 /// What is decided until nothing more is, or the size is set: each record that is written counts as written.
 pub(crate) fn plan_within(limits: Limits, world: &mut ObservedState) -> Plan {
     for _ in 0..5 {
-        let plan = decide(limits, world, world.record.as_ref().expect("there")).expect("coordinates");
+        let plan = plan_under(limits, world);
         match plan.act {
             Some(Action::WriteRecord(_, written)) if written.intent.is_none() => *record(world) = *written,
             _ => return plan,
@@ -503,8 +482,8 @@ pub(crate) fn repaired(world: &mut ObservedState, operation: &str) {
     }
 }
 
-pub(crate) fn replacement() -> IntentKind {
-    IntentKind::Replace { joiner: voter(2), identity: identity(2) }
+pub(crate) fn replacement() -> OperationKind {
+    OperationKind::Replace { joiner: voter(2), identity: identity(2) }
 }
 
 pub(crate) fn replacing() -> ObservedState {
@@ -566,4 +545,11 @@ pub(crate) fn given(world: &ObservedState) -> Option<(String, GivenImage)> {
         Some(Action::GiveImage { pod, image, native: true }) => Some((pod.name().to_owned(), image)),
         _ => None,
     }
+}
+
+/// Edits the cluster state as it is stored.
+pub(crate) fn edit_stored(record: &mut ClusterState, edit: impl FnOnce(&mut serde_json::Value)) {
+    let mut stored = serde_json::json!(record);
+    edit(&mut stored);
+    *record = ClusterState::decode(&stored.to_string()).expect("a cluster state");
 }

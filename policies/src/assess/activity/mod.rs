@@ -11,8 +11,7 @@ pub use running::{Conflict, Running};
 pub use table::{Admission, admit};
 pub use wording::Explanation;
 
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Step, Work};
+use protocol::backup::{BackupTask, Step};
 use protocol::record::import_claim::ImportStage;
 
 /// A procedure, or a part of one that has rules of its own.
@@ -184,20 +183,20 @@ impl Activity {
     pub(crate) const REBUILDS: &[Self] = &[Self::Rebuild, Self::RebuildAwaited];
 
     /// What a backup task asks as. `phase` is the one that it would enter if it is a restore.
-    pub fn wanted_by(work: &Work, is_dry_run: bool, phase: RestorePhase) -> Self {
-        let adds_a_part = TaskKind::decode(work) == TaskKind::Restore && !work.only.is_empty();
+    pub fn wanted_by(work: &BackupTask, is_dry_run: bool, phase: RestorePhase) -> Self {
+        let adds_a_part = matches!(work, BackupTask::Restore { replaces: false, .. }) && !work.is_whole();
         if is_dry_run || adds_a_part { Self::SideRestore } else { Self::of_task(work, phase) }
     }
 
-    fn of_task(work: &Work, phase: RestorePhase) -> Self {
-        match TaskKind::decode(work) {
-            TaskKind::Backup => Self::Backup,
-            TaskKind::Verification => Self::Verification,
-            TaskKind::Deletion => Self::Deletion,
-            TaskKind::Drill { .. } => Self::Drill,
-            TaskKind::Promotion { .. } => Self::Promotion,
+    fn of_task(work: &BackupTask, phase: RestorePhase) -> Self {
+        match work {
+            BackupTask::Create { .. } => Self::Backup,
+            BackupTask::Verify { .. } => Self::Verification,
+            BackupTask::Delete { .. } | BackupTask::Thin { .. } => Self::Deletion,
+            BackupTask::Drill { .. } => Self::Drill,
+            BackupTask::Promote { .. } => Self::Promotion,
             // A newer pilot's task may change data, so it counts as the kind that excludes the most.
-            TaskKind::Restore | TaskKind::Replace | TaskKind::Unreadable => Self::Restore(phase),
+            BackupTask::Restore { .. } | BackupTask::Keep { .. } | BackupTask::Unknown(_) => Self::Restore(phase),
         }
     }
 

@@ -4,22 +4,15 @@ use super::{Activity, Admission, Explanation, RestorePhase, admit};
 use crate::assess::rebuild;
 use crate::plan::Rule;
 use crate::plan::condition::PAUSED;
-use crate::world::Observed;
+use crate::world::ObservedState;
 use protocol::backup::Step;
-use protocol::backup::protection::Protection;
 use protocol::id::OperationId;
-use protocol::job::replication::ReplicationChange;
+use protocol::id::OperationPurpose;
 use protocol::maintenance::RunState;
 use protocol::rebuild::RebuildStage;
-use protocol::record::import_claim::ImportClaim;
-use protocol::record::operation::OperationKind;
-use protocol::record::spares::Spares;
-use protocol::record::{ClusterState, Intent, IntentKind};
-use protocol::regroup::RegroupRecord;
+use protocol::record::{ClusterState, Operation, OperationKind};
 use protocol::request::JOBS;
-use protocol::restore::BackupDetails;
-use protocol::standby::{Site, SiteRole};
-use protocol::upgrade_pause::UpgradePause;
+use protocol::standby::SiteRole;
 
 /// The activities that run in a cluster. The first that is in the way is the one that users see.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -65,25 +58,25 @@ impl Running {
         let mut activities = Vec::new();
         activities.extend(record.condition(PAUSED.name).map(|_| Activity::Pause));
         activities.extend(record.intent.as_ref().map(of_operation));
-        activities.extend(ImportClaim::of(record).and_then(|claim| claim.held).map(Activity::from));
+        activities.extend(record.import_claim.as_ref().and_then(|claim| claim.held).map(Activity::from));
         let awaits_restore = jobs.backups.as_ref().is_some_and(|backups| backups.awaits_restore);
         let mut runs = JOBS.iter().filter_map(|(_, kind)| jobs.run(*kind));
         let repairs = runs.any(|run| run.state == RunState::Active);
         let recorded = [
-            (Activity::Restore(RestorePhase::Incomplete), BackupDetails::of(jobs).incomplete.is_some()),
+            (Activity::Restore(RestorePhase::Incomplete), jobs.backup_details.incomplete.is_some()),
             (Activity::Restore(RestorePhase::Awaited), awaits_restore),
             (Activity::Rebuild, rebuild::active(record).is_some()),
-            (Activity::RebuildAwaited, jobs.rebuild().stage == Some(RebuildStage::Awaited)),
+            (Activity::RebuildAwaited, jobs.rebuild.stage == Some(RebuildStage::Awaited)),
             (Activity::Repair, repairs),
-            (Activity::ReplicationChange, ReplicationChange::of(jobs).is_some()),
-            (Activity::OldDataRemoval, Protection::of(jobs).removal.is_some()),
-            (Activity::Spare, !Spares::of(record).0.is_empty()),
-            (Activity::Regroup, RegroupRecord::of(record).open.is_some()),
-            (Activity::UpgradePause, UpgradePause::of(record).is_some()),
-            (Activity::TopologyLock, jobs.topology_lock().claim.is_some()),
+            (Activity::ReplicationChange, jobs.replication_change.is_some()),
+            (Activity::OldDataRemoval, jobs.protection.removal.is_some()),
+            (Activity::Spare, !record.spares.0.is_empty()),
+            (Activity::Regroup, record.regroup.open.is_some()),
+            (Activity::UpgradePause, record.upgrade_pause.is_some()),
+            (Activity::TopologyLock, jobs.topology_lock.claim.is_some()),
         ];
         activities.extend(recorded.into_iter().filter(|(_, runs)| *runs).map(|(activity, _)| activity));
-        activities.extend(match Site::of(jobs).role {
+        activities.extend(match jobs.site.role {
             SiteRole::Primary => None,
             SiteRole::Demoted => Some(Activity::Demotion),
             SiteRole::Standby => Some(Activity::Standby),
@@ -93,16 +86,16 @@ impl Running {
     }
 
     /// As [`Self::of`], with what the coordinator sees before it is recorded.
-    pub(crate) fn observed(world: &Observed<'_>, record: &ClusterState) -> Self {
+    pub(crate) fn observed(world: &ObservedState, record: &ClusterState) -> Self {
         Self::of(record).updated(world, record)
     }
 
     /// What the open backup task has to share the cluster with.
-    pub(crate) fn observed_by_task(world: &Observed<'_>, record: &ClusterState) -> Self {
+    pub(crate) fn observed_by_task(world: &ObservedState, record: &ClusterState) -> Self {
         Self::beside_task(record).updated(world, record)
     }
 
-    fn updated(self, world: &Observed<'_>, record: &ClusterState) -> Self {
+    fn updated(self, world: &ObservedState, record: &ClusterState) -> Self {
         let awaited = rebuild::is_awaited(world, record).then_some(Activity::RebuildAwaited);
         self.paused(world.is_paused()).without(&[Activity::RebuildAwaited]).with(awaited)
     }
@@ -191,15 +184,15 @@ impl Conflict {
     }
 }
 
-fn of_operation(intent: &Intent) -> Activity {
-    let recovers = OperationKind::decode(&intent.operation) == OperationKind::Recover;
+fn of_operation(intent: &Operation) -> Activity {
+    let recovers = intent.operation.purpose() == OperationPurpose::Recover;
     match intent.kind {
-        IntentKind::Form { .. } if recovers => Activity::Recovery,
-        IntentKind::Form { .. } => Activity::Formation,
-        IntentKind::Join { .. } => Activity::Join,
-        IntentKind::Leave { .. } => Activity::Decommission,
-        IntentKind::Restart { .. } => Activity::Restart,
-        IntentKind::Replace { .. } => Activity::Replacement,
+        OperationKind::Initialize { .. } if recovers => Activity::Recovery,
+        OperationKind::Initialize { .. } => Activity::Formation,
+        OperationKind::Join { .. } => Activity::Join,
+        OperationKind::Decommission { .. } => Activity::Decommission,
+        OperationKind::Restart { .. } => Activity::Restart,
+        OperationKind::Replace { .. } => Activity::Replacement,
     }
 }
 
@@ -207,7 +200,7 @@ fn of_task(record: &ClusterState) -> Vec<Activity> {
     let Some(task) = record.jobs.backups.as_ref().and_then(|backups| backups.task.as_ref()) else { return Vec::new() };
     let phase = RestorePhase::of(task.step);
     let activity = Activity::of_task(&task.work, phase);
-    if activity == Activity::Promotion && Site::of(&record.jobs).role != SiteRole::Promoting {
+    if activity == Activity::Promotion && record.jobs.site.role != SiteRole::Promoting {
         // The site is open before the task's last step, and what remains is the end of a restore.
         vec![Activity::Restore(phase)]
     } else if task.step == Step::Snapshot {

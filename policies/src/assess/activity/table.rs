@@ -323,7 +323,7 @@ fn side_restore(running: Activity) -> Cell {
     }
 }
 
-/// Only an import that an older pilot began can appear after the restore was queued.
+/// Only an import that had begun before its claim was recorded can appear after the restore was queued.
 fn restore_staging(running: Activity) -> Cell {
     match running {
         Formation | Join | Decommission | Restart | Replacement | Recovery | Rebuild | RebuildAwaited | Import

@@ -7,7 +7,8 @@ use crate::world::wording::Wording;
 use protocol::admin::AdminReport;
 use protocol::report::DatabaseReport;
 
-pub(super) static TRAITS: DatabaseTraits = DatabaseTraits {
+/// The family's traits.
+pub static TRAITS: DatabaseTraits = DatabaseTraits {
     takes_admin_calls: false,
     quorum: Quorum::Replicas,
     replacement: Replacement::TakeOver,

@@ -5,11 +5,11 @@ pub use super::even_size::EVEN_SIZE;
 use super::unknown_member::{self, UNKNOWN_MEMBER};
 use crate::policy::automation::Measure;
 use crate::rule::Rule;
+use crate::world::ObservedState;
 use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules};
 use crate::world::traits::{DatabaseTraits, Terms};
 use crate::world::version::VersionRules;
 use crate::world::wording::Wording;
-use crate::world::{Capabilities, ObservedState};
 use protocol::record::ClusterState;
 
 /// The condition of a cluster that refuses writes because its data has reached the quota.
@@ -23,6 +23,9 @@ pub static TRAITS: DatabaseTraits = DatabaseTraits {
     drains: false,
     reseeds: true,
     last_restart_finalizes: true,
+    // Every member has all data and catches up by itself, so no cleanup or repair is ever needed.
+    rebalances_itself: true,
+    needs_schema_agreement: false,
     terms: Terms {
         leader: "leader",
         list_members: "etcdctl member list",
@@ -33,10 +36,6 @@ pub static TRAITS: DatabaseTraits = DatabaseTraits {
     rules: &EtcdRules,
     ..DatabaseTraits::neutral("etcd")
 };
-
-/// Every member has all data and catches up by itself, so no cleanup or repair is ever needed.
-pub const CAPABILITIES: Capabilities =
-    Capabilities { rebalances_itself: true, needs_schema_agreement: false, ..Capabilities::RING };
 
 /// An upgrade goes through every minor version.
 pub const VERSION_RULES: VersionRules = VersionRules { line: 2, step: 1 };

@@ -9,14 +9,13 @@ use super::even_size;
 use super::unknown_member::{self, UNKNOWN_MEMBER};
 use crate::policy::automation::Measure;
 use crate::rule::Rule;
+use crate::world::ObservedState;
 use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules, Objection};
 use crate::world::traits::{DatabaseTraits, Terms};
 use crate::world::version::{UpgradeGate, VersionRules};
 use crate::world::wording::Wording;
-use crate::world::{Capabilities, Observed, ObservedState};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::named_call::NamedCall;
 use protocol::record::ClusterState;
 
 /// The condition of an adopted replica set that has an arbiter.
@@ -33,6 +32,11 @@ pub static TRAITS: DatabaseTraits = DatabaseTraits {
     drains: false,
     reseeds: true,
     resyncs: true,
+    // Every member has all data and catches up by itself.
+    rebalances_itself: true,
+    needs_schema_agreement: false,
+    // A minor release only opens the data of its own major version.
+    upgrade_gates: &[UpgradeGate { to: (8, 1), from: (8, 0) }],
     terms: Terms {
         list_members: "rs.status()",
         drop_dead_member: "remove it with `rs.remove()`",
@@ -41,14 +45,6 @@ pub static TRAITS: DatabaseTraits = DatabaseTraits {
     },
     rules: &MongoRules,
     ..DatabaseTraits::neutral("mongodb")
-};
-
-/// Every member has all data and catches up by itself. A minor release only opens the data of its own major version.
-pub const CAPABILITIES: Capabilities = Capabilities {
-    rebalances_itself: true,
-    needs_schema_agreement: false,
-    upgrade_gates: &[UpgradeGate { to: (8, 1), from: (8, 0) }],
-    ..Capabilities::RING
 };
 
 /// An upgrade goes through every major version.
@@ -100,8 +96,8 @@ impl DatabaseRules for MongoRules {
     }
 
     /// The removal of an abandoned join could otherwise hit the entry that the new attempt has just reused.
-    fn start_objection(&self, world: &Observed<'_>) -> Option<Objection> {
-        let was_just_commanded = world.told_to_administer.iter().any(|(_, goal)| *goal == NamedCall::GOAL);
+    fn start_objection(&self, world: &ObservedState) -> Option<Objection> {
+        let was_just_commanded = world.told_to_administer.iter().any(|(_, goal)| goal.is_none());
         let is_running = was_just_commanded || world.admin_reports().any(|(_, report)| report.busy);
         is_running.then(|| (Rule::JoinByGrant, "waiting for a change of the replica set to end".to_owned()))
     }

@@ -6,11 +6,11 @@ use super::{even_size, size_limit};
 use crate::assess::regroup::LOGIN_REFUSED;
 use crate::policy::automation::Measure;
 use crate::rule::Rule;
+use crate::world::ObservedState;
 use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules, Objection};
 use crate::world::traits::{DatabaseTraits, Terms};
 use crate::world::version::{UpgradeGate, VersionRules};
 use crate::world::wording::Wording;
-use crate::world::{Capabilities, ObservedState};
 use protocol::database::{DatabasePhase, RingStatus};
 use protocol::id::PilotName;
 use protocol::record::{ClusterState, MemberRecord};
@@ -33,6 +33,11 @@ pub static TRAITS: DatabaseTraits = DatabaseTraits {
     reseeds: true,
     resyncs: true,
     last_restart_finalizes: true,
+    // Every member has all data and catches up by itself.
+    rebalances_itself: true,
+    needs_schema_agreement: false,
+    // MySQL 9 opens no data older than that of 8.4.
+    upgrade_gates: &[UpgradeGate { to: (9, 0), from: (8, 4) }],
     terms: Terms {
         list_members: "SELECT * FROM performance_schema.replication_group_members",
         drop_dead_member: "stop its server, so that the group expels it",
@@ -41,14 +46,6 @@ pub static TRAITS: DatabaseTraits = DatabaseTraits {
     },
     rules: &MysqlRules,
     ..DatabaseTraits::neutral("mysql")
-};
-
-/// Every member has all data and catches up by itself. MySQL 9 opens no data older than that of 8.4.
-pub const CAPABILITIES: Capabilities = Capabilities {
-    rebalances_itself: true,
-    needs_schema_agreement: false,
-    upgrade_gates: &[UpgradeGate { to: (9, 0), from: (8, 4) }],
-    ..Capabilities::RING
 };
 
 /// A release series has two numbers, and an upgrade goes through every major version.

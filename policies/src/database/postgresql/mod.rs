@@ -9,11 +9,11 @@ pub use position::position;
 use super::{even_size, size_limit};
 use crate::policy::automation::Measure;
 use crate::rule::Rule;
+use crate::world::ObservedState;
 use crate::world::rules::{ConditionCheck, CopyRule, DatabaseRules, Objection};
 use crate::world::traits::{DatabaseTraits, Terms};
 use crate::world::version::VersionRules;
 use crate::world::wording::Wording;
-use crate::world::{Capabilities, ObservedState};
 use protocol::admin::AdminReport;
 use protocol::record::ClusterState;
 
@@ -49,6 +49,9 @@ pub static TRAITS: DatabaseTraits = DatabaseTraits {
     backs_up_secondary: true,
     archives_through_standbys: true,
     drains: false,
+    // A standby streams, rewinds or clones by itself, and has the primary's schema.
+    rebalances_itself: true,
+    needs_schema_agreement: false,
     terms: Terms {
         drop_dead_member: "start its pod again, or run `pilot replace` for it",
         unavailable: NO_PRIMARY,
@@ -57,10 +60,6 @@ pub static TRAITS: DatabaseTraits = DatabaseTraits {
     rules: &PostgresqlRules,
     ..DatabaseTraits::neutral("postgresql")
 };
-
-/// A standby streams, rewinds or clones by itself, and has the primary's schema.
-pub const CAPABILITIES: Capabilities =
-    Capabilities { rebalances_itself: true, needs_schema_agreement: false, ..Capabilities::RING };
 
 /// The first number is the major version, and all its minor versions read the same data. `pg_upgrade` can skip majors.
 pub const VERSION_RULES: VersionRules = VersionRules { line: 1, step: 1 };

@@ -10,7 +10,7 @@ use crate::world::rules::{ConditionCheck, HealthCondition};
 use crate::world::{ObservedState, SearchMemberStatus, SearchStatus, Truth};
 use protocol::database::{DatabasePhase, Disk};
 use protocol::id::PilotName;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use protocol::search::{HealthStatus, disk_is_a_cache};
 
 /// The type of the cluster resource's condition whose reason is the health status.
@@ -126,7 +126,7 @@ fn shards_unavailable(world: &ObservedState, record: &ClusterState) -> Option<St
 }
 
 fn drain_blocked(world: &ObservedState, record: &ClusterState) -> Option<String> {
-    let IntentKind::Leave { leaver, .. } = &record.intent.as_ref()?.kind else { return None };
+    let OperationKind::Decommission { leaver, .. } = &record.intent.as_ref()?.kind else { return None };
     let name = &leaver.name;
     let Some(search) = search_of(world, name).filter(|search| search.health.is_some()) else {
         return recorded(record, DRAIN_BLOCKED);

@@ -6,9 +6,13 @@ mod roles;
 mod rules;
 
 use crate::world::traits::{DatabaseTraits, Quorum, Terms};
+use crate::world::version::UpgradeGate;
 use crate::world::wording::Wording;
 
-pub(super) static TRAITS: DatabaseTraits = DatabaseTraits {
+/// What OpenSearch and Elasticsearch have in common.
+pub static TRAITS: DatabaseTraits = DatabaseTraits {
+    rebalances_itself: true,
+    needs_schema_agreement: false,
     quorum: Quorum::Replicas,
     has_roles: true,
     terms: Terms {
@@ -20,6 +24,20 @@ pub(super) static TRAITS: DatabaseTraits = DatabaseTraits {
     },
     rules: &rules::SearchRules,
     ..DatabaseTraits::neutral("search")
+};
+
+/// The traits of OpenSearch.
+pub static OPENSEARCH: DatabaseTraits =
+    DatabaseTraits { upgrade_gates: &[UpgradeGate { to: (3, 0), from: (2, 19) }], ..TRAITS };
+
+/// The traits of Elasticsearch.
+pub static ELASTICSEARCH: DatabaseTraits = DatabaseTraits {
+    upgrade_gates: &[
+        UpgradeGate { to: (9, 1), from: (8, 19) },
+        UpgradeGate { to: (9, 0), from: (8, 18) },
+        UpgradeGate { to: (8, 0), from: (7, 17) },
+    ],
+    ..TRAITS
 };
 
 static WORDING: Wording = Wording {

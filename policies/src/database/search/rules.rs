@@ -8,7 +8,7 @@ use crate::policy::automation::Measure;
 use crate::world::rules::{ConditionCheck, CopyRule, HealthCondition, Objection, SecondMember};
 use crate::world::traits::Predicted;
 use crate::world::wording::Wording;
-use crate::world::{DatabaseRules, DocumentStatus, Observed, ObservedState};
+use crate::world::{DatabaseRules, DocumentStatus, ObservedState};
 use protocol::admin::{AdminReport, Goal};
 use protocol::id::PilotName;
 use protocol::record::ClusterState;
@@ -52,7 +52,7 @@ impl DatabaseRules for SearchRules {
         Some(&FIRST_DATA_NODE)
     }
 
-    fn voters<'a>(&self, world: &Observed<'_>, record: &'a ClusterState) -> Vec<&'a PilotName> {
+    fn voters<'a>(&self, world: &ObservedState, record: &'a ClusterState) -> Vec<&'a PilotName> {
         roles::managers(world, record).collect()
     }
 
@@ -81,7 +81,7 @@ impl DatabaseRules for SearchRules {
         Some("waiting until no shard is moving".to_owned())
     }
 
-    fn drain_progress(&self, world: &Observed<'_>, name: &PilotName) -> Option<String> {
+    fn drain_progress(&self, world: &ObservedState, name: &PilotName) -> Option<String> {
         let Some(search @ SearchReport { shards: Some(shards), .. }) = search_of(world, name) else {
             return Some("the drain waits until its node reports an elected cluster manager".to_owned());
         };
@@ -140,7 +140,7 @@ impl DatabaseRules for SearchRules {
     }
 
     /// Replica allocation is held, unless the node gets no shards or is out of the cluster anyway.
-    fn needs_restart_preparation(&self, world: &Observed<'_>, name: &PilotName) -> bool {
+    fn needs_restart_preparation(&self, world: &ObservedState, name: &PilotName) -> bool {
         let Some(search) = search_of(world, name) else { return false };
         search.health.is_some() && roles::gets_shards(&search.roles) && !search.allocation_restricted
     }

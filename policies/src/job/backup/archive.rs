@@ -5,8 +5,8 @@ use super::{Backups, Origin, reports, time};
 use crate::assess::primary;
 use crate::plan::{Decision, Plan};
 use humantime::format_duration;
-use protocol::archive::{ArchiveStatus, GapBackup, target_time};
-use protocol::backup::{Action, LATEST, Work};
+use protocol::archive::{ArchiveStatus, GapBackup};
+use protocol::backup::{Action, BackupTask, LATEST};
 use std::time::Duration;
 
 /// The log archive leads from no backup to the present, so recent times cannot be restored.
@@ -29,8 +29,8 @@ pub(super) fn is_gap_backup(name: &str) -> bool {
 }
 
 /// The warning for a restore whose `latest` has turned out to be this backup.
-pub(super) fn latest_note(requested: &Work, found: &str) -> Option<String> {
-    let is_plain_latest = requested.backup == LATEST && target_time(requested) == Ok(None);
+pub(super) fn latest_note(requested: &BackupTask, found: &str) -> Option<String> {
+    let is_plain_latest = requested.backup() == LATEST && requested.source().target.is_none();
     (is_plain_latest && is_gap_backup(found)).then(|| {
         "the pilots took this backup after a restore, a recovery or a gap in the log archive. For the data from before \
          that, name an earlier backup or a time"
@@ -41,7 +41,7 @@ pub(super) fn latest_note(requested: &Work, found: &str) -> Option<String> {
 /// What the primary reports. A deposed one may go on archiving, but knows less.
 pub(super) fn status<'a>(backups: &Backups<'a>) -> Option<&'a ArchiveStatus> {
     let cx = backups.cx;
-    if !cx.world.traits().has_primary {
+    if !cx.world.traits.has_primary {
         return None;
     }
     cx.world.admin(primary::current(cx)?)?.archive.as_ref()
@@ -134,7 +134,7 @@ pub(super) fn close_gap(backups: &Backups<'_>, plan: Plan) -> Decision {
     }
     let mut next = backups.next();
     next.details.gap_backup = Some(GapBackup::new(status.history.clone(), backups.new_name(&next, &Origin::Gap)));
-    let work = Work { action: Action::Create, ..Work::default() };
+    let work = BackupTask::create("");
     backups.open(plan, next, work, Origin::Gap)
 }
 
@@ -157,14 +157,15 @@ fn forget_gap(backups: &Backups<'_>, plan: Plan) -> Decision {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::archive::with_target_time;
+    use protocol::restore::RestoreTarget;
 
     #[test]
     fn only_a_latest_that_is_a_gap_backup_gets_a_warning() {
-        let latest = Work { backup: LATEST.to_owned(), ..Work::default() };
+        let latest = BackupTask::restore(LATEST);
         assert!(latest_note(&latest, "20300101-020000-4-gap").is_some());
         assert_eq!(latest_note(&latest, "20300101-020000-4"), None);
-        let to_a_time = Work { from: Some(with_target_time(None, 5)), ..latest };
+        let mut to_a_time = latest;
+        to_a_time.set_target(Some(RestoreTarget::time(5)));
         assert_eq!(latest_note(&to_a_time, "20300101-020000-4-gap"), None);
     }
 }

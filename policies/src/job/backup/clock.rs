@@ -24,9 +24,9 @@ const MOST_LEAPS: usize = 16;
 
 /// How often the clock is recorded. `None` if nothing expires with time.
 fn interval(policy: &Policy) -> Option<u64> {
-    let ages = [policy.backup.keep_for, policy.protection.keep_old_data_for];
+    let ages = [policy.backup.keep_for, policy.backup.keep_old_data_for];
     let for_ages = ages.into_iter().flatten().map(|age| age.as_secs() / INTERVALS_PER_AGE);
-    let for_tiers = policy.protection.tiers().any(|(_, count)| count > 0).then_some(LONGEST_INTERVAL);
+    let for_tiers = policy.backup.tiers().any(|(_, count)| count > 0).then_some(LONGEST_INTERVAL);
     let shortest = for_ages.chain(for_tiers).min()?;
     Some(shortest.clamp(SHORTEST_INTERVAL, LONGEST_INTERVAL))
 }

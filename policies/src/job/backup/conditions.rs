@@ -6,9 +6,8 @@ use super::keys::{self, BACKUP_KEY_MISSING};
 use super::{Backups, damage, defaults, describe, drills, left_out, progress, schedule, standby, task, time};
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::schedule::rfc3339;
-use protocol::archive::target_time;
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Action, LATEST, Outcome, Step, findings};
+use protocol::backup::findings::Note;
+use protocol::backup::{Action, BackupTask, LATEST, Outcome, Step, findings};
 use protocol::cause::Ending;
 use protocol::record::{Approval, Condition};
 use protocol::restore::RestoreStep;
@@ -71,21 +70,22 @@ fn pending_approval(backups: &Backups<'_>) -> Option<(String, Approval)> {
     let task = backups.state.task.as_ref().filter(|task| task.step == Step::Approval)?;
     let claim = task::approval_claim(backups.cx.world, task)?.object.name.clone();
     let what =
-        if task.work.only.is_empty() { "everything that it contains".to_owned() } else { task.work.only.join(", ") };
-    let since = target_time(&task.work).ok().flatten().map_or_else(|| "that backup".to_owned(), time::format);
+        if task.work.is_whole() { "everything that it contains".to_owned() } else { task.work.selection().to_string() };
+    let since = task.work.target_time().ok().flatten().map_or_else(|| "that backup".to_owned(), time::format);
     let left_out = left_out(backups.details, task);
     let message = format!(
         "backup {} passed its checks and will replace {what}. Writes since {since} will be lost. Stop the clients and \
          run `pilot approve {}`, or run `pilot backup cancel`{left_out}",
-        task.work.backup, task.id
+        task.work.backup(),
+        task.id
     );
     Some((message, Approval { operation: task.id.clone(), claim }))
 }
 
-fn reported_error(outcome: &Outcome) -> Option<&str> {
-    match Ending::decode(outcome) {
+fn reported_error(outcome: &Outcome) -> Option<&Note> {
+    match outcome.ending() {
         Ending::Succeeded | Ending::Cancelled => None,
-        Ending::BadObject | Ending::Failed => outcome.error.as_deref(),
+        Ending::BadObject | Ending::Failed => outcome.error.as_ref(),
     }
 }
 
@@ -114,15 +114,15 @@ fn was_refused(backups: &Backups<'_>, last: &Outcome) -> bool {
     let own = backups.details.restore.as_ref().filter(|restore| restore.request == last.request);
     let has_changed_data = own.and_then(|restore| restore.step).is_some_and(RestoreStep::changes_data);
     last.request.is_some()
-        && matches!(TaskKind::decode(&last.work), TaskKind::Restore | TaskKind::Replace)
-        && Ending::decode(last) == Ending::Failed
+        && matches!(last.work, BackupTask::Restore { .. })
+        && last.ending() == Ending::Failed
         && !has_changed_data
         && backups.details.incomplete.is_none()
 }
 
 fn incomplete(backups: &Backups<'_>) -> Option<String> {
     let work = backups.details.incomplete.as_ref()?.works.last()?;
-    let what = if work.only.is_empty() { "the data".to_owned() } else { work.only.join(", ") };
+    let what = if work.is_whole() { "the data".to_owned() } else { work.selection().to_string() };
     Some(format!(
         "{} did not finish, so {what} may be incomplete, and no backup is taken or deleted. Run the restore again, or \
          accept the data as it is with `pilot backup release`",
@@ -134,11 +134,11 @@ fn backup_failure(backups: &Backups<'_>) -> Option<String> {
     let failed = [Action::Create, Action::Verify, Action::Delete].into_iter().find_map(|action| {
         // A mistyped name is reported to the user who typed it.
         let last = backups.last_outcome(&[action]).filter(|last| action == Action::Create || last.request.is_none())?;
-        if action == Action::Verify && is_superseded(backups, &last.work.backup) {
+        if action == Action::Verify && is_superseded(backups, last.work.backup()) {
             return None;
         }
         let error = reported_error(last)?;
-        if findings::other_damaged_backup(error).is_some_and(|name| is_superseded(backups, name)) {
+        if error.other_damaged_backup().is_some_and(|name| is_superseded(backups, name)) {
             return None;
         }
         Some(findings::describe_error(&describe(&last.work), error))
@@ -152,7 +152,7 @@ fn backup_failure(backups: &Backups<'_>) -> Option<String> {
         };
         let message = format!("the newest backup, {name}, is damaged: take a new one. {fallback}");
         match backups.details.warnings.get(name) {
-            Some(warnings) => format!("{message}. Note that {}", warnings.join("; ")),
+            Some(warnings) => format!("{message}. Note that {}", damage::join(warnings)),
             None => message,
         }
     }))

@@ -1,63 +1,62 @@
 //! What follows when a task finds a backup damaged or partial.
 //!
-//! Both set [`Summary::damaged`], so that older pilots do not count the backup either. If reading it back cannot disprove
+//! Both set [`Summary::damaged`], so that the backup does not count. If reading it back cannot disprove
 //! the finding, the reason is kept among its warnings.
 
 use super::task::Current;
 use super::{Backups, Next, Origin, intake, schedule};
 use crate::plan::{Decision, Plan};
+use protocol::backup::findings::Note;
 use protocol::backup::holdings::Holdings;
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Action, BackupsRecord, LATEST, Outcome, Step, Summary, Work, findings};
+use protocol::backup::{Action, BackupTask, BackupsRecord, LATEST, Outcome, Step, StepResult, Summary, findings};
 use protocol::cause::{Damage, TaskError};
-use protocol::restore::{BackupDetails, Source};
+use protocol::restore::BackupDetails;
 
 /// Records what a finished task has shown about its backup.
 pub(super) fn record(
     backups: &Backups<'_>,
     next: &mut Next,
     current: Current<'_>,
-    result: &Result<Summary, TaskError>,
+    result: &Result<StepResult, TaskError>,
 ) {
     let work = &current.task.work;
-    let kind = TaskKind::decode(work);
-    if matches!(kind, TaskKind::Verification | TaskKind::Deletion) {
-        next.protection.suspects.remove(&work.backup);
+    if matches!(work, BackupTask::Verify { .. } | BackupTask::Delete { .. }) {
+        next.protection.suspects.remove(work.backup());
     }
-    let error = result.as_ref().err().map(ToString::to_string);
+    let error = result.as_ref().err().map(|error| Note::from(error.to_string()));
     let damage = result.as_ref().err().and_then(|error| error.cause().damage());
     if damage == Some(Damage::Object)
-        && let Some(holdings) = error.as_deref().and_then(Holdings::decode)
+        && let Some(holdings) = error.as_ref().and_then(Note::holdings_at_end)
     {
-        record_holdings(next, &holdings);
+        record_holdings(next, holdings);
     }
-    if kind == TaskKind::Deletion
-        && let Some(name) = error.as_deref().and_then(findings::other_damaged_backup)
+    if matches!(work, BackupTask::Delete { .. } | BackupTask::Thin { .. })
+        && let Some(name) = error.as_ref().and_then(Note::other_damaged_backup)
     {
         record_other(next, name);
     }
     let Some(index) = position_of_read_backup(backups, &next.state, current) else { return };
     let backup = &mut next.state.complete[index];
     let warnings = next.details.warnings.entry(backup.name.clone()).or_default();
-    if result.is_ok() && matches!(kind, TaskKind::Drill { .. }) && warnings.iter().any(|text| is_bad_data(text)) {
+    if result.is_ok() && matches!(work, BackupTask::Drill { .. }) && warnings.iter().any(is_bad_data) {
         warnings.retain(|text| !is_bad_data(text));
         backup.damaged = findings::is_partial(warnings);
     }
 
     let notes = next.details.restore.iter().filter(|it| it.task == current.task.id).flat_map(|it| &it.notes);
     let mut has_bad_object = false;
-    let of_notes = notes.map(|note| (note, Damage::of_note(note)));
+    let of_notes = notes.map(|note| (note, note.damage()));
     for (text, damage) in error.iter().map(|error| (error, damage)).chain(of_notes) {
         match damage {
             Some(Damage::Object) => has_bad_object = true,
-            Some(Damage::Data) if warnings.iter().any(|known| is_bad_data(known)) => {}
+            Some(Damage::Data) if warnings.iter().any(is_bad_data) => {}
             Some(Damage::Data) => warnings.push(text.clone()),
             None => continue,
         }
         backup.damaged = true;
         backup.verified = None;
     }
-    if has_bad_object && kind == TaskKind::Verification {
+    if has_bad_object && matches!(work, BackupTask::Verify { .. }) {
         next.protection.suspects.extend(neighbours(&next.state, &next.details, index));
     } else if has_bad_object {
         // A verification marks all bad objects, so that no backup reuses them.
@@ -105,41 +104,51 @@ pub(super) fn latest_to_read<'a>(state: &'a BackupsRecord, found: &'a str) -> &'
 /// Where the backup that this task has read is listed. Another cluster's backup can have the same name as one of ours.
 fn position_of_read_backup(backups: &Backups<'_>, state: &BackupsRecord, current: Current<'_>) -> Option<usize> {
     let work = &current.task.work;
-    match TaskKind::decode(work) {
-        TaskKind::Verification | TaskKind::Drill { .. } | TaskKind::Restore | TaskKind::Replace => {}
-        TaskKind::Backup | TaskKind::Deletion | TaskKind::Promotion { .. } | TaskKind::Unreadable => return None,
+    match work {
+        BackupTask::Verify { .. } | BackupTask::Drill { .. } | BackupTask::Restore { .. } => {}
+        BackupTask::Create { .. }
+        | BackupTask::Delete { .. }
+        | BackupTask::Thin { .. }
+        | BackupTask::Keep { .. }
+        | BackupTask::Promote { .. }
+        | BackupTask::Unknown(_) => return None,
     }
-    let source = Source::of(work);
-    let is_own = match current.restore.and_then(|restore| restore.cluster_id.as_deref()).or(source.id) {
+    let source = work.source();
+    let is_own = match current.restore.and_then(|restore| restore.cluster_id.as_deref()).or(source.id.as_deref()) {
         Some(id) => id == backups.cx.record.cluster.as_str(),
         None => source.cluster.is_none(),
     };
     if !is_own || current.task.step == Step::Queued {
         return None;
     }
-    let is_newest = work.backup == LATEST && source.target.is_none();
-    state.complete.iter().rposition(|backup| is_newest || backup.name == work.backup)
+    let is_newest = work.backup() == LATEST && source.target.is_none();
+    state.complete.iter().rposition(|backup| is_newest || backup.name == work.backup())
 }
 
-pub(super) fn is_bad_data(warning: &str) -> bool {
-    Damage::of_warning(warning) == Some(Damage::Data)
+pub(super) fn is_bad_data(warning: &Note) -> bool {
+    warning.damage_as_warning() == Some(Damage::Data)
 }
 
 /// The warning that keeps a backup from counting, even if all its objects can be read.
-pub(super) fn lasting_fault<'a>(details: &'a BackupDetails, backup: &str) -> Option<&'a String> {
-    details.warnings.get(backup)?.iter().find(|text| is_bad_data(text) || findings::missing(text).is_some())
+pub(super) fn lasting_fault<'a>(details: &'a BackupDetails, backup: &str) -> Option<&'a Note> {
+    details.warnings.get(backup)?.iter().find(|text| is_bad_data(text) || text.missing().is_some())
 }
 
 /// The error to record for a backup or a restore that has finished without some of the data.
-pub(super) fn shortfall(details: &BackupDetails, current: Current<'_>) -> Option<String> {
+pub(super) fn shortfall(details: &BackupDetails, current: Current<'_>) -> Option<Note> {
     let task = current.task;
-    let notes = if task.work.action == Action::Create {
-        details.warnings.get(&task.work.backup)?
+    let notes = if task.work.is_backup() {
+        details.warnings.get(task.work.backup())?
     } else {
         &details.restore_of(&task.id).filter(|restore| !restore.dry_run)?.notes
     };
-    let missing: Vec<&str> = notes.iter().filter_map(|note| findings::missing(note)).collect();
-    if missing.is_empty() { None } else { Some(findings::partial(missing.join("; "))) }
+    let missing: Vec<&str> = notes.iter().filter_map(Note::missing).collect();
+    if missing.is_empty() { None } else { Some(findings::partial(missing.join("; ")).into()) }
+}
+
+/// The warnings of a backup, as part of a sentence.
+pub(super) fn join(warnings: &[Note]) -> String {
+    warnings.iter().map(Note::as_str).collect::<Vec<_>>().join("; ")
 }
 
 pub(super) fn newest_good(state: &BackupsRecord) -> Option<&Summary> {
@@ -150,7 +159,7 @@ pub(super) fn newest_good(state: &BackupsRecord) -> Option<&Summary> {
 pub(super) fn needs_fresh_backup(state: &BackupsRecord, details: &BackupDetails) -> bool {
     let Some(newest) = state.complete.last() else { return false };
     let is_partial = details.warnings.get(&newest.name).is_some_and(|warnings| findings::is_partial(warnings));
-    let took_newest = |outcome: &Outcome| outcome.work.action == Action::Create && outcome.work.backup == newest.name;
+    let took_newest = |outcome: &Outcome| outcome.work.is_backup() && outcome.work.backup() == newest.name;
     let mut since = state.outcomes.iter().rev().take_while(|outcome| !took_newest(outcome));
     (newest.damaged && !is_partial) || since.any(|outcome| outcome.damage().is_some())
 }
@@ -163,7 +172,7 @@ fn suspect<'a>(backups: &Backups<'a>) -> Option<&'a Summary> {
 
 /// The backup to verify now. Marking bad objects goes before a new backup, and the search for a good one after it.
 pub(super) fn to_verify<'a>(backups: &Backups<'a>) -> Option<&'a Summary> {
-    let just_backed_up = backups.state.outcomes.last().is_some_and(|last| last.work.action == Action::Create);
+    let just_backed_up = backups.state.outcomes.last().is_some_and(|last| last.work.is_backup());
     let backup_is_due = backups.protection.due.is_some() || schedule::backup_is_due(backups);
     suspect(backups).filter(|backup| backup.damaged || !backup_is_due || just_backed_up)
 }
@@ -171,7 +180,7 @@ pub(super) fn to_verify<'a>(backups: &Backups<'a>) -> Option<&'a Summary> {
 /// The backup whose bad objects the requested backup would reuse.
 pub(super) fn to_verify_before_request<'a>(backups: &Backups<'a>) -> Option<&'a Summary> {
     let damaged = suspect(backups).filter(|backup| backup.damaged && !backups.site.follows())?;
-    (intake::pending(backups)?.action == Action::Create).then_some(damaged)
+    intake::pending(backups)?.is_backup().then_some(damaged)
 }
 
 pub(super) fn verify(backups: &Backups<'_>, plan: Plan, backup: &Summary) -> Decision {
@@ -180,19 +189,19 @@ pub(super) fn verify(backups: &Backups<'_>, plan: Plan, backup: &Summary) -> Dec
     } else {
         "because it may share objects with a damaged backup"
     };
-    let work = Work { action: Action::Verify, backup: backup.name.clone(), ..Work::default() };
+    let work = BackupTask::verify(&backup.name);
     backups.open(plan, backups.next(), work, Origin::Automatic(why))
 }
 
 /// Whether the running task is such a verification, and a restore is waiting for it.
 pub(super) fn delays_restore(backups: &Backups<'_>) -> bool {
     let (Some(task), Some(suspect)) = (&backups.state.task, suspect(backups)) else { return false };
-    let is_own_idea = task.request.is_none() && task.work.action == Action::Verify;
-    is_own_idea && task.work.backup == suspect.name && intake::restore_is_pending(backups)
+    let is_own_idea = task.request.is_none() && task.work.action() == Action::Verify;
+    is_own_idea && task.work.backup() == suspect.name && intake::restore_is_pending(backups)
 }
 
 /// Whether it is unknown which backups are good. Corrupt data comes from a member, so later backups may have it too.
 pub(super) fn holds_retention(backups: &Backups<'_>) -> bool {
-    let has_bad_data = backups.details.warnings.values().flatten().any(|text| is_bad_data(text));
+    let has_bad_data = backups.details.warnings.values().flatten().any(is_bad_data);
     suspect(backups).is_some() || (has_bad_data && backups.protection.drills.failure.is_some())
 }

@@ -46,14 +46,14 @@ pub(super) fn for_backups(world: &ObservedState, defaults: &BackupDefaults) -> O
 
 /// When drills start.
 pub(super) fn for_drills(world: &ObservedState, defaults: &BackupDefaults) -> Option<Timetable> {
-    resolve(world, defaults, &world.policy.protection.drill_schedule, WEEKLY)
+    resolve(world, defaults, &world.policy.backup.drill_schedule, WEEKLY)
 }
 
 fn resolve(world: &ObservedState, defaults: &BackupDefaults, setting: &Recurrence, default: &str) -> Option<Timetable> {
     let zone = &world.policy.backup.time_zone;
     match setting {
         Recurrence::At(cron) => Some(Timetable { schedule: cron.in_zone(zone), since: 0, is_default: false }),
-        // An older coordinator would count a daily backup towards `keep`, and delete a user's for it.
+        // A coordinator of 0.4.0 would count a daily backup towards `keep`, and delete a user's for it.
         Recurrence::Default if world.pilots_have_one_version() => {
             let schedule = Cron::parse(default).ok()?.in_zone(zone);
             Some(Timetable { schedule, since: defaults.since?, is_default: true })
@@ -65,7 +65,7 @@ fn resolve(world: &ObservedState, defaults: &BackupDefaults, setting: &Recurrenc
 /// Records from when the default schedules count, so that an upgrade of the pilots starts no backup in the middle of the day.
 pub(super) fn begin(backups: &Backups<'_>, plan: Plan) -> Decision {
     let world = backups.cx.world;
-    let settings = [&world.policy.backup.schedule, &world.policy.protection.drill_schedule];
+    let settings = [&world.policy.backup.schedule, &world.policy.backup.drill_schedule];
     let has_begun = backups.defaults.since.is_some_and(|since| !is_ahead(since, backups.now));
     if has_begun || !settings.contains(&&Recurrence::Default) || !world.pilots_have_one_version() {
         return Ok(plan);
@@ -82,7 +82,7 @@ pub(super) fn has_room(backups: &Backups<'_>, member: &PilotName) -> bool {
     let Some(newest) = backups.state.complete.last() else { return false };
     let Some(disk) = world.live_report(member).and_then(|report| report.database.disk) else { return false };
     // These databases are spread over their members, and a drill checks one part at a time.
-    let is_spread = world.traits().backup == BackupBy::EveryMember || world.traits().has_roles;
+    let is_spread = world.traits.backup == BackupBy::EveryMember || world.traits.has_roles;
     let staged = if is_spread { newest.bytes.min(disk.used) } else { newest.bytes };
     let needed = staged.saturating_mul(ROOM_PER_BACKUP_BYTE).saturating_add(disk.total / FREE_PART);
     disk.total.saturating_sub(disk.used) >= needed

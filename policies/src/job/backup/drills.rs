@@ -2,19 +2,16 @@
 
 use super::task::Stage;
 use super::wait::TaskWait;
-use super::{Backups, archive, defaults, describe, intake, schedule};
+use super::{Backups, archive, defaults, describe, intake, report, schedule};
 use crate::assess::activity::{Activity, Running};
 use crate::assess::{primary, upgrade, upgrade_pause};
-use crate::policy::protection::drill_schedule;
 use crate::world::Context;
 use protocol::admin::MemberRole;
 use protocol::backup::drill::{Drills, PassedDrill};
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Action, Failure, Step, Summary, Task, drill};
+use protocol::backup::{BackupTask, Failure, Step, StepResult, Task};
 use protocol::cause::{Cause, TaskError};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::restore;
 
 /// The last drill failed.
 pub(super) const DRILL_FAILED: &str = "DrillFailed";
@@ -36,10 +33,9 @@ pub(super) fn should_start(backups: &Backups<'_>) -> bool {
 
 /// Why a scheduled drill has not started within `backup.deadline`. The default drill runs when it can, and is never overdue.
 pub(super) fn overdue(backups: &Backups<'_>) -> Option<String> {
-    drill_schedule(&backups.cx.world.policy)?;
+    backups.cx.world.policy.backup.drill_schedule()?;
     let deadline = next_drill(backups)?.saturating_add(backups.cx.world.policy.backup.deadline.as_secs());
-    let is_running =
-        backups.state.task.as_ref().is_some_and(|task| matches!(TaskKind::decode(&task.work), TaskKind::Drill { .. }));
+    let is_running = backups.state.task.as_ref().is_some_and(|task| matches!(task.work, BackupTask::Drill { .. }));
     if backups.now <= deadline || is_running || backups.state.complete.is_empty() {
         return None;
     }
@@ -76,8 +72,8 @@ pub(super) fn choose<'a>(cx: &Context<'a>) -> Result<&'a PilotName, TaskWait> {
         return Err(TaskWait::MixedVersions(why));
     }
     let mut reachable = record.members.keys().filter(|name| world.live_report(name).is_some());
-    if let Some(name) = reachable.find(|name| !world.health(name).is_some_and(|health| health.drills)) {
-        return Err(TaskWait::CannotDrill(name.clone()));
+    if let Some(name) = reachable.find(|name| report(world, name).is_none()) {
+        return Err(TaskWait::NoDestination(name.clone()));
     }
     let is_fit = |name: &&PilotName| {
         let serves = world.live_report(name).is_some_and(|report| report.database.phase == DatabasePhase::Serving);
@@ -104,12 +100,12 @@ fn is_primary(cx: &Context<'_>, name: &PilotName) -> bool {
 
 /// Whether the database has a primary, and another member with data.
 fn spares_primary(cx: &Context<'_>) -> bool {
-    cx.world.traits().has_primary && cx.record.members.keys().filter(|name| holds_data(cx, name)).count() > 1
+    cx.world.traits.has_primary && cx.record.members.keys().filter(|name| holds_data(cx, name)).count() > 1
 }
 
 /// Why this task must end now, if it is a drill.
 pub(super) fn must_stop(backups: &Backups<'_>, task: &Task) -> Option<Stage> {
-    let TaskKind::Drill { .. } = TaskKind::decode(&task.work) else { return None };
+    let BackupTask::Drill { .. } = task.work else { return None };
     if let Some(why) = interruption(backups, task) {
         let remedy = if task.request.is_some() { ": run it again afterwards" } else { "" };
         return Some(Stage::Interrupted(format!("{why}{remedy}")));
@@ -125,9 +121,9 @@ pub(super) fn must_stop(backups: &Backups<'_>, task: &Task) -> Option<Stage> {
 fn interruption(backups: &Backups<'_>, task: &Task) -> Option<String> {
     let cx = backups.cx;
     if let Some(work) = intake::pending(backups)
-        && (task.request.is_none() || intake::restore_is_pending(backups) || work.action == Action::Create)
+        && (task.request.is_none() || intake::restore_is_pending(backups) || work.is_backup())
     {
-        return Some(format!("a {} was requested", drill::task_noun(&work)));
+        return Some(format!("a {} was requested", work.noun()));
     }
     if task.request.is_none() && needs_backup(backups) {
         return Some("the cluster needs a backup first".to_owned());
@@ -143,15 +139,15 @@ fn interruption(backups: &Backups<'_>, task: &Task) -> Option<String> {
 }
 
 /// Records the result. The cause of a failure need not be the backup: it may be the member, its image or a query.
-pub(super) fn record(backups: &Backups<'_>, drills: &mut Drills, task: &Task, result: &Result<Summary, TaskError>) {
+pub(super) fn record(backups: &Backups<'_>, drills: &mut Drills, task: &Task, result: &Result<StepResult, TaskError>) {
     let now = backups.now;
     let is_scheduled = task.request.is_none();
-    let is_default = is_scheduled && drill_schedule(&backups.cx.world.policy).is_none();
+    let is_default = is_scheduled && backups.cx.world.policy.backup.drill_schedule().is_none();
     match result {
-        Ok(summary) => {
+        Ok(result) => {
             drills.passed = Some(PassedDrill { ended: now, seconds: now.saturating_sub(task.step_started) });
-            drills.notes = task.members.keys().map(|name| format!("it ran on {name}")).collect();
-            drills.notes.extend(restore::notes(summary).map(str::to_owned));
+            drills.notes = task.members.keys().map(|name| format!("it ran on {name}").into()).collect();
+            drills.notes.extend(result.notes().iter().cloned());
             drills.failure = None;
         }
         // A scheduled drill stays due.

@@ -2,8 +2,9 @@
 
 use super::{Backups, Next, automatic, outcome, schedule};
 use crate::plan::{Decision, Plan};
-use protocol::backup::retention::{Hold, Tier, keeping};
-use protocol::backup::{Action, LATEST, Outcome, Summary, Work};
+use protocol::backup::findings::Note;
+use protocol::backup::retention::{Hold, Tier};
+use protocol::backup::{Action, BackupTask, LATEST, Outcome, Summary};
 use protocol::cause::Cause;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +15,7 @@ const MOST_KEPT_BY_USERS: usize = 100;
 pub(super) fn assign_tiers(backups: &Backups<'_>, plan: Plan) -> Decision {
     let mut holds = backups.retention.holds.clone();
     let mut changes = Vec::new();
-    for (tier, count) in backups.cx.world.policy.protection.tiers() {
+    for (tier, count) in backups.cx.world.policy.backup.tiers() {
         // A rollback removes the setting while this release still runs, and must not cost the backups of years.
         if count == 0 {
             continue;
@@ -103,9 +104,16 @@ fn period(tier: Tier, date: jiff::civil::Date) -> i32 {
 }
 
 /// Grants or refuses a user's request to keep a backup, or to release it.
-pub(super) fn keep(backups: &Backups<'_>, plan: Plan, mut next: Next, id: String, work: Work, keeps: bool) -> Decision {
-    let found = backups.state.complete.iter().rfind(|backup| work.backup == LATEST || backup.name == work.backup);
-    let name = found.map_or(&work.backup, |backup| &backup.name);
+pub(super) fn keep(
+    backups: &Backups<'_>,
+    plan: Plan,
+    mut next: Next,
+    id: String,
+    wanted: &str,
+    keeps: bool,
+) -> Decision {
+    let found = backups.state.complete.iter().rfind(|backup| wanted == LATEST || backup.name == wanted);
+    let name = found.map_or(wanted, |backup| &backup.name);
     let is_kept = backups.retention.is_kept(name);
     let kept = backups.retention.holds.values().filter(|hold| hold.kept).count();
     let error = if found.is_none() {
@@ -115,7 +123,7 @@ pub(super) fn keep(backups: &Backups<'_>, plan: Plan, mut next: Next, id: String
     } else if !keeps && !is_kept {
         Some(format!("backup {name} is not kept until released: `pilot backup list` shows why it stays"))
     } else {
-        next.retention.holds.entry(name.clone()).or_default().kept = keeps;
+        next.retention.holds.entry(name.to_owned()).or_default().kept = keeps;
         None
     };
     let fact = match &error {
@@ -124,7 +132,8 @@ pub(super) fn keep(backups: &Backups<'_>, plan: Plan, mut next: Next, id: String
         None => format!("backup {name} is released"),
     };
     let cause = error.is_some().then_some(Cause::Other);
-    let ended = Outcome { request: Some(id), work: keeping(name, keeps), ended: backups.now, error, cause };
+    let work = BackupTask::Keep { backup: name.to_owned(), keeps };
+    let ended = Outcome { request: Some(id), work, ended: backups.now, error: error.map(Note::from), cause };
     outcome::add(&mut next.state, ended);
     backups.write(plan, next, Action::Delete, fact)
 }

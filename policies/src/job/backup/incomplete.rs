@@ -3,11 +3,10 @@
 use super::task::Current;
 use super::{Backups, request};
 use crate::plan::{Decision, Plan};
-use crate::world::Observed;
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Action, BackupsRecord, Work};
+use crate::world::ObservedState;
+use protocol::backup::{Action, BackupTask, BackupsRecord};
 use protocol::id::OperationId;
-use protocol::restore::{BackupDetails, Incomplete, Source};
+use protocol::restore::{BackupDetails, Incomplete, Selection};
 
 /// The most restores that the mark lists. Beyond that, it stands for all data.
 const MOST_LISTED: usize = 16;
@@ -15,38 +14,60 @@ const MOST_LISTED: usize = 16;
 /// Stands for the backup of a restore that a lost cluster state had recorded.
 pub(super) const UNKNOWN_BACKUP: &str = "unknown";
 
-pub(super) fn mark(details: &mut BackupDetails, task: OperationId, work: Work) {
+pub(super) fn mark(details: &mut BackupDetails, task: OperationId, mut work: BackupTask) {
     let mut works = details.incomplete.take().map(|incomplete| incomplete.works).unwrap_or_default();
-    works.retain(|other| (other.action, &other.only) != (work.action, &work.only));
+    works.retain(|other| (other.action(), other.selection()) != (work.action(), work.selection()));
     if works.len() >= MOST_LISTED {
-        works = vec![Work { only: Vec::new(), ..work }];
-    } else {
-        works.push(work);
+        works.clear();
+        if let BackupTask::Restore { selection, .. } = &mut work {
+            *selection = Selection::default();
+        }
     }
+    works.push(work);
     details.incomplete = Some(Incomplete::new(task, works));
 }
 
 /// Removes from the mark what this successful restore has covered.
-pub(super) fn complete(world: &Observed<'_>, details: &mut BackupDetails, restored: &Work) {
+pub(super) fn complete(world: &ObservedState, details: &mut BackupDetails, restored: &BackupTask) {
     let Some(incomplete) = &mut details.incomplete else { return };
-    let cluster = |work: &Work| Source::of(work).cluster.unwrap_or(&world.set.object.name).to_owned();
+    let Selection { only: patterns, rename } = restored.selection();
     incomplete.works.retain_mut(|work| {
         // Another cluster's backup may have none of this data.
-        if cluster(work) != cluster(restored) && work.backup != UNKNOWN_BACKUP {
+        if origin(world, work) != origin(world, restored) && work.backup() != UNKNOWN_BACKUP {
             return true;
         }
-        if restored.only.is_empty() {
+        if restored.is_whole() {
             return false;
         }
-        let was_whole = work.only.is_empty();
-        work.only.retain(|name| !restored.only.iter().any(|pattern| covers(world, pattern, name)));
-        was_whole || !work.only.is_empty()
+        // A copy under another name covers nothing.
+        if rename.is_some() || work.is_whole() {
+            return true;
+        }
+        if let BackupTask::Restore { selection, .. } = work {
+            selection.only.retain(|name| !patterns.iter().any(|pattern| covers(world, pattern, name)));
+        }
+        !work.is_whole()
     });
     details.incomplete.take_if(|incomplete| incomplete.works.is_empty());
 }
 
+/// Where the data of a restore comes from.
+#[derive(PartialEq)]
+enum Origin<'a> {
+    Cluster(&'a str),
+    /// The standby's copy, for the promotion with this serial.
+    Copy(u64),
+}
+
+fn origin<'a>(world: &'a ObservedState, work: &'a BackupTask) -> Origin<'a> {
+    if let BackupTask::Promote { serial } = work {
+        return Origin::Copy(*serial);
+    }
+    Origin::Cluster(work.source().cluster.as_deref().unwrap_or(&world.set.object.name))
+}
+
 /// Whether a restore of `pattern` includes all that `name` stands for.
-fn covers(world: &Observed<'_>, pattern: &str, name: &str) -> bool {
+fn covers(world: &ObservedState, pattern: &str, name: &str) -> bool {
     let parent = world.database_rules().parent_name(name);
     pattern.strip_suffix('*').map_or(pattern == name || parent == Some(pattern), |prefix| name.starts_with(prefix))
 }
@@ -57,10 +78,10 @@ fn covers(world: &Observed<'_>, pattern: &str, name: &str) -> bool {
 pub(super) fn keeps_unready(state: &BackupsRecord, details: &BackupDetails, current: Option<Current<'_>>) -> bool {
     let is_switching = current.is_some_and(|current| {
         let work = &current.task.work;
-        current.has_changed_data() && TaskKind::decode(work) == TaskKind::Replace && work.only.is_empty()
+        current.has_changed_data() && matches!(work, BackupTask::Restore { replaces: true, .. }) && work.is_whole()
     });
     let mut failed = details.incomplete.iter().flat_map(|incomplete| &incomplete.works);
-    state.awaits_restore || is_switching || failed.any(|work| work.action == Action::Replace || work.only.is_empty())
+    state.awaits_restore || is_switching || failed.any(|work| work.replaces() || work.is_whole())
 }
 
 pub(super) fn is_released(backups: &Backups<'_>) -> bool {

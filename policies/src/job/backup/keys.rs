@@ -8,7 +8,7 @@ use super::schedule::failed_lately;
 use super::{Backups, Origin, reports};
 use crate::plan::{Decision, Plan, Rule};
 use protocol::backup::retention::{KeySurvey, MissingKey};
-use protocol::backup::{Action, Work};
+use protocol::backup::{Action, BackupTask};
 use protocol::record::ClusterState;
 
 /// A backup is encrypted with a key that the pilots do not have.
@@ -18,7 +18,7 @@ pub(super) const BACKUP_KEY_MISSING: &str = "BackupKeyMissing";
 const MOST_BACKUPS: u8 = 3;
 
 fn survey<'a>(backups: &Backups<'a>) -> Option<&'a KeySurvey> {
-    let surveys = backups.cx.world.database.health.values().filter_map(|health| health.backup_keys.as_ref());
+    let surveys = backups.cx.world.health.values().filter_map(|health| health.backup_keys.as_ref());
     surveys.max_by_key(|survey| survey.sequence)
 }
 
@@ -97,6 +97,6 @@ pub(super) fn back_up(backups: &Backups<'_>, plan: Plan) -> Decision {
     }
     let mut next = backups.next();
     next.retention.backups_for_key = taken + 1;
-    let work = Work { action: Action::Create, ..Work::default() };
+    let work = BackupTask::create("");
     backups.open(plan, next, work, Origin::Automatic("because the key of the newest backup is missing"))
 }

@@ -9,9 +9,7 @@ use crate::plan::{Decision, Plan};
 use crate::policy::schedule::rfc3339;
 use protocol::admin::AdminReport;
 use protocol::backup::protection::Closing;
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Action, Failure, Summary, Task};
-use protocol::restore::with_notes;
+use protocol::backup::{BackupTask, Failure, StepResult, Task};
 
 /// For how many seconds the clients are kept out while the switch waits.
 const CLOSED_FOR: u64 = 60;
@@ -40,10 +38,10 @@ pub(super) fn stage(backups: &Backups<'_>, current: Current<'_>, stage: Stage) -
     }
 }
 
-fn begin(backups: &Backups<'_>, task: &Task, results: Vec<Summary>) -> Stage {
-    let is_promotion = matches!(TaskKind::decode(&task.work), TaskKind::Promotion { .. });
+fn begin(backups: &Backups<'_>, task: &Task, results: Vec<StepResult>) -> Stage {
+    let is_promotion = matches!(task.work, BackupTask::Promote { .. });
     let has_clients = !backups.site.is_fenced() && !backups.state.awaits_restore;
-    if task.work.action != Action::Replace || is_promotion || !has_clients || backups.state.complete.is_empty() {
+    if !task.work.replaces() || is_promotion || !has_clients || backups.state.complete.is_empty() {
         return Stage::StepDone(results);
     }
     let Some(report) = of_primary(backups) else { return Stage::StepDone(results) };
@@ -59,7 +57,7 @@ pub(super) fn close(backups: &Backups<'_>, plan: Plan, task: &Task) -> Decision 
     let mut next = backups.next();
     next.protection.closing = Some(Closing { task: task.id.clone(), since: backups.now });
     let fact = format!("{}: disconnecting the clients, to archive their last commits", describe(&task.work));
-    backups.cx.write(plan, |record| next.store(record), rule(task.work.action), fact)
+    backups.cx.write(plan, |record| next.store(record), rule(task.work.action()), fact)
 }
 
 fn of_primary<'a>(backups: &Backups<'a>) -> Option<&'a AdminReport> {
@@ -77,12 +75,12 @@ fn is_archived(backups: &Backups<'_>) -> bool {
 }
 
 /// The user has approved the loss of these commits, and a failing archive may be the reason for the restore.
-fn without_last_commits(backups: &Backups<'_>, mut results: Vec<Summary>) -> Stage {
+fn without_last_commits(backups: &Backups<'_>, mut results: Vec<StepResult>) -> Stage {
     let which = match archived_until(backups) {
         Some(millis) => format!("the commits after {}", rfc3339(millis / 1000)),
         None => "the last commits".to_owned(),
     };
     let note = format!("{which} may not be in the log archive, so an undo can lack them. The old files have them");
-    results.push(with_notes(Summary::default(), [note]));
+    results.push(StepResult::of_notes([note]));
     Stage::StepDone(results)
 }

@@ -37,17 +37,18 @@ use crate::assess::replicas::Replicas;
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::{Context, ObservedState, Outranked};
 use protocol::backup::defaults::BackupDefaults;
+use protocol::backup::findings::Note;
 use protocol::backup::protection::{BackupCause, DueBackup, Protection};
-use protocol::backup::retention::{Catalog, Retention, keeps, thinned_by};
+use protocol::backup::retention::Retention;
 use protocol::backup::scope::Scope;
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Action, Assignment, BackupReport, BackupsRecord, Outcome, Overview, Step, Task, Work, drill};
+use protocol::backup::{
+    Action, Assignment, BackupReport, BackupTask, BackupsRecord, Outcome, Overview, Step, Task, drill,
+};
 use protocol::id::{OperationId, PilotName};
 use protocol::record::entry::Entry;
 use protocol::record::{ClusterState, entry};
 use protocol::restore::log_target::LogTarget;
-use protocol::restore::target::{is_to_latest, left_out_note};
-use protocol::restore::{BackupDetails, Restore, Source};
+use protocol::restore::{BackupDetails, Restore, RestoreTarget};
 use protocol::standby::Site;
 use task::Current;
 
@@ -55,7 +56,6 @@ use task::Current;
 #[derive(Clone, Copy)]
 struct Backups<'a> {
     cx: &'a Context<'a>,
-    /// It lists the held backups too.
     state: &'a BackupsRecord,
     details: &'a BackupDetails,
     retention: &'a Retention,
@@ -85,52 +85,63 @@ impl Next {
 
     fn store(mut self, record: &mut ClusterState) {
         let state = &self.state;
-        let is_running = |name: &String| state.task.as_ref().is_some_and(|task| task.work.backup == *name);
-        self.defaults.daily.retain(|name| is_running(name) || state.complete.iter().any(|backup| backup.name == *name));
-        self.defaults.store(&mut record.jobs);
-        Catalog { state: self.state, details: self.details, retention: self.retention }.store(&mut record.jobs);
-        self.protection.store(&mut record.jobs);
+        let is_running = |name: &String| state.task.as_ref().is_some_and(|task| task.work.backup() == name);
+        let is_listed = |name: &String| state.complete.iter().any(|backup| backup.name == *name);
+        self.defaults.daily.retain(|name| is_running(name) || is_listed(name));
+        self.retention.holds.retain(|name, hold| is_listed(name) && (hold.applies() || hold.thinned));
+        let jobs = &mut record.jobs;
+        jobs.backups = Some(Box::new(self.state));
+        jobs.backup_details = self.details;
+        jobs.retention = self.retention;
+        jobs.protection = self.protection;
+        jobs.backup_defaults = self.defaults;
         if let Some((site, setback)) = self.site {
-            site.store(setback.as_deref(), &mut record.jobs);
+            jobs.site = site;
+            jobs.site_setback = setback;
         }
     }
 }
 
 /// What the coordinator gossips about backups. `None` until it has fenced the cluster state, which may be stale before.
 pub fn overview(world: &ObservedState, record: &ClusterState) -> Option<Overview> {
-    let Catalog { state, details, retention } = Catalog::of(&record.jobs).filter(|_| record.epoch == world.epoch)?;
-    let state = &state;
+    let state = record.jobs.backups.as_deref().filter(|_| record.epoch == world.epoch)?;
+    let details = &record.jobs.backup_details;
     // A date in the future would make the backup look fresh until then.
     let is_misdated = |created: u64| world.clock.is_some_and(|now| schedule::is_ahead(created, now));
-    let without_key = retention.missing_key.as_ref().map(|missing| &missing.backup);
+    let without_key = record.jobs.retention.missing_key.as_ref().map(|missing| &missing.backup);
     let readable = || state.complete.iter().rev().take_while(|backup| Some(&backup.name) != without_key);
     let newest_first = || readable().filter(|backup| !backup.damaged && !is_misdated(backup.created));
-    let current = state.task.as_ref().map(|task| Current::new(task, &details));
+    let current = state.task.as_ref().map(|task| Current::new(task, details));
     // An unreadable mark of an incomplete restore must not make the pods ready.
     let stays_unready = !Entry::BACKUP_DETAILS.is_readable(record) && reports(world).any(|report| report.restoring);
     Some(Overview {
         revision: (world.epoch, state.sequence),
         newest: newest_first().next().map(|backup| backup.created),
         newest_verified: newest_first().find(|backup| backup.verified.is_some()).map(|backup| backup.created),
-        restoring: stays_unready || incomplete::keeps_unready(state, &details, current),
-        task: current.map(|current| assignment(world, record, current, damage::needs_fresh_backup(state, &details))),
+        restoring: stays_unready || incomplete::keeps_unready(state, details, current),
+        task: current.map(|current| assignment(world, record, current, damage::needs_fresh_backup(state, details))),
     })
 }
 
 fn assignment(world: &ObservedState, record: &ClusterState, current: Current<'_>, fresh: bool) -> Assignment {
     let task = current.task;
     let mut work = task.work.clone();
-    // Gossip is shown without a login, so the member reads the queries from the cluster state. An older one cannot.
-    if matches!(TaskKind::decode(&work), TaskKind::Drill { queries: [_, ..] }) && world.pilots_have_one_version() {
-        work = drill::work(&work.backup, &[drill::WITHHELD.to_owned()]);
+    // Gossip is shown without a login, so the member reads the queries from the cluster state. One of 0.4.0 cannot.
+    if let BackupTask::Drill { queries, .. } = &mut work
+        && !queries.is_empty()
+        && world.pilots_have_one_version()
+    {
+        *queries = vec![drill::WITHHELD.to_owned()];
     }
-    let unrepaired = Replicas::count(record, []).without_majority;
-    Scope { fresh, exclude: Vec::new(), unrepaired }.store(&mut work);
+    if let BackupTask::Create { scope, .. } = &mut work {
+        *scope = Scope { fresh, exclude: Vec::new(), unrepaired: Replicas::count(record, []).without_majority };
+    }
     if let Some(id) = current.restore.and_then(|restore| restore.cluster_id.as_ref()) {
-        work.from = Some(Source::of(&task.work).pinned_to(id));
+        work.pin(id);
     }
     Assignment {
-        id: current.assignment_id(),
+        id: task.id.clone(),
+        part: current.part(),
         cluster: record.cluster.clone(),
         work,
         // The members must not go on with a restore that is about to be ended.
@@ -162,7 +173,7 @@ pub(crate) fn enable(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
         state,
         details: BackupDetails::default(),
         retention: Retention::default(),
-        protection: Protection::of(&cx.record.jobs),
+        protection: cx.record.jobs.protection.clone(),
         defaults: BackupDefaults { since: Some(now), ..BackupDefaults::default() },
         site: None,
     };
@@ -174,7 +185,7 @@ pub(crate) fn enable(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     }
     // The members still know that the lost cluster state kept them unready.
     if cx.record.is_formed() && reports(cx.world).any(|report| report.restoring) {
-        let work = Work { action: Action::Replace, backup: incomplete::UNKNOWN_BACKUP.to_owned(), ..Work::default() };
+        let work = BackupTask::replace(incomplete::UNKNOWN_BACKUP);
         incomplete::mark(&mut next.details, OperationId::new(format!("restore-{now}")), work);
     }
     cx.write(plan.clone(), |record| next.store(record), Rule::Backup, "a backup destination is configured").map(Some)
@@ -183,16 +194,15 @@ pub(crate) fn enable(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
 /// Starts, advances or ends a task, and keeps the conditions up to date.
 pub(crate) fn advance(cx: &Context<'_>, plan: Plan) -> Decision {
     let (None, Some(now)) = (&plan.act, cx.world.clock) else { return Ok(plan) };
-    let Some(catalog) = Catalog::of(&cx.record.jobs) else { return Ok(plan) };
-    let state = &catalog.state;
+    let Some(state) = cx.record.jobs.backups.as_deref() else { return Ok(plan) };
     let backups = Backups {
         cx,
         state,
-        details: &catalog.details,
-        retention: &catalog.retention,
-        protection: &Protection::of(&cx.record.jobs),
-        defaults: &BackupDefaults::of(&cx.record.jobs),
-        site: &Site::of(&cx.record.jobs),
+        details: &cx.record.jobs.backup_details,
+        retention: &cx.record.jobs.retention,
+        protection: &cx.record.jobs.protection,
+        defaults: &cx.record.jobs.backup_defaults,
+        site: &cx.record.jobs.site,
         now,
     };
     let plan = standby::advance(&backups, plan)?;
@@ -224,7 +234,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan) -> Decision {
         if automatic::delays_restore(&backups, task) || damage::delays_restore(&backups) {
             return automatic::postpone(&backups, plan, task);
         }
-        let plan = if task.work.action == Action::Create {
+        let plan = if task.work.is_backup() {
             plan
         } else {
             schedule::note_held_backup(&backups, plan, format!("the {} has not ended", describe(&task.work)))
@@ -264,34 +274,34 @@ fn rule(action: Action) -> Rule {
 }
 
 /// For example "verification of backup 20300101-020000-4".
-pub fn describe(work: &Work) -> String {
-    if let TaskKind::Promotion { .. } = TaskKind::decode(work) {
-        return "promotion of the standby".to_owned();
-    }
-    if let Some(backup) = thinned_by(work) {
-        return format!("deletion of the log after backup {backup}");
-    }
-    let backup = &work.backup;
-    if let Some(keeps) = keeps(work) {
-        return format!("request to {} backup {backup}", if keeps { "keep" } else { "release" });
-    }
-    let action = drill::task_noun(work);
-    if is_to_latest(work) {
-        return format!("{action} of backup {backup} to the end of its log");
-    }
-    match LogTarget::of(work) {
-        Ok(Some(LogTarget::Time(target))) => return format!("{action} of backup {backup} to {}", time::format(target)),
-        Ok(Some(LogTarget::Before(entry))) => {
-            return format!("{action} of backup {backup} to just before {}", mark::format_mark(entry));
+pub fn describe(work: &BackupTask) -> String {
+    match work {
+        BackupTask::Create { backup, .. } => format!("backup {backup}"),
+        BackupTask::Promote { .. } => "promotion of the standby".to_owned(),
+        BackupTask::Thin { after } => format!("deletion of the log after backup {after}"),
+        BackupTask::Keep { backup, keeps: true } => format!("request to keep backup {backup}"),
+        BackupTask::Keep { backup, keeps: false } => format!("request to release backup {backup}"),
+        BackupTask::Verify { .. }
+        | BackupTask::Delete { .. }
+        | BackupTask::Drill { .. }
+        | BackupTask::Restore { .. }
+        | BackupTask::Unknown(_) => {
+            let target = match work.source().target {
+                Some(RestoreTarget::Latest) => " to the end of its log".to_owned(),
+                Some(RestoreTarget::Log(LogTarget::Time(time))) => format!(" to {}", time::format(time)),
+                Some(RestoreTarget::Log(LogTarget::Before(entry))) => {
+                    format!(" to just before {}", mark::format_mark(entry))
+                }
+                Some(RestoreTarget::Unknown(_)) | None => String::new(),
+            };
+            format!("{} of backup {}{target}", work.noun(), work.backup())
         }
-        Ok(None) | Err(_) => {}
     }
-    if work.action == Action::Create { format!("backup {backup}") } else { format!("{action} of backup {backup}") }
 }
 
 /// The sentence to append to a message about a restore that leaves archived commits out. Otherwise empty.
 fn left_out(details: &BackupDetails, task: &Task) -> String {
-    let note = details.restore_of(&task.id).and_then(left_out_note);
+    let note = details.restore_of(&task.id).and_then(Restore::left_out_note);
     note.map(|note| format!(". Note that {note}")).unwrap_or_default()
 }
 
@@ -357,17 +367,17 @@ impl Backups<'_> {
         self.cx.write(plan, |record| next.store(record), rule(action), fact)
     }
 
-    fn open(&self, plan: Plan, mut next: Next, mut work: Work, origin: Origin<'_>) -> Decision {
+    fn open(&self, plan: Plan, mut next: Next, mut work: BackupTask, origin: Origin<'_>) -> Decision {
         let name = self.new_name(&next, &origin);
-        let action = work.action;
-        let id = OperationId::new(format!("{}-{name}", drill::task_noun(&work)));
+        let action = work.action();
+        let id = OperationId::new(format!("{}-{name}", work.noun()));
         if action == Action::Create {
-            work.backup = name;
+            work.set_backup(name);
         }
         let (why, request, dry_run) = match origin {
             Origin::Automatic(why) | Origin::Protection { why, .. } => (why, None, false),
             Origin::Daily => {
-                next.defaults.daily.insert(work.backup.clone());
+                next.defaults.daily.insert(work.backup().to_owned());
                 ("by the daily schedule", None, false)
             }
             Origin::Gap => ("because the log archive has a gap", None, false),
@@ -375,7 +385,7 @@ impl Backups<'_> {
         };
         if action.restores() {
             let mut restore = Restore::new(id.clone(), request.clone(), dry_run);
-            restore.notes.extend(automatic::skip_for_latest(self.state, &mut work));
+            restore.notes.extend(automatic::skip_for_latest(self.state, &mut work).map(Note::from));
             next.details.restore = Some(restore);
         }
         let fact = format!("{} is queued {why}", describe(&work));
@@ -389,6 +399,6 @@ impl Backups<'_> {
 
     /// The last finished task with one of these actions.
     fn last_outcome(&self, actions: &[Action]) -> Option<&Outcome> {
-        self.state.outcomes.iter().rfind(|outcome| actions.contains(&outcome.work.action))
+        self.state.outcomes.iter().rfind(|outcome| actions.contains(&outcome.work.action()))
     }
 }

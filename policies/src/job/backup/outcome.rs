@@ -4,15 +4,12 @@ use super::task::Current;
 use super::{Backups, Next, automatic, damage, describe, drills, incomplete, left_out, rule};
 use crate::job::cleanup;
 use crate::plan::{Decision, Plan};
-use crate::world::Observed;
+use crate::world::ObservedState;
 use humantime::format_duration;
 use protocol::backup::protection::{BackupCause, DueBackup};
-use protocol::backup::retention::thinned_by;
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Action, BackupsRecord, Failure, Outcome, Step, Summary, findings};
+use protocol::backup::{Action, BackupTask, BackupsRecord, Failure, Outcome, Step, StepResult, findings};
 use protocol::cause::{Cause, TaskError};
 use protocol::record::ClusterState;
-use protocol::restore::Selection;
 use std::time::Duration;
 
 /// The number of finished tasks that the cluster state lists.
@@ -25,35 +22,37 @@ pub(super) fn end(
     plan: Plan,
     mut next: Next,
     current: Current<'_>,
-    result: Result<Summary, TaskError>,
+    result: Result<StepResult, TaskError>,
 ) -> Decision {
     let (task, now) = (current.task, backups.now);
     let work = &task.work;
     next.state.task = None;
     let was_fenced = next.protection.closing.take().is_some_and(|closing| closing.task == task.id);
-    let kind = TaskKind::decode(work);
-    let result = match (kind, result, damage::lasting_fault(&next.details, &work.backup)) {
-        (TaskKind::Verification, Ok(_), Some(fault)) => {
+    let result = match (work, result, damage::lasting_fault(&next.details, work.backup())) {
+        (BackupTask::Verify { .. }, Ok(_), Some(fault)) => {
             let cause = if damage::is_bad_data(fault) { Cause::BadData } else { Cause::Other };
             let failure = Failure::permanent(format!("it can be read, but an earlier finding stands: {fault}"));
             Err(TaskError::Failed(Failure { cause: Some(cause), ..failure }))
         }
-        (TaskKind::Backup, Ok(summary), Some(_)) => Ok(Summary { damaged: true, ..summary }),
+        (BackupTask::Create { .. }, Ok(mut result), Some(_)) => {
+            result.summary.damaged = true;
+            Ok(result)
+        }
         (_, result, _) => result,
     };
-    match kind {
-        TaskKind::Backup | TaskKind::Verification | TaskKind::Deletion => {
+    match work {
+        BackupTask::Create { .. } | BackupTask::Verify { .. } | BackupTask::Delete { .. } | BackupTask::Thin { .. } => {
             update_list(&mut next.state, current, &result, now)
         }
-        TaskKind::Drill { .. } => drills::record(backups, &mut next.protection.drills, task, &result),
-        TaskKind::Unreadable if !work.action.restores() => {}
+        BackupTask::Drill { .. } => drills::record(backups, &mut next.protection.drills, task, &result),
+        BackupTask::Keep { .. } | BackupTask::Unknown(_) if !work.restores() => {}
         // A restore that cannot be read may have changed data too.
-        TaskKind::Restore | TaskKind::Replace | TaskKind::Promotion { .. } | TaskKind::Unreadable => {
+        BackupTask::Restore { .. } | BackupTask::Promote { .. } | BackupTask::Keep { .. } | BackupTask::Unknown(_) => {
             end_restore(backups.cx.world, &mut next, current, &result);
         }
     }
-    if let (Ok(_), Some(name)) = (&result, thinned_by(work)) {
-        next.retention.holds.entry(name.to_owned()).or_default().thinned = true;
+    if let (Ok(_), BackupTask::Thin { after }) = (&result, work) {
+        next.retention.holds.entry(after.clone()).or_default().thinned = true;
     }
     damage::record(backups, &mut next, current, &result);
     next.protection.due = due_backup(next.protection.due, current, &result, now);
@@ -73,22 +72,22 @@ pub(super) fn end(
         && !current.has_changed_data()
         && let Some(restore) = &mut details.restore
     {
-        restore.notes.push(AFTER_FENCE.to_owned());
+        restore.notes.push(AFTER_FENCE.into());
     }
     let cause = result.as_ref().err().map_or(Cause::Other, TaskError::cause);
     let error = match result {
         Ok(_) => damage::shortfall(details, current),
-        Err(failure) => Some(format!("{failure}{partly}")),
+        Err(failure) => Some(format!("{failure}{partly}").into()),
     };
-    let warnings = details.warnings.get(&work.backup).filter(|_| work.action == Action::Create);
+    let warnings = details.warnings.get(work.backup()).filter(|_| work.is_backup());
     let fact = match (&error, warnings) {
         (Some(error), _) => findings::describe_error(&describe(work), error),
         (None, _) if current.is_dry_run() => format!("the dry run for the {} passed its checks", describe(work)),
-        (None, _) if matches!(kind, TaskKind::Drill { .. }) => {
+        (None, _) if matches!(work, BackupTask::Drill { .. }) => {
             let took = Duration::from_secs(now.saturating_sub(task.step_started));
             format!("{} passed in {}", describe(work), format_duration(took))
         }
-        (None, Some(warnings)) => format!("{} is complete, but {}", describe(work), warnings.join("; ")),
+        (None, Some(warnings)) => format!("{} is complete, but {}", describe(work), damage::join(warnings)),
         (None, None) => format!("{} is complete{}", describe(work), left_out(details, task)),
     };
     let cause = error.is_some().then_some(cause);
@@ -100,21 +99,21 @@ pub(super) fn end(
             cleanup::invalidate(record);
         }
     };
-    backups.cx.write(plan, change, rule(work.action), fact)
+    backups.cx.write(plan, change, rule(work.action()), fact)
 }
 
 /// The backup that is due after this task.
 fn due_backup(
     due: Option<DueBackup>,
     current: Current<'_>,
-    result: &Result<Summary, TaskError>,
+    result: &Result<StepResult, TaskError>,
     now: u64,
 ) -> Option<DueBackup> {
     let work = &current.task.work;
-    let is_backup = work.action == Action::Create;
+    let is_backup = work.is_backup();
     match result {
         Ok(_) if is_backup => None,
-        Err(TaskError::Cancelled) if is_backup && automatic::is_automatic(&work.backup) => None,
+        Err(TaskError::Cancelled) if is_backup && automatic::is_automatic(work.backup()) => None,
         Ok(_) | Err(_) if current.has_changed_data() => {
             let reseed = due.filter(|due| due.cause == BackupCause::Reseed);
             reseed.or(Some(DueBackup { cause: BackupCause::Restore, since: now }))
@@ -123,17 +122,17 @@ fn due_backup(
     }
 }
 
-fn end_restore(world: &Observed<'_>, next: &mut Next, current: Current<'_>, result: &Result<Summary, TaskError>) {
+fn end_restore(world: &ObservedState, next: &mut Next, current: Current<'_>, result: &Result<StepResult, TaskError>) {
     let task = current.task;
     match result {
         Ok(_) if current.is_dry_run() => {}
         Ok(_) => {
             incomplete::complete(world, &mut next.details, &task.work);
-            next.state.awaits_restore &= !task.work.only.is_empty();
+            next.state.awaits_restore &= !task.work.is_whole();
         }
         Err(error) => {
             // A copy under another name changes no live data.
-            if current.has_changed_data() && Selection::of(&task.work).rename.is_none() {
+            if current.has_changed_data() && task.work.selection().rename.is_none() {
                 incomplete::mark(&mut next.details, task.id.clone(), task.work.clone());
             }
             // Otherwise `restoreFrom` would start again at once.
@@ -145,12 +144,12 @@ fn end_restore(world: &Observed<'_>, next: &mut Next, current: Current<'_>, resu
     }
 }
 
-fn update_list(state: &mut BackupsRecord, current: Current<'_>, result: &Result<Summary, TaskError>, now: u64) {
+fn update_list(state: &mut BackupsRecord, current: Current<'_>, result: &Result<StepResult, TaskError>, now: u64) {
     let work = &current.task.work;
-    let listed = state.complete.iter_mut().find(|backup| backup.name == work.backup);
-    match (work.action, result, listed) {
-        (Action::Create, Ok(summary), _) => state.complete.push(summary.clone()),
-        (Action::Delete, Ok(_), _) => state.complete.retain(|backup| backup.name != work.backup),
+    let listed = state.complete.iter_mut().find(|backup| backup.name == work.backup());
+    match (work.action(), result, listed) {
+        (Action::Create, Ok(result), _) => state.complete.push(result.summary.clone()),
+        (Action::Delete, Ok(_), _) => state.complete.retain(|backup| backup.name != work.backup()),
         (Action::Verify, Ok(_), Some(backup)) => {
             backup.verified = Some(now);
             backup.damaged = false;
@@ -172,7 +171,7 @@ pub(super) fn add(state: &mut BackupsRecord, outcome: Outcome) {
         // The last outcome of each action stays, because conditions are derived from it.
         let outcomes = &state.outcomes;
         let superseded =
-            |at: &usize| outcomes[at + 1..].iter().any(|later| later.work.action == outcomes[*at].work.action);
+            |at: &usize| outcomes[at + 1..].iter().any(|later| later.work.action() == outcomes[*at].work.action());
         state.outcomes.remove((0..outcomes.len()).find(superseded).unwrap_or(0));
     }
 }

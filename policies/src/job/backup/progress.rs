@@ -22,10 +22,10 @@ fn workers<'a>(world: &'a ObservedState, current: Current<'a>) -> Vec<(&'a Pilot
         Some(step) => matches!(step, RestoreStep::Pin | RestoreStep::Prepare | RestoreStep::Finish),
         None => matches!(task.step, Step::Commit | Step::Check | Step::Delete),
     };
-    let id = current.assignment_id();
+    let id = current.step_id();
     let with_status = |name| {
         let own = report(world, name).and_then(|report| report.own.as_ref());
-        (name, own.filter(|own| own.task == id && own.step == task.step))
+        (name, own.filter(|own| own.step_id() == id))
     };
     task.members.keys().take(if alone { 1 } else { usize::MAX }).map(with_status).collect()
 }

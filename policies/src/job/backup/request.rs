@@ -2,10 +2,9 @@
 
 use super::mark::{format_mark, parse_mark};
 use super::time;
-use protocol::archive::with_target_time;
-use protocol::backup::{Action, BackupsRecord, LATEST, Work, drill, retention};
-use protocol::restore::log_target::Mark;
-use protocol::restore::{Selection, log_target, target as restore_target};
+use protocol::backup::{Action, BackupTask, BackupsRecord, LATEST, drill, retention};
+use protocol::restore::log_target::{LogTarget, Mark};
+use protocol::restore::{RestoreTarget, Selection, Source};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -26,23 +25,92 @@ const LONGEST_QUERIES: usize = 500;
 /// The limit for a request, in bytes.
 const LONGEST_REQUEST: usize = 1024;
 
-/// A request for a backup task.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+const SELECTION_TOO_LONG: &str =
+    "the names to restore are longer than 350 bytes: split the restore, or use a trailing `*`";
+
+/// A request for a backup task. Its JSON is hashed into a stored fingerprint, so it must not change.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Request {
     /// Tells this request from earlier ones.
     pub id: String,
-    /// What to do.
+    /// What to do. It is a verification for the actions `drill` and `keep`, which `queries` and `release` tell apart.
     pub action: Action,
     /// The backup's name. Default: the newest.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<String>,
     /// The cluster to restore from, as `NAME` or `NAME/CLUSTER-ID`. Default: this cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
     /// The keyspaces, tables or indices to restore. Default: all.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub only: Vec<String>,
+    /// The name under which the one keyspace, table or index in `only` is restored.
+    #[serde(rename = "as", skip_serializing_if = "Option::is_none")]
+    pub rename: Option<String>,
+    /// Check the restore and describe the backup, but change nothing.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub dry_run: bool,
+    /// The time to restore to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub to: Option<RequestedTime>,
+    /// The entry of the log before which the restore stops.
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "write_mark")]
+    pub before: Option<Mark>,
+    /// Present for a drill.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub queries: Option<Vec<String>>,
+    /// Present for the action `keep`. True releases the backup instead.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub release: Option<bool>,
+}
+
+/// The time that a restore is to reach.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RequestedTime {
+    /// This one, in Unix milliseconds. The annotation has it in RFC 3339.
+    At(u64),
+    /// The end of the log archive.
+    Latest,
+}
+
+impl RequestedTime {
+    fn parse(text: &str) -> Result<Self, String> {
+        if text == LATEST { Ok(Self::Latest) } else { time::parse(text).map(Self::At) }
+    }
+}
+
+impl Serialize for RequestedTime {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Self::At(millis) => time::format(*millis).serialize(serializer),
+            Self::Latest => LATEST.serialize(serializer),
+        }
+    }
+}
+
+fn write_mark<S: serde::Serializer>(mark: &Option<Mark>, serializer: S) -> Result<S::Ok, S::Error> {
+    mark.map(format_mark).serialize(serializer)
+}
+
+/// The annotation as a user writes it.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct Annotation {
+    id: String,
+    action: String,
+    backup: Option<String>,
+    from: Option<String>,
+    #[serde(default)]
+    only: Vec<String>,
+    #[serde(rename = "as")]
+    rename: Option<String>,
+    #[serde(default)]
+    dry_run: bool,
+    to: Option<String>,
+    before: Option<String>,
+    queries: Option<Vec<String>>,
+    release: Option<bool>,
 }
 
 impl Request {
@@ -51,110 +119,23 @@ impl Request {
     /// # Errors
     /// With what is wrong.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let request: Self = read_json(text).map_err(|error| error.to_string())?;
-        check_name(&request.id)?;
-        request.backup.as_deref().map_or(Ok(()), check_name)?;
-        request.from.iter().flat_map(|from| from.splitn(2, '/')).try_for_each(check_name)?;
-        let problem = if request.action == Action::Unknown {
-            "`action` must be create, verify, drill, keep, delete, restore or replace"
-        } else if request.action == Action::Create && request.backup.is_some() {
-            "the pilots name new backups: remove `backup`"
-        } else if request.action == Action::Delete && request.backup.as_deref().is_none_or(|name| name == LATEST) {
-            "name the backup to delete; the newest one is always kept"
-        } else if !request.action.restores() && (request.from.is_some() || !request.only.is_empty()) {
-            "`from` and `only` apply only to a restore"
-        } else if request.only.iter().any(|name| name.is_empty() || name.contains(char::is_whitespace)) {
-            "a name to restore is empty or holds white space"
-        } else if serde_json::json!(request.only).to_string().len() > LONGEST_SELECTION {
-            SELECTION_TOO_LONG
-        } else {
-            return Ok(request);
-        };
-        Err(problem.to_owned())
-    }
-}
-
-const SELECTION_TOO_LONG: &str =
-    "the names to restore are longer than 350 bytes: split the restore, or use a trailing `*`";
-
-/// A [`Request`] with the options of a restore.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct ExtendedRequest {
-    /// What to do.
-    #[serde(flatten)]
-    pub request: Request,
-    /// The name under which the one keyspace, table or index in `only` is restored.
-    #[serde(rename = "as", skip_serializing_if = "Option::is_none")]
-    pub rename: Option<String>,
-    /// Check the restore and describe the backup, but change nothing.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub dry_run: bool,
-    /// The time to restore to, in Unix milliseconds. The annotation has it in RFC 3339.
-    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "write_time")]
-    pub to: Option<u64>,
-    /// `latest`, if the annotation has that instead of a time.
-    #[serde(rename = "to", skip_serializing_if = "Option::is_none")]
-    pub(super) to_latest: Option<String>,
-    /// The entry of the log before which the restore stops.
-    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "write_mark")]
-    pub(super) before: Option<Mark>,
-    /// Present for a drill, which [`Request`] can only hold as a verification.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) queries: Option<Vec<String>>,
-    /// Present for the action `keep`, which [`Request`] holds as a verification too. True releases the backup instead.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) release: Option<bool>,
-}
-
-fn write_time<S: serde::Serializer>(millis: &Option<u64>, serializer: S) -> Result<S::Ok, S::Error> {
-    millis.map(time::format).serialize(serializer)
-}
-
-fn write_mark<S: serde::Serializer>(mark: &Option<Mark>, serializer: S) -> Result<S::Ok, S::Error> {
-    mark.map(format_mark).serialize(serializer)
-}
-
-impl From<Request> for ExtendedRequest {
-    fn from(request: Request) -> Self {
-        Self { request, ..Self::default() }
-    }
-}
-
-impl ExtendedRequest {
-    /// Reads and validates an annotation's value.
-    ///
-    /// # Errors
-    /// With what is wrong.
-    pub fn parse(text: &str) -> Result<Self, String> {
-        #[derive(Deserialize)]
-        #[serde(rename_all = "camelCase")]
-        struct Fields {
-            #[serde(rename = "as")]
-            rename: Option<String>,
-            #[serde(default)]
-            dry_run: bool,
-            to: Option<String>,
-            before: Option<String>,
-            queries: Option<Vec<String>>,
-            release: Option<bool>,
-            #[serde(flatten)]
-            rest: serde_json::Value,
-        }
-        let Fields { rename, dry_run, mut to, before, mut queries, mut release, mut rest } =
+        let Annotation { id, action, backup, from, only, rename, dry_run, to, before, mut queries, mut release } =
             read_json(text).map_err(|error| error.to_string())?;
-        if rest["action"] == drill::NAME {
-            rest["action"] = serde_json::json!(Action::Verify);
+        let action = if action == drill::NAME {
             queries.get_or_insert_default();
-        } else if rest["action"] == retention::KEEP {
-            rest["action"] = serde_json::json!(Action::Verify);
+            Action::Verify
+        } else if action == retention::KEEP {
             release.get_or_insert_default();
-        }
-        let to_latest = to.take_if(|to| to == LATEST);
-        let to = to.as_deref().map(time::parse).transpose()?;
+            Action::Verify
+        } else {
+            serde_json::from_value(action.into()).unwrap_or(Action::Unknown)
+        };
+        let to = to.as_deref().map(RequestedTime::parse).transpose()?;
         let before = before.as_deref().map(parse_mark).transpose().map_err(|error| error.to_string())?;
-        let request = Request::parse(&rest.to_string())?;
-        let request = Self { request, rename, dry_run, to, to_latest, before, queries, release };
+        check_name(&id)?;
+        backup.as_deref().map_or(Ok(()), check_name)?;
+        from.iter().flat_map(|from| from.splitn(2, '/')).try_for_each(check_name)?;
+        let request = Self { id, action, backup, from, only, rename, dry_run, to, before, queries, release };
         match request.problem() {
             Some(problem) => Err(problem.to_owned()),
             None => Ok(request),
@@ -162,24 +143,38 @@ impl ExtendedRequest {
     }
 
     fn problem(&self) -> Option<&'static str> {
-        let Request { action, only, .. } = &self.request;
-        if !action.restores() && (self.dry_run || self.rename.is_some()) {
-            return Some("`as` and `dryRun` apply only to a restore");
+        let Self { action, backup, only, .. } = self;
+        if *action == Action::Unknown {
+            Some("`action` must be create, verify, drill, keep, delete, restore or replace")
+        } else if *action == Action::Create && backup.is_some() {
+            Some("the pilots name new backups: remove `backup`")
+        } else if *action == Action::Delete && backup.as_deref().is_none_or(|name| name == LATEST) {
+            Some("name the backup to delete; the newest one is always kept")
+        } else if !action.restores() && (self.from.is_some() || !only.is_empty()) {
+            Some("`from` and `only` apply only to a restore")
+        } else if only.iter().any(|name| name.is_empty() || name.contains(char::is_whitespace)) {
+            Some("a name to restore is empty or holds white space")
+        } else if serde_json::json!(only).to_string().len() > LONGEST_SELECTION {
+            Some(SELECTION_TOO_LONG)
+        } else if !action.restores() && (self.dry_run || self.rename.is_some()) {
+            Some("`as` and `dryRun` apply only to a restore")
+        } else if !action.restores() && self.to.is_some() {
+            Some("`to` applies only to a restore")
+        } else if self.release.is_some() && (*action != Action::Verify || self.queries.is_some()) {
+            Some("`release` applies only to the action `keep`, which takes no `queries`")
+        } else if self.before.is_some() && (!action.restores() || self.to.is_some()) {
+            Some("`before` applies only to a restore without `to`")
+        } else if let Some(queries) = &self.queries {
+            queries_problem(*action, queries)
+        } else {
+            self.rename_problem()
         }
-        if !action.restores() && (self.to.is_some() || self.to_latest.is_some()) {
-            return Some("`to` applies only to a restore");
-        }
-        if self.release.is_some() && (*action != Action::Verify || self.queries.is_some()) {
-            return Some("`release` applies only to the action `keep`, which takes no `queries`");
-        }
-        if self.before.is_some() && (!action.restores() || self.to.is_some() || self.to_latest.is_some()) {
-            return Some("`before` applies only to a restore without `to`");
-        }
-        if let Some(queries) = &self.queries {
-            return queries_problem(*action, queries);
-        }
+    }
+
+    fn rename_problem(&self) -> Option<&'static str> {
         let rename = self.rename.as_ref()?;
-        if *action == Action::Replace {
+        let only = &self.only;
+        if self.action == Action::Replace {
             Some("a restore under another name replaces nothing: remove --replace or --as")
         } else if only.len() != 1 || only[0].contains('*') {
             Some("--as needs --only with one keyspace, table or index, and without `*`")
@@ -187,31 +182,45 @@ impl ExtendedRequest {
             Some("--as needs one name, without `*` or white space")
         } else if *rename == only[0] {
             Some("--as needs another name than --only")
-        } else if serde_json::json!(self.work().only).to_string().len() > LONGEST_SELECTION {
+        } else if self.selection().stored_bytes() > LONGEST_SELECTION {
             Some(SELECTION_TOO_LONG)
         } else {
             None
         }
     }
 
-    pub(super) fn work(&self) -> Work {
-        let Request { action, backup, from, only, .. } = self.request.clone();
+    /// The task that it asks for.
+    pub fn task(&self) -> BackupTask {
+        let backup = self.backup.as_deref().unwrap_or(LATEST).to_owned();
         if let Some(queries) = &self.queries {
-            return drill::work(backup.as_deref().unwrap_or(LATEST), queries);
+            return BackupTask::drill(backup, queries);
         }
         if let Some(release) = self.release {
-            return retention::keeping(backup.as_deref().unwrap_or(LATEST), !release);
+            return BackupTask::Keep { backup, keeps: !release };
         }
-        let only = match &self.rename {
-            Some(rename) => only.iter().map(|name| Selection::renaming(name, rename)).collect(),
-            None => only,
+        match self.action {
+            Action::Create => BackupTask::create(backup),
+            Action::Verify => BackupTask::verify(backup),
+            Action::Delete => BackupTask::delete(backup),
+            Action::Restore | Action::Replace => {
+                let replaces = self.action == Action::Replace;
+                BackupTask::Restore { backup, source: self.source(), selection: self.selection(), replaces }
+            }
+            Action::Unknown => BackupTask::invalid(),
+        }
+    }
+
+    fn selection(&self) -> Selection {
+        Selection { only: self.only.clone(), rename: self.rename.clone() }
+    }
+
+    fn source(&self) -> Source {
+        let target = match self.to {
+            Some(RequestedTime::At(millis)) => Some(RestoreTarget::time(millis)),
+            Some(RequestedTime::Latest) => Some(RestoreTarget::Latest),
+            None => self.before.map(|mark| RestoreTarget::Log(LogTarget::Before(mark))),
         };
-        let from = match self.to {
-            Some(time) => Some(with_target_time(from.as_deref(), time)),
-            None if self.to_latest.is_some() => Some(restore_target::to_latest(from.as_deref())),
-            None => self.before.map(|mark| log_target::before(from.as_deref(), mark)).or(from),
-        };
-        Work { action, backup: backup.unwrap_or_else(|| LATEST.to_owned()), from, only }
+        Source { target, ..self.from.as_deref().map(Source::from).unwrap_or_default() }
     }
 }
 
@@ -236,7 +245,7 @@ enum Unreadable {
     Json(serde_json::Error),
 }
 
-fn read_json<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, Unreadable> {
+fn read_json(text: &str) -> Result<Annotation, Unreadable> {
     if text.len() > LONGEST_REQUEST {
         return Err(Unreadable::TooLong(text.len()));
     }
@@ -270,34 +279,32 @@ pub(super) fn digest(text: &str) -> String {
 mod tests {
     use super::*;
 
-    fn parse(fields: &str) -> Result<ExtendedRequest, String> {
-        ExtendedRequest::parse(&format!(r#"{{"id": "1", {fields}}}"#))
+    fn parse(fields: &str) -> Result<Request, String> {
+        Request::parse(&format!(r#"{{"id": "1", {fields}}}"#))
     }
 
     #[test]
     fn new_name_reaches_the_members() {
         let request =
             parse(r#""action": "restore", "only": ["a.b"], "as": "a.c", "from": "orders/12""#).expect("valid");
-        let selection = Selection::of(&request.work());
+        let selection = request.task().selection().clone();
         assert_eq!((selection.only, selection.rename), (vec!["a.b".to_owned()], Some("a.c".to_owned())));
     }
 
     #[test]
-    fn target_time_reaches_the_members_and_is_refused_by_an_older_coordinator() {
+    fn target_time_reaches_the_members() {
         let request = parse(r#""action": "replace", "to": "1970-01-01T01:00:02.5+01:00""#).expect("valid");
-        assert_eq!(protocol::archive::target_time(&request.work()), Ok(Some(2_500)));
+        assert_eq!(request.task().target_time(), Ok(Some(2_500)));
         let text = serde_json::json!(request).to_string();
-        assert_eq!(ExtendedRequest::parse(&text), Ok(request));
-        assert!(Request::parse(&text).is_err_and(|error| error.contains("unknown field `to`")));
+        assert_eq!(Request::parse(&text), Ok(request));
     }
 
     #[test]
-    fn mark_reaches_the_members_and_is_refused_by_an_older_coordinator() {
+    fn mark_reaches_the_members() {
         let request = parse(r#""action": "replace", "before": "1970-01-01T00:00:02.5Z/ff""#).expect("valid");
-        assert_eq!(request.work().from.as_deref(), Some("@2500:255:0"));
+        assert_eq!(request.task().source().to_string(), "@2500:255:0");
         let text = serde_json::json!(request).to_string();
-        assert_eq!(ExtendedRequest::parse(&text), Ok(request));
-        assert!(Request::parse(&text).is_err_and(|error| error.contains("unknown field `before`")));
+        assert_eq!(Request::parse(&text), Ok(request));
     }
 
     #[test]

@@ -6,9 +6,9 @@ use crate::assess::activity::{Activity, RestorePhase, Running};
 use crate::assess::availability::not_all_serving;
 use crate::assess::{down, upgrade};
 use crate::world::Context;
-use protocol::backup::{Action, Failure, Task};
+use protocol::backup::{Failure, Task};
 use protocol::id::Voter;
-use protocol::record::operation::OperationKind;
+use protocol::reseed::Reseed;
 use protocol::restore::RestoreStep;
 
 /// For how many seconds a check that the cluster is empty counts.
@@ -16,7 +16,7 @@ const EMPTY_FOR: u64 = 30;
 
 /// A restore of a part loads into the running cluster, because a reseed would lose the rest.
 fn reseeds(cx: &Context<'_>, task: &Task) -> bool {
-    cx.world.traits().reseeds && task.work.only.is_empty()
+    cx.world.traits.reseeds && task.work.is_whole()
 }
 
 /// The stage of a restore whose reseed has been opened. Its member is retired then, and it cannot be cancelled.
@@ -25,7 +25,7 @@ pub(super) fn stage(cx: &Context<'_>, current: Current<'_>) -> Option<Stage> {
         return None;
     }
     let (name, _) = current.task.members.first_key_value()?;
-    if OperationKind::open_in(cx.record) == Some(OperationKind::Restore) {
+    if cx.record.open_reseed() == Some(Reseed::Restore) {
         return Some(Stage::Blocked(format!("stopping all members, and starting {name} on the restored data")));
     }
     let member = cx.record.members.get(name)?;
@@ -49,7 +49,7 @@ fn check_members(backups: &Backups<'_>, current: Current<'_>, stage: Stage) -> S
     let other_work = Running::observed_by_task(world, record).wait_reason(wanted);
     let patience = || world.patience.then(|| "a former coordinator's commands may still arrive".to_owned());
     // Clients could have written to the empty cluster since, and nobody has approved replacing that.
-    if current.task.work.action != Action::Replace && backups.now.abs_diff(current.task.step_started) > EMPTY_FOR {
+    if !current.task.work.replaces() && backups.now.abs_diff(current.task.step_started) > EMPTY_FOR {
         return Stage::Failed(Failure::transient("the switch was delayed, so the cluster may no longer be empty"));
     }
     // The cluster starts again from the member that has staged the data.

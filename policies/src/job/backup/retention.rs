@@ -8,15 +8,14 @@
 
 use super::{Backups, automatic, damage, schedule};
 use crate::policy::recurrence::Recurrence;
-use protocol::backup::retention::thinning;
-use protocol::backup::{Action, Summary, Work};
+use protocol::backup::{BackupTask, Summary};
 
 /// The most backups in the window, because the cluster state lists them all.
 const MOST_KEPT: usize = 1000;
 /// The most damaged and partial ones, unless `keep` is higher. Their warnings take far more room there.
 const MOST_FAULTY: usize = 100;
 
-pub(super) fn next_deletion(backups: &Backups<'_>) -> Option<Work> {
+pub(super) fn next_deletion(backups: &Backups<'_>) -> Option<BackupTask> {
     let (name, stays) = match expired(backups) {
         Some(backup) => (&backup.name, false),
         None => {
@@ -25,9 +24,9 @@ pub(super) fn next_deletion(backups: &Backups<'_>) -> Option<Work> {
         }
     };
     if stays || backups.retention.is_held(name) {
-        return Some(thinning(name));
+        return Some(BackupTask::Thin { after: name.clone() });
     }
-    Some(Work { action: Action::Delete, backup: name.clone(), ..Work::default() })
+    Some(BackupTask::delete(name))
 }
 
 fn keep(backups: &Backups<'_>) -> usize {

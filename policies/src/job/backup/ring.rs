@@ -6,17 +6,16 @@ use crate::assess::down;
 use crate::assess::peers::schema_unsettled;
 use crate::assess::replicas::{Replicas, SingleCopies};
 use crate::assess::spares::take_over;
-use crate::policy::backup_exclusions::backup_exclusions;
-use crate::world::Observed;
+use crate::world::ObservedState;
 use protocol::record::spares::vacancies;
-use protocol::record::{ClusterState, Intent, IntentKind};
+use protocol::record::{ClusterState, Operation, OperationKind};
 
 /// For how many seconds a backup waits for a member without which it may be partial. That outlasts a restart.
 const AWAITS_ONLY_REPLICA: u64 = 600;
 
 /// The cluster state without the members that stay down, or what a backup without them waits for. `None` if none does.
 pub(super) fn survivors(
-    world: &Observed<'_>,
+    world: &ObservedState,
     record: &ClusterState,
     waited: u64,
 ) -> Result<Option<ClusterState>, TaskWait> {
@@ -37,7 +36,7 @@ pub(super) fn survivors(
         return Err(TaskWait::MostMembersDown { down: down.len(), members: record.members.len() });
     }
     // Only the members can tell whether all such data is excluded.
-    let should_wait = waited < AWAITS_ONLY_REPLICA && backup_exclusions(&world.policy).is_empty();
+    let should_wait = waited < AWAITS_ONLY_REPLICA && world.policy.backup.exclude.is_empty();
     if should_wait && Replicas::of(world, &rest).single != SingleCopies::None {
         return Err(TaskWait::OnlyReplicaDown(dead.clone()));
     }
@@ -45,12 +44,14 @@ pub(super) fn survivors(
 }
 
 /// Whether this operation waits for a member that is down, or replaces one. The other members then keep their ranges.
-pub(super) fn concerns_dead_member(world: &Observed<'_>, record: &ClusterState, intent: &Intent) -> bool {
+pub(super) fn concerns_dead_member(world: &ObservedState, record: &ClusterState, intent: &Operation) -> bool {
     match &intent.kind {
-        IntentKind::Replace { identity, .. } => vacancies(record).values().any(|(retired, _)| *retired == identity),
-        IntentKind::Restart { .. } | IntentKind::Leave { granted: false, .. } => {
+        OperationKind::Replace { identity, .. } => vacancies(record).values().any(|(retired, _)| *retired == identity),
+        OperationKind::Restart { .. } | OperationKind::Decommission { granted: false, .. } => {
             !down::members(world, record).is_empty()
         }
-        IntentKind::Form { .. } | IntentKind::Join { .. } | IntentKind::Leave { granted: true, .. } => false,
+        OperationKind::Initialize { .. }
+        | OperationKind::Join { .. }
+        | OperationKind::Decommission { granted: true, .. } => false,
     }
 }

@@ -5,8 +5,8 @@ use crate::assess::activity::{Activity, Conflict, Running};
 use crate::assess::{removal, upgrade_pause};
 use crate::plan::{Decision, Plan, Rule, Verdict};
 use crate::policy::schedule::Schedule;
-use protocol::backup::{Action, LATEST, Work, drill};
-use protocol::restore::Source;
+use protocol::backup::{Action, BackupTask, LATEST};
+use protocol::restore::RestoreFrom;
 use std::fmt::Display;
 
 /// The pause after a failed `restoreFrom`, in seconds.
@@ -31,17 +31,16 @@ pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
     if let Some(conflict) = conflict(backups) {
         return Ok(note_held_backup(backups, plan, conflict));
     }
-    let work = |action, backup: &str| Work { action, backup: backup.to_owned(), ..Work::default() };
     if let Some(backup) = damage::to_verify(backups) {
         return damage::verify(backups, plan, backup);
     }
     if upgrade_pause::awaits_backup(cx.record, state) {
-        let origin = Origin::Automatic(if cx.world.traits().last_restart_finalizes {
+        let origin = Origin::Automatic(if cx.world.traits.last_restart_finalizes {
             "before the last restart of an upgrade"
         } else {
             "before the last step of an upgrade"
         });
-        return backups.open(plan, backups.next(), work(Action::Create, ""), origin);
+        return backups.open(plan, backups.next(), BackupTask::create(""), origin);
     }
     let plan = archive::close_gap(backups, plan)?;
     if plan.act.is_some() {
@@ -66,19 +65,19 @@ pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
     }
     let policy = &cx.world.policy.backup;
     let backup_is_due = backup_is_due(backups);
-    let just_verified = state.outcomes.last().is_some_and(|outcome| outcome.work.action == Action::Verify);
+    let just_verified = state.outcomes.last().is_some_and(|outcome| outcome.work.action() == Action::Verify);
     let may_verify = !(state.complete.is_empty() || backup_is_due && just_verified);
     let mut next = backups.next();
     if may_verify && is_due(policy.verify_schedule(), state.last_verify_scheduled, now) {
         next.state.last_verify_scheduled = now;
-        backups.open(plan, next, work(Action::Verify, LATEST), Origin::Automatic("by `backup.verifySchedule`"))
+        backups.open(plan, next, BackupTask::verify(LATEST), Origin::Automatic("by `backup.verifySchedule`"))
     } else if drills::should_start(backups) {
-        backups.open(plan, next, drill::work(LATEST, &[]), Origin::Automatic("by `backup.drillSchedule`"))
+        backups.open(plan, next, BackupTask::drill(LATEST, &[]), Origin::Automatic("by `backup.drillSchedule`"))
     } else if backup_is_due {
         next.state.last_scheduled = now;
         let origin =
             if policy.schedule().is_some() { Origin::Automatic("by `backup.schedule`") } else { Origin::Daily };
-        backups.open(plan, next, work(Action::Create, ""), origin)
+        backups.open(plan, next, BackupTask::create(""), origin)
     } else {
         Ok(plan)
     }
@@ -118,8 +117,7 @@ pub(super) fn backup_is_due(backups: &Backups<'_>) -> bool {
 fn restore_new_cluster(backups: &Backups<'_>, plan: Plan) -> Decision {
     let world = backups.cx.world;
     let mut next = backups.next();
-    let Some((cluster, backup)) = reports(world).find_map(|report| report.restore_from.as_ref()?.split_once('/'))
-    else {
+    let Some(RestoreFrom { source, backup }) = reports(world).find_map(|report| report.restore_from.as_ref()) else {
         next.state.awaits_restore = false;
         let fact = "`restoreFrom` was removed: the cluster starts without a restore".to_owned();
         return backups.write(plan, next, Action::Restore, fact);
@@ -131,19 +129,18 @@ fn restore_new_cluster(backups: &Backups<'_>, plan: Plan) -> Decision {
             "the restore for `restoreFrom` failed and will be retried",
         ));
     }
-    let fresh =
-        Work { action: Action::Restore, backup: backup.to_owned(), from: Some(cluster.to_owned()), only: Vec::new() };
     let mut begun = backups.details.incomplete.iter().flat_map(|incomplete| &incomplete.works);
-    let is_same_source =
-        |begun: &Work| Source::of(begun).cluster == Source::of(&fresh).cluster && Source::of(begun).id.is_none();
-    let work = match begun.rfind(|begun| begun.only.is_empty() && is_same_source(begun)) {
-        // What an earlier attempt has left is replaced, after an approval, and with the same backup.
-        Some(begun) if backup == LATEST && begun.from == fresh.from => {
-            Work { action: Action::Replace, ..begun.clone() }
-        }
-        Some(_) => Work { action: Action::Replace, ..fresh },
-        None => fresh,
+    let is_earlier_attempt = |begun: &&BackupTask| {
+        let is_same_source = begun.source().cluster == source.cluster && begun.source().id.is_none();
+        matches!(begun, BackupTask::Restore { .. }) && begun.is_whole() && is_same_source
     };
+    let work = match begun.rfind(is_earlier_attempt) {
+        // What an earlier attempt has left is replaced, after an approval, and with the same backup.
+        Some(begun) if backup == LATEST && begun.source() == source => BackupTask::replace(begun.backup()),
+        Some(_) => BackupTask::replace(backup),
+        None => BackupTask::restore(backup),
+    };
+    let work = work.with_source(source.clone());
     backups.open(plan, next, work, Origin::Automatic("by `restoreFrom`"))
 }
 

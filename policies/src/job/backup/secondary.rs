@@ -4,7 +4,6 @@ use super::wait::TaskWait;
 use crate::assess::{down, primary};
 use crate::world::Context;
 use protocol::id::PilotName;
-use protocol::upgrade_pause::UpgradePause;
 
 /// The secondary, or what the backup waits for. It is the primary only if no other member has all the data.
 pub(super) fn choose<'a>(cx: &Context<'a>) -> Result<&'a PilotName, TaskWait> {
@@ -52,6 +51,6 @@ pub(super) fn choose<'a>(cx: &Context<'a>) -> Result<&'a PilotName, TaskWait> {
 
 /// The only member that has not run the new version. Until the approval, the condition offers each backup as the way back.
 fn last_before_upgrade<'a>(cx: &Context<'a>) -> Option<&'a PilotName> {
-    let pause = UpgradePause::of(cx.record).filter(|pause| pause.maintenance.is_none() && !pause.approved)?;
+    let pause = cx.record.upgrade_pause.as_ref().filter(|pause| pause.maintenance.is_none() && !pause.approved)?;
     cx.record.members.keys().find(|name| **name == pause.member)
 }

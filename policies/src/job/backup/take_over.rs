@@ -9,20 +9,19 @@ use super::{Backups, automatic, intake, progress, schedule};
 use crate::assess::down;
 use crate::database::BackupBy;
 use crate::plan::{Decision, Plan};
-use protocol::backup::task::TaskKind;
 use protocol::backup::{Action, Step, Task};
 use protocol::id::PilotName;
 
 /// The member that takes over this task, if it is a backup whose member has been down for longer than a restart takes.
 pub(super) fn successor(backups: &Backups<'_>, task: &Task) -> Option<Members> {
     let world = backups.cx.world;
-    if TaskKind::decode(&task.work) != TaskKind::Backup || world.traits().backup != BackupBy::OneMember {
+    if !task.work.is_backup() || world.traits.backup != BackupBy::OneMember {
         return None;
     }
     let worker = task.members.keys().next()?;
     down::downtime(world, worker)?;
     // If the backup is what kills its member, it must not go through all of them.
-    let has_started_over = !task.id.as_str().ends_with(&task.work.backup);
+    let has_started_over = !task.id.as_str().ends_with(task.work.backup());
     if has_started_over {
         return None;
     }
@@ -35,7 +34,7 @@ pub(super) fn successor(backups: &Backups<'_>, task: &Task) -> Option<Members> {
 /// Gives the backup to its [`successor`].
 pub(super) fn reassign(backups: &Backups<'_>, plan: Plan, task: &Task, members: Members) -> Decision {
     let names = |members: &Members| members.keys().map(PilotName::as_str).collect::<Vec<_>>().join(", ");
-    let old_name = &task.work.backup;
+    let old_name = task.work.backup();
     let fact = format!("{} takes over backup {old_name} from {}, which is down", names(&members), names(&task.members));
     let now = backups.now;
     let mut next = backups.next();
@@ -43,7 +42,7 @@ pub(super) fn reassign(backups: &Backups<'_>, plan: Plan, task: &Task, members: 
 
     // The first member may have marked the backup as complete, and retention would never see it. If the pilots have
     // uploaded it, any member can repeat that step. A server's own snapshot is deleted when the first member returns.
-    let is_uploaded = task.step == Step::Commit && backups.cx.world.traits().reseeds;
+    let is_uploaded = task.step == Step::Commit && backups.cx.world.traits.reseeds;
     // Only the first member knows whether its warning makes the backup a damaged one.
     if is_uploaded && !backups.details.warnings.contains_key(old_name) {
         next.state.task = Some(task);
@@ -52,12 +51,12 @@ pub(super) fn reassign(backups: &Backups<'_>, plan: Plan, task: &Task, members: 
 
     let name = backups.name_with_suffix(&next, automatic::suffix(old_name));
     if let Some(gap) = &mut next.details.gap_backup
-        && gap.backup == *old_name
+        && gap.backup == old_name
     {
         gap.backup.clone_from(&name);
     }
     let fact = format!("{fact}: it starts over as {name}");
-    task.work.backup = name;
+    task.work.set_backup(name);
     task.step = Step::Snapshot;
     task.started = now;
     next.state.task = Some(task);
@@ -66,7 +65,7 @@ pub(super) fn reassign(backups: &Backups<'_>, plan: Plan, task: &Task, members: 
 
 /// A member that this task has waited for long enough. That is soon if it holds up work that could run without it.
 pub(super) fn dead_worker<'a>(backups: &Backups<'a>, current: Current<'a>) -> Option<&'a PilotName> {
-    if current.task.work.action.restores() {
+    if current.task.work.restores() {
         return None;
     }
     let world = backups.cx.world;

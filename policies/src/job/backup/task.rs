@@ -14,18 +14,16 @@ use crate::assess::{datacenters, down, upgrade};
 use crate::database::BackupBy;
 use crate::plan::{self, Decision, Plan};
 use crate::policy::schedule::rfc3339;
-use crate::world::{ClaimFacts, Context, Observed, ObservedState};
+use crate::world::{ClaimFacts, Context, ObservedState};
 use humantime::format_duration;
-use protocol::backup::holdings::Holdings;
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Action, Failure, LATEST, Step, Summary, Task, Work, drill, findings};
-use protocol::cause::{Damage, TaskError};
+use protocol::backup::findings::Note;
+use protocol::backup::{Action, BackupTask, Failure, LATEST, Step, StepId, StepResult, Task, drill};
+use protocol::cause::TaskError;
 use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
-use protocol::record::{ClusterState, Intent, IntentKind};
+use protocol::record::{ClusterState, Operation, OperationKind};
 use protocol::reseed::Reseed;
-use protocol::restore::target as restore_target;
-use protocol::restore::{self, BackupDetails, Restore, RestoreStep, Source};
+use protocol::restore::{BackupDetails, Restore, RestoreStep, RestoreTarget, StepPart};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -37,8 +35,6 @@ const PROGRESS_EVERY: u64 = 5;
 const AWAITS_OPERATION: u64 = 120;
 /// For how many seconds a task that cannot start keeps its place in the queue.
 const GIVES_WAY_AFTER: u64 = 60;
-/// Starts the versions of the pilots that restore without staging.
-const UNSTAGED: &str = "0.1.";
 /// The most notes that are kept about one restore.
 const MOST_NOTES: usize = 16;
 /// The most warnings that are kept about one backup.
@@ -60,7 +56,7 @@ pub(super) enum Stage {
     /// The members must fence their clients before the switch.
     MustClose,
     /// The step is done, with each member's result.
-    StepDone(Vec<Summary>),
+    StepDone(Vec<StepResult>),
     /// The task waits for this.
     Blocked(String),
     /// The members are working, with this progress.
@@ -76,7 +72,7 @@ pub(super) struct Current<'a> {
 
 impl<'a> Current<'a> {
     pub(super) fn new(task: &'a Task, details: &'a BackupDetails) -> Self {
-        // An older coordinator advances the task alone.
+        // In a cluster state from before 0.4.0, the task may have gone on without its restore.
         let is_in_step = |restore: &&Restore| restore.step.map_or(Step::Queued, RestoreStep::step) == task.step;
         Self { task, restore: details.restore_of(&task.id).filter(is_in_step) }
     }
@@ -85,19 +81,23 @@ impl<'a> Current<'a> {
         self.restore?.step
     }
 
-    pub(super) fn assignment_id(self) -> OperationId {
-        self.restore_step().map_or_else(|| self.task.id.clone(), |step| step.assignment_id(&self.task.id))
+    pub(super) fn part(self) -> Option<StepPart> {
+        self.restore_step()?.part()
+    }
+
+    pub(super) fn step_id(self) -> StepId {
+        StepId { task: self.task.id.clone(), step: self.task.step, part: self.part() }
     }
 
     /// Whether it is a restore whose steps a coordinator of another release has assigned.
     pub(super) fn is_from_another_release(self) -> bool {
-        self.task.work.action.restores() && self.restore.is_none()
+        self.task.work.restores() && self.restore.is_none()
     }
 
     pub(super) fn has_changed_data(self) -> bool {
         match self.restore_step() {
             Some(step) => step.changes_data(),
-            None => self.task.work.action.restores() && self.task.step >= Step::Prepare,
+            None => self.task.work.restores() && self.task.step >= Step::Prepare,
         }
     }
 
@@ -106,8 +106,7 @@ impl<'a> Current<'a> {
     }
 
     fn doing(self) -> String {
-        self.restore_step()
-            .map_or_else(|| drill::describe_step(&self.task.work, self.task.step), |step| step.to_string())
+        self.restore_step().map_or_else(|| self.task.work.describe_step(self.task.step), |step| step.to_string())
     }
 }
 
@@ -132,10 +131,10 @@ pub(super) fn advance(backups: &Backups<'_>, plan: Plan, current: Current<'_>) -
         Stage::MustClose => last_commits::close(backups, plan, task),
         Stage::StepDone(results) => next_step(backups, plan, current, &results),
         Stage::Blocked(why) => {
-            record_progress(backups, plan.wait(subject, rule(task.work.action), format!("{what}: {why}")), task, why)
+            record_progress(backups, plan.wait(subject, rule(task.work.action()), format!("{what}: {why}")), task, why)
         }
         Stage::Running(progress) => {
-            let plan = plan.wait(subject, rule(task.work.action), format!("{what}: {}", current.doing()));
+            let plan = plan.wait(subject, rule(task.work.action()), format!("{what}: {}", current.doing()));
             record_progress(backups, plan, task, progress)
         }
     }
@@ -144,7 +143,7 @@ pub(super) fn advance(backups: &Backups<'_>, plan: Plan, current: Current<'_>) -
 fn stage(backups: &Backups<'_>, current: Current<'_>) -> Stage {
     let Context { world, record, .. } = *backups.cx;
     let task = current.task;
-    if task.step == Step::Unknown || TaskKind::decode(&task.work) == TaskKind::Unreadable {
+    if task.step == Step::Unknown || matches!(task.work, BackupTask::Keep { .. } | BackupTask::Unknown(_)) {
         return Stage::Failed(Failure::transient("a newer pilot started it"));
     }
     if current.is_from_another_release() {
@@ -205,24 +204,24 @@ fn deadline(world: &ObservedState, current: Current<'_>) -> Option<Duration> {
     if current.task.step == Step::Snapshot {
         return Some(limit.min(SNAPSHOT_DEADLINE));
     }
-    let is_staging = current.task.step == Step::Download && current.task.work.action.restores();
+    let is_staging = current.task.step == Step::Download && current.task.work.restores();
     (!is_staging && !current.has_changed_data()).then_some(limit)
 }
 
 /// A member that the task needs and that is gone, or a new one whose data it would miss.
-fn changed_member<'a>(world: &Observed<'_>, record: &'a ClusterState, task: &'a Task) -> Option<&'a PilotName> {
+fn changed_member<'a>(world: &ObservedState, record: &'a ClusterState, task: &'a Task) -> Option<&'a PilotName> {
     let is_gone = |(name, identity): &(&PilotName, &DatabaseIdentity)| {
         record.members.get(*name).is_none_or(|member| member.identity != **identity)
     };
-    let needs_all = task.holds_membership() && world.traits().backup == BackupBy::EveryMember;
-    let is_left_out = |name: &PilotName| !task.work.action.restores() && world.database.down_for.contains_key(name);
+    let needs_all = task.holds_membership() && world.traits.backup == BackupBy::EveryMember;
+    let is_left_out = |name: &PilotName| !task.work.restores() && world.down_for.contains_key(name);
     let is_missed = |name: &&PilotName| needs_all && !task.members.contains_key(*name) && !is_left_out(name);
     let joined = record.members.keys().find(is_missed);
     task.members.iter().find(is_gone).map(|(name, _)| name).or(joined)
 }
 
 /// A task that has entered the queue at this time.
-pub(super) fn queued(id: OperationId, work: Work, since: u64) -> Task {
+pub(super) fn queued(id: OperationId, work: BackupTask, since: u64) -> Task {
     Task {
         id,
         request: None,
@@ -238,7 +237,7 @@ pub(super) fn queued(id: OperationId, work: Work, since: u64) -> Task {
 
 /// Whether a backup that has waited since this time could leave the queue.
 pub(super) fn could_back_up(backups: &Backups<'_>, since: u64) -> bool {
-    let backup = queued(OperationId::new("backup"), Work { action: Action::Create, ..Work::default() }, since);
+    let backup = queued(OperationId::new("backup"), BackupTask::create(""), since);
     participants(backups, &backup).is_ok_and(|members| !members.is_empty())
 }
 
@@ -246,7 +245,7 @@ pub(super) fn could_back_up(backups: &Backups<'_>, since: u64) -> bool {
 pub(super) fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members, TaskWait> {
     let Context { world, record, .. } = *backups.cx;
     let mut members = record.members.iter().map(|(name, member)| (name.clone(), member.identity.clone()));
-    if let TaskKind::Drill { .. } = TaskKind::decode(&task.work) {
+    if let BackupTask::Drill { .. } = task.work {
         let chosen = drills::choose(backups.cx)?;
         return Ok(members.filter(|(name, _)| name == chosen).collect());
     }
@@ -264,40 +263,37 @@ pub(super) fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members
     let unconfigured =
         record.members.keys().find(|name| world.live_report(name).is_some() && report(world, name).is_none());
     wait_if(unconfigured.cloned().map(TaskWait::NoDestination))?;
-    let is_old = |name: &&PilotName| world.live_report(name).is_some_and(|r| r.about.version.starts_with(UNSTAGED));
-    let old = record.members.keys().find(is_old).filter(|_| task.work.action.restores());
-    wait_if(old.cloned().map(TaskWait::CannotStage))?;
     // A reseed from one member would finish an upgrade, or undo it.
-    if world.traits().reseeds && task.work.action.restores() {
+    if world.traits.reseeds && task.work.restores() {
         wait_if(upgrade::mixed(world, record).map(TaskWait::MixedVersions))?;
     }
-    if let TaskKind::Promotion { .. } = TaskKind::decode(&task.work) {
+    if let BackupTask::Promote { .. } = task.work {
         let chosen = standby::choose(backups)?;
         return Ok(members.filter(|(name, _)| name == chosen).collect());
     }
     let serves = |name: &PilotName| world.live_report(name).is_some_and(|r| r.database.phase == DatabasePhase::Serving);
     // A cluster with `restoreFrom` is the new one already.
-    if task.work.action.restores() && !backups.state.awaits_restore && !record.members.keys().any(serves) {
+    if task.work.restores() && !backups.state.awaits_restore && !record.members.keys().any(serves) {
         return Err(TaskWait::NothingToRestoreInto);
     }
-    if world.traits().backs_up_secondary && task.work.action == Action::Create && record.members.len() > 1 {
+    if world.traits.backs_up_secondary && task.work.is_backup() && record.members.len() > 1 {
         let chosen = secondary::choose(backups.cx)?;
         return Ok(members.filter(|(name, _)| name == chosen).collect());
     }
-    if world.traits().backup == BackupBy::OneMember || task.work.action == Action::Delete {
+    if world.traits.backup == BackupBy::OneMember || task.work.action() == Action::Delete {
         let chosen = members.find(|(name, _)| serves(name)).ok_or(TaskWait::NoServingMember)?;
         return Ok(Members::from([chosen]));
     }
-    if !task.work.action.restores()
+    if !task.work.restores()
         && let Some(survivors) = ring::survivors(world, record, backups.now.saturating_sub(task.step_started))?
     {
         // Members divide a verification by their place in the ring, which changes if the others return.
-        let workers = if task.work.action == Action::Verify { 1 } else { usize::MAX };
+        let workers = if task.work.action() == Action::Verify { 1 } else { usize::MAX };
         return Ok(members.filter(|(name, _)| survivors.members.contains_key(name)).take(workers).collect());
     }
     wait_if(not_all_serving(world, record, None).map(TaskWait::NotAllServing))?;
     wait_if(schema_unsettled(world, record, None).map(TaskWait::SchemaUnsettled))?;
-    if task.work.action.restores() {
+    if task.work.restores() {
         // Its schema changes and its data must reach every datacenter.
         wait_if(datacenters::any_down(world).map(TaskWait::Datacenters))?;
         wait_if(datacenters::changing(world).map(TaskWait::Datacenters))?;
@@ -307,26 +303,27 @@ pub(super) fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members
 }
 
 /// A task that changes no data waits only briefly for an operation, which may need hours or a dead node.
-fn may_run_beside(backups: &Backups<'_>, task: &Task, intent: &Intent) -> bool {
+fn may_run_beside(backups: &Backups<'_>, task: &Task, intent: &Operation) -> bool {
     let Context { world, record, .. } = *backups.cx;
-    (world.traits().backup == BackupBy::OneMember || ring::concerns_dead_member(world, record, intent))
-        && !task.work.action.restores()
-        && !matches!(intent.kind, IntentKind::Form { .. })
+    (world.traits.backup == BackupBy::OneMember || ring::concerns_dead_member(world, record, intent))
+        && !task.work.restores()
+        && !matches!(intent.kind, OperationKind::Initialize { .. })
         && backups.now.abs_diff(task.step_started) > AWAITS_OPERATION
 }
 
 /// Ends a task that cannot start, if another one is waiting behind it.
 fn give_way(backups: &Backups<'_>, task: &Task, why: String) -> Stage {
     let Backups { cx, state, now, .. } = *backups;
-    let is_due = match TaskKind::decode(&task.work) {
-        TaskKind::Promotion { .. } => return Stage::Blocked(why),
-        TaskKind::Drill { .. } => schedule::backup_is_due(backups) || backups.protection.due.is_some(),
-        TaskKind::Backup
-        | TaskKind::Verification
-        | TaskKind::Deletion
-        | TaskKind::Restore
-        | TaskKind::Replace
-        | TaskKind::Unreadable => schedule::backup_is_due(backups),
+    let is_due = match task.work {
+        BackupTask::Promote { .. } => return Stage::Blocked(why),
+        BackupTask::Drill { .. } => schedule::backup_is_due(backups) || backups.protection.due.is_some(),
+        BackupTask::Create { .. }
+        | BackupTask::Verify { .. }
+        | BackupTask::Delete { .. }
+        | BackupTask::Thin { .. }
+        | BackupTask::Keep { .. }
+        | BackupTask::Restore { .. }
+        | BackupTask::Unknown(_) => schedule::backup_is_due(backups),
     };
     let has_waited = now.abs_diff(task.step_started) > GIVES_WAY_AFTER && !state.awaits_restore;
     let is_requested = cx.world.set.requests.get(request::KEY).is_some_and(|text| request::is_pending(state, text));
@@ -341,7 +338,7 @@ pub(super) fn approval_claim<'a>(world: &'a ObservedState, task: &Task) -> Optio
     world.claims.get(task.members.keys().next()?)
 }
 
-fn approval(world: &Observed<'_>, record: &ClusterState, task: &Task) -> Stage {
+fn approval(world: &ObservedState, record: &ClusterState, task: &Task) -> Stage {
     if approval_claim(world, task).is_none_or(|claim| claim.approved.as_ref() != Some(&task.id)) {
         return Stage::Blocked(format!("run `pilot approve {}` to replace the data", task.id));
     }
@@ -349,7 +346,7 @@ fn approval(world: &Observed<'_>, record: &ClusterState, task: &Task) -> Stage {
         .map_or(Stage::StepDone(Vec::new()), Stage::Blocked)
 }
 
-fn next_step(backups: &Backups<'_>, plan: Plan, current: Current<'_>, results: &[Summary]) -> Decision {
+fn next_step(backups: &Backups<'_>, plan: Plan, current: Current<'_>, results: &[StepResult]) -> Decision {
     let mut next = backups.next();
     let mut task = current.task.clone();
     let result = results.first().cloned().unwrap_or_default();
@@ -358,7 +355,7 @@ fn next_step(backups: &Backups<'_>, plan: Plan, current: Current<'_>, results: &
         None => next_backup_step(&mut next, &mut task, results),
     };
     let Some((step, doing)) = step else { return outcome::end(backups, plan, next, current, Ok(result)) };
-    let action = task.work.action;
+    let action = task.work.action();
     let fact = format!("{}: {doing}", describe(&task.work));
     let now = backups.now;
     let restore_step = next.details.restore_of(&task.id).and_then(|restore| restore.step);
@@ -378,52 +375,52 @@ fn next_step(backups: &Backups<'_>, plan: Plan, current: Current<'_>, results: &
 }
 
 /// Records the results of a step. Returns the next step and its description, unless that was the last.
-fn next_backup_step(next: &mut Next, task: &mut Task, results: &[Summary]) -> Option<(Step, String)> {
+fn next_backup_step(next: &mut Next, task: &mut Task, results: &[StepResult]) -> Option<(Step, String)> {
     if let (Step::Check, Some(result)) = (task.step, results.first()) {
-        let is_latest = task.work.backup == LATEST;
-        let name = if is_latest { damage::latest_to_read(&next.state, &result.name) } else { result.name.as_str() };
-        name.clone_into(&mut task.work.backup);
+        let is_latest = task.work.backup() == LATEST;
+        let found = result.summary.name.as_str();
+        task.work.set_backup(if is_latest { damage::latest_to_read(&next.state, found) } else { found });
     }
     if matches!(task.step, Step::Snapshot | Step::Upload) {
-        record_warnings(next, &task.work.backup, results);
+        record_warnings(next, task.work.backup(), results);
     }
-    let steps: &[Step] = match TaskKind::decode(&task.work) {
-        TaskKind::Backup => &[Step::Snapshot, Step::Upload, Step::Commit],
-        TaskKind::Verification => &[Step::Check, Step::Verify],
-        TaskKind::Deletion => &[Step::Delete],
-        TaskKind::Drill { .. } => &[Step::Check, drill::STEP],
-        TaskKind::Restore | TaskKind::Replace | TaskKind::Promotion { .. } | TaskKind::Unreadable => &[],
+    let steps: &[Step] = match task.work {
+        BackupTask::Create { .. } => &[Step::Snapshot, Step::Upload, Step::Commit],
+        BackupTask::Verify { .. } => &[Step::Check, Step::Verify],
+        BackupTask::Delete { .. } | BackupTask::Thin { .. } => &[Step::Delete],
+        BackupTask::Drill { .. } => &[Step::Check, drill::STEP],
+        BackupTask::Keep { .. } | BackupTask::Restore { .. } | BackupTask::Promote { .. } | BackupTask::Unknown(_) => {
+            &[]
+        }
     };
-    steps.iter().find(|step| **step > task.step).map(|step| (*step, drill::describe_step(&task.work, *step)))
+    steps.iter().find(|step| **step > task.step).map(|step| (*step, task.work.describe_step(*step)))
 }
 
-fn record_warnings(next: &mut Next, backup: &str, results: &[Summary]) {
+fn record_warnings(next: &mut Next, backup: &str, results: &[StepResult]) {
     // What any member has saved can be restored.
-    let is_general = |note: &str| results.iter().all(|result| restore::notes(result).any(|own| own == note));
-    for note in results.iter().flat_map(restore::notes) {
-        if let Some(other) = findings::other_damaged_backup(note) {
+    let is_general = |note: &Note| results.iter().all(|result| result.notes().contains(note));
+    for note in results.iter().flat_map(StepResult::notes) {
+        if let Some(other) = note.other_damaged_backup() {
             damage::record_other(next, other);
             continue;
         }
-        let Some(warning) = findings::standing_alone(note).or_else(|| is_general(note).then_some(note)) else {
+        let Some(warning) = note.standing_alone().or_else(|| is_general(note).then(|| note.clone())) else {
             continue;
         };
-        if warning == findings::NO_EARLIER_BACKUP {
-            damage::record_holdings(next, &Holdings::default());
-        } else if let Some(holdings) = Holdings::of_note(warning) {
-            damage::record_holdings(next, &holdings);
+        if let Some(holdings) = warning.reported_holdings() {
+            damage::record_holdings(next, holdings);
         } else {
-            add_note(next.details.warnings.entry(backup.to_owned()).or_default(), warning, MOST_WARNINGS);
+            add_note(next.details.warnings.entry(backup.to_owned()).or_default(), &warning, MOST_WARNINGS);
         }
     }
 }
 
 /// Adds a new note. The first that reports missing data or a kind of damage has consequences, so it exceeds any limit.
-fn add_note(notes: &mut Vec<String>, note: &str, most: usize) {
-    let meaning = |note: &str| (findings::missing(note).is_some(), Damage::of_note(note));
+fn add_note(notes: &mut Vec<Note>, note: &Note, most: usize) {
+    let meaning = |note: &Note| (note.missing().is_some(), note.damage());
     let is_first_of_its_kind = notes.iter().all(|known| meaning(known) != meaning(note));
     if (notes.len() < most || is_first_of_its_kind) && notes.iter().all(|known| known != note) {
-        notes.push(note.to_owned());
+        notes.push(note.clone());
     }
 }
 
@@ -433,35 +430,35 @@ fn next_restore_step(
     next: &mut Next,
     task: &mut Task,
     mut restore: Restore,
-    results: &[Summary],
+    results: &[StepResult],
 ) -> Option<(Step, String)> {
     let mut found = String::new();
     if let (Some(RestoreStep::Pin), Some(result)) = (restore.step, results.first()) {
-        let (name, cluster_id, end_of_log) = restore_target::pin(result);
-        restore.notes.extend(archive::latest_note(&task.work, name));
+        let name = result.summary.name.as_str();
+        restore.notes.extend(archive::latest_note(&task.work, name).map(Note::from));
         if backups.state.complete.iter().any(|backup| backup.name == name && backup.damaged) {
-            restore.notes.push("this backup is damaged or partial: name an earlier one if you can".to_owned());
+            restore.notes.push("this backup is damaged or partial: name an earlier one if you can".into());
         }
-        if restore_target::is_to_latest(&task.work) {
-            restore_target::set_target(&mut task.work, end_of_log);
+        if task.work.is_to_latest() {
+            task.work.set_target(result.end_of_log.map(RestoreTarget::time));
         }
-        name.clone_into(&mut task.work.backup);
-        restore.backup = Some(Summary { name: name.to_owned(), ..result.clone() });
-        restore.cluster_id = cluster_id.map(str::to_owned);
-        let cluster = Source::of(&task.work).cluster.unwrap_or(&backups.cx.world.set.object.name);
-        found = format!(", which cluster {cluster} took at {}", rfc3339(result.created));
+        task.work.set_backup(name);
+        restore.backup = Some(result.summary.clone());
+        restore.cluster_id = result.cluster_id.clone();
+        let cluster = task.work.source().cluster.as_deref().unwrap_or(&backups.cx.world.set.object.name);
+        found = format!(", which cluster {cluster} took at {}", rfc3339(result.summary.created));
     }
-    for note in results.iter().flat_map(restore::notes) {
+    for note in results.iter().flat_map(StepResult::notes) {
         add_note(&mut restore.notes, note, MOST_NOTES);
     }
     // The data of a database that reseeds is in its final form after `Fetch`, also for a restore of a part.
-    let stages_in_one_step = backups.cx.world.traits().reseeds;
+    let stages_in_one_step = backups.cx.world.traits.reseeds;
     let is_needed = |step: &RestoreStep| {
-        let is_skipped = *step == RestoreStep::Approval && task.work.action != Action::Replace
+        let is_skipped = *step == RestoreStep::Approval && !task.work.replaces()
             || *step == RestoreStep::Reconcile && task.members.len() == 1
             || matches!(step, RestoreStep::Seal | RestoreStep::Unstage) && stages_in_one_step
             || *step > RestoreStep::Plan && restore.dry_run
-            || matches!(TaskKind::decode(&task.work), TaskKind::Promotion { .. }) && !standby::STEPS.contains(step);
+            || matches!(task.work, BackupTask::Promote { .. }) && !standby::STEPS.contains(step);
         Some(*step) > restore.step && !is_skipped
     };
     let step = RestoreStep::ALL.into_iter().find(is_needed);
@@ -479,5 +476,5 @@ fn record_progress(backups: &Backups<'_>, plan: Plan, task: &Task, progress: Str
     }
     let mut next = backups.next_without_step();
     next.state.task = Some(Task { progress, progress_at: backups.now, ..task.clone() });
-    backups.write(plan, next, task.work.action, String::new()).map(Plan::without_event)
+    backups.write(plan, next, task.work.action(), String::new()).map(Plan::without_event)
 }

@@ -18,12 +18,8 @@ pub(super) enum TaskWait {
     SchemaUnsettled(String),
     #[error("{0}")]
     Datacenters(String),
-    #[error("the pilot of {0} has no backup destination, or is too old")]
+    #[error("the pilot of {0} has no backup destination")]
     NoDestination(PilotName),
-    #[error("the pilot of {0} has no backup destination, or is too old for drills")]
-    CannotDrill(PilotName),
-    #[error("the pilot of {0} is too old to stage a restore: upgrade the pilot image")]
-    CannotStage(PilotName),
     #[error("no member is serving")]
     NoServingMember,
     #[error(

@@ -18,7 +18,7 @@ pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     if let Some(plan) = cx.update_condition(plan, REBUILD_NEEDED, needed(cx), None)? {
         return Ok(Some(plan));
     }
-    let unrepaired = if cx.record.jobs.rebuild().repair_due { Some(NOT_REPAIRED.to_owned()) } else { None };
+    let unrepaired = if cx.record.jobs.rebuild.repair_due { Some(NOT_REPAIRED.to_owned()) } else { None };
     cx.update_condition(plan, REPAIR_AFTER_REBUILD, unrepaired, None)
 }
 
@@ -32,14 +32,14 @@ fn needed(cx: &Context<'_>) -> Option<String> {
     if is_awaited(world, record) {
         return Some(NOT_REBUILT.to_owned());
     }
-    if record.jobs.rebuild().finished.zip(world.clock).is_some_and(|(at, now)| now.abs_diff(at) < REPORT_LAG) {
+    if record.jobs.rebuild.finished.zip(world.clock).is_some_and(|(at, now)| now.abs_diff(at) < REPORT_LAG) {
         return None;
     }
     match most_unbuilt(world, record) {
         Some(count) if count > 0 => Some(format!(
             "{count} {}(s) were extended to this datacenter, so reads here miss their older rows: `pilot doctor` \
              names them; for each, run `pilot job start rebuild --from DATACENTER --only NAME`",
-            world.traits().terms.replicated_unit
+            world.traits.terms.replicated_unit
         )),
         // The member that knows of one may be the one that is down.
         Some(_) | None if recorded.is_some() && not_all_serving(world, record, None).is_some() => recorded,

@@ -20,21 +20,14 @@ use crate::assess::window;
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, ObservedState, Outranked};
 use protocol::coverage::is_scheduled;
-use protocol::id::{OperationId, PilotName};
+use protocol::id::PilotName;
 use protocol::job::{JobAssignment, JobKind, JobState};
 use protocol::maintenance::{RunRecord, RunState, Trigger};
-use protocol::rebuild::{REBUILD_PREFIX, RebuildStage, Target};
+use protocol::rebuild::{RebuildStage, Target};
 use protocol::record::ClusterState;
 
 /// For this many seconds after a rebuild, a member's report may still be from before it.
 const REPORT_LAG: u64 = 10;
-
-fn new_run(cx: &Context<'_>, trigger: Trigger, scope: Option<String>) -> RunRecord {
-    let run = run::new(cx, JobKind::Unknown, trigger, scope);
-    let unique = run.job.as_str().rsplit('-').next().unwrap_or_default();
-    let job = OperationId::new(format!("{REBUILD_PREFIX}{unique}"));
-    RunRecord { job, ..run }
-}
 
 fn is_whole(run: &RunRecord) -> bool {
     Target::of_scope(run.scope.as_deref()).is_some_and(|target| target.only.is_none())
@@ -56,7 +49,7 @@ pub(super) fn assignment(cx: &Context<'_>) -> Option<JobAssignment> {
     };
     Some(JobAssignment {
         job: run.job,
-        kind: JobKind::Unknown,
+        kind: JobKind::Rebuild,
         member,
         members_done: count(record.members.len() - left.len()),
         members_total: count(record.members.len()),
@@ -70,7 +63,7 @@ fn has_finished(world: &ObservedState, run: &RunRecord, name: &PilotName) -> boo
 }
 
 fn step(world: &ObservedState, run: &RunRecord, target: &Target, member: &PilotName) -> String {
-    let step = describe(world, JobKind::Unknown, &run.job, member);
+    let step = describe(world, JobKind::Rebuild, &run.job, member);
     let streaming = world.live_report(member).and_then(|report| report.database.streaming);
     match streaming.filter(|bytes| bytes.total > 0) {
         Some(bytes) => format!("{step}; {} from {}", describe_bytes(bytes.done, bytes.total), target.source),
@@ -100,7 +93,7 @@ fn obstacle(cx: &Context<'_>, run: &RunRecord, target: &Target, next: &PilotName
 /// Records the stage, the members that are done, and the end of the repair that follows.
 pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
-    let recorded = record.jobs.rebuild();
+    let recorded = &record.jobs.rebuild;
     let known = stage(world, record);
     if known > recorded.stage {
         let fact = if known == Some(RebuildStage::Awaited) {
@@ -109,7 +102,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
             "the members report that this datacenter has been rebuilt"
         };
         let change = |record: &mut ClusterState| {
-            record.jobs.change_rebuild(|rebuild| rebuild.stage = known);
+            record.jobs.rebuild.stage = known;
             // The cluster state was lost, and with it whether the repair has finished.
             if known == Some(RebuildStage::Complete) && datacenters::has_others(world) {
                 order_repair(world, record);
@@ -122,7 +115,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
     }
     if recorded.repair_due && is_repaired(record) {
         let fact = "the repair after the rebuild has finished: clients can move to this datacenter";
-        let change = |record: &mut ClusterState| record.jobs.change_rebuild(|rebuild| rebuild.repair_due = false);
+        let change = |record: &mut ClusterState| record.jobs.rebuild.repair_due = false;
         return cx.write(plan.clone(), change, Rule::RepairInTime, fact).map(Some);
     }
     Ok(None)
@@ -148,14 +141,14 @@ fn record_progress(cx: &Context<'_>, plan: &Plan, mut run: RunRecord) -> Result<
     run.done.insert(member.identity.clone());
     let all = record.members.len();
     let fact = format!("rebuild finished on {name} ({} of {all} members done)", all - left.len() + 1);
-    let change = |record: &mut ClusterState| record.jobs.change_rebuild(|rebuild| rebuild.run = Some(run));
+    let change = |record: &mut ClusterState| record.jobs.rebuild.run = Some(run);
     cx.write(plan.clone(), change, Rule::JobRequested, fact).map(Some)
 }
 
 /// Starts another round for a member whose replication has changed, or whose volume was replaced, after its turn.
 fn repeat(cx: &Context<'_>, plan: &Plan, run: RunRecord) -> Result<Option<Plan>, Outranked> {
     let Some(now) = cx.world.clock else { return Ok(None) };
-    let mut rebuild = cx.record.jobs.rebuild();
+    let mut rebuild = cx.record.jobs.rebuild.clone();
     let fact = match rebuild.lacking_since {
         None => {
             rebuild.lacking_since = Some(now);
@@ -164,38 +157,36 @@ fn repeat(cx: &Context<'_>, plan: &Plan, run: RunRecord) -> Result<Option<Plan>,
         Some(since) if now.abs_diff(since) < REPORT_LAG => return Ok(None),
         Some(_) => {
             rebuild.lacking_since = None;
-            rebuild.run = Some(new_run(cx, run.trigger, run.scope));
+            rebuild.run = Some(run::new(cx, JobKind::Rebuild, run.trigger, run.scope));
             "a member still lacks data: the rebuild visits all members again, and streams only what is missing"
         }
     };
-    let change = |record: &mut ClusterState| record.jobs.change_rebuild(|recorded| *recorded = rebuild);
+    let change = |record: &mut ClusterState| record.jobs.rebuild = rebuild;
     cx.write(plan.clone(), change, Rule::JobRequested, fact).map(Some)
 }
 
 /// Only a rebuild of everything makes the pods ready. The repair is ordered in the same write, so it cannot be lost.
 fn finish(world: &ObservedState, record: &mut ClusterState, run: RunRecord) {
-    record.jobs.change_rebuild(|rebuild| {
-        if is_whole(&run) && rebuild.stage.is_some() {
-            rebuild.stage = Some(RebuildStage::Complete);
-        }
-        rebuild.run = Some(RunRecord { state: RunState::Finished, ..run });
-        rebuild.finished = world.clock;
-        rebuild.lacking_since = None;
-    });
-    if record.jobs.rebuild().stage != Some(RebuildStage::Awaited) {
+    let rebuild = &mut record.jobs.rebuild;
+    if is_whole(&run) && rebuild.stage.is_some() {
+        rebuild.stage = Some(RebuildStage::Complete);
+    }
+    rebuild.run = Some(RunRecord { state: RunState::Finished, ..run });
+    rebuild.finished = world.clock;
+    rebuild.lacking_since = None;
+    if record.jobs.rebuild.stage != Some(RebuildStage::Awaited) {
         order_repair(world, record);
     }
 }
 
 fn order_repair(world: &ObservedState, record: &mut ClusterState) {
     repair_after_rebuild(world, record);
-    let is_owed = record.jobs.recovery().owed.is_some();
-    record.jobs.change_rebuild(|rebuild| rebuild.repair_due = is_owed);
+    record.jobs.rebuild.repair_due = record.jobs.recovery.owed.is_some();
 }
 
 /// Once the owed repair has started, the recorded repair is always later than the rebuild. A scheduled one may leave out tables.
 fn is_repaired(record: &ClusterState) -> bool {
     let is_complete =
         |run: &RunRecord| run.state == RunState::Finished && run.scope.is_none() && !is_scheduled(&run.job);
-    record.jobs.recovery().owed.is_none() && record.jobs.repair.as_ref().is_some_and(is_complete)
+    record.jobs.recovery.owed.is_none() && record.jobs.repair.as_ref().is_some_and(is_complete)
 }

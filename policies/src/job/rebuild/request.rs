@@ -1,12 +1,13 @@
 //! Starts and cancels a rebuild on request.
 
-use super::{new_run, source};
+use super::source;
 use crate::assess::datacenters;
 use crate::assess::rebuild::{active, is_awaited, stage};
-use crate::job::request;
+use crate::job::{request, run};
 use crate::plan::Plan;
 use crate::world::{Context, Outranked};
 use protocol::id::OperationId;
+use protocol::job::JobKind;
 use protocol::maintenance::{RunRecord, RunState, Trigger};
 use protocol::rebuild::{REBUILD, RebuildRecord, RebuildRequest, RebuildStage, Target};
 
@@ -34,7 +35,7 @@ pub(crate) fn handle(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     let mut jobs = cx.record.jobs.clone();
     let parsed = RebuildRequest::parse(value).map_err(Refusal::Malformed);
     let result = parsed.and_then(|request| apply(cx, &request)).map(|(rebuild, fact)| {
-        jobs.change_rebuild(|recorded| *recorded = rebuild);
+        jobs.rebuild = rebuild;
         fact
     });
     request::record(cx, plan, REBUILD, value, jobs, result).map(Some)
@@ -42,7 +43,7 @@ pub(crate) fn handle(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
 
 /// The state of rebuilds after this request, and the message for the log.
 fn apply(cx: &Context<'_>, request: &RebuildRequest) -> Result<(RebuildRecord, String), Refusal> {
-    let mut rebuild = cx.record.jobs.rebuild();
+    let mut rebuild = cx.record.jobs.rebuild.clone();
     rebuild.lacking_since = None;
     let Some(target) = request.target() else {
         let run = active(cx.record).ok_or(Refusal::NothingToCancel)?;
@@ -79,5 +80,5 @@ fn start(cx: &Context<'_>, target: &Target, trigger: Trigger) -> Result<RunRecor
     if let Some(why) = source::refusal(cx, target) {
         return Err(Refusal::UnfitSource(why));
     }
-    Ok(new_run(cx, trigger, Some(target.scope())))
+    Ok(run::new(cx, JobKind::Rebuild, trigger, Some(target.scope())))
 }

@@ -1,7 +1,7 @@
 //! Whether the source of a rebuild can send the data.
 
 use crate::assess::datacenters;
-use crate::world::{Context, Observed};
+use crate::world::{Context, ObservedState};
 use protocol::datacenter::{DatacenterReport, MOST_DATACENTERS};
 use protocol::rebuild::Target;
 
@@ -37,9 +37,9 @@ pub(super) fn obstacle(cx: &Context<'_>, target: &Target) -> Option<String> {
 }
 
 /// What the user must change.
-fn fault(world: &Observed<'_>, report: &DatacenterReport, target: &Target) -> Option<String> {
+fn fault(world: &ObservedState, report: &DatacenterReport, target: &Target) -> Option<String> {
     let name = &target.source;
-    let unit = world.traits().terms.replicated_unit;
+    let unit = world.traits.terms.replicated_unit;
     if !report.has_others() {
         return Some(format!(
             "the ring has no other datacenter. If the pods are not ready and you accept their data as it is, cancel \

@@ -14,11 +14,11 @@ use crate::plan::{Action, Decision, Plan, Rule, Verdict};
 use crate::reconcile::{expansion, members, pods};
 use crate::world::{Context, ObservedState, PodFacts, SetFacts, Size};
 use humantime::format_duration;
+use protocol::command::{CommandKind, CommandName, OldData};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid, Voter};
-use protocol::order::{OldData, OrderKind, OrderName};
-use protocol::record::spares::{Spares, vacancies};
-use protocol::record::{ClusterState, IntentKind, MemberRecord};
+use protocol::record::spares::vacancies;
+use protocol::record::{ClusterState, MemberRecord, OperationKind};
 use protocol::report::Report;
 
 /// A pod that requests to join.
@@ -105,7 +105,7 @@ pub(crate) fn begin(cx: &Context<'_>, mut plan: Plan) -> Decision {
             }
             Admission::RunsAfterDecommission { report, operation } => {
                 let fact = "it was decommissioned and is needed again: stopping its old process";
-                return Ok(plan.order((name, report), operation, OrderKind::EndAfterLeave, Rule::PeersDecide, fact));
+                return Ok(plan.order((name, report), operation, CommandKind::EndAfterLeave, Rule::PeersDecide, fact));
             }
             Admission::NotWanted => {}
             Admission::PodOutdated(pod) => return pods::recreate(plan, cx.world, name, pod),
@@ -120,7 +120,7 @@ pub(crate) fn begin(cx: &Context<'_>, mut plan: Plan) -> Decision {
             Admission::Ready { claim, move_aside } => {
                 let joiner = Voter { name: name.clone(), claim: claim.clone() };
                 let fact = format!("{name} begins to join: the cluster should have {} members", wanted.sum());
-                return cx.open_operation(plan, IntentKind::Join { joiner, move_aside }, Rule::JoinByGrant, fact);
+                return cx.open_operation(plan, OperationKind::Join { joiner, move_aside }, Rule::JoinByGrant, fact);
             }
         }
     }
@@ -154,7 +154,7 @@ fn admission<'a>(cx: &Context<'a>, wanted: &PoolSizes<'_>, name: &PilotName) -> 
         return Admission::Skipped(Blocked::defer(Rule::UnknownDataStays, why));
     }
     // A spare and the member that it stands in for count as one.
-    let members = record.members.len().saturating_sub(Spares::of(record).0.len());
+    let members = record.members.len().saturating_sub(record.spares.0.len());
     if u32::try_from(members).unwrap_or(u32::MAX) >= limits.max {
         let why = format!("it is blocked from starting: the policy allows at most {} members", limits.max);
         return Admission::Skipped(Blocked::refuse(Rule::Bounds, why));
@@ -201,7 +201,7 @@ fn retire_first<'a>(cx: &Context<'a>, down: &'a PilotName) -> Admission<'a> {
         "its pod template may be the cause, so fix or revert that".to_owned()
     } else if down::settings_are_unproven(world, down) {
         "read its log, and run `pilot replace` if its data is damaged".to_owned()
-    } else if down::downtime(world, down) < Some(patience) && !Spares::of(record).0.contains_key(down) {
+    } else if down::downtime(world, down) < Some(patience) && !record.spares.0.contains_key(down) {
         format!("it is retired once it has been down for {}", format_duration(patience))
     } else {
         return Admission::NeedsRetirementOf(down);
@@ -221,7 +221,7 @@ pub(super) fn enough_serving(cx: &Context<'_>) -> Check {
     if !spares::some_data_is_unavailable(world, record) {
         return guard::enough_serving(world, record, None);
     }
-    let covered = Spares::of(record);
+    let covered = &record.spares;
     let mut rest = record.clone();
     rest.members.retain(|name, _| !covered.0.contains_key(name) || down::downtime(world, name).is_none());
     guard::all_serving(world, &rest, None)
@@ -235,7 +235,7 @@ fn old_data_is_not_needed(cx: &Context<'_>, name: &PilotName) -> Check {
     if cx.world.available() == Some(true) || !vacancies(cx.record).contains_key(name) {
         return Ok(());
     }
-    let why = format!("its old data stays in place while {}", cx.world.traits().terms.unavailable);
+    let why = format!("its old data stays in place while {}", cx.world.traits.terms.unavailable);
     Err(Blocked::defer(Rule::UnknownDataStays, why))
 }
 
@@ -299,7 +299,7 @@ fn unrecorded_host_id<'a>(cx: &Context<'_>, name: &PilotName, report: &'a Report
     let Context { world, record, .. } = *cx;
     let phase = report.database.phase;
     // In a replication group, a joiner serves only once it is recorded.
-    let awaits_record = world.traits().regroups && phase == DatabasePhase::Joining;
+    let awaits_record = world.traits.regroups && phase == DatabasePhase::Joining;
     if phase != DatabasePhase::Serving && !awaits_record {
         return None;
     }
@@ -315,7 +315,7 @@ fn unrecorded_host_id<'a>(cx: &Context<'_>, name: &PilotName, report: &'a Report
 fn unfinished_decommission<'a>(record: &'a ClusterState, report: &Report) -> Option<&'a OperationId> {
     let operation = &record.retired.get(report.database.identity.as_ref()?)?.operation;
     let still_runs =
-        report.database.phase == DatabasePhase::Left && !has_obeyed(report, operation, OrderName::EndAfterLeave);
+        report.database.phase == DatabasePhase::Left && !has_obeyed(report, operation, CommandName::EndAfterLeave);
     still_runs.then_some(operation)
 }
 

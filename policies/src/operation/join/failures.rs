@@ -3,7 +3,7 @@
 use crate::plan::record::JOIN_FAILING;
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
-use protocol::record::{Condition, Intent, IntentKind};
+use protocol::record::{Condition, Operation, OperationKind};
 
 /// A single failure is retried at once and is not reported.
 const REPORTED_FROM: u32 = 2;
@@ -12,8 +12,10 @@ const REPORTED_FROM: u32 = 2;
 pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
     let mut message = None;
-    if let Some(Intent {
-        operation, kind: IntentKind::Join { joiner, .. } | IntentKind::Replace { joiner, .. }, ..
+    if let Some(Operation {
+        operation,
+        kind: OperationKind::Join { joiner, .. } | OperationKind::Replace { joiner, .. },
+        ..
     }) = &record.intent
     {
         // An unreachable pilot has not fixed anything.

@@ -17,9 +17,9 @@ use crate::plan::retirement::retire;
 use crate::plan::{Decision, Plan, Rule};
 use crate::reconcile::pods;
 use crate::world::Context;
+use protocol::command::{CommandKind, OldData};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid, Voter};
-use protocol::order::{OldData, OrderKind};
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use protocol::report::Report;
 use stage::{Stage, Withdrawal};
 
@@ -106,7 +106,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, joining: Joining<'_>) -> Dec
         }
         Stage::StaleMemberRuns(report) => {
             let fact = "its stale member is retired: stopping its database, to move the old data aside";
-            Ok(plan.order((name, report), joining.operation, OrderKind::EndAfterLeave, Rule::ReplaceFromCopies, fact))
+            Ok(plan.order((name, report), joining.operation, CommandKind::EndAfterLeave, Rule::ReplaceFromCopies, fact))
         }
         Stage::Bootstrapping { report, identity } => {
             Ok(plan.wait(name, Rule::PeersDecide, bootstrap_status(cx, name, report, identity.as_ref())))
@@ -149,7 +149,7 @@ fn move_replacement(record: &mut ClusterState, name: &PilotName, claim: &Uid, re
     without_voter(record, name);
     if let Some(intent) = &mut record.intent {
         let joiner = Voter { name: name.clone(), claim: claim.clone() };
-        intent.kind = IntentKind::Replace { joiner, identity: replaces.clone() };
+        intent.kind = OperationKind::Replace { joiner, identity: replaces.clone() };
     }
 }
 
@@ -171,9 +171,9 @@ fn bootstrap_status(
 fn start(cx: &Context<'_>, plan: Plan, joining: Joining<'_>, report: &Report, move_aside: Option<OldData>) -> Plan {
     let cluster = cx.record.cluster.clone();
     let (kind, rule) = match joining.replaces {
-        None => (OrderKind::Join { cluster, move_aside }, Rule::JoinByGrant),
+        None => (CommandKind::Join { cluster, move_aside }, Rule::JoinByGrant),
         Some(identity) => {
-            (OrderKind::Replace { cluster, identity: identity.clone(), move_aside }, Rule::ReplaceByApproval)
+            (CommandKind::Replace { cluster, identity: identity.clone(), move_aside }, Rule::ReplaceByApproval)
         }
     };
     let fact = "all members are serving and agree on the membership: starting the new member";

@@ -10,10 +10,9 @@ use crate::operation::has_obeyed;
 use crate::plan::Rule;
 use crate::reconcile::pods;
 use crate::world::{Context, PodFacts};
+use protocol::command::{CommandName, OldData};
 use protocol::database::{DatabasePhase, RingStatus, VolumeState};
 use protocol::id::{DatabaseIdentity, PilotName, Uid, Voter};
-use protocol::order::{OldData, OrderName};
-use protocol::regroup::RegroupRecord;
 use protocol::report::Report;
 use std::collections::BTreeSet;
 
@@ -126,14 +125,14 @@ pub(super) fn stage<'a>(cx: &Context<'a>, joining: Joining<'a>) -> Stage<'a> {
 }
 
 /// A joiner that is the only full member of the group has no peer to confirm it, and admits no clients until it is recorded.
-/// Under an older pilot it admits them at once, and reports itself as the primary.
+/// The same holds for one that the group has made its primary.
 fn leads_the_group(cx: &Context<'_>, identity: &DatabaseIdentity) -> bool {
-    if !cx.world.traits().regroups {
+    if !cx.world.traits.regroups {
         return false;
     }
     let Some(group) = regroup::running_group(cx.world, cx.record) else { return false };
     // A regroup has gone on without it.
-    if group.generation < RegroupRecord::of(cx.record).generation {
+    if group.generation < cx.record.regroup.generation {
         return false;
     }
     let participants = regroup::participants(cx.world, cx.record);
@@ -158,14 +157,14 @@ fn stale_member_runs(cx: &Context<'_>, joining: Joining<'_>, report: &Report) ->
     let phase = report.database.phase;
     let is_replaced = joining.replaces.is_some() && joining.replaces == report.database.identity.as_ref();
     // A group has forgotten its stale member already.
-    let is_out = (cx.world.traits().regroups && !phase.is_down())
+    let is_out = (cx.world.traits.regroups && !phase.is_down())
         || matches!(phase, DatabasePhase::Left | DatabasePhase::Unresponsive)
         || will_not_come_up(Some(phase));
-    cx.world.traits().resyncs
+    cx.world.traits.resyncs
         && is_replaced
         && is_out
-        && !has_obeyed(report, joining.operation, OrderName::EndAfterLeave)
-        && !has_obeyed(report, joining.operation, OrderName::Join)
+        && !has_obeyed(report, joining.operation, CommandName::EndAfterLeave)
+        && !has_obeyed(report, joining.operation, CommandName::Join)
 }
 
 fn without_report<'a>(cx: &Context<'a>, joining: Joining<'a>, unrecorded: &Unrecorded) -> Stage<'a> {

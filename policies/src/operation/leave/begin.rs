@@ -8,7 +8,7 @@ use crate::guard::{self, Blocked, Check, Guard, scale_in};
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::Context;
 use protocol::id::{PilotName, Voter};
-use protocol::record::{ClusterState, IntentKind, MemberRecord};
+use protocol::record::{ClusterState, MemberRecord, OperationKind};
 
 /// Checked before a decommission is opened. A failure of [`scale_in::may_start`] is reported first.
 const GUARDS: &[Guard] = &[
@@ -36,7 +36,7 @@ pub(crate) fn begin(cx: &Context<'_>, plan: Plan) -> Decision {
         return cx.retire(plan, name, "was scaled in");
     }
     let leaver = Voter { name: name.clone(), claim: member.claim.clone() };
-    let kind = IntentKind::Leave { leaver, identity: member.identity.clone(), granted: false };
+    let kind = OperationKind::Decommission { leaver, identity: member.identity.clone(), granted: false };
     let fact = match removed {
         Some(_) => format!("removing this datacenter: {name} will be decommissioned"),
         None => format!("scaling in to {} members: {name} will be decommissioned", wanted.sum()),

@@ -15,16 +15,16 @@ use crate::plan::record::without_voter;
 use crate::plan::{Decision, Plan, Rule};
 use crate::reconcile::marks;
 use crate::world::Context;
+use protocol::command::CommandKind;
 use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, PilotName, Voter};
-use protocol::order::OrderKind;
-use protocol::record::{ClusterState, Intent, IntentKind, Retirement};
+use protocol::record::{ClusterState, Operation, OperationKind, Retirement};
 use stage::Stage;
 
 /// An open decommission.
 #[derive(Clone, Copy)]
 pub(crate) struct Leaving<'a> {
-    pub(crate) intent: &'a Intent,
+    pub(crate) intent: &'a Operation,
     pub(crate) leaver: &'a Voter,
     pub(crate) identity: &'a DatabaseIdentity,
     /// The cluster state allows the command, so it may have been sent.
@@ -79,7 +79,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, leaving: Leaving<'_>) -> Dec
             cx.write(plan, change, Rule::LeaveByGrant, fact)
         }
         Stage::Granted(report) => {
-            let kind = OrderKind::Leave { identity: identity.clone() };
+            let kind = CommandKind::Decommission { identity: identity.clone() };
             let fact = "enough members remain and all are serving: starting the decommission";
             Ok(plan.order((name, report), operation, kind, Rule::LeaveByGrant, fact))
         }
@@ -93,7 +93,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, leaving: Leaving<'_>) -> Dec
         Stage::LeftButRestarting(report) => {
             let fact =
                 "it has left the cluster but its database keeps restarting: stopping it before its host ID is retired";
-            Ok(plan.order((name, report), operation, OrderKind::EndAfterLeave, Rule::PeersDecide, fact))
+            Ok(plan.order((name, report), operation, CommandKind::EndAfterLeave, Rule::PeersDecide, fact))
         }
         Stage::Left if cx.record.members.len() == 1 => {
             let fact = format!("{name}, the last member, has left the cluster: retiring host ID {identity}");
@@ -110,7 +110,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, leaving: Leaving<'_>) -> Dec
         }
         Stage::DatabaseNotStopped(report) => {
             let fact = "decommissioned: stopping its database";
-            Ok(plan.order((name, report), operation, OrderKind::EndAfterLeave, Rule::PeersDecide, fact))
+            Ok(plan.order((name, report), operation, CommandKind::EndAfterLeave, Rule::PeersDecide, fact))
         }
         Stage::PodTerminating => {
             Ok(plan.wait(name, Rule::LeaveByGrant, "decommissioned; waiting for its pod to terminate"))
@@ -132,7 +132,7 @@ fn is_in_step(cx: &Context<'_>, name: &PilotName) -> bool {
 }
 
 fn grant(record: &mut ClusterState) {
-    if let Some(Intent { kind: IntentKind::Leave { granted, .. }, .. }) = &mut record.intent {
+    if let Some(Operation { kind: OperationKind::Decommission { granted, .. }, .. }) = &mut record.intent {
         *granted = true;
     }
 }

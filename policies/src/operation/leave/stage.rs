@@ -9,9 +9,9 @@ use crate::operation::{admin, hand_over, has_obeyed};
 use crate::plan::{ClaimMarks, Rule};
 use crate::reconcile::marks;
 use crate::world::{ClaimFacts, Context};
+use protocol::command::CommandName;
 use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::order::OrderName;
 use protocol::regroup::Standing;
 use protocol::report::Report;
 
@@ -91,12 +91,13 @@ pub(super) fn stage<'a>(cx: &Context<'a>, leaving: Leaving<'_>) -> Stage<'a> {
     let phase = report.database.phase;
     if peers == PeersSay::Gone
         && will_not_come_up(Some(phase))
-        && !has_obeyed(report, operation, OrderName::EndAfterLeave)
+        && !has_obeyed(report, operation, CommandName::EndAfterLeave)
     {
         return Stage::LeftButRestarting(report);
     }
     // A report may lag behind the commands, so a leaving database counts as under way even without a grant.
-    if has_obeyed(report, operation, OrderName::Leave) || (phase == DatabasePhase::Leaving && !leaving.granted) {
+    if has_obeyed(report, operation, CommandName::Decommission) || (phase == DatabasePhase::Leaving && !leaving.granted)
+    {
         if !world.database_rules().can_remove_primary()
             && let Some(due @ hand_over::Progress::Due(_)) = hand_over::before_stop(cx, name, hand_over::REMOVAL)
         {
@@ -175,14 +176,14 @@ fn after_retirement<'a>(cx: &Context<'a>, leaving: Leaving<'_>) -> Stage<'a> {
         return Stage::PvcNotRetired { claim, annotations };
     }
     if let Some(report) = world.live_report(name)
-        && !has_obeyed(report, operation, OrderName::EndAfterLeave)
+        && !has_obeyed(report, operation, CommandName::EndAfterLeave)
     {
         if report.database.phase == DatabasePhase::Leaving {
             return Stage::DecommissioningAgain;
         }
         // The database may exit by itself, but in the pod that ran the decommission its launcher and pilot still wait for
         // the command. A later pod has nothing to stop.
-        let in_later_pod = !report.database.terminating && !has_obeyed(report, operation, OrderName::Leave);
+        let in_later_pod = !report.database.terminating && !has_obeyed(report, operation, CommandName::Decommission);
         if !(report.database.phase.is_down() && in_later_pod) {
             return Stage::DatabaseNotStopped(report);
         }
@@ -220,7 +221,7 @@ fn can_stay(cx: &Context<'_>, leaving: Leaving<'_>, report: &Report) -> bool {
         return false;
     }
     // A database that rebalances itself keeps draining a member after the command, unless the coordinator can cancel that.
-    if world.capabilities.rebalances_itself && !world.traits().takes_admin_calls {
+    if world.traits.rebalances_itself && !world.traits.takes_admin_calls {
         return false;
     }
     // If all other members were declared lost, no peer is left to see it or to have received its data.
@@ -256,7 +257,7 @@ fn peers_view(cx: &Context<'_>, leaving: Leaving<'_>) -> PeersSay {
 /// A group also forgets its other members that are down, so a view that lacks them is complete all the same.
 fn group_runs_without(cx: &Context<'_>, name: &PilotName, identity: &DatabaseIdentity) -> bool {
     let views: Vec<&[RingMember]> = rings(cx.world, cx.record, name).map(|(_, ring)| ring).collect();
-    cx.world.traits().regroups && !views.is_empty() && views.iter().all(|view| line_of(view, identity).is_none())
+    cx.world.traits.regroups && !views.is_empty() && views.iter().all(|view| line_of(view, identity).is_none())
 }
 
 fn survivors_see_it_left(cx: &Context<'_>, name: &PilotName, identity: &DatabaseIdentity) -> bool {

@@ -6,7 +6,7 @@ use crate::assess::upgrade;
 use crate::world::Context;
 use protocol::id::{OperationId, PilotName};
 use protocol::primary::RoleLabel;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use protocol::regroup::{Holdings, RegroupRecord};
 use sha2::{Digest, Sha256};
 use std::cmp::Reverse;
@@ -62,7 +62,8 @@ pub(super) fn approval(record: &ClusterState, name: &PilotName) -> OperationId {
 
 /// The lineage of the group that this member is about to start.
 pub(super) fn lineage(cx: &Context<'_>, state: &RegroupRecord, first: &Candidate<'_>) -> u64 {
-    let is_formation = cx.record.intent.as_ref().is_some_and(|intent| matches!(intent.kind, IntentKind::Form { .. }));
+    let is_formation =
+        cx.record.intent.as_ref().is_some_and(|intent| matches!(intent.kind, OperationKind::Initialize { .. }));
     if let Some(lineage) = first.lineage
         && !state.gave_up_data
         && !is_formation
@@ -109,7 +110,7 @@ fn preference(cx: &Context<'_>, member: &Participant<'_>) -> impl Ord + use<> {
     let is_subject = cx.record.intent.as_ref().is_some_and(|intent| intent.kind.subject().name == *name);
     let is_about_to_stop =
         is_subject || world.is_beyond(name) || world.pods.get(name).is_some_and(|pod| pod.terminating);
-    let has_write_service = world.database.labels.get(name) == Some(&RoleLabel::Primary);
+    let has_write_service = world.role_label(name) == Some(RoleLabel::Primary);
     let last_try = if condition::start_has_failed(cx.record) { member.last_generation() } else { 0 };
     (member.is_new, release_line, last_try, is_about_to_stop, !has_write_service, name.ordinal())
 }

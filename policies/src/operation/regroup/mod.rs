@@ -19,7 +19,6 @@ use protocol::named_call::NamedCall;
 use protocol::record::ClusterState;
 use protocol::regroup::{FirstMember, Group, Regroup, RegroupRecord, Standing};
 use protocol::report::OperationReport;
-use protocol::stale;
 
 const RULE: Rule = Rule::FoundOnce;
 
@@ -29,7 +28,7 @@ type Next = Result<Option<Plan>, Outranked>;
 /// Plans the next step, until a group runs.
 pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Next {
     let Context { world, record, .. } = *cx;
-    if !world.traits().regroups {
+    if !world.traits.regroups {
         return Ok(None);
     }
     // A rebuilt cluster state blocks the members that are down, as if they had missed deletes. One of them may have everything.
@@ -40,7 +39,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Next {
     if regroup::standalone(world, record).is_some() {
         return Ok(None);
     }
-    let state = RegroupRecord::of(record);
+    let state = &record.regroup;
     if let Some(group) = regroup::running_group(world, record) {
         return finish(cx, plan, &state, group);
     }
@@ -51,7 +50,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Next {
     if let Some(why) = doubt(cx, generation, open, &attendance) {
         let fact = format!("abandoning generation {generation} of the group: {why}");
         let change = |record: &mut ClusterState| {
-            RegroupRecord::change(record, |state| state.open = None);
+            record.regroup.open = None;
             condition::report_failed_start(record, generation, &attendance);
         };
         return cx.write(plan.clone(), change, RULE, fact).map(Some);
@@ -71,15 +70,15 @@ pub(crate) fn advance_while_paused(cx: &Context<'_>, plan: &mut Plan) -> Next {
 /// Names the missing members. This needs no majority, which may be missing with them.
 pub(crate) fn report_without_majority(cx: &Context<'_, ()>) -> Next {
     let Context { world, record, .. } = *cx;
-    if !world.traits().regroups
+    if !world.traits.regroups
         || regroup::standalone(world, record).is_some()
         || regroup::running_group(world, record).is_some()
     {
         return Ok(None);
     }
     let attendance = regroup::attendance(world, record);
-    let open = RegroupRecord::of(record).open;
-    if open.is_some_and(|open| open.first.is_some() || is_complete(&open, &attendance)) {
+    let open = record.regroup.open.as_ref();
+    if open.is_some_and(|open| open.first.is_some() || is_complete(open, &attendance)) {
         return Ok(None);
     }
     condition::report_missing(cx, &mut Plan::default(), &attendance)
@@ -92,11 +91,10 @@ fn finish(cx: &Context<'_>, plan: &Plan, state: &RegroupRecord, group: Group) ->
     }
     let change = |record: &mut ClusterState| {
         GROUP_DOWN.withdraw(record);
-        RegroupRecord::change(record, |state| {
-            state.generation = state.generation.max(group.generation);
-            state.open = None;
-            state.gave_up_data = false;
-        });
+        let state = &mut record.regroup;
+        state.generation = state.generation.max(group.generation);
+        state.open = None;
+        state.gave_up_data = false;
     };
     cx.write(plan.clone(), change, RULE, "the replication group is running").map(Some)
 }
@@ -118,7 +116,7 @@ fn begin(cx: &Context<'_>, plan: &mut Plan, attendance: &Attendance<'_>) -> Next
     };
     let change = |record: &mut ClusterState| {
         open(record, generation, Regroup::default());
-        RegroupRecord::change(record, |state| state.lineage = witness.report.last.map(|group| group.lineage));
+        record.regroup.lineage = witness.report.last.map(|group| group.lineage);
     };
     let fact = format!(
         "no replication group is running, and the last one had gone on without {}: preparing generation {generation}",
@@ -140,7 +138,7 @@ fn begin_if_approved(cx: &Context<'_>, plan: &mut Plan, attendance: &Attendance<
     let mut regroup = Regroup::default();
     regroup.without = attendance.missing.iter().map(|member| member.name.clone()).collect();
     // Their votes may be gone with their volumes, and the others must be a majority from now on. A stale member still has its data.
-    let stale = stale::members(record);
+    let stale = &record.stale;
     let lost: Vec<Lost<'_>> =
         loss::all_lost(world, record).filter(|lost| !stale.contains(&lost.member.identity)).collect();
     let change = |record: &mut ClusterState| {
@@ -158,7 +156,7 @@ fn begin_if_approved(cx: &Context<'_>, plan: &mut Plan, attendance: &Attendance<
 
 /// The reports count too, because the cluster state may have been rebuilt.
 fn next_generation(cx: &Context<'_>) -> u32 {
-    let mut highest = RegroupRecord::of(cx.record).generation;
+    let mut highest = cx.record.regroup.generation;
     for report in cx.world.admin_reports().filter_map(|(_, report)| report.group.as_ref()) {
         highest = highest.max(report.promised).max(report.last.map_or(0, |group| group.generation));
     }
@@ -167,10 +165,9 @@ fn next_generation(cx: &Context<'_>) -> u32 {
 
 fn open(record: &mut ClusterState, generation: u32, regroup: Regroup) {
     condition::withdraw_request(record);
-    RegroupRecord::change(record, |state| {
-        state.generation = generation;
-        state.open = Some(regroup);
-    });
+    let state = &mut record.regroup;
+    state.generation = generation;
+    state.open = Some(regroup);
 }
 
 /// Retires the members whose data is lost. They are replaced once the group runs.
@@ -181,7 +178,7 @@ fn give_up(record: &mut ClusterState, lost: &[Lost<'_>], approval: &OperationId)
     replace::declare_lost(record, lost, approval);
     let given_up = &record.given_up;
     record.intent.take_if(|intent| given_up.contains_key(&intent.kind.subject().name));
-    RegroupRecord::change(record, |state| state.gave_up_data = true);
+    record.regroup.gave_up_data = true;
 }
 
 /// Why this generation must not be started any more. The next one compares all members again.
@@ -274,14 +271,13 @@ fn compare(
 fn record_first(cx: &Context<'_>, plan: &Plan, first: &choice::Candidate<'_>, loses_data: bool, fact: String) -> Next {
     let change = |record: &mut ClusterState| {
         condition::withdraw_request(record);
-        RegroupRecord::change(record, |state| {
-            state.gave_up_data |= loses_data;
-            let lineage = choice::lineage(cx, state, first);
-            state.lineage = Some(lineage);
-            if let Some(open) = &mut state.open {
-                open.first = Some(FirstMember::new(first.name.clone(), first.holdings.digest.clone(), lineage));
-            }
-        });
+        let state = &mut record.regroup;
+        state.gave_up_data |= loses_data;
+        let lineage = choice::lineage(cx, state, first);
+        state.lineage = Some(lineage);
+        if let Some(open) = &mut state.open {
+            open.first = Some(FirstMember::new(first.name.clone(), first.holdings.digest.clone(), lineage));
+        }
     };
     cx.write(plan.clone(), change, RULE, fact).map(Some)
 }

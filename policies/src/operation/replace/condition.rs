@@ -13,11 +13,11 @@ use crate::plan::record::DATA_LOST;
 use crate::plan::{Decision, Plan, Rule, Verdict};
 use crate::reconcile::absence::for_people;
 use crate::world::wording::Wording;
-use crate::world::{Context, Observed, ObservedState};
+use crate::world::{Context, ObservedState};
+use protocol::command::CommandName;
 use protocol::database::VolumeState;
 use protocol::id::{OperationId, PilotName};
-use protocol::order::OrderName;
-use protocol::record::{Approval, ClusterState, Condition, IntentKind, Missed};
+use protocol::record::{Approval, ClusterState, Condition, Missed, OperationKind};
 
 /// Sets the condition for these lost members. Does nothing if there are none.
 pub(super) fn report<L>(cx: &Context<'_, L>, plan: Plan, lost: &[Lost<'_>]) -> Decision {
@@ -26,7 +26,7 @@ pub(super) fn report<L>(cx: &Context<'_, L>, plan: Plan, lost: &[Lost<'_>]) -> D
     if let Some((old, missed)) = lost.iter().find_map(|lost| Some((lost, lost.outlived?))) {
         return report_long_absence(cx, plan, lost, old, missed);
     }
-    if world.traits().replacement == Replacement::RemoveThenAdd {
+    if world.traits.replacement == Replacement::RemoveThenAdd {
         return report_before_removal(cx, plan, first, lost);
     }
     let Wording { repair, remove_member, .. } = world.wording();
@@ -100,7 +100,7 @@ fn only_copies_warning(record: &ClusterState) -> String {
 }
 
 /// The approval to offer, and the warning that goes with it while the topology lock cannot be claimed.
-fn with_isolation(world: &Observed<'_>, operation: OperationId) -> (OperationId, String) {
+fn with_isolation(world: &ObservedState, operation: OperationId) -> (OperationId, String) {
     match datacenters::isolation(world) {
         Some(why) => (approval::isolated(&operation), format!(" {}", approval::isolation_warning(&why))),
         None => (operation, String::new()),
@@ -114,7 +114,7 @@ fn report_before_removal<L>(cx: &Context<'_, L>, mut plan: Plan, first: &Lost<'_
     let all = loss::names(lost, " and ");
     let available = if may_be_given_up(world, lost) { world.available() } else { None };
     let Some(available) = available else {
-        if world.traits().regroups && lost.len() < record.members.len() {
+        if world.traits.regroups && lost.len() < record.members.len() {
             plan.note(Verdict::Wait, first.name, Rule::UnknownHolds, "its data is lost: waiting for the group to run");
             return Ok(plan);
         }
@@ -122,7 +122,7 @@ fn report_before_removal<L>(cx: &Context<'_, L>, mut plan: Plan, first: &Lost<'_
         let electors = world.database_rules().voters(world, record);
         let (gone, remaining): (Vec<_>, Vec<_>) = electors.into_iter().partition(is_lost);
         if gone.len() < remaining.len() && !majority_is_lost(world, lost) {
-            let why = format!("its data is lost: waiting for a {} to be elected", world.traits().terms.leader);
+            let why = format!("its data is lost: waiting for a {} to be elected", world.traits.terms.leader);
             plan.note(Verdict::Wait, first.name, Rule::UnknownHolds, why);
             return Ok(plan);
         }
@@ -225,7 +225,7 @@ fn report_long_absence<L>(
 
 /// Asks for a cleanup before a member is removed by hand. That hands token ranges to the remaining members, as a
 /// decommission does, and no pilot can hold it back.
-fn cleanup_hint(world: &Observed<'_>, record: &ClusterState, lost: &[Lost<'_>]) -> String {
+fn cleanup_hint(world: &ObservedState, record: &ClusterState, lost: &[Lost<'_>]) -> String {
     let survives = |name: &&PilotName| !lost.iter().any(|lost| lost.name == *name);
     let stale: Vec<&str> =
         cleanup::pending(world, record).into_iter().filter(survives).map(PilotName::as_str).collect();
@@ -239,7 +239,7 @@ fn cleanup_hint(world: &Observed<'_>, record: &ClusterState, lost: &[Lost<'_>]) 
 
 /// Explains how to end a running decommission, which cannot finish because it streams to every other member.
 fn blocked_decommission_hint(world: &ObservedState, record: &ClusterState) -> String {
-    let leaver = running_decommission(world, record).filter(|_| !world.capabilities.rebalances_itself);
+    let leaver = running_decommission(world, record).filter(|_| !world.traits.rebalances_itself);
     leaver.map_or_else(String::new, |leaver| {
         format!(
             " The decommission of {leaver} cannot finish meanwhile: run `kubectl delete pod {leaver}` to keep it as a \
@@ -252,14 +252,15 @@ fn blocked_decommission_hint(world: &ObservedState, record: &ClusterState) -> St
 fn running_decommission<'a>(world: &ObservedState, record: &'a ClusterState) -> Option<&'a PilotName> {
     let intent = record.intent.as_ref()?;
     match &intent.kind {
-        IntentKind::Leave { leaver, .. } => {
+        OperationKind::Decommission { leaver, .. } => {
             let report = world.live_report(&leaver.name)?;
-            let obeyed = report.mesh.obeyed == Some((intent.operation.clone(), OrderName::Leave));
+            let obeyed = report.mesh.obeyed == Some((intent.operation.clone(), CommandName::Decommission));
             (obeyed || is_asked_to_leave(report, intent)).then_some(&leaver.name)
         }
-        IntentKind::Form { .. } | IntentKind::Join { .. } | IntentKind::Replace { .. } | IntentKind::Restart { .. } => {
-            None
-        }
+        OperationKind::Initialize { .. }
+        | OperationKind::Join { .. }
+        | OperationKind::Replace { .. }
+        | OperationKind::Restart { .. } => None,
     }
 }
 

@@ -50,7 +50,7 @@ pub(crate) fn may_replace(cx: &Context<'_>, first: &Lost<'_>, lost: &[Lost<'_>])
 }
 
 fn removes_then_adds(cx: &Context<'_>) -> bool {
-    cx.world.traits().replacement == database::Replacement::RemoveThenAdd
+    cx.world.traits.replacement == database::Replacement::RemoveThenAdd
 }
 
 fn data_has_other_replicas(cx: &Context<'_>) -> Check {
@@ -91,7 +91,7 @@ fn survivors_have_a_leader(cx: &Context<'_>, replacement: &Replacement<'_>) -> C
     }
     let objection = replacement.survivors.members.keys().find_map(|name| {
         if cx.world.admin(name).is_none_or(|report| report.available.is_none()) {
-            return Some(format!("{name} has no elected {}", cx.world.traits().terms.leader));
+            return Some(format!("{name} has no elected {}", cx.world.traits.terms.leader));
         }
         let ring = cx.world.live_report(name)?.ring.as_deref()?;
         let is_up = |lost: &&Lost<'_>| line_of(ring, &lost.member.identity).is_some_and(|line| line.up != Some(false));

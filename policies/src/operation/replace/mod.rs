@@ -24,7 +24,7 @@ use crate::plan::{Decision, Plan, Rule, Verdict};
 use crate::reconcile::absence;
 use crate::world::{Context, ObservedState, Outranked};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid, Voter};
-use protocol::record::{ClusterState, IntentKind, Retirement};
+use protocol::record::{ClusterState, OperationKind, Retirement};
 
 /// Where the replacement of one or more lost members stands.
 enum Stage<'a> {
@@ -66,14 +66,14 @@ pub(crate) fn unblock_operation(cx: &Context<'_>, plan: &Plan) -> Result<Option<
     }
     // A replacement cannot be withdrawn, and starts only while all members serve.
     let replaces = cx.record.intent.as_ref().is_some_and(|intent| intent.kind.replaces().is_some());
-    let admits = replaces && cx.world.traits().replacement == Replacement::RemoveThenAdd;
+    let admits = replaces && cx.world.traits.replacement == Replacement::RemoveThenAdd;
     // The lost voter must be removed first, or those that remain would be no majority.
-    let removes_voter = cx.world.traits().quorum == Quorum::Voters
+    let removes_voter = cx.world.traits.quorum == Quorum::Voters
         && cx
             .record
             .intent
             .as_ref()
-            .is_some_and(|intent| matches!(intent.kind, IntentKind::Leave { granted: true, .. }));
+            .is_some_and(|intent| matches!(intent.kind, OperationKind::Decommission { granted: true, .. }));
     let waits_for_all = takeover::takes_from_all(cx.world, cx.record) || admits || removes_voter;
     if can_decide(cx.record, &lost) && !waits_for_all {
         return Ok(None);
@@ -208,5 +208,5 @@ fn open_replacement(
 ) {
     record.given_up.remove(name);
     let joiner = Voter { name: name.clone(), claim: claim.clone() };
-    open(record, world, IntentKind::Replace { joiner, identity: identity.clone() });
+    open(record, world, OperationKind::Replace { joiner, identity: identity.clone() });
 }

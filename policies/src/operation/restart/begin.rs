@@ -14,7 +14,7 @@ use crate::world::Context;
 use humantime::format_duration;
 use protocol::id::Voter;
 use protocol::record::rack_restart::RackRestart;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 
 type RestartGuard = fn(&Context<'_>, &Outdated<'_>) -> Check;
 
@@ -72,7 +72,7 @@ fn check_guards(cx: &Context<'_>, next: &Outdated<'_>) -> Check {
 
 fn open_restart(cx: &Context<'_>, plan: Plan, next: &Outdated<'_>) -> Decision {
     let member = Voter { name: next.name.clone(), claim: next.member.claim.clone() };
-    let kind = IntentKind::Restart { member, pod: next.pod.object.uid.clone() };
+    let kind = OperationKind::Restart { member, pod: next.pod.object.uid.clone() };
     let cause = match (cx.world.lacks_storage_mode(next.pod), cx.world.restart_for_resources(next.pod)) {
         (Some(mode), _) => format!(" in storage mode {mode}"),
         (None, Some(why)) => format!(": {why}"),
@@ -90,7 +90,7 @@ fn open_restart(cx: &Context<'_>, plan: Plan, next: &Outdated<'_>) -> Decision {
             let open = |record: &mut ClusterState| {
                 plan::record::open(record, cx.world, kind);
                 if let Some(operation) = record.intent.as_ref().map(|intent| intent.operation.clone()) {
-                    RackRestart { operation, rack, pods }.store(record);
+                    record.rack_restart = Some(RackRestart { operation, rack, pods });
                 }
             };
             cx.write(plan, open, Rule::RollInBudget, fact)
@@ -149,7 +149,7 @@ fn database_rules_allow(cx: &Context<'_>, next: &Outdated<'_>) -> Check {
 /// A pool's pods do not look outdated until its controller has seen the new template. A member that should restart last
 /// would then go before them.
 fn order_is_known(cx: &Context<'_>, next: &Outdated<'_>) -> Check {
-    let traits = cx.world.traits();
+    let traits = cx.world.traits;
     let order_matters = traits.has_roles || traits.has_primary;
     if !order_matters || !next.health.serves {
         return Ok(());

@@ -17,10 +17,10 @@ use crate::guard::{Blocked, Check};
 use crate::plan::{Action, Decision, Plan, Rule};
 use crate::policy::Limits;
 use crate::reconcile::{pods, sidecar};
-use crate::world::{Context, DatabaseFacts, Observed, ObservedState, PodFacts};
+use crate::world::{Context, ObservedState, PodFacts};
 use protocol::id::{PilotName, Uid};
 use protocol::record::rack_restart::RackRestart;
-use protocol::record::{ClusterState, Intent, IntentKind};
+use protocol::record::{ClusterState, Operation, OperationKind};
 use stage::Stage;
 use std::collections::BTreeSet;
 
@@ -87,7 +87,7 @@ pub(crate) fn advance(cx: &Context<'_>, mut plan: Plan, name: &PilotName, old: &
         Stage::RolloutStopped(why) => Ok(Blocked::refuse(Rule::RollStops, why).explain(plan, name)),
         Stage::Complete => {
             if let Some(rack) = RackRestart::open_in(cx.record) {
-                return rack::close(cx, plan, rack);
+                return rack::close(cx, plan, rack.clone());
             }
             let fact = format!("restart of {name} is complete: it is serving in its new pod");
             cx.close_operation(plan, Rule::PeersDecide, fact)
@@ -96,9 +96,8 @@ pub(crate) fn advance(cx: &Context<'_>, mut plan: Plan, name: &PilotName, old: &
 }
 
 /// The number of pods that the pilots have yet to restart, or to give a new pilot image.
-pub fn pods_to_update(world: &ObservedState, database: &DatabaseFacts, limits: Limits) -> usize {
+pub fn pods_to_update(world: &ObservedState, limits: Limits) -> usize {
     let Some(facts) = &world.record else { return 0 };
-    let world = &Observed::new(world, database);
     let outdated = order::outdated(&Context::new(limits, world, facts));
     let mut names: BTreeSet<&PilotName> = outdated.iter().map(|member| member.name).collect();
     names.extend(sidecar::awaiting_image(world));
@@ -107,7 +106,7 @@ pub fn pods_to_update(world: &ObservedState, database: &DatabaseFacts, limits: L
 
 /// Makes this the pod that the open restart evicts.
 fn retarget(record: &mut ClusterState, uid: &Uid) {
-    if let Some(Intent { kind: IntentKind::Restart { pod, .. }, .. }) = &mut record.intent {
+    if let Some(Operation { kind: OperationKind::Restart { pod, .. }, .. }) = &mut record.intent {
         pod.clone_from(uid);
     }
 }

@@ -12,13 +12,12 @@ use crate::assess::{rollout, upgrade, upgrade_pause};
 use crate::guard::{self, Blocked, Check, budget, wait_if};
 use crate::operation::admin;
 use crate::plan::{Action, Decision, Plan, Rule};
-use crate::policy::rollout_unit::rolls_by_rack;
 use crate::reconcile::pods;
 use crate::world::{Context, Outranked, PodFacts};
 use protocol::database::DatabasePhase;
 use protocol::id::{PilotName, Uid, Voter};
 use protocol::record::rack_restart::RackRestart;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use std::collections::BTreeMap;
 
 /// The most members in one restart. Each eviction costs the coordinator about twenty requests to the Kubernetes API.
@@ -39,10 +38,10 @@ pub(super) enum Company {
 /// The company of the member that restarts next. That member has passed its own guards.
 pub(super) fn company(cx: &Context<'_>, next: &Outdated<'_>) -> Company {
     let Context { world, record, .. } = *cx;
-    if !rolls_by_rack(&world.policy) || !next.health.serves || !next.health.can_start {
+    if !world.policy.rollout.is_by_rack() || !next.health.serves || !next.health.can_start {
         return Company::Nobody;
     }
-    if world.traits().has_primary {
+    if world.traits.has_primary {
         return Company::Refused("a database with a primary has no racks".to_owned());
     }
     let Some(rack) = placement(world, next.name).map(|placement| &placement.rack) else {
@@ -94,7 +93,7 @@ fn rack_can_be_spared(cx: &Context<'_>, name: &PilotName, rack: &str) -> Check {
 /// A role such as `ingest` holds no data, so the database's placement says nothing about it.
 fn roles_remain_outside(cx: &Context<'_>, name: &PilotName, rack: &str) -> Check {
     let Context { world, record, .. } = *cx;
-    if !world.traits().has_roles {
+    if !world.traits.has_roles {
         return Ok(());
     }
     let Some(own) = world.live_report(name) else { return Ok(()) };
@@ -109,7 +108,7 @@ fn roles_remain_outside(cx: &Context<'_>, name: &PilotName, rack: &str) -> Check
 /// Racks share one template. Pools with roles each have their own.
 fn template_was_tried(cx: &Context<'_>, name: &PilotName) -> Check {
     let Context { world, record, .. } = *cx;
-    let shares_template = |other: &&PilotName| !world.traits().has_roles || other.set() == name.set();
+    let shares_template = |other: &&PilotName| !world.traits.has_roles || other.set() == name.set();
     let serves_on_it = |other: &PilotName| {
         let is_current = |pod: &PodFacts| world.revision_for(pod).is_some() && !world.is_outdated(pod);
         world.pods.get(other).is_some_and(is_current)
@@ -207,7 +206,7 @@ fn wait_for_budget(cx: &Context<'_>, plan: &Plan) -> Plan {
 
 fn rack_may_go_on(cx: &Context<'_>, rack: &RackRestart) -> Check {
     let Context { world, record, .. } = *cx;
-    let withdrawn = (!rolls_by_rack(&world.policy)).then(|| "`rollout.by` is no longer `rack`".to_owned());
+    let withdrawn = (!world.policy.rollout.is_by_rack()).then(|| "`rollout.by` is no longer `rack`".to_owned());
     wait_if(Rule::RollInBudget, withdrawn)?;
     wait_if(Rule::RollStops, has_failed(world, record, rack).then(|| "a member has failed to start".to_owned()))?;
     budget::all_others_are_available(cx, |name| rack.includes(record, name))
@@ -231,9 +230,9 @@ fn turn_to(cx: &Context<'_>, plan: &Plan, rack: &RackRestart, name: &PilotName) 
         let mut rack = rack.clone();
         let (Some(old), Some(known)) = (rack.pods.remove(name), record.members.get(name)) else { return };
         let next = Voter { name: name.clone(), claim: known.claim.clone() };
-        if let Some(IntentKind::Restart { member, pod }) = record.intent.as_mut().map(|intent| &mut intent.kind) {
+        if let Some(OperationKind::Restart { member, pod }) = record.intent.as_mut().map(|intent| &mut intent.kind) {
             rack.pods.insert(std::mem::replace(member, next).name, std::mem::replace(pod, old));
-            rack.store(record);
+            record.rack_restart = Some(rack);
         }
     };
     let fact = format!("the restart of rack {} now waits for {name}", rack.rack);
@@ -251,7 +250,7 @@ pub(super) fn close(cx: &Context<'_>, plan: Plan, mut rack: RackRestart) -> Deci
     rack.pods.clear();
     let close = |record: &mut ClusterState| {
         record.intent = None;
-        rack.store(record);
+        record.rack_restart = Some(rack);
     };
     cx.write(plan, close, Rule::PeersDecide, fact)
 }

@@ -8,7 +8,7 @@ use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
 use humantime::format_duration;
 use protocol::id::PilotName;
-use protocol::record::spares::{Spares, vacancies};
+use protocol::record::spares::vacancies;
 use std::time::Duration;
 
 /// A condition describes at most this many pods.
@@ -54,8 +54,8 @@ fn needs_user(cx: &Context<'_>, stage: &Stage) -> bool {
 
 fn is_counted(cx: &Context<'_>, name: &PilotName) -> bool {
     // A coordinator that has just started may not have the database's view yet.
-    let awaits_spare = Spares::of(cx.record).0.contains_key(name) && down::cause(cx.world, name).is_some();
-    (awaits_spare || cx.world.database.down_for.contains_key(name)) && down::downtime(cx.world, name).is_none()
+    let awaits_spare = cx.record.spares.0.contains_key(name) && down::cause(cx.world, name).is_some();
+    (awaits_spare || cx.world.down_for.contains_key(name)) && down::downtime(cx.world, name).is_none()
 }
 
 fn message(mut sentences: Vec<String>) -> Option<String> {

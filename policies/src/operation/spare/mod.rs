@@ -24,12 +24,12 @@ const RULE: Rule = Rule::ReplaceFromCopies;
 
 /// Gives up a spare that is no longer needed.
 pub(crate) fn give_up(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
-    let mut spares = Spares::of(cx.record);
+    let mut spares = cx.record.spares.clone();
     let surplus = spares.0.keys().find_map(|name| Some((name.clone(), why_not_needed(cx, &spares, name)?)));
     let Some((name, why)) = surplus else { return Ok(None) };
     spares.0.remove(&name);
     let change = |record: &mut ClusterState| {
-        spares.store(record);
+        record.spares = spares;
         // The repair for this takeover must not count for a later one.
         record.next_operation += u64::from(take_over(cx.world));
     };
@@ -38,14 +38,13 @@ pub(crate) fn give_up(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
 
 /// Adds a spare, or retires the member that one has replaced.
 pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
-    let mut spares = Spares::of(cx.record);
-    let noted = spares.clone();
+    let mut spares = cx.record.spares.clone();
     for (name, spare) in &mut spares.0 {
         spare.requested_size = size::requested(cx).of(name.set());
     }
-    if spares != noted {
+    if spares != cx.record.spares {
         let fact = "recording the requested size beside the spares";
-        return cx.write(plan.clone(), |record| spares.store(record), RULE, fact).map(Some);
+        return cx.write(plan.clone(), |record| record.spares = spares, RULE, fact).map(Some);
     }
     for (name, stage) in stage::all(cx) {
         match stage {
@@ -71,7 +70,7 @@ fn add(cx: &Context<'_>, plan: Plan, mut spares: Spares, name: &PilotName) -> De
     spares.0.insert(name.clone(), Spare { requested_size: size::requested(cx).of(name.set()), pod });
     let delay = humantime::format_duration(down::patience(cx.world));
     let fact = format!("{name} has been down for {delay} (`replace.after`): adding a spare");
-    cx.write(plan, |record| spares.store(record), RULE, fact)
+    cx.write(plan, |record| record.spares = spares, RULE, fact)
 }
 
 fn why_not_needed(cx: &Context<'_>, spares: &Spares, name: &PilotName) -> Option<&'static str> {
@@ -107,7 +106,7 @@ fn why_no_takeover(cx: &Context<'_>, name: &PilotName) -> Option<&'static str> {
 
 /// Moves the primary role off a spare, because connection strings that list the members do not know it.
 pub(crate) fn hand_back(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
-    if cx.record.intent.is_some() || Spares::of(cx.record).0.is_empty() {
+    if cx.record.intent.is_some() || cx.record.spares.0.is_empty() {
         return None;
     }
     let requested = size::requested(cx);

@@ -6,7 +6,7 @@ use crate::database::Replacement;
 use crate::guard;
 use crate::world::{Context, spares};
 use protocol::id::PilotName;
-use protocol::record::IntentKind;
+use protocol::record::OperationKind;
 use protocol::record::spares::{Spares, vacancies};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -49,7 +49,7 @@ pub(super) fn all<'a>(cx: &Context<'a>) -> Vec<(&'a PilotName, Stage)> {
         return Vec::new();
     }
     let wanted = size::wanted(cx);
-    let spares = Spares::of(record);
+    let spares = &record.spares;
     // A member of a token ring cannot be decommissioned while it is down. Its spare is, after the takeover.
     let needs_takeover = |name: &PilotName| assess::take_over(world) && record.members.contains_key(name);
     names.retain(|name| world.set_of(name).is_some() && (needs_takeover(name) || !wanted.exclude(world, name)));
@@ -72,7 +72,7 @@ fn stage(cx: &Context<'_>, spares: &Spares, name: &PilotName) -> Stage {
              sure that the node is off, delete the spare's PVC and force-delete its pod"
         )),
         Some(spare) if !cx.record.members.contains_key(&spare) => {
-            match upgrade::blocks_streaming(cx.world, cx.record) {
+            match upgrade::mixed(cx.world, cx.record) {
                 Some(why) => Stage::Held(format!("its spare cannot join: {why}")),
                 None => Stage::AwaitsSpare(spare),
             }
@@ -98,7 +98,7 @@ fn stage(cx: &Context<'_>, spares: &Spares, name: &PilotName) -> Stage {
 /// Nothing fences a server that has begun to stream, so a second one must not start for the same tokens.
 fn is_silent_in_takeover(cx: &Context<'_>, spare: &PilotName) -> bool {
     let kind = cx.record.intent.as_ref().map(|intent| &intent.kind);
-    matches!(kind, Some(IntentKind::Replace { joiner, .. }) if joiner.name == *spare)
+    matches!(kind, Some(OperationKind::Replace { joiner, .. }) if joiner.name == *spare)
         && assess::take_over(cx.world)
         && cx.world.live_report(spare).is_none()
         && down::downtime(cx.world, spare).is_some()
@@ -151,7 +151,7 @@ fn without_spare(cx: &Context<'_>, spares: &Spares, name: &PilotName) -> Stage {
     let Some(delay) = policy.delay() else { return Stage::Held("`replace.after` is not set".to_owned()) };
     let member = assess::member_awaiting(cx.record, name).unwrap_or(name);
     let can_take_over = assess::take_over(cx.world) && cx.record.members.contains_key(member);
-    if cx.world.traits().replacement != Replacement::RemoveThenAdd && !can_take_over {
+    if cx.world.traits.replacement != Replacement::RemoveThenAdd && !can_take_over {
         return Stage::Held("it gets no spare: bring it back, or run `pilot replace`".to_owned());
     }
     // A pod that has returned cannot join beside a dead member of a token ring, but it can take over from that one.
@@ -171,7 +171,8 @@ fn without_spare(cx: &Context<'_>, spares: &Spares, name: &PilotName) -> Stage {
 fn why_not_retired(cx: &Context<'_>, name: &PilotName) -> Option<String> {
     let Context { world, record, .. } = *cx;
     // A restart of this member would never end.
-    let is_own_restart = |kind: &IntentKind| matches!(kind, IntentKind::Restart { member, .. } if member.name == *name);
+    let is_own_restart =
+        |kind: &OperationKind| matches!(kind, OperationKind::Restart { member, .. } if member.name == *name);
     if let Some(intent) = record.intent.as_ref().filter(|intent| !is_own_restart(&intent.kind)) {
         return Some(format!("operation {} is running", intent.operation));
     }

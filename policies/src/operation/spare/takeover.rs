@@ -20,8 +20,8 @@ use protocol::database::DatabasePhase;
 use protocol::id::{PilotName, Voter};
 use protocol::job::JobKind;
 use protocol::launcher::start_gate::CLOSES_WITHIN;
-use protocol::record::spares::{GatedMembers, Spares, vacancies};
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::spares::{GatedMembers, vacancies};
+use protocol::record::{ClusterState, OperationKind};
 
 /// A pod of the same StatefulSet that has returned, or else the first above the wanted size that has no member.
 pub(super) fn choose_pod(cx: &Context<'_>, name: &PilotName) -> Option<PilotName> {
@@ -37,7 +37,7 @@ pub(super) fn choose_pod(cx: &Context<'_>, name: &PilotName) -> Option<PilotName
 /// Records whose launchers heed the start gate. A member that is down can no longer tell.
 pub(crate) fn record_gates(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
-    let recorded = GatedMembers::of(record);
+    let recorded = &record.gated_members;
     let mut gated = GatedMembers::default();
     if take_over(world) && world.policy.replace.delay().is_some() {
         for (name, member) in &record.members {
@@ -47,17 +47,17 @@ pub(crate) fn record_gates(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>
             }
         }
     }
-    if gated == recorded {
+    if gated == *recorded {
         return Ok(None);
     }
     let fact = format!("{} of {} members can be replaced by a spare", gated.0.len(), record.members.len());
-    cx.write(plan.clone(), |record| gated.store(record), RULE, fact).map(Some)
+    cx.write(plan.clone(), |record| record.gated_members = gated, RULE, fact).map(Some)
 }
 
 /// Retires the member and opens its replacement in the spare's pod, once all guards pass.
 pub(crate) fn begin(cx: &Context<'_>, plan: Plan) -> Decision {
     let Some(dead) = awaits_takeover(cx.world, cx.record) else { return Ok(plan) };
-    let Some(spare) = Spares::of(cx.record).0.remove(dead.name).and_then(|spare| spare.pod) else { return Ok(plan) };
+    let Some(spare) = cx.record.spares.0.get(dead.name).and_then(|spare| spare.pod.clone()) else { return Ok(plan) };
     let claim = match join::claim_for_takeover(cx, &spare) {
         Ok(claim) => claim.clone(),
         Err(Blocked { rule, why, .. }) => return Ok(plan.wait(spare, rule, why)),
@@ -73,7 +73,7 @@ pub(crate) fn begin(cx: &Context<'_>, plan: Plan) -> Decision {
          its PVC stay",
         dead.name
     );
-    let kind = IntentKind::Replace { joiner: Voter { name: spare, claim }, identity: dead.member.identity.clone() };
+    let kind = OperationKind::Replace { joiner: Voter { name: spare, claim }, identity: dead.member.identity.clone() };
     let change = |record: &mut ClusterState| {
         retire(record, dead.name);
         open(record, cx.world, kind);
@@ -84,7 +84,8 @@ pub(crate) fn begin(cx: &Context<'_>, plan: Plan) -> Decision {
 /// Closes an operation that waits for the member itself, and has moved no data.
 pub(crate) fn close_stuck_operation(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let (Some(intent), Some(dead)) = (&cx.record.intent, awaits_takeover(cx.world, cx.record)) else { return Ok(None) };
-    let is_harmless = matches!(intent.kind, IntentKind::Restart { .. } | IntentKind::Leave { granted: false, .. });
+    let is_harmless =
+        matches!(intent.kind, OperationKind::Restart { .. } | OperationKind::Decommission { granted: false, .. });
     if !is_harmless || intent.kind.subject().name != *dead.name || cx.world.patience {
         return Ok(None);
     }
@@ -95,7 +96,7 @@ pub(crate) fn close_stuck_operation(cx: &Context<'_>, plan: &Plan) -> Result<Opt
 /// Evicts a joiner whose bootstrap may wait for the member forever. In its next pod, the join gives way to the takeover.
 pub(crate) fn interrupt_join(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
-    let Some(IntentKind::Join { joiner, .. }) = record.intent.as_ref().map(|intent| &intent.kind) else {
+    let Some(OperationKind::Join { joiner, .. }) = record.intent.as_ref().map(|intent| &intent.kind) else {
         return Ok(None);
     };
     let name = &joiner.name;
@@ -126,7 +127,7 @@ pub(crate) fn watch_old_server(cx: &Context<'_>, plan: &Plan) -> Result<Option<P
     };
     let mut lines = rings(world, record, name).filter_map(|(_, ring)| line_of(ring, identity));
     let is_up = lines.any(|line| line.up == Some(true));
-    if !is_up || record.jobs.recovery().owed.is_some() || !is_supported(world, JobKind::FullRepair) {
+    if !is_up || record.jobs.recovery.owed.is_some() || !is_supported(world, JobKind::FullRepair) {
         return Ok(None);
     }
     let fact = format!("the retired server of {name} is up: all tables will be repaired once its spare has joined");

@@ -1,37 +1,30 @@
 //! Repairs in a ring with another datacenter.
 
 use super::*;
-use policies::database::DatabaseTraits;
-use policies::decide::decide_with;
-use policies::job::assignment_with;
-use policies::world::DatabaseFacts;
-use protocol::admin::AdminReport;
+use policies::job::assignment;
+use protocol::admin::{AdminReport, AdminReports};
 use protocol::datacenter::{DatacenterReport, NodeCounts, OtherDatacenter};
 
 /// What all members report if datacenter `old` has these nodes.
-fn beside(world: &ObservedState, nodes: NodeCounts) -> DatabaseFacts {
+fn beside(world: &ObservedState, nodes: NodeCounts) -> AdminReports {
     let mut report = DatacenterReport::default();
     report.others.push(OtherDatacenter::new("old", true, nodes));
     let mut admin = AdminReport::default();
     admin.datacenters = Some(report);
-    let mut facts = DatabaseFacts::new(DatabaseTraits::of(world.capabilities));
-    for name in world.pilots.keys() {
-        facts.admin.insert(name.clone(), Arc::new(admin.clone()));
-    }
-    facts
+    world.pilots.keys().map(|name| (name.clone(), Arc::new(admin.clone()))).collect()
 }
 
 /// Applies the coordinator's writes, and returns the unfinished job.
 fn job_beside(world: &mut ObservedState, nodes: NodeCounts) -> JobAssignment {
-    let facts = beside(world, nodes);
+    world.admin = beside(world, nodes);
     for _ in 0..10 {
-        let plan = decide_with(world, &facts, LIMITS, world.record.as_ref().expect("formed")).expect("coordinates");
+        let plan = plan(world);
         let Some(Action::WriteRecord(_, new)) = plan.act else { break };
         let stored = world.record.as_mut().expect("formed");
         stored.record = *new;
         stored.object.version.0.push('1');
     }
-    assignment_with(world, &facts, LIMITS, &world.record.as_ref().expect("formed").record).expect("unfinished")
+    assignment(world, LIMITS, &world.record.as_ref().expect("formed").record).expect("unfinished")
 }
 
 fn repairing_alone() -> ObservedState {

@@ -134,7 +134,7 @@ fn pvc_of_a_new_member_is_expanded_before_it_joins() {
     refused.corrections_paused.insert(Owned::Claim("data-c-3".to_owned()), "forbidden".to_owned());
     sized(&mut world, 3, 20, 10);
     for world in [world, refused] {
-        assert!(matches!(intent_of(&plan(&world)), Some(protocol::record::IntentKind::Join { .. })));
+        assert!(matches!(intent_of(&plan(&world)), Some(protocol::record::OperationKind::Join { .. })));
     }
 }
 

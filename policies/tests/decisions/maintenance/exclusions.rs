@@ -28,7 +28,7 @@ fn repairing(settings: &str) -> ObservedState {
 /// The last repair of `logs.lines`, `shop.items` and `shop.samples`.
 fn times(world: &mut ObservedState) -> [Option<u64>; 3] {
     let jobs = &record(world).jobs;
-    ["logs.lines", "shop.items", "shop.samples"].map(|table| jobs.left_out().last_repair(&jobs.repaired, table))
+    ["logs.lines", "shop.items", "shop.samples"].map(|table| jobs.left_out.last_repair(&jobs.repaired, table))
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn state_is_bounded_with_thousands_of_time_window_tables() {
     at(&mut world, 3 * HOUR);
     finish_job(&mut world);
     let jobs = &record(&mut world).jobs;
-    assert_eq!(jobs.left_out().last_repair(&jobs.repaired, "series.day_4999"), None);
+    assert_eq!(jobs.left_out.last_repair(&jobs.repaired, "series.day_4999"), None);
     assert!(serde_json::to_string(jobs).expect("JSON").len() < 2_000);
 }
 

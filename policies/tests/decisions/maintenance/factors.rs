@@ -3,28 +3,26 @@
 use super::*;
 use crate::voters::Cluster;
 use policies::assess::only_copies::OnlyCopies;
-use policies::database::DatabaseTraits;
 use policies::job::cleanup::outstanding;
-use policies::world::DatabaseFacts;
 use protocol::factors::RecordedFactors;
 use protocol::maintenance::{RunState, Trigger};
 
 /// A cluster whose pilots have not recorded any factor yet.
 fn upgraded(spec: &str) -> Cluster {
     let world = cluster(4, spec);
-    Cluster { facts: DatabaseFacts::new(DatabaseTraits::of(world.capabilities)), world }
+    Cluster { world }
 }
 
 /// A cluster in which `shop` was created with this factor.
 fn created_with(factor: u32) -> Cluster {
     let mut ring = upgraded("");
-    RecordedFactors::default().store(ring.record());
+    ring.record().replication_factors = Some(RecordedFactors::default());
     alter(&mut ring, factor);
     ring
 }
 
 fn alter(ring: &mut Cluster, factor: u32) {
-    ring.facts.factors = Some([("shop".to_owned(), factor)].into());
+    ring.world.factors = Some([("shop".to_owned(), factor)].into());
     // Every write gives the cluster state another version, from which a job gets its name.
     ring.world.record.as_mut().expect("a cluster state").object.version.0.push('2');
     ring.settle();

@@ -77,7 +77,7 @@ fn request(world: &mut ObservedState, name: &str, value: &str) -> Plan {
 }
 
 fn job(world: &ObservedState) -> Option<JobAssignment> {
-    assignment(LIMITS, world, &world.record.as_ref()?.record)
+    assignment(world, LIMITS, &world.record.as_ref()?.record)
 }
 
 fn worker(world: &ObservedState) -> Option<u32> {

@@ -1,11 +1,8 @@
 //! The rebuild of datacenter `b` from `a`.
 
 use super::*;
-use policies::database::DatabaseTraits;
-use policies::decide::decide_with;
-use policies::job::{assignment_with, outcome};
+use policies::job::{assignment, outcome};
 use policies::plan::condition::{REBUILD_NEEDED, REPAIR_AFTER_REBUILD};
-use policies::world::DatabaseFacts;
 use protocol::admin::AdminReport;
 use protocol::datacenter::{DatacenterReport, KeyspaceSet, KeyspaceSummary, NodeCounts, OtherDatacenter};
 use protocol::rebuild::{REBUILD, RebuildStage};
@@ -29,21 +26,20 @@ impl Joined {
         joined
     }
 
-    fn database(&self) -> DatabaseFacts {
+    fn observed(&self) -> ObservedState {
         let mut admin = AdminReport::default();
         admin.datacenters = Some(self.report.clone());
         admin.rebuild = Some(self.stage);
-        let mut database = DatabaseFacts::new(DatabaseTraits::of(self.world.capabilities));
+        let mut world = self.world.clone();
         for name in self.world.pilots.keys() {
-            database.admin.insert(name.clone(), Arc::new(admin.clone()));
+            world.admin.insert(name.clone(), Arc::new(admin.clone()));
         }
-        database
+        world
     }
 
     fn settle(&mut self) {
         for _ in 0..20 {
-            let facts = self.world.record.as_ref().expect("formed");
-            let plan = decide_with(&self.world, &self.database(), LIMITS, facts).expect("coordinates");
+            let plan = plan(&self.observed());
             let Some(Action::WriteRecord(_, written)) = plan.act else { return };
             *record(&mut self.world) = *written;
             self.world.record.as_mut().expect("formed").object.version.0.push('1');
@@ -63,7 +59,7 @@ impl Joined {
 
     fn job(&self) -> JobAssignment {
         let record = &self.world.record.as_ref().expect("formed").record;
-        assignment_with(&self.world, &self.database(), LIMITS, record).expect("a job")
+        assignment(&self.observed(), LIMITS, record).expect("a job")
     }
 
     fn report_done(&mut self) {
@@ -83,7 +79,7 @@ impl Joined {
     }
 
     fn recorded_stage(&mut self) -> Option<RebuildStage> {
-        record(&mut self.world).jobs.rebuild().stage
+        record(&mut self.world).jobs.rebuild.stage
     }
 }
 
@@ -92,7 +88,7 @@ fn datacenter_is_complete_after_the_last_member_and_is_then_repaired() {
     let mut joined = Joined::new(RebuildStage::Awaited);
     assert!(condition(&joined.world, REBUILD_NEEDED).is_some());
     assert_eq!(joined.request("1 from=a"), Ok(()));
-    assert_eq!(joined.job().name(), "rebuild");
+    assert_eq!(joined.job().kind.to_string(), "rebuild");
     joined.finish(2);
     assert_eq!(joined.recorded_stage(), Some(RebuildStage::Awaited));
     joined.finish(1);
@@ -190,7 +186,7 @@ fn own_data_can_be_accepted_once_the_source_has_left() {
 #[test]
 fn lost_cluster_state_repeats_the_repair_but_not_the_rebuild() {
     let mut joined = Joined::new(RebuildStage::Awaited);
-    record(&mut joined.world).jobs.change_rebuild(|rebuild| rebuild.stage = None);
+    record(&mut joined.world).jobs.rebuild.stage = None;
     joined.stage = RebuildStage::Complete;
     assert!(joined.request("1 from=a").is_err_and(|why| why.contains("already rebuilt")));
     assert!(condition(&joined.world, REPAIR_AFTER_REBUILD).is_some());
@@ -215,8 +211,7 @@ fn scale_in_waits_for_the_first_rebuild() {
     joined.world = cluster(4, "");
     kept_for(&mut joined.world, 3);
     joined.settle();
-    let facts = joined.world.record.as_ref().expect("formed");
-    let plan = decide_with(&joined.world, &joined.database(), LIMITS, facts).expect("coordinates");
+    let plan = plan(&joined.observed());
     assert!(plan.reasons.iter().any(|reason| reason.fact.contains("has no data yet")), "{plan:?}");
     assert_eq!(record(&mut joined.world).intent, None);
 }

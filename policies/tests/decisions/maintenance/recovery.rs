@@ -5,7 +5,7 @@ use super::*;
 use protocol::coverage::{TableFacts, is_scheduled};
 use protocol::database::{RingStatus, VolumeState};
 use protocol::id::OperationId;
-use protocol::record::{Intent, IntentKind};
+use protocol::record::{Operation, OperationKind};
 
 const JOIN: &str = "the join of c-3 was interrupted";
 
@@ -48,7 +48,7 @@ fn join_that_ran_through_or_was_retried_from_the_start_needs_no_repair() {
     let database = &mut pilot(&mut world, 3).database;
     (database.failed_joins, database.starts) = (None, 2);
     assert_eq!(complete(&mut world), None);
-    assert!(record(&mut world).jobs.later.is_empty());
+    assert_eq!(record(&mut world).jobs.recovery, Default::default());
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn starts_of_an_earlier_member_on_the_pvc_are_no_interruption() {
 
         let mut world = bootstrapping();
         record(&mut world).intent = record(&mut before).intent.clone();
-        record(&mut world).jobs.later = record(&mut before).jobs.later.clone();
+        record(&mut world).jobs.recovery = record(&mut before).jobs.recovery.clone();
         pilot(&mut world, 3).database.starts = starts;
         assert_eq!(complete(&mut world).as_deref(), reason);
     }
@@ -129,7 +129,7 @@ fn joiner_that_exited_owning_data_is_repaired_unless_the_data_is_lost() {
         peers_see(&mut world, RingStatus::Normal, false);
         written(&mut world);
         assert_eq!(record(&mut world).intent, None);
-        assert_eq!(record(&mut world).jobs.recovery().owed.as_deref(), reason);
+        assert_eq!(record(&mut world).jobs.recovery.owed.as_deref(), reason);
     }
 }
 
@@ -138,20 +138,20 @@ fn decommission_that_is_called_off_is_repaired_only_if_it_may_have_begun() {
     for (granted, reason) in [(true, Some("the decommission of c-3 was called off")), (false, None)] {
         let mut world = cluster(4, "");
         kept_for(&mut world, 3);
-        let kind = IntentKind::Leave { leaver: voter(3), identity: identity(3), granted };
-        record(&mut world).intent = Some(Intent { operation: OperationId::new("9-leave"), begun: EPOCH, kind });
+        let kind = OperationKind::Decommission { leaver: voter(3), identity: identity(3), granted };
+        record(&mut world).intent = Some(Operation { operation: OperationId::new("9-leave"), begun: EPOCH, kind });
         pilot(&mut world, 0).database.replication = Some(4);
         sized(&mut world);
         written(&mut world);
         assert_eq!(record(&mut world).intent, None);
-        assert_eq!(record(&mut world).jobs.recovery().owed.as_deref(), reason);
+        assert_eq!(record(&mut world).jobs.recovery.owed.as_deref(), reason);
     }
 }
 
 #[test]
 fn it_replaces_a_scheduled_repair_follows_a_requested_one_and_can_be_cancelled() {
     let owe = |world: &mut ObservedState| {
-        record(world).jobs.change_recovery(|recovery| recovery.owed = Some(JOIN.to_owned()));
+        record(world).jobs.recovery.owed = Some(JOIN.to_owned());
         reconcile(world);
         record(world).jobs.repair_reason()
     };

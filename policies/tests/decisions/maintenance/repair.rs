@@ -30,7 +30,7 @@ fn repair_starts_on_time_visits_each_member_and_records_its_start() {
     }
     assert_eq!(job(&world), None);
     assert_eq!(record(&mut world).jobs.repaired.tables["shop.items"], MONDAY + 3 * HOUR);
-    assert_eq!(summary(LIMITS, &world).and_then(|summary| summary.next_repair), Some(MONDAY + 7 * DAY + 3 * HOUR));
+    assert_eq!(summary(&world, LIMITS).and_then(|summary| summary.next_repair), Some(MONDAY + 7 * DAY + 3 * HOUR));
 }
 
 #[test]
@@ -117,7 +117,7 @@ fn default_schedule_repairs_every_saturday() {
     at(&mut world, 5 * DAY + 3 * HOUR);
     finish_job(&mut world);
     assert_eq!(record(&mut world).jobs.repaired.all, Some(MONDAY + 5 * DAY + 3 * HOUR));
-    assert_eq!(summary(LIMITS, &world).and_then(|summary| summary.next_repair), Some(MONDAY + 12 * DAY + 3 * HOUR));
+    assert_eq!(summary(&world, LIMITS).and_then(|summary| summary.next_repair), Some(MONDAY + 12 * DAY + 3 * HOUR));
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn state_is_bounded_with_500_tables_on_50_members() {
         // The longest names, and other tables every week.
         world.tables = Some(Arc::new((0..500).map(|table| (format!("{week:048}.{table:048}"), 10 * DAY)).collect()));
         at(&mut world, week * 7 * DAY + 3 * HOUR);
-        let (coordinated, summary) = (job(&world), summary(LIMITS, &world));
+        let (coordinated, summary) = (job(&world), summary(&world, LIMITS));
         finish_job(&mut world);
         let report = pilot(&mut world, 0);
         (report.jobs.coordinated, report.jobs.summary) = (coordinated, summary);
@@ -210,7 +210,7 @@ fn request_runs_once_and_cancelling_stops_the_running_piece() {
         reports(&mut world, JobState::Running);
         let running = job(&world).map(|job| job.job);
         request(&mut world, kind, "3 cancel");
-        assert_eq!((job(&world), summary(LIMITS, &world).and_then(|summary| summary.stopping)), (None, running));
+        assert_eq!((job(&world), summary(&world, LIMITS).and_then(|summary| summary.stopping)), (None, running));
     }
 }
 

@@ -3,16 +3,14 @@
 use super::*;
 use crate::voters::Cluster;
 use policies::assess::activity::{Activity, Running};
-use policies::database::DatabaseTraits;
 use policies::job::cleanup::outstanding;
-use policies::world::DatabaseFacts;
 use protocol::database::DatabasePhase;
-use protocol::job::replication::{FactorStep, ReplicationChange};
+use protocol::job::replication::FactorStep;
 use protocol::maintenance::RunState;
 
 fn ring() -> Cluster {
     let world = cluster(3, "");
-    Cluster { facts: DatabaseFacts::new(DatabaseTraits::of(world.capabilities)), world }
+    Cluster { world }
 }
 
 fn step(from: u32, to: u32) -> FactorStep {
@@ -21,7 +19,7 @@ fn step(from: u32, to: u32) -> FactorStep {
 
 fn all_report(ring: &mut Cluster, steps: &[FactorStep]) {
     for member in 0..3 {
-        *FactorStep::due_mut(ring.admin(member)) = steps.to_vec();
+        ring.admin(member).factor_steps = steps.to_vec();
     }
     ring.settle();
 }
@@ -50,7 +48,7 @@ fn factor_rises_again_only_after_a_repair_that_began_later() {
 
     all_report(&mut ring, &[]);
     repair_ends(&mut ring, RunState::Finished);
-    assert_eq!(ReplicationChange::of(&ring.record().jobs), None);
+    assert_eq!(ring.record().jobs.replication_change.as_ref(), None);
     assert_eq!(ring.record().condition("ReplicationChanging"), None);
 }
 
@@ -84,12 +82,12 @@ fn cancelled_repair_holds_the_next_step_until_a_user_repairs() {
 #[test]
 fn factor_stays_while_a_pilot_disagrees_or_a_member_is_down() {
     let mut ring = ring();
-    *FactorStep::due_mut(ring.admin(0)) = vec![step(2, 3)];
+    ring.admin(0).factor_steps = vec![step(2, 3)];
     ring.settle();
     assert_eq!(ring.call(), None);
     pilot(&mut ring.world, 2).database.phase = DatabasePhase::Starting;
     all_report(&mut ring, &[step(2, 3)]);
-    assert_eq!(ReplicationChange::of(&ring.record().jobs), None);
+    assert_eq!(ring.record().jobs.replication_change.as_ref(), None);
 }
 
 fn with_counters(from: u32, to: u32) -> FactorStep {
@@ -138,7 +136,7 @@ fn used_or_withdrawn_approval_does_not_count_for_the_same_raise_later() {
             repair_ends(&mut ring, RunState::Finished);
         }
         all_report(&mut ring, &[with_counters(1, 2)]);
-        assert_eq!(ReplicationChange::of(&ring.record().jobs), None);
+        assert_eq!(ring.record().jobs.replication_change.as_ref(), None);
         assert!(ring.condition("ReplicationChanging").approval.is_some());
     }
 }
@@ -151,7 +149,7 @@ fn counter_table_that_appears_before_the_call_stops_the_raise() {
     repair_ends(&mut ring, RunState::Finished);
     assert_eq!(ring.call(), None);
     assert!(ring.condition("ReplicationChanging").approval.is_some());
-    assert_ne!(step(1, 2).call(), with_counters(1, 2).call(), "an older coordinator's call must not match");
+    assert_ne!(step(1, 2).call(), with_counters(1, 2).call(), "a call without the approval must not match");
 }
 
 #[test]

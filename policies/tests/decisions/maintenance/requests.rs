@@ -41,7 +41,7 @@ fn value_that_has_come_back_outlasts_any_number_of_others_in_bounded_state() {
 fn request_that_an_earlier_release_has_handled_is_remembered() {
     let mut world = cluster(3, "");
     request(&mut world, "repair", "git");
-    record(&mut world).jobs.later.clear();
+    record(&mut world).jobs.handled.clear();
     request(&mut world, "repair", "cli cancel");
     request(&mut world, "repair", "git");
     assert_eq!(job(&world), None);

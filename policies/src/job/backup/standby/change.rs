@@ -7,7 +7,7 @@ use protocol::standby::{Change, Promotion, Site, SiteRole};
 /// What a change depends on.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Facts {
-    /// A member whose pilot knows no fence.
+    /// A member whose pilot cannot fence it.
     pub(super) unable: Option<PilotName>,
     pub(super) is_configured: bool,
     pub(super) has_copy: bool,
@@ -19,7 +19,7 @@ pub(super) struct Facts {
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Refusal {
-    #[error("the pilot of {0} is too old, or has no log archive: upgrade the pilots, and set `backup.destination`")]
+    #[error("the pilot of {0} has no log archive: set `backup.destination`")]
     Unable(PilotName),
     #[error("no pod has `follow.archive`: set it, and wait for the rollout")]
     Unconfigured,

@@ -12,14 +12,12 @@ use crate::assess::down;
 use crate::assess::planned_loss;
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::{Context, Outranked};
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Action, Task};
+use protocol::backup::{Action, BackupTask, Outcome, Task};
 use protocol::cause::Ending;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use protocol::restore::RestoreStep;
-use protocol::standby;
 use protocol::standby::{CopyReport, PromotionGoal, REQUEST_KEY, Request, Site, SiteRole, StandbyReport};
 
 /// The steps of a restore that a promotion needs.
@@ -41,13 +39,14 @@ fn copies<'a>(cx: &Context<'a>) -> impl Iterator<Item = (&'a PilotName, &'a Copy
 
 /// Makes a new cluster with `follow.archive` a standby, and takes the site from the members after the cluster state was lost.
 pub(crate) fn adopt(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
-    let recorded = Site::of(&cx.record.jobs);
+    let recorded = &cx.record.jobs.site;
     let newest = reports(cx).map(|(_, report)| &report.site).max_by_key(|site| site.serial);
     let (mut site, fact) = match newest {
         Some(site) if site.serial > recorded.serial => (site.clone(), "the members know a newer role of this site"),
-        Some(_) if recorded.serial == 0 && is_new(cx) && copies(cx).next().is_some() => {
-            (Site { role: SiteRole::Standby, ..recorded }, "the cluster is a standby, because it has `follow.archive`")
-        }
+        Some(_) if recorded.serial == 0 && is_new(cx) && copies(cx).next().is_some() => (
+            Site { role: SiteRole::Standby, ..recorded.clone() },
+            "the cluster is a standby, because it has `follow.archive`",
+        ),
         Some(_) | None => return Ok(None),
     };
     // A volume cannot vouch for an approval.
@@ -56,7 +55,8 @@ pub(crate) fn adopt(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outra
     }
     site.serial = site.serial.saturating_add(1);
     let store = |record: &mut ClusterState| {
-        site.store(None, &mut record.jobs);
+        record.jobs.site = site;
+        record.jobs.site_setback = None;
         if let Some(state) = &mut record.jobs.backups {
             state.sequence += 1;
         }
@@ -66,7 +66,8 @@ pub(crate) fn adopt(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outra
 
 /// A cluster that is being adopted has no members yet either, but it has data.
 fn is_new(cx: &Context<'_>) -> bool {
-    let is_founding = cx.record.intent.as_ref().is_some_and(|intent| matches!(intent.kind, IntentKind::Form { .. }));
+    let is_founding =
+        cx.record.intent.as_ref().is_some_and(|intent| matches!(intent.kind, OperationKind::Initialize { .. }));
     is_founding && !cx.record.is_formed()
 }
 
@@ -93,24 +94,25 @@ pub(super) fn advance(backups: &Backups<'_>, plan: Plan) -> Decision {
     if let Some(current) = backups.current() {
         return watch_task(backups, plan, current, promotion.serial);
     }
-    let last =
-        backups.state.outcomes.last().filter(|last| {
-            promotion.attempts > 0 && matches!(TaskKind::decode(&last.work), TaskKind::Promotion { .. })
-        });
-    let error = last.and_then(|last| last.error.clone());
-    if promotion.attempts >= MOST_ATTEMPTS || last.map(Ending::decode) == Some(Ending::Cancelled) {
+    let last = backups
+        .state
+        .outcomes
+        .last()
+        .filter(|last| promotion.attempts > 0 && matches!(last.work, BackupTask::Promote { .. }));
+    let error = last.and_then(|last| last.error.as_ref().map(ToString::to_string));
+    if promotion.attempts >= MOST_ATTEMPTS || last.map(Outcome::ending) == Some(Ending::Cancelled) {
         let why = error.unwrap_or_else(|| "its members kept going down: check `pilot status`".to_owned());
         return write(backups, plan, change::called_off(site.clone()), Some(why));
     }
     promotion.attempts += 1;
     let next = backups.next().with_site(Site { promotion: Some(promotion), ..site.clone() }, None);
-    backups.open(plan, next, standby::promotion(promotion.serial), Origin::Automatic("by `pilot promote`"))
+    backups.open(plan, next, BackupTask::Promote { serial: promotion.serial }, Origin::Automatic("by `pilot promote`"))
 }
 
 /// Before the switch, a refusal ends the promotion, and another member takes over from one that is down.
 fn watch_task(backups: &Backups<'_>, plan: Plan, current: Current<'_>, serial: u64) -> Decision {
     let Some(name) = current.task.members.keys().next() else { return Ok(plan) };
-    if !matches!(TaskKind::decode(&current.task.work), TaskKind::Promotion { .. }) || current.has_changed_data() {
+    if !matches!(current.task.work, BackupTask::Promote { .. }) || current.has_changed_data() {
         return Ok(plan);
     }
     let copy = report(backups.cx, name).and_then(|report| report.copy.as_ref());
@@ -156,7 +158,7 @@ fn facts(backups: &Backups<'_>) -> change::Facts {
 fn write(backups: &Backups<'_>, plan: Plan, site: Site, setback: Option<String>) -> Decision {
     let mut next = backups.next();
     if site.role == SiteRole::Standby {
-        next.state.task.take_if(|task| matches!(TaskKind::decode(&task.work), TaskKind::Promotion { .. }));
+        next.state.task.take_if(|task| matches!(task.work, BackupTask::Promote { .. }));
     }
     let fact = setback.clone().unwrap_or_else(|| conditions::describe(&site));
     backups.write(plan, next.with_site(site, setback), Action::Replace, fact)
@@ -187,7 +189,7 @@ pub(super) fn choose<'a>(backups: &Backups<'a>) -> Result<&'a PilotName, TaskWai
 
 /// Lifts the fence, in the write that finds the cluster running on the copy.
 pub(super) fn open(backups: &Backups<'_>, next: Next, task: &Task, step: Option<RestoreStep>) -> Next {
-    if !matches!(TaskKind::decode(&task.work), TaskKind::Promotion { .. }) || step != Some(RestoreStep::Confirm) {
+    if !matches!(task.work, BackupTask::Promote { .. }) || step != Some(RestoreStep::Confirm) {
         return next;
     }
     let mut site = Site { role: SiteRole::Primary, ..backups.site.clone() };
