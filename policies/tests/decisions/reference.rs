@@ -45,14 +45,13 @@ fn the_reference_names_every_setting_and_the_schema_knows_its_place() {
 #[test]
 #[allow(clippy::disallowed_methods, reason = "a test may read files; the crate may not")]
 fn table_of_facts_by_database_is_not_stale() {
-    use policies::database::families::FAMILIES;
+    use policies::database::FAMILIES;
     use policies::policy::automation::measure::Measure;
-    use policies::world::measures::has_measure;
     let mut table = "| Fact | PostgreSQL | MySQL | MongoDB | Cassandra | Search | etcd |\n".to_owned();
     table.push_str("| --- | --- | --- | --- | --- | --- | --- |\n");
     assert_eq!(FAMILIES.map(|traits| traits.name), ["postgresql", "mysql", "mongodb", "cassandra", "search", "etcd"]);
     for measure in Measure::ALL {
-        let cells = FAMILIES.map(|traits| if has_measure(traits, *measure) { "Yes" } else { "–" });
+        let cells = FAMILIES.map(|traits| if traits.has_measure(*measure) { "Yes" } else { "–" });
         if cells.contains(&"–") {
             table.push_str(&format!("| `{}` | {} |\n", measure.name(), cells.join(" | ")));
         }
