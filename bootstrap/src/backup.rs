@@ -7,16 +7,20 @@ mod options;
 pub(crate) mod source;
 mod time;
 
-pub(crate) use options::{BackupSection, Encryption};
+pub use archive::SourceArchive;
+pub(crate) use options::BackupSection;
 pub use options::{WriteOptions, is_archive_class};
-pub(crate) use time::{RestoreSection, time_problem};
+pub(crate) use time::time_problem;
 
 use crate::manifest::digest::digest;
 use crate::manifest::tree::{Map, map};
 use crate::names::{self, is_subdomain};
 use crate::pod;
 use crate::profile::Profile;
+use policies::job::backup::time::PATTERN;
+use protocol::backup::LATEST;
 use schemars::JsonSchema;
+use serde::Deserialize;
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -32,11 +36,12 @@ const KEYS: &str = "pilot-backup-keys";
 const CLAIM: &str = "pilot-backup";
 
 /// Where backups are stored.
-#[derive(Debug, Clone, Default, PartialEq, Eq, JsonSchema)]
-#[schemars(rename_all = "camelCase")]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub struct Backup {
     /// `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX`, `az://CONTAINER/PREFIX` or `file:///PATH`. The prefix is optional.
     #[schemars(length(max = 512), regex(pattern = r"^((s3|gs|az):/|file://)(/[A-Za-z0-9_][-A-Za-z0-9_.=]*)+/?$"))]
+    #[schemars(extend("x-missing" = "add the line \"destination: s3://backups/shop\""))]
     pub destination: String,
     /// The `http` or `https` URL of the object store. Default: the cloud's own.
     #[schemars(regex(pattern = r"^https?://[A-Za-z0-9\[][-A-Za-z0-9_.:/\[\]]*$"))]
@@ -59,14 +64,21 @@ pub struct Backup {
 }
 
 /// The backup from which a new cluster gets its data.
-#[derive(Debug, Clone, PartialEq, Eq, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 pub struct RestoreFrom {
     /// The name of the cluster that wrote the backup.
     #[schemars(length(max = 63), regex(pattern = r"^[a-z]([-a-z0-9]*[a-z0-9])?$"))]
+    #[schemars(extend("x-missing" = "name the cluster that wrote the backup"))]
     pub cluster: String,
     /// The backup's name. Default: `latest`, the newest complete one.
     #[schemars(regex(pattern = r"^[A-Za-z0-9_][-A-Za-z0-9_.=]*$"))]
     pub backup: Option<String>,
+    /// The time up to which the log archive is replayed, such as `2030-01-31T14:05:00Z`, or `latest` for all of it. The
+    /// default backup is then the newest before it. A database without a log archive accepts only `latest`.
+    #[schemars(regex(pattern = format!("{PATTERN}|^{LATEST}$")))]
+    pub time: Option<String>,
+    /// Where the backup is stored, if not in `backup.destination`. It is only read, and inherits nothing from `backup`.
+    pub source: Option<Backup>,
 }
 
 /// A field that breaks a rule. It does not repeat the value, because a URL may contain a password.
@@ -175,14 +187,8 @@ impl Backup {
     }
 
     /// Adds the variables and mounts to the pilot container.
-    pub(crate) fn add_to_pilot(
-        &self,
-        pilot: &mut Map,
-        profile: &Profile,
-        restore: Option<&RestoreFrom>,
-        time: Option<&str>,
-    ) {
-        let time = time.map(|time| format!("@{time}")).unwrap_or_default();
+    pub(crate) fn add_to_pilot(&self, pilot: &mut Map, profile: &Profile, restore: Option<&RestoreFrom>) {
+        let time = restore.and_then(|from| from.time.as_ref()).map(|time| format!("@{time}")).unwrap_or_default();
         let source =
             restore.map(|from| format!("{}/{}{time}", from.cluster, from.backup.as_deref().unwrap_or("latest")));
         let variables = [

@@ -206,12 +206,11 @@ pub fn profile_file(profile: &Profile) -> Result<String, PrintError> {
 /// The facts and the size for which the chart warns of a rule.
 fn facts_for_rules(traits: &policies::database::DatabaseTraits) -> String {
     use policies::policy::automation::measure::Measure;
-    use policies::world::measures::{has_measure, most_members, unshared_load};
     let list = |measures: Vec<Measure>| measures.into_iter().map(Measure::name).collect::<Vec<_>>().join(", ");
-    let lacking = Measure::ALL.iter().copied().filter(|measure| !has_measure(traits, *measure)).collect();
+    let lacking = Measure::ALL.iter().copied().filter(|measure| !traits.has_measure(*measure)).collect();
     let lacking = list(lacking);
-    let unshared = list(unshared_load(traits));
-    format!("lackingFacts: [{lacking}]\nunsharedLoad: [{unshared}]\nmostMembers: {}\n", most_members(traits))
+    let unshared = list(traits.unshared_load());
+    format!("lackingFacts: [{lacking}]\nunsharedLoad: [{unshared}]\nmostMembers: {}\n", traits.most_members())
 }
 
 /// A part of the schema is not where it is expected: a fault of this program.

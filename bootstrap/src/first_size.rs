@@ -115,27 +115,7 @@ mod tests {
         };
         RecordSeen {
             made: made.to_owned(),
-            record: ClusterState {
-                cluster: ClusterId::new("c"),
-                epoch: Epoch(1),
-                roster: Vec::new(),
-                roster_revision: 1,
-                members: ordinals.iter().map(member).collect(),
-                retired: Default::default(),
-                given_up: Default::default(),
-                missed: Default::default(),
-                only_on: Default::default(),
-                abandoned: Default::default(),
-                intent: None,
-                next_operation: 1,
-                behind: None,
-                defaults: Default::default(),
-                expansions: Default::default(),
-                size_declared_on: None,
-                conditions: Vec::new(),
-                jobs: Default::default(),
-                later: Default::default(),
-            },
+            record: ClusterState::of_members(ClusterId::new("c"), Epoch(1), ordinals.iter().map(member).collect()),
         }
     }
 

@@ -1,30 +1,28 @@
-//! How a cluster comes to be: its objects made from one document, pilots brought into a StatefulSet that is there
-//! already, and the rules of founding. Pure.
+//! How a cluster comes to be: its objects made from one document, or pilots brought into a StatefulSet that is there
+//! already. Pure.
 //!
 //! A module imports only those in its own row and above it, without cycles. `simulation/e2e/tests/layers.rs` enforces this.
 //!
 //! | Layer | Contents |
 //! | --- | --- |
-//! | [`manifest`], [`names`], [`labels`], `api`, [`jvm`] | YAML trees, names and labels. |
-//! | [`image`], [`first_size`], [`formation`] | The pilot image, and the rules for a new cluster. |
-//! | `access` | Generated Secrets, declared users and clients, as data. |
-//! | `profile` | What shared code knows about a database, as data. |
+//! | [`manifest`], [`names`], [`labels`], `api`, [`jvm`], `constraint` | YAML trees, names, labels, and the checks that a resource's fields carry. |
+//! | [`image`], [`first_size`] | The pilot image, and the size of a new cluster. |
+//! | [`access`] | Generated Secrets, declared users and clients, as data. |
+//! | [`profile`] | What shared code knows about a database, as data. |
 //! | [`pod`], [`backup`], [`ring`], `identity`, [`rights`], `permissions`, `setup`, `services`, `network` | Parts of the rendered objects. |
-//! | `resource` | Reading and rendering a cluster resource, and the traits `Resource` and `DatabaseSpec`. |
+//! | [`resource`] | Reading and rendering a cluster resource, and the traits `Resource` and `DatabaseSpec`. |
 //! | `injection` | Adding pilots to one StatefulSet, and the trait `Injection`. |
 //! | [`database`] | Each database's implementation of those traits, and their registry. |
-//! | [`cluster`], [`inject`], [`owned`], [`rbac`], [`chart`], `unprofiled`, `values` | The public functions that look a database up. |
-//! | `accessors` | Unstable items for our other crates. |
+//! | [`cluster`], [`inject`], [`owned`], [`rbac`], [`chart`], [`values`] | The public functions that look a database up. |
 
 pub mod access;
-pub mod accessors;
 mod api;
 pub mod backup;
 pub mod chart;
 pub mod cluster;
+mod constraint;
 pub mod database;
 pub mod first_size;
-pub mod formation;
 mod identity;
 pub mod image;
 pub mod inject;
@@ -44,6 +42,5 @@ pub mod rights;
 pub mod ring;
 mod services;
 mod setup;
-mod unprofiled;
 pub mod values;
 

@@ -23,7 +23,7 @@ pub struct Subject {
 }
 
 /// The account, where it is to be made, its Role, and what binds them.
-pub fn objects_for(profile: &Profile, subject: &Subject, labels: &Labels) -> Vec<Map> {
+pub fn objects(profile: &Profile, subject: &Subject, labels: &Labels) -> Vec<Map> {
     let name = names::account(&subject.set);
     let account = subject.account.as_ref().unwrap_or(&name);
     let metadata =
@@ -65,10 +65,10 @@ fn role(profile: &Profile, subject: &Subject) -> Vec<Map> {
         if rule == crate::rights::Rule::Services && profile.has_primary {
             objects.push(names::read_service(&subject.set));
         }
-        map! { "apiGroups": list![rule.group()], "resources": list![rule.resource_for(profile)] }
+        map! { "apiGroups": list![rule.group()], "resources": list![rule.resource(profile)] }
             .with("resourceNames", Some(objects).filter(|names| !names.is_empty()))
             .with("verbs", Some(verbs))
-            .about(&rule.why_for(profile))
+            .about(&rule.why(profile))
     };
     rules(subject.document, subject.racks).into_iter().map(rule).collect()
 }

@@ -6,6 +6,7 @@ use crate::manifest::tree::{Map, list, map};
 use crate::profile::Profile;
 use policies::world::Kept;
 use schemars::JsonSchema;
+use serde::Deserialize;
 
 /// The sidecar's name.
 pub const PILOT: &str = "pilot";
@@ -106,10 +107,11 @@ pub const DEFAULT_RACK: &str = "rack1";
 pub const RESTARTED: &str = "kubectl.kubernetes.io/restartedAt";
 
 /// The kind of container that the pilot runs in.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, JsonSchema)]
-#[schemars(rename_all = "camelCase")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub enum Sidecar {
     /// A native sidecar: it starts before the database and stops after it.
+    #[default]
     Native,
     /// A regular container, for Kubernetes versions without native sidecars.
     Plain,
@@ -162,7 +164,7 @@ pub struct PilotParts {
     pub client_tls: Option<String>,
     /// The Secret with the certificate that members show each other, where there is one.
     pub internode_tls: Option<String>,
-    /// The database ran before it had pilots, and they take it over: see [`crate::formation::adopt`].
+    /// The database ran before it had pilots, and they take it over: see [`policies::formation::adopt`].
     pub adopt: bool,
     /// The cluster has a document in the API, which pilots follow.
     pub document: Option<Kept>,
@@ -222,6 +224,16 @@ fn asks(path: &str) -> Map {
     map! { "path": path, "port": PILOT }
 }
 
+impl Profile {
+    /// Where the client and the internode certificate are mounted.
+    pub fn tls_directories(&self) -> [String; 2] {
+        match self.tls_dir {
+            Some(directory) => [format!("{directory}/client"), format!("{directory}/internode")],
+            None => [CLIENT_TLS_AT.to_owned(), INTERNODE_TLS_AT.to_owned()],
+        }
+    }
+}
+
 impl PilotParts {
     fn container(&self, name: &str) -> Map {
         map! { "name": name, "image": &self.image }.with("imagePullPolicy", self.pull_policy.as_ref())
@@ -240,14 +252,6 @@ impl PilotParts {
         profile.tls_dir.is_none() && (self.client_tls.is_some() || self.internode_tls.is_some())
     }
 
-    /// Where the client and the internode certificate are mounted.
-    pub(crate) fn tls_paths(profile: &Profile) -> (String, String) {
-        match profile.tls_dir {
-            Some(directory) => (format!("{directory}/client"), format!("{directory}/internode")),
-            None => (CLIENT_TLS_AT.to_owned(), INTERNODE_TLS_AT.to_owned()),
-        }
-    }
-
     /// The names of the Secrets with passwords and certificates.
     pub(crate) fn mounted_secrets(&self) -> Vec<&str> {
         let secrets = [&self.credentials, &self.superuser, &self.client_tls, &self.internode_tls];
@@ -256,7 +260,7 @@ impl PilotParts {
 
     /// The mounts of the Secrets with passwords and certificates.
     fn secret_mounts(&self, profile: &Profile) -> Vec<Map> {
-        let (client, internode) = Self::tls_paths(profile);
+        let [client, internode] = profile.tls_directories();
         let mounts = [
             self.credentials.as_ref().map(|_| reads(CREDENTIALS, CREDENTIALS_AT)),
             self.superuser.as_ref().map(|_| reads(SUPERUSER, SUPERUSER_AT)),
@@ -278,7 +282,7 @@ impl PilotParts {
     }
 
     /// The sidecar: the pilot's agent.
-    pub fn agent_for(&self, profile: &Profile) -> Map {
+    pub fn agent(&self, profile: &Profile) -> Map {
         let native = self.sidecar == Sidecar::Native;
         let mut container = self.container(PILOT).with("restartPolicy", native.then_some("Always"));
         container.set("args", self.agent_args(profile));
@@ -354,7 +358,7 @@ impl PilotParts {
             args.push(format!("--config-dir={RUN_AT}/config"));
             args.extend(self.credentials.as_ref().map(|_| format!("--database-credentials={CREDENTIALS_AT}")));
             let has_ca = self.adopt && self.client_tls.is_some();
-            args.extend(has_ca.then(|| format!("--database-tls={}", Self::tls_paths(profile).0)));
+            args.extend(has_ca.then(|| format!("--database-tls={}", profile.tls_directories()[0])));
         }
         args.extend(self.adopt.then(|| ADOPT.to_owned()));
         args.extend(self.document.map(|kept| format!("{DOCUMENT}={}", kept.word())));
@@ -392,7 +396,7 @@ impl PilotParts {
     }
 
     /// What the launcher mounts, beside the data.
-    pub fn launch_mounts_for(&self, profile: &Profile) -> Vec<Map> {
+    pub fn launch_mounts(&self, profile: &Profile) -> Vec<Map> {
         let mut mounts = vec![reads(BIN, BIN_AT), mount(RUN, RUN_AT)];
         mounts.extend(self.converts_tls(profile).then(|| reads(TLS, TLS_AT)));
         if profile.tls_dir.is_some() {
@@ -402,7 +406,7 @@ impl PilotParts {
     }
 
     /// The volumes of all these parts, but for the data's claim.
-    pub fn volumes_for(&self, profile: &Profile) -> Vec<Map> {
+    pub fn volumes(&self, profile: &Profile) -> Vec<Map> {
         let config = |volume: &str, name: &str| map! { "name": volume, "configMap": map! { "name": name } };
         let mut volumes = vec![
             map! { "name": BIN, "emptyDir": map! {} },

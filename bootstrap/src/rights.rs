@@ -240,7 +240,7 @@ impl Rule {
     }
 
     /// The resource, with its subresource.
-    pub fn resource_for(self, profile: &Profile) -> &'static str {
+    pub fn resource(self, profile: &Profile) -> &'static str {
         match self {
             Self::Pods => "pods",
             Self::Evictions => "pods/eviction",
@@ -283,7 +283,7 @@ impl Rule {
     }
 
     /// The feature that needs it: the comment above the rule.
-    pub fn why_for(self, profile: &Profile) -> String {
+    pub fn why(self, profile: &Profile) -> String {
         let Profile { kind, pool_noun: pool, .. } = profile;
         let why = match self {
             Self::Pods => {

@@ -20,7 +20,7 @@ pub(crate) fn member_ports(profile: &Profile) -> Vec<Map> {
 }
 
 /// Those of the cluster of this name.
-pub fn objects_for(profile: &Profile, set: &str, namespace: Option<&String>) -> [(Owned, Map); 3] {
+pub fn objects(profile: &Profile, set: &str, namespace: Option<&String>) -> [(Owned, Map); 3] {
     let labels = profile.labels(set);
     let object = |api: &str, kind: &str, owned: Owned, spec: Map, about: &str| {
         let metadata = metadata(profile, set, namespace, &owned);
@@ -62,9 +62,9 @@ pub fn objects_for(profile: &Profile, set: &str, namespace: Option<&String>) -> 
     ]
 }
 
-/// [`objects_for`], and the read Service if the database has a primary.
+/// [`objects`], and the read Service if the database has a primary.
 pub fn all_objects(profile: &Profile, set: &str, namespace: Option<&String>) -> Vec<(Owned, Map)> {
-    let mut objects = Vec::from(objects_for(profile, set, namespace));
+    let mut objects = Vec::from(objects(profile, set, namespace));
     if profile.has_primary {
         let owned = Owned::Service(names::read_service(set));
         let service = map! {

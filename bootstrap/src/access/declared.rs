@@ -1,5 +1,6 @@
 //! Declared databases and users. The comments on the fields are the reference that people read.
 
+use crate::constraint::{ADD_NAME, Check, SECRET};
 use crate::names::SUBDOMAIN;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -8,12 +9,14 @@ use serde::{Deserialize, Serialize};
 pub(crate) const MOST_ENTRIES: usize = 64;
 /// One line without spaces at its ends. Each server has further limits.
 pub(crate) const NAME: &str = r"^[^\x00-\x20]([^\x00-\x1f]{0,62}[^\x00-\x20])?$";
+const SHORT: Check<'_> = Check::Pattern("have at most 64 characters", "shorten it");
 
 /// A database that the pilots create if it is missing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DeclaredDatabase {
     /// Its name.
     #[schemars(regex(pattern = NAME))]
+    #[schemars(extend("x-check" = SHORT, "x-missing" = ADD_NAME))]
     pub name: String,
     /// PostgreSQL only: the extensions to create in it. The image must have them.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -27,20 +30,25 @@ pub struct DeclaredDatabase {
 pub struct DeclaredUser {
     /// Its name.
     #[schemars(regex(pattern = NAME))]
+    #[schemars(extend("x-check" = SHORT, "x-missing" = ADD_NAME))]
     pub name: String,
     /// Its database, which is created if it is missing.
     #[schemars(regex(pattern = NAME))]
+    #[schemars(extend("x-check" = SHORT, "x-missing" = "add the line \"database: shop\""))]
     pub database: String,
     /// What it may do there.
+    #[schemars(extend("x-missing" = "choose owner, readWrite or readOnly"))]
     pub access: DeclaredAccess,
     /// The Secret that is generated with its connection details. Default: `NAME-user-USER`, in lower case and with dashes
     /// for underscores.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(regex(pattern = SUBDOMAIN))]
+    #[schemars(extend("x-check" = SECRET))]
     pub secret: Option<String>,
     /// Your own Secret with its `password`. Default: a password is generated.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(regex(pattern = SUBDOMAIN))]
+    #[schemars(extend("x-check" = SECRET))]
     pub password_secret: Option<String>,
 }
 
@@ -78,7 +86,7 @@ impl DeclaredAccess {
     }
 }
 
-/// Stores the users with `access: keep` in a list that older pilots ignore. In `users`, they would reject the whole file.
+/// Stores the users with `access: keep` in a list of their own, as 0.4.0 and the chart do.
 pub(super) mod two_lists {
     use super::{DeclaredAccess, DeclaredUser};
     use serde::{Deserialize, Deserializer, Serialize, Serializer};

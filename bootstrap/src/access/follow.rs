@@ -1,6 +1,7 @@
 //! `follow.server`. The comments on the fields are the reference that people read.
 
 use super::declared::{MOST_ENTRIES, NAME};
+use crate::constraint::{ADD_SECRET, Check, SECRET};
 use crate::names::SUBDOMAIN;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -23,9 +24,12 @@ pub struct Follow {
 pub struct SourceServer {
     /// A Secret with its `host`, `username`, `password` and `ca.crt`, and optionally `port` and `sslmode`.
     #[schemars(regex(pattern = SUBDOMAIN))]
+    #[schemars(extend("x-check" = SECRET, "x-missing" = ADD_SECRET))]
     pub secret: String,
     /// Up to 64 of its databases. This cluster must not have them yet.
     #[schemars(length(min = 1, max = MOST_ENTRIES), inner(regex(pattern = NAME)))]
+    #[schemars(extend("x-check" = Check::Pattern("have at most 64 characters", "correct it")))]
+    #[schemars(extend("x-missing" = "list those to import"))]
     pub databases: Vec<String>,
     /// Copy only after `pilot promote` has stopped the source's writes, which needs no replication. MongoDB is always
     /// imported this way. Default: `false`.
@@ -33,6 +37,7 @@ pub struct SourceServer {
     pub offline: Option<bool>,
     /// PostgreSQL only: other names that databases get in this cluster, such as `{postgres: shop}`.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-check" = Check::Elsewhere))]
     pub rename: Option<BTreeMap<String, String>>,
 }
 

@@ -6,6 +6,7 @@ pub mod follow;
 pub mod schema;
 pub mod tls_mode;
 
+use crate::constraint::Check;
 use declared::{DeclaredDatabase, DeclaredUser};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -17,9 +18,13 @@ pub const ACCESS_FILE: &str = "access.json";
 /// The variable that has it in an injected cluster, whose policy ConfigMap belongs to the user.
 pub const ACCESS_VARIABLE: &str = "PILOT_ACCESS";
 /// A renewal starts with a third of the lifetime left, in which the kubelet must deliver the files.
-pub(crate) const LIFETIME: &str = "^(([5-9]|[1-9][0-9]{1,3})m|[1-9][0-9]{0,3}h|[1-9][0-9]{0,2}d)$";
+const LIFETIME: &str = "^(([5-9]|[1-9][0-9]{1,3})m|[1-9][0-9]{0,3}h|[1-9][0-9]{0,2}d)$";
 /// A DNS name, which may begin with a wildcard, or an IP address.
-pub(crate) const HOST: &str = r"^(\*\.)?[a-z0-9:]([-a-z0-9.:]{0,251}[a-z0-9])?$";
+const HOST: &str = r"^(\*\.)?[a-z0-9:]([-a-z0-9.:]{0,251}[a-z0-9])?$";
+const LIFETIME_CHECK: Check<'_> =
+    Check::Pattern("be whole minutes, hours or days, from 5m to 999d", "for example, 30d");
+const HOST_CHECK: Check<'_> =
+    Check::Pattern("be a DNS name in lower case, or an IP address", "for example, orders.example.com");
 const DEFAULT_LIFETIME: Duration = Duration::from_hours(30 * 24);
 
 /// A Secret that `secure` creates.
@@ -90,14 +95,16 @@ pub struct Certificates {
     /// `30d`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(regex(pattern = LIFETIME))]
+    #[schemars(extend("x-check" = LIFETIME_CHECK))]
     pub lifetime: Option<String>,
     /// Further DNS names or IP addresses, such as those of a load balancer.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(inner(regex(pattern = HOST)))]
+    #[schemars(extend("x-check" = HOST_CHECK))]
     pub names: Option<Vec<String>>,
 }
 
-/// Has no secret content. The chart's `_access.tpl` writes the same JSON, and an older pilot ignores new fields.
+/// Has no secret content. The chart's `_access.tpl` writes the same JSON, and 0.4.0 ignores new fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AccessSpec {

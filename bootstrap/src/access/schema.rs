@@ -1,5 +1,6 @@
 //! Declared keyspaces, templates and pipelines. The comments on the fields are the reference that people read.
 
+use crate::constraint::{ADD_NAME, Check};
 use crate::manifest::Map;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -7,9 +8,11 @@ use serde_json::Value;
 use std::fmt;
 
 pub(crate) const KEYSPACE_NAME: &str = "^[A-Za-z0-9_]{1,48}$";
-pub(crate) const MOST_REPLICAS: u32 = 16;
+pub(crate) const KEYSPACE_RULE: &str = "be up to 48 letters, digits and underscores";
+const MOST_REPLICAS: u32 = 16;
 /// The servers read `*` and `,` as a selection of objects, and a leading `_` as an API.
-pub(crate) const JSON_NAME: &str = r"^[^\x00-\x20*,_]([^\x00-\x1f*,]{0,253}[^\x00-\x20*,])?$";
+const JSON_NAME: &str = r"^[^\x00-\x20*,_]([^\x00-\x1f*,]{0,253}[^\x00-\x20*,])?$";
+const JSON_RULE: &str = "have at most 255 characters, without `*`, `,` or a leading `_`";
 
 /// A keyspace that the pilots create if it is missing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -17,9 +20,11 @@ pub(crate) const JSON_NAME: &str = r"^[^\x00-\x20*,_]([^\x00-\x1f*,]{0,253}[^\x0
 pub struct DeclaredKeyspace {
     /// Its name, which is case-sensitive: up to 48 letters, digits and underscores.
     #[schemars(regex(pattern = KEYSPACE_NAME))]
+    #[schemars(extend("x-check" = Check::Pattern(KEYSPACE_RULE, "choose another name"), "x-missing" = ADD_NAME))]
     pub name: String,
     /// Its number of replicas in this datacenter, 1 to 16.
     #[schemars(range(min = 1, max = MOST_REPLICAS))]
+    #[schemars(extend("x-missing" = "add the line \"replicationFactor: 3\""))]
     pub replication_factor: u32,
 }
 
@@ -28,9 +33,11 @@ pub struct DeclaredKeyspace {
 pub struct DeclaredJson {
     /// Its name, without `*`, `,` or a leading `_`.
     #[schemars(regex(pattern = JSON_NAME))]
+    #[schemars(extend("x-check" = Check::Pattern(JSON_RULE, "choose another name"), "x-missing" = ADD_NAME))]
     pub name: String,
     /// The body of the server's `PUT` request.
     #[schemars(with = "Map")]
+    #[schemars(extend("x-missing" = "put the body of the server's PUT request there"))]
     pub body: Value,
 }
 

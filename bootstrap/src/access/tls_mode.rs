@@ -17,9 +17,6 @@ pub enum TlsMode {
 }
 
 impl TlsMode {
-    /// In their order.
-    pub(crate) const ALL: [Self; 3] = [Self::Offer, Self::Use, Self::Require];
-
     /// As in the spec.
     pub(crate) fn word(self) -> &'static str {
         match self {

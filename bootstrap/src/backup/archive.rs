@@ -2,9 +2,11 @@
 
 use super::Backup;
 use super::source::FOLLOW;
+use crate::constraint::Check;
 use crate::manifest::digest::digest;
 use crate::manifest::tree::{Map, map};
 use schemars::JsonSchema;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 /// The pod annotation with a digest of [`SourceArchive`]. A change to the pilot container alone would restart no pod.
@@ -13,16 +15,20 @@ pub(crate) const CLUSTER: &str = "^[a-z]([-a-z0-9]{0,61}[a-z0-9])?(/[-a-z0-9]{1,
 pub(crate) const DELAY: &str = "^[0-9]{1,4}[smhd]$";
 
 /// Another cluster's backups and log archive.
-#[derive(Debug, Clone, PartialEq, Eq, JsonSchema)]
-pub(crate) struct SourceArchive {
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
+pub struct SourceArchive {
     /// The source's name. If several clusters in the destination have had it, use `NAME/CLUSTER-ID`.
     #[schemars(regex(pattern = CLUSTER))]
-    pub(crate) cluster: String,
+    #[schemars(extend("x-check" = Check::Pattern("be NAME or NAME/CLUSTER-ID", "for example, orders")))]
+    #[schemars(extend("x-missing" = "name the cluster to follow"))]
+    pub cluster: String,
     /// How far the copies stay behind, in whole seconds, minutes, hours or days, such as `90m`. Default: no delay.
     #[schemars(regex(pattern = DELAY))]
-    pub(crate) delay: Option<String>,
-    #[schemars(flatten)]
-    pub(crate) storage: Backup,
+    #[schemars(extend("x-check" = Check::Pattern("be up to 9999 whole seconds, minutes, hours or days", "for example, 90m")))]
+    pub delay: Option<String>,
+    /// Where they are stored.
+    #[serde(flatten)]
+    pub storage: Backup,
 }
 
 impl SourceArchive {

@@ -5,14 +5,15 @@ use crate::manifest::tree::{Map, map};
 use crate::profile::Profile;
 use crate::profile::rules::matches;
 use schemars::JsonSchema;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 const KMS_KEY: &str = "^[A-Za-z0-9][-A-Za-z0-9_.:/]*$";
 const LONGEST_KMS_KEY: usize = 2048;
 
 /// The KMS key and the storage class of new objects.
-#[derive(Debug, Clone, Default, PartialEq, Eq, JsonSchema)]
-#[schemars(rename_all = "camelCase")]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub struct WriteOptions {
     /// The KMS key with which S3 or Google Cloud Storage encrypts new objects. Not available for search servers. Default:
     /// the bucket's setting.
@@ -25,22 +26,21 @@ pub struct WriteOptions {
 }
 
 /// Where backups are stored.
-#[derive(JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
 #[schemars(rename = "Backup")]
-#[expect(dead_code, reason = "it only gives `backup` all its fields in the schema")]
 pub(crate) struct BackupSection {
-    #[schemars(flatten)]
-    backup: Backup,
-    #[schemars(flatten)]
-    options: WriteOptions,
+    #[serde(flatten)]
+    pub(crate) storage: Backup,
+    #[serde(flatten)]
+    pub(crate) options: WriteOptions,
     /// Required if there is neither `encryptionSecret` nor `kmsKey`, and so always for search servers. It restarts no member.
     encryption: Option<Encryption>,
 }
 
 /// The choice to store backups without a key.
-#[derive(Debug, Clone, Copy, JsonSchema)]
-#[schemars(rename_all = "camelCase")]
-pub(crate) enum Encryption {
+#[derive(Debug, Clone, Copy, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+enum Encryption {
     /// Anyone who can read the destination can read all data and password hashes.
     None,
 }
@@ -52,11 +52,6 @@ pub fn is_archive_class(class: &str) -> bool {
 }
 
 impl WriteOptions {
-    /// Options that are not validated yet.
-    pub fn new(kms_key: Option<String>, storage_class: Option<String>) -> Self {
-        Self { kms_key, storage_class }
-    }
-
     /// Validates the options for a destination's URL.
     ///
     /// # Errors

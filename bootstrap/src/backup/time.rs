@@ -1,27 +1,11 @@
-//! The time to which a new cluster is restored. The comment on the field is the reference that people read.
+//! The time to which a new cluster is restored.
 
-use super::{Backup, Problem, RestoreFrom};
+use super::Problem;
 use crate::profile::Profile;
 use crate::profile::rules::matches;
 use policies::job::backup::time::{PATTERN, parse};
 use protocol::backup::LATEST;
-use schemars::JsonSchema;
 use serde_json::{Value, json};
-
-/// The backup from which a new cluster gets its data.
-#[derive(JsonSchema)]
-#[schemars(rename = "RestoreFrom")]
-#[expect(dead_code, reason = "it only adds `time` and `source` to `restoreFrom` in the schema")]
-pub(crate) struct RestoreSection {
-    #[schemars(flatten)]
-    from: RestoreFrom,
-    /// The time up to which the log archive is replayed, such as `2030-01-31T14:05:00Z`, or `latest` for all of it. The
-    /// default backup is then the newest before it. A database without a log archive accepts only `latest`.
-    #[schemars(regex(pattern = format!("{PATTERN}|^{LATEST}$")))]
-    time: Option<String>,
-    /// Where the backup is stored, if not in `backup.destination`. It is only read, and inherits nothing from `backup`.
-    source: Option<Backup>,
-}
 
 /// What is wrong with this value of `restoreFrom.time`.
 pub(crate) fn time_problem(time: &str, profile: &Profile) -> Option<Problem> {

@@ -14,11 +14,6 @@ pub fn digests(spec: &Value) -> Digests {
     crate::resource::digests(&database::REGISTRY, spec)
 }
 
-/// The CRDs of the default database and of pilots. [`all_definitions`] has those of every database.
-pub fn definitions() -> [Value; 2] {
-    [documents(database::DEFAULT), pilots()]
-}
-
 /// The definitions of the document and of the pilots' own objects, for `kubectl apply`. They are installed once in a Kubernetes, by who
 /// may do that there.
 pub fn all_definitions() -> Vec<Value> {

@@ -3,24 +3,15 @@
 use crate::api::API_VERSION;
 use crate::database;
 use crate::profile::Profile;
+use crate::resource::shape::resolved;
 use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 
 /// How the committed files are renewed.
 pub const REGENERATE: &str = "REGENERATE=1 cargo test -p bootstrap";
 
-/// [`schema_for`] the default database.
-pub fn schema() -> Value {
-    schema_for(database::DEFAULT)
-}
-
-/// [`markdown_for`] the default database.
-pub fn markdown() -> String {
-    markdown_for(database::DEFAULT)
-}
-
 /// The schema (JSON Schema 2020-12). Names that it does not have are refused.
-pub fn schema_for(profile: &Profile) -> Value {
+pub fn schema(profile: &Profile) -> Value {
     let strict = schema_without_defaults(profile);
     let mut schema = strict.clone();
     let pointer = strict["properties"]["spec"]["$ref"].as_str().unwrap_or_default().trim_start_matches('#');
@@ -32,7 +23,7 @@ pub fn schema_for(profile: &Profile) -> Value {
 
 /// The schema of a resource without the defaults of sizes and Secrets.
 fn schema_without_defaults(profile: &Profile) -> Value {
-    let mut schema = database::of(profile).resource.schema(SchemaSettings::draft2020_12());
+    let mut schema = database::of(profile).resource.definition().schema();
     name_database(&mut schema, profile);
     close(&mut schema);
     if let Some(root) = schema.as_object_mut() {
@@ -58,7 +49,7 @@ fn file_name(profile: &Profile) -> String {
 
 /// The schema of `spec` alone.
 pub(crate) fn spec_schema(profile: &Profile, settings: SchemaSettings) -> Value {
-    let mut schema = database::of(profile).resource.spec_schema(settings);
+    let mut schema = database::of(profile).resource.definition().spec_schema(settings);
     name_database(&mut schema, profile);
     schema
 }
@@ -120,7 +111,7 @@ Fields in **bold** are required if their parent is present, unless they have a d
 }
 
 /// The page for people: every setting with what it means, in the order of the document.
-pub fn markdown_for(profile: &Profile) -> String {
+pub fn markdown(profile: &Profile) -> String {
     let schema = schema_without_defaults(profile);
     let mut page = introduction(profile);
     for section in ["metadata", "spec"] {
@@ -142,16 +133,6 @@ fn rows(page: &mut String, root: &Value, schema: &Value, path: &str) {
         page.push_str(&format!("| {shown} | {about}{words} |\n"));
         rows(page, root, property, &here);
         rows(page, root, &property["items"], &format!("{here}[]"));
-    }
-}
-
-/// The schema that a reference means, also where it may be absent.
-fn resolved<'s>(root: &'s Value, schema: &'s Value) -> &'s Value {
-    let reference =
-        schema["$ref"].as_str().or_else(|| schema["anyOf"].as_array()?.iter().find_map(|one| one["$ref"].as_str()));
-    match reference.and_then(|reference| reference.rsplit('/').next()) {
-        Some(name) => &root["$defs"][name],
-        None => schema,
     }
 }
 

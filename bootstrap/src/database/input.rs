@@ -8,6 +8,7 @@ use crate::manifest::{Map, Value};
 use crate::profile::rules::OPERATORS_GUIDE;
 use crate::resource::defaults::{self, Omissions};
 use crate::resource::normalize::normalize;
+use crate::resource::read::parse;
 use crate::resource::{Cluster, check};
 use policies::policy::fault::{Fault, Faults};
 use policies::policy::file::Node;
@@ -80,8 +81,8 @@ impl Cluster {
 
 impl Input {
     fn parse(&self, source: &str) -> Result<Cluster, Faults> {
-        let mut cluster = database::of(self.profile).resource.parse(self.profile, &self.root, source)?;
-        cluster.spec.features.omitted = self.omitted.with_defaults();
+        let mut cluster = parse(self.profile, database::of(self.profile).resource, &self.root, source)?;
+        cluster.spec.omitted = self.omitted.with_defaults();
         Ok(cluster)
     }
 
@@ -109,7 +110,7 @@ impl Input {
         Ok(Self { profile, root, omitted, warnings })
     }
 
-    pub(crate) fn read(text: &str, source: &str) -> Result<Self, Faults> {
+    fn read(text: &str, source: &str) -> Result<Self, Faults> {
         let nodes =
             |dialect| Ok(read::trees(text, source, dialect)?.into_iter().filter_map(|tree| tree.node).collect());
         let mut all: Vec<Node> = nodes(Dialect::Literal)?;

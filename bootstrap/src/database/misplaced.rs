@@ -45,7 +45,7 @@ pub(crate) fn advise(profile: &Profile, root: &Node, selector: &str, faults: &mu
 }
 
 fn fields_of(profile: &Profile) -> Fields {
-    Fields::of(&database::of(profile).resource.spec_schema(SchemaSettings::draft07()))
+    Fields::of(&database::of(profile).resource.definition().spec_schema(SchemaSettings::draft07()))
 }
 
 /// The value at this path, if the error is about its key.

@@ -5,14 +5,14 @@ use super::survey::survey;
 use crate::injection::companions::identity;
 use crate::injection::database::rebind_remedy;
 use crate::injection::edit::Step;
-use crate::injection::{Extras, Options, inject_with};
+use crate::injection::{Options, inject};
 use crate::manifest::tree::{Map, Value, map};
 use crate::names;
 use crate::profile::image::Image;
 use policies::policy::fault::{Fault, FaultKind, Position, quiet};
 
 /// Whether this is a Deployment of the database that the options mean.
-pub(super) fn runs_database(object: &Map, options: &Options, extras: &Extras) -> bool {
+pub(super) fn runs_database(object: &Map, options: &Options) -> bool {
     let (kind, name) = identity(object);
     if kind != "Deployment" {
         return false;
@@ -21,7 +21,7 @@ pub(super) fn runs_database(object: &Map, options: &Options, extras: &Extras) ->
         return name == wanted;
     }
     let workload = Value::from(object.clone());
-    let (_, injection) = select(&workload, options, extras);
+    let (_, injection) = select(&workload, options);
     let containers = workload.list_at(&["spec", "template", "spec", "containers"]);
     let mut images = containers.iter().filter_map(|container| container.text_at(&["image"]));
     images.any(|image| injection.recognizes(&Image::parse(image)))
@@ -33,14 +33,13 @@ pub(super) fn obstacles(
     others: &[&Map],
     place: &dyn Fn(&[Step]) -> Position,
     options: &Options,
-    extras: &Extras,
 ) -> Vec<Fault> {
     let (_, name) = identity(deployment);
     let (set, claims) = converted(deployment);
-    let (_, injection) = select(&Value::from(set.clone()), options, extras);
+    let (_, injection) = select(&Value::from(set.clone()), options);
     let convert = "with podManagementPolicy: Parallel, a headless Service and a volumeClaimTemplate";
     let adopting = Options { adopt: true, ..options.clone() };
-    let obstacle = survey(&set, others, &adopting, extras).ok().and_then(|found| found.deployment_obstacle());
+    let obstacle = survey(&set, others, &adopting).ok().and_then(|found| found.deployment_obstacle());
     let import = obstacle.map(|obstacle| format!("{obstacle}, so leave it running, and {}", injection.data_transfer()));
     let remedy = match (claims.is_empty(), options.adopt) {
         (true, true) => format!(
@@ -69,7 +68,7 @@ pub(super) fn obstacles(
         rule: "contain the database's StatefulSet (apps/v1)".to_owned(),
         remedy,
     }];
-    let mut further = inject_with(select, extras, &set, others, place, options).err().unwrap_or_default();
+    let mut further = inject(select, &set, others, place, options).err().unwrap_or_default();
     // The first remedy covers the claim template.
     further.retain(|fault| fault.path != "spec.volumeClaimTemplates");
     faults.append(&mut further);

@@ -1,12 +1,12 @@
 //! Injection into a file: one StatefulSet of it is changed, all other documents pass as they were written.
 
 use super::{deployment, select};
+use crate::database;
 use crate::database::input::other_operator;
-use crate::database::{self, Profile};
 use crate::injection::companions::{identity, is_generated_for};
 use crate::injection::edit::Step;
 use crate::injection::pools::Group;
-use crate::injection::{self, Extras, INJECTED, Options, inject_with, remove, warnings};
+use crate::injection::{self, INJECTED, Options, inject, remove, warnings};
 use crate::manifest::print::{self, PrintError};
 use crate::manifest::read::{self, Document, Tree};
 use crate::manifest::tree::{Map, Value};
@@ -35,30 +35,9 @@ pub struct Done {
 /// # Errors
 /// With every reason why it cannot be done safely.
 pub fn inject_file(text: &str, source: &str, options: &Options) -> Result<Done, Faults> {
-    inject_file_for(None, text, source, options)
-}
-
-/// The same for this database. Without one, the image's name decides.
-///
-/// # Errors
-/// As [`inject_file`].
-pub fn inject_file_for(
-    profile: Option<&'static Profile>,
-    text: &str,
-    source: &str,
-    options: &Options,
-) -> Result<Done, Faults> {
-    inject_file_with(text, source, options, &Extras { profile, ..Extras::default() })
-}
-
-/// The same with further options.
-///
-/// # Errors
-/// As [`inject_file`].
-pub fn inject_file_with(text: &str, source: &str, options: &Options, extras: &Extras) -> Result<Done, Faults> {
-    match Group::find(text, source, options.set.as_deref(), &extras.pools)? {
-        Some(group) => group.inject(text, source, options, extras),
-        None => inject_one(text, source, options, extras),
+    match Group::find(text, source, options.set.as_deref(), &options.pools)? {
+        Some(group) => group.inject(text, source, options),
+        None => inject_one(text, source, options),
     }
 }
 
@@ -66,24 +45,19 @@ pub fn inject_file_with(text: &str, source: &str, options: &Options, extras: &Ex
 ///
 /// # Errors
 /// If the file is unreadable, or lacks the StatefulSet.
-pub fn derives_settings(
-    profile: Option<&'static Profile>,
-    text: &str,
-    source: &str,
-    options: &Options,
-) -> Result<bool, Faults> {
+pub fn derives_settings(text: &str, source: &str, options: &Options) -> Result<bool, Faults> {
     let (documents, _) = read_file(text, source)?;
     let (_, object) = choose(&documents, options.set.as_deref()).map_err(|fault| faults(source, vec![fault]))?;
-    let (_, injection) = select(&Value::from(object.clone()), options, &Extras { profile, ..Extras::default() });
+    let (_, injection) = select(&Value::from(object.clone()), options);
     Ok(injection.translates_configuration())
 }
 
-pub(super) fn inject_one(text: &str, source: &str, options: &Options, extras: &Extras) -> Result<Done, Faults> {
+pub(super) fn inject_one(text: &str, source: &str, options: &Options) -> Result<Done, Faults> {
     let (mut documents, trees) = read_file(text, source)?;
     let chosen = choose(&documents, options.set.as_deref());
     let (mut number, object) = chosen.map_err(|fault| {
         if fault.kind == FaultKind::Missing
-            && let Some(obstacles) = deployment_obstacles(&documents, &trees, options, extras)
+            && let Some(obstacles) = deployment_obstacles(&documents, &trees, options)
         {
             return faults(source, obstacles);
         }
@@ -92,7 +66,7 @@ pub(super) fn inject_one(text: &str, source: &str, options: &Options, extras: &E
     let others = documents.iter().filter_map(|document| document.object.as_ref());
     let others: Vec<&Map> = others.filter(|other| shares_namespace(other, object)).collect();
     let root = trees[number].node.as_ref();
-    let done = inject_with(select, extras, object, &others, &|at| place(root, at), options);
+    let done = inject(select, object, &others, &|at| place(root, at), options);
     let (mut done, companions) = done.map_err(|found| faults(source, found))?;
     root.into_iter().for_each(|root| warnings::repeated_keys(root, &mut done.notes));
     let before = whole(&documents, number, object);
@@ -106,7 +80,7 @@ pub(super) fn inject_one(text: &str, source: &str, options: &Options, extras: &E
         };
         let earlier = documents.iter().position(|document| document.object.as_ref().is_some_and(is_earlier));
         match (earlier, kind) {
-            _ if extras.is_applied => {}
+            _ if options.is_applied => {}
             (None, "Service") => done.notes.push(format!("Service {name} is added, {}", purpose(name, &done.object))),
             (None, "ConfigMap") if companion.get("data").is_some_and(|data| data.at(&["driver.yaml"]).is_none()) => done.notes.push(format!(
                 "applying this sets ConfigMap {name} to the default policy: to keep your own, add it to the input or pass --policy-configmap"
@@ -139,18 +113,13 @@ fn lasting_name(object: &Map) -> &str {
 }
 
 /// Every reason why the file's Deployment of a database gets no pilots, if it has one.
-fn deployment_obstacles(
-    documents: &[Document],
-    trees: &[Tree],
-    options: &Options,
-    extras: &Extras,
-) -> Option<Vec<Fault>> {
+fn deployment_obstacles(documents: &[Document], trees: &[Tree], options: &Options) -> Option<Vec<Fault>> {
     let objects = documents.iter().zip(trees).filter_map(|(document, tree)| Some((document.object.as_ref()?, tree)));
-    let (object, tree) = objects.clone().find(|(object, _)| deployment::runs_database(object, options, extras))?;
+    let (object, tree) = objects.clone().find(|(object, _)| deployment::runs_database(object, options))?;
     // The Deployment itself would count as another part of its cluster.
     let is_other = |other: &&Map| identity(other) != identity(object) && shares_namespace(other, object);
     let others: Vec<&Map> = objects.map(|(other, _)| other).filter(is_other).collect();
-    Some(deployment::obstacles(object, &others, &|at| place(tree.node.as_ref(), at), options, extras))
+    Some(deployment::obstacles(object, &others, &|at| place(tree.node.as_ref(), at), options))
 }
 
 /// Why a Service is added to this StatefulSet.

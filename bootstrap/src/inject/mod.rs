@@ -11,33 +11,18 @@ mod pools;
 pub mod survey;
 
 pub use crate::injection::{
-    Admit, Companions, Extras, GRACE, INJECTED, Injected, Options, Removed, Safeguards, edit, remove,
+    Admit, AdoptionNeeds, Companions, GRACE, INJECTED, Injected, Options, Removed, Safeguards, edit, remove,
 };
 pub use component::component;
-pub use file::{Done, derives_settings, inject_file, inject_file_for, inject_file_with, remove_file};
+pub use file::{Done, derives_settings, inject_file, remove_file};
 
 use crate::database::{self, Profile};
-use crate::injection::{Injection, inject_with};
-use crate::manifest::{Map, Value};
+use crate::injection::Injection;
+use crate::manifest::Value;
 use crate::profile::image::Image;
-use edit::Step;
-use policies::policy::fault::{Fault, Position};
 
-/// Brings pilots into a set. `others` are the objects in the same file, `place` tells where something stands in it.
-///
-/// # Errors
-/// With every reason why it cannot be done safely.
-pub fn inject(
-    object: &Map,
-    others: &[&Map],
-    place: &dyn Fn(&[Step]) -> Position,
-    options: &Options,
-) -> Result<Injected, Vec<Fault>> {
-    inject_with(select, &Extras::default(), object, others, place, options).map(|(injected, _)| injected)
-}
-
-fn select(set: &Value, options: &Options, extras: &Extras) -> (&'static Profile, &'static dyn Injection) {
-    let profile = extras.profile.unwrap_or_else(|| detect(set, options));
+fn select(set: &Value, options: &Options) -> (&'static Profile, &'static dyn Injection) {
+    let profile = options.profile.unwrap_or_else(|| detect(set, options));
     (profile, database::of(profile).injection)
 }
 

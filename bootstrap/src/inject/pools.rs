@@ -1,8 +1,8 @@
 //! Finds the StatefulSets of one cluster in a file, and injects pilots into each.
 
 use super::file::{Done, faults, inject_one, is_set, laid_out, name, read_file};
+use crate::injection::Options;
 use crate::injection::pools::{Group, LABEL};
-use crate::injection::{Extras, Options};
 use crate::manifest::Map;
 use crate::pod::PILOT;
 use policies::policy::fault::{Fault, FaultKind, Faults, Position, quiet};
@@ -32,12 +32,11 @@ impl Group {
         Ok(Some(Self { first: first.to_owned(), others }))
     }
 
-    pub(super) fn inject(&self, text: &str, source: &str, options: &Options, extras: &Extras) -> Result<Done, Faults> {
+    pub(super) fn inject(&self, text: &str, source: &str, options: &Options) -> Result<Done, Faults> {
         self.check_namespaces(text, source)?;
-        let extras = Extras { group: Some(self.clone()), ..extras.clone() };
-        let inject = |text: &str, set: &str| {
-            inject_one(text, source, &Options { set: Some(set.to_owned()), ..options.clone() }, &extras)
-        };
+        let options = Options { group: Some(self.clone()), ..options.clone() };
+        let inject =
+            |text: &str, set: &str| inject_one(text, source, &Options { set: Some(set.to_owned()), ..options.clone() });
         // Each is checked in the unchanged text, so that errors have the user's line numbers.
         let errors = self.names().filter_map(|set| inject(text, set).err());
         let errors: Vec<Fault> = errors.flat_map(|errors| errors.faults).collect();

@@ -3,7 +3,7 @@
 use super::select;
 use crate::injection::database::without_restarts;
 use crate::injection::facts::Judge;
-use crate::injection::{AdoptionNeeds, Extras, Options};
+use crate::injection::{AdoptionNeeds, Options};
 use crate::manifest::{Map, Value};
 use crate::profile::Profile;
 use policies::policy::fault::{Fault, Position};
@@ -40,13 +40,13 @@ impl Survey {
 ///
 /// # Errors
 /// If it has no database container with a known layout, or the data's volume is unusable. An injection reports all else.
-pub fn survey(set: &Map, others: &[&Map], options: &Options, extras: &Extras) -> Result<Survey, Vec<Fault>> {
+pub fn survey(set: &Map, others: &[&Map], options: &Options) -> Result<Survey, Vec<Fault>> {
     let set = Value::from(set.clone());
-    let (profile, injection) = select(&set, options, extras);
+    let (profile, injection) = select(&set, options);
     let mut judge = Judge {
         profile,
         injection,
-        extras,
+        options,
         set: &set,
         others,
         place: &|_| Position::START,

@@ -41,7 +41,7 @@ impl Judge<'_> {
         }
         let (cluster, seeds) = self.injection.membership(self, container);
         let services: Vec<&str> = seeds.iter().map(|seed| service_of(seed)).collect();
-        let (own, group) = (self.own_name(), self.extras.group.as_ref());
+        let (own, group) = (self.own_name(), self.options.group.as_ref());
         let is_adopted = |name: &str| name == own || group.is_some_and(|group| group.contains(name));
         for other in self.others {
             let (kind, name) = identity(other);

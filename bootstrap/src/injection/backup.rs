@@ -2,7 +2,7 @@
 
 use super::edit::{Step, find, keys};
 use super::facts::{Facts, Judge, in_container};
-use super::{Extras, Options, Work};
+use super::{Options, Work};
 use crate::backup::{Backup, DIGEST, Problem, WriteOptions, source, time_problem};
 use crate::manifest::{Map, Value};
 use policies::policy::fault::FaultKind;
@@ -10,18 +10,20 @@ use policies::policy::fault::FaultKind;
 const ANNOTATION: [&str; 5] = ["spec", "template", "metadata", "annotations", DIGEST];
 
 /// A warning if an earlier injection configured backups and this one does not.
-pub(super) fn dropped(set: &Map, extras: &Extras) -> Option<String> {
-    set.get("spec")?.at(&ANNOTATION[1..]).filter(|_| extras.backup.is_none())?;
+pub(super) fn dropped(set: &Map, options: &Options) -> Option<String> {
+    set.get("spec")?.at(&ANNOTATION[1..]).filter(|_| options.backup.is_none())?;
     Some("backups are no longer configured: repeat the --backup-* flags to keep them".to_owned())
 }
 
 impl Judge<'_> {
     /// Rejects invalid flags, each under its own name.
-    pub(super) fn backup(&mut self, facts: &Facts, options: &Options, extras: &Extras) {
-        for Problem { rule, remedy, .. } in extras.restore_from.iter().flat_map(|from| from.problems()) {
+    pub(super) fn backup(&mut self, facts: &Facts, options: &Options) {
+        for Problem { rule, remedy, .. } in options.restore_from.iter().flat_map(|from| from.problems()) {
             self.refuse(&keys(&["--restore-from"]), FaultKind::Unsupported, "invalid", rule, remedy);
         }
-        if let Some(problem) = extras.restore_time.as_deref().and_then(|time| time_problem(time, self.profile)) {
+        if let Some(problem) =
+            options.restore_from.as_ref().and_then(|from| time_problem(from.time.as_ref()?, self.profile))
+        {
             self.refuse(
                 &keys(&["--restore-from", "time"]),
                 FaultKind::Unsupported,
@@ -30,15 +32,15 @@ impl Judge<'_> {
                 problem.remedy,
             );
         }
-        self.standby(facts, extras);
-        let Some(backup) = &extras.backup else { return };
+        self.standby(facts, options);
+        let Some(backup) = &options.backup else { return };
         let mut problems = backup.problems(self.profile, &facts.data.path);
-        problems.extend(extras.backup_options.problems(&backup.destination, self.profile.backs_up_itself));
+        problems.extend(options.backup_options.problems(&backup.destination, self.profile.backs_up_itself));
         for problem in problems {
             let flag = problem.flag();
             self.refuse(&keys(&[&flag]), FaultKind::Unsupported, "missing or invalid", problem.rule, problem.remedy);
         }
-        if let Some(source) = &extras.restore_source {
+        if let Some(source) = options.restore_from.as_ref().and_then(|from| from.source.as_ref()) {
             for problem in source::problems(source, backup, self.profile, &facts.data.path) {
                 let flag = problem.flag().replacen("--backup-", "--restore-", 1);
                 self.refuse(

@@ -24,7 +24,7 @@ pub(super) fn of_adoption(judge: &Judge<'_>, facts: &Facts, edits: &[Change]) ->
         "adoption restarts each pod once, stores the pilots' state on each data volume, and annotates its PVC"
             .to_owned(),
     ];
-    if judge.extras.is_applied {
+    if judge.options.is_applied {
         notes.clear();
     }
     notes.extend(judge.injection.adoption_changes().iter().map(|change| format!("adoption {change}")));

@@ -33,7 +33,7 @@ pub enum Companions {
 
 impl Companions {
     /// How a user gets [`Self::All`] instead. The flags for [`Self::None`] exclude `--all`.
-    pub(crate) fn way_to_all(self) -> &'static str {
+    pub fn way_to_all(self) -> &'static str {
         match self {
             Self::None => "use --all in place of --statefulset-only, or --all --component-dir in place of --component",
             Self::Required | Self::Discovery | Self::All => "pass --all",
@@ -73,12 +73,12 @@ pub(super) fn selector(set: &Value) -> Option<&Map> {
 pub(super) fn objects(judge: &Judge<'_>, facts: &Facts, injected: &Map, options: &Options) -> Vec<Map> {
     let (profile, setup) = (judge.profile, Setup::of(judge.profile, injected));
     let mut objects = Vec::new();
-    if judge.extras.companions == Companions::All {
+    if judge.options.companions == Companions::All {
         let namespace = judge.set.text_at(&["metadata", "namespace"]).map(str::to_owned);
-        let racks = judge.extras.group.is_some();
+        let racks = judge.options.group.is_some();
         let subject =
             Subject { set: facts.set.clone(), namespace, account: facts.account.clone(), document: None, racks };
-        objects.extend(permissions::objects_for(profile, &subject, &profile.labels(&facts.set)));
+        objects.extend(permissions::objects(profile, &subject, &profile.labels(&facts.set)));
         // Unlike the other objects, a policy is meant to be edited, so even a generated one stays.
         if options.policy.is_none() && judge.other("ConfigMap", &names::policy(&facts.set)).is_none() {
             objects.push(policy(&setup, &facts.set));
@@ -93,7 +93,7 @@ pub(super) fn objects(judge: &Judge<'_>, facts: &Facts, injected: &Map, options:
         }
     }
     if facts.needs_discovery {
-        let of_pools = judge.extras.group.as_ref().map(|group| Map::default().with(POOL_OF, Some(&group.first)));
+        let of_pools = judge.options.group.as_ref().map(|group| Map::default().with(POOL_OF, Some(&group.first)));
         objects.push(discovery(&setup, profile, &facts.set, of_pools.as_ref().or(selector(judge.set))));
     }
     objects.retain(|object| {
@@ -123,7 +123,7 @@ pub(super) fn driver_settings(
     }
     let settings = judge.injection.driver_settings(parts);
     // Running pilots have this ConfigMap already, possibly with more in it.
-    if judge.extras.companions != Companions::All || judge.had_pilots {
+    if judge.options.companions != Companions::All || judge.had_pilots {
         notes.push(format!(
             "the pilots use the Secrets only if driver.yaml in ConfigMap {name} contains {}",
             serde_json::json!(settings)

@@ -98,7 +98,7 @@ impl Judge<'_> {
         if options.known_layout {
             let starts_by_image = self.in_database(container, "command").is_empty();
             // `pilot adopt` reads the running server's flags instead.
-            let is_unchecked = self.is_first_adoption(options) && !self.extras.is_applied;
+            let is_unchecked = self.is_first_adoption(options) && !self.options.is_applied;
             if starts_by_image && is_unchecked && self.injection.translates_configuration() {
                 self.notes.push(
                     "warning: the image's own CMD and entry point no longer apply, and may turn on passwords or TLS: first \
@@ -132,7 +132,7 @@ impl Judge<'_> {
         let at = in_container(container, &["image"]);
         let image = find(self.set, &at).and_then(Value::text).unwrap_or_default();
         // `pilot adopt` makes this check itself, after all others.
-        if self.is_first_adoption(options) && !self.extras.is_applied && is_floating_image(image) {
+        if self.is_first_adoption(options) && !self.options.is_applied && is_floating_image(image) {
             let rule = "name a version, or the restart may pull one that upgrades or refuses the data";
             let remedy = "ask the running server for its version, and set exactly that as the tag";
             self.conflict(&at, &quoted(image), rule, remedy);
@@ -311,7 +311,7 @@ impl Judge<'_> {
         }
         let fs_group = in_pod(&["securityContext", "fsGroup"]);
         let for_volumes = |group: Option<&Value>| match find(self.set, &fs_group) {
-            _ if self.extras.platform_ids => None,
+            _ if self.options.platform_ids => None,
             Some(_) => None,
             None => group.cloned(),
         };
@@ -338,7 +338,7 @@ impl Judge<'_> {
                 let group = for_volumes(group.or(user));
                 Some((own, group))
             }
-            None if self.extras.platform_ids => Some((own, None)),
+            None if self.options.platform_ids => Some((own, None)),
             None if options.known_layout => {
                 let rule = "be set, because the image's entry point, which would switch the user, is not run";
                 self.missing(&at, rule, &remedy);

@@ -358,7 +358,7 @@ pub fn recorded(value: &Value) -> Option<Vec<Change>> {
                 (None, None) => Before::Absent,
                 (_, Some(_)) => return None,
             };
-            // Older pilots did not keep it.
+            // An annotation from an early build lacks it.
             let wrote = change.at(&["wrote"]).cloned();
             (!at.is_empty()).then_some(Change { at, before, wrote })
         })

@@ -8,7 +8,7 @@ use crate::resource::features::CLUSTER_NAME;
 use policies::policy::fault::{quiet, quoted};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A longer value is not expanded, so that nested references cannot grow without limit.
+/// A longer value is not expanded, which limits the growth of nested references.
 const LONGEST: usize = 16 * 1024;
 
 /// The variables as far as the input shows them.

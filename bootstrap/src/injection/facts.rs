@@ -4,7 +4,7 @@ use super::companions::{can_discover, identity, selector};
 use super::database::Data;
 use super::edit::{Step, find, keys, written};
 use super::translation::Translation;
-use super::{Companions, Extras, INJECTED, Injection, Options};
+use super::{Companions, INJECTED, Injection, Options};
 use crate::manifest::tree::{Map, Value};
 use crate::names;
 use crate::pod;
@@ -44,7 +44,7 @@ pub(crate) struct Judge<'a> {
     /// The database that the set runs.
     pub(crate) profile: &'static Profile,
     pub(crate) injection: &'static dyn Injection,
-    pub(crate) extras: &'a Extras,
+    pub(crate) options: &'a Options,
     pub(crate) set: &'a Value,
     /// The objects in the same file.
     pub(crate) others: &'a [&'a Map],
@@ -148,7 +148,7 @@ impl Judge<'_> {
         self.foreign_names();
         self.network(options);
         self.retention();
-        let set = self.name(options).map(|own| self.extras.group.as_ref().map_or(own, |group| group.first.clone()));
+        let set = self.name(options).map(|own| self.options.group.as_ref().map_or(own, |group| group.first.clone()));
         let (service, needs_discovery) = self.service();
         let container = self.container(options);
         let data = container.as_deref().and_then(|container| self.data(container, options));
@@ -368,26 +368,26 @@ impl Judge<'_> {
     /// The StatefulSet's Service, and whether the pilots need another.
     fn service(&mut self) -> (Option<String>, bool) {
         // No Service of one pool lists the pods of the others.
-        if self.extras.group.is_some() {
+        if self.options.group.is_some() {
             return (None, true);
         }
         let at = keys(&["spec", "serviceName"]);
         let name = find(self.set, &at).and_then(Value::text).filter(|name| !name.is_empty());
         let is_suitable = name.map_or(Some(false), |name| Some(can_discover(self.other("Service", name)?, self.set)));
-        let needs_discovery = match (is_suitable, self.extras.companions) {
+        let needs_discovery = match (is_suitable, self.options.companions) {
             (Some(true), _) => false,
             (None, Companions::None | Companions::Required) => {
                 self.notes.push(format!(
                     "Service {} is not in the input: unless you {}, it must {DISCOVERY}",
                     name.unwrap_or_default(),
-                    self.extras.companions.way_to_all()
+                    self.options.companions.way_to_all()
                 ));
                 false
             }
             // These members need the Service for their own names, and its check has the remedy for that.
             (Some(false), Companions::None) if self.injection.translates_configuration() => false,
             (Some(false), Companions::None) => {
-                let remedy = &format!("set both, or {} to get a second Service", self.extras.companions.way_to_all());
+                let remedy = &format!("set both, or {} to get a second Service", self.options.companions.way_to_all());
                 match name {
                     Some(name) => {
                         let found = format!("Service {name}, which is not headless or hides pods that are not ready,");

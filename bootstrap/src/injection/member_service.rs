@@ -5,7 +5,7 @@
 use super::companions::{Companions, can_discover, headless, identity, selector, selects};
 use super::edit::keys;
 use super::facts::{Judge, orphan_command};
-use super::{Extras, Injection, Options};
+use super::{Injection, Options};
 use crate::manifest::{Map, Value};
 use crate::profile::Profile;
 use crate::setup::Setup;
@@ -28,9 +28,8 @@ pub(super) fn repair(
     set: &mut Value,
     others: &[&Map],
     options: &Options,
-    extras: &Extras,
 ) -> Option<Repair> {
-    if extras.companions != Companions::All || !injection.translates_configuration() {
+    if options.companions != Companions::All || !injection.translates_configuration() {
         return None;
     }
     let named = |name: &str| others.iter().copied().find(|object| identity(object) == ("Service", name));
@@ -86,7 +85,7 @@ pub(crate) fn check<'a>(judge: &mut Judge<'a>, options: &Options) -> Option<&'a 
          keeps pods and PVCs",
         orphan_command(set)
     );
-    let all = judge.extras.companions.way_to_all();
+    let all = judge.options.companions.way_to_all();
     let another = if must_keep_hosts { by_hand } else { format!("{all}. Or {by_hand}") };
     let complete = format!("{all}. Or set these in the Service");
     let Some(name) = service_name(set) else {
@@ -115,7 +114,7 @@ pub(crate) fn check<'a>(judge: &mut Judge<'a>, options: &Options) -> Option<&'a 
 /// Which Services lead to the primary, and which of the user's do not.
 pub(crate) fn role_notes(judge: &Judge<'_>) -> Vec<String> {
     let set = judge.own_name();
-    let condition = if judge.extras.is_applied { "" } else { "With --all, " };
+    let condition = if judge.options.is_applied { "" } else { "With --all, " };
     let mut notes = vec![format!(
         "only the primary accepts writes. {condition}Service {} leads to it, and {} to the secondaries",
         quiet(&names::write_service(set)),

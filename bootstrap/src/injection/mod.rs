@@ -38,7 +38,7 @@ pub use traits::AdoptionNeeds;
 pub(crate) use traits::Injection;
 
 use crate::access::{ACCESS_VARIABLE, AccessSpec};
-use crate::backup::{Backup, RestoreFrom, WriteOptions};
+use crate::backup::{Backup, RestoreFrom, SourceArchive, WriteOptions};
 use crate::manifest::print::PrintError;
 use crate::manifest::tree::{Map, Value, map};
 use crate::names;
@@ -59,7 +59,7 @@ pub const INJECTED: &str = "pilotmesh.io/injected";
 pub const GRACE: u64 = 300;
 
 /// What of the injection is for the user to say.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Options {
     /// The pilot's image.
     pub image: String,
@@ -87,11 +87,6 @@ pub struct Options {
     pub credentials: Option<String>,
     /// The Secret with the database's certificates.
     pub tls: Option<String>,
-}
-
-/// Further options. Start from the default, because fields may be added.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Extras {
     /// The database. Without one, the image's name decides.
     pub profile: Option<&'static Profile>,
     /// The Secret with the superuser that the pilots create.
@@ -102,18 +97,14 @@ pub struct Extras {
     pub backup_options: WriteOptions,
     /// The backup that a new cluster restores. It needs `backup`.
     pub restore_from: Option<RestoreFrom>,
-    /// The time to which `restore_from` is restored, in RFC 3339.
-    pub restore_time: Option<String>,
-    /// Where `restore_from` is stored, if not in `backup`.
-    pub(crate) restore_source: Option<Backup>,
     /// The archive that a standby follows.
-    pub(crate) follow: Option<crate::backup::archive::SourceArchive>,
+    pub follow: Option<SourceArchive>,
     /// Whether to generate the Secrets that are not named. With `safeguards`, those decide.
     pub secure: bool,
     /// The choices about the safe defaults. Without them, the injection adds only the pilots.
     pub safeguards: Option<Safeguards>,
     /// Whether `pilot adopt` applies the result, and restarts the pods.
-    pub(crate) is_applied: bool,
+    pub is_applied: bool,
     /// Which objects to add to a file beside the StatefulSet.
     pub companions: Companions,
     /// Whether to leave the user and group IDs to the platform.
@@ -122,8 +113,8 @@ pub struct Extras {
     pub ring: Option<Ring>,
     /// The other StatefulSets of the cluster that is adopted.
     pub pools: Vec<String>,
-    /// Those, and the ones that an earlier injection adopted.
-    pub(crate) group: Option<pools::Group>,
+    /// Those, and the ones that an earlier injection adopted. The injection fills this in.
+    pub group: Option<pools::Group>,
 }
 
 /// A set with pilots.
@@ -149,12 +140,11 @@ pub struct Removed {
 const SEEN_AGAIN: i128 = 20;
 
 /// Chooses the database of a StatefulSet that has no pilots.
-pub(crate) type Select = fn(&Value, &Options, &Extras) -> (&'static Profile, &'static dyn Injection);
+pub(crate) type Select = fn(&Value, &Options) -> (&'static Profile, &'static dyn Injection);
 
 /// Injects pilots into a StatefulSet. Also returns the [`Companions`].
-pub(crate) fn inject_with(
+pub(crate) fn inject(
     select: Select,
-    extras: &Extras,
     object: &Map,
     others: &[&Map],
     place: &dyn Fn(&[Step]) -> Position,
@@ -165,19 +155,19 @@ pub(crate) fn inject_with(
     let earlier_driver = translation::stored(object);
     // Who was adopted keeps its own configuration for good: without it the database would not start on its data.
     let options = &Options { adopt: options.adopt || adopted, ..options.clone() };
-    let dropped = backup::dropped(object, extras);
+    let dropped = backup::dropped(object, options);
     let before = Value::Map(object.clone());
     let Removed { object: plain, mut notes } = remove(object, place)?;
     notes.extend(dropped);
     let mut root = Value::Map(plain);
-    let mut decided = safeguards::Input { given: object, plain: &root, others, options, extras }.decide();
+    let mut decided = safeguards::Input { given: object, plain: &root, others, options }.decide();
     if decided.follows_members && size::wanted(object).is_none() {
         notes.push(size::note(&root, options.adopt || had_pilots));
     }
-    let extras = &Extras { secure: decided.secure, ..extras.clone() };
-    let (profile, injection) = select(&root, options, extras);
-    let (options, extras) = &secure::with_defaults(injection, &root, options, extras);
-    let repair = member_service::repair((profile, injection), &mut root, others, options, extras);
+    let options = &Options { secure: decided.secure, ..options.clone() };
+    let (profile, injection) = select(&root, options);
+    let options = &secure::with_defaults(injection, &root, options);
+    let repair = member_service::repair((profile, injection), &mut root, others, options);
     notes.extend(repair.as_ref().map(|repair| repair.note.clone()));
     let repaired = repair.map(|repair| repair.service);
     let is_repaired = |other: &Map| repaired.as_ref().is_some_and(|service| identity(service) == identity(other));
@@ -186,7 +176,7 @@ pub(crate) fn inject_with(
     let mut judge = Judge {
         profile,
         injection,
-        extras,
+        options,
         notes: Vec::new(),
         set: &root,
         others: &others,
@@ -202,7 +192,7 @@ pub(crate) fn inject_with(
     let facts = judge.judge(options);
     let mut ring_settings = None;
     if let Some(facts) = &facts {
-        judge.backup(facts, options, extras);
+        judge.backup(facts, options);
         ring_settings = judge.ring_settings(facts, options);
         notes.extend(injection.review_configuration(&mut judge, &facts.container, options));
         notes.extend(bitnami::unread_files(&judge, &facts.container));
@@ -221,8 +211,8 @@ pub(crate) fn inject_with(
         earlier,
         access: secure::access(&judge, &facts, options),
     };
-    let parts = work.bring(&facts, options, extras, had_pilots);
-    decided.apply(&mut work.editor, extras);
+    let parts = work.bring(&facts, options, had_pilots);
+    decided.apply(&mut work.editor, options);
     notes.append(&mut judge.notes);
     notes.extend(work.notes);
     let (mut object, log) = work.editor.finish();
@@ -246,13 +236,13 @@ pub(crate) fn inject_with(
     let mut companions = companions::objects(&judge, &facts, &object, options);
     companions.extend(repaired.clone());
     companions.extend(protection::objects(&judge, &facts, &object, options, &decided, &mut notes));
-    if extras.companions == Companions::All {
+    if options.companions == Companions::All {
         companions.extend(size::first_size_job(profile, &object));
     }
     if facts.translation.is_none() {
         companions.extend(companions::driver_settings(&judge, &parts, &object, &mut notes));
     }
-    if let (Some(flags), Some(settings)) = (&extras.ring, &ring_settings) {
+    if let (Some(flags), Some(settings)) = (&options.ring, &ring_settings) {
         ring::store(&judge, settings, options, &mut companions, &mut notes)
             .map_err(|error| vec![unwritable(&error)])?;
         companions.extend(ring::network_policy(&judge, flags, &object, decided.clients, &mut notes));
@@ -313,7 +303,7 @@ pub(crate) fn was_adopted(object: &Map) -> bool {
 /// A container or volume of an earlier injection.
 struct Earlier {
     name: String,
-    /// As it was put in; older pilots did not keep it.
+    /// As it was put in. An annotation from an early build lacks it.
     wrote: Option<Value>,
     /// As it is by now.
     now: Value,
@@ -371,8 +361,8 @@ pub(crate) struct Work {
 }
 
 impl Work {
-    fn bring(&mut self, facts: &Facts, options: &Options, extras: &Extras, had_pilots: bool) -> PilotParts {
-        let (profile, mut parts) = (self.profile, self.parts(facts, options, extras));
+    fn bring(&mut self, facts: &Facts, options: &Options, had_pilots: bool) -> PilotParts {
+        let (profile, mut parts) = (self.profile, self.parts(facts, options));
         self.injection.configure(&mut parts);
         if let Some(translation) = &facts.translation {
             translation.configure(&mut parts);
@@ -399,7 +389,7 @@ impl Work {
                 self.editor.set(&keys(&["spec", &entry.key]), entry.value.clone());
             }
         }
-        if options.adopt && !extras.is_applied {
+        if options.adopt && !options.is_applied {
             self.roll();
         }
         self.pod(facts, &parts);
@@ -409,11 +399,11 @@ impl Work {
             Sidecar::Plain => "containers",
         };
         self.bring_container("initContainers", parts.install());
-        let mut agent = parts.agent_for(profile);
+        let mut agent = parts.agent(profile);
         if facts.needs_discovery && facts.service.is_some() {
             agent.append("args", [format!("--seed={}:{}", names::discovery(&facts.set), pod::GOSSIP_PORT)]);
         }
-        if let Some(group) = &extras.group {
+        if let Some(group) = &options.group {
             self.join_pools(group, facts, &mut agent);
         }
         self.inherit(names, &mut agent);
@@ -425,19 +415,19 @@ impl Work {
         if let Some(translation) = &facts.translation {
             self.bring_key_file(translation, &mut agent);
         }
-        if let Some(backup) = &extras.backup {
-            backup.add_to_pilot(&mut agent, profile, extras.restore_from.as_ref(), extras.restore_time.as_deref());
-            extras.backup_options.add_to_pilot(&mut agent);
-            self.bring_backup(backup, &extras.backup_options);
+        if let Some(backup) = &options.backup {
+            backup.add_to_pilot(&mut agent, profile, options.restore_from.as_ref());
+            options.backup_options.add_to_pilot(&mut agent);
+            self.bring_backup(backup, &options.backup_options);
         }
-        if let Some(source) = &extras.restore_source {
+        if let Some(source) = options.restore_from.as_ref().and_then(|from| from.source.as_ref()) {
             self.bring_restore_source(source, &mut agent);
         }
-        if let Some(archive) = &extras.follow {
+        if let Some(archive) = &options.follow {
             self.bring_source_archive(archive, &mut agent);
         }
         self.bring_container(list, agent);
-        for volume in parts.volumes_for(profile) {
+        for volume in parts.volumes(profile) {
             let translated = facts.translation.as_ref().and_then(|translation| translation.volume(&volume));
             self.bring_volume(translated.unwrap_or(volume));
         }
@@ -527,7 +517,7 @@ impl Work {
         self.editor.append_as(&in_pod(&["volumes"]), "name", volume, Some(wrote));
     }
 
-    fn parts(&self, facts: &Facts, options: &Options, extras: &Extras) -> PilotParts {
+    fn parts(&self, facts: &Facts, options: &Options) -> PilotParts {
         PilotParts {
             set: facts.set.clone(),
             image: options.image.clone(),
@@ -542,7 +532,7 @@ impl Work {
             settings: options.settings.clone(),
             keys: options.keys.clone().unwrap_or_else(|| names::keys(&facts.set)),
             credentials: options.credentials.clone(),
-            superuser: extras.superuser.clone(),
+            superuser: options.superuser.clone(),
             client_tls: options.tls.clone(),
             // The settings name one folder for both.
             internode_tls: None,
@@ -656,7 +646,7 @@ impl Work {
         for entry in facts.run_as.entries() {
             self.editor.set(&in_container(container, &["securityContext", &entry.key]), entry.value.clone());
         }
-        for mount in parts.launch_mounts_for(profile) {
+        for mount in parts.launch_mounts(profile) {
             self.editor.append(&in_container(container, &["volumeMounts"]), "mountPath", mount);
         }
     }

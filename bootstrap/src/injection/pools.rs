@@ -20,7 +20,7 @@ pub(crate) const LABEL: [&str; 5] = ["spec", "template", "metadata", "labels", P
 
 /// The StatefulSets of one cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Group {
+pub struct Group {
     /// The one that gives the cluster its name.
     pub(crate) first: String,
     pub(crate) others: BTreeSet<String>,
@@ -50,26 +50,26 @@ impl<'a> Judge<'a> {
 
     /// Whether this is a pool other than the first.
     pub(crate) fn is_additional_pool(&self) -> bool {
-        self.extras.group.as_ref().is_some_and(|group| group.first != self.own_name())
+        self.options.group.as_ref().is_some_and(|group| group.first != self.own_name())
     }
 
     /// This StatefulSet and the other pools of its cluster.
     pub(crate) fn pools(&self) -> Vec<Value> {
-        let Some(group) = &self.extras.group else { return vec![self.set.clone()] };
+        let Some(group) = &self.options.group else { return vec![self.set.clone()] };
         let sets = group.names().filter_map(|set| self.other("StatefulSet", set));
         sets.map(|set| Value::from(set.clone())).collect()
     }
 
     /// Rejects a StatefulSet that cannot be a pool of its group.
     pub(super) fn check_pool(&mut self, container: &str, options: &Options) {
-        let Some(group) = &self.extras.group else { return };
+        let Some(group) = &self.options.group else { return };
         let (at, own) = (keys(&["metadata", "name"]), self.own_name());
         let elsewhere = &format!("leave the cluster as it is, and {}", self.injection.data_transfer());
         if self.profile.pool_kind == PoolKind::Racks {
             let rule = format!("be the whole cluster, because {} has no pools", self.profile.title);
             return self.conflict(&at, "one of several StatefulSets", &rule, elsewhere);
         }
-        if !self.had_pilots && (!options.adopt || self.extras.companions != Companions::All) {
+        if !self.had_pilots && (!options.adopt || self.options.companions != Companions::All) {
             self.conflict(&keys(&["--pool"]), "given alone", "come with --adopt and --all", "pass both");
         }
         if own == group.first {
@@ -115,14 +115,14 @@ impl Work {
 
 /// The ServiceAccount of an additional pool, unless it has its own, and its binding to the cluster's Role.
 pub(super) fn binding(judge: &Judge<'_>, facts: &Facts) -> Vec<Map> {
-    if judge.extras.companions != Companions::All {
+    if judge.options.companions != Companions::All {
         return Vec::new();
     }
     let set = judge.own_name();
     let namespace = judge.set.text_at(&["metadata", "namespace"]).map(str::to_owned);
     let subject =
         Subject { set: set.to_owned(), namespace, account: facts.account.clone(), document: None, racks: true };
-    let mut objects = permissions::objects_for(judge.profile, &subject, &judge.profile.labels(&facts.set));
+    let mut objects = permissions::objects(judge.profile, &subject, &judge.profile.labels(&facts.set));
     objects.retain(|object| identity(object).0 != "Role");
     for object in &mut objects {
         if identity(object).0 == "RoleBinding" {

@@ -22,13 +22,13 @@ pub(super) fn objects(
     decided: &Decided,
     notes: &mut Vec<String>,
 ) -> Vec<Map> {
-    let Some(flags) = &judge.extras.safeguards else { return Vec::new() };
+    let Some(flags) = &judge.options.safeguards else { return Vec::new() };
     let needs_budget = !has_own_budget(judge.set, judge.others);
-    let of_pools = judge.extras.group.as_ref().map(|group| Map::default().with(POOL_OF, Some(&group.first)));
+    let of_pools = judge.options.group.as_ref().map(|group| Map::default().with(POOL_OF, Some(&group.first)));
     let pods = if flags.adds_objects { of_pools.as_ref().or(selector(judge.set)) } else { None };
     let Some(pods) = pods else {
         if needs_budget || !has_own_network_policy(judge.set, judge.others) {
-            let all = judge.extras.companions.way_to_all();
+            let all = judge.options.companions.way_to_all();
             notes.push(format!("warning: this output has no {BUDGET} or {POLICY}: {all}, or write your own"));
         }
         return Vec::new();

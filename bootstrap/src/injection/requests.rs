@@ -78,7 +78,7 @@ impl Judge<'_> {
         }
         match self.driver_yaml(options) {
             Some(file) => file.at(&["tls", "internode"]).is_some(),
-            None => self.had_pilots || self.extras.companions != Companions::All,
+            None => self.had_pilots || self.options.companions != Companions::All,
         }
     }
 
@@ -99,7 +99,7 @@ impl Judge<'_> {
         let had = |volume: &str| earlier.iter().any(|name| name == volume);
         for (flag, volume, secret) in [
             ("--credentials-secret", pod::CREDENTIALS, &options.credentials),
-            ("--superuser-secret", pod::SUPERUSER, &self.extras.superuser),
+            ("--superuser-secret", pod::SUPERUSER, &self.options.superuser),
             ("--tls-secret", pod::CLIENT_TLS, &options.tls),
         ] {
             let is_translated = volume == pod::CLIENT_TLS && self.injection.translates_configuration();
@@ -160,7 +160,7 @@ impl Judge<'_> {
         let Some(file) = self.driver_yaml(options) else { return };
         for (flag, secret, key) in [
             ("--credentials-secret", &options.credentials, "credentials"),
-            ("--superuser-secret", &self.extras.superuser, "superuser"),
+            ("--superuser-secret", &self.options.superuser, "superuser"),
             ("--tls-secret", &options.tls, "tls"),
         ] {
             if secret.is_some() && file.at(&[key]).is_none_or(|value| *value == Value::Nothing) {

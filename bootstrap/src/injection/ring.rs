@@ -18,16 +18,15 @@ pub(super) const FLAGS: &str = "--ring-*";
 impl Judge<'_> {
     /// The content of [`FILE`], if there are flags. Rejects them if it would not reach the pilots.
     pub(super) fn ring_settings(&mut self, facts: &Facts, options: &Options) -> Option<Map> {
-        let extras = self.extras;
         let injection = self.injection;
-        let Some(flags) = &extras.ring else {
+        let Some(flags) = &options.ring else {
             self.check_stored_superuser(options);
             return None;
         };
         let settings = injection.ring_settings(self, &facts.container, flags, options)?;
         let name = self.policy_name(options);
         self.check_policy_is_own(&name, options);
-        let is_printed = extras.companions == Companions::All && options.policy.is_none();
+        let is_printed = options.companions == Companions::All && options.policy.is_none();
         if !is_printed && self.other("ConfigMap", &name).is_none() {
             let rule = format!("come with ConfigMap {}, in which the pilots read them", quiet(&name));
             let remedy = "add that ConfigMap to the input, or pass --all to get one with the default policy";
@@ -42,7 +41,7 @@ impl Judge<'_> {
 
     /// An adopted cluster's pilots find the superuser through [`FILE`], which is written only with the flags.
     fn check_stored_superuser(&mut self, options: &Options) {
-        let is_needed = options.adopt && options.settings.is_none() && self.extras.superuser.is_some();
+        let is_needed = options.adopt && options.settings.is_none() && self.options.superuser.is_some();
         let stored = self.yaml_in(&self.policy_name(options), FILE);
         if is_needed && stored.is_some_and(|file| file.at(&["superuser"]).is_none()) {
             let rule = format!("come with the {FLAGS} flags, or the pilots would not use it");
@@ -76,7 +75,7 @@ impl Judge<'_> {
 
     /// The datacenters that the flags list, or else those that an earlier injection stored.
     pub(super) fn listed_datacenters(&self, options: &Options) -> Vec<String> {
-        if let Some(ring) = &self.extras.ring {
+        if let Some(ring) = &self.options.ring {
             return ring.datacenters.clone();
         }
         let Some(file) = self.yaml_in(&self.policy_name(options), FILE) else { return Vec::new() };

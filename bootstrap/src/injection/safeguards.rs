@@ -5,7 +5,7 @@
 
 use super::edit::{Editor, Step, find, keys};
 use super::facts::in_pod;
-use super::{Companions, Extras, Options, annotation, companions, log_of, protection, size};
+use super::{Companions, Options, annotation, companions, log_of, protection, size};
 use crate::access::ACCESS_VARIABLE;
 use crate::manifest::tree::{Map, Value, list, map};
 use crate::pod;
@@ -89,13 +89,12 @@ pub(super) struct Input<'a> {
     pub(super) plain: &'a Value,
     pub(super) others: &'a [&'a Map],
     pub(super) options: &'a Options,
-    pub(super) extras: &'a Extras,
 }
 
 impl Input<'_> {
     pub(super) fn decide(&self) -> Decided {
-        let Some(flags) = &self.extras.safeguards else {
-            return Decided { secure: self.extras.secure, ..Decided::default() };
+        let Some(flags) = &self.options.safeguards else {
+            return Decided { secure: self.options.secure, ..Decided::default() };
         };
         let given = Value::from(self.given.clone());
         let is_new = !self.options.adopt && annotation(self.given).is_none();
@@ -117,7 +116,7 @@ impl Input<'_> {
             decided.secure = flags.secure == Some(true);
             return decided;
         }
-        if decided.secure && self.extras.companions != Companions::All {
+        if decided.secure && self.options.companions != Companions::All {
             let own =
                 "name your own Secrets with --credentials-secret and --tls-secret, or go without with --secure=false";
             missing.push(format!("--all, to generate the passwords and the certificate (or {own})"));
@@ -125,7 +124,7 @@ impl Input<'_> {
         } else if !decided.secure && flags.secure.is_none() {
             missing.extend(self.dropped_secrets(&given));
         }
-        if decided.follows_members && self.extras.group.is_some() {
+        if decided.follows_members && self.options.group.is_some() {
             missing.push("--follow-members=false, because each adopted pool is scaled by its `replicas`".to_owned());
         }
         if needs_policy && clients.is_none() {
@@ -150,7 +149,7 @@ impl Input<'_> {
             return Some(Admit::Namespace);
         }
         let earlier = given.text_at(&["metadata", "annotations", ADMITS]).and_then(Admit::parse);
-        earlier.or(self.extras.is_applied.then_some(Admit::Anybody))
+        earlier.or(self.options.is_applied.then_some(Admit::Anybody))
     }
 
     fn anti_affinity(&self, flags: &Safeguards, given: &Value, is_new: bool) -> Option<Value> {
@@ -200,7 +199,7 @@ impl Input<'_> {
     fn dropped_secrets(&self, given: &Value) -> Vec<String> {
         let secrets = [
             (pod::CREDENTIALS, "--credentials-secret", &self.options.credentials),
-            (pod::SUPERUSER, "--superuser-secret", &self.extras.superuser),
+            (pod::SUPERUSER, "--superuser-secret", &self.options.superuser),
             (pod::CLIENT_TLS, "--tls-secret", &self.options.tls),
         ];
         let mut dropped = Vec::new();
@@ -221,15 +220,15 @@ impl Input<'_> {
     }
 
     fn lacks_backup_key(&self, flags: &Safeguards) -> bool {
-        let has_kms_key = self.extras.backup_options.kms_key.is_some();
-        let is_plain = self.extras.backup.as_ref().is_some_and(|backup| backup.encryption_secret.is_none());
+        let has_kms_key = self.options.backup_options.kms_key.is_some();
+        let is_plain = self.options.backup.as_ref().is_some_and(|backup| backup.encryption_secret.is_none());
         is_plain && !has_kms_key && !flags.allows_plain_backups
     }
 }
 
 impl Decided {
     /// Makes the StatefulSet's edits.
-    pub(super) fn apply(&self, editor: &mut Editor, extras: &Extras) {
+    pub(super) fn apply(&self, editor: &mut Editor, options: &Options) {
         if let Some(terms) = &self.anti_affinity {
             editor.set(&anti_affinity_path(), terms.clone());
         }
@@ -237,7 +236,7 @@ impl Decided {
             editor.set(&keys(&["metadata", "annotations", ADMITS]), clients.word());
         }
         if self.follows_members {
-            size::hand_over(editor, extras.restore_from.is_some());
+            size::hand_over(editor, options.restore_from.is_some());
         }
     }
 }

@@ -2,42 +2,36 @@
 
 use super::companions::{identity, selects};
 use super::facts::{Facts, Judge};
-use super::{Extras, Injection, Options};
+use super::{Injection, Options};
 use crate::access::{AccessSpec, Generated};
 use crate::manifest::Value;
 use crate::names;
 use std::collections::BTreeSet;
 
 /// The options with the names of the generated Secrets, if the user has asked for those.
-pub(super) fn with_defaults(
-    injection: &dyn Injection,
-    set: &Value,
-    options: &Options,
-    extras: &Extras,
-) -> (Options, Extras) {
+pub(super) fn with_defaults(injection: &dyn Injection, set: &Value, options: &Options) -> Options {
     let mut options = options.clone();
-    let mut extras = extras.clone();
-    if extras.secure {
+    if options.secure {
         let name = set.text_at(&["metadata", "name"]).unwrap_or_default();
         options.credentials.get_or_insert_with(|| Generated::PilotLogin.name(name));
         options.tls.get_or_insert_with(|| Generated::Certificate.name(name));
-        extras.superuser.get_or_insert_with(|| Generated::AdminLogin.name(name));
+        options.superuser.get_or_insert_with(|| Generated::AdminLogin.name(name));
         if !injection.translates_configuration() {
             options.settings.get_or_insert_with(|| names::settings(name));
         }
     }
-    (options, extras)
+    options
 }
 
 /// The flag with which the user has asked for TLS.
 pub(super) fn tls_flag(judge: &Judge<'_>, options: &Options) -> &'static str {
-    let is_generated = judge.extras.secure && options.tls == Some(Generated::Certificate.name(judge.own_name()));
+    let is_generated = judge.options.secure && options.tls == Some(Generated::Certificate.name(judge.own_name()));
     if is_generated { "--secure" } else { "--tls-secret" }
 }
 
 /// The certificate covers every Service of the input that leads to the pods.
 pub(super) fn access(judge: &Judge<'_>, facts: &Facts, options: &Options) -> Option<AccessSpec> {
-    if !judge.extras.secure {
+    if !judge.options.secure {
         return None;
     }
     let name = &facts.set;
@@ -51,7 +45,7 @@ pub(super) fn access(judge: &Judge<'_>, facts: &Facts, options: &Options) -> Opt
             services.insert(service.to_owned());
         }
     }
-    let mounted = [&options.credentials, &judge.extras.superuser, &options.tls];
+    let mounted = [&options.credentials, &judge.options.superuser, &options.tls];
     let mounted: Vec<&str> = mounted.into_iter().filter_map(Option::as_deref).collect();
     let has_keys = options.keys.is_some() || judge.other("Secret", &names::keys(name)).is_some();
     Some(AccessSpec {

@@ -4,7 +4,7 @@ use regex::{Captures, Regex};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-/// A longer text is not expanded, so that nested references cannot grow without limit.
+/// A longer text is not expanded, which limits the growth of nested references.
 const LONGEST: usize = 4096;
 
 static REFERENCE: LazyLock<Regex> =

@@ -2,7 +2,7 @@
 
 use super::edit::keys;
 use super::facts::{Facts, Judge};
-use super::{Extras, Work};
+use super::{Options, Work};
 use crate::backup::archive::{CLUSTER, DELAY, DIGEST, SourceArchive};
 use crate::backup::source;
 use crate::manifest::Map;
@@ -11,8 +11,8 @@ use policies::policy::fault::FaultKind;
 
 impl Judge<'_> {
     /// Rejects invalid flags, each under its own name.
-    pub(super) fn standby(&mut self, facts: &Facts, extras: &Extras) {
-        let (Some(archive), Some(own)) = (&extras.follow, &extras.backup) else { return };
+    pub(super) fn standby(&mut self, facts: &Facts, options: &Options) {
+        let (Some(archive), Some(own)) = (&options.follow, &options.backup) else { return };
         let profile = self.profile;
         let mut refuse = |flag: &str, rule: &str, remedy: &str| {
             self.refuse(&keys(&[flag]), FaultKind::Unsupported, "missing or invalid", rule, remedy);

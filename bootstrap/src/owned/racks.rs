@@ -11,7 +11,7 @@ use crate::resource::pool_pod::PoolPod;
 use crate::resource::render::{claim_template, resources};
 use crate::resource::{Pool, Quantity};
 use policies::world::{self, DocumentFacts, PoolSize, SetFacts};
-use policies::world::{Drift, Rack, RackFacts};
+use policies::world::{Drift, PoolFacts, Rack};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +32,7 @@ pub struct Sets {
 impl Sets {
     /// The first set, and how the racks stand that the document names. `needed` are the names of the sets that members or pods are of.
     /// Nothing where the first set is not there.
-    pub fn facts(&self, name: &str, named: &[Rack], needed: &BTreeSet<&str>) -> Option<(SetFacts, RackFacts)> {
+    pub fn facts(&self, name: &str, named: &[Rack], needed: &BTreeSet<&str>) -> Option<(SetFacts, PoolFacts)> {
         self.pool_facts(name, &named.iter().map(Pool::from).collect::<Vec<_>>(), needed)
     }
 
@@ -42,7 +42,7 @@ impl Sets {
         name: &str,
         document: Option<&DocumentFacts>,
         needed: &BTreeSet<&str>,
-    ) -> Option<(SetFacts, RackFacts)> {
+    ) -> Option<(SetFacts, PoolFacts)> {
         let Some(document) = document.filter(|document| !document.pools.is_null()) else {
             return self.facts(name, document.map_or(&[], |document| &document.racks), needed);
         };
@@ -51,13 +51,13 @@ impl Sets {
             Ok((pools, pods)) => self.facts_with_pods(name, &pools, &pods, needed),
             Err(errors) => {
                 let (first, pools) = self.pool_facts(name, &[], needed)?;
-                Some((first, RackFacts { refused: Some(errors.to_string()), ..pools }))
+                Some((first, PoolFacts { refused: Some(errors.to_string()), ..pools }))
             }
         }
     }
 
     /// The same for any pools.
-    pub fn pool_facts(&self, name: &str, named: &[Pool], needed: &BTreeSet<&str>) -> Option<(SetFacts, RackFacts)> {
+    pub fn pool_facts(&self, name: &str, named: &[Pool], needed: &BTreeSet<&str>) -> Option<(SetFacts, PoolFacts)> {
         self.facts_with_pods(name, named, &[], needed)
     }
 
@@ -68,13 +68,13 @@ impl Sets {
         named: &[Pool],
         pods: &[PoolPod],
         needed: &BTreeSet<&str>,
-    ) -> Option<(SetFacts, RackFacts)> {
+    ) -> Option<(SetFacts, PoolFacts)> {
         if let Some(adopted) = self.adopted_facts(name) {
             return Some(adopted);
         }
         let (first, written) = self.own.get(name)?;
         let refused = self.refuse(first, written, named).or_else(|| self.changed_roles(name, named));
-        let mut racks = RackFacts { refused, ..RackFacts::default() };
+        let mut racks = PoolFacts { refused, ..PoolFacts::default() };
         if racks.refused.is_none() {
             let further = named.iter().skip(1).map(|rack| names::rack(name, &rack.name));
             racks.named = std::iter::once(name.to_owned()).chain(further).collect();

@@ -2,12 +2,10 @@
 
 pub mod budget;
 
-pub use crate::services::{all_objects, objects_for};
+pub use crate::services::{all_objects, objects};
 
 use super::racks::RACK_OF;
 use super::{merge, owner, remove};
-use crate::database::DEFAULT;
-use crate::manifest::Map;
 use crate::profile::Profile;
 use policies::world::{Drift, ObjectRead, Owned};
 use serde_json::{Value, json};
@@ -15,18 +13,8 @@ use serde_json::{Value, json};
 /// With this annotation, `ignore`, a person takes one of them over.
 pub const DRIFT: &str = "pilotmesh.io/drift";
 
-/// [`objects_for`] the default database.
-pub fn objects(set: &str, namespace: Option<&String>) -> [(Owned, Map); 3] {
-    objects_for(DEFAULT, set, namespace)
-}
-
-/// [`drift_for`] the default database.
-pub fn drift(first: &ObjectRead, owned: &Owned, found: Option<&(ObjectRead, Value)>) -> Option<Drift> {
-    drift_for(DEFAULT, first, owned, found)
-}
-
 /// How one of them has drifted, in the cluster whose first set is this; none where it has not, or is not for pilots to correct.
-pub fn drift_for(
+pub fn drift(
     profile: &Profile,
     first: &ObjectRead,
     owned: &Owned,
@@ -76,6 +64,8 @@ fn compare(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::database::cassandra::PROFILE as CASSANDRA;
+    use crate::manifest::Map;
     use protocol::primary::ROLE_LABEL;
 
     fn selected_roles(profile: &Profile) -> Vec<(String, Value)> {
@@ -96,11 +86,11 @@ mod tests {
         let owned = Owned::Budget("orders".to_owned());
         let limit_after = |limit: u64, note: Value, unavailable: u64| {
             let (_, rendered) =
-                all_objects(DEFAULT, "orders", None).into_iter().find(|(one, _)| *one == owned).unwrap();
+                all_objects(&CASSANDRA, "orders", None).into_iter().find(|(one, _)| *one == owned).unwrap();
             let mut found = json!(rendered);
             found["spec"]["maxUnavailable"] = json!(limit);
             found["metadata"]["annotations"] = json!({ "pilotmesh.io/raised-to": note });
-            let drift = compare(DEFAULT, &object, &owned, Some(&(object.clone(), found)), unavailable)?;
+            let drift = compare(&CASSANDRA, &object, &owned, Some(&(object.clone(), found)), unavailable)?;
             let Drift::Changed { patch, .. } = drift else { return None };
             patch["spec"]["maxUnavailable"].as_u64()
         };
@@ -113,8 +103,8 @@ mod tests {
     #[test]
     fn only_a_database_with_a_primary_routes_by_role() {
         let plain = json!([["orders-members", null], ["orders", null]]);
-        assert_eq!(json!(selected_roles(DEFAULT)), plain);
+        assert_eq!(json!(selected_roles(&CASSANDRA)), plain);
         let routed = json!([["orders-members", null], ["orders", "primary"], ["orders-read", "replica"]]);
-        assert_eq!(json!(selected_roles(&Profile { has_primary: true, ..*DEFAULT })), routed);
+        assert_eq!(json!(selected_roles(&Profile { has_primary: true, ..CASSANDRA })), routed);
     }
 }

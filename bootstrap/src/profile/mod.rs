@@ -86,7 +86,8 @@ pub struct Profile {
     pub has_primary: bool,
     #[serde(skip_serializing_if = "Rendering::is_plain")]
     pub(crate) rendering: Rendering,
-    pub(crate) security: Security,
+    /// Its passwords, certificates and clients.
+    pub security: Security,
     pub(crate) rules: Rules,
     #[serde(skip)]
     pub(crate) pool_kind: PoolKind,
@@ -205,7 +206,7 @@ impl Profile {
 
     /// What decisions know about its family.
     pub(crate) fn traits(&self) -> Option<&'static policies::database::DatabaseTraits> {
-        policies::database::families::FAMILIES.into_iter().find(|traits| traits.name == self.family)
+        policies::database::FAMILIES.into_iter().find(|traits| traits.name == self.family)
     }
 
     /// The labels of the cluster with this name.

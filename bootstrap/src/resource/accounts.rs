@@ -1,25 +1,33 @@
 //! The `authentication` of a database whose passwords are always on. The comments on the type are the reference that people read.
 
-use super::read::all;
-use super::reader::{Found, Reader, Section};
-use super::voters::{directories, one_certificate, read_superuser};
+use super::reader::{Found, Reader};
+use super::voters::{directories, one_certificate};
+use crate::constraint::{ADD_SUPERUSER, SECRET};
 use crate::manifest::Map;
 use crate::manifest::node::NodeExt;
 use crate::pod::{self, PilotParts};
 use crate::profile::Profile;
 use schemars::JsonSchema;
+use serde::Deserialize;
+
+/// The remedy for a spec without it.
+pub(crate) const ADD_AUTHENTICATION: &str = "passwords are always on: remove `secure: false`, or add the line \
+    \"authentication: { secret: orders-pilot, superuser: orders-admin }\", and create these Secrets with `username` and `password`";
 
 /// The accounts that the pilots create.
-#[derive(Debug, JsonSchema)]
+#[derive(Debug, Deserialize, JsonSchema)]
 pub(crate) struct Authentication {
     /// The Secret with the `username` and `password` of the pilots' own account. You create this Secret.
+    #[schemars(extend("x-check" = SECRET, "x-missing" = "name the Secret with the pilots' username and password"))]
     pub(crate) secret: String,
     /// The Secret with the `username` and `password` of your administrator, who gets all privileges. You create this
     /// Secret.
+    #[schemars(extend("x-check" = SECRET, "x-missing" = ADD_SUPERUSER))]
     pub(crate) superuser: String,
     /// The Secret with your application's `username`, `password` and `database`. The pilots create the database, and an
     /// account with all privileges on it. If `binding.credentialsSecret` names the same Secret, the binding also has the
     /// `database`. You create this Secret.
+    #[schemars(extend("x-check" = SECRET))]
     pub(crate) application: Option<String>,
 }
 
@@ -29,19 +37,6 @@ impl Authentication {
         parts.credentials = Some(self.secret.clone());
         parts.superuser = Some(self.superuser.clone());
     }
-}
-
-/// Reads `authentication`, which is required.
-pub(crate) fn read(reader: &mut Reader, spec: &Section<'_>) -> Option<Authentication> {
-    let remedy = "passwords are always on: remove `secure: false`, or add the line \"authentication: { secret: orders-pilot, superuser: orders-admin }\", \
-                  and create these Secrets with `username` and `password`";
-    let found = reader.needed(spec, "authentication", remedy)?;
-    let s = reader.section(&found, &["secret", "superuser", "application"])?;
-    let secret = reader.needed(&s, "secret", "name the Secret with the pilots' username and password");
-    let secret = secret.and_then(|found| reader.name_of_secret(&found));
-    let superuser = read_superuser(reader, &s);
-    let application = s.get("application").map(|found| reader.name_of_secret(&found));
-    Some(Authentication { secret: secret?, superuser: superuser?, application: all(application)? })
 }
 
 /// One Secret for two accounts would make them one account, with the privileges of both.

@@ -39,7 +39,7 @@ pub(super) fn object(object: &mut Map, cluster: &Cluster) {
     let name = object.get("metadata").and_then(Value::name).unwrap_or_default();
     let is_client_service = object.get("kind").and_then(Value::text) == Some("Service") && name == set;
     let is_for_reads = name == names::read_service(set);
-    let service = if is_for_reads { &features.clients.read_service } else { &features.service };
+    let service = if is_for_reads { &cluster.spec.clients.read_service } else { &features.service };
     let own = match (object.get("kind").and_then(Value::text), service) {
         (Some("ServiceAccount"), _) if name == names::account(set) => features.service_account.as_ref(),
         (Some("Service"), _) if name == crate::access::pooler_name(set) => None,

@@ -1,11 +1,23 @@
 //! A validated cluster resource of any database: the input of rendering.
 
-use super::DatabaseSpec;
-use super::{Apart, Features, Keys, Metadata, Network, Pilot, Pod, Resources, Seconds, Storage};
+use super::access::ClientFields;
+use super::pool_pod::PoolPod;
+use super::pooler::Pooler;
+use super::transition::Transition;
+use super::{Features, Keys, Metadata, Network, Pilot, Pod, Resources, Seconds, Spread, Storage};
+use crate::access::schema::DeclaredSchema;
+use crate::constraint::Check;
 use crate::manifest::Map;
-use crate::pod::{POOL_ZONE, ROLES};
+use crate::manifest::print::PrintError;
+use crate::pod::{POOL_ZONE, PilotParts, ROLES};
 use crate::profile::{PoolKind, Profile};
+use crate::ring::Ring;
+use policies::policy::file::Node;
 use policies::world::{Rack, share};
+use protocol::defaults::Field;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use std::fmt;
 
 /// A validated cluster resource.
 #[derive(Debug)]
@@ -16,47 +28,127 @@ pub struct Cluster {
     pub metadata: Metadata,
     /// The fields that mean the same for every database.
     pub spec: SharedSpec,
-    /// The other fields.
+    /// The spec as the database defines it.
     pub(crate) database: Box<dyn DatabaseSpec>,
 }
 
-/// The fields of a spec that mean the same for every database. Each database's reference describes them.
-#[derive(Debug, Clone, PartialEq)]
+/// The fields of a spec that mean the same for every database. The comments on them are the reference that people read.
+///
+/// Each database's spec includes this. It defines the skipped fields in its own words, if it has them, and fills them in.
+#[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub struct SharedSpec {
-    /// The number of members in all pools.
-    pub members: u32,
-    /// The database version.
-    pub version: Option<String>,
-    /// The database image.
-    pub image: Option<String>,
-    /// The pull policy of both images.
+    /// The image pull policy: `Always`, `IfNotPresent` or `Never`. Default: the Kubernetes default.
+    #[schemars(extend("x-check" = Check::Elsewhere))]
     pub image_pull_policy: Option<String>,
     /// The names of image pull Secrets.
     pub image_pull_secrets: Option<Vec<String>>,
     /// The pilot sidecar.
+    #[schemars(extend("x-missing" = "add the line \"pilot: { image: registry.example/pilot:0.5.0 }\""))]
     pub pilot: Pilot,
-    /// The PVC of each member whose pool has no storage of its own.
+    /// Each member's PVC, for data, {contents}. Only its size can change (docs/tasks/expand-volumes.md).
+    #[schemars(extend("x-missing" = "add the line \"storage: { size: 100Gi }\""))]
     pub storage: Storage,
-    /// The database container's resources in each pool that has none of its own.
-    pub resources: Resources,
-    /// The pools. The first is rendered, and the pilots create the others. Empty if the cluster is one StatefulSet.
-    pub pools: Vec<Pool>,
-    /// The pods' termination grace period.
-    pub grace: Option<Seconds>,
-    /// How members are spread over nodes.
-    pub spread_nodes: Option<Apart>,
-    /// How members are spread over zones.
-    pub spread_zones: Option<Apart>,
-    /// The `spec` of the policy.
+    /// What the pilots may do automatically: the `spec` of a policy (docs/reference/policy.md). Default: the `balanced`
+    /// preset.
+    #[schemars(extend("x-check" = Check::Elsewhere))]
     pub policy: Option<Map>,
     /// The mesh keys.
     pub keys: Option<Keys>,
-    /// Which clients the NetworkPolicy admits.
+    /// Which clients the NetworkPolicy admits. Default: all pods in the namespace.
     pub network: Option<Network>,
-    /// Pod scheduling.
+    /// Scheduling of the members' pods, and additions to them.
     pub pod: Option<Pod>,
-    /// The optional fields.
+    /// The optional fields that every database has.
+    #[serde(flatten)]
     pub features: Features,
+    /// The number of members in all pools.
+    #[serde(skip)]
+    pub members: u32,
+    /// The database version.
+    #[serde(skip)]
+    pub version: Option<String>,
+    /// The database image.
+    #[serde(skip)]
+    pub image: Option<String>,
+    /// The database container's resources in each pool that has none of its own.
+    #[serde(skip)]
+    pub resources: Resources,
+    /// The pools. The first is rendered, and the pilots create the others. Empty if the cluster is one StatefulSet.
+    #[serde(skip)]
+    pub pools: Vec<Pool>,
+    /// The pods' termination grace period.
+    #[serde(skip)]
+    pub grace: Option<Seconds>,
+    /// How members are spread.
+    #[serde(skip)]
+    pub spread: Spread,
+    #[serde(skip)]
+    pub(crate) clients: ClientFields,
+    #[serde(skip)]
+    pub(crate) pooler: Option<Pooler>,
+    #[serde(skip)]
+    pub(crate) schema: DeclaredSchema,
+    #[serde(skip)]
+    pub(crate) transition: Transition,
+    #[serde(skip)]
+    pub(crate) ring: Option<Ring>,
+    /// The fields that have their default only because the spec omits them.
+    #[serde(skip)]
+    pub(crate) omitted: Vec<Field>,
+}
+
+/// One database's spec, as rendering needs it.
+pub(crate) trait DatabaseSpec: fmt::Debug + Send + Sync {
+    /// The fields that mean the same for every database.
+    fn shared(&self) -> SharedSpec;
+
+    /// Takes what the layout of the file says beyond its values.
+    fn read_layout(&mut self, _spec: &Node) {}
+
+    /// The content of `driver.yaml`.
+    fn driver_settings(&self, cluster: &Cluster) -> Result<Map, PrintError>;
+
+    /// The comment above the ConfigMap with `driver.yaml`.
+    fn driver_comment(&self) -> &'static str;
+
+    /// The user's input that reaches the database only through `driver.yaml`. A change to it starts a rolling restart.
+    ///
+    /// It must not include what a later release may add to that file, or upgrading the pilots would restart the database.
+    fn restart_on(&self) -> Map;
+
+    /// Sets the Secrets that the pilot mounts and the member's place in the topology.
+    fn configure(&self, parts: &mut PilotParts);
+
+    /// A directory of the data volume that gets a PVC of its own, with the same name.
+    fn second_volume(&self) -> Option<(&'static str, &Storage)> {
+        None
+    }
+
+    /// A patch of the pod template with the database's own containers and volumes. The user's additions follow it.
+    fn pod_parts(&self, _parts: &PilotParts) -> Map {
+        Map::default()
+    }
+
+    /// What the first pool adds to the pod template.
+    fn first_pool_pod(&self) -> PoolPod {
+        PoolPod::default()
+    }
+
+    /// The Secret with the key with which members authenticate each other. Both containers mount it.
+    fn key_file(&self) -> Option<&str> {
+        None
+    }
+
+    /// The Secret with the application's `username`, `password` and `database`. Both containers mount it.
+    fn application(&self) -> Option<&str> {
+        None
+    }
+
+    /// The Secrets with the entries of the database's keystore. Only the database container mounts them.
+    fn keystore(&self) -> &[String] {
+        &[]
+    }
 }
 
 /// A StatefulSet of the cluster. A rack is a pool with a zone.

@@ -26,7 +26,7 @@ pub(super) fn apply(cluster: &Cluster, kept: Option<Kept>, set: &mut Map, others
         remove_from_spec(budget, "maxUnavailable");
     }
     let arguments = first_size_arguments(cluster, kept);
-    others.push(Setup::of(cluster.profile, set).first_size(arguments, &spec.features.omitted));
+    others.push(Setup::of(cluster.profile, set).first_size(arguments, &spec.omitted));
 }
 
 fn remove_from_spec(object: &mut Map, field: &str) {

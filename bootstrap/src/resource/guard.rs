@@ -14,7 +14,7 @@ pub(super) fn annotate(spec: &SharedSpec, set: &mut Map) {
     }
     let mut annotations = Map::default();
     annotations.set(&format!("{PREFIX}{DEFAULTS}"), Field::list(&selected));
-    let omitted = &spec.features.omitted;
+    let omitted = &spec.omitted;
     if !omitted.is_empty() {
         annotations.set(&format!("{PREFIX}{OMITTED}"), Field::list(omitted));
         annotations.set(&format!("{PREFIX}{PAUSE}"), hold(omitted));
@@ -26,7 +26,7 @@ fn selected_defaults(spec: &SharedSpec) -> Vec<Field> {
     let all = [
         (Field::Secure, spec.features.secure == Some(true)),
         (Field::FollowMembers, spec.features.follows_members()),
-        (Field::SpreadNodes, spec.spread_nodes == Some(Apart::Required)),
+        (Field::SpreadNodes, spec.spread.nodes == Some(Apart::Required)),
     ];
     all.into_iter().filter_map(|(field, is_selected)| is_selected.then_some(field)).collect()
 }

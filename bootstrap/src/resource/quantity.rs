@@ -1,6 +1,9 @@
 //! Amounts as Kubernetes writes them: `10Gi`, `500m`.
 
+use crate::manifest::Value;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer};
 use std::borrow::Cow;
 use std::fmt;
 
@@ -91,6 +94,18 @@ impl Quantity {
 impl fmt::Display for Quantity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.text)
+    }
+}
+
+impl<'de> Deserialize<'de> for Quantity {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let text = match Value::deserialize(deserializer)? {
+            Value::Text(text) => text,
+            Value::Whole(number) => number.to_string(),
+            Value::Fraction(number) => number.to_string(),
+            Value::Nothing | Value::Flag(_) | Value::List(_) | Value::Map(_) => String::new(),
+        };
+        Self::parse(&text).ok_or_else(|| D::Error::custom("not a quantity"))
     }
 }
 

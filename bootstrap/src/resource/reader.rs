@@ -1,27 +1,21 @@
-//! Typed reading of a document's tree that collects every fault and goes on.
+//! Walks a resource's tree, and collects every error.
 
 use super::Quantity;
-use crate::manifest::Map;
+use crate::manifest::Value;
 use crate::manifest::node::NodeExt;
 use crate::profile::Profile;
 use crate::profile::rules::matches;
 use policies::policy::fault::{Fault, FaultKind, Position, quoted};
 use policies::policy::file::{Entry, Node, Written, path_of};
 use policies::policy::nearest;
-use std::collections::BTreeMap;
+use serde::de::DeserializeOwned;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Collects faults.
 pub(crate) struct Reader {
     /// The database whose resource is read.
     pub(crate) profile: &'static Profile,
     pub(crate) faults: Vec<Fault>,
-}
-
-/// A mapping of the document with the names it may have, each read at most once.
-pub(crate) struct Section<'n> {
-    at: Position,
-    path: String,
-    entries: BTreeMap<String, &'n Entry>,
 }
 
 /// A value of the document with its name.
@@ -42,13 +36,23 @@ impl<'n> Found<'n> {
         let item = |(number, node)| Found { path: format!("{}.{number}", self.path), node };
         self.node.items().iter().enumerate().map(item).collect()
     }
-}
 
-impl<'n> Section<'n> {
-    /// What a name is given; none where it is not there.
+    /// A field of a mapping. If it is set twice, this is the first.
     pub(crate) fn get(&self, name: &str) -> Option<Found<'n>> {
-        let entry = self.entries.get(name)?;
+        let entry = self.node.entries().iter().find(|entry| entry.name() == name)?;
         Some(Found { path: path_of(&self.path, name), node: &entry.value })
+    }
+
+    /// The string that this is, if it is one line of printable characters.
+    pub(crate) fn text(&self) -> Option<&'n str> {
+        let Written::Text(text) = &self.node.value else { return None };
+        let is_line = !text.is_empty() && text.trim() == text && !text.contains(char::is_control);
+        is_line.then_some(text)
+    }
+
+    /// The quantity that this is, if it is above 0.
+    pub(crate) fn quantity(&self) -> Option<Quantity> {
+        Quantity::parse(&self.node.scalar()?).filter(|quantity| !quantity.is_zero())
     }
 }
 
@@ -68,7 +72,7 @@ impl Reader {
         self.faults.push(Fault { at, path: path.into(), kind, found, rule: rule.into(), remedy: remedy.into() });
     }
 
-    fn wrong_type(&mut self, found: &Found<'_>, rule: &str, remedy: &str) {
+    pub(super) fn wrong_type(&mut self, found: &Found<'_>, rule: &str, remedy: &str) {
         self.fault(found.node.at, &found.path, FaultKind::WrongType, found.node.value.describe(), rule, remedy);
     }
 
@@ -77,243 +81,106 @@ impl Reader {
         self.fault(found.node.at, &found.path, FaultKind::OutOfBounds, found.node.value.describe(), rule, remedy);
     }
 
-    /// A mapping; every name that it may not have, and every name given twice, is a fault.
-    pub(crate) fn section<'n>(&mut self, found: &Found<'n>, names: &[&str]) -> Option<Section<'n>> {
+    /// A value that contradicts another.
+    pub(crate) fn conflict(&mut self, found: &Found<'_>, what: &str, rule: &str, remedy: &str) {
+        self.fault(found.node.at, &found.path, FaultKind::Conflict, what.to_owned(), rule, remedy);
+    }
+
+    /// Reports each field that a mapping may not have, or has twice. Returns whether it is a mapping.
+    pub(crate) fn section(&mut self, found: &Found<'_>, names: &[&str]) -> bool {
         let Written::Map(entries) = &found.node.value else {
             let list = names.join(", ");
             self.wrong_type(found, &format!("be a mapping of {list}"), "write its fields below it, one per line");
-            return None;
+            return false;
         };
-        let mut distinct: BTreeMap<String, &Entry> = BTreeMap::new();
+        let mut seen = BTreeMap::new();
         for entry in entries {
-            let name = entry.name();
-            let path = path_of(&found.path, &name);
-            if !names.contains(&name.as_str()) {
-                let remedy = match nearest(&name, names) {
-                    Some(near) => format!("did you mean {near}?"),
-                    None => instead_of(&found.path, &name).to_owned(),
-                };
-                let rule = format!("be one of {}", names.join(", "));
-                self.fault(entry.key.at, &path, FaultKind::Unknown, "unknown".into(), &rule, &remedy);
-            } else if let Some(first) = distinct.get(&name) {
-                let said = format!("set again (first at line {})", first.key.at.line);
-                self.fault(
-                    entry.key.at,
-                    &path,
-                    FaultKind::Duplicate,
-                    said,
-                    "be set only once",
-                    "remove one of the two",
-                );
+            if names.contains(&entry.name().as_str()) {
+                self.once(found, entry, &mut seen);
             } else {
-                distinct.insert(name, entry);
+                self.unknown(found, entry, names);
             }
         }
-        Some(Section { at: found.node.at, path: found.path.clone(), entries: distinct })
+        true
     }
 
-    /// What a name is given; that it is not there is a fault.
-    pub(crate) fn needed<'n>(&mut self, section: &Section<'n>, name: &str, remedy: &str) -> Option<Found<'n>> {
+    /// Reports an entry of a mapping that may only have these names.
+    pub(super) fn unknown(&mut self, section: &Found<'_>, entry: &Entry, names: &[&str]) {
+        let name = entry.name();
+        let remedy = match nearest(&name, names) {
+            Some(near) => format!("did you mean {near}?"),
+            None => instead_of(&section.path, &name).to_owned(),
+        };
+        let rule = format!("be one of {}", names.join(", "));
+        self.fault(entry.key.at, &path_of(&section.path, &name), FaultKind::Unknown, "unknown".into(), &rule, &remedy);
+    }
+
+    /// Reports an entry whose name was seen before.
+    pub(super) fn once(&mut self, section: &Found<'_>, entry: &Entry, seen: &mut BTreeMap<String, Position>) {
+        let Some(first) = seen.get(&entry.name()) else {
+            seen.insert(entry.name(), entry.key.at);
+            return;
+        };
+        let path = path_of(&section.path, &entry.name());
+        let again = format!("set again (first at line {})", first.line);
+        self.fault(entry.key.at, &path, FaultKind::Duplicate, again, "be set only once", "remove one of the two");
+    }
+
+    /// A field of a mapping, which is reported if it is missing.
+    pub(crate) fn needed<'n>(&mut self, section: &Found<'n>, name: &str, remedy: &str) -> Option<Found<'n>> {
         let found = section.get(name);
-        if found.is_none() {
+        if found.is_none() && matches!(section.node.value, Written::Map(_)) {
             let path = path_of(&section.path, name);
-            self.fault(section.at, &path, FaultKind::Missing, "missing".into(), "be set", remedy);
+            self.fault(section.node.at, &path, FaultKind::Missing, "missing".into(), "be set", remedy);
         }
         found
     }
 
-    pub(crate) fn text(&mut self, found: &Found<'_>) -> Option<String> {
-        match &found.node.value {
-            Written::Text(text) if text.chars().any(char::is_control) || text.trim() != text || text.is_empty() => {
-                self.beyond(
-                    found,
-                    "be one line of printable characters",
-                    "remove control characters and surrounding spaces",
-                );
-                None
-            }
-            Written::Text(text) => Some(text.clone()),
-            Written::Nothing
-            | Written::Flag(_)
-            | Written::Whole(_)
-            | Written::Fraction(_)
-            | Written::List(_)
-            | Written::Map(_) => {
-                self.wrong_type(found, "be a string", "put it in quotes if it looks like a number");
-                None
-            }
+    /// Reports a value that is not one line of text.
+    pub(crate) fn line(&mut self, found: &Found<'_>) {
+        if !matches!(found.node.value, Written::Text(_)) {
+            self.wrong_type(found, "be a string", "put it in quotes if it looks like a number");
+        } else if found.text().is_none() {
+            let remedy = "remove control characters and surrounding spaces";
+            self.beyond(found, "be one line of printable characters", remedy);
         }
     }
 
-    /// A text that keeps a rule.
-    pub(crate) fn text_like(
-        &mut self,
-        found: &Found<'_>,
-        keeps: impl Fn(&str) -> bool,
-        rule: &str,
-        remedy: &str,
-    ) -> Option<String> {
-        let text = self.text(found)?;
-        if keeps(&text) {
-            return Some(text);
-        }
-        self.beyond(found, rule, remedy);
-        None
-    }
-
-    /// A version that `is_release` accepts. The abbreviation of a supported one gets an error of its own.
-    pub(crate) fn version(
-        &mut self,
-        found: &Found<'_>,
-        is_release: impl Fn(&str) -> bool,
-        rule: &str,
-        remedy: &str,
-    ) -> Option<String> {
-        let (written, default) = (self.text(found)?, self.profile.versions.default);
-        let is_short = written.split('.').count() < default.split('.').count();
-        if !is_short || !matches(self.profile.rules.tags, &written) {
-            return self.text_like(found, is_release, rule, remedy);
-        }
-        // Another series than the user's could mean an upgrade of the data.
-        let remedy = if default.starts_with(&format!("{written}.")) {
-            format!("write \"{default}\"")
-        } else {
-            format!("write a release of {written} in the form of \"{default}\"")
-        };
-        self.beyond(found, "name a whole release", &remedy);
-        None
-    }
-
-    pub(crate) fn texts(&mut self, found: &Found<'_>) -> Option<Vec<String>> {
-        self.texts_like(found, |_| true, "", "")
-    }
-
-    /// A list of strings that each keep a rule.
-    pub(crate) fn texts_like(
-        &mut self,
-        found: &Found<'_>,
-        keeps: impl Fn(&str) -> bool,
-        rule: &str,
-        remedy: &str,
-    ) -> Option<Vec<String>> {
-        let Written::List(items) = &found.node.value else {
-            self.wrong_type(found, "be a list of strings", "write one per line, starting with a dash");
-            return None;
-        };
-        let read = |(number, node): (usize, &Node)| {
-            self.text_like(&Found { path: format!("{}.{number}", found.path), node }, &keeps, rule, remedy)
-        };
-        Some(items.iter().enumerate().filter_map(read).collect())
-    }
-
-    pub(crate) fn count(&mut self, found: &Found<'_>, least: u32, most: u32) -> Option<u32> {
-        let rule = format!("be a whole number from {least} to {most}");
-        match &found.node.value {
-            Written::Whole(number) => {
-                let fits = u32::try_from(*number).ok().filter(|number| (least..=most).contains(number));
-                if fits.is_none() {
-                    self.beyond(found, &rule, "choose a value in that range");
-                }
-                fits
-            }
-            Written::Nothing
-            | Written::Flag(_)
-            | Written::Fraction(_)
-            | Written::Text(_)
-            | Written::List(_)
-            | Written::Map(_) => {
-                self.wrong_type(found, &rule, "write digits only, without unit or quotes");
-                None
-            }
+    /// Reports a text that breaks a rule. Any other value is left to [`Self::line`].
+    pub(crate) fn require(&mut self, found: &Found<'_>, keeps: impl Fn(&str) -> bool, rule: &str, remedy: &str) {
+        if found.text().is_some_and(|text| !keeps(text)) {
+            self.beyond(found, rule, remedy);
         }
     }
 
-    pub(crate) fn quantity(&mut self, found: &Found<'_>, example: &str) -> Option<Quantity> {
-        let text = match &found.node.value {
-            Written::Text(text) => text.clone(),
-            Written::Whole(number) => number.to_string(),
-            Written::Fraction(number) => number.to_string(),
-            Written::Nothing | Written::Flag(_) | Written::List(_) | Written::Map(_) => String::new(),
-        };
-        let read = Quantity::parse(&text).filter(|quantity| !quantity.is_zero());
-        if read.is_none() {
-            self.wrong_type(found, "be a Kubernetes quantity above 0", &format!("for example, {example}"));
-        }
-        read
-    }
-
-    pub(crate) fn flag(&mut self, found: &Found<'_>) -> Option<bool> {
-        if let Written::Flag(flag) = found.node.value {
-            return Some(flag);
-        }
-        self.wrong_type(found, "be true or false", "write it without quotes");
-        None
-    }
-
-    /// One of some words.
-    pub(crate) fn one_of<T: Copy>(&mut self, found: &Found<'_>, words: &[(&str, T)]) -> Option<T> {
-        let known: Vec<&str> = words.iter().map(|(word, _)| *word).collect();
-        let rule = format!("be one of {}", known.join(", "));
+    /// Reports a value that is none of these words.
+    pub(crate) fn one_of(&mut self, found: &Found<'_>, words: &[&str]) {
+        let rule = format!("be one of {}", words.join(", "));
         let Written::Text(text) = &found.node.value else {
             // `off` and `no` are texts here, but people who know YAML 1.1 may well have met them as false.
-            self.wrong_type(found, &rule, "choose one of these values");
-            return None;
+            return self.wrong_type(found, &rule, "choose one of these values");
         };
-        match words.iter().find(|(word, _)| word == text) {
-            Some((_, value)) => Some(*value),
-            None => {
-                let remedy = match nearest(text, &known) {
-                    Some(near) => format!("did you mean {near}?"),
-                    None => "choose one of these values".to_owned(),
-                };
-                self.fault(found.node.at, &found.path, FaultKind::Unknown, quoted(text), &rule, &remedy);
-                None
-            }
+        if !words.contains(&text.as_str()) {
+            let remedy = match nearest(text, words) {
+                Some(near) => format!("did you mean {near}?"),
+                None => "choose one of these values".to_owned(),
+            };
+            self.fault(found.node.at, &found.path, FaultKind::Unknown, quoted(text), &rule, &remedy);
         }
     }
 
-    /// Any mapping: its names are judged by whoever it is for.
-    pub(crate) fn map(&mut self, found: &Found<'_>, what: &str) -> Option<Map> {
-        let crate::manifest::Value::Map(map) = crate::manifest::Value::from(found.node) else {
-            self.wrong_type(found, &format!("be a mapping of {what}"), "write one \"name: value\" per line");
-            return None;
-        };
-        self.duplicates(found);
-        Some(map)
+    /// Whether no error is about this value itself.
+    pub(crate) fn accepts(&self, found: &Found<'_>) -> bool {
+        self.faults.iter().all(|fault| fault.path != found.path)
     }
 
-    /// An optional list of any mappings.
-    pub(crate) fn maps(&mut self, section: &Section<'_>, name: &str) -> Option<Vec<Map>> {
-        let found = section.get(name)?;
-        if !matches!(found.node.value, Written::List(_)) {
-            self.wrong_type(&found, "be a list", "start each item with a dash");
-        }
-        Some(found.items().iter().filter_map(|item| self.map(item, "Kubernetes fields")).collect())
-    }
-
-    fn duplicates(&mut self, found: &Found<'_>) {
-        let Written::Map(entries) = &found.node.value else { return };
-        let mut first: BTreeMap<String, Position> = BTreeMap::new();
-        for entry in entries {
-            let name = entry.name();
-            let path = path_of(&found.path, &name);
-            match first.get(&name) {
-                Some(at) => {
-                    let said = format!("set again (first at line {})", at.line);
-                    self.fault(
-                        entry.key.at,
-                        &path,
-                        FaultKind::Duplicate,
-                        said,
-                        "be set only once",
-                        "remove one of the two",
-                    );
-                }
-                None => {
-                    first.insert(name, entry.key.at);
-                }
-            }
-            self.duplicates(&Found { path, node: &entry.value });
-        }
+    /// Deserializes a mapping without the fields that have errors, so that the others can still be checked.
+    pub(crate) fn read<T: DeserializeOwned>(&self, found: &Found<'_>) -> Option<T> {
+        let prefix = format!("{}.", found.path);
+        let invalid: BTreeSet<&str> =
+            self.faults.iter().filter_map(|fault| fault.path.strip_prefix(&prefix)?.split('.').next()).collect();
+        let mut node = found.node.clone();
+        node.retain(|name, _| !invalid.contains(name));
+        T::deserialize(&Value::from(&node)).ok()
     }
 }

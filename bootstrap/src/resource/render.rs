@@ -3,9 +3,9 @@
 use super::{Amounts, Apart, Clients, Cluster, Pool, Quantity, Resources, SharedSpec, Storage};
 use super::{customize, follow_members, guard};
 use crate::access::{ACCESS_FILE, AccessSpec};
+use crate::backup;
 use crate::backup::archive::{self, SourceArchive};
 use crate::backup::source::RESTORE;
-use crate::backup::{self, Backup};
 use crate::labels::Labels;
 use crate::manifest::merge::merge;
 use crate::manifest::print::{self, PrintError};
@@ -128,7 +128,7 @@ fn objects(cluster: &Cluster, document: Option<Document>) -> Result<Vec<Map>, Pr
         document: document.as_ref().map(|document| document.kept),
     };
     let render = Render { cluster, labels: cluster.profile.labels(&cluster.metadata.name), document };
-    let mut objects = permissions::objects_for(cluster.profile, &subject, &render.labels);
+    let mut objects = permissions::objects(cluster.profile, &subject, &render.labels);
     objects.push(render.policy()?);
     objects.push(render.settings()?);
     objects.extend(
@@ -142,9 +142,9 @@ fn objects(cluster: &Cluster, document: Option<Document>) -> Result<Vec<Map>, Pr
     objects.push(render.network());
     let mut set = render.set()?;
     let access = render.access();
-    let omitted = &cluster.spec.features.omitted;
+    let omitted = &cluster.spec.omitted;
     objects.extend(access.iter().flat_map(|access| Setup::of(cluster.profile, &set).access(access, omitted)));
-    if let (Some(pooler), Some(access)) = (&cluster.spec.features.pooler, &access) {
+    if let (Some(pooler), Some(access)) = (&cluster.spec.pooler, &access) {
         objects.extend(pooler.objects(cluster, &render.parts(), access, &set, render.client_rule()));
     }
     if let Some(binding) = &cluster.spec.features.binding {
@@ -225,7 +225,7 @@ impl Render<'_> {
     }
 
     fn access(&self) -> Option<AccessSpec> {
-        super::access::spec_of(self.cluster, &self.parts())
+        super::generated::spec_of(self.cluster, &self.parts())
     }
 
     fn policy(&self) -> Result<Map, PrintError> {
@@ -245,7 +245,7 @@ impl Render<'_> {
     }
 
     fn settings(&self) -> Result<Map, PrintError> {
-        let driver = self.spec().features.transition.add_to_driver(self.cluster.database.driver_settings()?);
+        let driver = self.spec().transition.add_to_driver(self.cluster.database.driver_settings(self.cluster)?);
         let object = self.object("v1", "ConfigMap", &names::settings(self.name()));
         Ok(object
             .with("data", Some(map! { "driver.yaml": print::document(&driver)? }))
@@ -262,7 +262,7 @@ impl Render<'_> {
     /// The NetworkPolicy's rule for clients.
     fn client_rule(&self) -> Map {
         let client_port = self.cluster.profile.client_port.number;
-        match self.spec().network.as_ref().map(|network| network.clients) {
+        match self.spec().network.as_ref().and_then(|network| network.clients) {
             None | Some(Clients::Namespace) => {
                 map! { "from": list![map! { "podSelector": map! {} }], "ports": list![tcp(client_port)] }
             }
@@ -288,7 +288,7 @@ impl Render<'_> {
             network::state(readers.unwrap_or_default()),
             network::metrics(profile),
         ];
-        if let Some(ring) = &self.spec().features.ring {
+        if let Some(ring) = &self.spec().ring {
             ingress.extend(ring.network_rule("from", [profile.peer_port.number, client_port]));
         }
         self.object("networking.k8s.io/v1", "NetworkPolicy", self.name()).with(
@@ -343,12 +343,11 @@ impl Render<'_> {
             set.set(&entry.key, entry.value.clone());
         }
         set.set("selector", map! { "matchLabels": self.labels.selector() });
-        let digests = Map::default().with(api::SETTINGS, self.settings_digest()?).with(
-            backup::DIGEST,
-            spec.features.backup.as_ref().map(|backup| backup.digest(&spec.features.backup_options)),
-        );
-        let digests = digests.with(archive::DIGEST, spec.features.clients.archive().map(SourceArchive::digest));
-        let digests = spec.features.transition.add_to_annotations(digests);
+        let digests = Map::default()
+            .with(api::SETTINGS, self.settings_digest()?)
+            .with(backup::DIGEST, spec.features.backup.as_ref().map(|backup| backup.storage.digest(&backup.options)));
+        let digests = digests.with(archive::DIGEST, spec.clients.archive().map(SourceArchive::digest));
+        let digests = spec.transition.add_to_annotations(digests);
         let told = Some(digests).filter(|digests| !digests.is_empty());
         let metadata = map! { "labels": self.labels.object() }.with("annotations", told);
         let mut template = map! { "metadata": metadata, "spec": self.pod(&parts) };
@@ -396,14 +395,14 @@ impl Render<'_> {
         if let Some(zone) = self.first_pool().and_then(|pool| pool.zone.as_ref()) {
             where_to.node_selector.get_or_insert_default().set(ZONE, zone);
         }
-        let mut volumes = parts.volumes_for(profile);
+        let mut volumes = parts.volumes(profile);
         volumes.push(map! { "name": "tmp", "emptyDir": map! {} });
         volumes.extend(self.cluster.database.key_file().map(|secret| pod::secret_volume(pod::KEY_FILE, secret)));
         volumes.extend(self.cluster.database.application().map(|secret| pod::secret_volume(pod::APPLICATION, secret)));
         volumes.extend(self.keystore().map(|(volume, secret)| pod::secret_volume(&volume, secret)));
-        volumes.extend(spec.features.backup.iter().flat_map(Backup::volumes));
-        volumes.extend(spec.features.restore_source.iter().flat_map(|source| RESTORE.volumes(source)));
-        volumes.extend(spec.features.clients.archive().into_iter().flat_map(SourceArchive::volumes));
+        volumes.extend(spec.features.backup.iter().flat_map(|backup| backup.storage.volumes()));
+        volumes.extend(spec.features.restore_source().iter().flat_map(|source| RESTORE.volumes(source)));
+        volumes.extend(spec.clients.archive().into_iter().flat_map(SourceArchive::volumes));
         let (mut before, mut beside) = (vec![parts.install()], vec![self.database(parts)]);
         match parts.sidecar {
             Sidecar::Native => before.push(self.agent(parts)),
@@ -440,7 +439,7 @@ impl Render<'_> {
     }
 
     fn agent(&self, parts: &PilotParts) -> Map {
-        let mut agent = parts.agent_for(self.cluster.profile);
+        let mut agent = parts.agent(self.cluster.profile);
         if let (Some(pool), Some(Value::List(args))) = (self.first_pool(), agent.get_mut("args")) {
             args.extend(pool.arguments(self.cluster.profile).into_iter().map(Value::from));
         }
@@ -448,14 +447,13 @@ impl Render<'_> {
         agent.append("volumeMounts", self.application_mount());
         let features = &self.spec().features;
         if let Some(backup) = &features.backup {
-            let time = features.restore_time.as_deref();
-            backup.add_to_pilot(&mut agent, self.cluster.profile, features.restore_from.as_ref(), time);
-            features.backup_options.add_to_pilot(&mut agent);
+            backup.storage.add_to_pilot(&mut agent, self.cluster.profile, features.restore_from.as_ref());
+            backup.options.add_to_pilot(&mut agent);
         }
-        if let Some(source) = &features.restore_source {
+        if let Some(source) = features.restore_source() {
             RESTORE.add_to_pilot(source, &mut agent);
         }
-        if let Some(archive) = features.clients.archive() {
+        if let Some(archive) = self.spec().clients.archive() {
             archive.add_to_pilot(&mut agent);
         }
         agent
@@ -473,7 +471,7 @@ impl Render<'_> {
 
     /// One member per node. A topology spread constraint would let two share a node if there are too few nodes.
     fn apart(&self) -> Option<Map> {
-        let over_nodes = self.spec().spread_nodes;
+        let over_nodes = self.spec().spread.nodes;
         (over_nodes == Some(Apart::Required)).then(|| {
             let members = map! {
                 "topologyKey": NODE,
@@ -499,8 +497,8 @@ impl Render<'_> {
                 "labelSelector": map! { "matchLabels": self.labels.selector() },
             })
         };
-        let nodes = if self.apart().is_some() { None } else { one(spec.spread_nodes, NODE) };
-        let all: Vec<Map> = [one(spec.spread_zones, ZONE), nodes].into_iter().flatten().collect();
+        let nodes = if self.apart().is_some() { None } else { one(spec.spread.nodes, NODE) };
+        let all: Vec<Map> = [one(spec.spread.zones, ZONE), nodes].into_iter().flatten().collect();
         (!all.is_empty()).then_some(all)
     }
 
@@ -513,7 +511,7 @@ impl Render<'_> {
         let ports = [Some(profile.client_port), profile.separate_peer_port(), profile.rendering.metrics_port];
         let ports: Vec<Map> =
             ports.into_iter().flatten().map(|port| map! { "name": port.name, "containerPort": port.number }).collect();
-        let mut mounts = parts.launch_mounts_for(self.cluster.profile);
+        let mut mounts = parts.launch_mounts(self.cluster.profile);
         mounts.push(map! { "name": DATA, "mountPath": profile.data_dir });
         mounts.push(map! { "name": "tmp", "mountPath": "/tmp" });
         mounts.extend(profile.rendering.socket_dir.map(|path| map! { "name": "tmp", "mountPath": path }));
@@ -522,7 +520,7 @@ impl Render<'_> {
         mounts.extend(
             self.keystore().map(|(volume, secret)| pod::reads(&volume, &format!("{}/{secret}", pod::KEYSTORE_AT))),
         );
-        mounts.extend(spec.features.backup.as_ref().and_then(|backup| backup.database_mount(profile)));
+        mounts.extend(spec.features.backup.as_ref().and_then(|backup| backup.storage.database_mount(profile)));
         let second = self.cluster.database.second_volume();
         mounts
             .extend(second.map(|(name, _)| map! { "name": name, "mountPath": format!("{}/{name}", profile.data_dir) }));

@@ -1,6 +1,5 @@
 //! `tls.mode` and `authentication.optional`, with which a running cluster turns TLS or passwords on.
 
-use super::reader::{Reader, Section};
 use crate::access::tls_mode::TlsMode;
 use crate::manifest::Map;
 use serde_json::{Value, json};
@@ -13,12 +12,8 @@ pub(crate) struct Transition {
 }
 
 impl Transition {
-    /// The readers of `tls` and `authentication` reject these fields if the database lacks them.
-    pub(super) fn read(reader: &mut Reader, spec: &Section<'_>) -> Self {
-        let modes = TlsMode::ALL.map(|mode| (mode.word(), mode));
-        let tls_mode = spec.get("tls").and_then(|tls| reader.one_of(&tls.find("mode")?, &modes));
-        let optional = spec.get("authentication").and_then(|section| reader.flag(&section.find("optional")?));
-        Self { tls_mode: tls_mode.unwrap_or_default(), optional_passwords: optional.unwrap_or_default() }
+    pub(crate) fn new(tls_mode: Option<TlsMode>, optional_passwords: Option<bool>) -> Self {
+        Self { tls_mode: tls_mode.unwrap_or_default(), optional_passwords: optional_passwords.unwrap_or_default() }
     }
 
     fn unfinished_tls(self) -> Option<&'static str> {

@@ -95,9 +95,8 @@ impl ChartValues {
     fn database(&self) -> Result<(&'static Profile, Vec<Fault>), Faults> {
         let Some(node) = self.root.find("database") else { return Ok((database::DEFAULT, Vec::new())) };
         let names: Vec<&str> = database::ALL.iter().map(|profile| profile.name).collect();
-        let words: Vec<(&str, ())> = names.iter().map(|name| (*name, ())).collect();
         let mut reader = Reader { profile: database::DEFAULT, faults: Vec::new() };
-        reader.one_of(&Found { path: "database".to_owned(), node }, &words);
+        reader.one_of(&Found { path: "database".to_owned(), node }, &names);
         match nearest(&node.scalar().unwrap_or_default(), &names).and_then(database::named) {
             Some(profile) => Ok((profile, reader.faults)),
             None => Err(Faults { source: self.source.clone(), faults: reader.faults, omitted: 0 }),

@@ -5,7 +5,8 @@
 #![allow(clippy::unwrap_used, reason = "a test says what it expects by unwrapping it")]
 
 use bootstrap::chart::values_schema;
-use bootstrap::cluster::{CassandraCluster, Cluster, DOCUMENT, digests, render_with_document};
+use bootstrap::cluster::{Cluster, DOCUMENT, digests};
+use bootstrap::database::cassandra::PROFILE as CASSANDRA;
 use bootstrap::manifest::print;
 use bootstrap::rights::rules;
 use policies::world::Kept;
@@ -325,9 +326,9 @@ fn a_release_with_a_document_leaves_its_size_out_and_tells_the_set_of_what_it_wa
     let racks =
         format!("{}  {RACKS}\n  pod: {{nodeSelector: {{disk: ssd}}}}\n", LEAST.replace("members: 1", "members: 3"));
     for document in [LEAST, EVERYTHING, &fractions, &racks] {
-        let cluster = CassandraCluster::parse(document, "document").unwrap();
+        let cluster = Cluster::parse(document, "document").unwrap();
         let written = Cluster::load(document, "document").unwrap().document;
-        let rendered = render_with_document(&cluster, written, Kept::Object).unwrap();
+        let rendered = cluster.render_with_document(written, Kept::Object).unwrap();
         let spec = serde_json::to_value(rendered[0].get("spec").unwrap()).unwrap();
         let values = format!("{}document: true\nfollowMembers: false\n", values(document));
         let text = template(Command::new(helm.get_program()), "a", &values);
@@ -339,17 +340,17 @@ fn a_release_with_a_document_leaves_its_size_out_and_tells_the_set_of_what_it_wa
         wanted.as_object_mut().unwrap().retain(|name, _| name != "members" && name != "followMembers");
         assert_eq!(one("CassandraCluster")["spec"], wanted);
         assert_eq!(one("StatefulSet")["metadata"]["annotations"][DOCUMENT], json!(digests(&spec).to_string()));
-        if cluster.spec.racks.is_some() {
+        if !cluster.spec.pools.is_empty() {
             assert_eq!(one("StatefulSet")["spec"]["template"], json!(rendered.last())["spec"]["template"]);
             assert!(text.contains("- --racks=2\n"), "{text}");
         }
         assert!(text.contains("- --document=object") && text.contains("- --document\n"), "{text}");
-        for (rule, verbs) in rules(Some(Kept::Object), cluster.spec.racks.is_some()) {
+        for (rule, verbs) in rules(Some(Kept::Object), !cluster.spec.pools.is_empty()) {
             let there = one("Role")["rules"].as_array().unwrap().iter().any(|given| {
-                given["resources"] == json!([rule.resource()])
+                given["resources"] == json!([rule.resource(&CASSANDRA)])
                     && verbs.iter().all(|verb| given["verbs"].as_array().unwrap().contains(&json!(verb)))
             });
-            assert!(there, "{verbs:?} on {}", rule.resource());
+            assert!(there, "{verbs:?} on {}", rule.resource(&CASSANDRA));
         }
     }
 }
@@ -578,7 +579,7 @@ fn every_object_is_in_the_namespace_and_every_container_passes_the_restricted_le
     }
     assert_eq!(containers, 8, "three of a member, the key, the names, the first size, the rollback, the test");
     for (rule, _) in rules(None, false) {
-        for line in rule.why().lines() {
+        for line in rule.why(&CASSANDRA).lines() {
             assert!(text.contains(&format!("  # {line}\n")), "the Role does not tell: {line}");
         }
     }

@@ -22,21 +22,7 @@ use crate::support::golden;
 const BEFORE: &str = include_str!("../../../docs/examples/orders.yaml");
 
 fn options() -> Options {
-    Options {
-        image: "registry.example/pilot:0.5.0".into(),
-        pull_policy: None,
-        set: None,
-        container: None,
-        claim_template: None,
-        known_layout: false,
-        adopt: false,
-        sidecar: Sidecar::Native,
-        policy: None,
-        settings: None,
-        keys: None,
-        credentials: None,
-        tls: None,
-    }
+    Options { image: "registry.example/pilot:0.5.0".into(), ..Options::default() }
 }
 
 /// For a set that runs already.

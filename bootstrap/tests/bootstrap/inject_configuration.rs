@@ -1,7 +1,6 @@
 //! `pilot inject` on a StatefulSet that brings its own `cassandra.yaml`.
 
 use bootstrap::inject::{Options, inject_file};
-use bootstrap::pod::Sidecar;
 
 const MOUNT: &str = "{ name: conf, mountPath: /etc/cassandra/cassandra.yaml, subPath: cassandra.yaml }";
 
@@ -30,21 +29,7 @@ spec:
 }
 
 fn options() -> Options {
-    Options {
-        image: "registry.example/pilot:0.5.0".into(),
-        pull_policy: None,
-        set: None,
-        container: None,
-        claim_template: None,
-        known_layout: false,
-        adopt: false,
-        sidecar: Sidecar::Native,
-        policy: None,
-        settings: None,
-        keys: None,
-        credentials: None,
-        tls: None,
-    }
+    Options { image: "registry.example/pilot:0.5.0".into(), ..Options::default() }
 }
 
 /// The notes, or the errors.

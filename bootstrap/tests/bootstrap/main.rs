@@ -1,7 +1,6 @@
 //! Integration tests of manifests, the Helm chart, the pilot image and cluster formation.
 
 mod chart;
-mod formation;
 mod image;
 mod inject;
 mod inject_configuration;

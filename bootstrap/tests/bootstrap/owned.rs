@@ -2,11 +2,12 @@
 
 #![allow(clippy::unwrap_used, reason = "a test says what it expects by unwrapping it")]
 
-use bootstrap::cluster::{Amounts, CassandraCluster, Cluster, Pool, Quantity, Resources, Storage, digests, render};
+use bootstrap::cluster::{Amounts, Cluster, Pool, Quantity, Resources, Storage, digests};
+use bootstrap::database::cassandra::PROFILE as CASSANDRA;
 use bootstrap::owned::racks::{RACK_OF, Sets};
 use bootstrap::owned::rendered::{self, DRIFT};
 use bootstrap::pod::{RESTARTED, ZONE};
-use policies::world::{Drift, ObjectRead, Owned, Rack, RackFacts, ResourceVersion, SetFacts, Template};
+use policies::world::{Drift, ObjectRead, Owned, PoolFacts, Rack, ResourceVersion, SetFacts, Template};
 use protocol::epoch::Epoch;
 use protocol::id::Uid;
 use serde_json::{Value, json};
@@ -27,7 +28,7 @@ fn object(name: &str) -> ObjectRead {
 }
 
 fn first() -> Value {
-    json!(render(&CassandraCluster::parse(DOCUMENT, "document").unwrap()).unwrap().last())
+    json!(Cluster::parse(DOCUMENT, "document").unwrap().render().unwrap().last())
 }
 
 fn sets(written: &[&Value]) -> Sets {
@@ -53,7 +54,7 @@ fn sets(written: &[&Value]) -> Sets {
     Sets { own: written.iter().map(read).collect(), foreign: ["db-other".to_owned()].into() }
 }
 
-fn racks(written: &[&Value], named: &[&str]) -> RackFacts {
+fn racks(written: &[&Value], named: &[&str]) -> PoolFacts {
     let named: Vec<Rack> =
         named.iter().map(|name| Rack { name: (*name).to_owned(), zone: format!("z{name}") }).collect();
     sets(written).facts("db", &named, &[].into()).unwrap().1
@@ -186,7 +187,7 @@ fn nothing_is_made_while_the_first_set_is_being_deleted() {
 fn racks_that_cannot_be_had_are_refused_and_nothing_is_made() {
     let rolls = patched(first(), &json!({ "spec": { "updateStrategy": { "type": "RollingUpdate" } } }));
     let by_zone = DOCUMENT.replace("racks: [{name: a, zone: za}, {name: b, zone: zb}]", "spread: {racks: zones}");
-    let by_zone = json!(render(&CassandraCluster::parse(&by_zone, "document").unwrap()).unwrap().last());
+    let by_zone = json!(Cluster::parse(&by_zone, "document").unwrap().render().unwrap().last());
     for (first, named, told) in [
         (first(), &[][..], "no CassandraCluster lists any"),
         (first(), &["b", "a"], "StatefulSet db is rack a"),
@@ -218,7 +219,7 @@ fn faults_of_a_documents_racks_are_named() {
         ("members: 5", "members: 5\n  spread: {racks: zones}", "combined with spec.spread.racks"),
         ("members: 5", &format!("members: 5\n  pod: {{nodeSelector: {{{ZONE}: z}}}}"), "combined with a zone"),
     ] {
-        let faults = CassandraCluster::parse(&DOCUMENT.replace(word, instead), "document").unwrap_err().to_string();
+        let faults = Cluster::parse(&DOCUMENT.replace(word, instead), "document").unwrap_err().to_string();
         assert!(faults.contains(told), "{instead}: {faults}");
     }
 }
@@ -231,10 +232,12 @@ fn a_further_rack_needs_no_rendering_and_another_first_one_does() {
 
 /// The object as it is rendered, with this change, and after its correction.
 fn changed(owned: &Owned, change: &Value) -> [Value; 3] {
-    let (_, meant) = rendered::objects("db", None).into_iter().find(|(one, _)| one == owned).unwrap();
+    let (_, meant) = rendered::objects(&CASSANDRA, "db", None).into_iter().find(|(one, _)| one == owned).unwrap();
     let found = patched(json!(meant), change);
-    let after =
-        corrected(&found, rendered::drift(&object("db"), owned, Some(&(object(owned.name()), found.clone()))).as_ref());
+    let after = corrected(
+        &found,
+        rendered::drift(&CASSANDRA, &object("db"), owned, Some(&(object(owned.name()), found.clone()))).as_ref(),
+    );
     [json!(meant), found, after]
 }
 
@@ -324,7 +327,7 @@ fn adopted(name: &str, version: &str) -> Value {
     json!({ "metadata": { "name": name }, "spec": { "template": template, "updateStrategy": { "type": "OnDelete" } } })
 }
 
-fn adopted_pools(written: &[&Value], listed: bool) -> RackFacts {
+fn adopted_pools(written: &[&Value], listed: bool) -> PoolFacts {
     let mut sets = sets(written);
     let (first, _) = sets.own.get_mut("db").unwrap();
     first.requests.extend(listed.then(|| ("pools".to_owned(), "db-hot".to_owned())));

@@ -2,7 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test says what it expects by unwrapping it")]
 
-use bootstrap::cluster::{CassandraCluster, DOCUMENT, TEXT, digests, render, render_with_document, schema};
+use bootstrap::cluster::{Cluster, DOCUMENT, TEXT, digests, schema};
+use bootstrap::database::cassandra::PROFILE as CASSANDRA;
 use bootstrap::manifest::{Map, Value, print};
 use policies::world::Kept;
 use std::path::Path;
@@ -14,12 +15,12 @@ const EXAMPLE: &str = include_str!("../../../docs/examples/cassandra.yaml");
 const EVERYTHING: &str = include_str!("../golden/everything.yaml");
 
 fn rendered(text: &str) -> Vec<Map> {
-    let cluster = CassandraCluster::parse(text, "cluster.yaml").unwrap_or_else(|faults| panic!("{faults}"));
-    render(&cluster).unwrap()
+    let cluster = Cluster::parse(text, "cluster.yaml").unwrap_or_else(|faults| panic!("{faults}"));
+    cluster.render().unwrap()
 }
 
 fn faults(text: &str) -> String {
-    CassandraCluster::parse(text, "cluster.yaml").unwrap_err().to_string()
+    Cluster::parse(text, "cluster.yaml").unwrap_err().to_string()
 }
 
 fn object(objects: &[Map], kind: &str, name: &str) -> Value {
@@ -116,6 +117,16 @@ fn all_faults_of_a_document_are_told_together_with_their_lines() {
 }
 
 #[test]
+fn field_of_the_wrong_type_hides_no_other_error_of_its_section() {
+    let backup = "{destination: 'ftp://user:hush@host', ambientCredentials: 1, region: 'a b', encryption: none}";
+    let errors = faults(&format!("{EXAMPLE}  backup: {backup}\n"));
+    for field in ["destination is set", "ambientCredentials is 1", "region is set"] {
+        assert!(errors.contains(&format!("spec.backup.{field}")), "{errors}");
+    }
+    assert!(errors.starts_with("3 errors") && !errors.contains("hush"), "{errors}");
+}
+
+#[test]
 fn a_document_of_the_least_is_enough() {
     let least = "apiVersion: pilotmesh.io/v1alpha1\nkind: CassandraCluster\nmetadata: {name: a}\nspec:\n  members: 1\n  pilot: {image: p}\n  storage: {size: 1Gi}\n  resources: {limits: {memory: 1Gi}}\n";
     let objects = rendered(least);
@@ -144,14 +155,14 @@ fn a_document_of_the_least_is_enough() {
 
 #[test]
 fn the_committed_schema_is_that_of_the_types() {
-    let text = serde_json::to_string_pretty(&schema::schema()).unwrap();
+    let text = serde_json::to_string_pretty(&schema::schema(&CASSANDRA)).unwrap();
     pinned(Path::new("../docs/reference/cassandracluster.schema.json"), &format!("{text}\n"));
 }
 
 #[test]
 fn the_committed_reference_names_every_setting() {
-    let page = schema::markdown();
-    let schema = schema::schema();
+    let page = schema::markdown(&CASSANDRA);
+    let schema = schema::schema(&CASSANDRA);
     let mut all = Vec::new();
     names(&schema, &schema, "", &mut all);
     for path in all.iter().filter(|path| path.contains('.')) {
@@ -177,7 +188,7 @@ fn names(root: &serde_json::Value, schema: &serde_json::Value, path: &str, all: 
 
 #[test]
 fn what_the_schema_names_is_read_and_what_it_does_not_name_is_refused() {
-    let schema = schema::schema();
+    let schema = schema::schema(&CASSANDRA);
     let mut all = Vec::new();
     names(&schema, &schema, "", &mut all);
     assert!(all.len() > 40, "{all:?}");
@@ -215,15 +226,15 @@ fn every_field_of_the_document_that_says_everything_changes_what_is_rendered() {
 #[test]
 fn a_document_to_be_followed_comes_first_and_the_set_says_of_what_it_was_made() {
     let written = bootstrap::manifest::read::objects(EXAMPLE, "cluster.yaml").unwrap().remove(0).object.unwrap();
-    let cluster = CassandraCluster::parse(EXAMPLE, "cluster.yaml").unwrap();
+    let cluster = Cluster::parse(EXAMPLE, "cluster.yaml").unwrap();
     for kept in Kept::ALL {
-        let objects = render_with_document(&cluster, written.clone(), kept).unwrap();
+        let objects = cluster.render_with_document(written.clone(), kept).unwrap();
         let first = Value::from(objects[0].clone());
         let spec = match kept {
             Kept::Object => first.clone(),
             Kept::ConfigMap => {
                 let text = first.text_at(&["data", TEXT]).unwrap();
-                assert_eq!(CassandraCluster::parse(text, "the ConfigMap").unwrap(), cluster);
+                assert_eq!(format!("{:?}", Cluster::parse(text, "the ConfigMap").unwrap()), format!("{cluster:?}"));
                 Value::from(
                     bootstrap::manifest::read::objects(text, "the ConfigMap").unwrap().remove(0).object.unwrap(),
                 )
@@ -240,9 +251,9 @@ fn a_document_to_be_followed_comes_first_and_the_set_says_of_what_it_was_made() 
 #[test]
 fn what_is_off_in_a_document_is_a_word_to_the_kubernetes_api() {
     let text = format!("{EXAMPLE}  spread: {{ zones: off }}\n");
-    let cluster = CassandraCluster::parse(&text, "cluster.yaml").unwrap();
+    let cluster = Cluster::parse(&text, "cluster.yaml").unwrap();
     let written = bootstrap::manifest::read::objects(&text, "cluster.yaml").unwrap().remove(0).object.unwrap();
-    let objects = render_with_document(&cluster, written, Kept::Object).unwrap();
+    let objects = cluster.render_with_document(written, Kept::Object).unwrap();
     assert_eq!(Value::from(objects[0].clone()).text_at(&["spec", "spread", "zones"]), Some("off"));
 }
 
@@ -250,9 +261,9 @@ fn what_is_off_in_a_document_is_a_word_to_the_kubernetes_api() {
 fn a_fraction_in_a_document_is_a_text_to_the_kubernetes_api_and_other_numbers_stay() {
     let text = EXAMPLE.replace("cpu: 500m", "cpu: 0.5").replace("concurrent_reads: 32", "a: 0.5");
     assert!(text.contains("cpu: 0.5"), "{text}");
-    let cluster = CassandraCluster::parse(&text, "cluster.yaml").unwrap();
+    let cluster = Cluster::parse(&text, "cluster.yaml").unwrap();
     let written = bootstrap::manifest::read::objects(&text, "cluster.yaml").unwrap().remove(0).object.unwrap();
-    let document = Value::from(render_with_document(&cluster, written, Kept::Object).unwrap().remove(0));
+    let document = Value::from(cluster.render_with_document(written, Kept::Object).unwrap().remove(0));
     assert_eq!(document.at(&["spec", "resources", "requests", "cpu"]), Some(&Value::from("0.5")));
     assert_eq!(document.at(&["spec", "settings", "a"]), Some(&Value::Fraction(0.5)));
 }

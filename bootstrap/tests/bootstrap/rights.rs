@@ -1,7 +1,7 @@
 //! The Role is narrow, and every rule says which feature needs it.
 
 use bootstrap::cluster::{GROUP, roles};
-use bootstrap::labels::Labels;
+use bootstrap::database::cassandra::PROFILE as CASSANDRA;
 use bootstrap::manifest::{Value, print};
 use bootstrap::rbac::{self, Subject};
 use bootstrap::rights::{Access, Rule, cluster_rules, rules};
@@ -22,13 +22,13 @@ fn subject() -> Subject {
 
 #[test]
 fn the_printed_rights_are_the_pinned_ones() {
-    let objects = rbac::objects(&subject(), &Labels::cassandra("orders"));
+    let objects = rbac::objects(&CASSANDRA, &subject(), &CASSANDRA.labels("orders"));
     golden("rbac.yaml", &print::yaml(&objects).unwrap());
 }
 
 #[test]
 fn what_belongs_to_no_namespace_is_read_only_by_rights_of_their_own() {
-    let objects = rbac::cluster_objects(&subject(), "shop", &Labels::cassandra("orders"));
+    let objects = rbac::cluster_objects(&CASSANDRA, &subject(), "shop", &CASSANDRA.labels("orders"));
     golden("rbac-nodes.yaml", &print::yaml(&objects).unwrap());
 }
 
@@ -43,7 +43,9 @@ fn who_administers_a_namespace_may_give_pilots_what_they_need_of_documents() {
     let may = |role: &serde_json::Value, rule: Rule, verb: &str| {
         let has = |of: &serde_json::Value, word: &str| of.as_array().unwrap().iter().any(|one| one == word);
         let allows = |one: &serde_json::Value| {
-            has(&one["apiGroups"], rule.group()) && has(&one["resources"], rule.resource()) && has(&one["verbs"], verb)
+            has(&one["apiGroups"], rule.group())
+                && has(&one["resources"], rule.resource(&CASSANDRA))
+                && has(&one["verbs"], verb)
         };
         role["rules"].as_array().unwrap().iter().any(allows)
     };
@@ -51,7 +53,7 @@ fn who_administers_a_namespace_may_give_pilots_what_they_need_of_documents() {
     let ours = granted.iter().filter(|(rule, _)| [GROUP, "events.k8s.io"].contains(&rule.group()));
     let mut verbs = 0;
     for (rule, verb) in ours.flat_map(|(rule, verbs)| verbs.iter().map(|verb| (*rule, *verb))) {
-        assert!(may(&edit, rule, verb), "{verb} on {}", rule.resource());
+        assert!(may(&edit, rule, verb), "{verb} on {}", rule.resource(&CASSANDRA));
         verbs += 1;
     }
     assert_eq!(verbs, 7, "reading and watching the document, telling in it, three for pilots, and Events");
@@ -61,7 +63,7 @@ fn who_administers_a_namespace_may_give_pilots_what_they_need_of_documents() {
 #[test]
 fn an_account_that_is_there_gets_the_rights_and_none_is_made() {
     let subject = Subject { account: Some("db".into()), namespace: None, ..subject() };
-    let objects = rbac::objects(&subject, &Labels::cassandra("orders"));
+    let objects = rbac::objects(&CASSANDRA, &subject, &CASSANDRA.labels("orders"));
     let kinds: Vec<&str> = objects.iter().filter_map(|o| o.get("kind")?.text()).collect();
     assert_eq!(kinds, ["Role", "RoleBinding"]);
     let binding = Value::from(objects[1].clone());
@@ -85,23 +87,23 @@ fn every_access_is_listed_once_and_no_rule_allows_more_than_they_need() {
 #[test]
 fn nothing_can_be_deleted_or_escalated_and_no_secret_is_read() {
     for (rule, verbs) in Kept::ALL.into_iter().flat_map(|kept| rules(Some(kept), true)) {
-        assert!(!rule.why().is_empty());
+        assert!(!rule.why(&CASSANDRA).is_empty());
         for verb in verbs {
             let watches_one_object = verb == "watch" && rule.objects("orders").len() == 1;
             assert!(
                 watches_one_object || ["get", "list", "create", "update", "patch"].contains(&verb),
                 "{verb} on {}",
-                rule.resource()
+                rule.resource(&CASSANDRA)
             );
         }
-        assert!(!["secrets", "nodes", "pods/exec", "serviceaccounts"].contains(&rule.resource()));
+        assert!(!["secrets", "nodes", "pods/exec", "serviceaccounts"].contains(&rule.resource(&CASSANDRA)));
     }
 }
 
 #[test]
 fn without_racks_no_set_but_the_clusters_own_may_be_touched() {
     let granted = Kept::ALL.into_iter().flat_map(|kept| rules(Some(kept), false));
-    for (rule, _) in granted.filter(|(rule, _)| rule.resource() == "statefulsets") {
+    for (rule, _) in granted.filter(|(rule, _)| rule.resource(&CASSANDRA) == "statefulsets") {
         assert_eq!(rule.objects("orders"), ["orders"]);
     }
 }

@@ -4,10 +4,9 @@
 
 use bootstrap::cluster::{Cluster, SETTINGS, all_definitions, roles, schema};
 use bootstrap::database::search::{ELASTICSEARCH, OPENSEARCH, OWNED};
-use bootstrap::inject::{Extras, Options, inject_file, inject_file_for, inject_file_with, remove_file};
+use bootstrap::inject::{Options, inject_file, remove_file};
 use bootstrap::manifest::{print, read};
 use bootstrap::owned::rendered;
-use bootstrap::pod::Sidecar;
 use policies::world::Kept;
 use serde_json::{Value, json};
 use std::path::Path;
@@ -49,7 +48,7 @@ fn manifests_are_the_committed_ones() {
 #[test]
 fn schemas_are_the_committed_ones() {
     for profile in [&OPENSEARCH, &ELASTICSEARCH] {
-        let (page, schema) = (schema::markdown_for(profile), format!("{:#}\n", schema::schema_for(profile)));
+        let (page, schema) = (schema::markdown(profile), format!("{:#}\n", schema::schema(profile)));
         assert!(!page.contains('{') && !page.contains("Cassandra"), "{page}");
         let stem = format!("../docs/reference/{}", profile.kind.to_lowercase());
         pinned(Path::new(&format!("{stem}.schema.json")), &schema);
@@ -61,7 +60,7 @@ fn schema_has_exactly_the_fields_that_are_read() {
     let names = |fields: &Value| fields.as_object().unwrap().keys().cloned().collect::<std::collections::BTreeSet<_>>();
     let errors = Cluster::parse(&format!("{EVERYTHING}  nonsense: 1\n"), "orders.yaml").unwrap_err();
     let read = errors.faults[0].rule.trim_start_matches("be one of ").split(", ").map(str::to_owned).collect();
-    assert_eq!(names(&schema::schema_for(&ELASTICSEARCH)["$defs"]["Spec"]["properties"]), read);
+    assert_eq!(names(&schema::schema(&ELASTICSEARCH)["$defs"]["Spec"]["properties"]), read);
 }
 
 #[test]
@@ -155,27 +154,13 @@ fn stored_resource_has_a_crd_and_permissions_for_its_own_kind() {
         assert_eq!(crd["metadata"]["name"], format!("{}.pilotmesh.io", profile.plural));
         assert_eq!(crd["spec"]["versions"][0]["subresources"]["scale"]["specReplicasPath"], ".spec.members");
         assert!(roles().iter().all(|role| role.to_string().contains(profile.status_resource)));
-        let [_, (_, service), _] = rendered::objects_for(profile, "orders", None);
+        let [_, (_, service), _] = rendered::objects(profile, "orders", None);
         assert_eq!(json!(service)["spec"]["ports"], json!([{ "name": "http", "port": 9200, "targetPort": "http" }]));
     }
 }
 
 fn options() -> Options {
-    Options {
-        image: "registry.example/pilot:0.5.0".into(),
-        pull_policy: None,
-        set: None,
-        container: None,
-        claim_template: None,
-        known_layout: false,
-        adopt: false,
-        sidecar: Sidecar::Native,
-        policy: None,
-        settings: None,
-        keys: None,
-        credentials: None,
-        tls: None,
-    }
+    Options { image: "registry.example/pilot:0.5.0".into(), ..Options::default() }
 }
 
 fn injected(text: &str) -> Result<String, String> {
@@ -206,7 +191,8 @@ fn image_name_or_flag_selects_the_database() {
             .unwrap_err()
             .contains("(cassandra, opensearch, elasticsearch, etcd, mongodb, mysql, postgresql)")
     );
-    let named = inject_file_for(Some(&OPENSEARCH), &own, "orders.yaml", &Options { known_layout: true, ..options() });
+    let named =
+        inject_file(&own, "orders.yaml", &Options { profile: Some(&OPENSEARCH), known_layout: true, ..options() });
     assert!(named.unwrap().after.contains("- --database=opensearch\n"));
 }
 
@@ -298,12 +284,11 @@ fn incomplete_security_is_rejected() {
 fn injection_with_all_secrets_keeps_security() {
     let secure = UNINJECTED.replace(SECURITY_OFF, "{ name: OTHER, value: x }");
     let some = |name: &str| Some(name.to_owned());
-    let options = Options { credentials: some("user"), tls: some("certs"), settings: some("driver"), ..options() };
-    let mut extras = Extras::default();
-    let incomplete = inject_file_with(&secure, "orders.yaml", &options, &extras).unwrap_err();
+    let mut options = Options { credentials: some("user"), tls: some("certs"), settings: some("driver"), ..options() };
+    let incomplete = inject_file(&secure, "orders.yaml", &options).unwrap_err();
     assert!(incomplete.to_string().contains("--superuser-secret"), "{incomplete}");
-    extras.superuser = some("admin");
-    let done = inject_file_with(&secure, "orders.yaml", &options, &extras).unwrap();
+    options.superuser = some("admin");
+    let done = inject_file(&secure, "orders.yaml", &options).unwrap();
     let note = done.notes.iter().find(|note| note.contains("ConfigMap driver")).unwrap();
     let driver = serde_json::from_str(&note[note.find('{').unwrap()..=note.rfind('}').unwrap()]).unwrap();
     assert_mounted(&stateful_set(&done.after), &driver);
@@ -313,10 +298,10 @@ fn injection_with_all_secrets_keeps_security() {
 #[test]
 fn all_prints_a_driver_file_that_uses_the_secrets() {
     let some = |name: &str| Some(name.to_owned());
-    let options = Options { credentials: some("user"), tls: some("certs"), settings: some("driver"), ..options() };
-    let mut extras = Extras::default();
-    (extras.superuser, extras.companions) = (some("admin"), bootstrap::inject::Companions::All);
-    let inject = |text: &str| inject_file_with(text, "orders.yaml", &options, &extras);
+    let mut options = Options { credentials: some("user"), tls: some("certs"), settings: some("driver"), ..options() };
+    options.superuser = some("admin");
+    options.companions = bootstrap::inject::Companions::All;
+    let inject = |text: &str| inject_file(text, "orders.yaml", &options);
     let done = inject(UNINJECTED).unwrap();
     let objects = json!(done.objects);
     let driver = objects.as_array().unwrap().iter().find(|object| object["metadata"]["name"] == "driver").unwrap();

@@ -3,12 +3,13 @@
 //! The driver expects one directory with `data`, `commitlog` and the pilot's state below it. If a PVC holds only `data`, its
 //! subdirectory [`SIDE_DIRECTORY`] is mounted as that parent, so that no data has to move.
 
-use super::{DATA_DIR, SIDE_DIRECTORY, configuration};
+use super::{DATA_DIR, configuration};
 use crate::injection::Options;
 use crate::injection::database::Data;
 use crate::injection::facts::{Judge, in_container};
 use crate::manifest::Value;
 use crate::manifest::tree::map;
+use crate::names::SIDE_DIRECTORY;
 use policies::policy::fault::quiet;
 
 /// The directories beside `data` that may be volumes of their own.
@@ -55,7 +56,7 @@ fn mount_parent(judge: &mut Judge<'_>, container: &str, data: &mut Data, parent:
             &format!("mount the first at {parent}/commitlog instead, with the subPath commitlog"),
         );
     }
-    if judge.extras.restore_from.is_some() {
+    if judge.options.restore_from.is_some() {
         let (found, remedy) = (format!("mounting the data PVC at {}", data.path), format!("mount it at {parent}"));
         return judge.conflict(&at, &found, "leave room beside that directory for --restore-from", &remedy);
     }

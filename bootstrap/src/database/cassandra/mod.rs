@@ -7,7 +7,6 @@ mod declared;
 mod inject;
 mod layout;
 mod racks;
-mod read;
 mod render;
 mod resource;
 mod ring;
@@ -15,12 +14,7 @@ mod rules;
 mod spec;
 mod tls;
 
-pub use render::{render, render_with_document};
-pub use spec::{Authentication, CassandraCluster, Racks, Spec, Spread};
-pub use tls::{ClientTls, InternodeTls, PlainText, Tls};
-
 use super::{Database, Port, Profile, REGISTRY, Versions};
-use crate::labels::Labels;
 use crate::profile::{PoolKind, Rendering};
 
 /// The `kind` of the resource.
@@ -30,8 +24,6 @@ pub const PLURAL: &str = "cassandraclusters";
 
 /// Where the official image keeps everything that must last.
 const DATA_DIR: &str = "/var/lib/cassandra";
-
-pub use crate::names::SIDE_DIRECTORY;
 
 /// The profile of Cassandra.
 pub static PROFILE: Profile = Profile {
@@ -78,13 +70,6 @@ pub(super) static DATABASE: Database = Database { profile: &PROFILE, resource: &
 
 /// Implements the profile's traits.
 struct Cassandra;
-
-impl Labels {
-    /// The labels of a Cassandra cluster.
-    pub fn cassandra(set: &str) -> Self {
-        PROFILE.labels(set)
-    }
-}
 
 /// The setting of TLS with clients.
 pub const CLIENT_TLS: &str = "client_encryption_options";

@@ -1,56 +1,14 @@
 //! What a `CassandraCluster` adds to the rendered objects: `driver.yaml`, Secrets, datacenter and rack.
 
-use super::{CassandraCluster, PROFILE, PlainText, Racks, Spec, Tls, ring};
+use super::spec::{Racks, Spec};
+use super::tls::{PlainText, Tls};
+use super::{PROFILE, ring};
+use crate::access::schema::DeclaredSchema;
 use crate::manifest::print::{self, PrintError};
 use crate::manifest::tree::{Map, map};
 use crate::pod::{self, PilotParts, Rack};
-use crate::resource::DatabaseSpec;
-use crate::resource::{Cluster, Pool, Quantity, SharedSpec, Storage};
-use policies::world::Kept;
-
-/// [`Cluster::render`] for a `CassandraCluster`.
-///
-/// # Errors
-/// If the policy or the settings cannot be written as YAML.
-pub fn render(cluster: &CassandraCluster) -> Result<Vec<Map>, PrintError> {
-    Cluster::from(cluster.clone()).render()
-}
-
-/// [`Cluster::render_with_document`] for a `CassandraCluster`.
-///
-/// # Errors
-/// As [`render`].
-pub fn render_with_document(cluster: &CassandraCluster, document: Map, kept: Kept) -> Result<Vec<Map>, PrintError> {
-    Cluster::from(cluster.clone()).render_with_document(document, kept)
-}
-
-impl From<CassandraCluster> for Cluster {
-    fn from(CassandraCluster { metadata, spec }: CassandraCluster) -> Self {
-        let database = Box::new(spec.clone());
-        let pools = spec.racks.iter().flatten().map(Pool::from).collect();
-        let spread = spec.spread.unwrap_or_default();
-        let spec = SharedSpec {
-            members: spec.members,
-            version: spec.version,
-            image: spec.image,
-            image_pull_policy: spec.image_pull_policy,
-            image_pull_secrets: spec.image_pull_secrets,
-            pilot: spec.pilot,
-            storage: spec.storage,
-            resources: spec.resources,
-            pools,
-            grace: spec.grace,
-            spread_nodes: spread.nodes,
-            spread_zones: spread.zones,
-            policy: spec.policy,
-            keys: spec.keys,
-            network: spec.network,
-            pod: spec.pod,
-            features: spec.features,
-        };
-        Self { profile: &PROFILE, metadata, spec, database }
-    }
-}
+use crate::resource::access::ClientFields;
+use crate::resource::{self, Cluster, DatabaseSpec, Pool, Quantity, SharedSpec, Storage};
 
 impl Spec {
     /// `heap`, or the default for the memory limit.
@@ -61,7 +19,27 @@ impl Spec {
 }
 
 impl DatabaseSpec for Spec {
-    fn driver_settings(&self) -> Result<Map, PrintError> {
+    fn shared(&self) -> SharedSpec {
+        let spread = self.spread.unwrap_or_default();
+        SharedSpec {
+            members: self.members,
+            version: self.version.clone(),
+            image: self.image.clone(),
+            resources: self.resources.clone(),
+            grace: self.grace,
+            pools: self.racks.iter().flatten().map(Pool::from).collect(),
+            spread: resource::Spread { nodes: spread.nodes, zones: spread.zones },
+            clients: ClientFields { users: self.users.clone(), ..ClientFields::default() },
+            schema: DeclaredSchema {
+                keyspaces: self.keyspaces.clone().unwrap_or_default(),
+                ..DeclaredSchema::default()
+            },
+            ring: self.ring.clone(),
+            ..self.shared.clone()
+        }
+    }
+
+    fn driver_settings(&self, _: &Cluster) -> Result<Map, PrintError> {
         let mut driver = map! {
             "run": map! { "image": map! { "conf": "/etc/cassandra" } },
             "volume": PROFILE.data_dir,
@@ -85,7 +63,7 @@ impl DatabaseSpec for Spec {
         if let Some(options) = &self.jvm_options {
             driver.set("jvm_options", options.clone());
         }
-        if let Some(section) = &self.features.ring {
+        if let Some(section) = &self.ring {
             driver.set("ring", ring::driver_section(section));
         }
         Ok(driver)

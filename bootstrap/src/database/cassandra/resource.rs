@@ -1,20 +1,42 @@
-//! The schemas and CEL rules of a `CassandraCluster`.
+//! The validation and CEL rules of a `CassandraCluster`.
 
-use super::{Cassandra, CassandraCluster, Spec, ring, rules};
+use super::spec::Spec;
+use super::{Cassandra, OWNED, declared, racks, ring, rules, tls};
+use crate::manifest::node::NodeExt;
 use crate::pod::DEFAULT_RACK;
-use crate::profile::Profile;
-use crate::resource::Cluster;
-use crate::resource::Resource;
+use crate::resource::definition::Definition;
 use crate::resource::reader::{Found, Reader};
-use crate::resource::unchanged;
-use policies::policy::fault::Faults;
+use crate::resource::{Resource, unchanged, validate};
+use policies::policy::fault::FaultKind;
 use policies::policy::file::Node;
-use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 
+static DEFINITION: Definition = Definition::of::<Spec>(
+    "A Cassandra cluster managed by pilots, in one namespace.",
+    "The cluster's name and namespace.",
+    None,
+);
+
 impl Resource for Cassandra {
-    fn parse(&self, _: &'static Profile, root: &Node, source: &str) -> Result<Cluster, Faults> {
-        CassandraCluster::from_node(root, source).map(Cluster::from)
+    fn definition(&self) -> &'static Definition {
+        &DEFINITION
+    }
+
+    fn validate(&self, reader: &mut Reader, spec: &Found<'_>, cluster: &str) {
+        let rule = "be 4.1, 5.0, or a patch release such as \"5.0.9\"";
+        validate::version(reader, spec, is_release, rule, "other versions are not supported yet");
+        validate::storage(reader, spec, "commitLog");
+        validate::heap(reader, spec);
+        validate::heap_within_limit(reader, spec, spec, "lower it, or raise the limit");
+        let members = validate::members(reader, spec);
+        validate::policy(reader, spec, members);
+        racks::validate(reader, spec, cluster, members);
+        tls::check_settings(reader, spec);
+        declared::validate(reader, spec);
+        ring::read::validate(reader, spec);
+        if let Some(settings) = spec.get("settings") {
+            validate_settings(reader, &settings);
+        }
     }
 
     fn drop_stock_settings(&self, spec: &mut Node) -> Vec<String> {
@@ -24,14 +46,6 @@ impl Resource for Cassandra {
     fn check(&self, reader: &mut Reader, spec: &Found<'_>, _: &str, warnings: &mut Vec<String>) {
         rules::check(reader, spec, warnings);
         warnings.extend(ring::read::warnings(spec));
-    }
-
-    fn schema(&self, settings: SchemaSettings) -> Value {
-        settings.into_generator().into_root_schema_for::<CassandraCluster>().to_value()
-    }
-
-    fn spec_schema(&self, settings: SchemaSettings) -> Value {
-        settings.into_generator().into_root_schema_for::<Spec>().to_value()
     }
 
     fn add_validations(&self, spec: &mut Value) {
@@ -58,6 +72,19 @@ impl Resource for Cassandra {
             "rule": "self.all(one, self.exists_one(other, other.name == one.name))",
             "message": "rack names must be unique",
         }]);
+    }
+}
+
+fn is_release(version: &str) -> bool {
+    let Some(patch) = ["4.1", "5.0"].iter().find_map(|series| version.strip_prefix(series)) else { return false };
+    patch.is_empty() || patch.strip_prefix('.').is_some_and(|number| number.parse::<u16>().is_ok())
+}
+
+fn validate_settings(reader: &mut Reader, found: &Found<'_>) {
+    for entry in found.node.entries().iter().filter(|entry| OWNED.contains(&entry.name().as_str())) {
+        let path = format!("{}.{}", found.path, entry.name());
+        let remedy = "remove it; the pilot sets each member's ports, snitch and tokens, and spec.clusterName the name";
+        reader.fault(entry.key.at, &path, FaultKind::Unsupported, "managed by the pilot".into(), "be omitted", remedy);
     }
 }
 

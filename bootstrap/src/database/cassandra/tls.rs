@@ -1,51 +1,54 @@
 //! TLS in the cluster document: what it says, and what it cannot be combined with.
 
 use super::{CLIENT_TLS, INTERNODE_TLS, SET_BY_TLS};
-use crate::resource::read::all;
-use crate::resource::reader::{Found, Reader, Section};
+use crate::constraint::{ADD_SECRET, SECRET};
+use crate::resource::reader::{Found, Reader};
 use policies::policy::fault::FaultKind;
 use policies::policy::file::{Written, path_of};
 use schemars::JsonSchema;
+use serde::Deserialize;
 
 /// TLS settings. Each Secret holds `tls.crt`, `tls.key` and `ca.crt` in PEM format, as cert-manager writes them. You
 /// create the Secrets. Renewed certificates are loaded without a restart.
-#[derive(Debug, Clone, PartialEq, JsonSchema)]
-pub struct Tls {
+#[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
+pub(super) struct Tls {
     /// TLS between Cassandra and its clients, including the pilots. Default with `secure: false`: unencrypted.
-    pub client: Option<ClientTls>,
+    pub(super) client: Option<ClientTls>,
     /// Mutual TLS between members. Default with `secure: false`: unencrypted. Enable it on a running cluster in three steps
     /// (docs/databases/cassandra/security.md).
-    pub internode: Option<InternodeTls>,
+    pub(super) internode: Option<InternodeTls>,
 }
 
 /// TLS for clients.
-#[derive(Debug, Clone, PartialEq, JsonSchema)]
-#[schemars(rename_all = "camelCase")]
-pub struct ClientTls {
+#[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ClientTls {
     /// The Secret with the server certificate that clients see.
-    pub secret: String,
+    #[schemars(extend("x-check" = SECRET, "x-missing" = ADD_SECRET))]
+    pub(super) secret: String,
     /// Whether unencrypted connections are also accepted. Default: `false`.
-    pub optional: Option<bool>,
+    pub(super) optional: Option<bool>,
     /// Whether clients must present a certificate signed by the Secret's `ca.crt`. The pilots present the Secret's own
     /// certificate. Default: `false`.
-    pub require_client_certificate: Option<bool>,
+    pub(super) require_client_certificate: Option<bool>,
 }
 
 /// TLS between members.
-#[derive(Debug, Clone, PartialEq, JsonSchema)]
-#[schemars(rename_all = "camelCase")]
-pub struct InternodeTls {
+#[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct InternodeTls {
     /// The Secret with the certificate that members present to each other. It must be valid for both server and client
     /// authentication, and can be the same Secret as `client.secret`.
-    pub secret: String,
+    #[schemars(extend("x-check" = SECRET, "x-missing" = ADD_SECRET))]
+    pub(super) secret: String,
     /// Whether unencrypted traffic is still allowed, for enabling TLS on a running cluster. Default: `refused`.
-    pub plain_text: Option<PlainText>,
+    pub(super) plain_text: Option<PlainText>,
 }
 
 /// Whether members that have certificates still use unencrypted connections.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, JsonSchema)]
-#[schemars(rename_all = "camelCase")]
-pub enum PlainText {
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) enum PlainText {
     /// Send and accept only TLS.
     Refused,
     /// Send TLS and accept both: the second step.
@@ -65,27 +68,8 @@ impl PlainText {
     }
 }
 
-pub(super) fn read(reader: &mut Reader, found: &Found<'_>) -> Option<Tls> {
-    let s = reader.section(found, &["client", "internode"])?;
-    let client = s.get("client").map(|found| {
-        let s = reader.section(&found, &["secret", "optional", "requireClientCertificate"])?;
-        let secret = reader.secret_of(&s);
-        let optional = s.get("optional").map(|found| reader.flag(&found));
-        let demanded = s.get("requireClientCertificate").map(|found| reader.flag(&found));
-        Some(ClientTls { secret: secret?, optional: all(optional)?, require_client_certificate: all(demanded)? })
-    });
-    let internode = s.get("internode").map(|found| {
-        let s = reader.section(&found, &["secret", "plainText"])?;
-        let secret = reader.secret_of(&s);
-        let words = [PlainText::Refused, PlainText::Accepted, PlainText::Spoken].map(|word| (word.word(), word));
-        let plain_text = s.get("plainText").map(|found| reader.one_of(&found, &words));
-        Some(InternodeTls { secret: secret?, plain_text: all(plain_text)? })
-    });
-    Some(Tls { client: all(client)?, internode: all(internode)? })
-}
-
 /// The user's own `cassandra.yaml` may add to TLS, ciphers for instance, and not contradict it.
-pub(super) fn check_settings(reader: &mut Reader, spec: &Section<'_>) {
+pub(super) fn check_settings(reader: &mut Reader, spec: &Found<'_>) {
     let given = |side: &str| match spec.get("tls").map(|tls| &tls.node.value) {
         Some(Written::Map(entries)) => entries.iter().any(|entry| entry.name() == side),
         _ => false,

@@ -1,47 +1,35 @@
-//! Parsing, validation and schemas of an `EtcdCluster`.
+//! The validation of an `EtcdCluster`.
 
-use super::render::Driver;
-use super::spec::{Authentication, EtcdCluster, Spec, Tls};
+use super::spec::Spec;
 use super::{Etcd, PROFILE, check, is_flag_name, is_owned};
-use crate::manifest::Map;
 use crate::manifest::node::NodeExt;
-use crate::profile::Profile;
-use crate::resource::read::all;
+use crate::resource::definition::Definition;
 use crate::resource::reader::{Found, Reader};
-use crate::resource::voters::{self, Validation, read_certificate, read_superuser};
-use crate::resource::{Cluster, Resource};
-use policies::policy::fault::{FaultKind, Faults, quiet};
+use crate::resource::{Resource, voters};
+use policies::policy::fault::{FaultKind, quiet};
 use policies::policy::file::{Node, Written};
-use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 
-const VALIDATION: Validation = Validation {
-    most_members: 1000,
-    namespace_rule: "be set, because it is part of the members' URLs",
-    memory_rule: "be set, because etcd's memory use grows with its keys and watchers",
-    version_remedy: "write all three numbers, without a leading v",
-};
+static DEFINITION: Definition = Definition::of::<Spec>(
+    "An etcd cluster managed by pilots, in one namespace.",
+    "The cluster's name and namespace. Both are part of the members' URLs.",
+    Some("be set, because it is part of the members' URLs"),
+);
 
 impl Resource for Etcd {
-    fn parse(&self, profile: &'static Profile, root: &Node, source: &str) -> Result<Cluster, Faults> {
-        let (metadata, spec, (settings, authentication, tls)) =
-            VALIDATION.parse(profile, root, source, |reader, s| {
-                let settings = s.get("settings").map(|found| read_settings(reader, &found));
-                let authentication = s.get("authentication").map(|found| read_authentication(reader, &found));
-                let tls = s.get("tls").map(|found| read_tls(reader, &found));
-                Some((all(settings)?, all(authentication)?, all(tls)?))
-            })?;
-        let database = Box::new(Driver {
-            domain: voters::domain(&metadata),
-            settings: settings.filter(|settings| !settings.is_empty()),
-            authentication,
-            tls: tls.unwrap_or_default(),
-        });
-        Ok(Cluster { profile, metadata, spec, database })
+    fn definition(&self) -> &'static Definition {
+        &DEFINITION
     }
 
-    fn drop_stock_settings(&self, _: &mut Node) -> Vec<String> {
-        Vec::new()
+    fn validate(&self, reader: &mut Reader, spec: &Found<'_>, _: &str) {
+        voters::validate(reader, spec, "write all three numbers, without a leading v");
+        if let Some(settings) = spec.get("settings") {
+            validate_settings(reader, &settings);
+        }
+        if let Some(tls) = spec.get("tls").filter(|tls| tls.node.value == Written::Map(Vec::new())) {
+            let remedy = "add the line \"client: { secret: orders-tls }\"";
+            reader.beyond(&tls, "have `client`, `internode` or both", remedy);
+        }
     }
 
     fn check(&self, reader: &mut Reader, spec: &Found<'_>, version: &str, warnings: &mut Vec<String>) {
@@ -49,14 +37,6 @@ impl Resource for Etcd {
         check::version(reader, spec, version, warnings);
         check::client_certificates(reader, spec);
         check::variables(spec, warnings);
-    }
-
-    fn schema(&self, settings: SchemaSettings) -> Value {
-        settings.into_generator().into_root_schema_for::<EtcdCluster>().to_value()
-    }
-
-    fn spec_schema(&self, settings: SchemaSettings) -> Value {
-        settings.into_generator().into_root_schema_for::<Spec>().to_value()
     }
 
     fn add_validations(&self, spec: &mut Value) {
@@ -69,8 +49,7 @@ impl Resource for Etcd {
     }
 }
 
-fn read_settings(reader: &mut Reader, found: &Found<'_>) -> Option<Map> {
-    let map = reader.map(found, "etcd flags")?;
+fn validate_settings(reader: &mut Reader, found: &Found<'_>) {
     for entry in found.node.entries() {
         let name = entry.name();
         let path = format!("{}.{}", found.path, quiet(&name));
@@ -87,7 +66,6 @@ fn read_settings(reader: &mut Reader, found: &Found<'_>) -> Option<Map> {
             reader.beyond(&value, "be a string, a number, a boolean or a list of them", remedy);
         }
     }
-    Some(map)
 }
 
 fn is_flag_value(node: &Node) -> bool {
@@ -95,21 +73,4 @@ fn is_flag_value(node: &Node) -> bool {
         return items.iter().all(|item| item.scalar().is_some());
     }
     node.scalar().is_some()
-}
-
-fn read_authentication(reader: &mut Reader, found: &Found<'_>) -> Option<Authentication> {
-    let s = reader.section(found, &["secret", "superuser"])?;
-    let secret = reader.secret_of(&s);
-    let superuser = read_superuser(reader, &s);
-    Some(Authentication { secret: secret?, superuser: superuser? })
-}
-
-fn read_tls(reader: &mut Reader, found: &Found<'_>) -> Option<Tls> {
-    let s = reader.section(found, &["client", "internode"])?;
-    if found.node.entries().is_empty() {
-        reader.beyond(found, "have `client`, `internode` or both", "add the line \"client: { secret: orders-tls }\"");
-    }
-    let client = s.get("client").map(|found| read_certificate(reader, &found));
-    let internode = s.get("internode").map(|found| read_certificate(reader, &found));
-    Some(Tls { client: all(client)?, internode: all(internode)? })
 }

@@ -1,24 +1,14 @@
 //! The `EtcdCluster` resource. The comments here are the reference that people read.
 
+use crate::constraint::{ADD_SECRET, ADD_SUPERUSER, IMAGE, SECRET};
 use crate::manifest::Map;
-use crate::resource::voters::{Certificate, Common};
-use crate::resource::{Metadata, Resources, Seconds};
+use crate::resource::{Certificate, Resources, Seconds, SharedSpec, Spread};
 use schemars::JsonSchema;
-
-/// An etcd cluster managed by pilots, in one namespace.
-#[derive(JsonSchema)]
-#[allow(dead_code, reason = "only its schema is used")]
-pub(super) struct EtcdCluster {
-    /// The cluster's name and namespace. Both are part of the members' URLs.
-    pub(super) metadata: Metadata,
-    /// The desired state.
-    pub(super) spec: Spec,
-}
+use serde::Deserialize;
 
 /// The desired state of the cluster.
-#[derive(JsonSchema)]
-#[allow(dead_code, reason = "only its schema is used")]
-#[schemars(rename_all = "camelCase")]
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub(super) struct Spec {
     /// The number of members, within the policy's `scale.bounds`. Three tolerate the loss of one, and five of two. An
     /// even number, or more than seven, gets a warning. To scale, change it and deploy (docs/tasks/scale.md). Default:
@@ -29,6 +19,7 @@ pub(super) struct Spec {
     pub(super) version: Option<String>,
     /// The etcd image: the official one, or any with `etcd` and `etcdutl` in `PATH`. It needs no shell. Default:
     /// `{image}:vVERSION`.
+    #[schemars(extend("x-check" = IMAGE))]
     pub(super) image: Option<String>,
     /// The etcd container's resources. `limits.memory` is required.
     pub(super) resources: Resources,
@@ -42,23 +33,26 @@ pub(super) struct Spec {
     /// The pods' termination grace period, in which a member hands over its leadership, and leaves the cluster if it is
     /// scaled in. 60 s to 24 h, in whole seconds. Default: `60s`.
     pub(super) grace: Option<Seconds>,
-    /// The fields that all databases of voters have.
-    #[schemars(flatten)]
-    pub(super) common: Common,
+    /// How members are spread over nodes and zones.
+    pub(super) spread: Option<Spread>,
+    #[serde(flatten)]
+    pub(super) shared: SharedSpec,
 }
 
 /// The users that the pilots create.
-#[derive(Debug, Clone, PartialEq, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
 pub(super) struct Authentication {
     /// The Secret with the `username` and `password` of the pilots' own user. You create this Secret.
+    #[schemars(extend("x-check" = SECRET, "x-missing" = ADD_SECRET))]
     pub(super) secret: String,
     /// The Secret with the `username` and `password` of your administrator. The user `root` gets the same password. You
     /// create this Secret.
+    #[schemars(extend("x-check" = SECRET, "x-missing" = ADD_SUPERUSER))]
     pub(super) superuser: String,
 }
 
 /// TLS settings.
-#[derive(Debug, Clone, Default, PartialEq, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Deserialize, JsonSchema)]
 pub(super) struct Tls {
     /// TLS for clients, including the pilots. Clients need a certificate only if `settings` has `client-cert-auth: true`,
     /// which cannot be combined with `authentication`.

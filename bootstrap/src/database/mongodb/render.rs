@@ -1,31 +1,44 @@
 //! What a `MongoDBCluster` adds to the rendered objects: `driver.yaml` and the Secrets.
 
-use super::spec::Authentication;
+use super::spec::Spec;
 use super::{KEY_FILE_AT, PROFILE};
 use crate::manifest::Map;
 use crate::manifest::print::{self, PrintError};
 use crate::pod::{self, PilotParts};
-use crate::resource::DatabaseSpec;
-use crate::resource::voters::{Certificate, directories, one_certificate};
+use crate::resource::transition::Transition;
+use crate::resource::voters::{directories, domain, one_certificate};
+use crate::resource::{Cluster, DatabaseSpec, SharedSpec};
 
-/// The input of `driver.yaml`.
-#[derive(Debug)]
-pub(super) struct Driver {
-    /// The DNS name of the headless Service.
-    pub(super) domain: String,
-    pub(super) replica_set: String,
-    pub(super) settings: Option<Map>,
-    pub(super) authentication: Option<Authentication>,
-    pub(super) tls: Option<Certificate>,
+impl Spec {
+    fn settings(&self) -> Option<&Map> {
+        self.settings.as_ref().filter(|settings| !settings.is_empty())
+    }
 }
 
-impl DatabaseSpec for Driver {
-    fn driver_settings(&self) -> Result<Map, PrintError> {
+impl DatabaseSpec for Spec {
+    fn shared(&self) -> SharedSpec {
+        SharedSpec {
+            members: self.members,
+            version: self.version.clone(),
+            image: self.image.clone(),
+            resources: self.resources.clone(),
+            grace: self.grace,
+            spread: self.spread.unwrap_or_default(),
+            clients: self.clients.clone(),
+            transition: Transition::new(
+                self.tls.as_ref().and_then(|tls| tls.mode),
+                self.authentication.as_ref().and_then(|users| users.optional),
+            ),
+            ..self.shared.clone()
+        }
+    }
+
+    fn driver_settings(&self, cluster: &Cluster) -> Result<Map, PrintError> {
         let has_users = self.authentication.is_some();
         Ok(mounts(PROFILE.data_dir, has_users, has_users, self.tls.is_some())
-            .with("domain", Some(&self.domain))
-            .with("replica_set", Some(&self.replica_set))
-            .with("overrides", self.settings.as_ref().map(print::document).transpose()?))
+            .with("domain", Some(domain(&cluster.metadata)))
+            .with("replica_set", Some(cluster.spec.features.cluster_name.as_ref().unwrap_or(&cluster.metadata.name)))
+            .with("overrides", self.settings().map(print::document).transpose()?))
     }
 
     fn driver_comment(&self) -> &'static str {
@@ -33,7 +46,7 @@ impl DatabaseSpec for Driver {
     }
 
     fn restart_on(&self) -> Map {
-        Map::default().with("settings", self.settings.clone())
+        Map::default().with("settings", self.settings().cloned())
     }
 
     fn configure(&self, parts: &mut PilotParts) {
@@ -41,7 +54,7 @@ impl DatabaseSpec for Driver {
             parts.credentials = Some(users.secret.clone());
             parts.superuser = Some(users.superuser.clone());
         }
-        parts.client_tls = self.tls.as_ref().map(|tls| tls.secret.clone());
+        parts.client_tls = self.tls.as_ref().map(|tls| tls.client.secret.clone());
     }
 
     fn key_file(&self) -> Option<&str> {

@@ -1,27 +1,17 @@
 //! The `MongoDBCluster` resource. The comments here are the reference that people read.
 
 use crate::access::tls_mode::TlsMode;
+use crate::constraint::{ADD_SECRET, ADD_SUPERUSER, IMAGE, SECRET};
 use crate::manifest::Map;
 use crate::resource::access::ClientFields;
-use crate::resource::voters::{Certificate, Common};
-use crate::resource::{Metadata, Resources, Seconds};
+use crate::resource::voters::ADD_CLIENT;
+use crate::resource::{Certificate, Resources, Seconds, SharedSpec, Spread};
 use schemars::JsonSchema;
-
-/// A MongoDB replica set managed by pilots, in one namespace.
-#[derive(JsonSchema)]
-#[allow(dead_code, reason = "only its schema is used")]
-#[schemars(rename = "MongoDBCluster")]
-pub(super) struct MongoDbCluster {
-    /// The cluster's name and namespace. Both are part of the members' host names.
-    pub(super) metadata: Metadata,
-    /// The desired state.
-    pub(super) spec: Spec,
-}
+use serde::Deserialize;
 
 /// The desired state of the cluster.
-#[derive(JsonSchema)]
-#[allow(dead_code, reason = "only its schema is used")]
-#[schemars(rename_all = "camelCase")]
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub(super) struct Spec {
     /// The number of members, within the policy's `scale.bounds`. Three tolerate the loss of one, and five of two. At
     /// most seven vote, and an even number of voters gets a warning. To scale, change it and deploy
@@ -32,6 +22,7 @@ pub(super) struct Spec {
     pub(super) version: Option<String>,
     /// The MongoDB image: the official one, or any with `mongod` in `PATH`. Its entry point is not run. Default:
     /// `{image}:VERSION`.
+    #[schemars(extend("x-check" = IMAGE))]
     pub(super) image: Option<String>,
     /// The MongoDB container's resources. `limits.memory` is required, and determines the size of the cache.
     pub(super) resources: Resources,
@@ -47,24 +38,29 @@ pub(super) struct Spec {
     /// scaled in. 60 s to 24 h, in whole seconds. Default: `60s`.
     pub(super) grace: Option<Seconds>,
     /// Declared users and databases, and the read Service.
-    #[schemars(flatten)]
-    clients: ClientFields,
-    /// The fields that all databases of voters have.
-    #[schemars(flatten)]
-    pub(super) common: Common,
+    #[serde(flatten)]
+    pub(super) clients: ClientFields,
+    /// How members are spread over nodes and zones.
+    pub(super) spread: Option<Spread>,
+    #[serde(flatten)]
+    pub(super) shared: SharedSpec,
 }
 
 /// The users that the pilots create, and the members' shared key.
-#[derive(Debug, Clone, PartialEq, JsonSchema)]
-#[schemars(rename_all = "camelCase")]
+#[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub(super) struct Authentication {
     /// The Secret with the `username` and `password` of the pilots' own user. You create this Secret.
+    #[schemars(extend("x-check" = SECRET, "x-missing" = ADD_SECRET))]
     pub(super) secret: String,
     /// The Secret with the `username` and `password` of your administrator, who gets the role `root`. You create this
     /// Secret.
+    #[schemars(extend("x-check" = SECRET, "x-missing" = ADD_SUPERUSER))]
     pub(super) superuser: String,
     /// The Secret whose entry `key` is the replica set's key file: 6 to 1024 base64 characters, such as the output of
     /// `openssl rand -base64 756`. It grants full access. You create this Secret.
+    #[schemars(extend("x-check" = SECRET))]
+    #[schemars(extend("x-missing" = "name a Secret whose entry `key` is the replica set's key file"))]
     pub(super) key_file: String,
     /// Whether clients without a password keep full access. It is the step by which a running cluster gets passwords
     /// (docs/tasks/secure.md). Default: `false`.
@@ -72,13 +68,13 @@ pub(super) struct Authentication {
 }
 
 /// TLS settings.
-#[derive(Debug, Clone, PartialEq, JsonSchema)]
-#[allow(dead_code, reason = "only its schema is used")]
+#[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
 pub(super) struct Tls {
     /// The certificate for clients and members, which share one port. It must be valid for both server and client
     /// authentication, for `*.NAME-members.NAMESPACE.svc`, and for the Services that your clients use.
-    client: Certificate,
+    #[schemars(extend("x-missing" = ADD_CLIENT))]
+    pub(super) client: Certificate,
     /// A running cluster must go through these steps in order, each with a rolling restart (docs/tasks/secure.md). Default:
     /// `require`.
-    mode: Option<TlsMode>,
+    pub(super) mode: Option<TlsMode>,
 }

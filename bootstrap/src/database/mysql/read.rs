@@ -1,40 +1,35 @@
-//! Parsing, validation and schemas of a `MySQLCluster`.
+//! The validation of a `MySQLCluster`.
 
 use super::option_file::{OptionFileError, numbered_settings};
-use super::render::Driver;
-use super::settings::{JOINED, is_name};
-use super::spec::{MySqlCluster, Spec};
-use super::{MOST_MEMBERS, MySql, PROFILE, check, is_owned};
-use crate::manifest::Map;
+use super::render::FILE_COLUMN;
+use super::settings::is_name;
+use super::spec::Spec;
+use super::{MySql, PROFILE, check, is_owned};
 use crate::manifest::node::NodeExt;
 use crate::manifest::read::syntax;
-use crate::profile::Profile;
-use crate::profile::rules::matches;
-use crate::resource::read::all;
-use crate::resource::reader::{Found, Reader, Section};
-use crate::resource::transition;
-use crate::resource::voters::{self, Validation, read_one_certificate};
-use crate::resource::{Cluster, Resource, accounts};
-use policies::policy::fault::{Fault, FaultKind, Faults, Position, quiet};
+use crate::resource::definition::Definition;
+use crate::resource::reader::{Found, Reader};
+use crate::resource::{Resource, accounts, transition, voters};
+use policies::policy::fault::{Fault, FaultKind, Position, quiet};
 use policies::policy::file::{Entry, Node, Written};
-use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 
-const VALIDATION: Validation = Validation {
-    most_members: MOST_MEMBERS,
-    namespace_rule: "be set, because it is part of the members' host names",
-    memory_rule: "be set, because the size of InnoDB's buffer pool is derived from it",
-    version_remedy: "write all three numbers",
-};
-
-/// The column of an option that comes from the text of a `my.cnf`. No item of a list in YAML starts there.
-const FILE_COLUMN: u64 = 1;
+static DEFINITION: Definition = Definition::of::<Spec>(
+    "A MySQL group with a single primary, managed by pilots, in one namespace.",
+    "The cluster's name and namespace. Both are part of the members' host names.",
+    Some(voters::NAMESPACE_RULE),
+);
 
 impl Resource for MySql {
-    fn parse(&self, profile: &'static Profile, root: &Node, source: &str) -> Result<Cluster, Faults> {
-        let (metadata, spec, mut driver) = VALIDATION.parse(profile, root, source, read_driver)?;
-        driver.domain = voters::domain(&metadata);
-        Ok(Cluster { profile, metadata, spec, database: Box::new(driver) })
+    fn definition(&self) -> &'static Definition {
+        &DEFINITION
+    }
+
+    fn validate(&self, reader: &mut Reader, spec: &Found<'_>, _: &str) {
+        voters::validate(reader, spec, "write all three numbers");
+        if let Some(settings) = spec.get("settings") {
+            validate_settings(reader, &settings);
+        }
     }
 
     fn read_configuration_file(&self, text: &str) -> Option<Result<Node, Fault>> {
@@ -62,14 +57,6 @@ impl Resource for MySql {
         check::variables(spec, warnings);
     }
 
-    fn schema(&self, settings: SchemaSettings) -> Value {
-        settings.into_generator().into_root_schema_for::<MySqlCluster>().to_value()
-    }
-
-    fn spec_schema(&self, settings: SchemaSettings) -> Value {
-        settings.into_generator().into_root_schema_for::<Spec>().to_value()
-    }
-
     fn add_validations(&self, spec: &mut Value) {
         spec["properties"]["version"]["pattern"] = PROFILE.versions.pattern.into();
         spec["x-kubernetes-validations"] = json!([transition::tls_validation(spec)]);
@@ -95,28 +82,7 @@ fn mapping_of(text: &str) -> Result<Node, OptionFileError> {
     Ok(Node { at: Position::START, value: Written::Map(entries) })
 }
 
-/// Reads everything but the domain, which depends on the metadata.
-fn read_driver(reader: &mut Reader, spec: &Section<'_>) -> Option<Driver> {
-    let settings = spec.get("settings").map(|found| read_settings(reader, &found));
-    let accounts = accounts::read(reader, spec);
-    let certificate = spec.get("tls").map(|found| read_one_certificate(reader, &found));
-    Some(Driver {
-        domain: String::new(),
-        settings: all(settings)?.filter(|settings| !settings.is_empty()),
-        joined: spec.get("settings").map(|found| joined_lists(found.node)).unwrap_or_default(),
-        authentication: accounts?,
-        tls: all(certificate)?,
-    })
-}
-
-/// The options that are written as a list and take it as one value. In a `my.cnf`, a repeated line replaces the earlier one.
-fn joined_lists(settings: &Node) -> Vec<String> {
-    let is_list = |entry: &&Entry| entry.value.items().iter().any(|item| item.at.column != FILE_COLUMN);
-    settings.entries().iter().filter(is_list).map(Entry::name).filter(|name| matches(JOINED, name)).collect()
-}
-
-fn read_settings(reader: &mut Reader, found: &Found<'_>) -> Option<Map> {
-    let map = reader.map(found, "mysqld options")?;
+fn validate_settings(reader: &mut Reader, found: &Found<'_>) {
     for entry in found.node.entries() {
         let name = entry.name();
         let value = Found { path: format!("{}.{}", found.path, quiet(&name)), node: &entry.value };
@@ -133,7 +99,6 @@ fn read_settings(reader: &mut Reader, found: &Found<'_>) -> Option<Map> {
             reader.beyond(&value, "be one line of text, a number, a boolean or a list of them", remedy);
         }
     }
-    Some(map)
 }
 
 fn is_value(node: &Node) -> bool {

@@ -1,12 +1,12 @@
 //! The syntax of `postgresql.conf`.
 
 use super::settings::{Setting, is_name};
-use regex::Regex;
+use regex::bytes::Regex;
 use std::sync::LazyLock;
 
-/// A name, an optional `=`, a quoted or a bare value, and an optional comment.
+/// A name, an optional `=`, a quoted or a bare value, and an optional comment. Quotes and comments may hold any bytes.
 static LINE: LazyLock<Regex> = LazyLock::new(|| {
-    let pattern = r"^([\w.]+)(?:\s*=\s*|\s+|\b)(?:'((?:[^'\\]|\\.|'')*)'|([-+\w][-+\w.:/]*|\.[0-9]+))\s*(?:#.*)?$";
+    let pattern = r"^([\w.]+)(?:\s*=\s*|\s+|\b)(?:'((?-u:[^'\\]|\\.|'')*)'|([-+\w][-+\w.:/]*|\.[0-9]+))\s*(?-u:#.*)?$";
     Regex::new(pattern).expect("the pattern is valid")
 });
 
@@ -60,30 +60,36 @@ fn lines(text: &str) -> Result<Vec<(u64, Setting)>, ConfFileError> {
             continue;
         }
         let remedy = "write NAME = VALUE, with the value in single quotes unless it is one word or a number";
-        all.push((line, setting(content).ok_or(ConfFileError { line, found: "not a setting", remedy })?));
+        let (name, value) =
+            raw_setting(content.as_bytes()).ok_or(ConfFileError { line, found: "not a setting", remedy })?;
+        let remedy = "write the characters themselves, or the octal escapes of their UTF-8 bytes";
+        let value = String::from_utf8(value).map_err(|_| ConfFileError { line, found: "not UTF-8", remedy })?;
+        all.push((line, Setting::new(&name, &value)));
     }
     Ok(all)
 }
 
-fn setting(line: &str) -> Option<Setting> {
+/// The name in lower case and the bytes of the value, if this line is a setting. It may be in any encoding.
+pub fn raw_setting(line: &[u8]) -> Option<(String, Vec<u8>)> {
+    let line = line.trim_ascii();
     let parts = LINE.captures(line)?;
-    let name = parts.get(1)?.as_str();
+    let name = str::from_utf8(parts.get(1)?.as_bytes()).ok()?;
     // Without a separator, the pattern also splits a lone word such as `a.b`.
-    let is_separated = line[name.len()..].starts_with([' ', '\t', '=', '\'']);
+    let is_separated = matches!(line.get(name.len()), Some(b' ' | b'\t' | b'=' | b'\''));
     if !is_name(name) || !is_separated {
         return None;
     }
     let value = match parts.get(2) {
-        Some(quoted) => unescape(quoted.as_str()),
-        None => parts.get(3)?.as_str().to_owned(),
+        Some(quoted) => unescape(quoted.as_bytes()),
+        None => parts.get(3)?.as_bytes().to_vec(),
     };
-    Some(Setting::new(name, &value))
+    Some((name.to_ascii_lowercase(), value))
 }
 
 /// The value of the text between two quotes.
-fn unescape(text: &str) -> String {
+fn unescape(text: &[u8]) -> Vec<u8> {
     let mut plain = Vec::new();
-    let mut bytes = text.bytes().peekable();
+    let mut bytes = text.iter().copied().peekable();
     while let Some(byte) = bytes.next() {
         match byte {
             b'\'' => plain.extend(bytes.next()),
@@ -106,5 +112,24 @@ fn unescape(text: &str) -> String {
             _ => plain.push(byte),
         }
     }
-    String::from_utf8_lossy(&plain).into_owned()
+    plain
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn escapes_that_are_not_utf8_are_refused_with_their_line() {
+        assert_eq!(parse_settings(r"a = '\303\251'").unwrap(), [Setting::new("a", "é")]);
+        let error = parse_settings("a = 1\nb = '\\351'").unwrap_err();
+        assert_eq!((error.line, error.found), (2, "not UTF-8"));
+    }
+
+    #[test]
+    fn line_in_another_encoding_keeps_its_bytes() {
+        let expected = ("a".to_owned(), b"\xe9'\xe9".to_vec());
+        assert_eq!(raw_setting(b" A = '\xe9''\\351' # caf\xe9\r"), Some(expected));
+        assert_eq!(raw_setting(b"# a = 1"), None);
+    }
 }

@@ -12,7 +12,7 @@ mod settings;
 mod spec;
 mod upgrade;
 
-pub use conf_file::{ConfFileError, parse_settings, server_settings};
+pub use conf_file::{ConfFileError, parse_settings, raw_setting, server_settings};
 pub use hba::open_rule;
 pub use settings::{Setting, is_owned, needs_restart};
 

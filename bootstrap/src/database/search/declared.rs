@@ -1,12 +1,8 @@
-//! Declared users, templates and pipelines. The comments on the fields are the reference that people read.
+//! The rules for declared users, templates and pipelines.
 
-use crate::access::declared::{DeclaredUser, MOST_ENTRIES};
-use crate::access::schema::{DeclaredJson, DeclaredSchema, JSON_NAME};
-use crate::profile::rules::matches;
+use crate::manifest::Value;
 use crate::profile::security::{Declarations, NameRule};
-use crate::resource::Features;
-use crate::resource::reader::{Found, Reader, Section};
-use schemars::JsonSchema;
+use crate::resource::reader::{Found, Reader};
 
 /// The servers expand wildcards, regular expressions and variables in roles, and cannot escape all of them.
 pub(super) const DECLARATIONS: Declarations = Declarations {
@@ -22,47 +18,11 @@ pub(super) const DECLARATIONS: Declarations = Declarations {
     default_datacenter: None,
 };
 
-#[derive(JsonSchema)]
-#[schemars(rename_all = "camelCase")]
-#[allow(dead_code, reason = "only its schema is used")]
-pub(super) struct FeaturesSection {
-    /// Up to 64 users, each with a Secret for an application (docs/tasks/users.md). The `database` `shop` stands for the
-    /// indices, aliases and data streams `shop` and `shop-*`. Removing an entry locks the user, and drops nothing. Default: none.
-    #[schemars(length(max = MOST_ENTRIES))]
-    users: Option<Vec<DeclaredUser>>,
-    /// Up to 64 ingest pipelines, which the pilots apply without a restart. Removing an entry deletes nothing.
-    #[schemars(length(max = MOST_ENTRIES))]
-    ingest_pipelines: Option<Vec<DeclaredJson>>,
-    /// Up to 64 component templates, which the pilots apply without a restart. Removing an entry deletes nothing.
-    #[schemars(length(max = MOST_ENTRIES))]
-    component_templates: Option<Vec<DeclaredJson>>,
-    /// Up to 64 index templates, which the pilots apply without a restart. Removing an entry deletes nothing.
-    #[schemars(length(max = MOST_ENTRIES))]
-    index_templates: Option<Vec<DeclaredJson>>,
-    #[schemars(flatten)]
-    shared: Features,
-}
-
-pub(super) fn read(reader: &mut Reader, spec: &Section<'_>) -> DeclaredSchema {
-    let mut list = |field| spec.get(field).map(|found| reader.named_entries(&found, read_entry)).unwrap_or_default();
-    DeclaredSchema {
-        ingest_pipelines: list("ingestPipelines"),
-        component_templates: list("componentTemplates"),
-        index_templates: list("indexTemplates"),
-        ..DeclaredSchema::default()
+pub(super) fn validate(reader: &mut Reader, spec: &Found<'_>) {
+    let lists = DECLARATIONS.fields.iter().filter_map(|field| spec.get(field));
+    for body in lists.flat_map(|list| list.items()).filter_map(|entry| entry.get("body")) {
+        if serde_json::to_value(Value::from(body.node)).is_err() {
+            reader.beyond(&body, "have no number beyond 64 bits", "put it in quotes");
+        }
     }
-}
-
-fn read_entry(reader: &mut Reader, found: &Found<'_>) -> Option<DeclaredJson> {
-    let section = reader.section(found, &["name", "body"])?;
-    let name = reader.needed(&section, "name", "add the line \"name: shop\"").and_then(|found| {
-        let rule = "have at most 255 characters, without `*`, `,` or a leading `_`";
-        reader.text_like(&found, |text| matches(JSON_NAME, text), rule, "choose another name")
-    });
-    let found = reader.needed(&section, "body", "put the body of the server's PUT request there")?;
-    let Ok(body) = serde_json::to_value(reader.map(&found, "the request's fields")?) else {
-        reader.beyond(&found, "have no number beyond 64 bits", "put it in quotes");
-        return None;
-    };
-    Some(DeclaredJson { name: name?, body })
 }

@@ -97,7 +97,7 @@ impl Injection for Product {
                 judge.conflict(&in_container(container, &[part]), "a command that adds plugins or keys", rule, remedy);
             }
         }
-        let secrets = [options.credentials.as_deref(), judge.extras.superuser.as_deref(), options.tls.as_deref()];
+        let secrets = [options.credentials.as_deref(), judge.options.superuser.as_deref(), options.tls.as_deref()];
         if secrets.iter().all(Option::is_none) {
             self.check_security_is_off(judge, container, &configuration);
         } else if secrets.contains(&None) || options.settings.is_none() {

@@ -1,47 +1,32 @@
 //! `spec.pools`: StatefulSets with their own roles, size, resources, storage, placement and settings.
 
 use super::{Product, settings};
+use crate::constraint::Check;
 use crate::manifest::Map;
-use crate::names::{self, MAX_SET_CHARS};
-use crate::pod::ZONE;
 use crate::resource::pool_pod::PoolPod;
-use crate::resource::read::all;
-use crate::resource::reader::{Found, Reader, Section};
-use crate::resource::{self, Quantity, Resources, Storage};
+use crate::resource::reader::{Found, Reader};
+use crate::resource::{self, Quantity, Resources, Storage, validate};
 use policies::policy::fault::FaultKind;
 use policies::policy::file::Written;
 use schemars::JsonSchema;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 /// Stands for an empty `node.roles`: such members only route requests.
 pub(super) const COORDINATING: &str = "coordinating";
-/// The most pools in a cluster.
-const MOST: usize = 16;
-/// The longest name of a pool.
-const LONGEST: usize = 20;
-const FIELDS: [&str; 11] = [
-    "name",
-    "members",
-    "roles",
-    "zone",
-    "resources",
-    "storage",
-    "heap",
-    "settings",
-    "nodeSelector",
-    "tolerations",
-    "affinity",
-];
+pub(super) const ADD_MEMORY_LIMIT: &str = "add the line \"resources: { limits: { memory: 8Gi } }\"";
 
 /// A StatefulSet whose members have the same roles.
-#[derive(Debug, Clone, PartialEq, JsonSchema)]
-#[schemars(rename_all = "camelCase")]
+#[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub(super) struct Pool {
     /// 1 to 20 lower-case letters, digits and dashes, starting with a letter. It is also the node attribute `pool`.
     #[schemars(length(min = 1, max = 20), regex(pattern = r"^[a-z]([-a-z0-9]*[a-z0-9])?$"))]
+    #[schemars(extend("x-missing" = "add \"name: data\""))]
     pub(super) name: String,
     /// The number of members, 1 to 1000. Change it here to scale the pool.
     #[schemars(range(min = 1, max = 1000))]
+    #[schemars(extend("x-missing" = "add \"members: 3\""))]
     members: u32,
     /// The members' `node.roles`, from {roles}. `coordinating` stands alone, and means no role. Immutable.
     /// Default: the server's default roles.
@@ -63,6 +48,7 @@ pub(super) struct Pool {
     /// Node labels, merged over `spec.pod.nodeSelector`. For the zone, use `zone`.
     node_selector: Option<Map>,
     /// The pods' `tolerations`, in place of `spec.pod.tolerations`.
+    #[schemars(extend("x-check" = Check::Elsewhere))]
     tolerations: Option<Vec<Map>>,
     /// The pods' `affinity`, merged over `spec.pod.affinity` and in addition to `spec.spread`.
     affinity: Option<Map>,
@@ -111,108 +97,43 @@ pub(super) fn shared(pools: &[Pool], resources: &Resources, storage: &Storage) -
 }
 
 impl Product {
-    /// Reads `spec.pools` of the cluster with this name, and checks it against the rest of `spec`.
-    pub(super) fn read_pools(
-        &self,
-        reader: &mut Reader,
-        found: &Found<'_>,
-        spec: &Section<'_>,
-        cluster: &str,
-    ) -> Option<Vec<Pool>> {
-        let items = if let Written::List(items) = &found.node.value { items.as_slice() } else { &[] };
-        if !(1..=MOST).contains(&items.len()) {
-            let rule = format!("be a list of 1 to {MOST} pools");
-            reader.beyond(found, &rule, "for example, [{ name: main, members: 3 }]");
-            return None;
+    /// Checks `spec.pools` of the cluster with this name. Returns the pools if each can be read.
+    pub(super) fn validate_pools(&self, reader: &mut Reader, spec: &Found<'_>, cluster: &str) -> Option<Vec<Pool>> {
+        let found = spec.get("pools").filter(|found| reader.accepts(found))?;
+        let items = found.items();
+        validate::pool_names(reader, &items, cluster);
+        for item in &items {
+            self.validate_roles(reader, item);
+            validate_pool(reader, item, spec);
         }
-        let mut names = Vec::new();
-        let mut pools = Vec::new();
-        for (number, node) in items.iter().enumerate() {
-            let found = Found { path: format!("{}.{number}", found.path), node };
-            // The first pool's StatefulSet has the cluster's name.
-            let room = if number == 0 { LONGEST } else { MAX_SET_CHARS.saturating_sub(cluster.len() + 1) };
-            let Some(pool) = self.read_pool(reader, &found, room.min(LONGEST), &mut names) else { continue };
-            if number == 0 {
-                self.check_first(reader, &found, &pool);
-            }
-            // Errors in `spec.resources` are reported where that field is read.
-            let mut silent = Reader { profile: reader.profile, faults: Vec::new() };
-            let shared = spec.get("resources").and_then(|found| silent.database_resources(&found));
-            let heap = found.find("heap").or(spec.get("heap").filter(|_| pool.resources.is_some()));
-            if let (Some(heap), Some(resources)) = (heap, pool.resources.as_ref().or(shared.as_ref())) {
-                check_heap(reader, &heap, resources, &pool.name);
-            }
-            pools.push(pool);
+        let pools: Vec<Option<Pool>> = items.iter().map(|item| reader.read(item)).collect();
+        if let (Some(item), Some(Some(pool))) = (items.first(), pools.first()) {
+            self.check_first(reader, item, pool);
         }
-        if pools.len() < items.len() {
-            return None;
-        }
+        let pools: Vec<Pool> = pools.into_iter().collect::<Option<_>>()?;
         if !pools.iter().any(Pool::has_data) {
-            let (rule, remedy) = ("include a pool that stores shards", "add the role data to a pool");
-            reader.fault(found.node.at, &found.path, FaultKind::Conflict, "without a data role".into(), rule, remedy);
+            let rule = "include a pool that stores shards";
+            reader.conflict(&found, "without a data role", rule, "add the role data to a pool");
         }
         Some(pools)
     }
 
-    fn read_pool(
-        &self,
-        reader: &mut Reader,
-        found: &Found<'_>,
-        longest: usize,
-        names: &mut Vec<String>,
-    ) -> Option<Pool> {
-        let s = reader.section(found, &FIELDS)?;
-        let name = reader.needed(&s, "name", "add \"name: data\"").and_then(|found| {
-            let rule = format!(
-                "be unique and at most {longest} lower-case letters, digits and dashes, starting with a letter"
-            );
-            let is_valid =
-                |name: &str| names::is_service(name) && name.len() <= longest && names.iter().all(|used| used != name);
-            reader.text_like(&found, is_valid, &rule, "choose another name")
-        });
-        names.extend(name.clone());
-        let members = reader.needed(&s, "members", "add \"members: 3\"");
-        let members = members.and_then(|found| reader.count(&found, 1, 1000));
-        let roles = s.get("roles").map(|found| self.read_roles(reader, &found));
-        let zone = s.get("zone").map(|found| reader.zone(&found));
-        let resources = s.get("resources").map(|found| reader.database_resources(&found));
-        let storage = s.get("storage").map(|found| reader.storage(&found));
-        let heap = s.get("heap").map(|found| reader.heap(&found, None));
-        let settings = s.get("settings").map(|found| settings::read(reader, &found));
-        let node_selector = s.get("nodeSelector").map(|found| read_node_selector(reader, &found));
-        let tolerations = s.get("tolerations").map(|found| reader.tolerations(&found));
-        let affinity = s.get("affinity").map(|found| reader.map(&found, "affinity rules"));
-        Some(Pool {
-            name: name?,
-            members: members?,
-            roles: all(roles)?,
-            zone: all(zone)?,
-            resources: all(resources)?,
-            storage: all(storage)?,
-            heap: all(heap)?,
-            settings: all(settings)?,
-            node_selector: all(node_selector)?,
-            tolerations: all(tolerations)?,
-            affinity: all(affinity)?,
-        })
-    }
-
-    fn read_roles(&self, reader: &mut Reader, found: &Found<'_>) -> Option<Vec<String>> {
-        let (known, before) = (self.profile.roles, reader.faults.len());
+    fn validate_roles(&self, reader: &mut Reader, pool: &Found<'_>) {
+        let Some(found) = pool.get("roles").filter(|found| reader.accepts(found)) else { return };
+        let known = self.profile.roles;
         let rule = format!("be one of {}", known.join(", "));
         let remedy = format!("correct it; {} calls the manager role {}", self.profile.title, self.manager_role);
-        let roles = reader.texts_like(found, |role| known.contains(&role), &rule, &remedy)?;
-        if reader.faults.len() > before {
-            return None;
+        let items = found.items();
+        for item in &items {
+            reader.require(item, |role| known.contains(&role), &rule, &remedy);
         }
+        let roles: Vec<&str> = items.iter().filter_map(Found::text).filter(|role| known.contains(role)).collect();
         let repeats = roles.iter().enumerate().any(|(at, role)| roles[..at].contains(role));
-        let is_mixed = roles.len() > 1 && roles.iter().any(|role| role == COORDINATING);
-        if roles.is_empty() || repeats || is_mixed {
+        let is_mixed = roles.len() > 1 && roles.contains(&COORDINATING);
+        if items.is_empty() || repeats || is_mixed {
             let remedy = "omit it for the default roles; for members that only route requests, use [coordinating]";
-            reader.beyond(found, "list one or more different roles, or only coordinating", remedy);
-            return None;
+            reader.beyond(&found, "list one or more different roles, or only coordinating", remedy);
         }
-        Some(roles)
     }
 
     /// The first pod of the first pool initializes the cluster alone.
@@ -226,33 +147,49 @@ impl Product {
     }
 }
 
-fn read_node_selector(reader: &mut Reader, found: &Found<'_>) -> Option<Map> {
-    let labels = reader.node_selector(found)?;
-    if labels.get(ZONE).is_some() {
-        reader.beyond(found, "not select a zone", "set the pool's zone instead");
+fn validate_pool(reader: &mut Reader, pool: &Found<'_>, spec: &Found<'_>) {
+    validate::zone(reader, pool);
+    validate::storage(reader, pool, "storage");
+    validate::resources(reader, pool);
+    require_memory_limit(reader, pool);
+    validate::heap(reader, pool);
+    validate::placement(reader, pool);
+    if let Some(labels) = pool.get("nodeSelector").filter(|_| validate::selects_zone(pool)) {
+        reader.beyond(&labels, "not select a zone", "set the pool's zone instead");
     }
-    Some(labels)
+    if let Some(found) = pool.get("settings") {
+        settings::validate(reader, &found);
+    }
+    // The spec's heap and resources apply to every pool that has none of its own.
+    let owner = |field| if pool.get(field).is_some() { pool } else { spec };
+    if pool.get("heap").is_some() || pool.get("resources").is_some() {
+        let name = pool.get("name").and_then(|name| name.text()).unwrap_or_default();
+        let remedy = format!("remove it so that each pool derives its own, or raise the limit of pool {name}");
+        validate::heap_within_limit(reader, owner("heap"), owner("resources"), &remedy);
+    }
 }
 
-/// `spec.heap` applies to every pool that has none of its own.
-fn check_heap(reader: &mut Reader, heap: &Found<'_>, resources: &Resources, pool: &str) {
-    let before = reader.faults.len();
-    reader.heap(heap, Some(resources));
-    // A malformed value is reported once, where the field itself is read.
-    let too_large = reader.faults.split_off(before).into_iter().filter(|fault| fault.kind == FaultKind::Conflict);
-    reader.faults.extend(too_large.map(|mut fault| {
-        fault.remedy = format!("remove it so that each pool derives its own, or raise the limit of pool {pool}");
-        fault
-    }));
+/// Only a spec in a file gets a default for it.
+pub(super) fn require_memory_limit(reader: &mut Reader, owner: &Found<'_>) {
+    let Some(found) = owner.get("resources").filter(|found| matches!(found.node.value, Written::Map(_))) else {
+        return;
+    };
+    if found.find("limits.memory").is_none() {
+        let path = format!("{}.limits.memory", found.path);
+        let rule = "be set, because the Java heap size is derived from it";
+        reader.fault(found.node.at, &path, FaultKind::Missing, "missing".into(), rule, ADD_MEMORY_LIMIT);
+    }
 }
 
 /// Rejects the fields of `spec` that pools replace.
-pub(super) fn check_conflicts(reader: &mut Reader, spec: &Section<'_>, pools: &[Pool], pod: Option<&resource::Pod>) {
-    if let (Some(members), Some(_)) = (spec.get("members"), spec.get("pools")) {
+pub(super) fn check_conflicts(reader: &mut Reader, spec: &Found<'_>) {
+    if spec.get("pools").is_none() {
+        return;
+    }
+    if let Some(members) = spec.get("members") {
         reader.beyond(&members, "be omitted if spec.pools is set", "remove it; each pool has its own members");
     }
-    let selects_zone = pod.and_then(|pod| pod.node_selector.as_ref()?.get(ZONE)).is_some();
-    if let Some(found) = spec.get("pod").filter(|_| selects_zone && !pools.is_empty()) {
+    if let Some(found) = spec.get("pod").filter(validate::selects_zone) {
         let (path, rule) = (format!("{}.nodeSelector", found.path), "not select a zone if spec.pools is set");
         reader.fault(found.node.at, &path, FaultKind::Conflict, "a zone".into(), rule, "set each pool's zone instead");
     }

@@ -2,88 +2,71 @@
 //!
 //! The driver computes the heap and the server's configuration at each start, so `driver.yaml` only passes the user's input on.
 
-use super::spec::{SearchCluster, Spec};
+use super::spec::Spec;
 use super::{pools, security};
+use crate::access::schema::DeclaredSchema;
 use crate::manifest::print::{self, PrintError};
 use crate::manifest::tree::{Map, list, map};
 use crate::names;
 use crate::pod::{self, PilotParts, Rack};
-use crate::profile::Profile;
-use crate::resource::DatabaseSpec;
+use crate::resource::access::ClientFields;
 use crate::resource::pool_pod::PoolPod;
-use crate::resource::{Cluster, Quantity, SharedSpec};
+use crate::resource::{self, Cluster, DatabaseSpec, Quantity, SharedSpec};
 
-impl SearchCluster {
-    pub(super) fn into_cluster(self, profile: &'static Profile) -> Cluster {
-        let Self { metadata, spec } = self;
-        let database = Box::new(Driver { profile, service: names::members(&metadata.name), spec: spec.clone() });
-        let spread = spec.spread.unwrap_or_default();
-        let listed = spec.pools.unwrap_or_default();
-        let pools = pools::shared(&listed, &spec.resources, &spec.storage);
-        let spec = SharedSpec {
-            members: spec.members.unwrap_or_else(|| pools::total(&listed)),
-            version: spec.version,
-            image: spec.image,
-            image_pull_policy: spec.image_pull_policy,
-            image_pull_secrets: spec.image_pull_secrets,
-            pilot: spec.pilot,
-            storage: spec.storage,
-            resources: spec.resources,
-            pools,
-            grace: spec.grace,
-            spread_nodes: spread.nodes,
-            spread_zones: spread.zones,
-            policy: spec.policy,
-            keys: spec.keys,
-            network: spec.network,
-            pod: spec.pod,
-            features: spec.features,
-        };
-        Cluster { profile, metadata, spec, database }
-    }
-}
-
-/// The input of `driver.yaml`.
-#[derive(Debug)]
-struct Driver {
-    profile: &'static Profile,
-    /// The headless Service.
-    service: String,
-    spec: Spec,
-}
-
-impl Driver {
+impl Spec {
     fn heap(&self) -> Option<&str> {
-        self.spec.heap.as_ref().map(Quantity::as_str)
+        self.heap.as_ref().map(Quantity::as_str)
     }
 
     fn jvm_options(&self) -> Option<Vec<String>> {
-        self.spec.jvm_options.clone().filter(|options| !options.is_empty())
+        self.jvm_options.clone().filter(|options| !options.is_empty())
     }
 
     fn plugins(&self) -> Option<Vec<String>> {
-        self.spec.plugins.clone().filter(|plugins| !plugins.is_empty())
+        self.plugins.clone().filter(|plugins| !plugins.is_empty())
     }
 
     fn settings(&self) -> Option<&Map> {
-        self.spec.settings.as_ref().filter(|settings| !settings.is_empty())
+        self.settings.as_ref().filter(|settings| !settings.is_empty())
     }
 }
 
-impl DatabaseSpec for Driver {
-    fn driver_settings(&self) -> Result<Map, PrintError> {
+impl DatabaseSpec for Spec {
+    fn shared(&self) -> SharedSpec {
+        let spread = self.spread.unwrap_or_default();
+        let listed = self.pools.as_deref().unwrap_or_default();
+        SharedSpec {
+            members: self.members.unwrap_or_else(|| pools::total(listed)),
+            version: self.version.clone(),
+            image: self.image.clone(),
+            resources: self.resources.clone(),
+            grace: self.grace,
+            pools: pools::shared(listed, &self.resources, &self.shared.storage),
+            spread: resource::Spread { nodes: spread.nodes, zones: spread.zones },
+            clients: ClientFields { users: self.users.clone(), ..ClientFields::default() },
+            schema: DeclaredSchema {
+                keyspaces: Vec::new(),
+                ingest_pipelines: self.ingest_pipelines.clone().unwrap_or_default(),
+                component_templates: self.component_templates.clone().unwrap_or_default(),
+                index_templates: self.index_templates.clone().unwrap_or_default(),
+            },
+            ..self.shared.clone()
+        }
+    }
+
+    fn driver_settings(&self, cluster: &Cluster) -> Result<Map, PrintError> {
         let mut driver = map! {
-            "volume": self.profile.data_dir,
+            "volume": cluster.profile.data_dir,
             "config": format!("{}/config", pod::RUN_AT),
-            "seed_hosts": list![&self.service],
+            "seed_hosts": list![names::members(&cluster.metadata.name)],
         };
-        if let Some(tls) = &self.spec.tls {
-            for entry in security::driver_settings(self.profile, tls.client.is_some()).entries() {
+        if let Some(tls) = &self.tls {
+            for entry in security::driver_settings(cluster.profile, tls.client.is_some()).entries() {
                 driver.set(&entry.key, entry.value.clone());
             }
         }
         let keystore: Vec<String> = self.keystore().iter().map(|name| format!("{}/{name}", pod::KEYSTORE_AT)).collect();
-        let dynamic = self.spec.cluster_settings.as_ref().filter(|settings| !settings.is_empty());
+        let dynamic = self.cluster_settings.as_ref().filter(|settings| !settings.is_empty());
         Ok(driver
             .with("heap", self.heap())
             .with("jvm_options", self.jvm_options())
@@ -107,16 +90,16 @@ impl DatabaseSpec for Driver {
     }
 
     fn first_pool_pod(&self) -> PoolPod {
-        self.spec.pools.iter().flatten().next().map(pools::Pool::pod).unwrap_or_default()
+        self.pools.iter().flatten().next().map(pools::Pool::pod).unwrap_or_default()
     }
 
     fn keystore(&self) -> &[String] {
-        self.spec.keystore.as_deref().unwrap_or_default()
+        self.keystore.as_deref().unwrap_or_default()
     }
 
     fn configure(&self, parts: &mut PilotParts) {
-        parts.rack = self.spec.pools.iter().flatten().next().map(|pool| Rack::Named(pool.name.clone()));
-        if let (Some(users), Some(tls)) = (&self.spec.authentication, &self.spec.tls) {
+        parts.rack = self.pools.iter().flatten().next().map(|pool| Rack::Named(pool.name.clone()));
+        if let (Some(users), Some(tls)) = (&self.authentication, &self.tls) {
             parts.credentials = Some(users.secret.clone());
             parts.superuser = Some(users.superuser.clone());
             parts.internode_tls = Some(tls.internode.secret.clone());

@@ -19,7 +19,7 @@ pub(super) fn of(configuration: &Configuration) -> Vec<String> {
 }
 
 pub(super) fn check(judge: &mut Judge<'_>, container: &str, configuration: &Configuration, adopts: bool) {
-    if judge.extras.group.is_some() {
+    if judge.options.group.is_some() {
         check_pool(judge, container, configuration);
     } else {
         check_whole_cluster(judge, container, configuration, adopts);

@@ -1,6 +1,5 @@
 //! Server settings: which of them the pilot manages, and the validation of the user's.
 
-use crate::manifest::Map;
 use crate::profile::rules::matches;
 use crate::resource::reader::{Found, Reader};
 use policies::policy::fault::{FaultKind, Position};
@@ -74,9 +73,8 @@ pub(super) fn flatten(root: &Node) -> Vec<Setting<'_>> {
     settings
 }
 
-/// Reads `spec.settings` or `spec.clusterSettings`.
-pub(super) fn read(reader: &mut Reader, found: &Found<'_>) -> Option<Map> {
-    let map = reader.map(found, &format!("{} settings", reader.profile.config_file))?;
+/// Checks `settings` or `clusterSettings`.
+pub(super) fn validate(reader: &mut Reader, found: &Found<'_>) {
     let mut seen: BTreeMap<String, Position> = BTreeMap::new();
     for Setting { name, at, .. } in flatten(found.node) {
         let path = if is_name(&name) { format!("{}.{name}", found.path) } else { path_of(&found.path, &name) };
@@ -86,14 +84,13 @@ pub(super) fn read(reader: &mut Reader, found: &Found<'_>) -> Option<Map> {
             let rule = "be words that are joined by dots, of which the first two start in lower case";
             reader.fault(at, &path, FaultKind::Unknown, "not a setting name".into(), rule, "correct the name");
         } else if let Some(first) = seen.insert(name, at)
-            // The reader reports a repeated key itself. This finds a name that is written both dotted and nested.
+            // The schema check reports a repeated key itself. This finds a name that is written both dotted and nested.
             && !reader.faults.iter().any(|fault| fault.at == at)
         {
             let again = format!("set again (first at line {})", first.line);
             reader.fault(at, &path, FaultKind::Duplicate, again, "be set only once", "remove one of the two");
         }
     }
-    Some(map)
 }
 
 /// Whether this is the dotted name of a setting. Later words can have capitals, as in Java's class names or the user's own names.

@@ -34,7 +34,7 @@ pub fn allow_unavailable((object, found): &(ObjectRead, Value), unavailable: u64
     Some(Drift::Changed { object: object.clone(), fields: vec!["spec.maxUnavailable".to_owned()], patch })
 }
 
-/// [`drift_for`](super::drift_for) a cluster whose budget must let so many pods be unavailable.
+/// [`drift`](super::drift) a cluster whose budget must let so many pods be unavailable.
 pub fn drift(
     profile: &Profile,
     first: &ObjectRead,

@@ -58,7 +58,7 @@ pub(crate) fn run(
     resource.check(&mut reader, &spec, version, warnings);
     if is_well_formed && let Some(cluster) = cluster {
         pod::check(&mut reader, &spec, cluster);
-        super::access::check_secret_names(&mut reader, &spec, cluster);
+        super::generated::check_secret_names(&mut reader, &spec, cluster);
         warnings.extend(pod::identity_warnings(cluster));
         warnings.extend(intent::warnings(profile, &cluster.metadata.name, &spec));
         warnings.extend(rules::warnings(profile, spec.node));

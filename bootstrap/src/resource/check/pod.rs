@@ -85,5 +85,5 @@ pub(super) fn check(reader: &mut Reader, spec: &Found<'_>, cluster: &Cluster) {
 pub(super) fn identity_warnings(cluster: &Cluster) -> Vec<String> {
     let Some(backup) = &cluster.spec.features.backup else { return Vec::new() };
     let Some(set) = cluster.render().ok().and_then(|mut objects| objects.pop()) else { return Vec::new() };
-    crate::identity::warnings(cluster.profile, backup, &Value::from(set), DATABASE)
+    crate::identity::warnings(cluster.profile, &backup.storage, &Value::from(set), DATABASE)
 }

@@ -7,9 +7,7 @@ use crate::resource::Quantity;
 use crate::resource::reader::Found;
 use policies::policy::Policy;
 use policies::policy::automation::measure::Measure;
-use policies::policy::automation::short_forms::scale_rules;
 use policies::policy::file::Node;
-use policies::world::measures::{most_members, rule_objection};
 
 const NO_CPU_REQUEST: &str = "the policy scales by a percentage of the CPU request, but that is missing or the default of 100m, which is for a trial: set resources.requests.cpu";
 const NO_REPLICA: &str =
@@ -20,10 +18,10 @@ const NO_ROOM_TO_GROW: &str =
 pub(super) fn warnings(profile: &Profile, spec: &Node) -> Vec<String> {
     let (Some(policy), Some(traits)) = (spec.find("policy"), profile.traits()) else { return Vec::new() };
     let (policy, _) = Policy::parse_spec(policy);
-    let rules = scale_rules(&policy);
+    let rules = policy.all_rules();
     // One warning is enough for both rules of a target.
     let own = rules.iter().filter(|rule| !(rule.is_short_form && rule.name == "target-in"));
-    let mut warnings: Vec<String> = own.filter_map(|rule| rule_objection(traits, rule)).collect();
+    let mut warnings: Vec<String> = own.filter_map(|rule| traits.objection_to(rule)).collect();
 
     let cpu = spec.scalar_at("resources.requests.cpu").or_else(|| spec.scalar_at("resources.limits.cpu"));
     let is_for_trials = cpu.as_deref() == Some("100m");
@@ -49,7 +47,7 @@ pub(super) fn warnings(profile: &Profile, spec: &Node) -> Vec<String> {
 pub(super) fn beyond_limits(profile: &Profile, spec: &Found<'_>) -> Vec<String> {
     let number = |node: &Node, path: &str| node.scalar_at(path)?.parse::<u64>().ok();
     let mut warnings = Vec::new();
-    let most = profile.traits().map_or(u32::MAX, most_members);
+    let most = profile.traits().map_or(u32::MAX, |traits| traits.most_members());
     for period in spec.node.find("policy.scale.schedule").map(NodeExt::items).unwrap_or_default() {
         if let Some(least) = number(period, "min").filter(|least| *least > u64::from(most)) {
             warnings.push(format!(

@@ -35,7 +35,7 @@ fn namespace_is_required() {
 
 #[test]
 fn schema_is_the_committed_one() {
-    pinned(Path::new("../docs/reference/etcdcluster.schema.json"), &format!("{:#}\n", schema::schema_for(&ETCD)));
+    pinned(Path::new("../docs/reference/etcdcluster.schema.json"), &format!("{:#}\n", schema::schema(&ETCD)));
 }
 
 #[test]

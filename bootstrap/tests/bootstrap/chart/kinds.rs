@@ -2,9 +2,8 @@
 
 use super::{helm, template};
 use bootstrap::cluster::Cluster;
-use bootstrap::inject::{Companions, Extras, Options, Safeguards, inject_file_with};
+use bootstrap::inject::{Companions, Options, Safeguards, inject_file};
 use bootstrap::manifest::{Map, read};
-use bootstrap::pod::Sidecar;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -26,23 +25,11 @@ fn values(objects: Vec<Map>) -> Vec<Value> {
 fn injected() -> Vec<Value> {
     let options = Options {
         image: "p".into(),
-        pull_policy: None,
-        set: None,
-        container: None,
-        claim_template: None,
-        known_layout: false,
-        adopt: false,
-        sidecar: Sidecar::Native,
-        policy: None,
-        settings: None,
-        keys: None,
-        credentials: None,
-        tls: None,
+        companions: Companions::All,
+        safeguards: Some(Safeguards { follow_members: Some(true), adds_objects: true, ..Safeguards::default() }),
+        ..Options::default()
     };
-    let mut extras = Extras::default();
-    extras.companions = Companions::All;
-    extras.safeguards = Some(Safeguards { follow_members: Some(true), adds_objects: true, ..Safeguards::default() });
-    values(inject_file_with(OWN_MANIFEST, "file", &options, &extras).unwrap().objects)
+    values(inject_file(OWN_MANIFEST, "file", &options).unwrap().objects)
 }
 
 fn kinds(objects: &[Value]) -> BTreeSet<&str> {

@@ -25,7 +25,7 @@ fn service<'a>(objects: &'a [Value], name: &str) -> &'a Value {
 #[test]
 fn schema_is_the_committed_one() {
     let path = Path::new("../docs/reference/mongodbcluster.schema.json");
-    pinned(path, &format!("{:#}\n", schema::schema_for(&MONGODB)));
+    pinned(path, &format!("{:#}\n", schema::schema(&MONGODB)));
 }
 
 #[test]

@@ -15,7 +15,7 @@ const FILE: &str = "[client]\nport=1\n[mysqld]\nport = 3306\nskip-name-resolve\n
 
 #[test]
 fn schema_and_examples_are_current() {
-    pinned(Path::new("../docs/reference/mysqlcluster.schema.json"), &format!("{:#}\n", schema::schema_for(&MYSQL)));
+    pinned(Path::new("../docs/reference/mysqlcluster.schema.json"), &format!("{:#}\n", schema::schema(&MYSQL)));
     let (_, fields) =
         include_str!("../../../../docs/examples/mysql-values.yaml").split_once("database: mysql\n").unwrap();
     accepted(&MYSQL, fields);

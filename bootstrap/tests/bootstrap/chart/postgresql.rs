@@ -19,7 +19,7 @@ fn warnings(fields: &str) -> String {
 
 #[test]
 fn schema_and_examples_are_current() {
-    let schema = format!("{:#}\n", schema::schema_for(&POSTGRESQL));
+    let schema = format!("{:#}\n", schema::schema(&POSTGRESQL));
     pinned(Path::new("../docs/reference/postgresqlcluster.schema.json"), &schema);
     let values = include_str!("../../../../docs/examples/postgresql-values.yaml");
     accepted(&POSTGRESQL, values.split_once("database: postgresql\n").unwrap().1);

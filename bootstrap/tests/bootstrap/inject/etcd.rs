@@ -2,7 +2,7 @@
 
 use super::translated::{assert_refused, driver, overrides, pod, volume};
 use super::{adopting, injected, options, set};
-use bootstrap::inject::{Extras, Options, inject_file, inject_file_with, remove_file};
+use bootstrap::inject::{Options, inject_file, remove_file};
 use serde_json::json;
 
 const PLAIN: &str = include_str!("../../../../docs/examples/etcd-statefulset.yaml");
@@ -113,9 +113,8 @@ fn new_cluster_gets_its_users_and_certificates() {
     let options = Options { credentials: Some("pilot".into()), tls: Some("tls".into()), ..options() };
     let text = with_flags("--peer-auto-tls");
     assert_refused(&text, &options, "--superuser-secret");
-    let mut extras = Extras::default();
-    extras.superuser = Some("admin".into());
-    let driver = driver(&inject_file_with(&text, "orders.yaml", &options, &extras).unwrap().after);
+    let changed = Options { superuser: Some("admin".into()), ..options.clone() };
+    let driver = driver(&inject_file(&text, "orders.yaml", &changed).unwrap().after);
     assert_eq!(driver["superuser"], "/etc/pilot/superuser");
     assert!(driver["tls"]["client"].is_object() && driver["tls"]["internode"].is_object());
 }

@@ -2,7 +2,7 @@
 
 use super::translated::{assert_refused, driver, overrides, pod, volume};
 use super::{adopting, injected, options, refused, set};
-use bootstrap::inject::{Extras, Options, inject_file, inject_file_with, remove_file};
+use bootstrap::inject::{Options, inject_file, remove_file};
 use serde_json::json;
 
 const PLAIN: &str = include_str!("../../../../docs/examples/mongodb-statefulset.yaml");
@@ -153,9 +153,8 @@ fn running_members_get_no_security_that_would_split_them() {
 fn new_cluster_gets_its_secrets_and_cannot_lose_them() {
     let secured = Options { credentials: Some("pilot".into()), tls: Some("tls".into()), ..options() };
     assert_refused(PLAIN, &secured, "--superuser-secret");
-    let mut extras = Extras::default();
-    extras.superuser = Some("admin".into());
-    let after = inject_file_with(PLAIN, "orders.yaml", &secured, &extras).unwrap().after;
+    let changed = Options { superuser: Some("admin".into()), ..secured.clone() };
+    let after = inject_file(PLAIN, "orders.yaml", &changed).unwrap().after;
     assert_eq!(driver(&after)["key_file"], "/etc/pilot/key-file/key");
     assert_eq!(driver(&after)["tls"]["client"]["secret"], "/etc/pilot/tls/client");
     assert_eq!(key(&after), ["pilot", "key"]);

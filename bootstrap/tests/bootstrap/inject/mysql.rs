@@ -2,7 +2,7 @@
 
 use super::translated::{assert_refused, driver, pod, volume};
 use super::{injected, options, set};
-use bootstrap::inject::{Companions, Extras, Options, inject_file, inject_file_with, remove_file};
+use bootstrap::inject::{Companions, Options, inject_file, remove_file};
 use bootstrap::manifest::read;
 use serde_json::{Value, json};
 
@@ -139,9 +139,8 @@ fn root_needs_a_password_from_any_source() {
 
     let open = changed(ROOT, "name: MYSQL_ALLOW_EMPTY_PASSWORD, value: 'yes'");
     assert_refused(&open, &adopt(), "--superuser-secret");
-    let mut extras = Extras::default();
-    extras.superuser = Some("admin".into());
-    let after = inject_file_with(&open, "orders.yaml", &adopt(), &extras).unwrap().after;
+    let with_admin = Options { superuser: Some("admin".into()), ..adopt() };
+    let after = inject_file(&open, "orders.yaml", &with_admin).unwrap().after;
     assert_eq!(driver(&after)["superuser"], "/etc/pilot/superuser");
     assert_refused(SINGLE, &options(), "--credentials-secret");
     assert_refused(&changed("value: shop }", "value: root }"), &new(), "MYSQL_USER");
@@ -178,9 +177,8 @@ fn only_a_single_official_server_on_its_pvc_is_adopted() {
 
 #[test]
 fn clients_get_services_by_role_and_a_warning_about_theirs() {
-    let mut extras = Extras::default();
-    extras.companions = Companions::All;
-    let done = inject_file_with(SINGLE, "orders.yaml", &new(), &extras).unwrap();
+    let changed = Options { companions: Companions::All, ..new() };
+    let done = inject_file(SINGLE, "orders.yaml", &changed).unwrap();
     let documents = read::objects(&done.after, "orders.yaml").unwrap();
     let objects: Vec<Value> = documents.into_iter().map(|document| json!(document.object)).collect();
     for (name, role) in [("orders-primary", "primary"), ("orders-read", "replica")] {

@@ -2,7 +2,7 @@
 
 use super::translated::{assert_refused, driver, pod, volume};
 use super::{injected, options, set};
-use bootstrap::inject::{Extras, Options, inject_file, inject_file_with, remove_file};
+use bootstrap::inject::{Options, inject_file, remove_file};
 use serde_json::json;
 
 const SINGLE: &str = include_str!("../../../../docs/examples/postgresql-statefulset.yaml");
@@ -45,9 +45,8 @@ fn laid_out(image: &str, mount: &str, pgdata: Option<&str>) -> String {
 fn secure_after_an_adoption_is_refused_under_its_own_name() {
     let adopted = inject_file(SINGLE, "file", &running()).unwrap();
     let text = bootstrap::manifest::print::yaml(&adopted.objects).unwrap();
-    let mut extras = Extras::default();
-    extras.secure = true;
-    let refusal = inject_file_with(&text, "file", &running(), &extras).unwrap_err().to_string();
+    let changed = Options { secure: true, ..running() };
+    let refusal = inject_file(&text, "file", &changed).unwrap_err().to_string();
     assert!(refusal.contains("--secure") && refusal.contains("pilot adopt --values"), "{refusal}");
     assert!(!refusal.contains("--tls-secret"), "{refusal}");
 }
@@ -183,9 +182,8 @@ fn new_superuser_needs_a_password_and_the_pilots_a_role() {
     assert_refused(SINGLE, &options(), "--credentials-secret");
     let without = SINGLE.replace("POSTGRES_PASSWORD", "OTHER");
     assert_refused(&without, &fresh(), "POSTGRES_PASSWORD");
-    let mut extras = Extras::default();
-    extras.superuser = Some("admin".into());
-    let done = inject_file_with(&without, "orders.yaml", &fresh(), &extras).unwrap();
+    let changed = Options { superuser: Some("admin".into()), ..fresh() };
+    let done = inject_file(&without, "orders.yaml", &changed).unwrap();
     assert_eq!(driver(&done.after)["superuser"], "/etc/pilot/superuser");
 }
 

@@ -2,7 +2,7 @@
 
 use super::injected;
 use super::translated::{ETCD, MONGODB, MYSQL, POSTGRESQL, assert_has, notes, options_for, replaced};
-use bootstrap::inject::{Extras, Options, inject_file_with};
+use bootstrap::inject::{Options, inject_file};
 use serde_json::json;
 
 #[test]
@@ -57,8 +57,7 @@ fn change_between_debian_and_alpine_gets_a_warning() {
 fn timescaledb_is_told_the_user_of_alpine() {
     let text = replaced(POSTGRESQL, "postgres:18.6", "timescale/timescaledb:2.23.0-pg18");
     let options = Options { known_layout: true, ..options_for(POSTGRESQL, true) };
-    let mut extras = Extras::default();
-    extras.profile = bootstrap::database::named("postgresql");
-    let errors = inject_file_with(&text, "orders.yaml", &options, &extras).unwrap_err().to_string();
+    let changed = Options { profile: bootstrap::database::named("postgresql"), ..options.clone() };
+    let errors = inject_file(&text, "orders.yaml", &changed).unwrap_err().to_string();
     assert_has(&errors, &["the image's user, which is 70"]);
 }

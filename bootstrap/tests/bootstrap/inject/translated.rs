@@ -1,7 +1,7 @@
 //! Helpers for the databases whose `driver.yaml` is derived from the container.
 
 use super::{options, refused, set};
-use bootstrap::inject::{Companions, Done, Extras, Options, inject_file_with};
+use bootstrap::inject::{Companions, Done, Options, inject_file};
 use serde_json::{Value, json};
 
 pub(super) const ETCD: &str = include_str!("../../../../docs/examples/etcd-statefulset.yaml");
@@ -36,9 +36,8 @@ pub(super) fn assert_refused(text: &str, options: &Options, expected: &str) {
 
 /// Injects with `--all`.
 pub(super) fn with_all(text: &str, options: &Options) -> Result<Done, String> {
-    let mut extras = Extras::default();
-    extras.companions = Companions::All;
-    inject_file_with(text, "orders.yaml", options, &extras).map_err(|errors| errors.to_string())
+    let changed = Options { companions: Companions::All, ..options.clone() };
+    inject_file(text, "orders.yaml", &changed).map_err(|errors| errors.to_string())
 }
 
 /// The notes of an injection with `--all`, one on a line.

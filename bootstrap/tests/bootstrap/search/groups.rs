@@ -1,7 +1,7 @@
 //! The adoption of several StatefulSets as pools.
 
 use super::{UNINJECTED, options};
-use bootstrap::inject::{Companions, Done, Extras, Options, inject_file, inject_file_with, remove_file};
+use bootstrap::inject::{Companions, Done, Options, inject_file, remove_file};
 use serde_json::{Value, json};
 
 /// Managers in `orders`, and data nodes in `orders-hot`.
@@ -14,11 +14,14 @@ fn cluster() -> String {
 }
 
 fn adopted(text: &str, first: &str, pool: &str) -> Result<Done, String> {
-    let mut extras = Extras::default();
-    extras.companions = Companions::All;
-    extras.pools = vec![pool.to_owned()];
-    let options = Options { adopt: true, set: Some(first.into()), ..options() };
-    inject_file_with(text, "orders.yaml", &options, &extras).map_err(|errors| errors.to_string())
+    let options = Options {
+        adopt: true,
+        set: Some(first.into()),
+        pools: vec![pool.to_owned()],
+        companions: Companions::All,
+        ..options()
+    };
+    inject_file(text, "orders.yaml", &options).map_err(|errors| errors.to_string())
 }
 
 fn object(done: &Done, kind: &str, name: &str) -> Value {

@@ -4,7 +4,7 @@ use super::{errors, golden, manifest, stateful_set};
 use bootstrap::cluster::{Cluster, digests, pool_fields};
 use bootstrap::database::search::OPENSEARCH;
 use bootstrap::owned::racks::Sets;
-use bootstrap::owned::rendered::drift_for;
+use bootstrap::owned::rendered::drift;
 use bootstrap::pod::{POOL_VARIABLE, ZONE};
 use policies::world::{
     DocumentFacts, Drift, Kept, ObjectRead, Owned, PoolFacts, PoolSize, ResourceVersion, SetFacts, Template,
@@ -158,7 +158,7 @@ fn client_service_leaves_out_dedicated_managers() {
     assert_eq!([&stateful_set(&manifest(&text)), &data, &managers].map(is_endpoint), [false, true, false]);
 
     let found = (object("orders"), service.clone());
-    assert_eq!(drift_for(&OPENSEARCH, &found.0, &Owned::Service("orders".into()), Some(&found)), None);
+    assert_eq!(drift(&OPENSEARCH, &found.0, &Owned::Service("orders".into()), Some(&found)), None);
     let older: Value = serde_json::from_str(
         &managers
             .to_string()

@@ -10,7 +10,7 @@ const SHARED_PAGE: &str = "shared-fields.md";
 
 /// The introduction of a kind's complete reference, and its rows.
 fn parts(profile: &Profile) -> (String, Vec<String>) {
-    let page = schema::markdown_for(profile);
+    let page = schema::markdown(profile);
     let (introduction, table) = page.split_once(TABLE_HEAD).unwrap();
     (introduction.to_owned(), table.lines().map(|row| format!("{row}\n")).collect())
 }

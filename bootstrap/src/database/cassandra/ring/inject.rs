@@ -35,8 +35,8 @@ pub(crate) fn settings(judge: &mut Judge<'_>, container: &str, flags: &Ring, opt
     let context = Context {
         datacenter: datacenter.as_deref(),
         adopts: options.adopt,
-        restores: judge.extras.restore_from.is_some(),
-        lacks_superuser: options.credentials.is_some() && judge.extras.superuser.is_none(),
+        restores: judge.options.restore_from.is_some(),
+        lacks_superuser: options.credentials.is_some() && judge.options.superuser.is_none(),
     };
     for conflict in conflicts(&ring, &context) {
         judge.conflict(&keys(&[conflict.field.flag]), "set", &conflict.rule, conflict.in_flags);
@@ -51,7 +51,7 @@ pub(crate) fn settings(judge: &mut Judge<'_>, container: &str, flags: &Ring, opt
 
     let mut settings = map! { "ring": driver_section(&ring) };
     // An adopted cluster has no driver.yaml that could name the Secret.
-    if options.adopt && judge.extras.superuser.is_some() {
+    if options.adopt && judge.options.superuser.is_some() {
         settings.set("superuser", pod::SUPERUSER_AT);
     }
     settings

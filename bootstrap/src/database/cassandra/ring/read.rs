@@ -1,32 +1,31 @@
-//! Reading `spec.ring`.
+//! The validation of `spec.ring`.
 
 use super::DEFAULT_DATACENTER;
-use super::validate::{Context, DATACENTERS, EXCLUDED, Field, NAME, PEER_CIDRS, SEEDS, conflicts};
+use super::validate::{Context, DATACENTERS, EXCLUDED, NAME, PEER_CIDRS, SEEDS, conflicts};
 use crate::manifest::node::NodeExt;
-use crate::resource::reader::{Found, Reader, Section};
+use crate::resource::reader::{Found, Reader};
 use crate::ring::Ring;
-use policies::policy::fault::FaultKind;
 
-const SEED_TLS: &str = "seedTls";
-
-/// Reads the section of this spec, if it has one. An invalid value is reported and left out.
-pub(crate) fn section(reader: &mut Reader, spec: &Found<'_>) -> Option<Ring> {
-    let errors_before = reader.faults.len();
-    let names = [NAME.name, SEEDS.name, DATACENTERS.name, PEER_CIDRS.name, EXCLUDED.name, SEED_TLS];
-    let section = reader.section(&spec.find("ring")?, &names)?;
-    let cluster_name = section.get(NAME.name);
-    let ring = Ring {
-        cluster_name: cluster_name.and_then(|found| reader.text_like(&found, NAME.is_valid, NAME.rule, NAME.remedy)),
-        seeds: list(reader, &section, &SEEDS),
-        datacenters: list(reader, &section, &DATACENTERS),
-        peer_cidrs: list(reader, &section, &PEER_CIDRS),
-        excluded: list(reader, &section, &EXCLUDED),
-        seed_tls: section.get(SEED_TLS).and_then(|found| reader.flag(&found)),
-    };
-    // A value that was left out would be reported again, as missing.
-    if reader.faults.len() > errors_before {
-        return Some(ring);
+/// Checks the section of this spec, if it has one.
+pub(crate) fn validate(reader: &mut Reader, spec: &Found<'_>) {
+    let Some(section) = spec.get("ring") else { return };
+    if let Some(found) = section.get(NAME.name) {
+        reader.require(&found, NAME.is_valid, NAME.rule, NAME.remedy);
     }
+    for field in [&SEEDS, &DATACENTERS, &PEER_CIDRS, &EXCLUDED] {
+        let Some(found) = section.get(field.name) else { continue };
+        if found.node.items().len() > field.most {
+            reader.beyond(&found, &format!("have at most {} items", field.most), "remove some");
+        }
+        for item in found.items() {
+            reader.require(&item, field.is_valid, field.rule, field.remedy);
+        }
+    }
+    // An invalid value would be reported again, as missing.
+    if reader.faults.iter().any(|fault| fault.path.starts_with("spec.ring.")) {
+        return;
+    }
+    let Some(ring) = reader.read::<Ring>(&section) else { return };
     let datacenter = spec.node.scalar_at("dataCenter");
     let context = Context {
         datacenter: Some(datacenter.as_deref().unwrap_or(DEFAULT_DATACENTER)),
@@ -36,18 +35,8 @@ pub(crate) fn section(reader: &mut Reader, spec: &Found<'_>) -> Option<Ring> {
     };
     for conflict in conflicts(&ring, &context) {
         let Some(found) = section.get(conflict.field.name) else { continue };
-        let set = "set".to_owned();
-        reader.fault(found.node.at, &found.path, FaultKind::Conflict, set, &conflict.rule, conflict.in_spec);
+        reader.conflict(&found, "set", &conflict.rule, conflict.in_spec);
     }
-    Some(ring)
-}
-
-fn list(reader: &mut Reader, section: &Section<'_>, field: &Field) -> Vec<String> {
-    let Some(found) = section.get(field.name) else { return Vec::new() };
-    if found.node.items().len() > field.most {
-        reader.beyond(&found, &format!("have at most {} items", field.most), "remove some");
-    }
-    reader.texts_like(&found, field.is_valid, field.rule, field.remedy).unwrap_or_default()
 }
 
 fn lacks_superuser(spec: &Found<'_>) -> bool {

@@ -1,40 +1,10 @@
 //! The rules for a `ring` section, which hold for the resource and for the flags of `pilot inject` alike.
 
 use crate::profile::rules::matches;
-use crate::ring::Ring;
+use crate::ring::{CIDR, CLUSTER_NAME, DATACENTER, KEYSPACE, LONGEST_SEED, Ring, SEED};
+use crate::ring::{MOST_CIDRS, MOST_EXCLUDED, MOST_LISTED, MOST_SEEDS};
 use protocol::datacenter::MOST_DATACENTERS;
 use std::net::IpAddr;
-
-/// A regular expression for an IPv4 address, as a literal.
-macro_rules! ipv4 {
-    () => {
-        r"((25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])\.){3}(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])"
-    };
-}
-
-/// The same for the outline of an IPv6 address.
-macro_rules! ipv6 {
-    () => {
-        "([0-9a-fA-F]{0,4}:){2,8}[0-9a-fA-F]{0,4}"
-    };
-}
-
-/// The ring exists already, so its name can be any line of text.
-pub(super) const CLUSTER_NAME: &str = r"^[^\x00-\x20\x7f]([^\x00-\x1f\x7f]{0,126}[^\x00-\x20\x7f])?$";
-pub(super) const SEED: &str = concat!(
-    r"^(([A-Za-z0-9]([-A-Za-z0-9]{0,61}[A-Za-z0-9])?\.)*[A-Za-z]([-A-Za-z0-9]{0,61}[A-Za-z0-9])?\.?|",
-    ipv4!(),
-    "|",
-    ipv6!(),
-    ")$"
-);
-pub(super) const DATACENTER: &str = "^[-_.A-Za-z0-9]{1,64}$";
-pub(super) const CIDR: &str =
-    concat!("^(", ipv4!(), "/(3[0-2]|[12]?[0-9])|", ipv6!(), "/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))$");
-pub(super) const KEYSPACE: &str = "^[_A-Za-z0-9]{1,48}$";
-
-/// The longest DNS name.
-pub(super) const LONGEST_SEED: usize = 253;
 
 /// The replicated keyspaces of which every datacenter needs replicas.
 const SYSTEM_KEYSPACES: [&str; 3] = ["system_auth", "system_distributed", "system_traces"];
@@ -64,7 +34,7 @@ pub(super) const NAME: Field = Field {
 pub(super) const SEEDS: Field = Field {
     name: "seeds",
     flag: "--ring-seed",
-    most: 16,
+    most: MOST_SEEDS,
     is_valid: is_seed,
     rule: "be one DNS name or IP address, without a port",
     remedy: "for example, seeds.dc1.example or 10.8.0.11; all datacenters must use the same ports",
@@ -73,8 +43,7 @@ pub(super) const SEEDS: Field = Field {
 pub(super) const DATACENTERS: Field = Field {
     name: "datacenters",
     flag: "--ring-datacenter",
-    // The list may also name the cluster's own.
-    most: MOST_DATACENTERS + 1,
+    most: MOST_LISTED,
     is_valid: |name| matches(DATACENTER, name),
     rule: "be 1 to 64 letters, digits, `-`, `_` or `.`",
     remedy: "copy it from `nodetool status`",
@@ -83,7 +52,7 @@ pub(super) const DATACENTERS: Field = Field {
 pub(super) const PEER_CIDRS: Field = Field {
     name: "peerCidrs",
     flag: "--ring-peer-cidr",
-    most: 64,
+    most: MOST_CIDRS,
     is_valid: is_cidr,
     rule: "be an address range that starts at its first address",
     remedy: "for example, 10.8.0.0/16, or 10.8.0.11/32 for one node",
@@ -92,7 +61,7 @@ pub(super) const PEER_CIDRS: Field = Field {
 pub(super) const EXCLUDED: Field = Field {
     name: "excludedKeyspaces",
     flag: "--ring-exclude",
-    most: 256,
+    most: MOST_EXCLUDED,
     is_valid: |name| matches(KEYSPACE, name) && !SYSTEM_KEYSPACES.contains(&name),
     rule: "be the name of one of your own keyspaces",
     remedy: "write it without CQL's quotes; system keyspaces cannot be excluded",

@@ -74,7 +74,7 @@ fn check_user(judge: &mut Judge<'_>, container: &str) {
     };
     let is_root_image = matches(ROOT_IMAGES, Image::parse(image(set, container)).repository);
     let has_own_user = !is_root_image || setting("runAsNonRoot") == Some(&Value::Flag(true));
-    if has_own_user && setting("runAsUser").is_none() && !judge.extras.platform_ids {
+    if has_own_user && setting("runAsUser").is_none() && !judge.options.platform_ids {
         let at = in_container(container, &["securityContext", "runAsUser"]);
         let rule = "be set, so that the pilot and any later image run as the owner of the data";
         judge.missing(&at, rule, "set it to the image's user, which is 0 in the official one and 1001 in Bitnami's");

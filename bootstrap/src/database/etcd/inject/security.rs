@@ -47,7 +47,7 @@ pub(super) fn check_passwords(judge: &mut Judge<'_>, launch: &Launch, options: &
         }
         return;
     }
-    if !options.adopt && judge.extras.superuser.is_none() {
+    if !options.adopt && judge.options.superuser.is_none() {
         let rule = "be given with --credentials-secret, because its password becomes that of root";
         judge.missing(
             &keys(&["--superuser-secret"]),
@@ -138,7 +138,7 @@ fn check_plain_clients(judge: &mut Judge<'_>, launch: &Launch) {
 pub(super) fn peer_volume(judge: &mut Judge<'_>, launch: &Launch, options: &Options) -> Option<Map> {
     let https = PEER_URLS.into_iter().find(|flag| has_https(launch, flag));
     let request = PEER_FLAGS.into_iter().find(|flag| launch.is_on(flag)).or(https);
-    let request = request.or(judge.extras.secure.then_some("peer-cert-file"));
+    let request = request.or(judge.options.secure.then_some("peer-cert-file"));
     if judge.had_pilots && request.is_some() != had(judge, pod::INTERNODE_TLS) {
         let rule = "keep peer TLS as it was, because it is part of the members' URLs";
         launch.refuse(judge, "peer-cert-file", rule, "undo the change, or restore a backup into a new cluster");

@@ -17,7 +17,7 @@ const ENTRY: &str = "key";
 pub(super) fn volume(judge: &mut Judge<'_>, launch: &Launch<'_>, credentials: &str) -> Map {
     let (secret, entry) = source(judge, launch).unwrap_or_else(|| {
         let set = judge.set.text_at(&["metadata", "name"]).unwrap_or_default();
-        if judge.extras.secure && credentials == crate::access::Generated::PilotLogin.name(set) {
+        if judge.options.secure && credentials == crate::access::Generated::PilotLogin.name(set) {
             return (credentials.to_owned(), ENTRY.to_owned());
         }
         judge.notes.push(format!(

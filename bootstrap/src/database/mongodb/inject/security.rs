@@ -53,7 +53,7 @@ pub(super) fn passwords(judge: &mut Judge<'_>, launch: &Launch<'_>, options: &Op
         refuse(judge, launch, &format!("passwords ({request})"), rule, remedy);
         return None;
     };
-    if !options.adopt && judge.extras.superuser.is_none() {
+    if !options.adopt && judge.options.superuser.is_none() {
         let rule = "be given with --credentials-secret, because the image's scripts create no user";
         let remedy = "name the Secret with your administrator's username and password";
         judge.missing(&keys(&["--superuser-secret"]), rule, remedy);

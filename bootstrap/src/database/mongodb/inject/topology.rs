@@ -93,7 +93,7 @@ pub(super) fn conversion_obstacle(judge: &Judge<'_>, launch: &Launch<'_>) -> Opt
 fn check_bitnami_user(judge: &mut Judge<'_>, launch: &Launch<'_>) {
     let own = in_container(&launch.name, &["securityContext", "runAsUser"]);
     let user = find(judge.set, &own).or(find(judge.set, &in_pod(&["securityContext", "runAsUser"])));
-    if user.and_then(Value::whole).is_none() && !judge.extras.platform_ids {
+    if user.and_then(Value::whole).is_none() && !judge.options.platform_ids {
         let rule = "be set, so that the pilot and any later image run as the owner of the data";
         judge.missing(&own, rule, "set it to 1001, the user of Bitnami's image");
     }

@@ -33,7 +33,7 @@ pub(super) fn check_accounts(judge: &mut Judge<'_>, container: &str, options: &O
     }
     let is_set = |name: &str| environment.variables.get(name).is_some_and(|value| value.as_deref() != Some(""));
     let has_password = ROOT_PASSWORD.into_iter().any(is_set);
-    if let Some(secret) = &judge.extras.superuser {
+    if let Some(secret) = &judge.options.superuser {
         if options.credentials.as_ref() == Some(secret) {
             let rule = "name a Secret of its own, because the pilots' account has fewer privileges";
             let remedy = "create one with another username";

@@ -27,8 +27,8 @@ pub(super) fn check_accounts(judge: &mut Judge<'_>, container: &str, options: &O
     let environment = judge.environment(container);
     let is_renamed = environment.variables.keys().any(|name| name.starts_with("POSTGRES_USER"));
     judge.check_new_account(container, "POSTGRES_USER", (!is_renamed).then_some("postgres"), options);
-    if judge.extras.superuser.is_some() {
-        if judge.extras.superuser == options.credentials {
+    if judge.options.superuser.is_some() {
+        if judge.options.superuser == options.credentials {
             let rule = "name a Secret of its own, because the pilots' role has fewer privileges";
             let found = "the same as --credentials-secret";
             judge.conflict(&keys(&["--superuser-secret"]), found, rule, "create one with another username");
