@@ -6,8 +6,7 @@
 //! Both return effects, which the caller performs **in order**. A `Persist` must be durable before the next effect or
 //! event. If it fails, the caller drops the machine with its remaining effects, and builds a new one from the disk.
 //!
-//! The serialized forms of memories,
-//! commands and messages are stable.
+//! The serialized forms of memories, commands and messages are stable.
 
 pub mod command;
 pub mod gate;

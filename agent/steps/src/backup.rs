@@ -1,6 +1,6 @@
 //! What the state machine asks of the driver for a backup task, and what the driver answers.
 
-use protocol::backup::{Assignment, Failure, Summary};
+use protocol::backup::{Assignment, Failure, StepResult};
 use protocol::id::DatabaseIdentity;
 use std::time::Duration;
 
@@ -37,5 +37,5 @@ pub enum BackupReply {
     /// The bytes processed so far, and the bytes to process.
     Progress(u64, u64),
     /// The call has ended.
-    Ended(Result<Summary, Failure>),
+    Ended(Result<StepResult, Failure>),
 }

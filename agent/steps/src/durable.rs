@@ -1,9 +1,9 @@
 //! What a pilot must remember across its lives, on the member's volume.
 
+use protocol::command::CommandName;
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, Uid, Voter};
 use protocol::job::Checkpoint;
-use protocol::order::OrderName;
 use protocol::promise::Promise;
 use serde::{Deserialize, Serialize};
 
@@ -34,12 +34,12 @@ pub struct Durable {
     pub begun_under: Option<OperationId>,
     /// The identity, lost for good, whose part is taken over by that.
     pub replaces: Option<DatabaseIdentity>,
-    /// Orders obeyed, newest last.
-    pub obeyed: Vec<Obeyed>,
+    /// The accepted commands, newest last.
+    #[serde(rename = "obeyed")]
+    pub accepted: Vec<Accepted>,
     /// The roster it was last told.
     pub roster: Vec<Voter>,
-    /// The [`PROGRAMS_REVISION`] of the programs that the launcher last accepted. An older pilot drops this field, so it is 0 again
-    /// after a rollback.
+    /// The [`PROGRAMS_REVISION`] of the programs that the launcher last accepted. State files of early releases have none.
     #[serde(skip_serializing_if = "is_zero")]
     pub programs_revision: u32,
     /// The failed attempts of the last join that had any.
@@ -75,39 +75,46 @@ pub struct FailedJoins {
     pub last_start: u64,
 }
 
-/// One obeyed order.
+/// One accepted command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Obeyed {
+pub struct Accepted {
     /// Which operation.
     pub operation: OperationId,
     /// Which kind.
-    pub order: OrderName,
+    #[serde(rename = "order")]
+    pub command: CommandName,
     /// In which pod.
     pub pod: Uid,
     /// At which epoch.
     pub epoch: Epoch,
 }
 
-/// Orders remembered.
+/// How many commands are remembered.
 const REMEMBERED: usize = 16;
 
 impl Durable {
-    /// Remembers an obeyed order.
-    pub fn obey(&mut self, obeyed: Obeyed) {
-        let Obeyed { operation, order, pod, .. } = &obeyed;
-        self.obeyed.retain(|o| !(&o.operation == operation && o.order == *order && &o.pod == pod));
-        self.obeyed.push(obeyed);
-        let over = self.obeyed.len().saturating_sub(REMEMBERED);
-        self.obeyed.drain(..over);
+    /// Remembers an accepted command.
+    pub fn accept(&mut self, accepted: Accepted) {
+        self.accepted.retain(|old| !old.is(&accepted.operation, accepted.command, &accepted.pod));
+        self.accepted.push(accepted);
+        let over = self.accepted.len().saturating_sub(REMEMBERED);
+        self.accepted.drain(..over);
     }
 
-    /// The last order obeyed in this pod.
-    pub fn last_obeyed(&self, pod: &Uid) -> Option<(OperationId, OrderName)> {
-        self.obeyed.iter().rev().find(|o| &o.pod == pod).map(|o| (o.operation.clone(), o.order))
+    /// The last command that was accepted in this pod.
+    pub fn last_accepted(&self, pod: &Uid) -> Option<(OperationId, CommandName)> {
+        let last = self.accepted.iter().rev().find(|accepted| accepted.pod == *pod)?;
+        Some((last.operation.clone(), last.command))
     }
 
-    /// Whether this order was obeyed in this pod already.
-    pub fn has_obeyed(&self, operation: &OperationId, order: OrderName, pod: &Uid) -> bool {
-        self.obeyed.iter().any(|o| &o.operation == operation && o.order == order && &o.pod == pod)
+    /// Whether this command was accepted in this pod already.
+    pub fn has_accepted(&self, operation: &OperationId, command: CommandName, pod: &Uid) -> bool {
+        self.accepted.iter().any(|accepted| accepted.is(operation, command, pod))
+    }
+}
+
+impl Accepted {
+    fn is(&self, operation: &OperationId, command: CommandName, pod: &Uid) -> bool {
+        self.operation == *operation && self.command == command && self.pod == *pod
     }
 }

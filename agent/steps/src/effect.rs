@@ -6,11 +6,13 @@ use crate::durable::Durable;
 use crate::event::CallId;
 use crate::job::JobCall;
 use crate::kubernetes::call::Call;
-use protocol::admin::Goal;
+use protocol::admin::{AdminReport, Goal};
+use protocol::command::OldData;
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotName};
 use protocol::maintenance::StorageMode;
 use protocol::message::Message;
-use protocol::order::OldData;
+use protocol::named_call::NamedCall;
+use protocol::primary::Successor;
 use protocol::report::Report;
 use protocol::time::Millis;
 use std::collections::BTreeSet;
@@ -21,7 +23,12 @@ pub enum Effect {
     /// Keep this on disk, then say [`crate::event::Event::Kept`].
     Keep(u64, Box<Durable>),
     /// Tell the mesh.
-    Publish(Box<Report>),
+    Publish {
+        /// The main report.
+        report: Box<Report>,
+        /// The admin report, if the driver has one.
+        admin: Option<Box<AdminReport>>,
+    },
     /// Keep streams to these peers.
     Streams(BTreeSet<PilotName>),
     /// Say something to a peer, if there is a stream.
@@ -37,8 +44,11 @@ pub enum Effect {
     },
     /// Act on the own database.
     Local(u64, LocalAct),
-    /// No longer produced. The repair before a replacement runs as an [`Effect::Job`].
-    Repair(OperationId),
+    /// Kill the server, without writing to its volume.
+    KillDatabase {
+        /// Its process group in the database's container.
+        pid: u32,
+    },
     /// Plan, run or cancel a piece of a job. The reply comes back as [`crate::event::Event::Job`].
     Job(JobCall),
     /// Run or stop a step of a backup task. Its news comes back as [`crate::event::Event::Backup`].
@@ -105,6 +115,10 @@ pub enum LocalAct {
     },
     /// Make the next admin call towards this goal, if there is one: see [`crate::database::search::next`].
     Administer(Goal),
+    /// Make this admin call.
+    Call(NamedCall),
+    /// Make this member the primary.
+    Switchover(Successor),
     /// Tell the launcher how long the pod still has.
     Deadline(Millis),
     /// Move data that nobody needs any more aside; nothing is deleted.

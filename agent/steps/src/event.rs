@@ -4,8 +4,10 @@ use crate::backup::BackupReply;
 use crate::job::JobReply;
 use crate::kubernetes::call::{Answer, Failure};
 use crate::rules::Rules;
+use protocol::admin::{AdminReport, AdminReports};
 use protocol::database::{DatabaseState, Versions, VolumeState};
-use protocol::id::{OperationId, PilotId};
+use protocol::health::HealthReports;
+use protocol::id::PilotId;
 use protocol::launcher::LauncherStatus;
 use protocol::message::Message;
 use protocol::time::Millis;
@@ -13,12 +15,19 @@ use protocol::view::View;
 
 /// Something that happened.
 #[derive(Debug, Clone, PartialEq)]
-#[expect(clippy::large_enum_variant, reason = "boxing an answer would change a public variant")]
+#[expect(clippy::large_enum_variant, reason = "an event is moved once, and never stored")]
 pub enum Event {
     /// Time went by; several times a second.
     Tick,
     /// A new look at the mesh.
-    View(Box<View>),
+    View {
+        /// The peers and their main reports.
+        view: Box<View>,
+        /// The admin reports that they gossip.
+        admin: AdminReports,
+        /// The health reports that they gossip.
+        health: HealthReports,
+    },
     /// A stream to a peer stands.
     StreamUp(PilotId),
     /// A stream to a peer ended; whether its process was found ended too.
@@ -51,7 +60,12 @@ pub enum Event {
     /// The launcher told its state; `None`: there is no talking to it.
     Launcher(Option<Box<LauncherStatus>>),
     /// A look at the database.
-    Database(Box<DatabaseState>),
+    Database {
+        /// What the probe has found.
+        state: Box<DatabaseState>,
+        /// The driver's admin report, if it has one.
+        admin: Option<Box<AdminReport>>,
+    },
     /// A look at the volume.
     Volume(VolumeState),
     /// A look at the versions of the program and of the data. Where a start waits for the volume to be looked at, this comes
@@ -61,13 +75,6 @@ pub enum Event {
     Local {
         /// Which.
         id: u64,
-        /// What it came to.
-        result: Result<(), String>,
-    },
-    /// No longer produced, and ignored. A repair reports back as [`Event::Job`].
-    Repaired {
-        /// What it was for.
-        operation: OperationId,
         /// What it came to.
         result: Result<(), String>,
     },

@@ -219,7 +219,7 @@ pub struct Import {
     pub left_out: Vec<String>,
     /// The fields of a newer pilot.
     #[serde(flatten)]
-    pub later: BTreeMap<String, Value>,
+    pub unknown_fields: BTreeMap<String, Value>,
 }
 
 impl Import {

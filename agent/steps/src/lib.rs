@@ -6,17 +6,17 @@
 //!
 //! | Layer | Contents |
 //! | --- | --- |
-//! | `durable`, `decisions`, `rules` | A pilot's persisted state, decision log and policy. |
+//! | [`durable`], [`decisions`], [`rules`] | A pilot's persisted state, decision log and policy. |
 //! | [`backup`], [`job`], [`kubernetes`] | Calls to the driver and to the Kubernetes API, and their replies. |
 //! | [`database`] | Each database's admin procedures. |
-//! | `import` | The procedure that imports databases from another server. |
-//! | [`event`], [`effect`], `pod_write`, [`step`] | The input and output of a pilot. |
+//! | [`import`] | The procedure that imports databases from another server. |
+//! | [`event`], [`effect`] | The input and output of a pilot. |
 //! | [`pilot`], [`launch`] | The two step machines. |
 
 pub mod backup;
 pub mod database;
-mod decisions;
-mod durable;
+pub mod decisions;
+pub mod durable;
 pub mod effect;
 pub mod event;
 pub mod import;
@@ -24,6 +24,4 @@ pub mod job;
 pub mod kubernetes;
 pub mod launch;
 pub mod pilot;
-pub mod pod_write;
-mod rules;
-pub mod step;
+pub mod rules;

@@ -1,6 +1,6 @@
 //! The policy as the step machine receives it.
 
-use policies::decide::Limits;
+use policies::policy::Limits;
 use policies::policy::Policy;
 use std::sync::Arc;
 use std::time::Duration;

@@ -6,7 +6,7 @@ use protocol::time::Timestamp;
 use std::collections::BTreeMap;
 
 #[derive(Debug, Clone)]
-struct RuleAction {
+struct Action {
     at: Timestamp,
     /// In Unix seconds. It is derived once, so that rounding does not change the report.
     time: Option<u64>,
@@ -15,13 +15,13 @@ struct RuleAction {
 
 /// The last actions, by the subject of their decisions.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct RuleActions(BTreeMap<String, RuleAction>);
+pub(crate) struct RuleActions(BTreeMap<String, Action>);
 
 impl RuleActions {
     pub(super) fn update(&mut self, at: Timestamp, reasons: &[Reason]) {
         for reason in reasons {
             if reason.rule == Rule::PolicyRule && reason.verdict == Verdict::Act {
-                self.0.insert(reason.subject.clone(), RuleAction { at, time: None, message: reason.fact.clone() });
+                self.0.insert(reason.subject.clone(), Action { at, time: None, message: reason.fact.clone() });
             }
         }
     }

@@ -36,7 +36,7 @@ impl Import {
         }
     }
 
-    /// Cancels an import that may be a leftover, before its first check. Older pilots respect a cancellation too.
+    /// Cancels an import that may be a leftover, before its first check.
     pub fn check_origin(&mut self, sequence: u64, origin: &Origin) {
         if sequence != self.sequence {
             return;

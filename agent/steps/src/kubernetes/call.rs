@@ -3,12 +3,14 @@
 use bootstrap::owned::racks::Sets;
 use bootstrap::rights::Access;
 use policies::plan::ClaimMarks;
+use policies::world::amounts::Amounts;
 use policies::world::{
     ClaimFacts, DocumentFacts, DocumentStatus, Finding, GivenImage, Kept, ObjectRead, Owned, PilotObject, PilotStatus,
     PodFacts, Question, RecordFacts, ResourceVersion, SetFacts, Size, Target, Template,
 };
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, PilotId, PilotName, Uid};
+use protocol::primary::RoleLabel;
 use protocol::record::ClusterState;
 use protocol::time::Millis;
 use serde_json::Value;
@@ -92,6 +94,31 @@ pub enum Call {
     MarkClaim(Target, ClaimMarks),
     /// Writes the epoch on a pod.
     StampPod(Target),
+    /// Changes the role label of a pod, and stamps it.
+    LabelPod {
+        /// Which pod.
+        pod: Target,
+        /// The new label. `None` removes it.
+        label: Option<RoleLabel>,
+    },
+    /// Changes an annotation of a pod, and stamps it.
+    AnnotatePod {
+        /// Which pod.
+        pod: Target,
+        /// Which annotation.
+        name: &'static str,
+        /// The new value. `None` removes it.
+        value: Option<String>,
+    },
+    /// Changes the CPU and memory of a container in place.
+    ResizePod {
+        /// Which pod.
+        pod: Target,
+        /// Which container.
+        container: String,
+        /// Its new requests and limits.
+        resources: Amounts,
+    },
     /// Asks for a pod's end within its budgets.
     EvictPod(Target),
     /// Changes the image of the pilot in a pod.
@@ -172,7 +199,11 @@ impl Call {
             Self::MarkClaim(..) | Self::Make(Owned::Claim(_), _) | Self::Correct(Owned::Claim(_), ..) => {
                 Access::PatchClaim
             }
-            Self::StampPod(_) | Self::GiveImage { .. } => Access::PatchPod,
+            Self::StampPod(_)
+            | Self::LabelPod { .. }
+            | Self::AnnotatePod { .. }
+            | Self::ResizePod { .. }
+            | Self::GiveImage { .. } => Access::PatchPod,
             Self::EvictPod(_) => Access::EvictPod,
             Self::GetOwnPod => Access::GetPod,
             Self::GetOwnClaim | Self::GetOwned(Owned::Claim(_)) => Access::GetClaim,
@@ -198,6 +229,9 @@ impl Call {
             | Self::Scale(target, _)
             | Self::MarkClaim(target, _)
             | Self::StampPod(target)
+            | Self::LabelPod { pod: target, .. }
+            | Self::AnnotatePod { pod: target, .. }
+            | Self::ResizePod { pod: target, .. }
             | Self::EvictPod(target)
             | Self::GiveImage { pod: target, .. }
             | Self::TellDocument(_, target, _) => Some(target),
@@ -223,38 +257,34 @@ impl Call {
         }
     }
 
+    /// The pod that it stamps, labels, annotates or resizes.
+    pub fn stamped_pod(&self) -> Option<&Target> {
+        let (Self::StampPod(pod)
+        | Self::LabelPod { pod, .. }
+        | Self::AnnotatePod { pod, .. }
+        | Self::ResizePod { pod, .. }) = self
+        else {
+            return None;
+        };
+        Some(pod)
+    }
+
     /// Whether it changes anything that others depend on.
     pub fn is_write(&self) -> bool {
-        match self {
-            Self::GetLease
-            | Self::GetRecord
-            | Self::GetSet
-            | Self::ListSets
-            | Self::GetOwned(_)
-            | Self::GetRevision(_)
-            | Self::ListPods
-            | Self::ListClaims
-            | Self::GetOwnPod
-            | Self::GetOwnClaim
-            | Self::GetDocument(_)
-            | Self::GetOutside(_)
-            | Self::ListPilots => false,
+        let creates = matches!(
+            self,
             Self::CreateLease(_)
-            | Self::ReplaceLease { .. }
-            | Self::CreateRecord(_)
-            | Self::ReplaceRecord(..)
-            | Self::StampSet(_)
-            | Self::Scale(..)
-            | Self::Make(..)
-            | Self::Correct(..)
-            | Self::MarkClaim(..)
-            | Self::StampPod(_)
-            | Self::EvictPod(_)
-            | Self::GiveImage { .. }
-            | Self::TellDocument(..)
-            | Self::TellPilot { .. }
-            | Self::PostEvent(_) => true,
-        }
+                | Self::CreateRecord(_)
+                | Self::Make(..)
+                | Self::TellPilot { read: None, .. }
+                | Self::PostEvent(_)
+        );
+        creates || self.target().is_some() || matches!(self, Self::ReplaceLease { .. })
+    }
+
+    /// Whether its answer is a list of objects.
+    pub fn is_list(&self) -> bool {
+        matches!(self, Self::ListSets | Self::ListPods | Self::ListClaims | Self::ListPilots)
     }
 }
 

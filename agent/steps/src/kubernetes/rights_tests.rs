@@ -4,6 +4,7 @@
 
 use super::call::{Call, EventContent, LeaseContent};
 use super::translate::{HttpCall, Names, encode};
+use bootstrap::database::cassandra::PROFILE;
 use bootstrap::rights::Access;
 use policies::plan::ClaimMarks;
 use policies::world::{
@@ -94,6 +95,8 @@ fn calls() -> Vec<Call> {
         Call::ListClaims,
         Call::MarkClaim(target("data-orders-1"), marks),
         Call::StampPod(target("orders-1")),
+        Call::LabelPod { pod: target("orders-1"), label: None },
+        Call::AnnotatePod { pod: target("orders-1"), name: "note", value: None },
         Call::EvictPod(target("orders-1")),
         Call::GiveImage {
             pod: target("orders-1"),
@@ -148,10 +151,23 @@ fn attributes(call: &HttpCall) -> (&'static str, String, String, Option<String>)
 fn each_request_is_what_its_rule_allows() {
     for call in calls() {
         let right = call.access().right();
-        let (verb, group, resource, object) = attributes(&encode(&names(), &call, "2026-01-01T00:00:00Z").unwrap());
-        assert_eq!((verb, group.as_str(), resource.as_str()), (right.verb, right.rule.group(), right.rule.resource()));
+        let (verb, group, resource, object) =
+            attributes(&encode(&PROFILE, &names(), &call, "2026-01-01T00:00:00Z").unwrap());
+        assert_eq!(
+            (verb, group.as_str(), resource.as_str()),
+            (right.verb, right.rule.group(), right.rule.resource(&PROFILE))
+        );
         let only = right.rule.objects("orders");
         assert!(only.is_empty() || object.is_some_and(|object| only.contains(&object)), "{call:?}");
+    }
+}
+
+#[test]
+fn call_knows_whether_it_writes_or_lists() {
+    for call in calls() {
+        let (verb, ..) = attributes(&encode(&PROFILE, &names(), &call, "2026-01-01T00:00:00Z").unwrap());
+        assert_eq!(call.is_write(), !["get", "list"].contains(&verb), "{call:?}");
+        assert_eq!(call.is_list(), verb == "list", "{call:?}");
     }
 }
 

@@ -1,28 +1,26 @@
 //! Calls into HTTP and answers into facts. Decides nothing.
 
 mod encode;
-pub mod expansion;
+mod expansion;
 mod items;
 mod ownership;
 pub mod pods;
-pub mod resize;
-mod role;
+mod resize;
 mod sets;
 
 use crate::kubernetes::call::{Answer, Call, Failure, LeaseContent, LeaseFacts, OwnPod};
 use bootstrap::cluster::{self, Cluster, Pool, Quantity};
 use bootstrap::owned::adopted::POOL_OF;
 use bootstrap::owned::racks::RACK_OF;
-pub use encode::{encode, encode_for};
+pub use encode::encode;
 pub use expansion::expansion;
 pub use items::Item;
 use items::List;
 pub use ownership::LAST_APPLIED;
 use pods::{is_made_by, pod};
-pub(crate) use pods::{is_ready, is_unready};
 use policies::assess::approval::APPROVE;
 use policies::operation::restart::TWO_BUDGETS;
-pub use policies::world::WANTED_SIZE;
+use policies::world::WANTED_SIZE;
 use policies::world::{
     ClaimFacts, ClaimSize, DocumentFacts, DocumentStatus, Finding, Kept, OUT_OF_SERVICE, ObjectRead, PilotObject,
     PilotStatus, Question, RecordFacts, ResourceVersion,
@@ -31,8 +29,6 @@ use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotId, PilotName, Uid};
 use protocol::record::ClusterState;
 use protocol::time::Millis;
-pub(crate) use role::role_label;
-pub use role::set_role_label;
 use serde::Deserialize;
 use serde_json::Value;
 use sets::sets;
@@ -107,9 +103,7 @@ pub struct HttpCall {
 /// # Errors
 /// As [`decode`], and when an answer that says it is good is no JSON.
 pub fn read(names: &Names, call: &Call, status: u16, body: &[u8]) -> Result<Answer, Failure> {
-    if matches!(call, Call::ListSets | Call::ListPods | Call::ListClaims | Call::ListPilots)
-        && (200..300).contains(&status)
-    {
+    if call.is_list() && (200..300).contains(&status) {
         let list: List = serde_json::from_slice(body).map_err(|error| unreadable(format!("invalid JSON: {error}")))?;
         return decode_items(names, call, &list.version(), list.items);
     }
@@ -135,71 +129,46 @@ fn is_of_budget(status: &Value) -> bool {
 /// When the API refused, the answer leaves open what happened, or it cannot be read.
 pub fn decode(names: &Names, call: &Call, status: u16, body: &Value) -> Result<Answer, Failure> {
     let message = || body["message"].as_str().unwrap_or("no message").to_owned();
-    match status {
-        200..=299 => {}
-        404 => match call {
-            Call::GetLease => return Ok(Answer::Lease(None)),
-            Call::GetRecord => return Ok(Answer::Record(None)),
-            Call::GetSet => return Ok(Answer::Set(None)),
-            Call::GetOwned(_) => return Ok(Answer::Owned(None)),
-            Call::GetRevision(_) => return Ok(Answer::Revision(None)),
-            Call::GetOwnPod => return Ok(Answer::OwnPod(None)),
-            Call::GetOwnClaim => return Ok(Answer::OwnClaim(None)),
-            Call::GetDocument(_) => return Ok(Answer::Document(None)),
-            Call::ListPilots => return Ok(Answer::Pilots(None)),
-            // A node that somebody has deleted may run all the same.
-            Call::GetOutside(question) => return Ok(Answer::Outside(outside(question, &Value::Null))),
-            Call::ReplaceLease { .. }
-            | Call::ReplaceRecord(..)
-            | Call::StampSet(_)
-            | Call::Scale(..)
-            | Call::Correct(..)
-            | Call::MarkClaim(..)
-            | Call::StampPod(_)
-            | Call::EvictPod(_)
-            | Call::GiveImage { .. }
-            | Call::TellDocument(..)
-            | Call::TellPilot { .. } => return Err(Failure::Conflict(message())),
-            Call::CreateLease(_)
-            | Call::CreateRecord(_)
-            | Call::Make(..)
-            | Call::ListSets
-            | Call::ListPods
-            | Call::ListClaims
-            | Call::PostEvent(_) => {
-                return Err(Failure::Refused { status, message: message() });
-            }
-        },
+    let refused = || Err(Failure::Refused { status, message: message() });
+    let conflict = || Err(Failure::Conflict(message()));
+    match (status, call) {
+        (200..=299, _) => answer(names, call, body),
+        (404, Call::GetLease) => Ok(Answer::Lease(None)),
+        (404, Call::GetRecord) => Ok(Answer::Record(None)),
+        (404, Call::GetSet) => Ok(Answer::Set(None)),
+        (404, Call::GetOwned(_)) => Ok(Answer::Owned(None)),
+        (404, Call::GetRevision(_)) => Ok(Answer::Revision(None)),
+        (404, Call::GetOwnPod) => Ok(Answer::OwnPod(None)),
+        (404, Call::GetOwnClaim) => Ok(Answer::OwnClaim(None)),
+        (404, Call::GetDocument(_)) => Ok(Answer::Document(None)),
+        (404, Call::ListPilots) => Ok(Answer::Pilots(None)),
+        // A node that somebody has deleted may run all the same.
+        (404, Call::GetOutside(question)) => Ok(Answer::Outside(outside(question, &Value::Null))),
+        (404, Call::ReplaceLease { .. } | Call::TellPilot { .. }) => conflict(),
+        (404, _) if call.target().is_some() => conflict(),
         // These name the version that was read: were it another one by now that would be a 409. So it is a policy that says no.
-        422 if matches!(
-            call,
+        (
+            422,
             Call::Scale(..)
-                | Call::GiveImage { .. }
-                | Call::StampPod(_)
-                | Call::StampSet(_)
-                | Call::MarkClaim(..)
-                | Call::Make(..)
-                | Call::Correct(..)
-        ) =>
-        {
-            return Err(Failure::Refused { status, message: message() });
-        }
-        409 | 412 | 422 => return Err(Failure::Conflict(message())),
+            | Call::GiveImage { .. }
+            | Call::StampSet(_)
+            | Call::MarkClaim(..)
+            | Call::Make(..)
+            | Call::Correct(..),
+        ) => refused(),
+        (422, _) if call.stamped_pod().is_some() => refused(),
+        (409 | 412 | 422, _) => conflict(),
         // A budget refuses the eviction: that is an answer. A server that has too much to do says 429 of anything, and no cause.
-        429 if matches!(call, Call::EvictPod(_)) && is_of_budget(body) => {
-            return Err(Failure::Refused { status, message: message() });
-        }
+        (429, Call::EvictPod(_)) if is_of_budget(body) => refused(),
         // So do two, each time and until one of them is taken away, although that is said as the server's own fault.
-        500 if matches!(call, Call::EvictPod(_)) && message().contains(TWO_BUDGETS) => {
-            return Err(Failure::Refused { status, message: message() });
-        }
-        408 | 429 | 500..=599 => {
-            return Err(Failure::Ambiguous(format!("HTTP {status}: {}", message())));
-        }
-        _ => {
-            return Err(Failure::Refused { status, message: message() });
-        }
+        (500, Call::EvictPod(_)) if message().contains(TWO_BUDGETS) => refused(),
+        (408 | 429 | 500..=599, _) => Err(Failure::Ambiguous(format!("HTTP {status}: {}", message()))),
+        _ => refused(),
     }
+}
+
+/// The facts in the body of a successful response.
+fn answer(names: &Names, call: &Call, body: &Value) -> Result<Answer, Failure> {
     match call {
         Call::GetLease | Call::CreateLease(_) | Call::ReplaceLease { .. } => Ok(Answer::Lease(Some(lease(body)?))),
         Call::GetRecord => Ok(Answer::Record(Some(Box::new(record(body)?)))),
@@ -237,6 +206,9 @@ pub fn decode(names: &Names, call: &Call, status: u16, body: &Value) -> Result<A
         | Call::Correct(..)
         | Call::MarkClaim(..)
         | Call::StampPod(_)
+        | Call::LabelPod { .. }
+        | Call::AnnotatePod { .. }
+        | Call::ResizePod { .. }
         | Call::EvictPod(_)
         | Call::GiveImage { .. }
         | Call::TellDocument(..)
@@ -283,50 +255,24 @@ pub fn decode_items(
     version: &ResourceVersion,
     items: impl IntoIterator<Item = impl Item>,
 ) -> Result<Answer, Failure> {
-    match call {
-        Call::ListSets => Ok(Answer::Sets(sets(names, items)?.into(), version.clone())),
-        Call::ListPods => {
-            // One that somebody made by hand under such a name is nobody's whom pilots may touch.
-            let owned = |name: &PilotName, body: &Value| {
-                let labels = &body["metadata"]["labels"];
-                let of_cluster =
-                    name.set() == names.set || labels[RACK_OF] == names.set || labels[POOL_OF] == names.set;
-                (of_cluster && is_made_by(body, name.set())).then(|| pod(body)).transpose()
-            };
-            list(items, |name| names.pod_of_any_pool(name), owned).map(|pods| Answer::Pods(pods, version.clone()))
-        }
-        Call::ListClaims => {
-            let claims = list(items, |name| names.pod_of_claim(name), |_, body| claim(body).map(Some))?;
-            Ok(Answer::Claims(claims, version.clone()))
-        }
-        Call::ListPilots => {
-            let pilots = list(items, |name| names.pod_of(name), |_, body| pilot(body).map(Some))?;
-            Ok(Answer::Pilots(Some(pilots)))
-        }
-        Call::GetLease
-        | Call::CreateLease(_)
-        | Call::ReplaceLease { .. }
-        | Call::GetRecord
-        | Call::CreateRecord(_)
-        | Call::ReplaceRecord(..)
-        | Call::GetSet
-        | Call::GetOwned(_)
-        | Call::GetRevision(_)
-        | Call::StampSet(_)
-        | Call::Scale(..)
-        | Call::Make(..)
-        | Call::Correct(..)
-        | Call::GetOwnPod
-        | Call::GetOwnClaim
-        | Call::GetDocument(_)
-        | Call::GetOutside(_)
-        | Call::TellDocument(..)
-        | Call::TellPilot { .. }
-        | Call::MarkClaim(..)
-        | Call::StampPod(_)
-        | Call::EvictPod(_)
-        | Call::GiveImage { .. }
-        | Call::PostEvent(_) => Err(unreadable("got a list instead of one object")),
+    if *call == Call::ListSets {
+        Ok(Answer::Sets(sets(names, items)?.into(), version.clone()))
+    } else if *call == Call::ListPods {
+        // One that somebody made by hand under such a name is nobody's whom pilots may touch.
+        let owned = |name: &PilotName, body: &Value| {
+            let labels = &body["metadata"]["labels"];
+            let of_cluster = name.set() == names.set || labels[RACK_OF] == names.set || labels[POOL_OF] == names.set;
+            (of_cluster && is_made_by(body, name.set())).then(|| pod(body)).transpose()
+        };
+        list(items, |name| names.pod_of_any_pool(name), owned).map(|pods| Answer::Pods(pods, version.clone()))
+    } else if *call == Call::ListClaims {
+        let claims = list(items, |name| names.pod_of_claim(name), |_, body| claim(body).map(Some))?;
+        Ok(Answer::Claims(claims, version.clone()))
+    } else if *call == Call::ListPilots {
+        let pilots = list(items, |name| names.pod_of(name), |_, body| pilot(body).map(Some))?;
+        Ok(Answer::Pilots(Some(pilots)))
+    } else {
+        Err(unreadable("got a list instead of one object"))
     }
 }
 
@@ -415,8 +361,8 @@ fn lease(body: &Value) -> Result<LeaseFacts, Failure> {
 
 fn record(body: &Value) -> Result<RecordFacts, Failure> {
     let object = object(body)?;
-    let text = text(&body["data"]["record"], "data.record")?;
-    let record: ClusterState = serde_json::from_str(text)
+    let text = text(&body["data"][ClusterState::KEY], "data.record")?;
+    let record = ClusterState::decode(text)
         .map_err(|e| unreadable(format!("invalid cluster state in ConfigMap {}: {e}", object.name)))?;
     for (what, count) in [
         ("epoch", record.epoch.0),

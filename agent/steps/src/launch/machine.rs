@@ -270,6 +270,7 @@ impl Machine {
     pub fn status(&self, now: Timestamp) -> LauncherStatus {
         let ours = |leave: &&LeaveMemory| leave.pod == self.settings.pod;
         LauncherStatus {
+            version: Some(env!("CARGO_PKG_VERSION").to_owned()),
             protocol: self.protocol(),
             revision: self.revision,
             life: self.settings.life,

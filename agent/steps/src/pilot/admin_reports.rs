@@ -8,7 +8,6 @@ use policies::assess::downtime::DATA_DAMAGED;
 use policies::reconcile::conditions::DATABASE_CRASHING;
 use protocol::admin::{AdminReport, AdminReports, Drain};
 use protocol::id::PilotName;
-use protocol::named_call::NamedCall;
 use protocol::rebuild::RebuildStage;
 use protocol::regroup::Standing;
 use protocol::time::Timestamp;
@@ -103,7 +102,7 @@ impl Pilot {
             report.maintenance.clear();
         }
         report.rebuild = self.rebuild_stage();
-        report.busy = self.named_call.is_some();
+        report.busy = self.local.is_making_named_call();
         report.hand_over = self.hand_over_status();
         self.narrow_unreplicated(&mut report);
         Some(report)
@@ -150,7 +149,7 @@ fn note_preparation(
 ) {
     let prepared_for = |report: Option<&AdminReport>| Some(report?.group.as_ref()?.holdings.as_ref()?.generation);
     if prepared_for(new) > prepared_for(old) {
-        leadership.told_to_administer.remove(&(name.clone(), NamedCall::GOAL));
+        leadership.told_to_administer.remove(&(name.clone(), None));
     }
 }
 

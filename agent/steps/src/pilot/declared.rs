@@ -5,13 +5,15 @@ use policies::assess::activity::{Activity, RestorePhase, Running};
 use protocol::database::DatabasePhase;
 use protocol::view::Liveness;
 
-/// Whether it is this pilot: the coordinator if its member serves, or else the first member that does.
-///
-/// Two pilots can briefly both believe so, which is harmless because they write the same.
-pub fn is_applier(state: &StateDocument) -> bool {
-    let Some(coordinator) = &state.coordinator else { return false };
-    let serving = state.members.iter().filter(|member| serves(member)).map(|member| &member.name);
-    serving.min_by_key(|name| (**name != coordinator.pilot, *name)) == Some(&state.me.name)
+impl StateDocument {
+    /// Whether this pilot applies them: the coordinator if its member serves, or else the first member that does.
+    ///
+    /// Two pilots can briefly both believe so, which is harmless because they write the same.
+    pub fn is_applier(&self) -> bool {
+        let Some(coordinator) = &self.coordinator else { return false };
+        let serving = self.members.iter().filter(|member| serves(member)).map(|member| &member.name);
+        serving.min_by_key(|name| (**name != coordinator.pilot, *name)) == Some(&self.me.name)
+    }
 }
 
 /// A member also counts as not serving while it is kept unready for a restore, even a cancelled one.

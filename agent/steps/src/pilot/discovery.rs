@@ -11,7 +11,7 @@ const REPORT_AFTER: Duration = Duration::from_secs(45);
 /// Keeps the report among the latest decisions.
 const REPEAT_EVERY: Duration = Duration::from_mins(5);
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub(super) struct Discovery {
     /// The DNS name and port under which peers are looked up.
     seed: Option<String>,
@@ -20,14 +20,14 @@ pub(super) struct Discovery {
     report_at: Option<Timestamp>,
 }
 
-impl Pilot {
-    /// Sets the `host:port` seeds that the runtime resolves, so that a failure can name their Service.
-    #[must_use]
-    pub fn with_seeds(mut self, seeds: &[String]) -> Self {
-        self.discovery.seed = seeds.iter().find(|seed| seed.parse::<SocketAddr>().is_err()).cloned();
-        self
+impl Discovery {
+    pub(super) fn new(seeds: &[String]) -> Self {
+        let seed = seeds.iter().find(|seed| seed.parse::<SocketAddr>().is_err());
+        Self { seed: seed.cloned(), others_run: false, report_at: None }
     }
+}
 
+impl Pilot {
     pub(super) fn check_discovery(&mut self, now: Timestamp) {
         let Some(seed) = &self.discovery.seed else { return };
         let others_run = match self.leadership {

@@ -1,29 +1,24 @@
 //! The health of this pilot's member and of its peers: their volumes, and whether they commit.
 
 use super::Pilot;
-use policies::health::{
-    CommitMonitor, DeviceCounters, FailoverMode, FlushError, LoginMonitor, Space, VolumeMonitor, settings,
-};
+use policies::health::{CommitMonitor, DeviceCounters, FailoverMode, FlushError, LoginMonitor, Space, VolumeMonitor};
 use policies::plan::{Reason, Rule, Verdict};
 use policies::policy::automation::measure::Measure;
-use policies::policy::automation::short_forms::wanted_measures;
-use policies::policy::rollout_unit::rolls_by_rack;
 use protocol::backup::retention::KeySurvey;
 use protocol::database::DatabasePhase;
 use protocol::health::bottleneck::Bottleneck;
 use protocol::health::{
     CommitProbe, HealthReports, LoginProbe, MemberHealth, MemoryReport, PilotProblems, VolumeCondition, is_news,
 };
-use protocol::id::{OperationId, PilotName};
+use protocol::id::{OperationId, OperationPurpose, PilotName};
 use protocol::record::import_claim::ImportReport;
-use protocol::record::operation::OperationKind;
 use protocol::record::rack_restart::Placement;
 use protocol::restore::old_data::OldDataReport;
 use protocol::scaling::Readings;
 use protocol::time::{Millis, Timestamp};
 use protocol::tolerance::Tolerance;
 
-/// The newest backup format that this release reads.
+/// The newest backup format that this release reads. A peer of 0.4.0 writes an older one unless it is told.
 const BACKUP_FORMAT: u32 = 3;
 
 /// Something that the pilot's probes have measured.
@@ -69,17 +64,9 @@ pub enum Measurement {
     Problems(PilotProblems),
 }
 
-/// The newest backup format to write beside a peer. One that is down may return as it was, so its last report counts.
-fn peer_backup_format(health: Option<&MemberHealth>, is_reachable: bool) -> Option<u32> {
-    if is_reachable && !health.is_some_and(|health| health.drills) {
-        return Some(1);
-    }
-    health.map(|health| health.backup_format.unwrap_or(2))
-}
-
 /// Whether the join that began this member's data has moved this copy aside, or the copy is partly removed already.
 fn is_in_way_of_join(old_data: &OldDataReport, id: &str, begun_under: Option<&OperationId>) -> bool {
-    let Some(join) = begun_under.filter(|operation| OperationKind::decode(operation) == OperationKind::Other) else {
+    let Some(join) = begun_under.filter(|operation| operation.purpose() == OperationPurpose::Other) else {
         return false;
     };
     let is_from_join = old_data.newest_id == id && old_data.newest_name.starts_with(join.as_str());
@@ -121,13 +108,14 @@ pub(super) struct Health {
 }
 
 impl Pilot {
-    pub(crate) fn take_measurement(&mut self, at: Timestamp, measurement: Measurement) {
+    /// Takes a measurement that was made at `at`. The pilot acts on it with its next event.
+    pub fn measure(&mut self, at: Timestamp, measurement: Measurement) {
         self.health.is_measured = true;
         match measurement {
             Measurement::FlushStarted => self.health.volume.flush_started(at),
             Measurement::FlushEnded(result) => {
                 let capacity = self.health.volume.capacity();
-                self.health.volume.flush_ended(at, result, settings(&self.setup.rules.policy));
+                self.health.volume.flush_ended(at, result, &self.setup.rules.policy.health);
                 // The capacity of some file systems wavers with their pool.
                 let grown = capacity.map(|before| before + before / 100);
                 if grown.is_some() && self.health.volume.capacity() > grown {
@@ -135,7 +123,7 @@ impl Pilot {
                 }
             }
             Measurement::Device(counters) => {
-                self.health.volume.record_device(at, counters, settings(&self.setup.rules.policy))
+                self.health.volume.record_device(at, counters, &self.setup.rules.policy.health)
             }
             Measurement::Commit(result) => self.health.commits.record(at, result),
             Measurement::BackupLock(is_locked) => self.health.locked_for_backup = is_locked,
@@ -143,7 +131,7 @@ impl Pilot {
             Measurement::Tolerance(tolerance) => self.health.tolerance = tolerance,
             Measurement::Bottlenecks(found) => self.health.bottlenecks = found,
             Measurement::Facts(mut facts) => {
-                let wanted = wanted_measures(&self.setup.rules.policy);
+                let wanted = self.setup.rules.policy.wanted_measures();
                 facts.retain(|name, _| Measure::named(name).is_some_and(|measure| wanted.contains(&measure)));
                 self.health.facts = facts;
             }
@@ -168,7 +156,7 @@ impl Pilot {
         }
     }
 
-    pub(crate) fn take_health_of_peers(&mut self, now: Timestamp, reports: HealthReports) {
+    pub(super) fn take_health_of_peers(&mut self, now: Timestamp, reports: HealthReports) {
         let has_news = reports.iter().any(|(name, new)| is_news(self.health.peers.get(name), Some(new)));
         self.health.peers = reports;
         if has_news {
@@ -181,7 +169,7 @@ impl Pilot {
         if !self.runs() {
             self.health.commits.interrupt();
         }
-        let condition = self.health.volume.condition(now, settings(&self.setup.rules.policy));
+        let condition = self.health.volume.condition(now, &self.setup.rules.policy.health);
         let before = std::mem::replace(&mut self.health.condition, condition);
         if condition.is_unwritable() && !before.is_unwritable() {
             self.sick_volume.forget_resignation();
@@ -203,7 +191,7 @@ impl Pilot {
     }
 
     /// Whether this member's volume takes no writes while those of a majority do.
-    pub(crate) fn is_sidelined(&self, name: &PilotName) -> bool {
+    pub fn is_sidelined(&self, name: &PilotName) -> bool {
         if !self.volume_of(name).is_some_and(VolumeCondition::is_unwritable) {
             return false;
         }
@@ -227,7 +215,7 @@ impl Pilot {
 
     pub(super) fn own_health(&self, now: Timestamp) -> Option<MemberHealth> {
         let Health { volume, commits, condition, is_measured, .. } = &self.health;
-        let policy = settings(&self.setup.rules.policy);
+        let policy = &self.setup.rules.policy.health;
         let is_token_ring = self.is_token_ring();
         let is_serving = self.phase() == DatabasePhase::Serving;
         let tolerance = if is_serving { self.health.tolerance.clone() } else { None };
@@ -243,7 +231,7 @@ impl Pilot {
             locked_for_backup: self.health.locked_for_backup && self.runs(),
             failover_at: self.primary.witnessed_failover(),
             login_error: self.health.logins.error().map(str::to_owned),
-            tolerance: tolerance.map(|tolerance| tolerance.without(&self.setup.rules.policy.accepted_risks)),
+            tolerance: tolerance.map(|tolerance| tolerance.without(&self.setup.rules.policy.health.accepted_risks)),
             bottlenecks: self.health.bottlenecks.clone(),
             killed_for_logins: self.health.killed_for_logins.is_some_and(|at| now.since(at) < policy.cooldown),
             counts_transactions: self.health.counts_transactions,
@@ -255,7 +243,7 @@ impl Pilot {
             response: self.sick_volume.response(),
             resigned: self.sick_volume.resigned_within(now, policy.cooldown),
             single_replicas: if is_token_ring { self.health.has_only_copy } else { None },
-            placement: if rolls_by_rack(&self.setup.rules.policy) { self.health.placement.clone() } else { None },
+            placement: if self.setup.rules.policy.rollout.is_by_rack() { self.health.placement.clone() } else { None },
             start_gate: if is_token_ring { self.has_gate() } else { None },
             drills: self.backups.is_some(),
             backup_format: self.backups.is_some().then_some(BACKUP_FORMAT),
@@ -272,16 +260,12 @@ impl Pilot {
         })
     }
 
-    pub(crate) fn health_reports(&self, now: Timestamp) -> HealthReports {
+    /// The reports of this member and of its reachable peers.
+    pub fn health_reports(&self, now: Timestamp) -> HealthReports {
         let mut reports = self.health.peers.clone();
         reports.retain(|name, _| self.view.hears(name));
         reports.extend(self.own_health(now).map(|own| (self.own().clone(), own)));
         reports
-    }
-
-    pub(crate) fn common_backup_format(&self) -> u32 {
-        let format_of = |name: &PilotName| peer_backup_format(self.health.peers.get(name), self.view.hears(name));
-        self.view.peers.keys().filter_map(format_of).fold(BACKUP_FORMAT, u32::min)
     }
 
     /// Whether this member may hold data that no other has. The last word of an unreachable coordinator counts too.
@@ -292,7 +276,8 @@ impl Pilot {
         policies::assess::replicas::Replicas::has_only_copy(unrepaired, self.health.has_only_copy == Some(true))
     }
 
-    pub(crate) fn old_data_to_remove(&self) -> Option<&str> {
+    /// The ID of the copy of old data that this member is to remove now.
+    pub fn old_data_to_remove(&self) -> Option<&str> {
         let old_data = self.health.old_data.as_ref()?;
         let report = match &self.leadership {
             Some(leading) => &leading.protection,
@@ -307,15 +292,18 @@ impl Pilot {
         (is_serving || makes_room).then_some(removal.id.as_str())
     }
 
-    pub(crate) fn failover_mode(&self) -> FailoverMode {
-        settings(&self.setup.rules.policy).failover
+    /// The `health.failover` of the current policy.
+    pub fn failover_mode(&self) -> FailoverMode {
+        self.setup.rules.policy.health.failover
     }
 
-    pub(crate) fn backup_pause(&self) -> std::time::Duration {
-        settings(&self.setup.rules.policy).backup_pause
+    /// The `health.backupPause` of the current policy.
+    pub fn backup_pause(&self) -> std::time::Duration {
+        self.setup.rules.policy.health.backup_pause
     }
 
-    pub(crate) fn published_health(&self) -> Option<&MemberHealth> {
+    /// The report to gossip beside the one that the pilot has published last.
+    pub fn published_health(&self) -> Option<&MemberHealth> {
         self.health.published.as_ref()
     }
 
@@ -355,17 +343,5 @@ mod tests {
         assert!(is_in_way_of_join(&old_data, "older", Some(&join)));
         old_data.newest_name = "6-restore-c-3-host".to_owned();
         assert!(!is_in_way_of_join(&old_data, "copy", Some(&OperationId::new("6-restore-c-3"))));
-    }
-
-    #[test]
-    fn older_peer_holds_the_backup_format_back_even_while_down() {
-        let older = MemberHealth { drills: true, ..MemberHealth::default() };
-        let current = MemberHealth { backup_format: Some(3), ..older.clone() };
-        for is_reachable in [true, false] {
-            assert_eq!(peer_backup_format(Some(&older), is_reachable), Some(2));
-            assert_eq!(peer_backup_format(Some(&current), is_reachable), Some(3));
-        }
-        assert_eq!(peer_backup_format(None, true), Some(1));
-        assert_eq!(peer_backup_format(None, false), None);
     }
 }

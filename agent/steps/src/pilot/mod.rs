@@ -11,10 +11,8 @@ pub mod declared;
 mod discovery;
 mod disk;
 mod election;
-pub(crate) mod health;
-pub mod measurements;
+mod health;
 mod member;
-pub mod membership;
 mod namesake;
 mod newest;
 mod news;
@@ -22,39 +20,30 @@ mod orders;
 mod pause;
 pub mod primary;
 mod report;
-mod stepping;
 mod view;
 
-pub use crate::rules::Rules;
 pub use admin_reports::is_admin_news;
+pub use health::Measurement;
 pub use member::mute;
 pub use news::{differs_in_usage_only, is_news};
-pub use orders::OrderCounts;
+pub use orders::CommandCounts;
 pub use report::{PUBLISH_AT_MOST, state};
-
-/// The last decisions and their reasons.
-pub mod decisions {
-    pub use crate::decisions::{Entry, Log};
-}
-
-/// The state that a pilot persists on the member's volume.
-pub mod durable {
-    pub use crate::durable::{Durable, FailedJoins, Obeyed, PROGRAMS_REVISION};
-}
 
 use crate::durable::Durable;
 use crate::effect::Effect;
 use crate::event::{CallId, Event};
 use crate::kubernetes::call::{Answer, Call, Failure};
+use crate::rules::Rules;
 use bootstrap::database::Profile;
 use calls::Purpose;
 use coordinator::leadership::Leadership;
 use policies::database::DatabaseTraits;
+use policies::world::Kept;
 use policies::world::version::VersionRules;
-use policies::world::{Capabilities, Kept};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, PilotId, PilotName, Uid};
 use protocol::job::JobKind;
+use protocol::restore::RestoreFrom;
 use protocol::time::Timestamp;
 use protocol::view::View;
 use std::net::{IpAddr, SocketAddr};
@@ -91,10 +80,20 @@ pub struct Setup {
     pub document: Option<Kept>,
     /// How the database's versions follow each other on the same data; none where it has no such rules.
     pub versions: Option<VersionRules>,
-    /// What the database can do by itself, as its driver declares.
-    pub capabilities: Capabilities,
+    /// How the database behaves, as its driver declares.
+    pub traits: &'static DatabaseTraits,
+    /// How its Kubernetes objects are rendered.
+    pub profile: &'static Profile,
     /// The kinds of job that its driver runs.
     pub jobs: Vec<JobKind>,
+    /// The `host:port` seeds that the runtime resolves, so that a failure can name their Service.
+    pub seeds: Vec<String>,
+    /// The member's rack or pool, for status displays.
+    pub rack: Option<String>,
+    /// Whether the cluster has a backup destination.
+    pub has_backups: bool,
+    /// The backup that a new cluster restores. It needs a backup destination.
+    pub restore_from: Option<RestoreFrom>,
 }
 
 /// A healthy API server answers within this. A call that takes longer is overdue: see [`calls`].
@@ -108,8 +107,6 @@ const LISTEN: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone)]
 pub struct Pilot {
     setup: Setup,
-    profile: &'static Profile,
-    traits: &'static DatabaseTraits,
     /// The state that must survive a restart. `disk` knows how much of it is saved.
     durable: Durable,
     disk: disk::Disk,
@@ -142,8 +139,6 @@ pub struct Pilot {
     backoff: member::backoff::Backoff,
     sick_volume: member::sick_volume::SickVolume,
     hand_over_attempt: Option<member::hand_over::Attempt>,
-    /// The named call that the driver is making, as the local action with this ID.
-    named_call: Option<(u64, protocol::named_call::NamedCall)>,
     jobs: member::jobs::Jobs,
     backups: Option<member::backups::Backups>,
 
@@ -154,7 +149,7 @@ pub struct Pilot {
 }
 
 impl Pilot {
-    /// A pilot at the beginning of a life. `trusted` is false where the memory may be older than a promise already given.
+    /// A pilot at the beginning of a life.
     pub fn new(setup: Setup) -> Self {
         let durable = setup.durable.clone();
         let nonce = setup.nonce;
@@ -168,7 +163,7 @@ impl Pilot {
             health: health::Health::default(),
             view: View::default(),
             glance: view::Glance::default(),
-            discovery: discovery::Discovery::default(),
+            discovery: discovery::Discovery::new(&setup.seeds),
             namesake: namesake::Namesake::default(),
             mesh: election::mesh::Mesh::default(),
             election: election::Election::default(),
@@ -184,29 +179,12 @@ impl Pilot {
             backoff: member::backoff::Backoff::default(),
             sick_volume: member::sick_volume::SickVolume::default(),
             hand_over_attempt: None,
-            named_call: None,
             jobs: member::jobs::Jobs::default(),
-            backups: None,
+            backups: setup.has_backups.then(member::backups::Backups::default),
             leaving: false,
             out: Vec::new(),
-            traits: DatabaseTraits::of(setup.capabilities),
             setup,
-            profile: bootstrap::database::DEFAULT,
         }
-    }
-
-    /// Keeps the Services as they are rendered for this database instead of the default one.
-    #[must_use]
-    pub fn with_profile(self, profile: &'static Profile) -> Self {
-        Self { profile, ..self }
-    }
-
-    /// Decides by the traits of this family, instead of those that follow from [`Setup::capabilities`].
-    ///
-    /// A family with a primary needs [`Self::step`], because [`Self::handle`] cannot carry its reports and labels.
-    #[must_use]
-    pub fn with_traits(self, traits: &'static DatabaseTraits) -> Self {
-        Self { traits, ..self }
     }
 
     /// Sets the wall clock, in Unix seconds, for the events that follow. Until it is set, no schedule is due.
@@ -215,11 +193,12 @@ impl Pilot {
     }
 
     /// Takes an event in and tells what is to be done.
-    pub fn handle(&mut self, now: Timestamp, event: Event) -> Vec<Effect> {
+    pub fn handle(&mut self, now: Timestamp, mut event: Event) -> Vec<Effect> {
+        self.take_reports(now, &mut event);
         self.mind_the_gap(now);
         match event {
             Event::Tick => {}
-            Event::View(view) => self.take_view(now, *view),
+            Event::View { view, .. } => self.take_view(now, *view),
             Event::StreamUp(peer) => self.stream_up(now, &peer),
             Event::StreamEnded { peer, process_ended } => self.stream_ended(now, &peer, process_ended),
             Event::Message(from, message) => self.take_message(now, &from, message),
@@ -228,11 +207,10 @@ impl Pilot {
             Event::Kept(number) => self.take_kept(number),
             Event::NotKept(number, why) => self.not_kept(now, number, why),
             Event::Launcher(status) => self.take_launcher(now, status.map(|s| *s)),
-            Event::Database(state) => self.take_database(*state),
+            Event::Database { state, .. } => self.take_database(*state),
             Event::Volume(volume) => self.take_volume(now, volume),
             Event::Versions(versions) => self.member.versions = versions,
             Event::Local { id, result } => self.take_local(now, id, result),
-            Event::Repaired { .. } => {}
             Event::Job(reply) => self.take_job_reply(now, reply),
             Event::Backup(reply) => self.take_backup_reply(now, reply),
             Event::Policy(rules) => {
@@ -242,7 +220,20 @@ impl Pilot {
             Event::Terminate => self.terminate(now),
         }
         self.run(now);
+        if let Some(pid) = self.sick_volume.take_kill() {
+            self.out.push(Effect::KillDatabase { pid });
+        }
         std::mem::take(&mut self.out)
+    }
+
+    /// Takes the admin and health reports out of a view or a probe.
+    fn take_reports(&mut self, now: Timestamp, event: &mut Event) {
+        if let Event::View { admin, health, .. } = event {
+            self.take_health_of_peers(now, std::mem::take(health));
+            self.take_admin_reports_of_peers(now, std::mem::take(admin));
+        } else if let Event::Database { admin, .. } = event {
+            self.take_own_admin_report(now, admin.take().map(|report| *report));
+        }
     }
 
     /// Derives everything again from what is known.

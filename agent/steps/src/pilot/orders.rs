@@ -1,18 +1,17 @@
 //! Orders: announced, fetched with a nonce, valid from the sending of the nonce, obeyed once.
 
 use super::{FRESH_ORDER, Pilot};
-use crate::durable::Obeyed;
+use crate::durable::Accepted;
 use crate::effect::{Effect, LocalAct, StartAs};
 use policies::plan::{Reason, Rule, Verdict};
 use protocol::cause::Refusal;
+use protocol::command::{Command, CommandKind, CommandName, OldData, Outcome};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::epoch::Epoch;
-use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotId, PilotName, Uid};
+use protocol::id::{ClusterId, DatabaseIdentity, OperationId, OperationPurpose, PilotId, PilotName, Uid};
 use protocol::message::Message;
-use protocol::order::{OldData, Order, OrderKind, OrderName, Outcome};
 use protocol::promise::{Promise, may_promise};
 use protocol::record::ClusterState;
-use protocol::record::operation::OperationKind;
 use protocol::time::{Millis, Timestamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,22 +25,22 @@ pub(crate) struct Orders {
     given: BTreeMap<u64, Given>,
     /// Fetched by this pilot, by nonce.
     fetched: BTreeMap<u64, Fetched>,
-    counts: OrderCounts,
+    counts: CommandCounts,
 }
 
 /// How many commands a pilot has sent and received.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct OrderCounts {
+pub struct CommandCounts {
     /// Those that it sent as coordinator, also to itself.
-    pub given: BTreeMap<OrderName, u64>,
+    pub given: BTreeMap<CommandName, u64>,
     /// Those that it received, by whether it accepted them.
-    pub taken: BTreeMap<(OrderName, bool), u64>,
+    pub taken: BTreeMap<(CommandName, bool), u64>,
 }
 
 #[derive(Debug, Clone)]
 struct Given {
     to: PilotName,
-    order: Order,
+    command: Command,
     announced: Timestamp,
     /// The nonce to answer, and the round whose majority must be there first.
     fetched: Option<(u64, u64)>,
@@ -61,14 +60,14 @@ impl Orders {
             next_nonce: nonce,
             given: BTreeMap::new(),
             fetched: BTreeMap::new(),
-            counts: OrderCounts::default(),
+            counts: CommandCounts::default(),
         }
     }
 }
 
 impl Pilot {
     /// The commands since the last call, for the metrics.
-    pub fn take_order_counts(&mut self) -> OrderCounts {
+    pub fn take_command_counts(&mut self) -> CommandCounts {
         std::mem::take(&mut self.orders.counts)
     }
 
@@ -79,23 +78,23 @@ impl Pilot {
         to: PilotName,
         pod: Uid,
         operation: OperationId,
-        kind: OrderKind,
+        kind: CommandKind,
     ) {
         let Some(epoch) = self.leadership.as_ref().map(|l| l.epoch) else {
             return;
         };
         self.orders.next_sequence += 1;
         let sequence = self.orders.next_sequence;
-        let order = Order { epoch, sequence, operation, pod, kind };
+        let command = Command { epoch, sequence, operation, pod, kind };
         if to == self.setup.id.name {
             // The coordinator's own member obeys by the same rule; the majority was fresh an instant ago.
             let id = self.setup.id.clone();
-            *self.orders.counts.given.entry(order.kind.name()).or_default() += 1;
-            self.obey(now, &id, order);
+            *self.orders.counts.given.entry(command.kind.name()).or_default() += 1;
+            self.obey(now, &id, command);
             return;
         }
-        self.orders.given.retain(|_, g| now.since(g.announced) < Duration::from_secs(10) && g.order.epoch == epoch);
-        self.orders.given.insert(sequence, Given { to: to.clone(), order, announced: now, fetched: None });
+        self.orders.given.retain(|_, g| now.since(g.announced) < Duration::from_secs(10) && g.command.epoch == epoch);
+        self.orders.given.insert(sequence, Given { to: to.clone(), command, announced: now, fetched: None });
         self.out.push(Effect::Send(to, Message::Announce { epoch, sequence }));
     }
 
@@ -145,46 +144,54 @@ impl Pilot {
             .given
             .iter()
             .filter(|(_, g)| {
-                g.fetched.is_some_and(|(_, round)| leading.has_majority_since(round)) && g.order.epoch == leading.epoch
+                g.fetched.is_some_and(|(_, round)| leading.has_majority_since(round))
+                    && g.command.epoch == leading.epoch
             })
             .map(|(s, _)| *s)
             .collect();
         for sequence in ready {
-            if let Some(Given { to, order, fetched: Some((nonce, _)), announced, .. }) =
+            if let Some(Given { to, command, fetched: Some((nonce, _)), announced, .. }) =
                 self.orders.given.remove(&sequence)
                 && now.since(announced) < FRESH_ORDER
             {
-                *self.orders.counts.given.entry(order.kind.name()).or_default() += 1;
-                self.out.push(Effect::Send(to, Message::Deliver { nonce, valid_for: Millis::from(left), order }));
+                *self.orders.counts.given.entry(command.kind.name()).or_default() += 1;
+                self.out.push(Effect::Send(to, Message::Deliver { nonce, valid_for: Millis::from(left), command }));
             }
         }
     }
 
     /// As target: an order arrives, for a nonce of ours, in time.
-    pub(crate) fn delivered(&mut self, now: Timestamp, from: &PilotId, nonce: u64, valid_for: Millis, order: Order) {
+    pub(crate) fn delivered(
+        &mut self,
+        now: Timestamp,
+        from: &PilotId,
+        nonce: u64,
+        valid_for: Millis,
+        command: Command,
+    ) {
         let Some(fetched) = self.orders.fetched.remove(&nonce) else {
             return;
         };
         let in_time = now < fetched.sent.plus(valid_for.into());
-        if fetched.from != *from || fetched.epoch != order.epoch || !in_time {
+        if fetched.from != *from || fetched.epoch != command.epoch || !in_time {
             return;
         }
-        self.obey(now, from, order);
+        self.obey(now, from, command);
     }
 
     /// Obeys an order, or says why not. What it obeys is on disk first.
-    fn obey(&mut self, now: Timestamp, from: &PilotId, order: Order) {
-        let (epoch, sequence) = (order.epoch, order.sequence);
+    fn obey(&mut self, now: Timestamp, from: &PilotId, command: Command) {
+        let (epoch, sequence) = (command.epoch, command.sequence);
         let answer = |outcome| Effect::Send(from.name.clone(), Message::Outcome { epoch, sequence, outcome });
         let asked = Promise { epoch, holder: from.clone() };
-        let name = order.kind.name();
+        let name = command.kind.name();
         let verdict =
             may_promise(&asked, self.durable.promise.as_ref(), self.learning.floor_known.then_some(self.durable.floor))
-                .map_err(|e| e.to_string())
-                .and_then(|()| self.may_obey(&order));
+                .map_err(|error| Refusal::Other(error.to_string()))
+                .and_then(|()| self.may_obey(&command));
         *self.orders.counts.taken.entry((name, verdict.is_ok())).or_default() += 1;
         if let Err(why) = verdict {
-            if Refusal::decode(&why) == Refusal::JoinInProgress {
+            if why == Refusal::JoinInProgress {
                 self.out.push(answer(Outcome::Refused(why)));
                 return;
             }
@@ -196,50 +203,60 @@ impl Pilot {
                     verdict: Verdict::Refuse,
                     subject,
                     rule: Rule::UnknownHolds,
-                    fact: format!("rejected the {name} command of operation {}: {why}", order.operation),
+                    fact: format!("rejected the {name} command of operation {}: {why}", command.operation),
                 }],
             );
             self.out.push(answer(Outcome::Refused(why)));
             return;
         }
-        if let OrderKind::Administer { goal } = order.kind {
-            return self.administer(now, asked, &order.operation, goal, answer(Outcome::Obeyed));
+        if name == CommandName::Administer {
+            return self.administer(now, asked, command.kind, answer(Outcome::Obeyed));
         }
-        if self.durable.has_obeyed(&order.operation, name, &order.pod) && !self.is_to_be_done_again(now, &order.kind) {
+        if self.durable.has_accepted(&command.operation, name, &command.pod)
+            && !self.is_to_be_done_again(now, &command.kind)
+        {
             self.out.push(answer(Outcome::Obeyed));
             return;
         }
         self.durable.promise = Some(asked);
         self.raise_floor(epoch);
-        self.durable.obey(Obeyed { operation: order.operation.clone(), order: name, pod: order.pod.clone(), epoch });
+        self.durable.accept(Accepted {
+            operation: command.operation.clone(),
+            command: name,
+            pod: command.pod.clone(),
+            epoch,
+        });
         let mut effects = vec![answer(Outcome::Obeyed)];
-        match order.kind {
-            OrderKind::Found { cluster } => {
+        match command.kind {
+            CommandKind::Initialize { cluster } => {
                 self.durable.cluster = Some(cluster);
                 self.durable.replaces = None;
-                effects.extend(self.found(order.operation));
+                effects.extend(self.found(command.operation));
             }
-            OrderKind::Join { cluster, move_aside } => {
-                effects.extend(self.join(cluster, order.operation, move_aside, None));
+            CommandKind::Join { cluster, move_aside } => {
+                effects.extend(self.join(cluster, command.operation, move_aside, None));
             }
-            OrderKind::Replace { cluster, identity, move_aside } => {
-                effects.extend(self.join(cluster, order.operation, move_aside, Some(identity)));
+            CommandKind::Replace { cluster, identity, move_aside } => {
+                effects.extend(self.join(cluster, command.operation, move_aside, Some(identity)));
             }
-            OrderKind::Leave { .. } => {
-                let operation = order.operation;
+            CommandKind::Decommission { .. } => {
+                let operation = command.operation;
                 effects.push(self.local_effect(LocalAct::Leave { operation }));
             }
-            OrderKind::EndAfterLeave => {
-                let operation = order.operation;
+            CommandKind::EndAfterLeave => {
+                let operation = command.operation;
                 self.durable.left = true;
                 self.local.has_left();
                 effects.push(self.local_effect(LocalAct::EndAfterLeave { operation }));
             }
-            OrderKind::EndAndReturn => {
+            CommandKind::DrainForRestart => {
                 self.local.return_in = self.member.launcher.as_ref().map(|s| s.life);
                 effects.push(self.local_effect(LocalAct::DrainAndStop));
             }
-            OrderKind::Administer { .. } => {}
+            CommandKind::Administer { .. }
+            | CommandKind::Switchover(_)
+            | CommandKind::Call(_)
+            | CommandKind::Unknown => {}
         }
         self.local.forget_looks();
         self.keep_then(effects);
@@ -252,7 +269,7 @@ impl Pilot {
             if let Some(VolumeState::Holds(identity)) = &self.member.volume { Some(identity) } else { None };
         let old = self.durable.identity.as_ref().or(on_volume).filter(is_old).cloned();
         if let Some(identity) = old
-            && OperationKind::decode(&operation).is_reseed()
+            && operation.purpose().is_reseed()
         {
             self.local.then_join = Some(operation.clone());
             return vec![self.local_effect(LocalAct::MoveAside { data: OldData::Of(identity), operation })];
@@ -293,54 +310,64 @@ impl Pilot {
 
     /// Whether an order that was obeyed before means another try. A start may have failed, and a container may end more
     /// than once in the life of a pod. The others are kept at by this pilot itself, see `keep_at_orders`.
-    fn is_to_be_done_again(&self, now: Timestamp, kind: &OrderKind) -> bool {
+    fn is_to_be_done_again(&self, now: Timestamp, kind: &CommandKind) -> bool {
         match kind {
-            OrderKind::Found { .. } | OrderKind::Join { .. } | OrderKind::Replace { .. } => self.may_try_to_start(now),
-            OrderKind::EndAndReturn => self.may_try_to_drain(now),
-            OrderKind::Leave { .. } | OrderKind::EndAfterLeave | OrderKind::Administer { .. } => false,
+            CommandKind::Initialize { .. } | CommandKind::Join { .. } | CommandKind::Replace { .. } => {
+                self.may_try_to_start(now)
+            }
+            CommandKind::DrainForRestart => self.may_try_to_drain(now),
+            CommandKind::Decommission { .. }
+            | CommandKind::EndAfterLeave
+            | CommandKind::Administer { .. }
+            | CommandKind::Switchover(_)
+            | CommandKind::Call(_)
+            | CommandKind::Unknown => false,
         }
     }
 
-    fn may_obey(&self, order: &Order) -> Result<(), String> {
+    fn may_obey(&self, command: &Command) -> Result<(), Refusal> {
         if self.is_replaced() {
-            return Err("this pod has been replaced by another pod of the same name".to_owned());
+            return Err("this pod has been replaced by another pod of the same name".into());
         }
-        if order.pod != self.setup.pod {
-            return Err(format!("the command is for pod UID {}, but this pod's UID is {}", order.pod, self.setup.pod));
+        if command.pod != self.setup.pod {
+            return Err(Refusal::Other(format!(
+                "the command is for pod UID {}, but this pod's UID is {}",
+                command.pod, self.setup.pod
+            )));
         }
-        let begun = self.durable.begun_under.as_ref() == Some(&order.operation);
+        let begun = self.durable.begun_under.as_ref() == Some(&command.operation);
         let held = self.is_held();
         let unfit = self.version_refused();
-        let operation = OperationKind::decode(&order.operation);
-        let reseeds = operation.is_reseed();
-        match &order.kind {
-            OrderKind::Found { cluster } => {
+        let purpose = command.operation.purpose();
+        let reseeds = purpose.is_reseed();
+        match &command.kind {
+            CommandKind::Initialize { cluster } => {
                 if let Some(why) = unfit {
-                    return Err(why);
+                    return Err(Refusal::Other(why));
                 }
                 if self.durable.cluster.as_ref().is_some_and(|c| c != cluster) {
-                    return Err("this volume belongs to another cluster".to_owned());
+                    return Err("this volume belongs to another cluster".into());
                 }
                 match &self.member.volume {
                     Some(VolumeState::Empty) if held => Ok(()),
                     Some(VolumeState::Holds(_) | VolumeState::HoldsUnknown) if held && reseeds => Ok(()),
                     Some(VolumeState::Empty | VolumeState::Holds(_) | VolumeState::HoldsUnknown) if begun => Ok(()),
-                    Some(_) if !held => Err("the database is already running".to_owned()),
-                    Some(_) | None => Err("the volume is not known to be empty".to_owned()),
+                    Some(_) if !held => Err("the database is already running".into()),
+                    Some(_) | None => Err("the volume is not known to be empty".into()),
                 }
             }
-            OrderKind::Join { cluster, move_aside } | OrderKind::Replace { cluster, move_aside, .. } => {
+            CommandKind::Join { cluster, move_aside } | CommandKind::Replace { cluster, move_aside, .. } => {
                 if self.durable.cluster.as_ref().is_some_and(|c| c != cluster) {
-                    return Err("this volume belongs to another cluster".to_owned());
+                    return Err("this volume belongs to another cluster".into());
                 }
-                if !held && self.durable.has_obeyed(&order.operation, order.kind.name(), &order.pod) {
-                    return Err(Refusal::JoinInProgress.to_string());
+                if !held && self.durable.has_accepted(&command.operation, command.kind.name(), &command.pod) {
+                    return Err(Refusal::JoinInProgress);
                 }
                 if !held {
-                    return Err("the database is already running".to_owned());
+                    return Err("the database is already running".into());
                 }
                 if let Some(why) = unfit.filter(|_| move_aside.is_none()) {
-                    return Err(why);
+                    return Err(Refusal::Other(why));
                 }
                 match &self.member.volume {
                     Some(VolumeState::Empty) => Ok(()),
@@ -351,34 +378,38 @@ impl Pilot {
                     // Who has lost its memory takes the coordinator's word for what this very operation began.
                     Some(VolumeState::HoldsUnknown)
                         if matches!(move_aside, Some(OldData::BegunUnder(old))
-                            if self.durable.begun_under.as_ref() == Some(old) || *old == order.operation) =>
+                            if self.durable.begun_under.as_ref() == Some(old) || *old == command.operation) =>
                     {
                         Ok(())
                     }
-                    Some(_) | None => Err("the volume holds data that the command does not expect".to_owned()),
+                    Some(_) | None => Err("the volume holds data that the command does not expect".into()),
                 }
             }
-            OrderKind::Leave { identity } if self.durable.identity.as_ref() != Some(identity) => {
-                Err(format!("this member's host ID is not {identity}"))
+            CommandKind::Decommission { identity } if self.durable.identity.as_ref() != Some(identity) => {
+                Err(Refusal::Other(format!("this member's host ID is not {identity}")))
             }
             // An order that was under way while its database ended: the leave may have been withdrawn since.
-            OrderKind::Leave { .. } if held => Err("the database is not running".to_owned()),
-            OrderKind::Leave { .. } => Ok(()),
+            CommandKind::Decommission { .. } if held => Err("the database is not running".into()),
+            CommandKind::Decommission { .. } => Ok(()),
             // A late command must not stop the member that this reseed has started.
-            OrderKind::EndAfterLeave if reseeds && begun => Err("the member is not retired".to_owned()),
-            OrderKind::EndAfterLeave if reseeds => Ok(()),
-            OrderKind::EndAfterLeave if operation == OperationKind::Retire => {
+            CommandKind::EndAfterLeave if reseeds && begun => Err("the member is not retired".into()),
+            CommandKind::EndAfterLeave if reseeds => Ok(()),
+            CommandKind::EndAfterLeave if purpose == OperationPurpose::Retire => {
                 let joined = self.durable.begun_under.as_ref().and_then(ClusterState::operation_number);
-                if joined > ClusterState::operation_number(&order.operation) {
-                    return Err("the member has joined again since".to_owned());
+                if joined > ClusterState::operation_number(&command.operation) {
+                    return Err("the member has joined again since".into());
                 }
                 Ok(())
             }
             // A group does not tell a member that it has been replaced, so this one runs on outside of it.
-            OrderKind::EndAfterLeave if self.traits.regroups && operation == OperationKind::Replace && !begun => Ok(()),
+            CommandKind::EndAfterLeave
+                if self.setup.traits.regroups && purpose == OperationPurpose::Replace && !begun =>
+            {
+                Ok(())
+            }
             // Who has left runs and says so, or does not run. One that was killed while it announced that it had left comes up
             // as a member: that it is a full one again is for its peers to hear, and then it leaves anew.
-            OrderKind::EndAfterLeave if self.runs() && !self.durable.left => match self.member.database.phase {
+            CommandKind::EndAfterLeave if self.runs() && !self.durable.left => match self.member.database.phase {
                 DatabasePhase::Held
                 | DatabasePhase::Starting
                 | DatabasePhase::Joining
@@ -386,7 +417,7 @@ impl Pilot {
                 | DatabasePhase::Restarting
                 | DatabasePhase::CrashLooping
                 | DatabasePhase::Stopped
-                | DatabasePhase::JoinFailed => Err("the database is running and may rejoin the cluster".to_owned()),
+                | DatabasePhase::JoinFailed => Err("the database is running and may rejoin the cluster".into()),
                 DatabasePhase::Unknown
                 | DatabasePhase::Leaving
                 | DatabasePhase::Left
@@ -394,10 +425,15 @@ impl Pilot {
                 | DatabasePhase::Unresponsive => Ok(()),
             },
             // It may have died with its database while that was leaving once more.
-            OrderKind::EndAfterLeave if self.member.launcher.is_none() && !self.durable.left => {
-                Err("the launcher is unreachable".to_owned())
+            CommandKind::EndAfterLeave if self.member.launcher.is_none() && !self.durable.left => {
+                Err("the launcher is unreachable".into())
             }
-            OrderKind::EndAfterLeave | OrderKind::EndAndReturn | OrderKind::Administer { .. } => Ok(()),
+            CommandKind::EndAfterLeave
+            | CommandKind::DrainForRestart
+            | CommandKind::Administer { .. }
+            | CommandKind::Switchover(_)
+            | CommandKind::Call(_)
+            | CommandKind::Unknown => Ok(()),
         }
     }
 
@@ -406,9 +442,7 @@ impl Pilot {
         self.orders.given.remove(&sequence);
         if let Some(leading) = self.leadership.as_mut().filter(|l| l.epoch == epoch) {
             leading.order_came_to(outcome);
-            if let Outcome::Refused(why) = outcome
-                && let Refusal::Other(why) = Refusal::decode(why)
-            {
+            if let Outcome::Refused(Refusal::Other(why)) = outcome {
                 self.tell(
                     now,
                     epoch,

@@ -58,7 +58,7 @@ impl From<&LocalAct> for Chore {
             LocalAct::TellSeeds { .. } => Self::TellSeeds,
             LocalAct::Deadline(_) => Self::Deadline,
             LocalAct::MoveAside { .. } => Self::MoveAside,
-            LocalAct::Administer(_) => Self::Administer,
+            LocalAct::Administer(_) | LocalAct::Call(_) | LocalAct::Switchover(_) => Self::Administer,
         }
     }
 }

@@ -1,13 +1,12 @@
 //! Admin calls: one per command.
 
 use crate::story::*;
+use protocol::command::CommandKind;
 use protocol::database::{DatabasePhase, DatabaseState};
-use protocol::order::OrderKind;
 use protocol::search::{Goal, SearchReport};
 use steps::effect::LocalAct;
-use steps::event::Event;
 
-const DRAIN: OrderKind = OrderKind::Administer { goal: Goal::Drain };
+const DRAIN: CommandKind = CommandKind::Administer { goal: Goal::Drain };
 
 #[test]
 fn each_command_makes_one_call_and_is_not_repeated_by_the_pilot() {
@@ -25,7 +24,7 @@ fn each_command_makes_one_call_and_is_not_repeated_by_the_pilot() {
 fn no_call_is_due_while_a_failed_one_backs_off() {
     let mut story = Story::beside(member(), running());
     let search = Some(Box::new(SearchReport { due: vec![Goal::Drain], ..SearchReport::default() }));
-    story.tell(Event::Database(Box::new(DatabaseState { search, ..DatabaseState::bare(DatabasePhase::Serving) })));
+    story.tell(probed(DatabaseState { search, ..DatabaseState::bare(DatabasePhase::Serving) }));
     let due = |story: &Story| story.report().database.search.expect("the search report").due;
     story.is_ordered(1, "2-leave-c-0", DRAIN);
     story.acts_are(Err("403".to_owned()));

@@ -6,11 +6,11 @@ use protocol::database::{DatabasePhase, DatabaseState, RingMember, RingStatus, V
 use protocol::id::{ClusterId, DatabaseIdentity, Uid};
 use protocol::launcher::{LauncherStatus, ProcessState, StartPermission};
 use protocol::time::Millis;
+use steps::durable::Durable;
 use steps::effect::{LocalAct, StartAs};
 use steps::event::Event;
 use steps::kubernetes::call::{Call, LeaseFacts};
 use steps::pilot::Setup;
-use steps::pilot::durable::Durable;
 
 #[test]
 fn a_database_that_ran_without_pilots_is_started_as_before_and_belongs_to_the_cluster_once_that_is_recorded() {
@@ -134,10 +134,7 @@ fn one_that_serves_says_whose_data_it_is_and_belongs_to_a_cluster_that_names_it_
         (DatabasePhase::Starting, identity(), false),
     ] {
         let mut story = Story::adopting(Durable::default(), running());
-        story.tell(Event::Database(Box::new(DatabaseState {
-            identity: Some(identity()),
-            ..DatabaseState::bare(phase)
-        })));
+        story.tell(probed(DatabaseState { identity: Some(identity()), ..DatabaseState::bare(phase) }));
         story.pass(SECOND);
         assert_eq!(story.pilot.durable().identity.is_some(), phase == DatabasePhase::Serving);
         let mut record = story.record();
@@ -158,12 +155,12 @@ fn a_coordinator_records_databases_that_serve_as_a_cluster_where_it_may_and_hear
         story.has_a_pod();
         story.launcher(running());
         let line = RingMember { identity: identity(), status: RingStatus::Normal, up: Some(true) };
-        story.tell(Event::Database(Box::new(DatabaseState {
+        story.tell(probed(DatabaseState {
             identity: Some(identity()),
             ring: Some(vec![line].into()),
             schema_agreed: Some(true),
             ..DatabaseState::bare(DatabasePhase::Serving)
-        })));
+        }));
         story.sees_lately(lonely, []);
         story.pass(10 * SECOND);
         assert_eq!(story.recorded, records, "adopts: {adopts}, lonely: {lonely}: {:?}", story.decisions());

@@ -1,25 +1,24 @@
 //! A member reports its steps of a backup task.
 
 use crate::story::*;
-use protocol::backup::{Action, Assignment, BackupReport, Overview, Step, Summary, Work};
+use protocol::backup::{Assignment, BackupReport, BackupTask, Overview, Step, StepResult};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, OperationId};
 use protocol::report::Role;
 use steps::backup::BackupReply;
 use steps::event::Event;
-use steps::pilot::measurements::Measurement;
-use steps::pilot::{Pilot, measurements as health};
+use steps::pilot::{Measurement, Setup};
 
 /// The member has just published a report, and runs a step of a restore.
 fn running_a_step() -> Story {
-    let mut story = Story::new(member());
-    story.pilot = Pilot::new(Story::setup(rules(), member())).with_backups(None);
+    let mut story = Story::of(Setup { has_backups: true, ..Story::setup(rules(), member()) });
     story.launcher(running());
     story.pass(SECOND);
     let task = Assignment {
         id: OperationId::new("restore-1"),
         cluster: ClusterId::new("k"),
-        work: Work { action: Action::Restore, ..Work::default() },
+        work: BackupTask::restore(""),
+        part: None,
         step: Step::Download,
         started: 1,
         member: Some(name(0)),
@@ -42,7 +41,7 @@ fn running_a_step() -> Story {
 #[test]
 fn end_of_a_step_is_published_at_once() {
     let mut story = running_a_step();
-    story.tell(Event::Backup(BackupReply::Ended(Ok(Summary::default()))));
+    story.tell(Event::Backup(BackupReply::Ended(Ok(StepResult::default()))));
     assert_eq!(story.published, [story.now]);
 }
 
@@ -59,8 +58,8 @@ fn progress_of_a_step_waits_for_the_next_publication() {
 #[test]
 fn report_has_the_capability_flags_that_older_peers_read() {
     let mut story = running_a_step();
-    health::measure(&mut story.pilot, at(story.now), Measurement::FlushStarted);
-    let reports = health::reports(&story.pilot, at(story.now));
+    story.pilot.measure(at(story.now), Measurement::FlushStarted);
+    let reports = story.pilot.health_reports(at(story.now));
     let own = serde_json::to_value(&reports[&name(0)]).expect("JSON");
     assert_eq!(own["drills"], true);
     assert_eq!(own["backupFormat"], 3);

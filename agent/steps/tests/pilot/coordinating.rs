@@ -4,23 +4,23 @@ mod slow_api;
 
 use crate::story::*;
 use policies::world::{ClaimFacts, GivenImage, Kept, PodFacts, ResourceVersion, SidecarFacts, Template};
+use protocol::command::{CommandName, Outcome};
 use protocol::database::{DatabasePhase, DatabaseState, Disk, Progress, RingMember, RingStatus, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, PilotName, Uid, Voter};
 use protocol::launcher::ProcessState;
 use protocol::message::Message;
-use protocol::order::{OrderName, Outcome};
 use protocol::promise::{Promise, Refusal};
-use protocol::record::{ClusterState, Intent, IntentKind};
+use protocol::record::{ClusterState, Operation, OperationKind};
 use protocol::report::Report;
 use protocol::view::{Liveness, Peer};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use steps::durable::Durable;
 use steps::effect::{LocalAct, StartAs};
 use steps::event::Event;
 use steps::kubernetes::call::{Answer, Call, Failure};
 use steps::pilot::Setup;
-use steps::pilot::durable::Durable;
 use steps::pilot::state::CoordinatorState;
 
 #[test]
@@ -150,7 +150,7 @@ fn a_coordinator_at_rest_looks_again_for_what_matters_and_for_no_figure_that_cha
         ("its phase", true, |peer| said(peer).database.phase = DatabasePhase::Joining),
         ("its pod", true, |peer| said(peer).about.pod = Uid::new("anew")),
         ("what it obeyed", true, |peer| {
-            said(peer).mesh.obeyed = Some((OperationId::new("2-leave-c-2"), OrderName::Leave));
+            said(peer).mesh.obeyed = Some((OperationId::new("2-leave-c-2"), CommandName::Decommission));
         }),
         ("its ring", true, |peer| said(peer).ring = Some(vec![].into())),
         ("its silence", true, |peer| peer.liveness = Liveness::Silent),
@@ -590,15 +590,15 @@ fn a_leave_is_not_withdrawn_before_the_order_for_it_can_reach_nobody_any_more() 
         replication: Some(replication),
         ..DatabaseState::bare(DatabasePhase::Serving)
     };
-    story.tell(Event::Database(Box::new(serves(1))));
+    story.tell(probed(serves(1)));
     story.pass(SECOND);
     story.sees_peers([story.peer(1, |_| {}), story.peer(2, |_| {})]);
     let leaver = Voter { name: name(2), claim: claim(2) };
     let identity = DatabaseIdentity::new("host-2");
-    let kind = IntentKind::Leave { leaver, identity, granted: true };
+    let kind = OperationKind::Decommission { leaver, identity, granted: true };
     let operation = OperationId::new("2-leave-c-2");
     story.written = Some(ClusterState {
-        intent: Some(Intent { operation, begun: Epoch(1), kind }),
+        intent: Some(Operation { operation, begun: Epoch(1), kind }),
         next_operation: 3,
         ..story.record()
     });
@@ -610,7 +610,7 @@ fn a_leave_is_not_withdrawn_before_the_order_for_it_can_reach_nobody_any_more() 
     story.until("its leave is ordered", is_told);
     let ordered = story.now;
     // Before it has fetched that, its container ends, and a keyspace wants all three.
-    story.tell(Event::Database(Box::new(serves(3))));
+    story.tell(probed(serves(3)));
     story.pass(SECOND);
     let held = |report: &mut Report| (report.database.phase, report.ring) = (DatabasePhase::Held, None);
     story.sees_peers([story.peer(1, |_| {}), story.peer(2, held)]);
@@ -623,7 +623,7 @@ fn refusals_hurry_no_coordinator() {
     let mut story = Story::coordinating_three();
     let before = looks(&story);
     for _ in 0..200 {
-        let outcome = Outcome::Refused("no".to_owned());
+        let outcome = Outcome::Refused("no".into());
         story.hears(1, Message::Outcome { epoch: Epoch(2), sequence: 1, outcome });
         story.pass(100);
     }

@@ -4,9 +4,8 @@ use crate::story::*;
 use policies::assess::copies::accept;
 use protocol::id::ClusterId;
 use protocol::launcher::ProcessState;
+use steps::durable::Durable;
 use steps::kubernetes::call::Call;
-use steps::pilot::durable::Durable;
-use steps::pilot::membership::accepted_copy;
 
 /// The volume remembers the recorded PVC, and is on another. `held` calls get no answer.
 fn restored(held: fn(&Call) -> bool) -> Story {
@@ -28,11 +27,11 @@ fn copy_does_not_start_before_it_has_read_its_pvc() {
 fn copy_starts_after_the_approval_under_the_new_id() {
     let mut story = restored(|_| false);
     assert!(!story.starts());
-    assert_eq!(accepted_copy(&story.pilot), None);
+    assert_eq!(story.pilot.accepted_copy(), None);
 
     let copy = accept(&story.record(), &[(name(0), claim(7))].into(), 9).expect("accepted");
     story.written = Some(copy.clone());
     story.until("the start", Story::starts);
     assert_eq!(story.pilot.durable().cluster.as_ref(), Some(&copy.cluster));
-    assert_eq!(accepted_copy(&story.pilot), Some(&copy.cluster));
+    assert_eq!(story.pilot.accepted_copy(), Some(&copy.cluster));
 }

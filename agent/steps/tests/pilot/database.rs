@@ -3,19 +3,18 @@
 use crate::story::*;
 use policies::database::{etcd, mongodb};
 use policies::plan::Rule;
+use protocol::command::{CommandKind, CommandName};
 use protocol::database::{DatabasePhase, DatabaseState, RingMember, RingStatus, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, Uid, Voter};
 use protocol::launcher::{LauncherStatus, ProcessState, StartPermission};
-use protocol::order::{OrderKind, OrderName};
-use protocol::record::{ClusterState, Intent, IntentKind, MemberRecord, Missed, Retirement};
+use protocol::record::{ClusterState, MemberRecord, Missed, Operation, OperationKind, Retirement};
 use protocol::report::Report;
 use protocol::time::Millis;
+use steps::durable::{Accepted, Durable};
 use steps::effect::{LocalAct, StartAs};
 use steps::event::Event;
 use steps::kubernetes::call::Call;
-use steps::pilot::Pilot;
-use steps::pilot::durable::{Durable, Obeyed};
 
 #[test]
 fn a_refused_start_is_tried_again_after_a_pause_that_grows() {
@@ -43,7 +42,7 @@ fn a_database_whose_join_broke_off_is_started_again_and_given_time_to_begin_anew
         ..Durable::default()
     };
     let mut story = Story::beside(joining, running());
-    let broke_off = || Event::Database(Box::new(DatabaseState::bare(DatabasePhase::JoinFailed)));
+    let broke_off = || probed(DatabaseState::bare(DatabasePhase::JoinFailed));
     let mut restarts = Vec::new();
     for _ in 0..800 {
         story.tell(broke_off());
@@ -54,7 +53,7 @@ fn a_database_whose_join_broke_off_is_started_again_and_given_time_to_begin_anew
     }
     let pauses: Vec<u64> = restarts.windows(2).map(|w| w[1] - w[0]).collect();
     assert_eq!(pauses, [30_000, 30_000]);
-    story.tell(Event::Database(Box::new(DatabaseState::bare(DatabasePhase::Joining))));
+    story.tell(probed(DatabaseState::bare(DatabasePhase::Joining)));
     story.pass(60 * SECOND);
     assert!(!story.acts_are(Ok(())).contains(&LocalAct::Restart), "one that streams is left alone");
     story.tell(broke_off());
@@ -161,7 +160,7 @@ fn why_a_version_holds_a_member_back_is_told_once() {
     let mut story = Story::beside(member(), status(ProcessState::Held));
     story.tell(versions("4.1.10", "5.0.9"));
     story.tell(holds());
-    story.is_ordered(1, "2-leave-c-0", OrderKind::Leave { identity: another() });
+    story.is_ordered(1, "2-leave-c-0", CommandKind::Decommission { identity: another() });
     story.pass(10 * SECOND);
     let told = |story: &Story| {
         let own = story.pilot.decisions().own;
@@ -224,7 +223,7 @@ fn who_obeyed_a_leave_returns_by_the_word_of_no_record_from_before_its_end() {
     for (written, returns, change) in cases {
         let mut durable = member();
         let (operation, pod) = (OperationId::new("2-leave-c-0"), Uid::new("a pod before"));
-        durable.obey(Obeyed { operation, order: OrderName::Leave, pod, epoch: Epoch(1) });
+        durable.accept(Accepted { operation, command: CommandName::Decommission, pod, epoch: Epoch(1) });
         assert_eq!(held_beside(durable, change).starts(), returns, "a record written {written}");
     }
 }
@@ -257,7 +256,7 @@ fn a_database_that_its_launcher_started_alone_is_stopped_where_it_has_missed_too
         change(&mut record);
         story.written = Some(record);
         story.launcher(running());
-        story.tell(Event::Database(Box::new(DatabaseState::bare(phase))));
+        story.tell(probed(DatabaseState::bare(phase)));
         story.pass(5 * SECOND);
         story.acts_are(Ok(())).contains(&LocalAct::DrainAndStop)
     };
@@ -275,7 +274,7 @@ fn a_new_launcher_that_starts_alone_is_stopped_also_where_this_pilot_had_let_the
     outlives(&mut record);
     story.written = Some(record);
     story.launcher(LauncherStatus { life: 2, ..running() });
-    story.tell(Event::Database(Box::new(DatabaseState::bare(DatabasePhase::Starting))));
+    story.tell(probed(DatabaseState::bare(DatabasePhase::Starting)));
     story.pass(10 * SECOND);
     assert!(story.acts_are(Ok(())).contains(&LocalAct::DrainAndStop));
 }
@@ -347,8 +346,8 @@ fn held_beside(durable: Durable, change: fn(&mut ClusterState)) -> Story {
 
 fn leaves(record: &mut ClusterState, granted: bool) {
     let leaver = Voter { name: name(0), claim: claim(0) };
-    let kind = IntentKind::Leave { leaver, identity: identity(), granted };
-    record.intent = Some(Intent { operation: OperationId::new("2-leave-c-0"), begun: Epoch(1), kind });
+    let kind = OperationKind::Decommission { leaver, identity: identity(), granted };
+    record.intent = Some(Operation { operation: OperationId::new("2-leave-c-0"), begun: Epoch(1), kind });
     record.next_operation = 3;
 }
 
@@ -405,8 +404,7 @@ fn member_that_crashes_on_an_empty_volume_is_stopped_for_its_replacement() {
         (&mongodb::TRAITS, Some(identity()), VolumeState::Unreadable, false),
         (&mongodb::TRAITS, None, VolumeState::Empty, false),
     ] {
-        let mut story = Story::new(member());
-        story.pilot = Pilot::new(Story::setup(rules(), member())).with_traits(traits);
+        let mut story = Story::of_database(traits);
         let permission = Some(StartPermission { pod: Uid::new("pod"), identity: permitted, begun_under: None });
         story.launcher(LauncherStatus { permission, starts: 2, ..status(crashed.clone()) });
         story.acts_are(Ok(()));
@@ -419,9 +417,9 @@ fn member_that_crashes_on_an_empty_volume_is_stopped_for_its_replacement() {
 fn a_crashed_database_is_told_the_present_addresses_every_ten_seconds_as_what_it_began() {
     let operation = || Some(OperationId::new("1-form-c-0"));
     let mut founder = Durable { identity: None, begun_under: operation(), ..member() };
-    founder.obey(Obeyed {
+    founder.accept(Accepted {
         operation: OperationId::new("1-form-c-0"),
-        order: OrderName::Found,
+        command: CommandName::Initialize,
         pod: Uid::new("pod"),
         epoch: Epoch(1),
     });
@@ -486,7 +484,7 @@ fn the_ten_seconds_count_from_the_first_of_several_crashes() {
         story.launcher(LauncherStatus { permission: permission(), ..status(crashed) });
         story.pass(2 * SECOND);
         story.launcher(LauncherStatus { permission: permission(), ..running() });
-        story.tell(Event::Database(Box::new(DatabaseState::bare(DatabasePhase::Starting))));
+        story.tell(probed(DatabaseState::bare(DatabasePhase::Starting)));
         story.pass(2 * SECOND);
     }
     assert!(story.starts());
@@ -503,7 +501,7 @@ fn a_database_that_does_not_see_another_one_which_serves_is_told_where_that_is()
         };
         let ring = Some(vec![line(0, Some(true)), line(1, up)].into());
         let serves = DatabaseState { identity: Some(identity()), ring, ..DatabaseState::bare(DatabasePhase::Serving) };
-        story.tell(Event::Database(Box::new(serves)));
+        story.tell(probed(serves));
         let peer = story.peer(1, |report| report.database.phase = phase);
         story.sees_peers([peer]);
         let mut told = 0;
@@ -606,7 +604,7 @@ fn trouble_with_a_start_is_over_when_the_launcher_shows_it_and_no_other_trouble_
     assert!(!shown(status(ProcessState::Held), "pod"));
 
     let mut story = Story::beside(member(), LauncherStatus { permission: permission("pod"), ..running() });
-    story.is_ordered(1, "2-leave-c-0", OrderKind::Leave { identity: identity() });
+    story.is_ordered(1, "2-leave-c-0", CommandKind::Decommission { identity: identity() });
     story.acts_are(Err("busy".to_owned()));
     story.tell(serving());
     assert_eq!(story.pilot.state(at(story.now)).me.trouble.as_deref(), Some("decommissioning: busy"));

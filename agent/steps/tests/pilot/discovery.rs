@@ -2,10 +2,10 @@
 
 use crate::story::*;
 use policies::world::{PodFacts, SidecarFacts};
+use steps::pilot::Setup;
 
 fn names_the_service(seed: &str, other_pod: Option<PodFacts>) -> bool {
-    let mut story = Story::coordinating();
-    story.pilot = story.pilot.clone().with_seeds(&[seed.to_owned()]);
+    let mut story = Story::coordinating_with(Setup { seeds: vec![seed.to_owned()], ..Story::setup(rules(), member()) });
     story.pods.extend(other_pod.map(|pod| (name(1), pod)));
     story.pass(70 * SECOND);
     story.says("Service members must")

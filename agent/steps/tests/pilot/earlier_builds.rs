@@ -8,14 +8,14 @@
 //! `least`. Then it is written no more, and leaves the other file.
 
 use crate::story::{claim, identity, life, name, voters};
+use protocol::command::{CommandName, OldData};
 use protocol::database::{DatabasePhase, Disk, Progress, RingMember, RingStatus, Versions, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, Uid, Voter};
 use protocol::job::{Checkpoint, CleanupRecord, JobAssignment, JobKind, JobState, JobStatus, JobsRecord, JobsReport};
 use protocol::launcher::{Care, DatabaseProgram, Program, StartPermission};
-use protocol::order::{OldData, OrderName};
 use protocol::promise::Promise;
-use protocol::record::{Approval, ClusterState, Condition, Intent, IntentKind, MemberRecord, Missed, Retirement};
+use protocol::record::{Approval, ClusterState, Condition, MemberRecord, Missed, Operation, OperationKind, Retirement};
 use protocol::repair::{RepairState, RepairWish};
 use protocol::report::{About, ApiReach, Brief, DatabaseReport, MeshReport, OperationReport, Report, Role};
 use protocol::time::Millis;
@@ -25,8 +25,8 @@ use serde_json::{Value, from_value, to_value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::path::Path;
+use steps::durable::{Accepted, Durable, FailedJoins};
 use steps::launch::memory::{LeaveMemory, Memory};
-use steps::pilot::durable::{Durable, FailedJoins, Obeyed};
 
 /// All that is in it, each with the way to it.
 fn parts(value: &Value) -> BTreeSet<String> {
@@ -99,21 +99,25 @@ fn voter(ordinal: u32) -> Voter {
 }
 
 /// Each kind follows another one, so that none is left out.
-fn after(kind: &IntentKind) -> Option<IntentKind> {
+fn after(kind: &OperationKind) -> Option<OperationKind> {
     Some(match kind {
-        IntentKind::Form { .. } => IntentKind::Join { joiner: voter(1), move_aside: Some(OldData::Of(identity())) },
-        IntentKind::Join { .. } => IntentKind::Leave { leaver: voter(2), identity: identity(), granted: true },
-        IntentKind::Leave { .. } => IntentKind::Restart { member: voter(1), pod: Uid::new("pod-1") },
-        IntentKind::Restart { .. } => IntentKind::Replace { joiner: voter(1), identity: identity() },
-        IntentKind::Replace { .. } => return None,
+        OperationKind::Initialize { .. } => {
+            OperationKind::Join { joiner: voter(1), move_aside: Some(OldData::Of(identity())) }
+        }
+        OperationKind::Join { .. } => {
+            OperationKind::Decommission { leaver: voter(2), identity: identity(), granted: true }
+        }
+        OperationKind::Decommission { .. } => OperationKind::Restart { member: voter(1), pod: Uid::new("pod-1") },
+        OperationKind::Restart { .. } => OperationKind::Replace { joiner: voter(1), identity: identity() },
+        OperationKind::Replace { .. } => return None,
     })
 }
 
 #[test]
 fn builds_that_follow_each_other_read_each_others_intents() {
-    let first = IntentKind::Form { founder: voter(0) };
+    let first = OperationKind::Initialize { founder: voter(0), reseed: None };
     let kinds = std::iter::successors(Some(first), after);
-    let intents = kinds.map(|kind| Intent { operation: operation(), begun: Epoch(3), kind });
+    let intents = kinds.map(|kind| Operation { operation: operation(), begun: Epoch(3), kind });
     holds("intents", &intents.collect::<Vec<_>>());
 }
 
@@ -154,7 +158,7 @@ fn builds_that_follow_each_other_read_each_others_records() {
                 cleanup: Some(CleanupRecord { job: job(), members: BTreeMap::from([(identity(), true)]) }),
                 ..JobsRecord::default()
             },
-            later: BTreeMap::new(),
+            ..ClusterState::of_members(cluster(), Epoch(3), BTreeMap::new())
         },
     );
 }
@@ -211,7 +215,7 @@ fn builds_that_follow_each_other_read_each_others_reports() {
         api: ApiReach::Reachable,
         ended: vec![life(1)],
         silent: vec![life(2)],
-        obeyed: Some((operation(), OrderName::Leave)),
+        obeyed: Some((operation(), CommandName::Decommission)),
         repair: Some(RepairWish { before: operation(), by: name(0), without: vec![identity()] }),
         keys: vec!["first".to_owned()],
     };
@@ -264,7 +268,8 @@ fn builds_that_follow_each_other_read_each_others_reports() {
 #[test]
 fn builds_that_follow_each_other_read_each_others_memory() {
     let pod = Uid::new("pod-0");
-    let obeyed = Obeyed { operation: operation(), order: OrderName::Leave, pod: pod.clone(), epoch: Epoch(3) };
+    let accepted =
+        Accepted { operation: operation(), command: CommandName::Decommission, pod: pod.clone(), epoch: Epoch(3) };
     holds(
         "pilot-memory",
         &Durable {
@@ -280,7 +285,7 @@ fn builds_that_follow_each_other_read_each_others_memory() {
             left: true,
             begun_under: Some(operation()),
             replaces: Some(DatabaseIdentity::new("host-1")),
-            obeyed: vec![obeyed],
+            accepted: vec![accepted],
             stopped_in: None,
             job: Some(Checkpoint {
                 job: job(),

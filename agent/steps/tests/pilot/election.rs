@@ -10,10 +10,10 @@ use protocol::report::{Report, Role};
 use protocol::time::Millis;
 use protocol::view::Peer;
 use std::time::Duration;
+use steps::durable::Durable;
 use steps::event::{CallId, Event};
 use steps::kubernetes::call::{Answer, Call, Failure, LeaseFacts};
-use steps::pilot::Rules;
-use steps::pilot::durable::Durable;
+use steps::rules::Rules;
 
 #[test]
 fn a_follower_of_a_coordinator_that_came_back_does_not_poll_the_api() {

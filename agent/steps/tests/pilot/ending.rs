@@ -1,24 +1,24 @@
 //! Ending: the pod, the database and this process.
 
 use crate::story::*;
+use protocol::command::CommandKind;
 use protocol::id::{OperationId, Uid};
 use protocol::launcher::{LauncherStatus, LeaveState, ProcessState};
 use protocol::message::Message;
-use protocol::order::OrderKind;
 use protocol::time::Millis;
 use std::collections::BTreeSet;
+use steps::durable::Durable;
 use steps::effect::LocalAct;
 use steps::event::Event;
 use steps::kubernetes::call::Call;
 use steps::pilot::Setup;
-use steps::pilot::durable::Durable;
 
 #[test]
 fn a_drain_that_was_refused_is_asked_again_in_the_same_ending_and_not_in_a_later_life_of_the_container() {
     let mut ending = running();
     ending.terminating = true;
     let mut story = Story::beside(member(), ending.clone());
-    story.is_ordered(1, "2-return-c-0", OrderKind::EndAndReturn);
+    story.is_ordered(1, "2-return-c-0", CommandKind::DrainForRestart);
     assert_eq!(story.acts_are(Err("busy".to_owned())), [LocalAct::DrainAndStop]);
     story.pass(SECOND);
     assert_eq!(story.acts_are(Err("busy".to_owned())), [LocalAct::DrainAndStop]);
@@ -26,15 +26,15 @@ fn a_drain_that_was_refused_is_asked_again_in_the_same_ending_and_not_in_a_later
     story.launcher(ending);
     story.pass_led(20);
     assert!(story.acts.is_empty(), "{:?}", story.acts);
-    story.is_ordered(2, "2-return-c-0", OrderKind::EndAndReturn);
+    story.is_ordered(2, "2-return-c-0", CommandKind::DrainForRestart);
     assert_eq!(story.acts_are(Ok(())), [LocalAct::DrainAndStop]);
 }
 
 #[test]
 fn standby_stops_after_a_terminating_primary_has_archived() {
     for primary_stops in [true, false] {
-        let mut story = Story::beside(member(), running());
-        story.pilot = story.pilot.clone().with_traits(&policies::database::postgresql::TRAITS);
+        let mut story = Story::of_database(&policies::database::postgresql::TRAITS);
+        story.launcher(running());
         story.set = false;
         let (ordinal, peer) = story.peer(1, |report| {
             report.database.terminating = true;
@@ -44,8 +44,11 @@ fn standby_stops_after_a_terminating_primary_has_archived() {
         admin.role = Some(protocol::admin::MemberRole::Primary);
         admin.archive = Some(Default::default());
         let view = protocol::view::View { peers: [(name(ordinal), peer)].into(), ..Default::default() };
-        let input = steps::step::Input::View(Box::new(view), [(name(ordinal), admin.into())].into());
-        story.pilot.step(at(story.now), input);
+        let admin = [(name(ordinal), admin.into())].into();
+        story.pilot.handle(
+            at(story.now),
+            steps::event::Event::View { view: Box::new(view), admin, health: Default::default() },
+        );
         story.launcher(protocol::launcher::LauncherStatus { terminating: true, ..running() });
         story.pass(20 * SECOND);
         assert!(!story.acts_are(Ok(())).contains(&LocalAct::DrainAndStop));
@@ -109,7 +112,7 @@ fn an_ending_member_whose_set_was_deleted_finishes_the_leave_it_was_granted() {
     let mut ending = running();
     ending.terminating = true;
     let mut story = Story::beside(member(), running());
-    story.is_ordered(1, "2-leave-c-0", OrderKind::Leave { identity: identity() });
+    story.is_ordered(1, "2-leave-c-0", CommandKind::Decommission { identity: identity() });
     story.acts_are(Ok(()));
     story.set = false;
     story.launcher(ending);
@@ -130,7 +133,7 @@ fn one_that_has_left_and_whose_database_ended_by_itself_stays_until_it_is_told_t
     });
     for set in [true, false] {
         let mut story = Story::beside(member(), running());
-        story.is_ordered(1, "2-leave-c-0", OrderKind::Leave { identity: identity() });
+        story.is_ordered(1, "2-leave-c-0", CommandKind::Decommission { identity: identity() });
         story.acts_are(Ok(()));
         story.launcher(left.clone());
         story.pass(2 * SECOND);
@@ -139,7 +142,7 @@ fn one_that_has_left_and_whose_database_ended_by_itself_stays_until_it_is_told_t
         story.pass(10 * SECOND);
         let drains = story.acts_are(Ok(())).contains(&LocalAct::DrainAndStop);
         assert_eq!(drains, !set, "nobody is there to tell it only where its set is gone");
-        story.is_ordered(2, "2-leave-c-0", OrderKind::EndAfterLeave);
+        story.is_ordered(2, "2-leave-c-0", CommandKind::EndAfterLeave);
         story.acts_are(Ok(()));
         story.pass(2 * SECOND);
         assert_eq!(story.acts_are(Ok(())).contains(&LocalAct::DrainAndStop), set, "the others know");
@@ -241,7 +244,7 @@ fn an_ending_member_shows_itself_every_two_seconds_and_after_each_order() {
     assert_eq!(shown(&mut story), 0);
     story.pass(100);
     assert_eq!(shown(&mut story), 1);
-    story.is_ordered(1, "2-return-c-0", OrderKind::EndAndReturn);
+    story.is_ordered(1, "2-return-c-0", CommandKind::DrainForRestart);
     assert_eq!(shown(&mut story), 1);
 }
 

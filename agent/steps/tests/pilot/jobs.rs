@@ -10,10 +10,10 @@ use protocol::maintenance::{MaintenanceFacts, covers};
 use protocol::repair::{RepairState, RepairWish};
 use protocol::report::{OperationReport, Report, Role};
 use std::sync::Arc;
+use steps::durable::Durable;
 use steps::event::Event;
 use steps::job::{JobCall, JobReply};
 use steps::pilot::Setup;
-use steps::pilot::durable::Durable;
 
 const REPAIR: &str = "7-repair-and-replace-c-2";
 
@@ -26,7 +26,7 @@ fn sees(story: &mut Story, members: u32, down: &[u32]) {
     let line = |n| RingMember { identity: host(n), status: RingStatus::Normal, up: Some(!down.contains(&n)) };
     let ring = Some((0..members).map(line).collect());
     let state = DatabaseState { identity: Some(identity()), ring, ..DatabaseState::bare(DatabasePhase::Serving) };
-    story.tell(Event::Database(Box::new(state)));
+    story.tell(probed(state));
 }
 
 fn started_with(durable: Durable) -> Story {
@@ -201,7 +201,6 @@ fn driver_without_jobs_starts_no_repair_and_claims_none() {
     sees(&mut story, 3, &[2]);
     asks_for_repair(&mut story);
     story.pass(SECOND);
-    story.tell(Event::Repaired { operation: OperationId::new(REPAIR), result: Ok(()) });
     assert_eq!(calls(&mut story).len(), 0);
     assert_eq!(story.report().database.repair, None);
 }
@@ -256,7 +255,7 @@ fn only_a_scheduled_repair_leaves_out_excluded_and_time_window_tables() {
         [("scheduled-repair-1", [false, true, false]), ("repair-1", [true; 3]), ("recovery-repair-1", [true; 3])]
     {
         let mut rules = rules();
-        Arc::make_mut(&mut rules.policy).repair_exclusions.names.insert("logs".to_owned());
+        Arc::make_mut(&mut rules.policy).repair.exclude.insert("logs".to_owned());
         let mut story = Story::of(Setup { jobs: vec![JobKind::FullRepair], ..Story::setup(rules, member()) });
         story.launcher(running());
         sees(&mut story, 3, &[]);
@@ -272,12 +271,12 @@ fn only_a_scheduled_repair_leaves_out_excluded_and_time_window_tables() {
         coordinator_says(&mut story, |report| report.jobs.coordinated = Some(assignment));
         let facts = tables.map(|(name, time_window)| (name.to_owned(), TableFacts::new(0, time_window).pack()));
         let line = |n| RingMember { identity: host(n), status: RingStatus::Normal, up: Some(true) };
-        story.tell(Event::Database(Box::new(DatabaseState {
+        story.tell(probed(DatabaseState {
             identity: Some(identity()),
             ring: Some((0..3).map(line).collect()),
             maintenance: Some((MaintenanceFacts::default(), Arc::new(facts.into()))),
             ..DatabaseState::bare(DatabasePhase::Serving)
-        })));
+        }));
         let [JobCall::Plan(planned)] = story.jobs.as_slice() else { panic!("{job}: {:?}", story.jobs) };
         assert_eq!(tables.map(|(table, _)| covers(planned.repair.scope.as_deref(), table)), expected, "{job}");
     }

@@ -1,14 +1,14 @@
 //! A join that failed or crashed is retried without the data it had received.
 
 use crate::story::*;
+use protocol::command::CommandKind;
 use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
 use protocol::id::{ClusterId, OperationId, Uid};
 use protocol::launcher::{LauncherStatus, ProcessEnd, ProcessState, StartPermission};
-use protocol::order::OrderKind;
 use protocol::time::Millis;
+use steps::durable::Durable;
 use steps::effect::{JoinCleanup, LocalAct, StartAs};
 use steps::event::Event;
-use steps::pilot::durable::Durable;
 
 const OPERATION: &str = "2-join-c-0";
 const CHECK: LocalAct = LocalAct::CleanUpJoin(JoinCleanup::Check);
@@ -31,7 +31,7 @@ impl Joiner {
         story.claims.insert(name(0), unmarked(0));
         story.launcher(launcher.clone());
         story.tell(Event::Volume(volume));
-        story.is_ordered(1, OPERATION, OrderKind::Join { cluster: ClusterId::new("k"), move_aside: None });
+        story.is_ordered(1, OPERATION, CommandKind::Join { cluster: ClusterId::new("k"), move_aside: None });
         Self { story, launcher }
     }
 
@@ -48,7 +48,7 @@ impl Joiner {
     }
 
     fn phase_is(&mut self, phase: DatabasePhase) {
-        self.story.tell(Event::Database(Box::new(DatabaseState::bare(phase))));
+        self.story.tell(probed(DatabaseState::bare(phase)));
     }
 
     #[track_caller]

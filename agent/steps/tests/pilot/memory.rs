@@ -1,19 +1,19 @@
 //! What a pilot remembers, and what it does where that is gone, older or cannot be written.
 
 use crate::story::*;
+use protocol::command::{Command, CommandKind, CommandName, Outcome};
 use protocol::database::{DatabasePhase, DatabaseState, RingMember, RingStatus, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{DatabaseIdentity, OperationId, Uid, Voter};
 use protocol::launcher::{LauncherStatus, ProcessState, StartPermission};
 use protocol::message::Message;
-use protocol::order::{Order, OrderKind, OrderName, Outcome};
 use protocol::promise::{Promise, Refusal};
-use protocol::record::{ClusterState, Intent, IntentKind, MemberRecord, Retirement};
+use protocol::record::{ClusterState, MemberRecord, Operation, OperationKind, Retirement};
 use protocol::time::Millis;
+use steps::durable::{Accepted, Durable};
 use steps::effect::{Effect, LocalAct};
 use steps::event::Event;
 use steps::kubernetes::call::Call;
-use steps::pilot::durable::{Durable, Obeyed};
 
 #[test]
 fn a_member_whose_memory_was_lost_returns_by_the_records_word_for_its_claim() {
@@ -29,10 +29,10 @@ fn a_member_whose_memory_was_lost_while_its_database_runs_is_that_member_again_a
     let mut story = Story::beside(Durable::default(), running());
     let mut seen = DatabaseState::bare(DatabasePhase::Serving);
     seen.identity = Some(identity());
-    story.tell(Event::Database(Box::new(seen)));
+    story.tell(probed(seen));
     story.pass(SECOND);
     story.acts_are(Ok(()));
-    story.is_ordered(1, "2-leave-c-0", OrderKind::Leave { identity: identity() });
+    story.is_ordered(1, "2-leave-c-0", CommandKind::Decommission { identity: identity() });
     assert!(story.acts_are(Ok(())).iter().any(|a| matches!(a, LocalAct::Leave { .. })));
 }
 
@@ -101,13 +101,13 @@ fn what_could_not_be_kept_is_neither_answered_nor_reported_and_is_done_when_it_c
     let mut story = Story::beside(member(), running());
     story.disk = false;
     for sequence in 0..2 {
-        story.is_ordered(sequence, "2-leave-c-0", OrderKind::Leave { identity: identity() });
+        story.is_ordered(sequence, "2-leave-c-0", CommandKind::Decommission { identity: identity() });
         assert!(!story.said_obeyed());
         assert_eq!(story.reports_obeyed(), None);
         assert!(story.acts.is_empty());
     }
     story.disk = true;
-    story.is_ordered(2, "2-leave-c-0", OrderKind::Leave { identity: identity() });
+    story.is_ordered(2, "2-leave-c-0", CommandKind::Decommission { identity: identity() });
     assert!(story.said_obeyed());
     assert!(story.acts.iter().any(|(_, a)| matches!(a, LocalAct::Leave { .. })));
 }
@@ -124,16 +124,16 @@ fn what_failed_to_be_kept_but_was_kept_by_a_later_writing_is_done() {
             .iter()
             .find_map(|e| if let Effect::Send(_, message) = e { nonce(message) } else { None })
             .expect("fetches");
-        let order = Order {
+        let command = Command {
             epoch: Epoch(3),
             sequence: 1,
             operation: OperationId::new("2-leave-c-0"),
             pod: Uid::new("pod"),
-            kind: OrderKind::Leave { identity: identity() },
+            kind: CommandKind::Decommission { identity: identity() },
         };
         story.pilot.handle(
             at(story.now),
-            Event::Message(life(1), Message::Deliver { nonce, valid_for: Millis(3 * SECOND), order }),
+            Event::Message(life(1), Message::Deliver { nonce, valid_for: Millis(3 * SECOND), command }),
         )
     };
     let keeps = |out: &[Effect]| -> Vec<u64> {
@@ -155,9 +155,9 @@ fn a_pilot_whose_memory_is_of_a_member_before_this_one_ends_nobody_and_learns_wh
     let mut older = member();
     older.identity = Some(DatabaseIdentity::new("left-long-ago"));
     older.left = true;
-    older.obey(Obeyed {
+    older.accept(Accepted {
         operation: OperationId::new("1-leave-c-0"),
-        order: OrderName::EndAfterLeave,
+        command: CommandName::EndAfterLeave,
         pod: Uid::new("pod"),
         epoch: Epoch(1),
     });
@@ -167,7 +167,7 @@ fn a_pilot_whose_memory_is_of_a_member_before_this_one_ends_nobody_and_learns_wh
     assert!(story.acts.is_empty(), "{:?}", story.acts);
     let mut state = DatabaseState::bare(DatabasePhase::Serving);
     state.identity = Some(identity());
-    story.tell(Event::Database(Box::new(state)));
+    story.tell(probed(state));
     story.pass(20 * SECOND);
     assert!(story.acts.is_empty(), "{:?}", story.acts);
     let durable = story.pilot.durable();
@@ -175,11 +175,16 @@ fn a_pilot_whose_memory_is_of_a_member_before_this_one_ends_nobody_and_learns_wh
 }
 
 #[test]
-fn what_an_older_memory_has_obeyed_is_not_done_to_who_joins_here_now() {
-    for order in [OrderName::Leave, OrderName::EndAfterLeave] {
+fn what_an_older_memory_has_accepted_is_not_done_to_who_joins_here_now() {
+    for command in [CommandName::Decommission, CommandName::EndAfterLeave] {
         let mut older = member();
         older.identity = Some(DatabaseIdentity::new("left-long-ago"));
-        older.obey(Obeyed { operation: OperationId::new("5-leave-c-0"), order, pod: Uid::new("pod"), epoch: Epoch(1) });
+        older.accept(Accepted {
+            operation: OperationId::new("5-leave-c-0"),
+            command,
+            pod: Uid::new("pod"),
+            epoch: Epoch(1),
+        });
         let mut status = running();
         let begun_under = Some(OperationId::new("7-join-c-0"));
         status.permission = Some(StartPermission { pod: Uid::new("pod"), identity: None, begun_under });
@@ -187,7 +192,7 @@ fn what_an_older_memory_has_obeyed_is_not_done_to_who_joins_here_now() {
         story.fails = |_| Some(unanswered());
         story.launcher(status);
         story.pass(20 * SECOND);
-        assert!(story.acts.is_empty(), "{order:?}: {:?}", story.acts);
+        assert!(story.acts.is_empty(), "{command:?}: {:?}", story.acts);
     }
 }
 
@@ -243,9 +248,9 @@ fn a_pilot_whose_memory_is_gone_or_older_obeys_no_order_below_what_the_lease_say
         story.lease = Some(lease(1, Some(life(2)), 7));
         story.held = |call| matches!(call, Call::GetLease | Call::GetRecord);
         story.launcher(running());
-        story.is_ordered(1, "2-leave-c-0", OrderKind::Leave { identity: identity() });
+        story.is_ordered(1, "2-leave-c-0", CommandKind::Decommission { identity: identity() });
         story.answers_come();
-        story.is_ordered(2, "2-leave-c-0", OrderKind::Leave { identity: identity() });
+        story.is_ordered(2, "2-leave-c-0", CommandKind::Decommission { identity: identity() });
         assert!(!story.said_obeyed());
         assert!(story.acts.is_empty());
         let refused = |m: &Message| matches!(m, Message::Outcome { outcome: Outcome::Refused(_), .. });
@@ -270,7 +275,7 @@ fn whose_data_it_is_is_taken_from_the_record_only_where_nothing_here_says_otherw
         let mut story = Story::beside(Durable::default(), process.clone());
         story.tell(Event::Volume(volume.clone()));
         let state = DatabaseState { identity: says.clone(), ..DatabaseState::bare(DatabasePhase::Serving) };
-        story.tell(Event::Database(Box::new(state)));
+        story.tell(probed(state));
         story.pass(10 * SECOND);
         let known = &story.pilot.durable().identity;
         assert_eq!(*known, taken.then(identity), "{:?} on {volume:?}, says {says:?}", process.process);
@@ -302,36 +307,36 @@ fn what_a_new_life_could_not_read_it_reads_again_every_two_seconds_until_it_is_r
 #[test]
 fn the_last_sixteen_orders_are_remembered_each_once_for_the_pod_it_was_for() {
     let mut durable = Durable::default();
-    let mut obey = |number: u32, order, pod: &str| {
+    let mut obey = |number: u32, command, pod: &str| {
         let operation = OperationId::new(format!("{number}"));
-        durable.obey(Obeyed { operation, order, pod: Uid::new(pod), epoch: Epoch(1) });
+        durable.accept(Accepted { operation, command, pod: Uid::new(pod), epoch: Epoch(1) });
         durable.clone()
     };
-    obey(1, OrderName::Join, "old");
-    obey(1, OrderName::Leave, "pod");
-    obey(2, OrderName::Join, "pod");
-    let known = obey(1, OrderName::Join, "pod");
+    obey(1, CommandName::Join, "old");
+    obey(1, CommandName::Decommission, "pod");
+    obey(2, CommandName::Join, "pod");
+    let known = obey(1, CommandName::Join, "pod");
     let (one, two) = (OperationId::new("1"), OperationId::new("2"));
     let (old, pod) = (Uid::new("old"), Uid::new("pod"));
-    assert_eq!(known.obeyed.len(), 4);
-    assert_eq!(known.last_obeyed(&pod), Some((one.clone(), OrderName::Join)));
-    assert_eq!(known.last_obeyed(&old), Some((one.clone(), OrderName::Join)));
-    assert_eq!(known.last_obeyed(&Uid::new("new")), None);
+    assert_eq!(known.accepted.len(), 4);
+    assert_eq!(known.last_accepted(&pod), Some((one.clone(), CommandName::Join)));
+    assert_eq!(known.last_accepted(&old), Some((one.clone(), CommandName::Join)));
+    assert_eq!(known.last_accepted(&Uid::new("new")), None);
     let obeyed = [
-        known.has_obeyed(&one, OrderName::Leave, &pod),
-        known.has_obeyed(&one, OrderName::Leave, &old),
-        known.has_obeyed(&two, OrderName::Leave, &pod),
-        known.has_obeyed(&two, OrderName::Join, &old),
-        known.has_obeyed(&two, OrderName::Join, &pod),
+        known.has_accepted(&one, CommandName::Decommission, &pod),
+        known.has_accepted(&one, CommandName::Decommission, &old),
+        known.has_accepted(&two, CommandName::Decommission, &pod),
+        known.has_accepted(&two, CommandName::Join, &old),
+        known.has_accepted(&two, CommandName::Join, &pod),
     ];
     assert_eq!(obeyed, [true, false, false, false, true]);
-    let again = obey(2, OrderName::Join, "pod");
-    assert_eq!((again.obeyed.len(), again.last_obeyed(&pod)), (4, Some((two, OrderName::Join))));
+    let again = obey(2, CommandName::Join, "pod");
+    assert_eq!((again.accepted.len(), again.last_accepted(&pod)), (4, Some((two, CommandName::Join))));
     for number in 3..=20 {
-        obey(number, OrderName::Leave, "pod");
+        obey(number, CommandName::Decommission, "pod");
     }
-    let last = obey(21, OrderName::Leave, "pod");
-    let numbers: Vec<String> = last.obeyed.iter().map(|obeyed| obeyed.operation.to_string()).collect();
+    let last = obey(21, CommandName::Decommission, "pod");
+    let numbers: Vec<String> = last.accepted.iter().map(|accepted| accepted.operation.to_string()).collect();
     assert_eq!(numbers, (6..=21).map(|number| number.to_string()).collect::<Vec<_>>());
 }
 
@@ -433,7 +438,7 @@ fn who_lacks_something_that_the_record_will_say_reads_it_every_five_seconds() {
         story.launcher(process);
         story.tell(Event::Volume(volume));
         let state = DatabaseState { identity: says, ..DatabaseState::bare(DatabasePhase::Serving) };
-        story.tell(Event::Database(Box::new(state)));
+        story.tell(probed(state));
         story.pass(10 * SECOND);
         story.calls.clear();
         story.pass(30 * SECOND);
@@ -500,8 +505,8 @@ fn what_a_new_member_began_goes_on_under_its_join_whomever_an_older_memory_names
         let retirement = Retirement { name: name(0), claim: claim(0), operation: OperationId::new("1-leave-c-0") };
         record.retired.insert(another(), retirement);
         let joiner = Voter { name: name(0), claim: claim(0) };
-        let kind = IntentKind::Replace { joiner, identity: DatabaseIdentity::new("lost") };
-        record.intent = Some(Intent { operation: began.clone(), begun: Epoch(1), kind });
+        let kind = OperationKind::Replace { joiner, identity: DatabaseIdentity::new("lost") };
+        record.intent = Some(Operation { operation: began.clone(), begun: Epoch(1), kind });
         story.written = Some(record);
         let permission = StartPermission { pod: Uid::new("pod"), identity: None, begun_under: Some(began.clone()) };
         story.launcher(LauncherStatus { permission: Some(permission), ..status(ProcessState::Held) });
@@ -601,8 +606,8 @@ fn what_a_new_member_began_goes_on_although_its_pilot_has_forgotten_it_while_tha
         let mut record = story.record();
         record.members.clear();
         record.intent = open.map(|operation| {
-            let kind = IntentKind::Join { joiner: Voter { name: name(0), claim: claim(0) }, move_aside: None };
-            Intent { operation, begun: Epoch(1), kind }
+            let kind = OperationKind::Join { joiner: Voter { name: name(0), claim: claim(0) }, move_aside: None };
+            Operation { operation, begun: Epoch(1), kind }
         });
         story.written = Some(record);
         let permission = StartPermission { pod: Uid::new("pod"), identity: None, begun_under: Some(began.clone()) };

@@ -23,7 +23,7 @@ fn beside_another(generation: u64) -> Story {
 impl Story {
     fn hears_namesake(&mut self, generation: u64) {
         let namesake = Some(Generation(generation));
-        self.tell(Event::View(Box::new(View { namesake, ..View::default() })));
+        self.tell(viewed(View { namesake, ..View::default() }));
     }
 }
 

@@ -2,17 +2,17 @@
 
 use crate::story::*;
 use policies::world::PodFacts;
+use protocol::command::{Command, CommandKind, CommandName, OldData, Outcome};
 use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, Generation, OperationId, PilotId, PilotName, Uid};
 use protocol::launcher::{LauncherStatus, LeaveState, ProcessState};
 use protocol::message::Message;
-use protocol::order::{OldData, Order, OrderKind, OrderName, Outcome};
 use protocol::promise::Promise;
 use protocol::time::Millis;
+use steps::durable::{Accepted, Durable};
 use steps::effect::{LocalAct, StartAs};
 use steps::event::Event;
-use steps::pilot::durable::{Durable, Obeyed};
 
 #[test]
 fn a_member_that_left_in_the_life_it_returned_in_can_ask_to_join_anew() {
@@ -21,7 +21,7 @@ fn a_member_that_left_in_the_life_it_returned_in_can_ask_to_join_anew() {
     story.pass(SECOND);
     story.launcher(running());
     story.acts_are(Ok(()));
-    story.is_ordered(1, "2-leave-c-0", OrderKind::EndAfterLeave);
+    story.is_ordered(1, "2-leave-c-0", CommandKind::EndAfterLeave);
     story.acts_are(Ok(()));
     story.launcher(status(ProcessState::Stopped));
     story.tell(holds());
@@ -31,7 +31,7 @@ fn a_member_that_left_in_the_life_it_returned_in_can_ask_to_join_anew() {
 #[test]
 fn a_leave_that_the_launcher_refused_is_asked_again_until_the_launcher_shows_it() {
     let mut story = Story::beside(member(), running());
-    story.is_ordered(1, "2-leave-c-0", OrderKind::Leave { identity: identity() });
+    story.is_ordered(1, "2-leave-c-0", CommandKind::Decommission { identity: identity() });
     assert_eq!(story.acts_are(Err("busy".to_owned())).len(), 1);
     assert!(story.acts.is_empty(), "not in the same instant");
     story.pass(SECOND);
@@ -53,9 +53,9 @@ fn a_leave_that_the_launcher_refused_is_asked_again_until_the_launcher_shows_it(
 fn an_end_after_a_leave_that_an_earlier_life_did_not_bring_about_is_brought_about() {
     let mut durable = member();
     durable.left = true;
-    durable.obey(Obeyed {
+    durable.accept(Accepted {
         operation: OperationId::new("2-leave-c-0"),
-        order: OrderName::EndAfterLeave,
+        command: CommandName::EndAfterLeave,
         pod: Uid::new("pod"),
         epoch: Epoch(1),
     });
@@ -72,7 +72,7 @@ fn a_join_ordered_twice_while_it_is_under_way_starts_once() {
     story.members = vec![1];
     story.launcher(status(ProcessState::Held));
     story.tell(Event::Volume(VolumeState::Empty));
-    let join = OrderKind::Join { cluster: ClusterId::new("k"), move_aside: None };
+    let join = CommandKind::Join { cluster: ClusterId::new("k"), move_aside: None };
     story.is_ordered(1, "2-join-c-0", join.clone());
     story.is_ordered(2, "2-join-c-0", join.clone());
     assert_eq!(story.acts_are(Err("nobody to join".to_owned())).len(), 1);
@@ -89,7 +89,7 @@ fn repeated_join_command_is_not_recorded_as_a_refusal() {
     joiner.members = vec![1];
     joiner.launcher(status(ProcessState::Held));
     joiner.tell(Event::Volume(VolumeState::Empty));
-    let join = OrderKind::Join { cluster: ClusterId::new("k"), move_aside: None };
+    let join = CommandKind::Join { cluster: ClusterId::new("k"), move_aside: None };
     joiner.is_ordered(1, "2-join-c-0", join.clone());
     assert_eq!(joiner.acts_are(Ok(())).len(), 1);
     joiner.launcher(running());
@@ -111,7 +111,7 @@ fn a_replacement_is_a_joiner_that_names_whom_it_replaces_and_is_nobody_it_was_be
     // The database's folder was lost, and what its pilot remembers was not.
     let mut story = Story::beside(member(), status(ProcessState::Held));
     story.tell(Event::Volume(VolumeState::Empty));
-    let replace = OrderKind::Replace { cluster: ClusterId::new("k"), identity: identity(), move_aside: None };
+    let replace = CommandKind::Replace { cluster: ClusterId::new("k"), identity: identity(), move_aside: None };
     story.is_ordered(1, "2-replace-c-0", replace);
     let acts = story.acts_are(Ok(()));
     let [LocalAct::Start { role: StartAs::Joiner, identity: None, replaces, .. }] = acts.as_slice() else {
@@ -122,7 +122,7 @@ fn a_replacement_is_a_joiner_that_names_whom_it_replaces_and_is_nobody_it_was_be
     // The next one that joins on this volume replaces nobody.
     let mut next = Story::beside(story.pilot.durable().clone(), status(ProcessState::Held));
     next.tell(Event::Volume(VolumeState::Empty));
-    next.is_ordered(2, "3-join-c-0", OrderKind::Join { cluster: ClusterId::new("k"), move_aside: None });
+    next.is_ordered(2, "3-join-c-0", CommandKind::Join { cluster: ClusterId::new("k"), move_aside: None });
     let acts = next.acts_are(Ok(()));
     assert!(matches!(acts.as_slice(), [LocalAct::Start { role: StartAs::Joiner, replaces: None, .. }]), "{acts:?}");
 }
@@ -131,8 +131,8 @@ fn a_replacement_is_a_joiner_that_names_whom_it_replaces_and_is_nobody_it_was_be
 fn a_member_whose_database_may_come_up_refuses_to_end_for_good() {
     let told = |process: LauncherStatus, phase: DatabasePhase| {
         let mut story = Story::beside(member(), process);
-        story.tell(Event::Database(Box::new(DatabaseState::bare(phase))));
-        story.is_ordered(1, "2-leave-c-0", OrderKind::EndAfterLeave);
+        story.tell(probed(DatabaseState::bare(phase)));
+        story.is_ordered(1, "2-leave-c-0", CommandKind::EndAfterLeave);
         story.acts_are(Ok(())).iter().any(|act| matches!(act, LocalAct::EndAfterLeave { .. }))
     };
     assert!(!told(running(), DatabasePhase::Starting));
@@ -150,18 +150,18 @@ fn f06_an_order_of_the_coordinators_life_before_is_refused_once_its_next_life_ha
     let again = PilotId { generation: Generation(6), ..life(1) };
     let promise = Promise { epoch: Epoch(4), holder: again.clone() };
     story.tell(Event::Message(again, Message::Ask { promise, round: 1, cluster: None, roster: vec![] }));
-    let order = Order {
+    let command = Command {
         epoch: Epoch(3),
         sequence: 1,
         operation: OperationId::new("2-leave-c-0"),
         pod: Uid::new("pod"),
-        kind: OrderKind::Leave { identity: identity() },
+        kind: CommandKind::Decommission { identity: identity() },
     };
-    story.hears(1, Message::Deliver { nonce, valid_for: Millis(3 * SECOND), order });
+    story.hears(1, Message::Deliver { nonce, valid_for: Millis(3 * SECOND), command });
     let Some((_, Message::Outcome { outcome: Outcome::Refused(why), .. })) = story.sent.last() else {
         panic!("{:?}", story.sent)
     };
-    assert!(why.contains("epoch 3 is lower than"), "{why}");
+    assert!(why.to_string().contains("epoch 3 is lower than"), "{why}");
     assert!(story.acts.is_empty());
     // What is announced at the old epoch from now on is not even fetched.
     let before = story.sent.len();
@@ -189,10 +189,10 @@ fn announced(story: &Story, whom: u32) -> Vec<(Epoch, u64)> {
 }
 
 /// The orders delivered, each with its nonce and with how long it holds.
-fn delivered(story: &Story) -> Vec<(u64, Millis, Order)> {
+fn delivered(story: &Story) -> Vec<(u64, Millis, Command)> {
     let delivered = |(_, message): &(PilotName, Message)| {
-        let Message::Deliver { nonce, valid_for, order } = message else { return None };
-        Some((*nonce, *valid_for, order.clone()))
+        let Message::Deliver { nonce, valid_for, command } = message else { return None };
+        Some((*nonce, *valid_for, command.clone()))
     };
     story.sent.iter().filter_map(delivered).collect()
 }
@@ -210,10 +210,10 @@ fn an_order_goes_to_the_one_it_is_for_once_it_is_fetched_and_a_majority_has_prom
     assert_eq!(delivered(&story), [], "nobody has promised since");
     story.followers = vec![2];
     story.pass(2 * SECOND);
-    let [(nonce, valid_for, order)] = &delivered(&story)[..] else { panic!("{:?}", story.sent) };
+    let [(nonce, valid_for, command)] = &delivered(&story)[..] else { panic!("{:?}", story.sent) };
     assert_eq!((*nonce, *valid_for), (9, Millis(3 * SECOND)));
-    assert_eq!((order.epoch, order.sequence, &order.kind), (epoch, sequence, &OrderKind::EndAndReturn));
-    assert_eq!(order.pod, Uid::new("pod-1"));
+    assert_eq!((command.epoch, command.sequence, &command.kind), (epoch, sequence, &CommandKind::DrainForRestart));
+    assert_eq!(command.pod, Uid::new("pod-1"));
 }
 
 #[test]
@@ -251,14 +251,14 @@ fn an_order_whose_majority_comes_too_late_lapses_and_is_announced_anew_under_ano
 fn a_coordinator_says_which_order_was_refused_and_why() {
     let mut story = ordering();
     let [(epoch, sequence)] = announced(&story, 1)[..] else { panic!("{:?}", story.sent) };
-    story.hears(1, Message::Outcome { epoch, sequence, outcome: Outcome::Refused("it is another pod".to_owned()) });
+    story.hears(1, Message::Outcome { epoch, sequence, outcome: Outcome::Refused("it is another pod".into()) });
     assert!(story.says("c-1: rejected the coordinator's command: it is another pod"));
     story.hears(1, Message::Fetch { epoch, sequence, nonce: 9 });
     assert_eq!(delivered(&story), [], "it is over");
 }
 
 /// What a pilot answers to an order of c-1.
-fn answer(durable: Durable, process: LauncherStatus, volume: VolumeState, kind: OrderKind) -> Outcome {
+fn answer(durable: Durable, process: LauncherStatus, volume: VolumeState, kind: CommandKind) -> Outcome {
     let mut story = Story::new(durable);
     // Nobody has recorded it.
     story.members = vec![1];
@@ -280,9 +280,9 @@ fn an_order_to_start_is_obeyed_only_where_it_can_overwrite_nothing() {
     let of = |cluster: &str| Durable { cluster: Some(ClusterId::new(cluster)), ..nobody() };
     let begun = |under: &str| Durable { begun_under: Some(OperationId::new(under)), ..of("k") };
     let cluster = || ClusterId::new("k");
-    let found = || OrderKind::Found { cluster: cluster() };
-    let join = |move_aside| OrderKind::Join { cluster: cluster(), move_aside };
-    let replace = || OrderKind::Replace { cluster: cluster(), identity: another(), move_aside: None };
+    let found = || CommandKind::Initialize { cluster: cluster() };
+    let join = |move_aside| CommandKind::Join { cluster: cluster(), move_aside };
+    let replace = || CommandKind::Replace { cluster: cluster(), identity: another(), move_aside: None };
     let under = |operation: &str| Some(OldData::BegunUnder(OperationId::new(operation)));
     let (empty, unknown) = (VolumeState::Empty, VolumeState::HoldsUnknown);
     let holds = || VolumeState::Holds(another());
@@ -317,7 +317,9 @@ fn an_order_to_start_is_obeyed_only_where_it_can_overwrite_nothing() {
         let case = format!("{:?}, {volume:?}, {kind:?}, under {:?}", process.process, durable.begun_under);
         match answer(durable, process, volume, kind) {
             Outcome::Obeyed => assert_eq!(why, no, "{case}"),
-            Outcome::Refused(because) => assert!(!why.is_empty() && because.contains(why), "{case}: {because}"),
+            Outcome::Refused(because) => {
+                assert!(!why.is_empty() && because.to_string().contains(why), "{case}: {because}")
+            }
         }
     }
 }
@@ -325,12 +327,12 @@ fn an_order_to_start_is_obeyed_only_where_it_can_overwrite_nothing() {
 #[test]
 fn an_order_to_leave_is_obeyed_only_by_the_member_it_names_and_where_its_database_runs() {
     let leave = |status, identity| {
-        answer(member(), status, VolumeState::Holds(self::identity()), OrderKind::Leave { identity })
+        answer(member(), status, VolumeState::Holds(self::identity()), CommandKind::Decommission { identity })
     };
     assert_eq!(leave(running(), identity()), Outcome::Obeyed);
-    assert_eq!(leave(running(), another()), Outcome::Refused("this member's host ID is not another".to_owned()));
+    assert_eq!(leave(running(), another()), Outcome::Refused("this member's host ID is not another".into()));
     let held = status(ProcessState::Held);
-    assert_eq!(leave(held, identity()), Outcome::Refused("the database is not running".to_owned()));
+    assert_eq!(leave(held, identity()), Outcome::Refused("the database is not running".into()));
 }
 
 #[test]
@@ -341,7 +343,7 @@ fn old_data_is_moved_aside_before_a_member_joins_and_without_that_nothing_is_sta
         story.launcher(status(ProcessState::Stopped));
         story.tell(holds());
         let move_aside = Some(OldData::Of(identity()));
-        story.is_ordered(1, "3-join-c-0", OrderKind::Join { cluster: ClusterId::new("k"), move_aside });
+        story.is_ordered(1, "3-join-c-0", CommandKind::Join { cluster: ClusterId::new("k"), move_aside });
         story
     };
     let moves =
@@ -370,14 +372,14 @@ fn an_order_that_was_not_fetched_from_its_sender_or_comes_too_late_is_not_obeyed
         let nonce = story.sent.iter().find_map(|(_, message)| nonce(message)).expect("fetches it") + nonce_off;
         story.hears(1, Message::Announce { epoch: Epoch(3), sequence: 2 });
         story.now += later;
-        let order = Order {
+        let command = Command {
             epoch: Epoch(epoch),
             sequence: 1,
             operation: OperationId::new("2-return-c-0"),
             pod: Uid::new(pod),
-            kind: OrderKind::EndAndReturn,
+            kind: CommandKind::DrainForRestart,
         };
-        let deliver = Message::Deliver { nonce, valid_for: Millis(2 * SECOND), order };
+        let deliver = Message::Deliver { nonce, valid_for: Millis(2 * SECOND), command };
         story.hears(from, deliver.clone());
         let obeyed = story.acts.len();
         story.hears(from, deliver);
@@ -429,7 +431,7 @@ fn a_member_may_begin_with_any_version_where_there_is_no_data() {
         story.launcher(status(ProcessState::Held));
         story.tell(versions("4.1.10", "5.0.9"));
         story.tell(Event::Volume(volume));
-        story.is_ordered(1, "2-join-c-0", OrderKind::Join { cluster: ClusterId::new("k"), move_aside: None });
+        story.is_ordered(1, "2-join-c-0", CommandKind::Join { cluster: ClusterId::new("k"), move_aside: None });
         assert_eq!(story.starts(), joins);
     }
 }
@@ -437,10 +439,10 @@ fn a_member_may_begin_with_any_version_where_there_is_no_data() {
 #[test]
 fn member_outside_its_group_is_stopped_only_for_its_replacement() {
     let stops = |operation: &str| {
-        let mut story = Story::beside(member(), running());
-        story.pilot = story.pilot.clone().with_traits(&policies::database::mysql::TRAITS);
-        story.tell(Event::Database(Box::new(DatabaseState::bare(DatabasePhase::Starting))));
-        story.is_ordered(1, operation, OrderKind::EndAfterLeave);
+        let mut story = Story::of_database(&policies::database::mysql::TRAITS);
+        story.launcher(running());
+        story.tell(probed(DatabaseState::bare(DatabasePhase::Starting)));
+        story.is_ordered(1, operation, CommandKind::EndAfterLeave);
         story.acts_are(Ok(())).iter().any(|act| matches!(act, LocalAct::EndAfterLeave { .. }))
     };
     assert!(stops("2-replace-c-0"));

@@ -9,9 +9,9 @@ use protocol::id::{OperationId, PilotName, Uid};
 use protocol::launcher::{LauncherStatus, LeaveState, ProcessState};
 use protocol::report::{Brief, OperationReport, Report, Role};
 use protocol::time::Millis;
+use steps::decisions::Log;
 use steps::event::Event;
 use steps::kubernetes::call::{Call, Failure};
-use steps::pilot::decisions::Log;
 
 fn reason(fact: &str) -> Reason {
     Reason { verdict: Verdict::Wait, subject: "c-1".to_owned(), rule: Rule::AllServing, fact: fact.to_owned() }
@@ -122,10 +122,7 @@ fn what_changes_is_published_once_and_at_most_ten_times_a_second() {
     let from = story.now;
     for load in 0..100 {
         story.now += 10;
-        story.tell(Event::Database(Box::new(DatabaseState {
-            load: Some(load),
-            ..DatabaseState::bare(DatabasePhase::Serving)
-        })));
+        story.tell(probed(DatabaseState { load: Some(load), ..DatabaseState::bare(DatabasePhase::Serving) }));
     }
     let after: Vec<u64> = story.published.iter().map(|published| published - from).collect();
     assert_eq!(after, (0..10).map(|n| 10 + 100 * n).collect::<Vec<u64>>());
@@ -161,7 +158,7 @@ fn where_a_database_stands_is_told_by_its_launcher_and_by_itself() {
             !matches!(process, ProcessState::Held | ProcessState::Stopped | ProcessState::Backoff { .. })
         });
         story.tell(Event::Launcher(process.clone().map(|process| Box::new(status(process)))));
-        story.tell(Event::Database(Box::new(DatabaseState::bare(seen))));
+        story.tell(probed(DatabaseState::bare(seen)));
         let database = story.report().database;
         assert_eq!((database.phase, database.pid), (told, runs.then_some(7)), "{process:?}, {seen:?}");
     }
@@ -178,7 +175,7 @@ fn a_database_whose_leave_runs_is_leaving_as_long_as_it_says_nothing_else() {
         let operation = OperationId::new("2-leave-c-0");
         let leave = Some(LeaveState { operation, tries: 1, running: running_leave, last: None, done: false });
         let mut story = Story::beside(member(), LauncherStatus { leave, ..running() });
-        story.tell(Event::Database(Box::new(DatabaseState::bare(seen))));
+        story.tell(probed(DatabaseState::bare(seen)));
         assert_eq!(story.report().database.phase, told);
     }
 }
@@ -189,7 +186,7 @@ fn what_a_database_sees_of_the_others_is_told_anew_when_it_changes() {
     for status in [RingStatus::Normal, RingStatus::Normal, RingStatus::Leaving] {
         let ring = || Some(vec![RingMember { identity: another(), status, up: Some(true) }].into());
         let state = DatabaseState { ring: ring(), ..DatabaseState::bare(DatabasePhase::Serving) };
-        story.tell(Event::Database(Box::new(state)));
+        story.tell(probed(state));
         assert_eq!(story.report().ring, ring());
     }
 }
@@ -260,7 +257,7 @@ fn what_people_were_told_before_counts_no_more_once_the_answer_to_something_newe
     story.pass(15 * SECOND);
     story.lost = |call| matches!(call, Call::TellPilot { .. });
     let hangs = DatabaseState { identity: Some(identity()), ..DatabaseState::bare(DatabasePhase::Unresponsive) };
-    story.tell(Event::Database(Box::new(hangs)));
+    story.tell(probed(hangs));
     story.pass(12 * SECOND);
     story.lost = |_| false;
     story.tell(serving());

@@ -5,7 +5,7 @@ use policies::policy::Policy;
 use protocol::view::{Liveness, Peer};
 use steps::event::Event;
 use steps::kubernetes::call::Call;
-use steps::pilot::Rules;
+use steps::rules::Rules;
 
 fn passes(story: &mut Story, seconds: u64) -> usize {
     let before = story.count(|call| *call == Call::ListPods);

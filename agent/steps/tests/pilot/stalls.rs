@@ -5,7 +5,7 @@ use protocol::database::{DatabasePhase, Progress};
 use protocol::epoch::Epoch;
 use protocol::id::OperationId;
 use protocol::overview::STALLED;
-use protocol::record::{ClusterState, Intent, IntentKind};
+use protocol::record::{ClusterState, Operation, OperationKind};
 use protocol::report::Report;
 use steps::kubernetes::call::Call;
 
@@ -52,8 +52,8 @@ fn long_wait_raises_one_event_and_a_condition_until_it_ends() {
 fn slow_bootstrap_stalls_only_when_its_streaming_stops() {
     let mut story = waiting();
     story.pods.insert(name(3), pod(3));
-    let kind = IntentKind::Join { joiner: voters([3]).remove(0), move_aside: None };
-    let intent = Intent { operation: OperationId::new("1-join-c-3"), begun: Epoch(1), kind };
+    let kind = OperationKind::Join { joiner: voters([3]).remove(0), move_aside: None };
+    let intent = Operation { operation: OperationId::new("1-join-c-3"), begun: Epoch(1), kind };
     story.written = Some(ClusterState { intent: Some(intent), ..story.record() });
     let stream = |story: &mut Story, done| {
         let joining = |report: &mut Report| {

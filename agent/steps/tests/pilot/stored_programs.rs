@@ -3,8 +3,8 @@
 use crate::story::*;
 use protocol::id::{OperationId, Uid};
 use protocol::launcher::{LauncherStatus, LeaveState, StartPermission};
+use steps::durable::Durable;
 use steps::effect::StartAs;
-use steps::pilot::durable::Durable;
 
 fn permitted() -> LauncherStatus {
     let permission = StartPermission { pod: Uid::new("pod"), identity: Some(identity()), begun_under: None };

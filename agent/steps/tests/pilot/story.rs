@@ -1,16 +1,17 @@
 //! One pilot, the API it reads and the disk it keeps its memory on: what the stories here are told with.
 
-use policies::decide::{Limits, Roll};
+use policies::database::DatabaseTraits;
+use policies::policy::{Limits, Roll};
 use policies::world::version::VersionRules;
 use policies::world::{
     ClaimFacts, Finding, ObjectRead, PodFacts, Question, RecordFacts, ResourceVersion, SetFacts, Template,
 };
+use protocol::command::{Command, CommandKind, CommandName, Outcome};
 use protocol::database::{DatabasePhase, DatabaseState, Versions, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, PilotId, PilotName, Uid, Voter};
 use protocol::launcher::{LauncherStatus, ProcessState};
 use protocol::message::Message;
-use protocol::order::{Order, OrderKind, OrderName, Outcome};
 use protocol::promise::Promise;
 use protocol::record::{ClusterState, MemberRecord};
 use protocol::report::{Report, Role};
@@ -19,11 +20,12 @@ use protocol::view::{Liveness, Peer, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
+use steps::durable::{Durable, PROGRAMS_REVISION};
 use steps::effect::{Effect, LocalAct, StartAs};
 use steps::event::{CallId, Event};
 use steps::kubernetes::call::{Answer, Call, Failure, LeaseContent, LeaseFacts, OwnPod};
-use steps::pilot::durable::{Durable, PROGRAMS_REVISION};
-use steps::pilot::{Pilot, Rules, Setup};
+use steps::pilot::{Pilot, Setup};
+use steps::rules::Rules;
 
 pub(crate) const SECOND: u64 = 1_000;
 
@@ -71,6 +73,7 @@ pub(crate) fn at(millis: u64) -> Timestamp {
 
 pub(crate) fn status(process: ProcessState) -> LauncherStatus {
     LauncherStatus {
+        version: None,
         protocol: 1,
         revision: 1,
         life: 1,
@@ -224,6 +227,11 @@ impl Story {
         story
     }
 
+    /// The pilot of a member of this database.
+    pub(crate) fn of_database(traits: &'static DatabaseTraits) -> Self {
+        Self::of(Setup { traits, ..Self::setup(rules(), member()) })
+    }
+
     pub(crate) fn setup(rules: Rules, durable: Durable) -> Setup {
         Setup {
             id: life(0),
@@ -240,8 +248,13 @@ impl Story {
             adopts: false,
             document: None,
             versions: Some(VersionRules { line: 2, step: 0 }),
-            capabilities: Default::default(),
+            traits: &policies::database::cassandra::TRAITS,
+            profile: &bootstrap::database::cassandra::PROFILE,
             jobs: vec![],
+            seeds: vec![],
+            rack: None,
+            has_backups: false,
+            restore_from: None,
         }
     }
 
@@ -295,33 +308,17 @@ impl Story {
         if let Some(record) = &self.written {
             return record.clone();
         }
+        let member = |n: &u32| {
+            let identity = DatabaseIdentity::new(format!("host-{n}"));
+            (name(*n), MemberRecord { claim: claim(*n), identity })
+        };
+        let members = self.members.iter().map(member).collect();
         ClusterState {
-            defaults: Default::default(),
-            expansions: BTreeMap::new(),
-            size_declared_on: None,
-            cluster: ClusterId::new("k"),
-            epoch: Epoch(self.record_epoch),
             roster: voters(self.members.clone()),
             roster_revision: 1,
-            members: self
-                .members
-                .iter()
-                .map(|n| {
-                    let identity = DatabaseIdentity::new(format!("host-{n}"));
-                    (name(*n), MemberRecord { claim: claim(*n), identity })
-                })
-                .collect(),
-            retired: BTreeMap::new(),
-            given_up: BTreeMap::new(),
-            missed: BTreeMap::new(),
-            only_on: BTreeMap::new(),
-            abandoned: BTreeMap::new(),
-            intent: None,
             next_operation: 2,
             behind: self.behind.clone(),
-            conditions: vec![],
-            jobs: Default::default(),
-            later: BTreeMap::new(),
+            ..ClusterState::of_members(ClusterId::new("k"), Epoch(self.record_epoch), members)
         }
     }
 
@@ -388,7 +385,10 @@ impl Story {
                 self.set_stamp = target.epoch().0;
                 Some(Answer::Written)
             }
-            Call::StampPod(target) => {
+            Call::StampPod(target)
+            | Call::LabelPod { pod: target, .. }
+            | Call::AnnotatePod { pod: target, .. }
+            | Call::ResizePod { pod: target, .. } => {
                 let pod = self.pods.values_mut().find(|pod| pod.object.uid == *target.uid()).expect("there is one");
                 pod.object.stamp = target.epoch();
                 Some(Answer::Written)
@@ -447,7 +447,7 @@ impl Story {
                         events.push(Event::Api { id, result });
                     }
                     Effect::Local(id, act) => self.acts.push((id, act)),
-                    Effect::Repair(operation) => panic!("{operation} must be repaired as a job"),
+                    Effect::KillDatabase { pid } => panic!("no story kills its database, but {pid} is killed"),
                     Effect::Backup(call) => self.backups.push(call),
                     Effect::Job(call) => self.jobs.push(call),
                     Effect::Send(to, message) => {
@@ -456,7 +456,7 @@ impl Story {
                     }
                     Effect::Exit => self.ended = true,
                     Effect::Streams(to) => self.streams = to,
-                    Effect::Publish(_) => self.published.push(self.now),
+                    Effect::Publish { .. } => self.published.push(self.now),
                     Effect::Decided(_) => {}
                 }
             }
@@ -496,7 +496,7 @@ impl Story {
     /// Likewise; lonely: although none of them was heard lately.
     pub(crate) fn sees_lately(&mut self, lonely: bool, peers: impl IntoIterator<Item = (u32, Peer)>) {
         let peers = peers.into_iter().map(|(ordinal, peer)| (name(ordinal), peer)).collect();
-        self.tell(Event::View(Box::new(View { lonely, peers, ..View::default() })));
+        self.tell(viewed(View { lonely, peers, ..View::default() }));
     }
 
     /// The last round of promises that it has asked for.
@@ -548,19 +548,19 @@ impl Story {
     }
 
     /// The coordinator c-1 of epoch 3 orders this.
-    pub(crate) fn is_ordered(&mut self, sequence: u64, operation: &str, kind: OrderKind) {
+    pub(crate) fn is_ordered(&mut self, sequence: u64, operation: &str, kind: CommandKind) {
         self.hears(1, Message::Announce { epoch: Epoch(3), sequence });
         let nonce = self.sent.iter().rev().find_map(|(_, message)| nonce(message)).expect("fetches the order");
-        let order =
-            Order { epoch: Epoch(3), sequence, operation: OperationId::new(operation), pod: Uid::new("pod"), kind };
-        self.hears(1, Message::Deliver { nonce, valid_for: Millis(3 * SECOND), order });
+        let command =
+            Command { epoch: Epoch(3), sequence, operation: OperationId::new(operation), pod: Uid::new("pod"), kind };
+        self.hears(1, Message::Deliver { nonce, valid_for: Millis(3 * SECOND), command });
     }
 
     pub(crate) fn said_obeyed(&self) -> bool {
         self.sent.iter().any(|(_, m)| matches!(m, Message::Outcome { outcome: Outcome::Obeyed, .. }))
     }
 
-    pub(crate) fn reports_obeyed(&self) -> Option<(OperationId, OrderName)> {
+    pub(crate) fn reports_obeyed(&self) -> Option<(OperationId, CommandName)> {
         self.pilot.state(at(self.now)).members[0].report.as_ref().expect("its own").mesh.obeyed.clone()
     }
 
@@ -682,7 +682,11 @@ impl Story {
     }
 
     pub(crate) fn coordinating_under(rules: Rules) -> Self {
-        let mut story = Self::under(rules, member());
+        Self::coordinating_with(Self::setup(rules, member()))
+    }
+
+    pub(crate) fn coordinating_with(setup: Setup) -> Self {
+        let mut story = Self::of(setup);
         story.launcher(running());
         story.sees_peers([]);
         story.pass(3 * SECOND);
@@ -708,16 +712,8 @@ pub(crate) fn unmarked(ordinal: u32) -> ClaimFacts {
 
 /// The pod of this member, of the set's template "old".
 pub(crate) fn pod(ordinal: u32) -> PodFacts {
-    PodFacts {
-        object: object(&format!("c-{ordinal}"), &format!("pod-{ordinal}")),
-        terminating: false,
-        revision: Some("old".to_owned()),
-        template: Template::default(),
-        sidecar: None,
-        pending: false,
-        untouched: false,
-        stuck: None,
-    }
+    let object = object(&format!("c-{ordinal}"), &format!("pod-{ordinal}"));
+    PodFacts { revision: Some("old".to_owned()), ..PodFacts::of(object) }
 }
 
 /// The number by which an order is fetched.
@@ -736,7 +732,17 @@ pub(crate) fn holds() -> Event {
 /// What the driver tells of a database that serves.
 pub(crate) fn serving() -> Event {
     let state = DatabaseState { identity: Some(identity()), ..DatabaseState::bare(DatabasePhase::Serving) };
-    Event::Database(Box::new(state))
+    probed(state)
+}
+
+/// A probe of a database that has no admin report.
+pub(crate) fn probed(state: DatabaseState) -> Event {
+    Event::Database { state: Box::new(state), admin: None }
+}
+
+/// A view of peers that gossip no admin or health reports.
+pub(crate) fn viewed(view: View) -> Event {
+    Event::View { view: Box::new(view), admin: BTreeMap::new(), health: BTreeMap::new() }
 }
 
 /// What is started, as what, and as whom.

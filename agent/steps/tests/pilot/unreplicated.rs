@@ -6,7 +6,7 @@ use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::epoch::Epoch;
 use protocol::report::Role;
 use protocol::unreplicated::TableScan;
-use steps::step::Input;
+use steps::event::Event;
 
 /// The report of a secondary with this scan, beside a coordinator of this or another release.
 fn report(scan: TableScan, is_same_release: bool) -> AdminReport {
@@ -22,7 +22,7 @@ fn report(scan: TableScan, is_same_release: bool) -> AdminReport {
     of_driver.role = Some(MemberRole::Secondary);
     of_driver.unreplicated = scan;
     let state = DatabaseState::bare(DatabasePhase::Serving);
-    story.pilot.step(at(story.now), Input::Probe(Box::new(state), Some(Box::new(of_driver))));
+    story.pilot.handle(at(story.now), Event::Database { state: Box::new(state), admin: Some(Box::new(of_driver)) });
     (*story.pilot.admin_reports(at(story.now))[&name(0)]).clone()
 }
 

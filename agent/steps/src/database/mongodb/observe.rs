@@ -13,7 +13,7 @@ use std::time::Duration;
 /// How long a member stays ready without a primary. An election after a silent failure takes about 12 seconds.
 pub const ELECTION: Duration = Duration::from_secs(15);
 /// The time that the oplog window must leave for a restart, unless the observation names another.
-pub const RESTART_TAKES: Duration = Duration::from_secs(300);
+const RESTART_TAKES: Duration = Duration::from_secs(300);
 
 const ARBITER: &str = "the replica set has an arbiter, which has no pilot. While a member with data is down, majority \
     writes may block, and the default write concern may be w:1. Scale to three members, choose a default write \

@@ -10,7 +10,7 @@ use super::gtid::{GtidSet, Source};
 use super::uuid::Uuid;
 use super::view::View;
 use policies::assess::departures::member_token;
-use protocol::regroup::departures::Departures;
+use protocol::regroup::Departures;
 use std::collections::BTreeMap;
 
 /// The middle of `LLLLLLLL-LLLL-8d5a-b10d-TTTTTTTTTTTT`, between the lineage and the member's token.
@@ -225,7 +225,7 @@ mod tests {
     #[test]
     fn member_departs_only_after_its_announced_entry() {
         let executed = &mut GtidSet::default();
-        assert!(!see(executed, &[0, 1, 2]) && !see(executed, &[0, 1]), "an older pilot announces nothing");
+        assert!(!see(executed, &[0, 1, 2]) && !see(executed, &[0, 1]), "it was never announced");
         announce(executed);
         assert!(!see(executed, &[0, 1]) && !see(executed, &[0, 1]), "its start may still be running");
         assert!(!see(executed, &[0, 1, 2]));

@@ -7,7 +7,6 @@ pub mod join;
 pub mod marks;
 pub mod observe;
 pub mod regroup;
-pub mod stalled_link;
 pub mod step_down;
 pub mod uuid;
 pub mod view;

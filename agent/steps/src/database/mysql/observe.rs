@@ -12,7 +12,7 @@ use protocol::regroup::{GroupReport, Holdings, Standing};
 use std::time::Duration;
 
 /// A secondary has caught up if it applies transactions within this time of their commit.
-pub const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(5);
+const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(5);
 /// If that time is unknown, a secondary has caught up with a backlog of at most so many transactions.
 pub const CAUGHT_UP_BACKLOG: u64 = 1000;
 /// How many bytes of table names a condition has, so that the report stays below its limit.
@@ -60,7 +60,7 @@ pub struct Observation {
     /// Why that preparation has failed, or the bootstrap after it.
     pub failure: Option<String>,
     /// The name of a voting member that its messages do not reach.
-    pub(super) stalled_link: Option<String>,
+    pub stalled_link: Option<String>,
 }
 
 impl Observation {

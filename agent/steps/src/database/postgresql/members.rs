@@ -15,9 +15,9 @@ pub struct Address {
     pub ip: Option<IpAddr>,
     /// The server's port.
     pub port: u16,
-    /// The name of its pod, for messages. An older pilot sends none.
+    /// The name of its pod, for messages.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) pod: Option<String>,
+    pub pod: Option<String>,
 }
 
 impl Address {

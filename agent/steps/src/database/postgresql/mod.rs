@@ -1,6 +1,5 @@
 //! The decisions of a PostgreSQL member's pilot. The driver and the simulator run the same [`voter::Voter`].
 
-pub mod accessors;
 pub mod identity;
 pub mod members;
 pub mod observation;

@@ -22,7 +22,7 @@ pub struct Observation {
     /// How often in a row the server has failed to start, or has exited soon after a start.
     pub crashes: u32,
     /// How often the server has exited unexpectedly under this supervisor.
-    pub(crate) exits: u32,
+    pub exits: u32,
     /// Whether the supervisor is shutting the server down in order to exit.
     pub stopping: bool,
     /// Whether the server has answered a query in the last few seconds.
@@ -110,7 +110,6 @@ impl From<&Action> for Work {
             Action::CatchUp(_) => Self::CatchUp,
             Action::Clone { .. } | Action::Install => Self::Clone,
             Action::Stop => Self::Stop,
-            _ => Self::Unknown,
         }
     }
 }

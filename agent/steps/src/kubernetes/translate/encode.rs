@@ -4,10 +4,11 @@ use super::pods::POD_NAME;
 use super::{CLUSTER, EPOCH, HttpCall, IDENTITY, MANAGER, Names, PILOT_IMAGE, RETIRED, WANTED_SIZE, unreadable};
 use crate::kubernetes::call::{Call, EventContent, Failure, LeaseContent};
 use bootstrap::cluster;
-use bootstrap::database::{self, Profile};
+use bootstrap::database::Profile;
 use bootstrap::pod::PILOT;
 use policies::world::{DocumentStatus, Kept, Owned, Question, ResourceVersion, Target};
 use protocol::id::Uid;
+use protocol::primary::{ROLE_LABEL, RoleLabel};
 use protocol::record::ClusterState;
 use serde_json::{Value, json};
 
@@ -15,7 +16,7 @@ const JSON: &str = "application/json";
 const MERGE: &str = "application/merge-patch+json";
 const APPLY: &str = "application/apply-patch+yaml";
 /// Merges lists by the names of their items: other containers stay as they are.
-pub(super) const MERGE_BY_NAME: &str = "application/strategic-merge-patch+json";
+const MERGE_BY_NAME: &str = "application/strategic-merge-patch+json";
 /// The API server rejects an Event whose note has more bytes than this.
 const NOTE_LIMIT: usize = 1024;
 
@@ -31,20 +32,13 @@ fn send(method: &'static str, path: String, content_type: &'static str, body: Va
 ///
 /// # Errors
 /// When the record cannot be written as JSON.
-pub fn encode(names: &Names, call: &Call, wall: &str) -> Result<HttpCall, Failure> {
-    encode_for(database::DEFAULT, names, call, wall)
-}
-
-/// The same in a cluster of this database, whose resource has its own kind and labels.
-///
-/// # Errors
-/// As [`encode`].
-pub fn encode_for(profile: &Profile, names: &Names, call: &Call, wall: &str) -> Result<HttpCall, Failure> {
+pub fn encode(profile: &Profile, names: &Names, call: &Call, wall: &str) -> Result<HttpCall, Failure> {
     let ns = &names.namespace;
     let core = |kind: &str| format!("/api/v1/namespaces/{ns}/{kind}");
     let leases = format!("/apis/coordination.k8s.io/v1/namespaces/{ns}/leases");
     let sets = format!("/apis/apps/v1/namespaces/{ns}/statefulsets");
     let set = |name: &str| format!("{sets}/{name}");
+    let pod_path = |pod: &Target| format!("{}/{}", core("pods"), pod.name());
     let path_of = |owned: &Owned| match owned {
         Owned::Rack(name) => set(name),
         Owned::Service(name) => format!("{}/{name}", core("services")),
@@ -102,15 +96,23 @@ pub fn encode_for(profile: &Profile, names: &Names, call: &Call, wall: &str) -> 
                 json!({ "metadata": guard(target, &marks) }),
             )
         }
-        Call::StampPod(target) => send(
-            "PATCH",
-            format!("{}/{}", core("pods"), target.name()),
-            MERGE,
-            json!({ "metadata": guard(target, &[]) }),
-        ),
+        Call::StampPod(pod) => send("PATCH", pod_path(pod), MERGE, json!({ "metadata": guard(pod, &[]) })),
+        Call::LabelPod { pod, label } => {
+            let mut metadata = guard(pod, &[]);
+            metadata["labels"] = json!({ ROLE_LABEL: label.map(RoleLabel::as_str) });
+            send("PATCH", pod_path(pod), MERGE, json!({ "metadata": metadata }))
+        }
+        Call::AnnotatePod { pod, name, value } => {
+            send("PATCH", pod_path(pod), MERGE_BY_NAME, json!({ "metadata": guard(pod, &[(name, value.clone())]) }))
+        }
+        Call::ResizePod { pod, container, resources } => {
+            let spec = json!({ "containers": [{ "name": container, "resources": resources.to_resources() }] });
+            let body = json!({ "metadata": guard(pod, &[]), "spec": spec });
+            send("PATCH", format!("{}/resize", pod_path(pod)), MERGE_BY_NAME, body)
+        }
         Call::EvictPod(target) => send(
             "POST",
-            format!("{}/{}/eviction", core("pods"), target.name()),
+            format!("{}/eviction", pod_path(target)),
             JSON,
             json!({
                 "apiVersion": "policy/v1",
@@ -126,7 +128,7 @@ pub fn encode_for(profile: &Profile, names: &Names, call: &Call, wall: &str) -> 
             let given = format!("{} {}", image.life.0, image.image);
             send(
                 "PATCH",
-                format!("{}/{}", core("pods"), pod.name()),
+                pod_path(pod),
                 MERGE_BY_NAME,
                 json!({
                     "metadata": guard(pod, &[(PILOT_IMAGE, Some(given))]),
@@ -250,8 +252,7 @@ fn labels(names: &Names) -> Value {
 }
 
 fn record_body(names: &Names, record: &ClusterState, target: Option<&Target>) -> Result<Value, Failure> {
-    let text = serde_json::to_string_pretty(record)
-        .map_err(|e| unreadable(format!("cannot serialize the cluster state: {e}")))?;
+    let text = record.encode().map_err(|e| unreadable(format!("cannot serialize the cluster state: {e}")))?;
     let mut metadata = json!({
         "name": names.record(),
         "namespace": names.namespace,
@@ -262,7 +263,7 @@ fn record_body(names: &Names, record: &ClusterState, target: Option<&Target>) ->
         metadata["uid"] = json!(target.uid());
         metadata["resourceVersion"] = json!(target.version().0);
     }
-    Ok(json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": { "record": text } }))
+    Ok(json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": { ClusterState::KEY: text } }))
 }
 
 fn event_body(names: &Names, event: &EventContent, wall: &str) -> Value {

@@ -3,10 +3,10 @@
 use super::{PILOT_IMAGE, annotation, object, resize};
 use crate::kubernetes::call::Failure;
 use bootstrap::pod::{PILOT, RESTARTED};
-use policies::reconcile::sidecar::PILOT_OF_REVISION;
-use policies::world::amounts::AMOUNTS;
+use policies::world::amounts::{MEMORY_LOWERED, RESIZE, Resize};
 use policies::world::{GivenImage, PodFacts, SidecarFacts, Template};
 use protocol::id::Generation;
+use protocol::primary::{ROLE_LABEL, RoleLabel};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,37 +31,24 @@ pub(super) fn is_made_by(pod: &Value, set: &str) -> bool {
 /// # Errors
 /// If its metadata is malformed.
 pub fn pod(body: &Value) -> Result<PodFacts, Failure> {
-    let mut template = template(body);
-    template.containers.extend(resize::of_pod(body));
     let mut conditions = body["status"]["conditions"].as_array().into_iter().flatten();
-    if let Some(ready) = conditions.find(|condition| condition["type"] == "Ready") {
-        template.pieces.insert(readiness_piece(ready["status"] == "True"));
-    }
+    let ready = conditions.find(|condition| condition["type"] == "Ready");
+    let role = &body["metadata"]["labels"][ROLE_LABEL];
     Ok(PodFacts {
         object: object(body)?,
         terminating: body["metadata"]["deletionTimestamp"].is_string(),
         revision: body["metadata"]["labels"]["controller-revision-hash"].as_str().map(str::to_owned),
-        template,
+        template: template(body),
         sidecar: sidecar(body),
         pending: body["status"]["phase"] == "Pending",
         untouched: untouched(&body["status"]),
         stuck: stuck(&body["status"]),
+        ready: ready.map(|condition| condition["status"] == "True"),
+        role: [RoleLabel::Primary, RoleLabel::Replica].into_iter().find(|label| role == label.as_str()),
+        container: resize::container(body).unwrap_or_default(),
+        resize: annotation(body, RESIZE).and_then(Resize::parse),
+        memory_lowered: annotation(body, MEMORY_LOWERED).is_some(),
     })
-}
-
-/// [`PodFacts`] is a released type, so readiness travels as the role label does. No template has this piece.
-fn readiness_piece(is_ready: bool) -> u64 {
-    piece_hash(["status", "Ready"], &Value::Bool(is_ready))
-}
-
-/// Whether the pod's condition `Ready` was false when it was read.
-pub(crate) fn is_unready(pod: &PodFacts) -> bool {
-    pod.template.pieces.contains(&readiness_piece(false))
-}
-
-/// Whether it was true. A new pod has no such condition.
-pub(crate) fn is_ready(pod: &PodFacts) -> bool {
-    pod.template.pieces.contains(&readiness_piece(true))
 }
 
 /// The longest message of Kubernetes that is passed on, in characters.
@@ -134,7 +121,10 @@ fn parts(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
 fn pieces(pod: &Value) -> BTreeSet<u64> {
     let mut pieces = BTreeSet::new();
     let mut piece = |path: [&str; 2], value: &Value| {
-        pieces.insert(piece_hash(path, value));
+        // The number is compared within one process only.
+        let mut hasher = DefaultHasher::new();
+        (path, value).hash(&mut hasher);
+        pieces.insert(hasher.finish());
     };
     for kind in ["labels", "annotations"] {
         for (key, value) in parts(&pod["metadata"][kind]).filter(|(key, _)| *key != RESTARTED) {
@@ -154,35 +144,33 @@ fn pieces(pod: &Value) -> BTreeSet<u64> {
     pieces
 }
 
-/// The number of one piece. It is compared within one process only.
-pub(super) fn piece_hash(path: [&str; 2], value: &Value) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    (path, value).hash(&mut hasher);
-    hasher.finish()
-}
-
 /// What a restart can change, of a pod or of a template of pods.
 pub(super) fn template(pod: &Value) -> Template {
     let ranged = annotation(pod, LIMIT_RANGER).unwrap_or_default();
     let resizable = resize::resizable(pod);
     let mut containers = BTreeMap::new();
+    let mut amounts = None;
     for found in pod["spec"]["containers"].as_array().into_iter().flatten() {
         let Some(name) = found["name"].as_str() else { continue };
         let is_resizable = resizable.is_some_and(|database| database["name"] == name);
         let (digest, resources) = container(found, ranged, is_resizable);
         containers.insert(name.to_owned(), digest);
         if is_resizable {
-            containers.insert(AMOUNTS.to_owned(), json!(resize::amounts(&resources)).to_string());
+            amounts = Some(resize::amounts(&resources));
         }
     }
-    Template { containers, restarted: annotation(pod, RESTARTED).map(str::to_owned), pieces: pieces(pod) }
+    Template {
+        containers,
+        restarted: annotation(pod, RESTARTED).map(str::to_owned),
+        pieces: pieces(pod),
+        amounts,
+        pilot: None,
+    }
 }
 
 /// The template of a ControllerRevision. It also has the pilot's image, which admission may have renamed in the pods.
 pub fn revision(made: &Value) -> Template {
-    let mut template = template(made);
-    template.containers.extend(sidecar(made).map(|pilot| (PILOT_OF_REVISION.to_owned(), pilot.image)));
-    template
+    Template { pilot: sidecar(made).map(|pilot| pilot.image), ..template(made) }
 }
 
 /// What a kubelet says of a container before it has tried to start it.

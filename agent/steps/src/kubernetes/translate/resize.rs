@@ -1,10 +1,9 @@
-//! The CPU and memory of the database's container, and the requests that change them.
+//! The CPU and memory of the database's container.
 
-use super::{HttpCall, annotation, bytes};
+use super::bytes;
 use bootstrap::resource::cpu_request::{database_container, database_status, millicores};
-use policies::plan::pod_patch::PodChange;
-use policies::world::amounts::{Amount, Amounts, CONTAINER, Container, MEMORY_LOWERED, RESIZE};
-use serde_json::{Value, json};
+use policies::world::amounts::{Amount, Amounts, Container};
+use serde_json::Value;
 
 /// The longest message of the kubelet that is passed on, in characters.
 const LONGEST_MESSAGE: usize = 200;
@@ -30,17 +29,9 @@ pub(super) fn amounts(resources: &Value) -> Amounts {
     Amounts { cpu: amount("cpu", millicores), memory: amount("memory", bytes) }
 }
 
-/// What only a pod has, to travel among the containers of its template.
-pub(super) fn of_pod(pod: &Value) -> Vec<(String, String)> {
-    let mut facts = Vec::new();
-    for name in [RESIZE, MEMORY_LOWERED] {
-        facts.extend(annotation(pod, name).map(|value| (name.to_owned(), value.to_owned())));
-    }
-    facts.extend(resizable(pod).map(|spec| (CONTAINER.to_owned(), json!(container(pod, spec)).to_string())));
-    facts
-}
-
-fn container(pod: &Value, spec: &Value) -> Container {
+/// The database's container in this pod, if it can be resized.
+pub(super) fn container(pod: &Value) -> Option<Container> {
+    let spec = resizable(pod)?;
     let status = database_status(pod).unwrap_or(&Value::Null);
     let is_open = |condition: &&Value| {
         let is_about_resize = condition["type"] == "PodResizePending" || condition["type"] == "PodResizeInProgress";
@@ -52,7 +43,7 @@ fn container(pod: &Value, spec: &Value) -> Container {
         let message = condition["message"].as_str().unwrap_or_default();
         Some(format!("its kubelet reports {reason} ({message:.LONGEST_MESSAGE$})"))
     });
-    Container {
+    Some(Container {
         name: spec["name"].as_str().unwrap_or_default().to_owned(),
         spec: amounts(&spec["resources"]),
         is_running: status["state"]["running"].is_object(),
@@ -60,7 +51,7 @@ fn container(pod: &Value, spec: &Value) -> Container {
         is_resizing: !conditions.is_empty(),
         obstacle,
         needs_new_pod: conditions.iter().any(|condition| rules_out_only_resizing(pod, condition)),
-    }
+    })
 }
 
 /// Whether the kubelet will never resize this pod, although its node is large enough.
@@ -72,24 +63,11 @@ fn rules_out_only_resizing(pod: &Value, condition: &Value) -> bool {
     condition["reason"] == "Infeasible" && !lacks_room && !is_outdated
 }
 
-/// Adds this change to the request of a [`Call::StampPod`](crate::kubernetes::call::Call::StampPod).
-pub fn add_pod_change(request: &mut HttpCall, change: &PodChange) {
-    let Some(body) = &mut request.body else { return };
-    match change {
-        PodChange::Annotate(name, value) => body["metadata"]["annotations"][*name] = json!(value),
-        PodChange::Resize(name, amounts) => {
-            body["spec"] = json!({ "containers": [{ "name": name, "resources": amounts.to_resources() }] });
-            request.path.push_str("/resize");
-        }
-    }
-    request.content_type = super::encode::MERGE_BY_NAME;
-}
-
 #[cfg(test)]
 mod tests {
     use super::super::pods::template;
     use super::*;
-    use policies::world::amounts::AMOUNTS;
+    use serde_json::json;
 
     fn pod(cpu: &str) -> Value {
         let resources = json!({ "limits": { "cpu": cpu, "memory": "1Gi" } });
@@ -98,9 +76,9 @@ mod tests {
 
     #[test]
     fn cpu_changes_the_amounts_but_not_the_digest() {
-        let [small, large] = ["500m", "1"].map(|cpu| template(&pod(cpu)).containers);
-        assert_eq!(small["db"], large["db"]);
-        assert_ne!(small[AMOUNTS], large[AMOUNTS]);
+        let [small, large] = ["500m", "1"].map(|cpu| template(&pod(cpu)));
+        assert_eq!(small.containers["db"], large.containers["db"]);
+        assert_ne!(small.amounts, large.amounts);
     }
 
     #[test]
@@ -118,7 +96,7 @@ mod tests {
                 "type": "PodResizePending", "status": "True", "reason": reason, "message": message,
                 "observedGeneration": observed,
             }] });
-            assert_eq!(container(&pod, &pod["spec"]["containers"][0]).needs_new_pod, expected, "{message}");
+            assert_eq!(container(&pod).unwrap().needs_new_pod, expected, "{message}");
         }
     }
 
@@ -130,10 +108,10 @@ mod tests {
             let [small, large] = ["500m", "1"].map(|cpu| {
                 let mut pod = pod(cpu);
                 pod["spec"]["containers"][0][field] = value.clone();
-                template(&pod).containers
+                template(&pod)
             });
-            assert_ne!(small["db"], large["db"]);
-            assert!(!small.contains_key(AMOUNTS));
+            assert_ne!(small.containers["db"], large.containers["db"]);
+            assert_eq!(small.amounts, None);
         }
     }
 }

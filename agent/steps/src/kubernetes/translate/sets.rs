@@ -7,6 +7,7 @@ use bootstrap::cluster::DOCUMENT;
 use bootstrap::names::{may_be_adopted_pool, rack_of};
 use bootstrap::owned::adopted::is_pool_of;
 use bootstrap::owned::racks::{RACK_OF, Sets};
+use policies::policy::schedule::parse_rfc3339;
 use policies::world::automation::GROWN_AT;
 use policies::world::digests::Digests;
 use policies::world::resize::{CPU_BY_RULE, CPU_CHANGED_AT};
@@ -57,6 +58,9 @@ pub fn set(body: &Value) -> Result<SetFacts, Failure> {
             grown: super::bytes(&body["metadata"]["annotations"][GROWN_BY_RULE]),
             size_owner: super::ownership::replicas_owner(body),
             declared: None,
+            grown_at: annotation(body, GROWN_AT).and_then(parse_rfc3339),
+            cpu_by_rule: annotation(body, CPU_BY_RULE).map(str::to_owned),
+            cpu_changed_at: annotation(body, CPU_CHANGED_AT).and_then(parse_rfc3339),
         },
         storage: super::bytes(&body["metadata"]["annotations"][[request::PREFIX, request::STORAGE_SIZE].concat()]),
     })
@@ -74,13 +78,9 @@ fn scaled(body: &Value) -> Result<Option<Scaled>, Failure> {
 
 fn requests(body: &Value) -> BTreeMap<String, String> {
     let annotations = body["metadata"]["annotations"].as_object().into_iter().flatten();
-    let mut requests: BTreeMap<String, String> = annotations
+    annotations
         .filter_map(|(name, value)| Some((name.strip_prefix(request::PREFIX)?.to_owned(), value.as_str()?.to_owned())))
-        .collect();
-    for name in [GROWN_AT, CPU_BY_RULE, CPU_CHANGED_AT] {
-        requests.extend(annotation(body, name).map(|value| (name.to_owned(), value.to_owned())));
-    }
-    requests
+        .collect()
 }
 
 /// Those of a namespace whose names can be the cluster's.

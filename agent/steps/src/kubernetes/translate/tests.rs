@@ -2,10 +2,13 @@ use super::pods::{LIMIT_RANGER, POD_NAME, TOKEN, sidecar, stuck, template};
 use super::*;
 use crate::kubernetes::call::EventContent;
 use crate::kubernetes::rights_tests::{lease, names, record, target};
+use bootstrap::database::cassandra::PROFILE;
 use bootstrap::pod::RESTARTED;
 use policies::plan::ClaimMarks;
+use policies::world::amounts::{Amount, Amounts, MEMORY_LOWERED};
 use policies::world::{Finding, GivenImage, Question, Size, StatusCondition, Truth};
 use protocol::id::Generation;
+use protocol::primary::{ROLE_LABEL, RoleLabel};
 use serde_json::json;
 
 /// A template as the API server answers with it.
@@ -135,7 +138,7 @@ fn a_document_in_a_config_map_is_followed_and_told_in_as_an_object_is() {
     let (pilot, storage) = (json!({ "image": "p:1" }), json!({ "size": "1Gi" }));
     let spec = json!({ "members": 4, "image": "db:1", "pilot": pilot, "storage": storage, "resources": resources });
     let metadata = json!({ "name": "orders", "uid": "u", "resourceVersion": "7", "generation": 3 });
-    let written = json!({ "apiVersion": cluster::API_VERSION, "kind": cluster::KIND, "metadata": { "name": "orders" }, "spec": spec });
+    let written = json!({ "apiVersion": cluster::API_VERSION, "kind": PROFILE.kind, "metadata": { "name": "orders" }, "spec": spec });
     let read = |kept, body: &Value| match decode(&names, &Call::GetDocument(kept), 200, body) {
         Ok(Answer::Document(Some(document))) => *document,
         other => panic!("{other:?}"),
@@ -157,7 +160,7 @@ fn a_document_in_a_config_map_is_followed_and_told_in_as_an_object_is() {
     };
     let target = mapped.object.target(Epoch(9)).expect("not outranked");
     let call = Call::TellDocument(Kept::ConfigMap, target, Box::new(status.clone()));
-    let sent = encode(&names, &call, "2026-01-01T00:00:00Z").expect("can be written").body.expect("a patch");
+    let sent = encode(&PROFILE, &names, &call, "2026-01-01T00:00:00Z").expect("can be written").body.expect("a patch");
     map["data"][cluster::STATUS] = sent["data"][cluster::STATUS].clone();
     assert_eq!(read(Kept::ConfigMap, &map).status, Some(status));
 
@@ -169,7 +172,7 @@ fn a_document_in_a_config_map_is_followed_and_told_in_as_an_object_is() {
 
 /// What is sent for a call.
 fn sent(call: &Call) -> Value {
-    encode(&names(), call, "2026-01-01T00:00:00Z").expect("it can be written").body.expect("a body")
+    encode(&PROFILE, &names(), call, "2026-01-01T00:00:00Z").expect("it can be written").body.expect("a body")
 }
 
 /// What is read of an object that was written so.
@@ -259,7 +262,7 @@ fn a_claim_says_whose_data_it_holds_as_it_was_marked() {
 
 #[test]
 fn a_pilots_own_claim_is_that_of_its_pod() {
-    let path = encode(&names(), &Call::GetOwnClaim, "").expect("it can be written").path;
+    let path = encode(&PROFILE, &names(), &Call::GetOwnClaim, "").expect("it can be written").path;
     assert_eq!(path, "/api/v1/namespaces/shop/persistentvolumeclaims/data-orders-1");
 }
 
@@ -611,5 +614,53 @@ fn pilot_that_cannot_start_has_the_kubelets_explanation() {
             "lastState": { "terminated": { "reason": "OOMKilled", "exitCode": 137 } },
         }] });
         assert_eq!(sidecar(&pod).and_then(|sidecar| sidecar.waits).as_deref(), Some(expected));
+    }
+}
+
+#[test]
+fn each_write_to_a_pod_is_one_guarded_patch() {
+    let request = |call: Call| {
+        let request = encode(&PROFILE, &names(), &call, "").expect("it can be written");
+        assert_eq!((request.method, call.stamped_pod()), ("PATCH", Some(&target("orders-1"))));
+        (request.path, request.content_type, request.body.expect("a patch"))
+    };
+    let pod = || target("orders-1");
+    let path = || "/api/v1/namespaces/shop/pods/orders-1".to_owned();
+    let (merge, by_name) = ("application/merge-patch+json", "application/strategic-merge-patch+json");
+    let stamp = json!({ "metadata": { "uid": "u", "resourceVersion": "7", "annotations": { EPOCH: "3" } } });
+    assert_eq!(request(Call::StampPod(pod())), (path(), merge, stamp.clone()));
+
+    for (label, value) in [(Some(RoleLabel::Primary), json!("primary")), (None, Value::Null)] {
+        let mut patch = stamp.clone();
+        patch["metadata"]["labels"] = json!({ ROLE_LABEL: value });
+        assert_eq!(request(Call::LabelPod { pod: pod(), label }), (path(), merge, patch));
+    }
+    for value in [Some("true".to_owned()), None] {
+        let mut patch = stamp.clone();
+        patch["metadata"]["annotations"][MEMORY_LOWERED] = json!(value);
+        assert_eq!(request(Call::AnnotatePod { pod: pod(), name: MEMORY_LOWERED, value }), (path(), by_name, patch));
+    }
+
+    let resources = Amounts { cpu: Amount { request: Some(500), limit: None }, ..Amounts::default() };
+    let mut patch = stamp;
+    patch["spec"] =
+        json!({ "containers": [{ "name": "db", "resources": { "requests": { "cpu": "500m" }, "limits": {} } }] });
+    let resize = Call::ResizePod { pod: pod(), container: "db".to_owned(), resources };
+    assert_eq!(request(resize), (path() + "/resize", by_name, patch));
+}
+
+#[test]
+fn readiness_and_role_are_unknown_until_the_pod_has_them() {
+    let mut body = json!({ "metadata": { "name": "orders-1", "uid": "u", "resourceVersion": "7" } });
+    let read = |body: &Value| {
+        let facts = pods::pod(body).expect("a pod");
+        (facts.ready, facts.role, facts.memory_lowered)
+    };
+    assert_eq!(read(&body), (None, None, false));
+    body["metadata"]["labels"] = json!({ ROLE_LABEL: "replica" });
+    body["metadata"]["annotations"] = json!({ MEMORY_LOWERED: "true" });
+    for (status, is_ready) in [("True", true), ("False", false), ("Unknown", false)] {
+        body["status"] = json!({ "conditions": [{ "type": "Ready", "status": status }] });
+        assert_eq!(read(&body), (Some(is_ready), Some(RoleLabel::Replica), true));
     }
 }

@@ -2,8 +2,8 @@
 
 use super::{Client, Edit, Effect, Machine, Process, Purpose, Tool, Waiting, Wish};
 use crate::launch::memory::{LeaveMemory, Memory};
+use protocol::id::OperationPurpose;
 use protocol::launcher::{Ask, DatabaseProgram, Reply, StartPermission};
-use protocol::record::operation::OperationKind;
 use protocol::time::Timestamp;
 use std::path::{Component, Path};
 
@@ -284,6 +284,6 @@ impl Machine {
 
 /// Whether this operation retires a member also in the middle of its decommission.
 fn retires_any_member(operation: &protocol::id::OperationId) -> bool {
-    let kind = OperationKind::decode(operation);
-    kind.is_reseed() || kind == OperationKind::Retire
+    let purpose = operation.purpose();
+    purpose.is_reseed() || purpose == OperationPurpose::Retire
 }

@@ -4,7 +4,8 @@ use super::leadership::{LOOK_AT_MOST, Leadership, Step};
 use crate::kubernetes::call::{Answer, Call, Failure};
 use crate::pilot::{Pilot, Purpose};
 use policies::plan::{Action, Plan, Reason, Rule, Verdict};
-use protocol::order::OrderKind;
+use policies::world::amounts::{MEMORY_LOWERED, RESIZE};
+use protocol::command::CommandKind;
 use protocol::record::rack_restart::RackRestart;
 use protocol::time::Timestamp;
 use std::time::Duration;
@@ -29,9 +30,6 @@ impl Pilot {
         let Plan { act: Some(act), reasons, .. } = std::mem::take(&mut leading.harmless) else {
             return false;
         };
-        // A label and a resize need a majority.
-        leading.routing.planned = None;
-        leading.resizes.planned = None;
         let epoch = leading.epoch;
         if self.carry_out(now, act) {
             self.tell(now, epoch, reasons);
@@ -64,23 +62,35 @@ impl Pilot {
             Action::Correct(owned, target, patch) => Call::Correct(owned, target, patch),
             Action::MarkClaim(target, marks) => Call::MarkClaim(target, marks),
             Action::StampPod(target) => Call::StampPod(target),
+            Action::LabelPod { pod, role } => Call::LabelPod { pod, label: role },
+            Action::RecordResize { pod, resize } => {
+                Call::AnnotatePod { pod, name: RESIZE, value: Some(resize.annotation()) }
+            }
+            Action::MarkMemoryLowered { pod, lowered } => {
+                Call::AnnotatePod { pod, name: MEMORY_LOWERED, value: lowered.then(|| "true".to_owned()) }
+            }
+            Action::ResizePod { pod, container, resources } => Call::ResizePod { pod, container, resources },
             Action::Evict(target) => Call::EvictPod(target),
             Action::GiveImage { pod, image, native } => Call::GiveImage { pod, image, native },
             Action::Tell(kept, target, status) => Call::TellDocument(kept, target, status),
             Action::TellPilot { read, name, pod, status } => Call::TellPilot { read, name, pod, status },
-            Action::Order { to, pod, operation, kind } => {
+            Action::Command { to, pod, operation, kind } => {
                 let told = match kind {
-                    OrderKind::EndAndReturn => {
+                    CommandKind::DrainForRestart => {
                         leading.told_to_return.insert(to.clone(), (pod.clone(), now));
                         None
                     }
-                    OrderKind::Leave { .. } => Some(&mut leading.told_to_leave),
-                    OrderKind::Join { .. } | OrderKind::Replace { .. } => Some(&mut leading.told_to_join),
-                    OrderKind::Administer { goal } => {
-                        leading.told_to_administer.insert((to.clone(), goal), now);
+                    CommandKind::Decommission { .. } => Some(&mut leading.told_to_leave),
+                    CommandKind::Join { .. } | CommandKind::Replace { .. } => Some(&mut leading.told_to_join),
+                    CommandKind::Administer { goal } => {
+                        leading.told_to_administer.insert((to.clone(), Some(goal)), now);
                         None
                     }
-                    OrderKind::Found { .. } | OrderKind::EndAfterLeave => None,
+                    CommandKind::Switchover(_) | CommandKind::Call(_) | CommandKind::Unknown => {
+                        leading.told_to_administer.insert((to.clone(), None), now);
+                        None
+                    }
+                    CommandKind::Initialize { .. } | CommandKind::EndAfterLeave => None,
                 };
                 if let Some(told) = told {
                     told.insert(to.clone(), now);
@@ -140,14 +150,17 @@ impl Pilot {
         }
         match (call, &result) {
             (Call::Make(owned, _) | Call::Correct(owned, ..), _) => leading.corrections.tried(now, owned, &result),
-            (Call::StampPod(pod), _) if leading.routing.has_sent(call) => leading.routing.finished(now, pod, &result),
-            (Call::StampPod(_), _) if leading.resizes.has_sent(call) => leading.resizes.finished(now, &result),
+            (Call::LabelPod { pod, .. }, _) => leading.routing.finished(now, pod, &result),
+            (Call::ResizePod { pod, resources, .. }, _) => leading.resizes.finished(now, pod, *resources, &result),
             (_, Ok(_)) => leading.rest_for(LOOK_AT_MOST),
             // Nothing else waits for it.
             (Call::TellDocument(..) | Call::TellPilot { .. }, Err(Failure::Refused { .. })) => {}
             // These have a pause of their own, which holds nothing else back.
             // (A pod that may not be stamped is not evicted either.)
-            (Call::EvictPod(target) | Call::StampPod(target), Err(Failure::Refused { message, .. })) => {
+            (
+                Call::EvictPod(target) | Call::StampPod(target) | Call::AnnotatePod { pod: target, .. },
+                Err(Failure::Refused { message, .. }),
+            ) => {
                 let rack = leading.record.as_ref().and_then(RackRestart::open_in);
                 let refused = leading.evictions_refused.entry(target.uid().clone()).or_default();
                 if rack.is_some_and(|rack| rack.pods.values().any(|pod| pod == target.uid())) {
@@ -198,39 +211,28 @@ pub(crate) fn act_word(act: &Action) -> String {
         Action::CreateRecord(_) => "initialization".to_owned(),
         Action::WriteRecord(target, _) => format!("configmap/{}", target.name()),
         Action::StampSet(target) | Action::Scale(target, _) => target.name().to_owned(),
-        Action::StampPod(target) | Action::Evict(target) | Action::GiveImage { pod: target, .. } => {
-            target.name().to_owned()
-        }
+        Action::StampPod(pod)
+        | Action::LabelPod { pod, .. }
+        | Action::RecordResize { pod, .. }
+        | Action::MarkMemoryLowered { pod, .. }
+        | Action::ResizePod { pod, .. }
+        | Action::Evict(pod)
+        | Action::GiveImage { pod, .. } => pod.name().to_owned(),
         Action::MarkClaim(target, _) => target.name().to_owned(),
         Action::Make(owned, _) | Action::Correct(owned, ..) => owned.to_string(),
         Action::Tell(_, target, _) => target.name().to_owned(),
         Action::TellPilot { name, .. } => name.to_string(),
-        Action::Order { to, .. } => to.to_string(),
+        Action::Command { to, .. } => to.to_string(),
     }
 }
 
 fn call_word(call: &Call) -> &str {
-    match call {
-        Call::CreateRecord(_) | Call::ReplaceRecord(..) => "cluster state ConfigMap",
-        Call::StampSet(target) | Call::Scale(target, _) => target.name(),
-        Call::Make(owned, _) | Call::Correct(owned, ..) => owned.name(),
-        Call::MarkClaim(target, _) => target.name(),
-        Call::StampPod(target) | Call::EvictPod(target) | Call::GiveImage { pod: target, .. } => target.name(),
-        Call::TellDocument(..) => "cluster status",
-        Call::TellPilot { .. } => "Pilot status",
-        Call::PostEvent(_) => "Event",
-        Call::CreateLease(_) | Call::ReplaceLease { .. } | Call::GetLease => "Lease",
-        Call::GetRecord
-        | Call::GetSet
-        | Call::ListSets
-        | Call::GetOwned(_)
-        | Call::GetRevision(_)
-        | Call::ListPods
-        | Call::ListClaims
-        | Call::GetOwnPod
-        | Call::GetOwnClaim
-        | Call::GetDocument(_)
-        | Call::GetOutside(_)
-        | Call::ListPilots => "Kubernetes API",
+    match (call, call.target()) {
+        (Call::CreateRecord(_) | Call::ReplaceRecord(..), _) => "cluster state ConfigMap",
+        (Call::Make(owned, _) | Call::Correct(owned, ..), _) => owned.name(),
+        (Call::TellDocument(..), _) => "cluster status",
+        (Call::TellPilot { .. }, _) => "Pilot status",
+        (_, Some(target)) => target.name(),
+        (_, None) => "Kubernetes API",
     }
 }

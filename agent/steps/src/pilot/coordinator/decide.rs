@@ -2,15 +2,12 @@
 
 use super::leadership::{Leadership, Seen, Step};
 use crate::pilot::{Pilot, Purpose, Setup};
-use bootstrap::formation;
-use policies::assess::approval::electorate_with;
+use policies::assess::approval::electorate;
 use policies::assess::fence::questions;
-use policies::automation::status::rule_statuses;
-use policies::job::repair::repair_wanted_with;
-use policies::plan::pod_patch::pod_patch;
+use policies::job::repair::repair_wanted;
 use policies::plan::{Plan, Reason, Rule};
-use policies::world::{DatabaseFacts, ObservedState, Outranked, RecordFacts};
-use policies::{decide, job};
+use policies::world::{ObservedState, Outranked, RecordFacts};
+use policies::{decide, formation, job};
 use protocol::id::Voter;
 use protocol::record::ClusterState;
 use protocol::time::Timestamp;
@@ -22,7 +19,6 @@ const IDLE_REST: Duration = Duration::from_millis(500);
 /// What a plan is chosen from.
 struct Context<'a> {
     world: &'a ObservedState,
-    database: &'a DatabaseFacts,
     setup: &'a Setup,
     /// The coordinator reaches no other voter, so what it knows about them is stale.
     isolated: bool,
@@ -45,23 +41,22 @@ enum Stage<'a> {
 impl Pilot {
     /// Decides on what a reconcile pass has read, and starts on the resulting plan.
     pub(super) fn decide(&mut self, now: Timestamp, seen: Seen) {
-        let Some((world, database)) = self.build_world(now, seen) else { return };
+        let Some(world) = self.build_world(now, seen) else { return };
         let Some(leadership) = &mut self.leadership else { return };
-        leadership.update_voters(&world, &database);
+        leadership.update_voters(&world);
         let isolated = leadership.hears_nobody(&self.view);
-        let cx = Context { world: &world, database: &database, setup: &self.setup, isolated };
+        let cx = Context { world: &world, setup: &self.setup, isolated };
         leadership.assign_jobs(&cx);
-        leadership.rule_statuses = rule_statuses(&leadership.rules, now, &world, &database, self.setup.rules.limits);
+        leadership.rule_statuses = leadership.rules.statuses(now, &world, self.setup.rules.limits);
         self.reporting.log.rule_actions.add_to(&mut leadership.rule_statuses, now, world.clock);
-        let plan = leadership
-            .plan(&cx)
-            .and_then(|plan| if isolated { Ok(plan) } else { self.review(now, &world, &database, plan) });
+        let plan =
+            leadership.plan(&cx).and_then(|plan| if isolated { Ok(plan) } else { self.review(now, &world, plan) });
 
         self.look_for_drift(now, &world);
         if let Some(facts) = &world.record {
             self.ask_outside(now, questions(&world, &facts.record));
             self.remember_membership(&facts.record);
-            self.admin.recorded_rebuild = self.admin.recorded_rebuild.max(facts.record.jobs.rebuild().stage);
+            self.admin.recorded_rebuild = self.admin.recorded_rebuild.max(facts.record.jobs.rebuild.stage);
         }
         match plan {
             Err(outranked) => {
@@ -101,8 +96,6 @@ impl Pilot {
         let Some(leadership) = &mut self.leadership else {
             return;
         };
-        leadership.routing.planned = plan.relabel().cloned();
-        leadership.resizes.planned = pod_patch(&plan).cloned();
         leadership.operation = plan.operation;
         // A pause, a closed window or a cooldown may last for days.
         let may_end_soon =
@@ -131,12 +124,12 @@ impl Pilot {
 
 impl Leadership {
     /// Counts votes of the recorded voters or, before there is a cluster state, of every declared member that has a PVC.
-    fn update_voters(&mut self, world: &ObservedState, database: &DatabaseFacts) {
+    fn update_voters(&mut self, world: &ObservedState) {
         if let Some(facts) = &world.record {
             self.record = Some(facts.record.clone());
         }
         let voters = match &self.record {
-            Some(record) => electorate_with(world, database, record),
+            Some(record) => electorate(world, record),
             None => declared_voters(world),
         };
         let changed = self.promises.count_for(voters);
@@ -152,20 +145,20 @@ impl Leadership {
         self.protection =
             record.and_then(|record| policies::job::backup::automatic::protection_report(cx.world, record));
         self.unrepaired_step = record.and_then(policies::assess::replicas::Replicas::unrepaired_step);
-        self.repair = record.and_then(|record| repair_wanted_with(cx.world, cx.database, record));
-        self.summary = job::summary_with(cx.world, cx.database, cx.setup.rules.limits);
-        self.job = record.and_then(|record| job::assignment_with(cx.world, cx.database, cx.setup.rules.limits, record));
+        self.repair = record.and_then(|record| repair_wanted(cx.world, record));
+        self.summary = job::summary(cx.world, cx.setup.rules.limits);
+        self.job = record.and_then(|record| job::assignment(cx.world, cx.setup.rules.limits, record));
     }
 
     /// Chooses the plan, and keeps in `harmless` what may be done if no majority votes for it.
     fn plan(&mut self, cx: &Context<'_>) -> Result<Plan, Outranked> {
-        self.harmless = decide::without_majority_with(cx.world, cx.database)?;
+        self.harmless = decide::without_majority(cx.world)?;
         match stage(cx) {
             Stage::Halted => Ok(self.harmless.clone()),
             Stage::Adopt => self.adopt(cx),
             Stage::Isolated => Ok(Plan::default()),
             Stage::Initialize => self.initialize(cx),
-            Stage::Reconcile(facts) => decide::decide_with(cx.world, cx.database, cx.setup.rules.limits, facts),
+            Stage::Reconcile(facts) => decide::decide(cx.world, cx.setup.rules.limits, facts),
         }
     }
 
@@ -173,8 +166,8 @@ impl Leadership {
     /// because at first only one member has a pilot.
     fn adopt(&mut self, cx: &Context<'_>) -> Result<Plan, Outranked> {
         self.harmless = Plan::default();
-        let restored = formation::restore_with_facts(cx.world, cx.database, self.record.as_ref())?;
-        let mut plan = restored.unwrap_or_else(|| formation::adopt_with_facts(cx.world, cx.database, &cx.setup.mint));
+        let restored = formation::restore(cx.world, self.record.as_ref())?;
+        let mut plan = restored.unwrap_or_else(|| formation::adopt(cx.world, &cx.setup.mint));
         if cx.isolated {
             plan.act = None;
         }
@@ -187,8 +180,8 @@ impl Leadership {
         if harmless.is_some_and(|act| !act.only_tells()) {
             return Ok(self.harmless.clone());
         }
-        let restored = formation::restore_with_facts(cx.world, cx.database, self.record.as_ref())?;
-        let mut plan = restored.unwrap_or_else(|| formation::found_with(cx.world, cx.database.traits, &cx.setup.mint));
+        let restored = formation::restore(cx.world, self.record.as_ref())?;
+        let mut plan = restored.unwrap_or_else(|| formation::found(cx.world, &cx.setup.mint));
         if plan.act.is_none() {
             plan.act = harmless.cloned();
         }

@@ -10,7 +10,7 @@ use policies::assess::evictions::holds_evictions;
 use policies::assess::rack_restart::{further_evictions, may_have_raised_budget};
 use policies::plan::{Reason, Rule, Verdict};
 use policies::world::declared_size::MEMBERS;
-use policies::world::{Drift, ObjectRead, ObservedState, Owned, RackFacts};
+use policies::world::{Drift, ObjectRead, ObservedState, Owned, PoolFacts};
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -53,7 +53,7 @@ impl Corrections {
     }
 
     /// Those that are left alone for now, and why.
-    pub(crate) fn paused(&mut self, now: Timestamp, racks: &RackFacts) -> BTreeMap<Owned, String> {
+    pub(crate) fn paused(&mut self, now: Timestamp, racks: &PoolFacts) -> BTreeMap<Owned, String> {
         self.tried.retain(|owned, tried| match owned {
             Owned::Rack(set) => racks.drift.contains_key(set) || tried.holds(now),
             Owned::Service(_) | Owned::Budget(_) | Owned::Claim(_) => true,
@@ -120,7 +120,7 @@ impl Pilot {
         } else if now >= known.read_at {
             known.read_at = now.plus(READ_EVERY);
             known.first = Some(world.set.object.clone());
-            for (owned, _) in rendered::all_objects(self.profile, &world.set.object.name, None) {
+            for (owned, _) in rendered::all_objects(self.setup.profile, &world.set.object.name, None) {
                 self.call(now, Purpose::Drift, Call::GetOwned(owned));
             }
         }
@@ -134,7 +134,9 @@ impl Pilot {
             Ok(Answer::Owned(found)) => {
                 let unavailable = if known.is_closed { 0 } else { 1 + known.vacant_pods as u64 };
                 let drift = match &known.first {
-                    Some(first) => rendered::budget::drift(self.profile, first, owned, found.as_ref(), unavailable),
+                    Some(first) => {
+                        rendered::budget::drift(self.setup.profile, first, owned, found.as_ref(), unavailable)
+                    }
                     None => found.as_ref().and_then(|found| rendered::budget::allow_unavailable(found, unavailable)),
                 };
                 if now < known.raising_until && matches!(owned, Owned::Budget(_)) {
@@ -183,7 +185,7 @@ mod tests {
         let is_paused = |owned: Owned, result: Result<Answer, Failure>| {
             let (mut known, now) = (Corrections::default(), Timestamp::default());
             known.tried(now, &owned, &result);
-            known.paused(now, &RackFacts::default()).contains_key(&owned)
+            known.paused(now, &PoolFacts::default()).contains_key(&owned)
         };
         let (name, conflict) = (|| "db".to_owned(), || Err(Failure::Conflict("modified".to_owned())));
         assert!(!is_paused(Owned::Budget(name()), conflict()));

@@ -14,15 +14,15 @@ use bootstrap::owned::racks::Sets;
 use policies::automation::Tracker;
 use policies::plan::{Action, Plan, Reason};
 use policies::world::{
-    ClaimFacts, DocumentFacts, DocumentStatus, Finding, PilotObject, PilotStatus, PodFacts, Question, RackFacts,
+    ClaimFacts, DocumentFacts, DocumentStatus, Finding, PilotObject, PilotStatus, PodFacts, PoolFacts, Question,
     RecordFacts, SetFacts, Template,
 };
 use protocol::admin::Goal;
+use protocol::command::Outcome;
 use protocol::epoch::Epoch;
 use protocol::id::{PilotName, Uid, Voter};
 use protocol::job::JobAssignment;
 use protocol::maintenance::MaintenanceSummary;
-use protocol::order::Outcome;
 use protocol::record::ClusterState;
 use protocol::repair::RepairWish;
 use protocol::report::OperationReport;
@@ -139,8 +139,8 @@ pub(crate) struct Leadership {
     pub(crate) told_to_leave: BTreeMap<PilotName, Timestamp>,
     /// Whom it told to join, and when.
     pub(crate) told_to_join: BTreeMap<PilotName, Timestamp>,
-    /// The admin calls that it commanded, and when.
-    pub(crate) told_to_administer: BTreeMap<(PilotName, Goal), Timestamp>,
+    /// The admin calls that it commanded, and when. A switchover and a named call have no goal.
+    pub(crate) told_to_administer: BTreeMap<(PilotName, Option<Goal>), Timestamp>,
     /// What it told people in the cluster's document, and when.
     pub(crate) told_document: Option<(Timestamp, DocumentStatus)>,
     /// Likewise in the pilots' objects.
@@ -209,7 +209,7 @@ pub(crate) struct Look {
 /// All that a look has found.
 pub(crate) struct Seen {
     pub(crate) set: SetFacts,
-    pub(crate) racks: RackFacts,
+    pub(crate) racks: PoolFacts,
     pub(crate) pods: BTreeMap<PilotName, PodFacts>,
     pub(crate) claims: BTreeMap<PilotName, ClaimFacts>,
     pub(crate) record: Option<RecordFacts>,

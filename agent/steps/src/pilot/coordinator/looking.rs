@@ -4,7 +4,7 @@ use super::leadership::{Look, Seen, Step};
 use crate::kubernetes::call::{Answer, Call, Failure, LeaseFacts};
 use crate::pilot::{Pilot, Purpose};
 use policies::plan::{Reason, Rule, Verdict};
-use policies::world::{Finding, Kept, PodFacts, Question, RackFacts};
+use policies::world::{Finding, Kept, PodFacts, PoolFacts, Question};
 use protocol::epoch::Epoch;
 use protocol::id::{PilotId, PilotName};
 use protocol::time::Timestamp;
@@ -88,7 +88,7 @@ impl Pilot {
                 if matches!(call, Call::GetDocument(_)) =>
             {
                 look.document = Some(None);
-                let kind = self.profile.kind;
+                let kind = self.setup.profile.kind;
                 leading.unread = Some(Reason {
                     verdict: Verdict::Refuse,
                     subject: kind.to_owned(),
@@ -147,7 +147,7 @@ impl Pilot {
         else {
             return;
         };
-        let seen = Seen { set, racks: RackFacts::default(), pods, claims, record, document, objects };
+        let seen = Seen { set, racks: PoolFacts::default(), pods, claims, record, document, objects };
         let seen = match sets {
             None if seen.shows_racks() => return self.call(now, Purpose::Observe(number), Call::ListSets),
             None => seen,

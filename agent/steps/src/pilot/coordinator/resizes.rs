@@ -1,11 +1,10 @@
-//! The coordinator's writes that resize pods. Like a role label, each travels with a [`Call::StampPod`].
+//! What has come of the coordinator's writes that resize pods.
 
 use super::leadership::Refused;
-use crate::kubernetes::call::{Answer, Call, Failure};
-use policies::plan::pod_patch::{PodChange, PodPatch};
+use crate::kubernetes::call::{Answer, Failure};
 use policies::world::amounts::Amounts;
-use policies::world::resize::{ResizeRefusal, set_refusals};
-use policies::world::{DatabaseFacts, ObservedState};
+use policies::world::resize::ResizeRefusal;
+use policies::world::{ObservedState, Target};
 use protocol::id::Uid;
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
@@ -25,10 +24,6 @@ const LONGEST_MESSAGE: usize = 240;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Resizes {
-    /// The write in the plan that is being followed.
-    pub(crate) planned: Option<PodPatch>,
-    /// The write that was sent last.
-    sent: Option<PodPatch>,
     attempts: BTreeMap<Uid, Attempt>,
 }
 
@@ -44,32 +39,18 @@ struct Attempt {
 
 impl Resizes {
     /// Adds the resizes that were refused.
-    pub(crate) fn describe(&mut self, now: Timestamp, world: &ObservedState, facts: &mut DatabaseFacts) {
+    pub(crate) fn describe(&mut self, now: Timestamp, world: &mut ObservedState) {
         self.attempts.retain(|uid, _| world.pods.values().any(|pod| pod.object.uid == *uid));
         let refusals = self.attempts.iter().filter_map(|(uid, attempt)| {
             let (why, allows_new_pod) = attempt.refusal.clone()?;
             let is_due_again = !attempt.pause.holds(now);
             Some((uid.clone(), ResizeRefusal { to: attempt.to, why, allows_new_pod, is_due_again }))
         });
-        set_refusals(facts, refusals.collect());
-    }
-
-    /// The change that goes with this call, which is being sent.
-    pub(crate) fn take_for(&mut self, call: &Call) -> Option<PodChange> {
-        let Call::StampPod(target) = call else { return None };
-        self.sent = self.planned.take().filter(|planned| planned.pod == *target);
-        self.sent.as_ref().map(|sent| sent.change.clone())
-    }
-
-    /// Whether this call was a resize.
-    pub(crate) fn has_sent(&self, call: &Call) -> bool {
-        let resize = self.sent.as_ref().filter(|sent| matches!(sent.change, PodChange::Resize(..)));
-        matches!((call, resize), (Call::StampPod(target), Some(sent)) if sent.pod == *target)
+        world.resizes_refused = refusals.collect();
     }
 
     /// Pauses the resize of a pod if it has failed, so that it holds no other decision back.
-    pub(crate) fn finished(&mut self, now: Timestamp, result: &Result<Answer, Failure>) {
-        let Some(PodPatch { pod, change: PodChange::Resize(_, to) }) = self.sent.take() else { return };
+    pub(crate) fn finished(&mut self, now: Timestamp, pod: &Target, to: Amounts, result: &Result<Answer, Failure>) {
         let earlier = self.attempts.get(pod.uid()).filter(|attempt| attempt.to == to);
         let mut pause = earlier.map(|attempt| attempt.pause.clone()).unwrap_or_default();
         let refusal = match result {

@@ -5,8 +5,6 @@
 
 use super::leadership::{LOOK_EVERY, LOOK_OFTEN, Leadership};
 use crate::pilot::Pilot;
-use policies::automation::status::is_rule_due;
-use policies::policy::automation::short_forms::has_rules;
 use protocol::database::DatabasePhase;
 use protocol::id::Voter;
 use protocol::time::Timestamp;
@@ -37,11 +35,11 @@ impl Pilot {
     /// Whether a pass is due although nothing has asked for one.
     pub(super) fn is_resync_due(&self, now: Timestamp, leading: &Leadership) -> bool {
         let (waited, policy) = (now.since(leading.looked_at), &self.setup.rules.policy);
-        if leading.hurry || leading.routing.unready.is_in_doubt() || is_rule_due(&leading.rules, now) {
+        if leading.hurry || leading.routing.unready.is_in_doubt() || leading.rules.is_due(now) {
             return waited >= LOOK_OFTEN;
         }
         // Rules and a cluster resource's status depend on values whose changes start no pass.
-        let needs_polls = has_rules(policy) || self.setup.document.is_some();
+        let needs_polls = policy.has_rules() || self.setup.document.is_some();
         if !leading.resync.is_watching || leading.resync.quiet_polls < QUIET_POLLS || needs_polls {
             return waited >= LOOK_EVERY;
         }
@@ -49,7 +47,7 @@ impl Pilot {
             [
                 policy.backup.schedule(),
                 policy.backup.verify_schedule(),
-                policies::policy::protection::drill_schedule(policy),
+                policy.backup.drill_schedule(),
                 policy.repair.schedule.written(&policy.repair.time_zone),
                 policy.windows.schedule(),
             ]

@@ -1,14 +1,10 @@
 //! The coordinator's writes of the pods' role labels.
-//!
-//! A label travels with a [`Call::StampPod`], so it is fenced and paced like every other write.
 
 use super::leadership::Refused;
-use crate::kubernetes::call::{Answer, Call, Failure};
-use crate::kubernetes::translate::role_label;
+use crate::kubernetes::call::{Answer, Failure};
 use policies::assess::clients::OutOfService;
 use policies::health::UnreadyPrimary;
-use policies::plan::Relabel;
-use policies::world::{DatabaseFacts, ObservedState, Target};
+use policies::world::{ObservedState, Target};
 use protocol::id::Uid;
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
@@ -23,41 +19,19 @@ const ROUTINE_CONFLICTS: u32 = 3;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Routing {
-    /// The change in the plan that is being followed.
-    pub(crate) planned: Option<Relabel>,
     pub(crate) unready: UnreadyPrimary,
     out_of_service: OutOfService,
-    /// The pod whose label was written last.
-    sent: Option<Target>,
     refused: BTreeMap<Uid, Refused>,
     /// Label writes in a row that have met a conflict.
     conflicts: u32,
 }
 
 impl Routing {
-    /// Adds the labels that the pods have, those that cannot be written now, and the pods that have left the Services.
-    pub(crate) fn describe(&mut self, now: Timestamp, world: &ObservedState, facts: &mut DatabaseFacts) {
+    /// Adds the labels that cannot be written now, and the pods that have left the Services.
+    pub(crate) fn describe(&mut self, now: Timestamp, world: &mut ObservedState) {
         self.refused.retain(|uid, _| world.pods.values().any(|pod| pod.object.uid == *uid));
-        facts.labels_refused = Refused::lately(now, &self.refused);
-        for (name, pod) in &world.pods {
-            if let Some(label) = role_label(pod) {
-                facts.labels.insert(name.clone(), label);
-            }
-        }
-        self.out_of_service.follow(now, world, facts);
-    }
-
-    /// The change that goes with this call, which is being sent.
-    pub(crate) fn take_for(&mut self, call: &Call) -> Option<Relabel> {
-        let Call::StampPod(target) = call else { return None };
-        let planned = self.planned.take().filter(|planned| planned.pod == *target);
-        self.sent = planned.as_ref().map(|planned| planned.pod.clone());
-        planned
-    }
-
-    /// Whether this call carried a label.
-    pub(crate) fn has_sent(&self, call: &Call) -> bool {
-        matches!(call, Call::StampPod(target) if self.sent.as_ref() == Some(target))
+        world.labels_refused = Refused::lately(now, &self.refused);
+        self.out_of_service.follow(now, world);
     }
 
     /// Pauses the writes to a pod that failed, so that they hold no other decision back.

@@ -2,14 +2,11 @@
 
 use super::leadership::{Leadership, Refused, Seen};
 use super::looking::REFUSED_FOR;
-use crate::kubernetes::translate::{is_ready, is_unready};
 use crate::pilot::{Pilot, Setup};
-use policies::health::note_unready_pods;
 use policies::reconcile::sidecar::image_ignored;
-use policies::world::{DatabaseFacts, ObservedState, PilotFacts, Question, Told};
+use policies::world::{ObservedState, PilotFacts, Question, Told};
 use protocol::id::{PilotName, Uid};
-use protocol::record::IntentKind;
-use protocol::record::spares::Spares;
+use protocol::record::OperationKind;
 use protocol::time::Timestamp;
 use protocol::view::Liveness;
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,12 +27,10 @@ const STATUS_TTL: Duration = Duration::from_secs(60);
 
 impl Pilot {
     /// The input of this pass's decision, or `None` if this pilot is no longer the coordinator.
-    pub(super) fn build_world(&mut self, now: Timestamp, seen: Seen) -> Option<(ObservedState, DatabaseFacts)> {
+    pub(super) fn build_world(&mut self, now: Timestamp, seen: Seen) -> Option<ObservedState> {
         let pilots = self.pilot_facts(now);
-        let mut database = DatabaseFacts::new(self.traits);
-        database.admin = self.admin_reports(now);
-        database.health = self.health_reports(now);
-        database.factors.clone_from(&self.member.database.factors);
+        let admin = self.admin_reports(now);
+        let health = self.health_reports(now);
         let is_token_ring = self.is_token_ring();
         let leadership = self.leadership.as_mut()?;
         if seen.record.as_ref().is_some_and(|facts| facts.record.intent.is_some()) {
@@ -43,8 +38,8 @@ impl Pilot {
         }
         if is_token_ring && let Some(facts) = &seen.record {
             // A takeover waits until the start gate of the member has closed.
-            let spares = Spares::of(&facts.record);
-            if std::mem::replace(&mut leadership.spares, spares) != leadership.spares {
+            if leadership.spares != facts.record.spares {
+                leadership.spares.clone_from(&facts.record.spares);
                 leadership.quiet_since = now;
             }
         }
@@ -53,27 +48,30 @@ impl Pilot {
         leadership.expire_writes(now);
         leadership.expire_reads(now, &seen);
         let mut world = leadership.world(now, &self.setup, seen, pilots);
+        world.admin = admin;
+        world.health = health;
+        world.factors.clone_from(&self.member.database.factors);
+        world.derive_admin_reports();
         world.apply_rule_sizes();
-        self.silent_agents.follow(now, &mut world, is_ready);
-        if self.traits.has_primary {
-            note_unready_pods(&world, &mut database, is_unready);
-            leadership.routing.describe(now, &world, &mut database);
-            leadership.routing.unready.follow(now, &world, &database, self.setup.rules.limits, is_unready);
+        self.silent_agents.follow(now, &mut world);
+        if self.setup.traits.has_primary {
+            leadership.routing.describe(now, &mut world);
+            leadership.routing.unready.follow(now, &world, self.setup.rules.limits);
         }
-        leadership.restarted_pilot.follow(now, &world, &mut database, is_unready);
-        leadership.resizes.describe(now, &world, &mut database);
-        policies::assess::rack_restart::set_budget_raised_for(&mut database, leadership.corrections.raised_for(now));
+        leadership.restarted_pilot.follow(now, &mut world);
+        leadership.resizes.describe(now, &mut world);
+        world.budget_raised_for = Some(leadership.corrections.raised_for(now));
         world.clock = self.clock.unix;
-        world.rules = leadership.rules.update_with(now, &world, &database);
+        world.rules = leadership.rules.update(now, &world);
         world.tables = self.member.database.maintenance.as_ref().map(|(_, tables)| tables.clone());
         world.was_stopped = self.durable.stopped_in.is_some();
         self.discovery.others_run = world.pods.iter().any(|(name, pod)| {
             *name != self.setup.id.name && !pod.pending && !pod.terminating && pod.sidecar.is_some()
         });
         world.uncounted = self.absences.follow(now, &world);
-        database.down_for = self.downtimes.follow(now, &world, &database);
+        world.down_for = self.downtimes.follow(now, &world);
         leadership.measure_durations(now, &mut world);
-        Some((world, database))
+        Some(world)
     }
 
     /// The latest report of every pilot that has sent one, and a current report of this pilot.
@@ -134,7 +132,7 @@ impl Leadership {
         let mut members: BTreeSet<PilotName> = self.told_to_leave.keys().cloned().collect();
         let intent = seen.record.as_ref().and_then(|facts| facts.record.intent.as_ref());
         let previous_coordinator_may_have_sent_one = now.since(self.began) < MEMBERSHIP_COMMAND_TTL;
-        if let Some(IntentKind::Leave { leaver, .. }) = intent.map(|intent| &intent.kind)
+        if let Some(OperationKind::Decommission { leaver, .. }) = intent.map(|intent| &intent.kind)
             && previous_coordinator_may_have_sent_one
         {
             members.insert(leaver.name.clone());
@@ -179,14 +177,13 @@ impl Leadership {
             quiet_for: now.since(self.quiet_since),
             policy: setup.rules.policy.clone(),
             versions: setup.versions,
-            capabilities: setup.capabilities,
             revisions: self
                 .revisions
                 .iter()
                 .filter_map(|(name, (_, template))| Some((name.clone(), template.clone()?)))
                 .collect(),
             outside: self.outside.iter().map(|(question, (_, finding))| (question.clone(), finding.clone())).collect(),
-            ..ObservedState::of(set)
+            ..ObservedState::of(set, setup.traits)
         }
     }
 

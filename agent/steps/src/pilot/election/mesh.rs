@@ -238,7 +238,7 @@ impl Pilot {
             Message::Refused { round: _, why } => self.refused(now, &from.name, &why),
             Message::Announce { epoch, sequence } => self.announced(now, from, epoch, sequence),
             Message::Fetch { epoch, sequence, nonce } => self.fetched(now, from, epoch, sequence, nonce),
-            Message::Deliver { nonce, valid_for, order } => self.delivered(now, from, nonce, valid_for, order),
+            Message::Deliver { nonce, valid_for, command } => self.delivered(now, from, nonce, valid_for, command),
             Message::Outcome { epoch, sequence, outcome } => self.outcome(now, from, epoch, sequence, &outcome),
             Message::Ended { who } => self.mesh.hear_ended(now, &from.name, who),
             Message::Handover { epoch, next } => {

@@ -18,7 +18,6 @@ use protocol::epoch::Epoch;
 use protocol::id::{PilotId, PilotName, Voter};
 use protocol::message::Message;
 use protocol::record::ClusterState;
-use protocol::record::copies::AcceptedCopies;
 use protocol::time::{Millis, Timestamp};
 use std::time::Duration;
 
@@ -441,8 +440,8 @@ impl Pilot {
         }
         let mut content = leading.lease.content.clone();
         content.duration = Millis::from(self.setup.rules.lease);
-        let copied_from = leading.record.as_ref().map(AcceptedCopies::of).unwrap_or_default().earlier_ids;
-        if content.cluster.as_ref().is_none_or(|cluster| copied_from.contains(cluster)) {
+        let copied_from = leading.record.as_ref().map(|record| &record.accepted_copies.earlier_ids);
+        if content.cluster.as_ref().is_none_or(|cluster| copied_from.is_some_and(|ids| ids.contains(cluster))) {
             content.cluster = self.durable.cluster.clone();
         }
         let call =

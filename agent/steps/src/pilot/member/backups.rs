@@ -7,13 +7,9 @@ use crate::backup::{BackupCall, BackupReply, StepRun};
 use crate::effect::Effect;
 use crate::pilot::Pilot;
 use crate::pilot::pause::doubled;
-use protocol::backup::scope::Scope;
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Assignment, BackupReport, Checkpoint, Failure, Overview, Step, StepStatus, drill};
+use protocol::backup::{Assignment, BackupReport, BackupTask, Checkpoint, Failure, Overview, Step, StepId, StepStatus};
 use protocol::database::RingStatus;
-use protocol::id::OperationId;
 use protocol::report::Report;
-use protocol::restore::task_name;
 use protocol::time::Timestamp;
 use std::time::Duration;
 
@@ -26,7 +22,6 @@ const LONGEST_ERROR: usize = 480;
 /// The backup state of a pilot that has a destination.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Backups {
-    restore_from: Option<String>,
     /// The newest overview, which is kept while there is no coordinator.
     overview: Option<Overview>,
     attempts: Attempts,
@@ -38,7 +33,7 @@ pub(crate) struct Backups {
 enum Goal {
     #[default]
     Idle,
-    Run(OperationId, Step),
+    Run(StepId),
     CleanUp,
 }
 
@@ -58,9 +53,9 @@ struct Attempts {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(in crate::pilot) struct AwaitedSteps {
     /// The step that this pilot assigns as the coordinator.
-    assigned: Option<(OperationId, Step)>,
+    assigned: Option<StepId>,
     /// The step whose result is in this member's state file.
-    finished: Option<(OperationId, Step)>,
+    finished: Option<StepId>,
 }
 
 impl AwaitedSteps {
@@ -76,19 +71,12 @@ impl AwaitedSteps {
 pub(in crate::pilot) fn is_news(old: &Report, new: &Report) -> bool {
     let state = |report: &Report| {
         let own = report.jobs.backup.as_ref()?.own.as_ref()?;
-        Some((own.task.clone(), own.step, own.done.is_some(), own.failures))
+        Some((own.step_id(), own.done.is_some(), own.failures))
     };
     state(old) != state(new)
 }
 
 impl Pilot {
-    /// Lets the pilot take part in backups. `restore_from` is the `CLUSTER/BACKUP` for a new cluster.
-    #[must_use]
-    pub fn with_backups(mut self, restore_from: Option<String>) -> Self {
-        self.backups = Some(Backups { restore_from, ..Backups::default() });
-        self
-    }
-
     /// Starts, stops or cleans up after this member's step.
     pub(crate) fn run_backups(&mut self, now: Timestamp) {
         let Some(mut backups) = self.backups.take() else { return };
@@ -133,8 +121,8 @@ impl Pilot {
         let call = match goal {
             Goal::Idle => return None,
             Goal::CleanUp => BackupCall::CleanUp,
-            Goal::Run(id, step) => {
-                let step = Some((id, step));
+            Goal::Run(step) => {
+                let step = Some(step);
                 if checkpoint.step != step {
                     (checkpoint.step, checkpoint.done) = (step, None);
                 }
@@ -149,17 +137,13 @@ impl Pilot {
     }
 
     fn backup_goal(&self, checkpoint: &Checkpoint, task: Option<&Assignment>) -> Goal {
-        if checkpoint
-            .step
-            .as_ref()
-            .is_some_and(|(last, _)| task.is_none_or(|task| task_name(&task.id) != task_name(last)))
-        {
+        if checkpoint.step.as_ref().is_some_and(|last| task.is_none_or(|task| task.id != last.task)) {
             return Goal::CleanUp;
         }
         let Some(task) = task else { return Goal::Idle };
         let is_work = !task.paused && !matches!(task.step, Step::Queued | Step::Approval | Step::Unknown);
         let is_mine = task.member.as_ref().is_none_or(|member| member == self.own());
-        if is_work && is_mine { Goal::Run(task.id.clone(), task.step) } else { Goal::Idle }
+        if is_work && is_mine { Goal::Run(task.step_id()) } else { Goal::Idle }
     }
 
     fn step_run(&self, task: &Assignment) -> Option<StepRun> {
@@ -169,18 +153,20 @@ impl Pilot {
         let ring = self.member.database.ring.iter().flat_map(|ring| ring.iter());
         let mut owners: Vec<_> =
             ring.filter(|member| !matches!(member.status, RingStatus::Joining | RingStatus::Left)).collect();
-        if self.is_token_ring() && !task.work.action.restores() && owners.len() > task.members {
+        if self.is_token_ring() && !task.work.restores() && owners.len() > task.members {
             owners.retain(|member| member.up != Some(false));
         }
         let policy = &self.setup.rules.policy.backup;
         let mut task = task.clone();
-        // The policy's queries need not fit a gossip value.
-        if let TaskKind::Drill { queries: [] } = TaskKind::decode(&task.work) {
-            task.work =
-                drill::work(&task.work.backup, policies::policy::protection::drill_queries(&self.setup.rules.policy));
+        if let BackupTask::Create { scope, .. } = &mut task.work {
+            scope.exclude.clone_from(&policy.exclude);
         }
-        let exclude = policies::policy::backup_exclusions::backup_exclusions(&self.setup.rules.policy).to_vec();
-        Scope { exclude, ..Scope::of(&task.work) }.store(&mut task.work);
+        // The policy's queries need not fit a gossip value.
+        if let BackupTask::Drill { queries, .. } = &mut task.work
+            && queries.is_empty()
+        {
+            queries.clone_from(&policy.drill_queries);
+        }
         Some(StepRun {
             task,
             host: self.member.database.identity.clone().or_else(|| self.durable.identity.clone())?,
@@ -205,13 +191,13 @@ impl Pilot {
         };
         attempts.running = false;
         match (result, std::mem::take(&mut attempts.aborted)) {
-            (Ok(summary), _) => {
+            (Ok(done), _) => {
                 (attempts.failures, attempts.error, attempts.bytes.0) = (0, None, attempts.bytes.1);
                 // The step is repeated if its result cannot be saved.
                 attempts.not_before = now.plus(RETRY_FROM);
                 let checkpoint = self.durable.backup.get_or_insert_default();
                 match attempts.goal {
-                    Goal::Run(..) => checkpoint.done = Some(summary),
+                    Goal::Run(..) => checkpoint.done = Some(done),
                     Goal::CleanUp | Goal::Idle => (checkpoint.step, checkpoint.done) = (None, None),
                 }
                 self.keep_then(Vec::new());
@@ -236,23 +222,24 @@ impl Pilot {
         let assigned = self.leadership.as_ref().and_then(|leading| leading.backups.as_ref()?.task.as_ref());
         let finished = self.disk.saved.backup.as_ref().filter(|saved| saved.done.is_some());
         AwaitedSteps {
-            assigned: assigned.map(|task| (task.id.clone(), task.step)),
+            assigned: assigned.map(Assignment::step_id),
             finished: finished.and_then(|saved| saved.step.clone()),
         }
     }
 
     /// What this pilot gossips about backups.
     pub(crate) fn backup_report(&self) -> Option<Box<BackupReport>> {
-        let Backups { restore_from, overview, attempts, .. } = self.backups.as_ref()?;
+        let Backups { overview, attempts, .. } = self.backups.as_ref()?;
         let saved = self.disk.saved.backup.as_ref();
         let status = |task: &Assignment| {
-            let step = saved.filter(|saved| saved.step == Some((task.id.clone(), task.step)));
+            let step = saved.filter(|saved| saved.step == Some(task.step_id()));
             // A cleanup that fails holds up this task too.
-            let applies = [Goal::CleanUp, Goal::Run(task.id.clone(), task.step)].contains(&attempts.goal);
+            let applies = [Goal::CleanUp, Goal::Run(task.step_id())].contains(&attempts.goal);
             let attempts = if applies { attempts } else { &Attempts::default() };
             StepStatus {
                 task: task.id.clone(),
                 step: task.step,
+                part: task.part.clone(),
                 done: step.and_then(|saved| saved.done.clone()),
                 bytes_done: attempts.bytes.0,
                 bytes_total: attempts.bytes.1,
@@ -261,7 +248,7 @@ impl Pilot {
             }
         };
         Some(Box::new(BackupReport {
-            restore_from: restore_from.clone(),
+            restore_from: self.setup.restore_from.clone(),
             restoring: saved.is_some_and(|saved| saved.restoring),
             own: overview.as_ref().and_then(|overview| overview.task.as_ref()).map(status),
             coordinated: self.leadership.as_ref().and_then(|leading| leading.backups.clone()),

@@ -1,7 +1,7 @@
 //! Acts for new clients that cannot reach a working server: it hangs before their login, or its pod is not ready.
 
 use crate::pilot::Pilot;
-use policies::health::{LoginMonitor, may_restart_for_logins, settings};
+use policies::health::{LoginMonitor, may_restart_for_logins};
 use policies::plan::Verdict;
 use protocol::database::DatabasePhase;
 use protocol::health::{Demotion, RoleMove};
@@ -13,7 +13,8 @@ const PRIMARY_LOGIN_EVERY: Duration = Duration::from_secs(5);
 const LOGIN_EVERY: Duration = Duration::from_secs(10);
 
 impl Pilot {
-    pub(crate) fn login_interval(&self) -> Option<Duration> {
+    /// How often to try a new connection to the server. `None` while it does not serve.
+    pub fn login_interval(&self) -> Option<Duration> {
         if self.phase() != DatabasePhase::Serving {
             return None;
         }
@@ -21,7 +22,7 @@ impl Pilot {
     }
 
     /// Whether the server serves while its pod terminates or its decommission is open.
-    pub(crate) fn is_about_to_stop(&self) -> bool {
+    pub fn is_about_to_stop(&self) -> bool {
         let operation = match &self.leadership {
             Some(leading) => leading.operation.as_ref(),
             None => {
@@ -42,7 +43,7 @@ impl Pilot {
             return;
         }
         let Some(own) = self.own_health(now) else { return };
-        if may_restart_for_logins(&own, &self.describe_peers(now), settings(&self.setup.rules.policy)) {
+        if may_restart_for_logins(&own, &self.describe_peers(now), &self.setup.rules.policy.health) {
             self.health.killed_for_logins = Some(now);
             self.health.logins = LoginMonitor::default();
             self.kill_server(now);
@@ -55,13 +56,14 @@ impl Pilot {
         let Some(due) = self.role_move().filter(|due| due.from == *self.own() && !due.without_pilot) else { return };
         let command = due.hand_over();
         let fact = format!("its pod is not ready, so it hands the primary role to {}", due.to);
-        if let Some(call) = self.begin_hand_over(now, command) {
+        if let Some(call) = self.begin_hand_over(now, command, None) {
             self.out.push(call);
             self.log_health(now, Verdict::Act, fact);
         }
     }
 
-    pub(crate) fn demotion(&self) -> Option<Demotion> {
+    /// What this member should do now about an unready primary whose pilot is down.
+    pub fn demotion(&self) -> Option<Demotion> {
         let due = self.role_move().filter(|due| due.without_pilot && due.from != *self.own())?;
         if self.view.hears(&due.from) {
             return None;

@@ -5,16 +5,16 @@ use crate::pilot::pause::Chore;
 use policies::assess::copies::{Namespaces, Obstacle, judge};
 use protocol::backup::Assignment;
 use protocol::id::{ClusterId, PilotName};
-use protocol::record::copies::{AcceptedCopies, stem};
+use protocol::record::copies::stem;
 use protocol::time::Timestamp;
 
 impl Pilot {
     /// Whether the cluster may be approved as a copy. `None` if it is not known to be one.
-    pub(crate) fn judge_copies(&self, now: Timestamp, namespaces: Namespaces<'_>) -> Option<Result<(), Obstacle>> {
+    pub fn judge_copies(&self, now: Timestamp, namespaces: Namespaces<'_>) -> Option<Result<(), Obstacle>> {
         let record = self.last_read_state().filter(|_| self.is_held())?;
         let own = self.report(now);
         let report_of = |name: &PilotName| if name == self.own() { Some(&own) } else { self.view.live_report(name) };
-        judge(record, self.traits, namespaces, report_of)
+        judge(record, self.setup.traits, namespaces, report_of)
     }
 
     /// Gives the volume the ID of the approved copy. It must precede any start.
@@ -23,16 +23,16 @@ impl Pilot {
         if *own == record.cluster || !self.local.pauses.over(Chore::Memory, now) {
             return;
         }
-        if AcceptedCopies::of(record).earlier_ids.contains(own) {
+        if record.accepted_copies.earlier_ids.contains(own) {
             self.durable.cluster = Some(record.cluster.clone());
             self.keep_then(Vec::new());
         }
     }
 
     /// The cluster's ID, if the approval lets the copy on this PVC vote.
-    pub(crate) fn accepted_copy(&self) -> Option<&ClusterId> {
+    pub fn accepted_copy(&self) -> Option<&ClusterId> {
         let record = self.last_read_state().filter(|_| self.is_held())?;
-        let is_accepted = AcceptedCopies::of(record).voting_claims.contains(self.confirmed_claim()?);
+        let is_accepted = record.accepted_copies.voting_claims.contains(self.confirmed_claim()?);
         is_accepted.then_some(&record.cluster)
     }
 
@@ -46,11 +46,11 @@ impl Pilot {
 
     /// Whether this task could change the original's backups. A restored cluster state has the task that was open then.
     pub(super) fn may_be_originals_task(&self, task: &Assignment) -> bool {
-        if task.work.action.restores() {
+        if task.work.restores() {
             return false;
         }
         let Some(record) = self.last_read_state() else { return !self.runs() };
-        if AcceptedCopies::of(record).earlier_ids.contains(&task.cluster) {
+        if record.accepted_copies.earlier_ids.contains(&task.cluster) {
             return true;
         }
         let recorded_claim = record.members.get(self.own()).map(|member| &member.claim);

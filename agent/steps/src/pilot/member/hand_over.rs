@@ -6,8 +6,7 @@ use crate::effect::{Effect, LocalAct};
 use crate::pilot::Pilot;
 use protocol::admin::MemberRole;
 use protocol::id::PilotName;
-use protocol::order::hand_over::TERMINATION;
-use protocol::primary::{HandOver, HandOverStatus, Successor};
+use protocol::primary::{HandOverStatus, Successor, Switchover, TERMINATION};
 use protocol::time::Timestamp;
 use std::time::Duration;
 
@@ -19,7 +18,7 @@ const FAILURE_LASTS: Duration = Duration::from_secs(30);
 /// The last hand-over that this member was commanded to make.
 #[derive(Debug, Clone)]
 pub(crate) struct Attempt {
-    command: HandOver,
+    command: Switchover,
     state: State,
     /// The successors of earlier attempts for the same cause.
     failed_before: Vec<PilotName>,
@@ -27,11 +26,8 @@ pub(crate) struct Attempt {
 
 #[derive(Debug, Clone)]
 enum State {
-    /// The driver is making the call, as the local action with this ID.
-    Calling {
-        id: u64,
-        successor: Successor,
-    },
+    /// The driver is making the call.
+    Calling,
     /// The call has returned. `stepped_down` is true once a probe has shown another role.
     Succeeded {
         at: Timestamp,
@@ -45,53 +41,40 @@ enum State {
 
 impl Pilot {
     /// Starts this hand-over. Returns the action, unless there is nothing to do.
-    pub(crate) fn begin_hand_over(&mut self, now: Timestamp, command: HandOver) -> Option<Effect> {
+    ///
+    /// A planned one names the tables that are `given_up`. Unless this pod is terminating, it must lose no other rows.
+    pub(crate) fn begin_hand_over(
+        &mut self,
+        now: Timestamp,
+        command: Switchover,
+        given_up: Option<Vec<String>>,
+    ) -> Option<Effect> {
         let failed_before = match self.hand_over_status() {
             Some(last) if last.error.is_none() => return None,
-            Some(last) if last.has_cause(command.cause()) => last.failed,
+            Some(last) if last.has_cause(&command.cause) => last.failed,
             Some(_) | None => Vec::new(),
         };
         if failed_before.contains(&command.successor) || !self.is_primary() {
             return None;
         }
-        let Some(successor) = self.find_successor(&command) else {
+        let Some(mut successor) = self.find_successor(&command) else {
             let error = format!("the primary's pilot has no report from {}", command.successor);
             self.hand_over_attempt = Some(Attempt { command, state: State::Failed { at: now, error }, failed_before });
             return None;
         };
-        let effect = self.local_effect(LocalAct::Administer(HandOver::GOAL));
-        if let Effect::Local(id, _) = effect {
-            self.hand_over_attempt = Some(Attempt { command, state: State::Calling { id, successor }, failed_before });
+        if !successor.is_urgent {
+            successor.given_up = given_up;
         }
-        Some(effect)
+        self.hand_over_attempt = Some(Attempt { command, state: State::Calling, failed_before });
+        Some(self.local_effect(LocalAct::Switchover(successor)))
     }
 
-    /// The same on the coordinator's command. Unless this pod is terminating, it must lose no rows that were not given up.
-    pub(crate) fn begin_planned_hand_over(&mut self, now: Timestamp, command: HandOver) -> Option<Effect> {
-        let given_up = self.tables_given_up(now);
-        let effect = self.begin_hand_over(now, command)?;
-        if let Some(Attempt { state: State::Calling { successor, .. }, .. }) = &mut self.hand_over_attempt
-            && !successor.is_urgent
-        {
-            successor.given_up = Some(given_up);
-        }
-        Some(effect)
-    }
-
-    fn find_successor(&self, command: &HandOver) -> Option<Successor> {
+    fn find_successor(&self, command: &Switchover) -> Option<Successor> {
         let report = self.view.peers.get(&command.successor)?.report.as_ref()?;
         let identity = report.database.identity.clone()?;
         let mut successor = Successor::new(command.successor.clone(), identity, report.about.database);
-        successor.is_urgent = command.cause() == TERMINATION;
+        successor.is_urgent = command.cause == TERMINATION;
         Some(successor)
-    }
-
-    /// The member that the local action with this ID hands over to, if it is a hand-over.
-    pub(crate) fn successor_of_action(&self, action: u64) -> Option<&Successor> {
-        match &self.hand_over_attempt.as_ref()?.state {
-            State::Calling { id, successor } if *id == action => Some(successor),
-            State::Calling { .. } | State::Succeeded { .. } | State::Failed { .. } => None,
-        }
     }
 
     /// Takes the result of the driver's call.
@@ -112,7 +95,7 @@ impl Pilot {
         let is_primary = self.is_primary();
         let Some(attempt) = &mut self.hand_over_attempt else { return };
         match &mut attempt.state {
-            State::Calling { .. } => return,
+            State::Calling => return,
             // It has been elected again, so the next hand-over is a new one.
             State::Succeeded { stepped_down: true, .. } if is_primary => self.hand_over_attempt = None,
             State::Succeeded { at, stepped_down } if now.since(*at) < SUCCESS_LASTS => {
@@ -133,7 +116,7 @@ impl Pilot {
         let attempt = self.hand_over_attempt.as_ref()?;
         let error = match &attempt.state {
             State::Failed { error, .. } => Some(error.clone()),
-            State::Calling { .. } | State::Succeeded { .. } => None,
+            State::Calling | State::Succeeded { .. } => None,
         };
         let mut failed = attempt.failed_before.clone();
         if error.is_some() {

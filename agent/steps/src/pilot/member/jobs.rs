@@ -8,7 +8,6 @@ use policies::job::ring_digest;
 use protocol::coverage::is_scheduled;
 use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::id::DatabaseIdentity;
-use protocol::job::job_type::JobType;
 use protocol::job::{Checkpoint, Job, JobAssignment, JobKind, JobState, JobStatus, JobsReport, Piece, RepairOptions};
 use protocol::maintenance::{MaintenanceSummary, all_except};
 use protocol::repair::{RepairState, RepairWish};
@@ -196,7 +195,6 @@ impl Pilot {
 
     /// The job that the coordinator wants this member to work on now.
     fn assigned_job(&self, now: Timestamp) -> Option<Job> {
-        // Repairs are requested in the form that pilots of every release send and understand.
         let job = match self.asked_to_repair(now) {
             Some(wish) => {
                 Job { id: wish.before, kind: JobKind::Repair, lost: wish.without, repair: RepairOptions::default() }
@@ -210,7 +208,7 @@ impl Pilot {
                 let scope = if is_scheduled(&assignment.job) {
                     // It waits until the tables are known, or it would repair time-window tables.
                     let (_, tables) = self.member.database.maintenance.as_ref()?;
-                    all_except(&policy.repair_exclusions.resolve(tables))
+                    all_except(&policy.repair.excluded(tables))
                 } else {
                     assignment.scope.clone()
                 };
@@ -222,8 +220,7 @@ impl Pilot {
                 Job { id: assignment.job.clone(), kind: assignment.kind, lost: Vec::new(), repair }
             }
         };
-        let is_rebuild = JobType::decode(job.kind, &job.id) == JobType::Rebuild;
-        let is_supported = self.setup.jobs.contains(&job.kind) || is_rebuild;
+        let is_supported = self.setup.jobs.contains(&job.kind) || job.kind == JobKind::Rebuild;
         if is_supported { Some(job) } else { None }
     }
 
@@ -272,9 +269,9 @@ impl Pilot {
     }
 
     fn can_work_on(&self, job: &Job) -> bool {
-        let ring_allows = match JobType::decode(job.kind, &job.id) {
-            JobType::Repair => self.all_are_up_but(&job.lost),
-            JobType::Cleanup | JobType::FullRepair | JobType::UpgradeSstables | JobType::Rebuild | JobType::Unknown => {
+        let ring_allows = match job.kind {
+            JobKind::Repair => self.all_are_up_but(&job.lost),
+            JobKind::Cleanup | JobKind::FullRepair | JobKind::UpgradeSstables | JobKind::Rebuild | JobKind::Unknown => {
                 let moves = |line: &RingMember| matches!(line.status, RingStatus::Joining | RingStatus::Leaving);
                 self.member.database.ring.as_ref().is_some_and(|ring| !ring.iter().any(moves))
             }
@@ -314,7 +311,7 @@ impl Pilot {
         }
     }
 
-    /// The progress of a repair job in the form that pilots of every release understand.
+    /// The progress of a repair job, for `database.repair` of the report.
     pub(crate) fn repair_state(&self) -> Option<RepairState> {
         let status = self.job_status().filter(|status| status.kind == JobKind::Repair)?;
         Some(match status.state {

@@ -8,10 +8,10 @@ use crate::durable::FailedJoins;
 use crate::effect::{Effect, JoinCleanup, LocalAct, StartAs};
 use crate::pilot::Pilot;
 use crate::pilot::pause::{Chore, doubled};
+use protocol::command::CommandName;
 use protocol::database::DatabasePhase;
 use protocol::id::OperationId;
 use protocol::launcher::{LauncherStatus, ProcessState, StartPermission};
-use protocol::order::OrderName;
 use protocol::time::{Millis, Timestamp};
 use std::time::Duration;
 
@@ -223,7 +223,7 @@ impl Pilot {
     /// Whether the launcher runs the database for the join that this pilot was ordered to begin, and it has not served.
     fn is_permitted_as_joiner(&self) -> bool {
         let Some(operation) = &self.durable.begun_under else { return false };
-        let is_join = self.durable.has_obeyed(operation, OrderName::Join, &self.setup.pod);
+        let is_join = self.durable.has_accepted(operation, CommandName::Join, &self.setup.pod);
         let permits = |permission: &StartPermission| {
             permission.identity.is_none() && permission.begun_under.as_ref().is_none_or(|begun| begun == operation)
         };

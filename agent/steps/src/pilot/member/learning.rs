@@ -29,7 +29,7 @@ pub(crate) struct Learning {
 
 impl Pilot {
     /// The host ID that the cluster state had for this pod when it was last read.
-    pub(crate) fn recorded_identity(&self) -> Option<&DatabaseIdentity> {
+    pub fn recorded_identity(&self) -> Option<&DatabaseIdentity> {
         let Some(Some(facts)) = &self.learning.record else { return None };
         facts.record.members.get(self.own()).map(|member| &member.identity)
     }
@@ -37,7 +37,7 @@ impl Pilot {
     /// Whether a joiner has entered its replication group, and admits no clients until the cluster state records it.
     pub(crate) fn awaits_record(&self) -> bool {
         let database = &self.member.database;
-        self.traits.regroups
+        self.setup.traits.regroups
             && self.phase() == DatabasePhase::Joining
             && database.ring.is_some()
             && self.recorded_identity() != database.identity.as_ref()

@@ -1,19 +1,18 @@
 //! Care for the own member: what needs nobody, and the gate before its start.
 
 use super::join_retry::JoinRetry;
-use crate::durable::{Obeyed, PROGRAMS_REVISION};
+use crate::durable::{Accepted, PROGRAMS_REVISION};
 use crate::effect::{Effect, JoinCleanup, LocalAct, StartAs};
 use crate::kubernetes::call::{Answer, Call, Failure};
 use crate::pilot::pause::{Chore, Pauses};
 use crate::pilot::{CALL, Pilot, Purpose};
 use policies::plan::{Reason, Rule, Verdict};
 use policies::world::SetFacts;
+use protocol::command::CommandName;
 use protocol::database::{DatabasePhase, VolumeState};
-use protocol::id::{DatabaseIdentity, OperationId};
+use protocol::id::{DatabaseIdentity, OperationId, OperationPurpose};
 use protocol::launcher::ProcessState;
 use protocol::message::Message;
-use protocol::order::OrderName;
-use protocol::record::operation::OperationKind;
 use protocol::report::ApiReach;
 use protocol::time::{Millis, Timestamp};
 use std::time::Duration;
@@ -110,6 +109,10 @@ impl Local {
         self.acts.is_empty()
     }
 
+    pub(crate) fn is_making_named_call(&self) -> bool {
+        self.acts.iter().any(|(_, act)| matches!(act, LocalAct::Call(_)))
+    }
+
     pub(crate) fn began_to_end(&mut self, at: Timestamp) {
         self.ending_since = Some(at);
     }
@@ -165,7 +168,7 @@ impl Pilot {
             Duration::from_secs(5)
         };
         // It may have been retired while it was outside its group, and must then admit no clients.
-        let may_be_retired = self.traits.regroups && self.runs() && self.phase() != DatabasePhase::Serving;
+        let may_be_retired = self.setup.traits.regroups && self.runs() && self.phase() != DatabasePhase::Serving;
         let record_due = !done || held_member || unsure || may_be_retired || awaits_record || self.stays_out();
         let record_due = record_due || self.gate_needs_state(now);
         if !record_due && !claim_due {
@@ -321,20 +324,20 @@ impl Pilot {
             return;
         }
         let runs_or_will = matches!(status.process, ProcessState::Running { .. } | ProcessState::Backoff { .. });
-        let act = match self.last_obeyed() {
-            Some((operation, OrderName::Leave)) => {
+        let act = match self.last_accepted() {
+            Some((operation, CommandName::Decommission)) => {
                 let taken = status.leave.as_ref().is_some_and(|l| l.operation == operation);
                 (!taken && !self.durable.left).then_some(LocalAct::Leave { operation })
             }
-            Some((operation, OrderName::EndAfterLeave)) => {
+            Some((operation, CommandName::EndAfterLeave)) => {
                 (runs_or_will || status.permission.is_some()).then_some(LocalAct::EndAfterLeave { operation })
             }
-            Some((_, OrderName::EndAndReturn)) => {
+            Some((_, CommandName::DrainForRestart)) => {
                 let still = status.terminating && self.local.return_in == Some(status.life);
                 (still && runs_or_will).then_some(LocalAct::DrainAndStop)
             }
             // Whether a start is still wanted is for the coordinator to say again.
-            Some((_, OrderName::Found | OrderName::Join | OrderName::Administer)) | None => None,
+            Some((_, CommandName::Initialize | CommandName::Join | CommandName::Administer)) | None => None,
         };
         if let Some(act) = act
             && self.local.pauses.over(Chore::from(&act), now)
@@ -501,13 +504,14 @@ impl Pilot {
         let Some(permission) = self.member.launcher.as_ref().and_then(|status| status.permission.as_ref()) else {
             return;
         };
-        let founds =
-            |o: &Obeyed| o.order == OrderName::Found && Some(&o.operation) == self.durable.begun_under.as_ref();
+        let founds = |o: &Accepted| {
+            o.command == CommandName::Initialize && Some(&o.operation) == self.durable.begun_under.as_ref()
+        };
         let role = match &permission.identity {
             Some(_) => self.comes_back_as(),
             None if joined => self.comes_back_as(),
             None if self.awaits_adoption() => StartAs::Adoptee,
-            None if self.durable.obeyed.iter().any(founds) => StartAs::Founder,
+            None if self.durable.accepted.iter().any(founds) => StartAs::Founder,
             None => StartAs::Joiner,
         };
         // Whom the launcher starts it knows better than a memory that was lost, or is an older one.
@@ -525,8 +529,8 @@ impl Pilot {
     /// Replaces the programs that an earlier release left with the launcher, while the database keeps running. This cannot wait for
     /// a decommission: a terminating launcher accepts no new programs.
     fn renew_stored_programs(&mut self, now: Timestamp) {
-        // An older launcher accepts the start gate without heeding it, so it is asked only once.
-        let wanted = Some(self.wants_gate());
+        // A launcher may be of a release that accepts the start gate without heeding it, so it is asked only once.
+        let wanted = Some(self.wants_start_gate());
         let gate_is_due = self.has_gate() != wanted && self.local.gate_requested != wanted;
         let is_current = self.durable.programs_revision == PROGRAMS_REVISION && !gate_is_due;
         if is_current || !self.runs() || self.leaving || self.database_left() {
@@ -599,8 +603,8 @@ impl Pilot {
             self.local.grace_asked = true;
             self.call(now, Purpose::Grace, Call::GetOwnPod);
         }
-        let (held, obeyed) = (self.is_held(), self.last_obeyed().map(|(_, order)| order));
-        let leaves = matches!(obeyed, Some(OrderName::Leave | OrderName::EndAfterLeave));
+        let (held, obeyed) = (self.is_held(), self.last_accepted().map(|(_, order)| order));
+        let leaves = matches!(obeyed, Some(CommandName::Decommission | CommandName::EndAfterLeave));
         // Where nothing runs, nothing has to be drained; and a set deleted as a whole keeps its claims, for a set of
         // that name to come: no member of it leaves, and nobody is there who would say so. Where nobody coordinates, as
         // when all pods are deleted at once and none of their pilots stands, whom the set asks for needs no word to return.
@@ -613,7 +617,7 @@ impl Pilot {
         };
         // Who has left and stands is still a pilot of the roster: until the others have recorded that, its voice may be
         // the one they need.
-        let unrecorded = held && obeyed == Some(OrderName::Leave) && self.database_left();
+        let unrecorded = held && obeyed == Some(CommandName::Decommission) && self.database_left();
         let alone = match unrecorded {
             true => self.local.set_says == Some(SetSays::Gone),
             false => held || (returns && !leaves) || self.ends_unasked(),
@@ -702,7 +706,7 @@ impl Pilot {
         };
         self.durable.pod = Some(self.setup.pod.clone());
         self.local.started = Some((role, identity.clone()));
-        self.local.gate_pending = identity.is_some().then(|| self.wants_gate());
+        self.local.gate_pending = identity.is_some().then(|| self.wants_start_gate());
         let record = self.learning.record.as_ref().and_then(|facts| Some(&facts.as_ref()?.record));
         self.local.started_by_record = record.is_some();
         // No database can be started without it. It is not remembered by this: that would say whose the data here is.
@@ -730,16 +734,13 @@ impl Pilot {
             return;
         };
         let (_, act) = self.local.acts.remove(at);
-        self.named_call.take_if(|(action, _)| *action == id);
-        if self.successor_of_action(id).is_some() {
-            return self.hand_over_ended(now, result);
-        }
         if result.is_ok() && matches!(act, LocalAct::Start { .. }) {
             // Persisted with the next write. If it is lost, the programs are only sent once more.
             self.durable.programs_revision = PROGRAMS_REVISION;
             self.local.gate_requested = self.local.gate_pending;
         }
         match (result, act) {
+            (result, LocalAct::Switchover(_)) => return self.hand_over_ended(now, result),
             (result, LocalAct::CleanUpJoin(step)) => {
                 self.join_cleanup_ended(now, step, result.is_ok());
                 // A check that finds nothing to delete is no fault.
@@ -762,6 +763,8 @@ impl Pilot {
                     | LocalAct::Restart
                     | LocalAct::CleanUpJoin(_)
                     | LocalAct::Administer(_)
+                    | LocalAct::Call(_)
+                    | LocalAct::Switchover(_)
                     | LocalAct::TellSeeds { .. } => {}
                 }
             }
@@ -772,9 +775,11 @@ impl Pilot {
                 self.durable.identity = None;
                 self.durable.left = false;
                 if let Some(operation) = self.local.then_join.take() {
-                    let role = match OperationKind::decode(&operation) {
-                        OperationKind::Recover | OperationKind::Restore => StartAs::Founder,
-                        OperationKind::Replace | OperationKind::Retire | OperationKind::Other => StartAs::Joiner,
+                    let role = match operation.purpose() {
+                        OperationPurpose::Recover | OperationPurpose::Restore => StartAs::Founder,
+                        OperationPurpose::Replace | OperationPurpose::Retire | OperationPurpose::Other => {
+                            StartAs::Joiner
+                        }
                     };
                     self.durable.begun_under = Some(operation);
                     let effects = self.start_effect(role);
@@ -791,6 +796,7 @@ impl Pilot {
                 | LocalAct::Restart
                 | LocalAct::TellSeeds { .. }
                 | LocalAct::Administer(_)
+                | LocalAct::Call(_)
                 | LocalAct::Deadline(_)),
             ) => {
                 self.local.trouble = None;
@@ -835,7 +841,7 @@ fn act_word(act: &LocalAct) -> &'static str {
         LocalAct::Restart => "restarting the database",
         LocalAct::CleanUpJoin(_) => "deleting the data of an unfinished bootstrap",
         LocalAct::TellSeeds { .. } => "reloading seeds",
-        LocalAct::Administer(_) => "making an admin call",
+        LocalAct::Administer(_) | LocalAct::Call(_) | LocalAct::Switchover(_) => "making an admin call",
         LocalAct::Deadline(_) => "setting the shutdown deadline",
         LocalAct::MoveAside { .. } => "moving old data aside",
     }

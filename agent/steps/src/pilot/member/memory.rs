@@ -5,10 +5,10 @@ use super::returning::sees_as_member;
 use crate::pilot::Pilot;
 use crate::pilot::pause::Chore;
 use policies::plan::{Reason, Rule, Verdict};
+use protocol::command::CommandName;
 use protocol::database::VolumeState;
 use protocol::id::{DatabaseIdentity, OperationId};
-use protocol::order::OrderName;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use protocol::time::Timestamp;
 
 impl Pilot {
@@ -95,7 +95,7 @@ impl Pilot {
     /// What an older copy of its memory says of who was here then: that one has left, or has obeyed.
     fn forget_whoever_was_before(&mut self) {
         self.durable.left = false;
-        self.durable.obeyed.clear();
+        self.durable.accepted.clear();
     }
 
     fn recalled(&mut self, now: Timestamp, before: Option<DatabaseIdentity>, since: &str) {
@@ -212,8 +212,8 @@ impl Pilot {
     }
 
     /// The order that this pod's member obeyed last: none where that was another's, see [`Self::memory_is_older`].
-    pub(crate) fn last_obeyed(&self) -> Option<(OperationId, OrderName)> {
-        if self.memory_is_older() { None } else { self.durable.last_obeyed(&self.setup.pod) }
+    pub(crate) fn last_accepted(&self) -> Option<(OperationId, CommandName)> {
+        if self.memory_is_older() { None } else { self.durable.last_accepted(&self.setup.pod) }
     }
 
     /// The operation under which this member joins by the record, and whose part it takes over.
@@ -221,9 +221,11 @@ impl Pilot {
         let Some(Some(facts)) = &self.learning.record else { return None };
         let intent = facts.record.intent.as_ref()?;
         let (joiner, replaces) = match &intent.kind {
-            IntentKind::Join { joiner, .. } => (joiner, None),
-            IntentKind::Replace { joiner, identity, .. } => (joiner, Some(identity.clone())),
-            IntentKind::Form { .. } | IntentKind::Leave { .. } | IntentKind::Restart { .. } => return None,
+            OperationKind::Join { joiner, .. } => (joiner, None),
+            OperationKind::Replace { joiner, identity, .. } => (joiner, Some(identity.clone())),
+            OperationKind::Initialize { .. } | OperationKind::Decommission { .. } | OperationKind::Restart { .. } => {
+                return None;
+            }
         };
         let own = joiner.name == *self.own() && self.durable.claim.as_ref() == Some(&joiner.claim);
         own.then(|| (intent.operation.clone(), replaces))

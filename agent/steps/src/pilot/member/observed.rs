@@ -56,7 +56,7 @@ impl Pilot {
 
     /// A member whose data has vanished would crash for as long as its pod lives. Once it is stopped, it is replaced.
     pub(crate) fn take_volume(&mut self, now: Timestamp, volume: VolumeState) {
-        let is_wiped = self.traits.reseeds && volume == VolumeState::Empty && self.has_crashed_as_member();
+        let is_wiped = self.setup.traits.reseeds && volume == VolumeState::Empty && self.has_crashed_as_member();
         self.member.volume = Some(volume);
         if is_wiped && !self.leaving && !self.is_ending() && self.may_try_to_drain(now) {
             let effect = self.local_effect(LocalAct::DrainAndStop);

@@ -1,12 +1,12 @@
 //! Whether a member that was one before may start again without a grant, and whether its program fits its data.
 
-use crate::durable::Obeyed;
+use crate::durable::Accepted;
 use crate::pilot::{CALL, Pilot};
 use policies::world::version::{skips_gate, to_keep_up_with};
+use protocol::command::CommandName;
 use protocol::database::VolumeState;
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::order::OrderName;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use protocol::regroup::Standing;
 use protocol::report::{ApiReach, Report};
 use std::time::Duration;
@@ -38,7 +38,7 @@ impl Pilot {
     fn group_needs(&self, identity: &DatabaseIdentity) -> bool {
         let Some(Some(facts)) = &self.learning.record else { return false };
         let Some(member) = facts.record.members.get(self.own()) else { return false };
-        if !self.traits.regroups || member.identity != *identity || !self.claim_is_known() {
+        if !self.setup.traits.regroups || member.identity != *identity || !self.claim_is_known() {
             return false;
         }
         let standings = self.standings_of_peers();
@@ -89,7 +89,7 @@ impl Pilot {
     pub(crate) fn database_left(&self) -> bool {
         let said = self.member.launcher.as_ref().and_then(|s| s.leave.as_ref()).filter(|l| l.done);
         self.durable.left
-            || said.is_some_and(|l| self.durable.has_obeyed(&l.operation, OrderName::Leave, &self.setup.pod))
+            || said.is_some_and(|l| self.durable.has_accepted(&l.operation, CommandName::Decommission, &self.setup.pod))
     }
 
     pub(crate) fn api_says_current(&self, identity: &DatabaseIdentity) -> bool {
@@ -107,23 +107,23 @@ impl Pilot {
     /// Whether a granted leave of this member may be over although that record does not say so: nobody has written it down yet, or it
     /// is a record of before. Then only peers know.
     fn may_have_left(&self, record: &ClusterState, identity: &DatabaseIdentity) -> bool {
-        let came_or_went = |obeyed: &&Obeyed| match obeyed.order {
-            OrderName::Found | OrderName::Join | OrderName::Leave => true,
-            OrderName::EndAfterLeave | OrderName::EndAndReturn | OrderName::Administer => false,
+        let came_or_went = |accepted: &&Accepted| match accepted.command {
+            CommandName::Initialize | CommandName::Join | CommandName::Decommission => true,
+            CommandName::EndAfterLeave | CommandName::DrainForRestart | CommandName::Administer => false,
         };
-        let last = self.durable.obeyed.iter().rev().find(came_or_went);
-        let leave = last.filter(|last| last.order == OrderName::Leave).map(|last| &last.operation);
+        let last = self.durable.accepted.iter().rev().find(came_or_went);
+        let leave = last.filter(|last| last.command == CommandName::Decommission).map(|last| &last.operation);
         let under_way = record.intent.as_ref().is_some_and(|intent| match &intent.kind {
-            IntentKind::Leave { identity: leaver, granted, .. } => {
+            OperationKind::Decommission { identity: leaver, granted, .. } => {
                 leaver == identity && (*granted || leave == Some(&intent.operation))
             }
-            IntentKind::Form { .. }
-            | IntentKind::Join { .. }
-            | IntentKind::Restart { .. }
-            | IntentKind::Replace { .. } => false,
+            OperationKind::Initialize { .. }
+            | OperationKind::Join { .. }
+            | OperationKind::Restart { .. }
+            | OperationKind::Replace { .. } => false,
         });
         // The last member of a datacenter has no peers to query. Its database refuses to start if it has left.
-        let is_last = || record.members.len() == 1 && record.jobs.removal().is_some();
+        let is_last = || record.members.len() == 1 && record.jobs.removal.is_some();
         (under_way && !is_last()) || leave.is_some_and(|leave| !record.knows(leave))
     }
 
@@ -161,7 +161,7 @@ impl Pilot {
                 .filter_map(|(name, _, report)| Some((name, to_keep_up_with(record, name, &report.database)?)))
         };
         let refused = self.setup.versions?.refuse_beside(&self.member.versions, others());
-        refused.or_else(|| skips_gate(self.setup.capabilities.upgrade_gates, &self.member.versions, others()))
+        refused.or_else(|| skips_gate(self.setup.traits.upgrade_gates, &self.member.versions, others()))
     }
 
     /// Why it does not go on to the next major version: what runs elsewhere is not heard of all, and the record says that one is

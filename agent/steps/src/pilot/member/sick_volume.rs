@@ -2,7 +2,7 @@
 
 use crate::effect::LocalAct;
 use crate::pilot::Pilot;
-use policies::health::{Peer, Response, SickMember, has_sole_role, kill_delay, respond, settings};
+use policies::health::{Peer, Response, SickMember, has_sole_role, kill_delay, respond};
 use policies::plan::Verdict;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
@@ -110,7 +110,7 @@ impl Pilot {
     /// Hands over or kills the server, if its sick volume holds up the cluster.
     pub(crate) fn respond_to_sick_volume(&mut self, now: Timestamp) {
         // If all members are alike, no write waits for a particular one.
-        if !self.health.is_measured || !(self.traits.has_primary || self.traits.has_roles) {
+        if !self.health.is_measured || !(self.setup.traits.has_primary || self.setup.traits.has_roles) {
             return;
         }
         self.remember_server();
@@ -152,13 +152,13 @@ impl Pilot {
             Response::Report(_) => self.sick_volume.expire_hand_over(now),
             Response::HandOver(successor) => {
                 self.sick_volume.handing_over_since.get_or_insert(now);
-                let call = self.begin_hand_over(now, hand_over_to(successor));
+                let call = self.begin_hand_over(now, hand_over_to(successor), None);
                 self.out.extend(call);
             }
             Response::Stop => self.kill_server_when_due(now, counts_as_primary),
         }
         let acts = !matches!(response, Response::Report(_));
-        if acts && (is_primary || !self.traits.has_primary) {
+        if acts && (is_primary || !self.setup.traits.has_primary) {
             self.sick_volume.resigned = Some((now, condition));
         }
         if self.sick_volume.response.as_ref() != Some(&response) {
@@ -177,7 +177,8 @@ impl Pilot {
         let own = SickMember {
             health: &self.own_health(now)?,
             is_primary,
-            every_write_waits: !self.traits.has_primary && derived.as_ref().is_some_and(|admin| !admin.holds_no_data),
+            every_write_waits: !self.setup.traits.has_primary
+                && derived.as_ref().is_some_and(|admin| !admin.holds_no_data),
             is_voter: derived.map_or(server.is_voter, |admin| admin.voter),
             is_dispensable: server.is_dispensable,
             has_only_copy: self.may_have_only_copy(),
@@ -187,12 +188,12 @@ impl Pilot {
             kill_did_not_help: self.sick_volume.killed_in_stall.is_some_and(|pid| pid != server.pid),
             handing_over_for: self.sick_volume.handing_over_since.map(|since| now.since(since)),
         };
-        Some(respond(&own, &self.describe_peers(now), settings(&self.setup.rules.policy)))
+        Some(respond(&own, &self.describe_peers(now), &self.setup.rules.policy.health))
     }
 
     pub(super) fn has_sole_role(&self, now: Timestamp) -> bool {
         let peers = self.others_of_the_roster().filter_map(|name| self.view.live_report(name));
-        has_sole_role(self.traits, &self.report(now).database, peers.map(|report| &report.database))
+        has_sole_role(self.setup.traits, &self.report(now).database, peers.map(|report| &report.database))
     }
 
     pub(super) fn describe_peers(&self, now: Timestamp) -> Vec<Peer<'_>> {
@@ -225,7 +226,7 @@ impl Pilot {
     /// That can take long, so a primary that is only slow does not begin such a move.
     fn accepts_backlog(&self) -> bool {
         let must_move = self.health.condition != VolumeCondition::Slow || self.sick_volume.handing_over_since.is_some();
-        self.traits.regroups && must_move
+        self.setup.traits.regroups && must_move
     }
 
     fn any_peer_is_stalled(&self) -> bool {
@@ -240,7 +241,7 @@ impl Pilot {
     }
 
     fn kill_server_when_due(&mut self, now: Timestamp, is_primary: bool) {
-        let delay = kill_delay(self.traits, self.health.condition, is_primary);
+        let delay = kill_delay(self.setup.traits, self.health.condition, is_primary);
         let Some(server) = &mut self.sick_volume.server else { return };
         if !server.delays_kill(now, delay) {
             self.kill_server(now);
@@ -253,7 +254,7 @@ impl Pilot {
             return;
         }
         self.sick_volume.killed_in_stall = Some(server.pid);
-        if server.next_kill.is_none() && !self.traits.has_primary {
+        if server.next_kill.is_none() && !self.setup.traits.has_primary {
             if self.health.condition == VolumeCondition::Hung {
                 // After SIGKILL its connections would stay open until the disk answers, and its peers would wait for their timeouts.
                 server.next_kill = Some(now.plus(DISCONNECTS_WITHIN));
@@ -284,7 +285,7 @@ impl Pilot {
             self.sick_volume.spared_at = None;
         }
         let Some(server) = &mut self.sick_volume.server else { return };
-        if !self.traits.has_primary {
+        if !self.setup.traits.has_primary {
             server.is_dispensable = self.member.database.dispensable.unwrap_or(server.is_dispensable);
         } else if let Some(admin) = self.admin.of_driver().filter(|admin| admin.role.is_some()) {
             server.is_primary = admin.role == Some(MemberRole::Primary);

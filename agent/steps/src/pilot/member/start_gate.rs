@@ -2,26 +2,25 @@
 
 use crate::effect::LocalAct;
 use crate::pilot::Pilot;
-use policies::assess::downtime::{replace_after, spare_takes_over};
 use protocol::database::{DatabasePhase, RingStatus};
 use protocol::id::{DatabaseIdentity, PilotName};
 use protocol::launcher::start_gate;
 use protocol::launcher::start_gate::STATE_LASTS;
 use protocol::record::ClusterState;
 use protocol::record::entry::Entry;
-use protocol::record::spares::{Spares, vacancies};
+use protocol::record::spares::vacancies;
 use protocol::report::{ApiReach, Report};
 use protocol::time::Timestamp;
 
 impl Pilot {
     /// Whether a spare would replace a member of this database by taking over its tokens.
     pub(crate) fn is_token_ring(&self) -> bool {
-        spare_takes_over(self.traits, self.setup.capabilities)
+        self.setup.traits.spare_takes_over()
     }
 
     /// Whether the policy calls for the gate.
-    pub(crate) fn wants_gate(&self) -> bool {
-        self.is_token_ring() && replace_after(&self.setup.rules.policy).is_some()
+    pub fn wants_start_gate(&self) -> bool {
+        self.is_token_ring() && self.setup.rules.policy.replace.delay().is_some()
     }
 
     /// Whether the launcher heeds it. `None` if the launcher is unreachable, or holds no member's program for this pod.
@@ -33,7 +32,7 @@ impl Pilot {
     }
 
     fn minds_gate(&self) -> bool {
-        self.wants_gate() || self.has_gate() == Some(true)
+        self.wants_start_gate() || self.has_gate() == Some(true)
     }
 
     pub(super) fn last_read_state(&self) -> Option<&ClusterState> {
@@ -61,7 +60,7 @@ impl Pilot {
         if let Some(record) = self.last_read_state()
             && (record.retired.contains_key(identity)
                 || !Entry::SPARES.is_readable(record)
-                || Spares::of(record).0.contains_key(self.own()))
+                || record.spares.0.contains_key(self.own()))
         {
             return false;
         }
@@ -80,7 +79,9 @@ impl Pilot {
     }
 
     /// Whether a request to start that has waited, as for the volume, may still be sent. While the server runs, it starts nothing.
-    pub(crate) fn may_send_start(&self, now: Timestamp) -> bool {
+    ///
+    /// Check it last, because preparing a request can take any time.
+    pub fn may_send_start(&self, now: Timestamp) -> bool {
         self.runs() || self.durable.identity.as_ref().is_none_or(|identity| self.passes_gate(now, identity))
     }
 

@@ -5,7 +5,7 @@
 
 use crate::effect::LocalAct;
 use crate::pilot::Pilot;
-use policies::health::{Absence, may_stay_out, settings};
+use policies::health::{Absence, may_stay_out};
 use policies::plan::Verdict;
 use protocol::admin::AdminReport;
 use protocol::time::Timestamp;
@@ -30,7 +30,7 @@ impl Pilot {
             is_all_served,
             unconfirmed_for: now.since(spared_at),
         };
-        if !may_stay_out(own, &self.describe_peers(now), settings(&self.setup.rules.policy)) {
+        if !may_stay_out(own, &self.describe_peers(now), &self.setup.rules.policy.health) {
             self.sick_volume.end_absence();
             self.log_health(now, Verdict::Done, "its pilot no longer keeps the server stopped".to_owned());
             return;

@@ -49,7 +49,7 @@ impl Pilot {
 
     /// Whether a terminating primary needs this member to archive its last commits. This one has been terminating `since` then.
     pub(super) fn awaits_primary(&self, now: Timestamp, since: Timestamp) -> bool {
-        if !self.traits.archives_through_standbys || now.since(since) >= PRIMARY_STOPS_WITHIN {
+        if !self.setup.traits.archives_through_standbys || now.since(since) >= PRIMARY_STOPS_WITHIN {
             return false;
         }
         self.admin_reports(now).iter().any(|(name, admin)| {

@@ -17,7 +17,8 @@ impl Pilot {
             TableScan::NotApplicable => return,
             TableScan::Pending => {}
             TableScan::Found(tables) => {
-                report.tables_at_risk = Some(tables_at_risk(&tables, &self.setup.rules.policy.disposable_tables));
+                report.tables_at_risk =
+                    Some(tables_at_risk(&tables, &self.setup.rules.policy.rollout.disposable_tables));
             }
         }
         if report.role == Some(MemberRole::Primary) || !self.coordinator_may_ignore_tables() {
@@ -49,7 +50,7 @@ impl Pilot {
 
     /// The tables that a switchover which the coordinator commands now may empty: the policy's, and those that it has seen.
     pub(in crate::pilot) fn tables_given_up(&self, now: Timestamp) -> Vec<String> {
-        let mut given_up = self.setup.rules.policy.disposable_tables.clone();
+        let mut given_up = self.setup.rules.policy.rollout.disposable_tables.clone();
         if let Some(TableScan::Found(tables)) = self.admin.of_driver().map(|report| &report.unreplicated)
             && now.since(self.admin.tables_changed) >= REACHES_COORDINATOR_WITHIN
         {

@@ -2,20 +2,20 @@
 
 use crate::pilot::Pilot;
 use protocol::record::entry::Entry;
-use protocol::upgrade_pause::UpgradePause;
 
 impl Pilot {
     /// Why the database must not start its new release line yet.
     pub(crate) fn awaits_upgrade_approval(&self) -> Option<String> {
-        let rules = self.setup.versions.filter(|_| self.traits.last_restart_finalizes)?;
+        let rules = self.setup.versions.filter(|_| self.setup.traits.last_restart_finalizes)?;
         let line_of = |version: Option<&str>| rules.line_of(version?);
         let line = line_of(self.member.versions.program.as_deref())?;
         if line <= line_of(self.member.versions.last.as_deref())? {
             return None;
         }
         let record = self.learning.record.as_ref().and_then(|facts| Some(&facts.as_ref()?.record));
-        let pause = record.and_then(UpgradePause::of).filter(|pause| pause.line == line.to_string());
-        if pause.as_ref().is_some_and(|pause| pause.approved) {
+        let pause =
+            record.and_then(|record| record.upgrade_pause.as_ref()).filter(|pause| pause.line == line.to_string());
+        if pause.is_some_and(|pause| pause.approved) {
             return None;
         }
         // An unreadable pause may name this member.

@@ -11,12 +11,10 @@ mod tests;
 use super::{Pilot, Purpose};
 use crate::kubernetes::call::{Answer, Call, EventContent, Failure};
 use history::{Cluster, History, Member};
-use policies::health::settings;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
 use protocol::health::{CommitState, MemberHealth, VolumeCondition};
 use protocol::id::PilotName;
-use protocol::order::command::AdminCommand;
 use protocol::primary::HandOverStatus;
 use protocol::report::{OperationReport, Report};
 use protocol::time::Timestamp;
@@ -45,13 +43,13 @@ impl Watch {
 }
 
 impl Pilot {
-    /// `None` for a database without a primary.
-    pub(crate) fn primary_status(&self) -> Option<&PrimaryStatus> {
-        self.traits.has_primary.then_some(&self.primary.history.status)
+    /// What this pilot has seen of the primary role. `None` for a database without a primary.
+    pub fn primary_status(&self) -> Option<&PrimaryStatus> {
+        self.setup.traits.has_primary.then_some(&self.primary.history.status)
     }
 
     pub(super) fn watch_primary(&mut self, now: Timestamp) {
-        if !self.traits.has_primary || self.leaving {
+        if !self.setup.traits.has_primary || self.leaving {
             return;
         }
         let health = self.health_reports(now);
@@ -166,7 +164,7 @@ impl Pilot {
         // A slow volume moves the role only if its pilot gives it up.
         let is_tolerated = health.resigned.is_none() && (hands_over || health.volume == VolumeCondition::Slow);
         if health.volume.is_sick() && !is_tolerated {
-            let hung_after = settings(&self.setup.rules.policy).hung_after;
+            let hung_after = self.setup.rules.policy.health.hung_after;
             let lasted = if health.volume == VolumeCondition::Hung { hung_after } else { Duration::ZERO };
             member.signs.push((ChangeCause::Volume, lasted));
             member.volume = Some(health.volume);
@@ -177,7 +175,7 @@ impl Pilot {
 
 fn failure(status: &HandOverStatus) -> Option<FailedHandOver> {
     let error = status.error.clone()?;
-    let command = AdminCommand::named(&status.operation).into_hand_over()?;
-    let retried = !command.cause().starts_with("switchover");
-    Some(FailedHandOver { to: command.successor, error, retried })
+    let command = status.switchover.as_ref()?;
+    let retried = !command.cause.starts_with("switchover");
+    Some(FailedHandOver { to: command.successor.clone(), error, retried })
 }

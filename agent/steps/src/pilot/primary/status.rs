@@ -127,8 +127,3 @@ impl fmt::Display for PrimaryChange {
         }
     }
 }
-
-/// What this pilot has seen of the primary role. `None` for a database without a primary.
-pub fn status(pilot: &crate::pilot::Pilot) -> Option<PrimaryStatus> {
-    pilot.primary_status().cloned()
-}

@@ -27,7 +27,6 @@ pub const PUBLISH_AT_MOST: Duration = Duration::from_millis(100);
 pub(super) struct Reporting {
     pub(super) log: Log,
     heard: Heard,
-    rack: Option<String>,
     pub(super) published: Option<Report>,
     published_at: Timestamp,
     published_steps: AwaitedSteps,
@@ -134,7 +133,7 @@ impl Pilot {
                 api: self.calls.api,
                 ended: self.ended(),
                 silent: self.silent(),
-                obeyed: self.durable.last_obeyed(pod),
+                obeyed: self.durable.last_accepted(pod),
                 repair: coordinating.and_then(|l| l.repair.clone()),
                 keys: Vec::new(),
             },
@@ -159,10 +158,10 @@ impl Pilot {
         if self.reporting.published.as_ref() == Some(&report) && self.admin.published == admin && !health_changed {
             return;
         }
-        self.admin.published = admin;
+        self.admin.published.clone_from(&admin);
         self.reporting.published = Some(report.clone());
         self.reporting.published_at = now;
-        self.out.push(Effect::Publish(Box::new(report)));
+        self.out.push(Effect::Publish { report: Box::new(report), admin: admin.map(Box::new) });
     }
 
     /// What lies on the volume; of data whose identity nobody knows, under which operation it was begun here.

@@ -7,7 +7,7 @@ use crate::pilot::{Pilot, Purpose};
 use policies::assess::approval::with_repairs_done;
 use policies::operation::restart::pods_to_update;
 use policies::plan::{Action, Decision, Plan, Reason, Rule, Verdict};
-use policies::world::{DatabaseFacts, ObservedState};
+use policies::world::ObservedState;
 use protocol::epoch::Epoch;
 use protocol::id::OperationId;
 use protocol::overview::{Notice, STALLED, StatusOverview};
@@ -52,16 +52,9 @@ pub(crate) struct Review {
 }
 
 impl Pilot {
-    /// Names the member's rack or pool in status displays.
-    #[must_use]
-    pub fn with_rack(mut self, rack: &str) -> Self {
-        self.reporting.rack = Some(rack.to_owned());
-        self
-    }
-
     /// The overview of a follower, or of the coordinator with this review.
     pub(super) fn overview(&self, now: Timestamp, review: Option<&Review>) -> StatusOverview {
-        let rack = self.reporting.rack.clone();
+        let rack = self.setup.rack.clone();
         let Some(review) = review else { return StatusOverview { rack, ..StatusOverview::default() } };
         let mut notices = review.conditions.clone();
         for Wait { reason, since, .. } in self.reporting.log.waits.current() {
@@ -96,19 +89,13 @@ impl Pilot {
     }
 
     /// Updates the overview after a reconcile pass. A plan without an action may get one that sets or clears `Stalled`.
-    pub(crate) fn review(
-        &mut self,
-        now: Timestamp,
-        world: &ObservedState,
-        database: &DatabaseFacts,
-        mut plan: Plan,
-    ) -> Decision {
+    pub(crate) fn review(&mut self, now: Timestamp, world: &ObservedState, mut plan: Plan) -> Decision {
         let Some(leadership) = &mut self.leadership else { return Ok(plan) };
         let review = &mut leadership.review;
         let is_first_pass = review.desired.is_none();
         review.desired = Some(world.requested_size().unwrap_or_else(|| world.wanted()));
         review.pods_to_update = match (&plan.act, &plan.operation) {
-            (Some(_), None) => pods_to_update(world, database, self.setup.rules.limits),
+            (Some(_), None) => pods_to_update(world, self.setup.rules.limits),
             (None, _) | (_, Some(_)) => 0,
         };
         let Some(facts) = &world.record else { return Ok(plan) };
@@ -118,7 +105,7 @@ impl Pilot {
         review.backup.record(now, progress::of_backup(world));
         let open = record.intent.as_ref().map(|intent| intent.operation.clone());
         let changes = [
-            review.operation.record(now, progress::of_operation(world, database)),
+            review.operation.record(now, progress::of_operation(world)),
             review.job.record(now, leadership.job.as_ref().map(|job| progress::of_job(world, job))),
             std::mem::replace(&mut review.open, open) != review.open,
         ];

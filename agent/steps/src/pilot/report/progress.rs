@@ -1,12 +1,11 @@
 //! Measures how far the running operation and job are, and estimates the time left.
 
 use crate::database::embedded;
-use policies::world::{DatabaseFacts, ObservedState};
+use policies::world::ObservedState;
 use protocol::admin::Drain;
 use protocol::id::OperationId;
 use protocol::job::JobAssignment;
 use protocol::overview::Estimate;
-use protocol::restore::task_name;
 use protocol::time::Timestamp;
 
 /// A member's share of a job, in the units of [`Sample`].
@@ -23,11 +22,11 @@ pub(super) struct Sample {
 }
 
 /// Measures the operation by its member's bytes, or by what its drain has left to move.
-pub(super) fn of_operation(world: &ObservedState, facts: &DatabaseFacts) -> Option<Sample> {
+pub(super) fn of_operation(world: &ObservedState) -> Option<Sample> {
     let intent = world.record.as_ref()?.record.intent.as_ref()?;
     let member = &intent.kind.subject().name;
     let database = &world.live_report(member)?.database;
-    let left_to_drain = match facts.admin.get(member).map(|report| &report.drain) {
+    let left_to_drain = match world.admin.get(member).map(|report| &report.drain) {
         Some(Drain::Running { remaining }) => Some(*remaining),
         Some(_) | None => embedded::left_to_drain(database),
     };
@@ -51,7 +50,7 @@ pub(super) fn of_backup(world: &ObservedState) -> Option<Sample> {
     let task = world.record.as_ref()?.record.jobs.backups.as_ref()?.task.as_ref()?;
     let statuses = task.members.keys().filter_map(|name| world.live_report(name)?.jobs.backup.as_ref()?.own.as_ref());
     let mut sample = Sample { name: task.id.clone(), left: 0, total: 0, paused: world.is_paused() };
-    for status in statuses.filter(|status| task_name(&status.task) == task.id.as_str() && status.step == task.step) {
+    for status in statuses.filter(|status| status.task == task.id && status.step == task.step) {
         sample.left = sample.left.saturating_add(status.bytes_total.saturating_sub(status.bytes_done));
         sample.total = sample.total.saturating_add(status.bytes_total);
     }

@@ -1,7 +1,7 @@
 use super::*;
 use crate::database::mysql::fixtures::{id, peers, view};
 use crate::database::mysql::join::Course;
-use crate::database::mysql::step_down::course;
+use crate::database::mysql::step_down;
 
 fn open(ordinal: u8, view: &View, answering: &[u8]) -> Observation {
     Observation { is_open: true, peers: peers(view, answering), ..Observation::new(id(ordinal), view.clone()) }
@@ -127,10 +127,10 @@ fn unrecorded_joiner_admits_no_clients_and_steps_down_if_it_can() {
     for (members, course) in cases {
         let mut joiner = open(1, &view(1, 2, members), &[]);
         assert!(joiner.may_serve());
-        assert_eq!(course(&joiner), Course::Stay);
+        assert_eq!(step_down::course(&joiner), Course::Stay);
         joiner.is_new = true;
         assert!(!joiner.may_serve());
-        assert_eq!(course(&joiner), course);
+        assert_eq!(step_down::course(&joiner), course);
         assert_eq!(joiner.state().phase, DatabasePhase::Joining);
         assert!(joiner.state().ring.is_some());
     }

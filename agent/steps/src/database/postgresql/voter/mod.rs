@@ -19,7 +19,7 @@ mod watch;
 
 pub use goal::{Refusal, Request};
 pub use output::Output;
-pub(crate) use report::MOST_MILLIS_BEHIND;
+pub use report::with_backlog;
 
 use super::Lineage;
 use super::members::Address;

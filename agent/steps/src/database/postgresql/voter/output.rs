@@ -79,7 +79,6 @@ impl Voter {
                 Effect::Send(message) => push_once(&mut messages, message),
                 Effect::Command(command) => push_once(&mut orders, Output::Command(command)),
                 Effect::Probe(stamp) => push_once(&mut orders, Output::Probe(stamp)),
-                _ => {}
             }
         }
         if self.is_linked() {

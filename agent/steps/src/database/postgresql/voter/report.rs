@@ -22,7 +22,7 @@ const LASTING: Duration = Duration::from_secs(30);
 const IDLE: Duration = Duration::from_secs(10);
 /// A standby that is further behind gets no reads, no vote and no switchover.
 const MOST_BYTES_BEHIND: u64 = 64 << 20;
-pub(crate) const MOST_MILLIS_BEHIND: u64 = 10_000;
+const MOST_MILLIS_BEHIND: u64 = 10_000;
 /// Lag is rounded down to these, so that heartbeats do not change the reports of an idle cluster.
 const BYTES_STEP: u64 = 8 << 10;
 const MILLIS_STEP: u64 = 100;
@@ -84,7 +84,7 @@ impl Voter {
     }
 
     /// The name of a member's pod, or else its host or its ID.
-    pub(crate) fn name_of(&self, member: VoterId) -> String {
+    pub fn name_of(&self, member: VoterId) -> String {
         let name = self.address_of(member).map(|address| address.pod.as_ref().unwrap_or(&address.host));
         match name {
             Some(name) if !name.is_empty() => name.clone(),
@@ -263,5 +263,34 @@ impl Voter {
         let forks = self.pilot.source().map_or(&[][..], |source| &source.history.forks);
         let timeline = forks.iter().find(|fork| lsn <= fork.lsn).map_or(self.term(), |fork| fork.timeline);
         Some(Position { timeline, lsn })
+    }
+}
+
+/// The lag of a standby that has lacked some WAL for this long, which is zero if it lacks none.
+///
+/// It always has a time. The primary reports none for a standby that is idle or receives nothing.
+pub fn with_backlog(mut lag: Lag, age: Duration) -> Lag {
+    let millis = age.as_secs() * 1000;
+    lag.millis = lag.millis.max(Some(millis));
+    if millis > MOST_MILLIS_BEHIND {
+        lag.caught_up = false;
+    }
+    lag
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lag_has_a_time_even_if_the_primary_reports_none() {
+        for (reported, seconds, millis, caught_up) in
+            [(None, 0, 0, true), (None, 3, 3_000, true), (Some(200), 0, 200, true), (None, 11, 11_000, false)]
+        {
+            let mut lag = Lag::new(0, true);
+            lag.millis = reported;
+            let lag = with_backlog(lag, Duration::from_secs(seconds));
+            assert_eq!((lag.millis, lag.caught_up), (Some(millis), caught_up));
+        }
     }
 }

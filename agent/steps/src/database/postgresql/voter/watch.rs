@@ -16,13 +16,14 @@ const STAGGER: Duration = Duration::from_millis(20);
 const BACKLOG: u64 = 1 << 20;
 /// How long after its last sign of work a primary is reported to commit.
 const RECENT: Duration = Duration::from_secs(4);
-/// How long an abandoned primary gets to resign by itself, which an older supervisor never does.
+/// How long an abandoned primary gets to resign by itself, which the supervisor of an old release never does.
 const RESIGNS_WITHIN: Duration = Duration::from_secs(2);
 /// For how long after that a standby calls for an election.
 const ABANDONED_FOR: Duration = Duration::from_secs(10);
 
 impl Voter {
-    pub(crate) fn abandon_term(&mut self, term: u64) {
+    /// Has a standby call for an election shortly, unless the pilot of this term's primary returns. It produces no output.
+    pub fn abandon_term(&mut self, term: u64) {
         if u64::from(self.term().0) == term && self.abandoned_at().is_none() {
             self.abandoned = Some((self.term(), self.now.plus(RESIGNS_WITHIN)));
         }
@@ -108,7 +109,7 @@ impl Voter {
     }
 
     /// Whether a majority of the voters is running, including this member, and none of them knows a working primary.
-    pub(crate) fn is_election_due(&self) -> bool {
+    pub fn is_election_due(&self) -> bool {
         let knows_primary = |status: &PeerStatus| {
             status.standing == Standing::Primary || status.caught_up || status.passed_on.is_some()
         };
