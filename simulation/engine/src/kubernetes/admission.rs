@@ -1,5 +1,6 @@
 //! What the server adds to an object before storing it: defaults, first status, protection.
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
 
 use super::json::{at, field, list, number, object, set, set_default, text};
@@ -178,25 +179,9 @@ fn encode_string_data(value: &mut Value) {
         return;
     };
     for (key, text) in plain {
-        let encoded = base64(text.as_str().unwrap_or("").as_bytes());
+        let encoded = BASE64_STANDARD.encode(text.as_str().unwrap_or(""));
         set(value, &["data", &key], encoded);
     }
-}
-
-fn base64(bytes: &[u8]) -> String {
-    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::new();
-    for chunk in bytes.chunks(3) {
-        let word = chunk.iter().fold(0_u32, |word, byte| word << 8 | u32::from(*byte)) << (8 * (3 - chunk.len()));
-        for index in 0..4 {
-            if index <= chunk.len() {
-                text.push(char::from(ALPHABET[(word >> (18 - 6 * index) & 63) as usize]));
-            } else {
-                text.push('=');
-            }
-        }
-    }
-    text
 }
 
 /// The grace a pod asks for itself.

@@ -1,5 +1,6 @@
-//! The three patches that carry no ownership: JSON patch, merge patch, strategic merge patch.
+//! JSON patches as the API server applies them, and strategic merge patches. Neither carries ownership.
 
+use json_patch::{AddOperation, PatchOperation, ReplaceOperation};
 use serde_json::{Map, Value};
 
 use super::error::{ApiError, Reason};
@@ -9,129 +10,52 @@ use super::merge_keys::{element_key, is_set, merge_keys};
 ///
 /// # Errors
 /// 400 for an unreadable patch, 422 for a failed `test` or a path that is not there.
-pub(crate) fn json_patch(value: &mut Value, patch: &Value) -> Result<(), ApiError> {
+pub(crate) fn apply_json_patch(value: &mut Value, patch: &Value) -> Result<(), ApiError> {
     let Some(operations) = patch.as_array() else {
         return Err(ApiError::bad_request("a JSON patch must be a list of operations"));
     };
-    for operation in operations {
-        let path = operation
-            .get("path")
-            .and_then(Value::as_str)
-            .ok_or_else(|| ApiError::bad_request("a JSON patch operation must have a path"))?;
-        let given = || operation.get("value").cloned().unwrap_or(Value::Null);
-        let from = || {
-            operation
-                .get("from")
-                .and_then(Value::as_str)
-                .ok_or_else(|| ApiError::bad_request("a JSON patch move or copy must say from where"))
-        };
-        match operation.get("op").and_then(Value::as_str).unwrap_or("") {
-            "add" => add(value, path, given())?,
-            "remove" => {
-                // Real servers do not mind that what is to go is not there, where its parent is a map.
-                if value.pointer(path).is_some() || !is_in_a_map(value, path) {
-                    take(value, path)?;
-                }
-            }
-            "replace" => {
-                match value.pointer_mut(path) {
-                    Some(place) => *place = given(),
-                    // Real servers do as if it had been there, where its parent is a map.
-                    None => add(value, path, given())?,
-                }
-            }
-            "move" => {
-                let moved = take(value, from()?)?;
-                add(value, path, moved)?;
-            }
-            "copy" => {
-                let from = from()?;
-                let copied = value
-                    .pointer(from)
-                    .cloned()
-                    .ok_or_else(|| unprocessable(&format!("doc is missing path: {from}")))?;
-                add(value, path, copied)?;
-            }
-            "test" => {
-                let found = value.pointer(path).unwrap_or(&Value::Null);
-                if *found != given() {
-                    return Err(unprocessable(&format!("testing value {path} failed: test failed")));
-                }
-            }
-            other => {
-                return Err(unprocessable(&format!("unexpected kind of JSON patch operation: {other:?}")));
-            }
-        }
+    for written in operations {
+        let Some(operation) = adapt_to_absence(value, read_operation(written)?) else { continue };
+        json_patch::patch(value, &[operation])
+            .map_err(|error| unprocessable(&format!("{}: {}", error.path, error.kind)))?;
     }
     Ok(())
+}
+
+fn read_operation(written: &Value) -> Result<PatchOperation, ApiError> {
+    let is_known = matches!(written["op"].as_str(), Some("add" | "remove" | "replace" | "move" | "copy" | "test"));
+    if !is_known && written["path"].is_string() {
+        return Err(unprocessable(&format!("unexpected kind of JSON patch operation: {}", written["op"])));
+    }
+    let mut complete = written.clone();
+    super::json::set_default(&mut complete, &["value"], Value::Null);
+    serde_json::from_value(complete)
+        .map_err(|error| ApiError::bad_request(format!("a JSON patch operation cannot be read: {error}")))
+}
+
+/// Real servers are more lenient than the RFC with a path that is absent. `None` if there is nothing to do.
+fn adapt_to_absence(value: &Value, operation: PatchOperation) -> Option<PatchOperation> {
+    if value.pointer(operation.path().as_str()).is_some() {
+        return Some(operation);
+    }
+    let parent = operation.path().parent().and_then(|parent| value.pointer(parent.as_str()));
+    match operation {
+        PatchOperation::Remove(_) if parent.is_some_and(Value::is_object) => None,
+        PatchOperation::Test(test) if test.value.is_null() => None,
+        PatchOperation::Replace(ReplaceOperation { path, value }) => {
+            Some(PatchOperation::Add(AddOperation { path, value }))
+        }
+        PatchOperation::Add(_)
+        | PatchOperation::Remove(_)
+        | PatchOperation::Move(_)
+        | PatchOperation::Copy(_)
+        | PatchOperation::Test(_) => Some(operation),
+    }
 }
 
 /// What real servers answer, and the cause, which they keep to themselves.
 fn unprocessable(cause: &str) -> ApiError {
     ApiError::new(Reason::Invalid, format!("the server rejected our request due to an error in our request: {cause}"))
-}
-
-fn is_in_a_map(value: &Value, path: &str) -> bool {
-    path.rsplit_once('/').and_then(|(parent, _)| value.pointer(parent)).is_some_and(Value::is_object)
-}
-
-fn split(path: &str) -> Result<(&str, String), ApiError> {
-    let (parent, last) =
-        path.rsplit_once('/').ok_or_else(|| ApiError::bad_request(format!("unreadable JSON pointer {path:?}")))?;
-    Ok((parent, last.replace("~1", "/").replace("~0", "~")))
-}
-
-fn add(value: &mut Value, path: &str, new: Value) -> Result<(), ApiError> {
-    if path.is_empty() {
-        *value = new;
-        return Ok(());
-    }
-    let (parent, last) = split(path)?;
-    let missing = || unprocessable(&format!("add operation does not apply: doc is missing path: {path}"));
-    let place = value.pointer_mut(parent).ok_or_else(missing)?;
-    if let Some(map) = place.as_object_mut() {
-        map.insert(last, new);
-        return Ok(());
-    }
-    let items = place.as_array_mut().ok_or_else(missing)?;
-    if last == "-" {
-        items.push(new);
-        return Ok(());
-    }
-    let index: usize = last.parse().map_err(|_| missing())?;
-    if index > items.len() {
-        return Err(missing());
-    }
-    items.insert(index, new);
-    Ok(())
-}
-
-fn take(value: &mut Value, path: &str) -> Result<Value, ApiError> {
-    let (parent, last) = split(path)?;
-    let missing = || unprocessable(&format!("remove operation does not apply: doc is missing path: {path}"));
-    let place = value.pointer_mut(parent).ok_or_else(missing)?;
-    if let Some(map) = place.as_object_mut() {
-        return map.remove(&last).ok_or_else(missing);
-    }
-    let items = place.as_array_mut().ok_or_else(missing)?;
-    let index: usize = last.parse().map_err(|_| missing())?;
-    if index < items.len() { Ok(items.remove(index)) } else { Err(missing()) }
-}
-
-/// RFC 7386.
-pub(crate) fn merge_patch(value: &mut Value, patch: &Value) {
-    let Some(changes) = patch.as_object() else {
-        value.clone_from(patch);
-        return;
-    };
-    let map = super::json::object(value);
-    for (key, change) in changes {
-        if change.is_null() {
-            map.remove(key);
-        } else {
-            merge_patch(map.entry(key.as_str()).or_insert(Value::Null), change);
-        }
-    }
 }
 
 /// Kubernetes' own patch for built-in types: well-known lists are merged by key, with directives.
@@ -247,23 +171,40 @@ mod tests {
             {"op": "move", "from": "/c~0~1d", "path": "/e"},
             {"op": "remove", "path": "/a/b/0"},
         ]);
-        json_patch(&mut value, &patch).expect("applies");
+        apply_json_patch(&mut value, &patch).expect("applies");
         assert_eq!(value, json!({"a": {"b": [2, 3, 4]}, "e": 2}));
     }
 
     #[test]
     fn a_failed_test_is_422() {
-        let error = json_patch(&mut json!({"a": 1}), &json!([{"op": "test", "path": "/a", "value": 2}]));
+        let error = apply_json_patch(&mut json!({"a": 1}), &json!([{"op": "test", "path": "/a", "value": 2}]));
         assert_eq!(error.expect_err("differs").reason.code(), 422);
-        let error = json_patch(&mut json!({}), &json!([{"op": "replace", "path": "/a/b", "value": 2}]));
+        let error = apply_json_patch(&mut json!({}), &json!([{"op": "replace", "path": "/a/b", "value": 2}]));
         assert_eq!(error.expect_err("absent").reason.code(), 422);
     }
 
     #[test]
-    fn a_merge_patch_removes_by_null_and_replaces_lists() {
-        let mut value = json!({"a": {"b": 1, "c": 2}, "l": [1, 2]});
-        merge_patch(&mut value, &json!({"a": {"b": null, "d": {"e": null, "f": 1}}, "l": [3]}));
-        assert_eq!(value, json!({"a": {"c": 2, "d": {"f": 1}}, "l": [3]}));
+    fn absent_key_is_removed_replaced_and_tested_as_null() {
+        let mut value = json!({"a": {}});
+        let patch = json!([
+            {"op": "remove", "path": "/a/b"},
+            {"op": "test", "path": "/a/b"},
+            {"op": "replace", "path": "/a/b", "value": 1},
+        ]);
+        apply_json_patch(&mut value, &patch).expect("applies");
+        assert_eq!(value, json!({"a": {"b": 1}}));
+    }
+
+    #[test]
+    fn incomplete_operation_is_400_and_unknown_one_is_422() {
+        for (operation, code) in [
+            (json!({"op": "remove"}), 400),
+            (json!({"op": "move", "path": "/a"}), 400),
+            (json!({"op": "burn", "path": "/a"}), 422),
+        ] {
+            let error = apply_json_patch(&mut json!({"a": 1}), &json!([operation])).expect_err("is refused");
+            assert_eq!(error.reason.code(), code, "{operation}");
+        }
     }
 
     #[test]

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::super::error::{ApiError, Reason};
 use super::super::json::{at, number, set, text};
-use super::super::patch::{json_patch, merge_patch};
+use super::super::patch::apply_json_patch;
 use super::super::request::{Body, PatchKind};
 use super::super::time::ModelTime;
 use super::{Call, Granted, ModelApi, Subresource, Verb};
@@ -55,8 +55,10 @@ impl ModelApi {
             Some(kind) => {
                 let mut after = before.clone();
                 match kind {
-                    PatchKind::Json => json_patch(&mut after, &call.body)?,
-                    PatchKind::Merge | PatchKind::Strategic | PatchKind::Apply => merge_patch(&mut after, &call.body),
+                    PatchKind::Json => apply_json_patch(&mut after, &call.body)?,
+                    PatchKind::Merge | PatchKind::Strategic | PatchKind::Apply => {
+                        json_patch::merge(&mut after, &call.body)
+                    }
                 }
                 after
             }

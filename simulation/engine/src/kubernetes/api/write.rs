@@ -8,7 +8,7 @@ use super::super::admission;
 use super::super::error::{ApiError, Reason, Subject};
 use super::super::json::{at, is_terminating, list, name, number, object, set, text};
 use super::super::ownership::{FieldConflict, Manager, Operation, Ownership, declared_part};
-use super::super::patch::{json_patch, merge_patch, strategic_merge_patch};
+use super::super::patch::{apply_json_patch, strategic_merge_patch};
 use super::super::request::{Body, PatchKind};
 use super::super::resource::{KindId, Resource};
 use super::super::store::{keep_immutable_metadata, says_the_same, specification_differs};
@@ -187,8 +187,8 @@ impl ModelApi {
         };
         let mut new = Value::clone(&stored.object);
         match kind {
-            PatchKind::Json => json_patch(&mut new, &call.body)?,
-            PatchKind::Merge => merge_patch(&mut new, &call.body),
+            PatchKind::Json => apply_json_patch(&mut new, &call.body)?,
+            PatchKind::Merge => json_patch::merge(&mut new, &call.body),
             PatchKind::Strategic if custom => {
                 return Err(ApiError::new(
                     Reason::UnsupportedMediaType,

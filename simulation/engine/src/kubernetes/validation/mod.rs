@@ -2,11 +2,16 @@
 
 mod create;
 
+use base64::engine::general_purpose::{GeneralPurpose, PAD};
+use base64::{Engine, alphabet};
 use serde_json::Value;
 
 use super::error::{ApiError, Fault};
 use super::json::{at, name, text};
 use super::resource::{KindId, Resource};
+
+/// Go's decoder ignores the unused bits of the last digit.
+const BASE64: GeneralPurpose = GeneralPurpose::new(&alphabet::STANDARD, PAD.with_decode_allow_trailing_bits(true));
 
 /// Checks that values are of the types their fields have; of those fields that a mesh uses.
 ///
@@ -24,12 +29,7 @@ pub(crate) fn types(kind: KindId, value: &Value) -> Result<(), ApiError> {
             if let Some((key, _)) = values().find(|(_, value)| !value.is_string()) {
                 return unreadable(&format!("data[{key}]"), "a text");
             }
-            let is_base64 = |text: &str| {
-                let digits = text.trim_end_matches('=');
-                text.len().is_multiple_of(4)
-                    && text.len() - digits.len() <= 2
-                    && digits.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '+' | '/'))
-            };
+            let is_base64 = |text: &str| BASE64.decode(text).is_ok();
             match values().find(|(_, value)| kind == KindId::SECRETS && !is_base64(value.as_str().unwrap_or(""))) {
                 Some((key, _)) => unreadable(&format!("data[{key}]"), "base64"),
                 None => Ok(()),
