@@ -1,31 +1,29 @@
 //! The processes of pilots: what reaches them, and what they want done.
 
+use super::cluster::PROFILE;
 use super::database::{Data, consensus, versions};
 use super::fault::plan::Step;
+use super::fault::planted;
 use super::fault::planted::Planted;
-use super::fault::{older, planted};
 use super::invariant::oracle::Rule;
 use super::invariant::written;
 use super::launchers::LISTENS_AT;
 use super::pods::Pod;
 use super::racks::{OnMachine, Sizes};
-use super::{Happening, PodEdit, Request, World, gossip};
+use super::{Happening, Request, World, gossip};
 use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, DatabaseState, Versions};
 use protocol::id::{ClusterId, Generation, PilotId, PilotName, Uid};
 use protocol::launcher::{Ask, DatabaseProgram, Program, StartPermission};
 use protocol::message::Message;
 use protocol::promise::Promise;
-use protocol::record::operation::OperationKind;
-use protocol::report::Report;
 use protocol::time::Millis;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use steps::durable::Durable;
 use steps::effect::{Effect, JoinCleanup, LocalAct, StartAs};
 use steps::event::{CallId, Event};
 use steps::kubernetes::call::{Answer, Call, Failure};
-use steps::pilot::durable::Durable;
-use steps::pilot::{Pilot, Setup, measurements as health};
-use steps::step::{Input, Output};
+use steps::pilot::{Pilot, Setup};
 
 /// One life of one agent's process, whatever its name.
 pub(crate) type Life = u64;
@@ -90,17 +88,6 @@ impl Agent {
     pub(crate) fn place(&self) -> &PilotName {
         &self.place
     }
-
-    /// Adds the admin reports that travel with a probe or a view.
-    fn input(&self, event: Event) -> Input {
-        if let Event::Database(state) = event {
-            Input::Probe(state, self.admin.clone().map(Box::new))
-        } else if let Event::View(view) = event {
-            Input::View(view, self.gossip.admin_reports())
-        } else {
-            Input::Event(event)
-        }
-    }
 }
 
 impl World {
@@ -136,12 +123,16 @@ impl World {
             adopts: self.options.adopts,
             document: self.options.document,
             versions: self.options.versions.then_some(versions::RULES),
-            capabilities: self.model.capabilities(),
-            jobs: if self.older.contains(&ordinal) { Vec::new() } else { self.job_kinds() },
+            traits: self.model.traits(),
+            profile: PROFILE,
+            jobs: self.job_kinds(),
+            seeds: Vec::new(),
+            rack: None,
+            has_backups: self.backups.enabled,
+            restore_from: self.backups.restore_from.clone().filter(|_| self.backups.enabled),
         };
         self.tell(format!("{id} starts"));
         self.oracle.lives.insert(life, id.clone());
-        let pilot = Pilot::new(setup).with_traits(self.model.traits());
         let agent = Agent {
             life,
             gossip: gossip::Gossip::of(id.generation),
@@ -149,7 +140,7 @@ impl World {
             place: name.clone(),
             pod: pod.clone(),
             claim: claim.clone(),
-            pilot: if self.backups.enabled { pilot.with_backups(self.backups.restore_from.clone()) } else { pilot },
+            pilot: Pilot::new(setup),
             paused: false,
             inbox: VecDeque::new(),
             late: Vec::new(),
@@ -185,7 +176,7 @@ impl World {
             let (from, id) = (agent.id.clone(), CallId(u64::MAX - self.now));
             let sent = self.sent(&call, agent.declared);
             let call = Box::new(call);
-            self.dispatch(Request { life, from, id, call, answer_after: None, held: false, sent, edit: None });
+            self.dispatch(Request { life, from, id, call, answer_after: None, held: false, sent });
         }
         let Some(agent) = self.agents.get(&life) else { return };
         let wait = self.clock(agent.place()).wait(TICK) + planted::happens_to_be(self.options.planted);
@@ -218,10 +209,7 @@ impl World {
         {
             return;
         }
-        let ordinal = agent.place.machine();
-        let Some(event) = self.as_read(ordinal, event) else { return };
         let now = self.now;
-        let Some(agent) = self.agents.get_mut(&life) else { return };
         if let Event::Api { result: Ok(answer), .. } = &event {
             agent.shown.take(now, answer);
         }
@@ -235,11 +223,7 @@ impl World {
         let wall = self.clock(&place).wall(now);
         let Some(agent) = self.agents.get_mut(&life) else { return };
         agent.pilot.set_clock(wall / 1_000);
-        if matches!(event, Event::View(_)) {
-            health::set_peers(&mut agent.pilot, local, agent.gossip.health_reports());
-        }
-        let input = agent.input(event);
-        let outputs = agent.pilot.step(local, input);
+        let effects = agent.pilot.handle(local, event);
         let leads = agent.pilot.believes_it_coordinates(local).map(|e| e.0);
         if agent.led != leads {
             let id = agent.id.clone();
@@ -254,52 +238,13 @@ impl World {
                 None => self.leading.remove(&life),
             };
         }
-        for output in outputs {
-            self.perform(life, output);
+        for effect in effects {
+            self.carry_out(life, effect);
         }
         self.judge_leaders();
     }
 
-    fn perform(&mut self, life: Life, output: Output) {
-        match output {
-            Output::Effect(effect) => self.carry_out(life, effect),
-            Output::Publish(report, admin) => self.publish(life, *report, Some(*admin)),
-            Output::LabelPod { id, call, within, label } => {
-                self.call_api(life, id, call, within, Some(PodEdit::Label(label)));
-            }
-            Output::PatchPod(write) => {
-                self.call_api(life, write.id, write.call, write.within, Some(PodEdit::Patch(write.change)));
-            }
-            Output::HandOver { id, successor } => {
-                let Some(agent) = self.agents.get(&life) else { return };
-                let pod = agent.place.clone();
-                self.tell(format!("{pod} hands the primary role to {}", successor.name));
-                self.judge_disruption("a hand-over");
-                self.model.hand_over(self, &pod, life, id, &successor);
-                self.step(life, Step::MemberAsked);
-            }
-            Output::NamedCall { id, call } => {
-                let Some(agent) = self.agents.get(&life) else { return };
-                let pod = agent.place.clone();
-                self.tell(format!("{pod} makes the call {call}"));
-                self.model.call_named(self, &pod, life, id, &call);
-                self.step(life, Step::MemberAsked);
-            }
-            Output::KillDatabase { .. } => self.kill_on_sick_volume(life),
-            unknown => self.oracle.broken(Rule::Local, format!("the simulator cannot perform {unknown:?}")),
-        }
-    }
-
-    fn publish(&mut self, life: Life, report: Report, admin: Option<AdminReport>) {
-        let Some(agent) = self.agents.get_mut(&life) else { return };
-        if agent.place.machine().is_some_and(|ordinal| self.older.contains(&ordinal)) {
-            agent.gossip.publish(older::as_said(report), None, None);
-        } else {
-            agent.gossip.publish(report, admin, health::published(&agent.pilot).cloned());
-        }
-    }
-
-    fn call_api(&mut self, life: Life, id: CallId, call: Box<Call>, within: Millis, edit: Option<PodEdit>) {
+    fn call_api(&mut self, life: Life, id: CallId, call: Box<Call>, within: Millis) {
         let Some(agent) = self.agents.get_mut(&life) else { return };
         agent.calls.insert(id);
         if self.options.planted.is_some()
@@ -316,7 +261,7 @@ impl World {
         let wait = self.clock(&place).wait(within.0);
         self.after(wait, Happening::Timeout(life, id));
         let sent = self.sent(&call, declared);
-        self.dispatch(Request { life, from, id, call, answer_after: None, held: false, sent, edit });
+        self.dispatch(Request { life, from, id, call, answer_after: None, held: false, sent });
     }
 
     fn carry_out(&mut self, life: Life, effect: Effect) {
@@ -338,7 +283,10 @@ impl World {
                 let at = agent.disk_busy;
                 self.at(at, Happening::Disk(life, number, durable));
             }
-            Effect::Publish(report) => self.publish(life, *report, None),
+            Effect::Publish { report, admin } => {
+                let health = agent.pilot.published_health().cloned();
+                agent.gossip.publish(*report, admin.map(|admin| *admin), health);
+            }
             Effect::Streams(wanted) => {
                 agent.wanted = wanted;
                 self.close_unwanted(life);
@@ -360,13 +308,12 @@ impl World {
                     self.step(life, Step::OrderGiven);
                 }
             }
-            Effect::Api { id, call, within } => self.call_api(life, id, call, within, None),
+            Effect::Api { id, call, within } => self.call_api(life, id, call, within),
             Effect::Local(number, act) => {
                 self.local_act(life, number, act);
                 self.step(life, Step::MemberAsked);
             }
-            // No longer produced.
-            Effect::Repair(_) => {}
+            Effect::KillDatabase { .. } => self.kill_on_sick_volume(life),
             Effect::Backup(call) => self.call_backup(life, call),
             Effect::Job(call) => self.call_job(life, call),
             Effect::Decided(entry) => {
@@ -396,12 +343,18 @@ impl World {
         let Some(agent) = self.agents.get(&life) else { return };
         let (id, place, pod) = (agent.id.clone(), agent.place.clone(), agent.pod.clone());
         let claim = agent.claim.clone();
-        let is_gated = steps::pilot::membership::wants_start_gate(&agent.pilot);
-        let may_start = steps::pilot::membership::may_send_start(&agent.pilot, self.reads(&place));
+        let is_gated = agent.pilot.wants_start_gate();
+        let may_start = agent.pilot.may_send_start(self.reads(&place));
         let gossip = &agent.gossip;
         let (all, serving) = (self.addresses(gossip, false), self.addresses(gossip, true));
         let address = self.pods.get(&place).map_or_else(|| pod.clone(), |own| own.address.clone());
-        self.tell(format!("{id} acts on its member: {act:?}"));
+        if let LocalAct::Switchover(successor) = &act {
+            self.tell(format!("{place} hands the primary role to {}", successor.name));
+        } else if let LocalAct::Call(call) = &act {
+            self.tell(format!("{place} makes the call {call}"));
+        } else {
+            self.tell(format!("{id} acts on its member: {act:?}"));
+        }
         let ask = match act {
             LocalAct::Start { role, identity, begun_under, cluster, replaces, storage_mode } => {
                 // A database is named after its cluster, unless it has its name from before.
@@ -415,7 +368,7 @@ impl World {
                 }
                 self.permitted.insert(pod.clone());
                 let mut role = planted::role(self.options.planted, role);
-                if begun_under.as_ref().is_some_and(|operation| OperationKind::decode(operation).is_reseed()) {
+                if begun_under.as_ref().is_some_and(|operation| operation.purpose().is_reseed()) {
                     let result = self.model.install_staged(self, &place, &claim);
                     if result.is_err() {
                         return self.after(5, Happening::Hear(life, Box::new(Event::Local { id: number, result })));
@@ -478,6 +431,11 @@ impl World {
             LocalAct::Administer(goal) => {
                 return self.begin_errand(consensus::Errand::Administer { life, local: number, goal });
             }
+            LocalAct::Call(call) => return self.model.call_named(self, &place, life, number, &call),
+            LocalAct::Switchover(successor) => {
+                self.judge_disruption("a hand-over");
+                return self.model.hand_over(self, &place, life, number, &successor);
+            }
             LocalAct::TellSeeds { .. } => {
                 // The model's databases find each other wherever they are.
                 self.after(1_000, Happening::Hear(life, Box::new(Event::Local { id: number, result: Ok(()) })));
@@ -531,7 +489,8 @@ impl World {
         }
     }
 
-    pub(crate) fn set_policy(&mut self, policy: policies::policy::Policy) {
+    /// Gives every pilot this policy, also those that start later.
+    pub fn set_policy(&mut self, policy: policies::policy::Policy) {
         self.options.rules.policy = policy.into();
         let lives: Vec<Life> = self.agents.keys().copied().collect();
         for life in lives {
@@ -621,10 +580,10 @@ impl World {
             admin.get_or_insert_default().standby = Some(standby);
         }
         if let Some(agent) = self.agents.get_mut(&life) {
-            agent.admin = admin;
+            agent.admin.clone_from(&admin);
         }
         self.run_import(life);
-        self.hear(life, Event::Database(Box::new(state)));
+        self.hear(life, Event::Database { state: Box::new(state), admin: admin.map(Box::new) });
     }
 
     /// SIGSTOP, and SIGCONT later.

@@ -1,22 +1,21 @@
 //! Requests on their way to the API and back: late, lost, applied without an answer, applied long after.
 
 use super::agents::Life;
-use super::cluster::{NAMESPACE, SET, TEMPLATE, pod_name};
+use super::cluster::{NAMESPACE, PROFILE, SET, TEMPLATE, pod_name};
 use super::fault::planted::Planted;
 use super::fault::{plan, planted};
 use super::invariant::oracle::Commit;
 use super::invariant::written::Done;
 use super::racks::{OnMachine, Sizes};
-use super::{Happening, PodEdit, Request, World};
+use super::{Happening, Request, World};
 use crate::kubernetes::{Body, Response};
-use policies::world::{ResourceVersion, Size};
+use policies::world::{ResourceVersion, Size, Target};
 use protocol::id::{PilotId, PilotName};
 use serde_json::Value;
 use std::sync::Arc;
 use steps::event::Event;
 use steps::kubernetes::call::{Answer, Call, Failure};
-use steps::kubernetes::translate::resize::add_pod_change;
-use steps::kubernetes::translate::{Names, decode, decode_items, encode, set_role_label};
+use steps::kubernetes::translate::{Names, decode, decode_items, encode};
 
 pub(crate) fn names(pod: &PilotName) -> Names {
     Names {
@@ -159,7 +158,7 @@ impl World {
     /// A request has reached the API.
     pub(crate) fn execute(&mut self, request: Request) {
         let ordinal = self.ordinal_of_sender(&request);
-        let Request { life, from, id, call, answer_after, held, sent, edit } = request;
+        let Request { life, from, id, call, answer_after, held, sent } = request;
         if self.broken.fronts.in_admission.remove(&(life, id))
             && !self.agents.get(&life).is_some_and(|agent| agent.awaits(id))
         {
@@ -169,21 +168,16 @@ impl World {
         let names = names(&from.name);
         let wall = self.clock(&from.name).wall(self.now);
         let text = crate::kubernetes::ModelTime(wall).rfc3339_micro();
-        let mut http = match encode(&names, &call, &text) {
+        let http = match encode(PROFILE, &names, &call, &text) {
             Ok(http) => planted::blind(self.options.planted, &call, http),
             Err(failure) => {
                 self.hear(life, Event::Api { id, result: Err(failure) });
                 return;
             }
         };
-        match edit {
-            Some(PodEdit::Label(label)) => set_role_label(&mut http, label),
-            Some(PodEdit::Patch(change)) => add_pod_change(&mut http, &change),
-            None => {}
-        }
         let before = self.cluster.target(&http.path);
         let stamp_before = before.as_ref().map(|(_, stamp)| *stamp);
-        let untouched = if let Call::StampPod(target) | Call::EvictPod(target) = &*call {
+        let untouched = if let Some(target) = stamped_or_evicted(&call) {
             self.cluster.never_ran(target.name())
         } else if let Call::GiveImage { pod, .. } = &*call {
             // Nor can anything be lost with a pilot that does not run.
@@ -292,6 +286,11 @@ impl World {
     }
 }
 
+/// The pod that this call stamps or evicts.
+pub(crate) fn stamped_or_evicted(call: &Call) -> Option<&Target> {
+    if let Call::EvictPod(pod) = call { Some(pod) } else { call.stamped_pod() }
+}
+
 pub(crate) fn word(call: &Call) -> String {
     match call {
         Call::GetLease => "reads the Lease".to_owned(),
@@ -312,7 +311,12 @@ pub(crate) fn word(call: &Call) -> String {
         Call::Make(owned, _) => format!("makes {owned}"),
         Call::Correct(owned, ..) => format!("corrects {owned}"),
         Call::GetRevision(name) => format!("reads the revision {name}"),
-        Call::StampPod(target) => format!("stamps the pod {} with {}", target.name(), target.epoch()),
+        Call::StampPod(pod)
+        | Call::LabelPod { pod, .. }
+        | Call::AnnotatePod { pod, .. }
+        | Call::ResizePod { pod, .. } => {
+            format!("stamps the pod {} with {}", pod.name(), pod.epoch())
+        }
         Call::EvictPod(target) => format!("evicts {}", target.name()),
         Call::GiveImage { pod, image, .. } => format!("gives the pilot of {} the image {}", pod.name(), image.image),
         Call::StampSet(target) => format!("stamps the set with {}", target.epoch()),

@@ -8,6 +8,7 @@ use super::clock::WALL;
 pub(crate) use super::racks::pod_name;
 use crate::kubernetes::{DeleteOptions, KindId, Method, ModelApi, ModelTime, Request, Resource, Response, controllers};
 use bootstrap::cluster;
+use bootstrap::database::{Profile, cassandra};
 use bootstrap::names;
 use policies::world::{Kept, Size};
 use protocol::id::{PilotName, Uid};
@@ -22,6 +23,8 @@ pub const NAMESPACE: &str = "default";
 pub const SET: &str = "db";
 /// The claim template that holds the data.
 pub const TEMPLATE: &str = "data";
+/// All models use the Kubernetes objects of a Cassandra cluster.
+pub(crate) const PROFILE: &Profile = &cassandra::PROFILE;
 
 /// The claim of a pod, as its StatefulSet names it.
 pub(crate) fn claim_name(pod: &PilotName) -> String {
@@ -131,7 +134,7 @@ fn text(members: Option<u32>) -> String {
         spec["members"] = json!(members);
     }
     json!({
-        "apiVersion": cluster::API_VERSION, "kind": cluster::KIND, "metadata": {"name": SET}, "spec": spec,
+        "apiVersion": cluster::API_VERSION, "kind": cassandra::KIND, "metadata": {"name": SET}, "spec": spec,
     })
     .to_string()
 }
@@ -184,7 +187,8 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn max_unavailable(&self) -> Option<u64> {
+    /// The limit of the cluster's PodDisruptionBudget.
+    pub fn max_unavailable(&self) -> Option<u64> {
         self.api.get(KindId::BUDGETS, NAMESPACE, SET)?["spec"]["maxUnavailable"].as_u64()
     }
 
@@ -433,7 +437,7 @@ impl Cluster {
     pub fn make_document(&mut self, now: u64, members: u32, kept: Kept) {
         let (kind, document) = match kept {
             Kept::Object => {
-                let kind = Resource::custom("pilotmesh.io", "v1alpha1", "CassandraCluster", cluster::PLURAL);
+                let kind = Resource::custom("pilotmesh.io", "v1alpha1", "CassandraCluster", cassandra::PLURAL);
                 let document = json!({
                     "metadata": {"name": SET, "namespace": NAMESPACE},
                     "spec": {"members": members},
@@ -728,7 +732,7 @@ impl Cluster {
 }
 
 fn record_in(map: &Value) -> Option<Arc<ClusterState>> {
-    serde_json::from_str(map["data"]["record"].as_str()?).ok().map(Arc::new)
+    ClusterState::decode(map["data"][ClusterState::KEY].as_str()?).ok().map(Arc::new)
 }
 
 fn stamp(object: &Value) -> u64 {

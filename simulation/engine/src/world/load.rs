@@ -12,7 +12,7 @@ use protocol::id::PilotName;
 use protocol::record::ClusterState;
 use protocol::scaling::{Reading, Readings};
 use serde_json::Value;
-use steps::pilot::measurements::{Measurement, measure};
+use steps::pilot::Measurement;
 
 /// Between two samples of a member's vital signs, in milliseconds.
 const SAMPLE_EVERY: u64 = 5_000;
@@ -41,28 +41,28 @@ pub struct Resize {
     pub is_beside_bulk_work: bool,
 }
 
-/// Clients send so many reads per second from now on, which the serving replicas share.
-pub fn set_load(world: &mut World, reads: u32) {
-    world.tell(format!("clients send {reads} reads per second"));
-    world.load.reads = Some(reads);
-}
-
-/// Each volume holds so many bytes from now on.
-pub fn set_data_size(world: &mut World, bytes: u64) {
-    world.load.data = bytes;
-}
-
-/// Every change of size that a rule has made, oldest first.
-pub fn resizes(world: &World) -> &[Resize] {
-    &world.load.resizes
-}
-
-/// The capacity of this pod's PVC in bytes.
-pub fn volume_capacity(world: &World, ordinal: u32) -> Option<u64> {
-    world.capacity_of(&pod_name(ordinal)?)
-}
-
 impl World {
+    /// Clients send so many reads per second from now on, which the serving replicas share.
+    pub fn set_load(&mut self, reads: u32) {
+        self.tell(format!("clients send {reads} reads per second"));
+        self.load.reads = Some(reads);
+    }
+
+    /// Each volume holds so many bytes from now on.
+    pub fn set_data_size(&mut self, bytes: u64) {
+        self.load.data = bytes;
+    }
+
+    /// Every change of size that a rule has made, oldest first.
+    pub fn resizes(&self) -> &[Resize] {
+        &self.load.resizes
+    }
+
+    /// The capacity of this pod's PVC in bytes.
+    pub fn volume_capacity(&self, ordinal: u32) -> Option<u64> {
+        self.capacity_of(&pod_name(ordinal)?)
+    }
+
     /// The claim template and the rules both use whole gibibytes.
     fn capacity_of(&self, pod: &PilotName) -> Option<u64> {
         let claim = self.cluster.object(KindId::CLAIMS, &claim_name(pod))?;
@@ -89,7 +89,7 @@ impl World {
         let local = self.reads(&pod);
         let Some(agent) = self.agents.get_mut(&life) else { return };
         agent.next_sample = self.now + SAMPLE_EVERY;
-        measure(&mut agent.pilot, local, Measurement::Facts(facts));
+        agent.pilot.measure(local, Measurement::Facts(facts));
     }
 
     /// The requests per second that this member answers. `None` unless it serves.

@@ -68,9 +68,11 @@ impl World {
             self.lonely_at.insert(life, now);
         }
         if let Some(view) = view {
+            let admin = agent.gossip.admin_reports();
+            let health = agent.gossip.health_reports();
             let at = self.reads(&name);
             let view = planted::view_misread(self.options.planted, &name, view);
-            self.hear(life, Event::View(Box::new(View { at, ..view })));
+            self.hear(life, Event::View { view: Box::new(View { at, ..view }), admin, health });
         }
     }
 

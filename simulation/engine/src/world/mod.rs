@@ -10,21 +10,21 @@ pub mod chance;
 pub mod clock;
 pub mod cluster;
 pub mod database;
-pub(crate) mod fault;
+mod fault;
 mod gossip;
 mod invariant;
 mod launchers;
-pub(crate) mod load;
+pub mod load;
 pub mod marks;
 pub mod mass;
 mod mesh;
-pub(crate) mod moves;
+pub mod moves;
 pub mod noticed;
 pub mod outcome;
 mod pods;
 mod pools;
 mod prepared;
-pub(crate) mod rack_rollout;
+pub mod rack_rollout;
 pub mod racks;
 pub mod run;
 pub mod story;
@@ -45,7 +45,6 @@ use marks::Marks;
 use oracle::Oracle;
 use pods::Pod;
 use protocol::id::{DatabaseIdentity, PilotId, PilotName, Uid};
-use protocol::primary::RoleLabel;
 use protocol::time::Timestamp;
 use racks::OnMachine;
 use run::Options;
@@ -54,11 +53,11 @@ use serde_json::Value;
 use std::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::sync::Arc;
+use steps::durable::Durable;
 use steps::event::{CallId, Event};
 use steps::kubernetes::call::{Answer, Call};
 use steps::launch::machine as launcher;
 use steps::launch::memory::Memory;
-use steps::pilot::durable::Durable;
 use story::Story;
 use volumes::Volume;
 
@@ -77,16 +76,6 @@ pub(crate) struct Request {
     /// It was held on purpose.
     held: bool,
     sent: invariant::members::Sent,
-    edit: Option<PodEdit>,
-}
-
-/// What a request changes in its pod, beside the stamp.
-#[derive(Debug, Clone)]
-enum PodEdit {
-    /// Its role label. `None` removes the label.
-    Label(Option<RoleLabel>),
-    /// An annotation, or its CPU and memory.
-    Patch(policies::plan::pod_patch::PodChange),
 }
 
 /// Something that happens at some time.
@@ -253,8 +242,6 @@ pub struct World {
     nodes: fault::nodes::Nodes,
     sick_volumes: fault::volumes::SickVolumes,
     strays: fault::strays::Strays,
-    /// Pods whose sidecar has the image of the build before.
-    older: BTreeSet<u32>,
     /// When the pilot of this pod last held that life silent: only the oracle asks.
     held_silent: BTreeMap<(PilotName, PilotId), u64>,
     /// When each life last heard no other pilot. Only the oracle asks.
@@ -345,7 +332,6 @@ impl World {
             nodes: fault::nodes::Nodes::default(),
             sick_volumes: fault::volumes::SickVolumes::default(),
             strays: fault::strays::Strays::default(),
-            older: BTreeSet::new(),
             next: 0,
             rescued: false,
             excused: None,

@@ -11,9 +11,9 @@ use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, PilotName, Voter};
 use protocol::record::{ClusterState, MemberRecord};
 use std::collections::{BTreeMap, BTreeSet};
+use steps::durable::Durable;
 use steps::kubernetes::call::{Answer, Call, Failure};
 use steps::kubernetes::translate::{Names, decode, encode};
-use steps::pilot::durable::Durable;
 
 impl World {
     /// Puts it there.
@@ -81,7 +81,7 @@ impl World {
     }
 
     fn ask_as_user(&mut self, names: &Names, call: &Call) -> Result<Answer, Failure> {
-        let http = encode(names, call, "")?;
+        let http = encode(super::cluster::PROFILE, names, call, "")?;
         let answer = self.cluster.handle(0, "user", &http);
         decode(names, call, answer.status, &answer.value())
     }

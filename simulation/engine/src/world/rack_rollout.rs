@@ -8,9 +8,8 @@ use super::fault::schedule::{Action, draw};
 use super::racks::Sizes;
 use super::run::Options;
 use policies::policy::Policy;
-use policies::policy::rollout_unit::rolls_by_rack;
 use protocol::id::PilotName;
-use steps::pilot::measurements::{Measurement, measure};
+use steps::pilot::Measurement;
 
 const POLICY: &str = "\
 apiVersion: pilotmesh.io/v1alpha1
@@ -61,33 +60,33 @@ fn with_faults(mut options: Options, chance: &mut Chance) -> Options {
     by_rack(options)
 }
 
-/// Whether the coordinator has finished a reconcile pass, and reports neither an operation nor anything that it waits for.
-pub fn reports_no_work(world: &World) -> bool {
-    let Some((life, _)) = world.coordinators().pop() else { return false };
-    let Some(agent) = world.agents.get(&life) else { return false };
-    let state = agent.pilot.state(world.reads(agent.place()));
-    let own = state.members.iter().find(|member| member.name == state.me.name);
-    let Some(report) = own.and_then(|member| member.report.as_ref()) else { return false };
-    report.overview.desired.is_some() && report.overview.notices.is_empty() && report.operation.is_none()
-}
-
 impl World {
+    /// Whether the coordinator has finished a reconcile pass, and reports neither an operation nor anything that it waits for.
+    pub fn reports_no_work(&self) -> bool {
+        let Some((life, _)) = self.coordinators().pop() else { return false };
+        let Some(agent) = self.agents.get(&life) else { return false };
+        let state = agent.pilot.state(self.reads(agent.place()));
+        let own = state.members.iter().find(|member| member.name == state.me.name);
+        let Some(report) = own.and_then(|member| member.report.as_ref()) else { return false };
+        report.overview.desired.is_some() && report.overview.notices.is_empty() && report.operation.is_none()
+    }
+
     /// Gives a pilot its member's placement, if the policy asks for racks.
     pub(crate) fn measure_placement(&mut self, life: Life) {
-        if !rolls_by_rack(&self.options.rules.policy) {
+        if !self.options.rules.policy.rollout.is_by_rack() {
             return;
         }
         let Some(pod) = self.agents.get(&life).map(|agent| agent.place().clone()) else { return };
         let (placement, local) = (self.model.placement(self, &pod), self.reads(&pod));
         if let Some(agent) = self.agents.get_mut(&life) {
-            measure(&mut agent.pilot, local, Measurement::Placement(placement));
+            agent.pilot.measure(local, Measurement::Placement(placement));
         }
     }
 
     /// Whether the policy lets these two members be away at the same time. Whether the data allows it is judged by the model.
     pub(crate) fn may_restart_together(&self, one: &str, other: &PilotName) -> bool {
         let rack = |pod: &PilotName| self.model.rack(self, pod);
-        rolls_by_rack(&self.options.rules.policy)
+        self.options.rules.policy.rollout.is_by_rack()
             && PilotName::parse(one).is_ok_and(|one| rack(&one).is_some() && rack(&one) == rack(other))
     }
 }

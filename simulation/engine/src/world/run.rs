@@ -9,15 +9,16 @@ use super::pods::Pod;
 use super::racks::OnMachine;
 use super::racks::Sizes;
 use super::{World, cluster};
-use policies::decide::{Limits, SIZE_REFUSED};
 use policies::job::cleanup;
+use policies::plan::record::SIZE_REFUSED;
+use policies::policy::Limits;
 use policies::policy::Policy;
 use policies::world::Kept;
 use protocol::id::PilotName;
 use protocol::job::JobKind;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use steps::pilot::Rules;
+use steps::rules::Rules;
 
 /// What a run is made of.
 #[derive(Debug, Clone)]

@@ -12,14 +12,13 @@ use policies::assess::approval::{APPROVE, with_repairs_done};
 use policies::plan::record::DATA_LOST;
 use protocol::database::VolumeState;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid};
-use protocol::record::operation::OperationKind;
-use protocol::record::{Approval, ClusterState, IntentKind};
+use protocol::record::{Approval, ClusterState, OperationKind};
 use std::collections::VecDeque;
+use steps::durable::Durable;
 use steps::effect::JoinCleanup;
 use steps::event::Event;
 use steps::launch::accounts::Accounts;
 use steps::launch::memory::Memory;
-use steps::pilot::durable::Durable;
 
 /// What outlives pods.
 #[derive(Debug, Clone, Default)]
@@ -237,7 +236,7 @@ impl World {
         let can_replace =
             self.model.features().replacement == Replacement::WithMajority && lost * 2 < record.members.len();
         // An approved reseed must finish however many are lost.
-        let suffices = |approval: &Approval| can_replace || OperationKind::decode(&approval.operation).is_reseed();
+        let suffices = |approval: &Approval| can_replace || approval.operation.purpose().is_reseed();
         record.awaited().any(|(_, approval)| given(approval) && suffices(approval))
     }
 
@@ -325,11 +324,11 @@ impl World {
             return Some(format!("{name} waits for a roll, and the budget that counts it as away keeps the roll back"));
         }
         match record.intent.as_ref().map(|i| &i.kind) {
-            Some(IntentKind::Form { founder }) => forgotten(&founder.name, &founder.claim),
-            Some(IntentKind::Join { joiner, .. } | IntentKind::Replace { joiner, .. }) => {
+            Some(OperationKind::Initialize { founder, .. }) => forgotten(&founder.name, &founder.claim),
+            Some(OperationKind::Join { joiner, .. } | OperationKind::Replace { joiner, .. }) => {
                 forgotten(&joiner.name, &joiner.claim)
             }
-            Some(IntentKind::Leave { .. } | IntentKind::Restart { .. }) => None,
+            Some(OperationKind::Decommission { .. } | OperationKind::Restart { .. }) => None,
             // Its join was given up meanwhile: nothing says under which operation that data was begun. Where a member left, it is that
             // one's or was begun after it: nobody's.
             None => self

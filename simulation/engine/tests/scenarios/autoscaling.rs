@@ -2,19 +2,15 @@
 
 use crate::spares::{FOR_GOOD, REPLACE, condition, is_replaced, members, policy, returns_to_three, spares};
 use crate::support::{at_rest, pass, seeds, size, until};
-use engine::internal::{
-    change_site, follow_archive, follow_server, import, import_mut, measure_health, resizes, set_data_size, set_load,
-    volume_capacity,
-};
 use engine::world::World;
 use engine::world::chance::Chance;
 use engine::world::database::Model;
 use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
-use policies::decide::Limits;
 use policies::job::backup::RESTORE_PENDING;
+use policies::policy::Limits;
 use protocol::record::ClusterState;
-use protocol::standby::{Change, PromotionGoal, Site, SiteRole};
+use protocol::standby::{Change, PromotionGoal, SiteRole};
 use serde_json::json;
 use std::sync::Arc;
 use steps::import::{Approval, Step};
@@ -59,8 +55,8 @@ fn unformed(model: &str, seed: u64, scale: &str, rest: &str) -> World {
     options.rules.limits = Limits::from(&policy);
     options.rules.policy = Arc::new(policy);
     let mut world = World::with_model(options, Model::named(model).expect("a registered model"));
-    measure_health(&mut world);
-    set_load(&mut world, QUIET);
+    world.measure_health();
+    world.set_load(QUIET);
     world
 }
 
@@ -87,7 +83,7 @@ fn has_size(world: &World, members: u32) -> bool {
 }
 
 fn chosen_sizes(world: &World) -> Vec<u32> {
-    resizes(world).iter().map(|resize| resize.to).collect()
+    world.resizes().iter().map(|resize| resize.to).collect()
 }
 
 #[track_caller]
@@ -98,8 +94,8 @@ fn reaches(world: &mut World, members: u32) {
 /// Kills the coordinator once a rule has acted, and again in the operation that follows.
 #[track_caller]
 fn reaches_despite_kills(world: &mut World, members: u32) {
-    let before = resizes(world).len();
-    until(world, WITHIN, "a rule to act", |world| resizes(world).len() > before);
+    let before = world.resizes().len();
+    until(world, WITHIN, "a rule to act", |world| world.resizes().len() > before);
     world.act(&Action::KillAgent(Whom::Coordinator));
     until(world, WITHIN, "an operation", |world| record(world).intent.is_some());
     world.act(&Action::KillAgent(Whom::Coordinator));
@@ -109,7 +105,7 @@ fn reaches_despite_kills(world: &mut World, members: u32) {
 /// What must hold of every change that a rule has made.
 #[track_caller]
 fn check_resizes(world: &World, model: &str) {
-    let all = resizes(world);
+    let all = world.resizes();
     for resize in all {
         assert!((SMALLEST..=LARGEST).contains(&resize.to), "out of bounds: {all:?}");
         assert!(!has_voters(model) || resize.to % 2 == 1, "an even number of voters: {all:?}");
@@ -126,11 +122,11 @@ fn check_resizes(world: &World, model: &str) {
 fn size_follows_the_load_while_coordinators_die() {
     for model in sample(1, MODELS) {
         let mut world = rested(model, 1, TARGET, "");
-        set_load(&mut world, BUSY);
+        world.set_load(BUSY);
         reaches_despite_kills(&mut world, busy_size(model));
         pass(&mut world, TWO_COOLDOWNS);
         assert_eq!(chosen_sizes(&world), [busy_size(model)]);
-        set_load(&mut world, QUIET);
+        world.set_load(QUIET);
         reaches_despite_kills(&mut world, SMALLEST);
         at_rest(&mut world, WITHIN);
         check_resizes(&world, model);
@@ -143,7 +139,7 @@ fn spike_ends_at_the_upper_bound_and_a_lull_at_the_lower() {
     for model in sample(1, MODELS) {
         let mut world = rested(model, 2, TARGET, "");
         for (reads, members) in [(SPIKE, LARGEST), (0, SMALLEST)] {
-            set_load(&mut world, reads);
+            world.set_load(reads);
             reaches(&mut world, members);
             pass(&mut world, TWO_COOLDOWNS);
             assert!(has_size(&world, members));
@@ -162,7 +158,7 @@ fn random_load_and_faults_never_make_the_size_flap() {
         let mut world = rested(model, seed, TARGET, "");
         for round in 0..8 {
             let reads = if round % 2 == 0 { chance.between(310, 600) } else { chance.between(0, 170) };
-            set_load(&mut world, u32::try_from(reads).expect("a small number"));
+            world.set_load(u32::try_from(reads).expect("a small number"));
             pass(&mut world, chance.between(10_000, TWO_COOLDOWNS));
             let faults = [
                 Action::KillAgent(Whom::Coordinator),
@@ -176,7 +172,7 @@ fn random_load_and_faults_never_make_the_size_flap() {
         }
         world.heal();
         for (reads, members) in [(SPIKE, LARGEST), (QUIET, SMALLEST)] {
-            set_load(&mut world, reads);
+            world.set_load(reads);
             reaches(&mut world, members);
         }
         at_rest(&mut world, WITHIN);
@@ -188,14 +184,14 @@ fn random_load_and_faults_never_make_the_size_flap() {
 fn etcd_ignores_its_load_and_follows_other_facts() {
     let rules = "rules: [{ name: large, when: 'disk.usedPercent.max > 50', for: 10s, atLeast: 5 }]";
     let mut world = rested("etcd", 1, &format!("{TARGET}, {rules}"), "");
-    set_load(&mut world, SPIKE);
+    world.set_load(SPIKE);
     pass(&mut world, TWO_COOLDOWNS);
-    assert_eq!(resizes(&world), []);
+    assert_eq!(world.resizes(), []);
     assert!(condition(&world, "PolicyRuleUnsupported").contains("more members do not make this database faster"));
-    set_load(&mut world, QUIET);
-    set_data_size(&mut world, 600 * MIB);
+    world.set_load(QUIET);
+    world.set_data_size(600 * MIB);
     reaches_despite_kills(&mut world, 5);
-    set_data_size(&mut world, 0);
+    world.set_data_size(0);
     reaches_despite_kills(&mut world, SMALLEST);
     at_rest(&mut world, WITHIN);
     check_resizes(&world, "etcd");
@@ -207,22 +203,22 @@ fn volumes_grow_ahead_of_the_data_while_a_member_is_down() {
         let mut world = rested(model, 1, "volumes: { max: 3Gi }", "");
         world.act(&Action::LoseNode(1, FOR_GOOD));
         for data in (780..1_900).step_by(20) {
-            set_data_size(&mut world, data * MIB);
+            world.set_data_size(data * MIB);
             // The second growth is then about to be due.
             if data == 1_660 {
                 world.act(&Action::KillAgent(Whom::Coordinator));
             }
             pass(&mut world, 8_000);
-            assert!(volume_capacity(&world, 0) > Some(data * MIB), "full at {data} MiB");
+            assert!(world.volume_capacity(0) > Some(data * MIB), "full at {data} MiB");
         }
         // No growth goes beyond `max`.
-        set_data_size(&mut world, 2_900 * MIB);
+        world.set_data_size(2_900 * MIB);
         pass(&mut world, TWO_COOLDOWNS);
-        set_data_size(&mut world, 1_900 * MIB);
+        world.set_data_size(1_900 * MIB);
         world.heal();
         world.act(&Action::Scale(4));
         at_rest(&mut world, WITHIN);
-        let capacities: Vec<_> = (0..4).map(|ordinal| volume_capacity(&world, ordinal)).collect();
+        let capacities: Vec<_> = (0..4).map(|ordinal| world.volume_capacity(ordinal)).collect();
         assert_eq!(capacities, [Some(3 * GIB); 4]);
     }
 }
@@ -232,13 +228,13 @@ fn size_follows_the_load_beside_a_spare() {
     for model in sample(1, ["mongodb", "postgresql", "mysql", "elasticsearch"]) {
         let mut world = rested(model, 1, TARGET, REPLACE);
         world.act(&Action::LoseNode(1, FOR_GOOD));
-        set_load(&mut world, BUSY);
+        world.set_load(BUSY);
         until(&mut world, WITHIN, "the replacement", |world| is_replaced(world, 1));
-        assert_eq!(resizes(&world), []);
+        assert_eq!(world.resizes(), []);
         reaches_despite_kills(&mut world, busy_size(model));
         pass(&mut world, TWO_COOLDOWNS);
         assert!(has_size(&world, busy_size(model)) && spares(&world) == 1, "{:?}", members(&world));
-        set_load(&mut world, QUIET);
+        world.set_load(QUIET);
         reaches_despite_kills(&mut world, SMALLEST);
         returns_to_three(&mut world);
         assert_eq!(chosen_sizes(&world), [busy_size(model), SMALLEST]);
@@ -252,9 +248,9 @@ fn rules_wait_for_a_restore() {
         let mut world = backed_up(model);
         world.request("backup", Some(&json!({ "id": "1", "action": "replace" }).to_string()));
         until(&mut world, WITHIN, "the staged restore", |world| record(world).condition(RESTORE_PENDING).is_some());
-        set_load(&mut world, BUSY);
+        world.set_load(BUSY);
         pass(&mut world, TWO_COOLDOWNS);
-        assert_eq!(resizes(&world), []);
+        assert_eq!(world.resizes(), []);
         world.approve_restore();
         reaches_despite_kills(&mut world, busy_size(model));
         at_rest(&mut world, WITHIN);
@@ -265,18 +261,18 @@ fn rules_wait_for_a_restore() {
 
 #[test]
 fn load_of_an_import_adds_no_member_even_as_it_ends() {
-    let is_at = |world: &World, step| import(world).is_some_and(|import| import.stored.step == step);
+    let is_at = |world: &World, step| world.import().is_some_and(|import| import.stored.step == step);
     let mut world = backed_up("postgresql");
-    follow_server(&mut world, true);
+    world.follow_server(true);
     until(&mut world, WITHIN, "the copy", |world| is_at(world, Step::Ready));
-    set_load(&mut world, SPIKE);
+    world.set_load(SPIKE);
     pass(&mut world, TWO_COOLDOWNS);
-    _ = import_mut(&mut world).expect("an import").stored.promote(Approval::default());
+    _ = world.import_mut().expect("an import").stored.promote(Approval::default());
     until(&mut world, WITHIN, "the cut-over", |world| is_at(world, Step::Done));
-    set_load(&mut world, QUIET);
+    world.set_load(QUIET);
     pass(&mut world, TWO_COOLDOWNS);
-    assert_eq!(resizes(&world), []);
-    set_load(&mut world, BUSY);
+    assert_eq!(world.resizes(), []);
+    world.set_load(BUSY);
     reaches(&mut world, 5);
     at_rest(&mut world, WITHIN);
     check_resizes(&world, "postgresql");
@@ -284,18 +280,18 @@ fn load_of_an_import_adds_no_member_even_as_it_ends() {
 
 #[test]
 fn standby_follows_its_load_except_during_its_promotion() {
-    let role = |world: &World| Site::of(&record(world).jobs).role;
+    let role = |world: &World| record(world).jobs.site.role;
     let mut world = backed_up("postgresql");
-    follow_archive(&mut world);
+    world.follow_archive();
     pass(&mut world, 5_000);
-    change_site(&mut world, Change::Follow);
+    world.change_site(Change::Follow);
     until(&mut world, WITHIN, "a standby", |world| role(world) == SiteRole::Standby);
-    set_load(&mut world, BUSY);
+    world.set_load(BUSY);
     reaches_despite_kills(&mut world, 5);
-    set_load(&mut world, QUIET);
+    world.set_load(QUIET);
     // The cooldown then ends during the promotion.
     pass(&mut world, COOLDOWN - 5_000);
-    change_site(&mut world, Change::Promote(PromotionGoal::AtLeast(1)));
+    world.change_site(Change::Promote(PromotionGoal::AtLeast(1)));
     until(&mut world, WITHIN, "the promotion", |world| role(world) == SiteRole::Primary);
     assert_eq!(chosen_sizes(&world), [5]);
     until(&mut world, WITHIN, "the scale-in", |world| chosen_sizes(world) == [5, SMALLEST]);

@@ -35,7 +35,7 @@ fn state(world: &World) -> BackupsRecord {
 }
 
 fn details(world: &World) -> BackupDetails {
-    world.kubernetes().record().map(|record| BackupDetails::of(&record.jobs)).unwrap_or_default()
+    world.kubernetes().record().map(|record| record.jobs.backup_details.clone()).unwrap_or_default()
 }
 
 fn has_condition(world: &World, kind: &str) -> bool {
@@ -67,7 +67,7 @@ fn reach_part(world: &mut World, step: RestoreStep) {
 fn finish(world: &mut World) -> Option<String> {
     let before = state(world).outcomes;
     until(world, 20 * MINUTE, "the end", |world| state(world).outcomes != before);
-    let error = state(world).outcomes.pop().and_then(|outcome| outcome.error);
+    let error = state(world).outcomes.pop().and_then(|outcome| outcome.error).map(|error| error.to_string());
     until(world, 20 * MINUTE, "the cleanup", |world| world.backups.leftovers.is_empty());
     assert_eq!(world.backups.violations, [""; 0]);
     error
@@ -81,7 +81,7 @@ fn backed_up(seed: u64) -> World {
 }
 
 fn protection(world: &World) -> Protection {
-    world.kubernetes().record().map(|record| Protection::of(&record.jobs)).unwrap_or_default()
+    world.kubernetes().record().map(|record| record.jobs.protection.clone()).unwrap_or_default()
 }
 
 #[track_caller]
@@ -92,7 +92,7 @@ fn await_due_backup(world: &mut World) {
 }
 
 fn times_run(world: &World, step: Step) -> usize {
-    world.backups.finished.keys().filter(|(_, finished)| *finished == step).count()
+    world.backups.finished.keys().filter(|finished| finished.step == step).count()
 }
 
 const FAULTS: [fn() -> Action; 8] = [
@@ -124,7 +124,7 @@ fn backup_survives_every_fault_in_every_step() {
 #[test]
 fn backup_of_a_ring_runs_beside_a_dead_member_unless_it_returns_meanwhile() {
     let mut degraded = backed_up(1);
-    engine::internal::measure_health(&mut degraded);
+    degraded.measure_health();
     degraded.act(&Action::LoseNode(1, 1_000 * MINUTE));
     for (action, step, workers) in
         [("create", Step::Snapshot, &["db-0", "db-2"][..]), ("verify", Step::Verify, &["db-0"])]
@@ -226,7 +226,7 @@ fn failure_before_the_switch_holds_nothing() {
 #[test]
 fn restore_from_that_failed_midway_starts_over_after_an_approval() {
     let world = &mut with_backups(Options::calm(12, 3), None);
-    world.backups.restore_from = Some("old/latest".to_owned());
+    world.backups.restore_from = Some("old/latest".into());
     world.backups.complete.push("nightly".to_owned());
     world.backups.failing = Some((Step::Confirm, Failure::permanent("a table is missing")));
     until(world, 20 * MINUTE, "the failure", |world| has_condition(world, RESTORE_INCOMPLETE));
@@ -323,7 +323,7 @@ fn failing_schedule_is_reported_then_recovers_and_prunes() {
 #[ignore = "slow: cargo e2e --shard scenarios"]
 fn restore_from_is_retried_until_it_succeeds_and_never_again() {
     let world = &mut with_backups(Options::calm(4, 3), None);
-    world.backups.restore_from = Some("old/latest".to_owned());
+    world.backups.restore_from = Some("old/latest".into());
     until(world, 10 * MINUTE, "a failure", |world| has_condition(world, RESTORE_FAILED));
     world.backups.complete.push("nightly".to_owned());
     assert_eq!((finish(world), size(world)), (None, 3));
@@ -341,7 +341,7 @@ fn restore_from_is_retried_until_it_succeeds_and_never_again() {
 #[test]
 fn restore_from_waits_for_the_size_that_the_chart_will_set() {
     let world = &mut with_backups(Options::calm(4, 1), None);
-    world.backups.restore_from = Some("old/latest".to_owned());
+    world.backups.restore_from = Some("old/latest".into());
     world.backups.complete.push("nightly".to_owned());
     world.request(protocol::request::RESTORE_MEMBERS, Some("3"));
     until(world, 10 * MINUTE, "the wait", |world| {
@@ -443,7 +443,7 @@ fn new_and_restored_cluster_backs_itself_up() {
 #[test]
 fn drill_survives_a_fault_or_is_interrupted_and_leaves_nothing() {
     let mut start = backed_up(15);
-    engine::internal::measure_health(&mut start);
+    start.measure_health();
     request(&mut start, "drill");
     reach(&mut start, drill::STEP);
     pass(&mut start, 1_500);

@@ -11,7 +11,7 @@ use policies::job::outcome;
 use policies::plan::condition::{
     DATACENTER_REMOVED, DATACENTER_UNLISTED, DATACENTER_UNREACHABLE, REBUILD_NEEDED, TOPOLOGY_BLOCKED,
 };
-use protocol::job::job_type::JobType;
+use protocol::job::JobKind;
 use protocol::rebuild::REBUILD;
 use protocol::record::ClusterState;
 use protocol::removal::{REQUEST, RemovalRepair};
@@ -140,9 +140,7 @@ fn pods_of_a_new_datacenter_are_ready_only_after_an_interrupted_rebuild_has_fini
         pass(&mut world, 10_000);
         assert_eq!(request(&mut world, REBUILD, "2 now from=dc1"), Ok(()));
         until(&mut world, IN_THE_END, "the second member streams", |world| {
-            world
-                .running_jobs()
-                .any(|(pod, job)| JobType::decode(job.kind, &job.id) == JobType::Rebuild && pod.ordinal() == Some(1))
+            world.running_jobs().any(|(pod, job)| job.kind == JobKind::Rebuild && pod.ordinal() == Some(1))
         });
         world.act_on_ring(&RingAction::Partition(MINUTE));
         let members = if seed.is_multiple_of(2) { 4 } else { 3 };
@@ -152,7 +150,7 @@ fn pods_of_a_new_datacenter_are_ready_only_after_an_interrupted_rebuild_has_fini
         suffer(&mut world, seed, 2);
 
         until(&mut world, IN_THE_END, "all pods are ready", |world| world.ready_pods() == members as usize);
-        until_recorded(&mut world, "the repair after the rebuild", |record| !record.jobs.rebuild().repair_due);
+        until_recorded(&mut world, "the repair after the rebuild", |record| !record.jobs.rebuild.repair_due);
         assert!(recorded(&world, |record| record.jobs.repair.is_some()));
         at_rest(&mut world, IN_THE_END);
         assert!(recorded(&world, |record| record.condition(REBUILD_NEEDED.name).is_none()));
@@ -197,7 +195,7 @@ fn removed_datacenter_starts_nothing_and_its_last_claim_blocks_no_other() {
         assert_eq!(request(&mut world, REQUEST, "1 now"), Ok(()));
         suffer(&mut world, seed, 1);
         until_recorded(&mut world, "the repair", |record| {
-            record.jobs.removal().is_some_and(|removal| removal.repair == RemovalRepair::Over)
+            record.jobs.removal.as_ref().is_some_and(|removal| removal.repair == RemovalRepair::Over)
         });
         assert!(recorded(&world, |record| record.awaited().next().is_none()));
 

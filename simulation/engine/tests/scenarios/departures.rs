@@ -2,7 +2,6 @@
 
 use crate::spares::{FOR_GOOD, REPLACE, condition, is_replaced, rested, returns_to_three, takes_writes};
 use crate::support::{pass, sound, until};
-use engine::internal::{leave_group, power_on};
 use engine::world::World;
 use engine::world::schedule::{Action, Whom};
 use summary::sample;
@@ -65,10 +64,10 @@ fn member_that_returned_unseen_is_waited_for() {
     for ordinal in survivors {
         world.act(&Action::Pause(Whom::Ordinal(ordinal), 100_000));
     }
-    power_on(&mut world, returned);
+    world.power_on(returned);
     pass(&mut world, 70_000);
     for ordinal in survivors {
-        leave_group(&mut world, ordinal);
+        world.leave_group_cleanly(ordinal);
     }
     pass(&mut world, 10_000);
     assert_eq!(world.mysql_primary().map(|(_, primary)| primary), Some(returned));
@@ -88,7 +87,7 @@ fn departed_member_that_was_approved_to_start_alone_is_waited_for() {
     for ordinal in survivors {
         world.act(&Action::HangDatabase(ordinal, 300_000));
     }
-    power_on(&mut world, returned);
+    world.power_on(returned);
     pass(&mut world, 120_000);
     world.act(&Action::Approve);
     until(&mut world, 120_000, "a new lineage", |world| world.mysql_primary().is_some());

@@ -3,7 +3,7 @@
 use crate::support::{at_rest, founded, pass, size, until};
 use engine::world::World;
 use engine::world::schedule::Action;
-use policies::decide::JOIN_FAILING;
+use policies::plan::record::JOIN_FAILING;
 
 fn is_reported(world: &World) -> bool {
     world.kubernetes().record().is_some_and(|record| record.condition(JOIN_FAILING).is_some())

@@ -1,9 +1,9 @@
 //! Many members. Larger clusters run in release: `simulate --gate`.
 
 use crate::support::{at_rest, epoch, pass, size, until, world};
-use engine::internal::by_rack;
 use engine::world::World;
 use engine::world::mass::MassRestart;
+use engine::world::rack_rollout::by_rack;
 use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
 

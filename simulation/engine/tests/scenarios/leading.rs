@@ -1,6 +1,6 @@
 //! Who leads, and what a late word of a former coordinator is worth.
 
-use crate::support::{at_rest, epoch, founded, pass, size, sound, until, world};
+use crate::support::{at_rest, epoch, founded, size, sound, until, world};
 use engine::world::World;
 use engine::world::oracle::Rule;
 use engine::world::run::{Options, run};
@@ -178,46 +178,5 @@ fn who_has_forgotten_its_promise_refuses_the_coordinator_of_before_who_still_bel
         assert!(both(&world), "the old one believes in its Lease");
         until(&mut world, 20_000, "the old one is told of the new one", |w| !both(w));
         at_rest(&mut world, 300_000);
-    }
-}
-
-#[test]
-#[ignore = "slow: cargo e2e --shard scenarios"]
-fn f16_pilots_of_two_builds_hold_a_cluster_together_through_an_upgrade_and_back() {
-    for seed in sample(1, 0..2) {
-        let mut world = founded(1_600 + seed, 5);
-        let (members, before) = (world.identities(), epoch(&world));
-        for ordinal in 0..5 {
-            world.act(&Action::OlderPilot(ordinal));
-        }
-        at_rest(&mut world, 200_000);
-        // One pilot after the other, an hour in all; a person scales and rolls meanwhile, and coordinators end.
-        for (ordinal, size) in [(4, 6), (2, 5), (0, 6), (3, 5)] {
-            world.act(&Action::NewerPilot(ordinal));
-            world.act(&Action::Scale(size));
-            pass(&mut world, 300_000);
-            world.act(&Action::KillAgent(Whom::Coordinator));
-            world.act(&Action::Template(size));
-            pass(&mut world, 600_000);
-        }
-        // What only the newer have a word for: whoever cannot read it waits, and harms nothing.
-        world.act(&Action::LoseVolume(4));
-        pass(&mut world, 120_000);
-        world.act(&Action::Approve);
-        pass(&mut world, 600_000);
-        world.act(&Action::NewerPilot(1));
-        at_rest(&mut world, 1_800_000);
-        assert_eq!(size(&world), 5);
-        // And back.
-        let upgraded = world.identities();
-        for ordinal in 0..5 {
-            world.act(&Action::OlderPilot(ordinal));
-            pass(&mut world, 30_000);
-        }
-        at_rest(&mut world, 600_000);
-        assert!(epoch(&world) > before);
-        assert_eq!(world.identities(), upgraded);
-        let kept = members.iter().filter(|(name, identity)| upgraded.get(*name) == Some(*identity)).count();
-        assert_eq!(kept, 4, "only the one whose disk was lost is another");
     }
 }

@@ -346,7 +346,7 @@ fn with_unrecorded_joiner(seed: u64, members: u32) -> World {
 /// The only recorded member has left the group to the joiner, and hangs for so many milliseconds.
 fn with_unrecorded_primary(seed: u64, hangs_for: u64) -> World {
     let mut world = with_unrecorded_joiner(seed, 1);
-    engine::internal::leave_group(&mut world, 0);
+    world.leave_group_cleanly(0);
     world.act(&Action::HangDatabase(0, hangs_for));
     pass(&mut world, 5_000);
     assert_eq!(world.mysql_claimants(), [1]);

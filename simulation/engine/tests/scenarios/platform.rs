@@ -2,7 +2,6 @@
 
 use crate::spares::{FOR_GOOD, REPLACE, condition, is_replaced, members, policy, rested, spares, takes_writes};
 use crate::support::{at_rest, pass, until};
-use engine::internal::{max_unavailable, set_data_size, set_load, set_policy, volume_capacity};
 use engine::kubernetes::limits::{EXPANSION, LARGEST_SIZE, NEVER, NO_ROOM, OFFLINE, POSSIBLE, STATIC_CPU};
 use engine::world::World;
 use engine::world::schedule::{Action, Whom};
@@ -27,9 +26,9 @@ fn growing_to(max: &str) -> String {
 fn filling(annotation: &str, value: &str) -> World {
     let mut world = three(&growing_to("8Gi"));
     world.limit_volume(1, annotation, value);
-    set_load(&mut world, 50);
-    set_data_size(&mut world, 950 * MIB);
-    until(&mut world, WITHIN, "the first growth", |world| volume_capacity(world, 0) == Some(2 * GIB));
+    world.set_load(50);
+    world.set_data_size(950 * MIB);
+    until(&mut world, WITHIN, "the first growth", |world| world.volume_capacity(0) == Some(2 * GIB));
     world
 }
 
@@ -55,24 +54,24 @@ fn other_volumes_grow_beside_an_infeasible_expansion() {
     let mut world = filling(LARGEST_SIZE, "1Gi");
     until(&mut world, MINUTE, "the condition", |world| condition(world, FAILED).contains("OutOfRange"));
     pass(&mut world, 5 * MINUTE);
-    assert_eq!(volume_capacity(&world, 0), Some(2 * GIB), "the full volume of db-1 must not drive the others");
-    set_data_size(&mut world, 1_900 * MIB);
-    until(&mut world, WITHIN, "the next growth", |world| volume_capacity(world, 0) > Some(2 * GIB));
-    assert_eq!(volume_capacity(&world, 1), Some(GIB));
+    assert_eq!(world.volume_capacity(0), Some(2 * GIB), "the full volume of db-1 must not drive the others");
+    world.set_data_size(1_900 * MIB);
+    until(&mut world, WITHIN, "the next growth", |world| world.volume_capacity(0) > Some(2 * GIB));
+    assert_eq!(world.volume_capacity(1), Some(GIB));
 }
 
 #[test]
 fn lower_limit_of_the_rule_ends_an_infeasible_expansion() {
     let mut world = filling(LARGEST_SIZE, "3Gi");
     for data in [1_900, 2_900] {
-        set_data_size(&mut world, data * MIB);
+        world.set_data_size(data * MIB);
         pass(&mut world, 5 * MINUTE);
     }
-    set_data_size(&mut world, 1_900 * MIB);
+    world.set_data_size(1_900 * MIB);
     assert!(condition(&world, FAILED).contains("lower `scale.volumes.max`"), "{}", condition(&world, FAILED));
     world.limit_volume(1, LARGEST_SIZE, "4Gi");
-    set_policy(&mut world, policy(&growing_to("4Gi")));
-    until(&mut world, WITHIN, "the lower size", |world| volume_capacity(world, 1) == Some(4 * GIB));
+    world.set_policy(policy(&growing_to("4Gi")));
+    until(&mut world, WITHIN, "the lower size", |world| world.volume_capacity(1) == Some(4 * GIB));
     until(&mut world, MINUTE, "the condition to end", |world| condition(world, FAILED).is_empty());
 }
 
@@ -81,7 +80,7 @@ fn offline_expansion_asks_for_a_restart_that_completes_it() {
     let mut world = filling(EXPANSION, OFFLINE);
     until(&mut world, 7 * MINUTE, "the condition", |world| condition(world, FAILED).contains("pilot restart db-1"));
     world.act(&Action::DeletePod(1));
-    until(&mut world, WITHIN, "the expansion", |world| volume_capacity(world, 1) == Some(2 * GIB));
+    until(&mut world, WITHIN, "the expansion", |world| world.volume_capacity(1) == Some(2 * GIB));
     until(&mut world, 5 * MINUTE, "the condition to end", |world| condition(world, FAILED).is_empty());
 }
 
@@ -134,7 +133,7 @@ fn pod_without_a_node_holds_restarts_until_it_gets_one() {
     world.act(&Action::Template(1));
     pass(&mut world, 5 * MINUTE);
     assert_eq!(serving(&world), before);
-    assert!(max_unavailable(&world).is_none_or(|most| most == 1), "an eviction would free a node too");
+    assert!(world.kubernetes().max_unavailable().is_none_or(|most| most == 1), "an eviction would free a node too");
     takes_writes(&mut world);
 
     world.add_node("node-e");

@@ -6,8 +6,8 @@ use engine::world::outcome::report;
 use engine::world::racks::{Sizes, machine};
 use engine::world::run::{Options, run};
 use engine::world::schedule::Action;
-use policies::decide::SIZE_REFUSED;
-use protocol::record::IntentKind;
+use policies::plan::record::SIZE_REFUSED;
+use protocol::record::OperationKind;
 use summary::sample;
 
 const WITHIN: u64 = 1_800_000;
@@ -26,7 +26,7 @@ fn members(world: &World) -> [u32; 4] {
 
 fn restarting(world: &World) -> Option<String> {
     let intent = world.kubernetes().record()?.intent.clone()?;
-    matches!(intent.kind, IntentKind::Restart { .. }).then(|| intent.kind.subject().name.set().to_owned())
+    matches!(intent.kind, OperationKind::Restart { .. }).then(|| intent.kind.subject().name.set().to_owned())
 }
 
 #[test]

@@ -1,9 +1,9 @@
 //! `rollout.by: rack`.
 
 use crate::support::{at_rest, pass, seeds, until, world};
-use engine::internal::{by_rack, max_unavailable, of_pools, of_ring, reports_no_work};
 use engine::world::World;
 use engine::world::outcome::report;
+use engine::world::rack_rollout::{by_rack, of_pools, of_ring};
 use engine::world::run::{Options, run};
 use engine::world::schedule::{Action, Whom};
 use protocol::record::rack_restart::RackRestart;
@@ -42,7 +42,7 @@ fn roll(world: &mut World) -> (u64, u64) {
 fn nine_members_in_three_racks_take_a_first_member_and_three_racks() {
     let mut world = running(by_rack(ring(9, 3)));
     assert_eq!(roll(&mut world).0, 4);
-    assert_eq!(max_unavailable(&world), Some(1));
+    assert_eq!(world.kubernetes().max_unavailable(), Some(1));
 }
 
 #[test]
@@ -54,9 +54,9 @@ fn coordinator_reports_work_until_the_last_pod_is_updated() {
     for (change, is_unfinished) in changes {
         let mut world = running(by_rack(ring(6, 3)));
         world.act(&change);
-        until(&mut world, WITHIN, "the rollout begins", |world| !reports_no_work(world));
+        until(&mut world, WITHIN, "the rollout begins", |world| !world.reports_no_work());
         assert!(is_unfinished(&world));
-        until(&mut world, WITHIN, "the rollout ends", reports_no_work);
+        until(&mut world, WITHIN, "the rollout ends", World::reports_no_work);
         assert!(!is_unfinished(&world), "{change:?}\n{}", world.story.last(30).join("\n"));
     }
 }
@@ -74,7 +74,7 @@ fn users_own_budget_is_neither_raised_nor_exceeded() {
     world.act(&Action::Template(1));
     for _ in 0..600 {
         pass(&mut world, 1_000);
-        assert_eq!(max_unavailable(&world), Some(2));
+        assert_eq!(world.kubernetes().max_unavailable(), Some(2));
     }
     at_rest(&mut world, WITHIN);
     assert!(world.database_starts().values().all(|starts| *starts == 2));
@@ -93,7 +93,7 @@ fn next_coordinator_finishes_the_rack() {
         at_rest(&mut world, WITHIN);
         assert!(world.database_starts().values().all(|starts| *starts == 2), "killed after {after} ms");
         assert_eq!(operations(&world) - opened, 2, "killed after {after} ms");
-        assert_eq!(max_unavailable(&world), Some(1));
+        assert_eq!(world.kubernetes().max_unavailable(), Some(1));
     }
 }
 

@@ -2,7 +2,6 @@
 
 use crate::support::{at_rest, pass, seeds, sound, until, world};
 use VolumeCondition::{Failing, Full, Hung, ReadOnly, Slow};
-use engine::internal::{break_volume, coordinator, measure_health, primary};
 use engine::world::World;
 use engine::world::chance::Chance;
 use engine::world::database::Model;
@@ -19,7 +18,7 @@ fn rested(model: &str, seed: u64) -> World {
     println!("model {model}");
     let options = Options { aloud: std::env::var_os("ALOUD").is_some(), ..Options::calm(seed, 3) };
     let mut world = World::with_model(options, Model::named(model).expect("a registered model"));
-    measure_health(&mut world);
+    world.measure_health();
     at_rest(&mut world, 600_000);
     world
 }
@@ -35,11 +34,11 @@ fn all_run(world: &World) -> bool {
 /// Breaks the primary's volume, and waits until another member commits.
 #[track_caller]
 fn fails_over(world: &mut World, condition: VolumeCondition, length: u64) {
-    let sick = primary(world).expect("a primary");
-    break_volume(world, sick, condition, length);
+    let sick = world.primary_ordinal().expect("a primary");
+    world.break_volume(sick, condition, length);
     let within = if condition == Slow { 60_000 } else { 25_000 };
     let what = format!("the role leaves the {condition} volume");
-    until(world, within, &what, |world| primary(world).is_some_and(|primary| primary != sick));
+    until(world, within, &what, |world| world.primary_ordinal().is_some_and(|primary| primary != sick));
     let rows = world.rows();
     until(world, 5_000, "writes resume", |world| world.rows() > rows);
 }
@@ -82,10 +81,10 @@ fn hung_mongodb_primary_is_killed_only_after_the_election() {
 #[test]
 fn short_freeze_moves_nothing() {
     let mut world = rested("mongodb", 1);
-    let first = primary(&world).expect("a primary");
+    let first = world.primary_ordinal().expect("a primary");
     for _ in 0..5 {
-        break_volume(&mut world, first, Hung, 5_000);
-        assert!(!world.run_while_not(20_300, |world| primary(world) != Some(first)));
+        world.break_volume(first, Hung, 5_000);
+        assert!(!world.run_while_not(20_300, |world| world.primary_ordinal() != Some(first)));
     }
 }
 
@@ -94,23 +93,28 @@ fn fault_of_all_volumes_is_only_reported() {
     let healthy = rested("mongodb", 1);
     for condition in sample(1, [Hung, Slow, Full]) {
         let mut world = healthy.clone();
-        let first = primary(&world);
+        let first = world.primary_ordinal();
         for ordinal in 0..3 {
-            break_volume(&mut world, ordinal, condition, 60_000);
+            world.break_volume(ordinal, condition, 60_000);
         }
-        assert!(!world.run_while_not(50_000, |world| primary(world) != first || !all_run(world)), "{condition}");
+        assert!(
+            !world.run_while_not(50_000, |world| world.primary_ordinal() != first || !all_run(world)),
+            "{condition}"
+        );
         assert!(has_condition(&world, "VolumeUnhealthy"), "{condition}");
         assert_eq!(has_condition(&world, "CommitsStalled"), condition != Slow, "{condition}");
-        assert!(!world.run_while_not(40_000, |world| primary(world) != first), "{condition} has ended");
+        assert!(!world.run_while_not(40_000, |world| world.primary_ordinal() != first), "{condition} has ended");
     }
 }
 
 #[test]
 fn sick_coordinator_is_replaced_without_its_vote() {
     let mut world = rested("mongodb", 1);
-    let sick = coordinator(&world).expect("a coordinator");
-    break_volume(&mut world, sick, Hung, 90_000);
-    until(&mut world, 12_000, "another coordinates", |world| coordinator(world).is_some_and(|new| new != sick));
+    let sick = world.sole_coordinator_ordinal().expect("a coordinator");
+    world.break_volume(sick, Hung, 90_000);
+    until(&mut world, 12_000, "another coordinates", |world| {
+        world.sole_coordinator_ordinal().is_some_and(|new| new != sick)
+    });
     until(&mut world, 10_000, "it writes", |world| has_condition(world, "VolumeUnhealthy"));
 }
 
@@ -118,17 +122,17 @@ fn sick_coordinator_is_replaced_without_its_vote() {
 fn role_leaves_a_second_slow_volume_only_after_the_cooldown() {
     let mut world = rested("mongodb", 1);
     fails_over(&mut world, Slow, 40_000);
-    let second = primary(&world).expect("a primary");
-    break_volume(&mut world, second, Slow, 900_000);
-    assert!(!world.run_while_not(560_000, |world| primary(world) != Some(second)));
-    until(&mut world, 80_000, "it moves", |world| primary(world) != Some(second));
+    let second = world.primary_ordinal().expect("a primary");
+    world.break_volume(second, Slow, 900_000);
+    assert!(!world.run_while_not(560_000, |world| world.primary_ordinal() != Some(second)));
+    until(&mut world, 80_000, "it moves", |world| world.primary_ordinal() != Some(second));
 }
 
 #[test]
 fn rollout_takes_no_healthy_member_down_beside_a_hung_one() {
     let mut world = rested("mongodb", 1);
-    let sick = u32::from(primary(&world) == Some(0));
-    break_volume(&mut world, sick, Hung, 120_000);
+    let sick = u32::from(world.primary_ordinal() == Some(0));
+    world.break_volume(sick, Hung, 120_000);
     pass(&mut world, 15_000);
     world.act(&Action::Template(1));
     let is_down = |world: &World| (0..3).any(|other| other != sick && !world.database_runs(&format!("db-{other}")));
@@ -154,9 +158,9 @@ fn sick_volumes_among_other_faults_lose_no_write() {
             let mut chance = Chance::of(seed, model);
             for _ in 0..8 {
                 let ordinal = *chance.pick(&[0, 1, 2]).expect("one");
-                let victim = if chance.happens(500) { primary(&world).unwrap_or(ordinal) } else { ordinal };
+                let victim = if chance.happens(500) { world.primary_ordinal().unwrap_or(ordinal) } else { ordinal };
                 let condition = *chance.pick(&[Hung, Slow, Full, ReadOnly, Failing]).expect("one");
-                break_volume(&mut world, victim, condition, chance.between(2_000, 50_000));
+                world.break_volume(victim, condition, chance.between(2_000, 50_000));
                 pass(&mut world, chance.between(0, 15_000));
                 let others = [
                     Action::KillAgent(Whom::Coordinator),
@@ -179,7 +183,7 @@ fn sick_volumes_among_other_faults_lose_no_write() {
 /// A search cluster whose last node has a slow volume for 15 minutes, and has been stopped for it.
 fn without_slow_node() -> World {
     let mut world = rested("elasticsearch", 1);
-    break_volume(&mut world, 2, Slow, 900_000);
+    world.break_volume(2, Slow, 900_000);
     until(&mut world, 60_000, "it is killed", |world| !world.database_runs("db-2"));
     pass(&mut world, 30_000);
     assert!(!world.database_runs("db-2"));
@@ -207,9 +211,9 @@ fn slow_search_node_keeps_running_if_it_alone_has_a_role() {
     for (ingest_nodes, keeps_running) in [(1, true), (2, false)] {
         let options = Options::calm(46, 0).with_pools(Sizes([3, ingest_nodes, 2, 0]));
         let mut world = world(options);
-        measure_health(&mut world);
+        world.measure_health();
         at_rest(&mut world, 1_800_000);
-        break_volume(&mut world, machine(1, 0), Slow, 900_000);
+        world.break_volume(machine(1, 0), Slow, 900_000);
         pass(&mut world, 90_000);
         assert_eq!(world.database_runs("db-b-0"), keeps_running, "{ingest_nodes} ingest nodes");
     }

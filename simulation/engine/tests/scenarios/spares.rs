@@ -1,7 +1,6 @@
 //! Members that stay down: the operations beside them, and their spares.
 
 use crate::support::{at_rest, pass, seeds, size, sound, until};
-use engine::internal::{break_volume, coordinator, max_unavailable, measure_health, power_on, primary};
 use engine::world::World;
 use engine::world::chance::Chance;
 use engine::world::cluster::CRASHES;
@@ -10,7 +9,6 @@ use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
 use policies::policy::Policy;
 use protocol::health::VolumeCondition;
-use protocol::record::spares::Spares;
 use std::sync::Arc;
 use summary::sample;
 
@@ -30,7 +28,7 @@ pub(crate) fn rested(model: &str, seed: u64, members: u32, spec: &str) -> World 
     let mut options = Options { aloud: std::env::var_os("ALOUD").is_some(), ..Options::calm(seed, members) };
     options.rules.policy = Arc::new(policy(spec));
     let mut world = World::with_model(options, Model::named(model).expect("a registered model"));
-    measure_health(&mut world);
+    world.measure_health();
     at_rest(&mut world, 900_000);
     world
 }
@@ -41,7 +39,7 @@ pub(crate) fn members(world: &World) -> Vec<u32> {
 }
 
 pub(crate) fn spares(world: &World) -> usize {
-    world.kubernetes().record().map_or(0, |record| Spares::of(&record).0.len())
+    world.kubernetes().record().map_or(0, |record| record.spares.0.len())
 }
 
 pub(crate) fn condition(world: &World, kind: &str) -> String {
@@ -77,7 +75,7 @@ pub(crate) fn returns_to_three(world: &mut World) {
 fn cluster_survives_two_dead_nodes_in_a_row() {
     for model in sample(1, MODELS) {
         let mut world = rested(model, 1, 3, REPLACE);
-        let dead = primary(&world).unwrap_or(0);
+        let dead = world.primary_ordinal().unwrap_or(0);
         world.act(&Action::LoseNode(dead, FOR_GOOD));
         until(&mut world, 90_000, "the countdown", |world| condition(world, "MemberDown").contains("within 1m"));
         until(&mut world, 400_000, "the replacement", |world| is_replaced(world, dead));
@@ -97,7 +95,7 @@ fn cluster_survives_two_dead_nodes_in_a_row() {
 fn old_member_may_return_at_every_step() {
     for model in MODELS {
         let healthy = rested(model, 2, 3, REPLACE);
-        let dead = primary(&healthy).unwrap_or(0);
+        let dead = healthy.primary_ordinal().unwrap_or(0);
         for fault in sample(1, [Action::LoseNode(dead, FOR_GOOD), Action::Cut(vec![dead], FOR_GOOD)]) {
             let mut world = healthy.clone();
             world.act(&fault);
@@ -136,7 +134,7 @@ fn nothing_is_replaced_without_the_policy_or_while_paused() {
 fn dead_pilot_beside_a_working_server_gets_no_spare() {
     for model in sample(1, ["postgresql", "etcd", "mongodb", "mysql", "elasticsearch"]) {
         let healthy = rested(model, 4, 3, REPLACE);
-        let leader = primary(&healthy).unwrap_or(0);
+        let leader = healthy.primary_ordinal().unwrap_or(0);
         for ordinal in [leader, (leader + 1) % 3] {
             let mut world = healthy.clone();
             world.act(&Action::Pause(Whom::Ordinal(ordinal), FOR_GOOD));
@@ -162,7 +160,7 @@ fn spare_follows_a_change_of_the_requested_size() {
     until(&mut world, 400_000, "the replacement", |world| members(world) == [1, 2, 3, 4, 5]);
     world.act(&Action::Scale(3));
     until(&mut world, 600_000, "the scale-in", |world| members(world) == [1, 2, 3]);
-    let spares = Spares::of(&world.kubernetes().record().expect("a cluster state"));
+    let spares = world.kubernetes().record().expect("a cluster state").spares.clone();
     assert_eq!(spares.0.values().map(|spare| spare.requested_size).collect::<Vec<_>>(), [3]);
     returns_to_three(&mut world);
 }
@@ -180,9 +178,9 @@ fn no_spare_is_added_without_a_majority() {
 fn failing_volume_gets_a_spare() {
     for model in sample(1, MODELS) {
         let mut world = rested(model, 7, 3, REPLACE);
-        let sick = primary(&world).unwrap_or(0);
+        let sick = world.primary_ordinal().unwrap_or(0);
         let end = world.now() + 500_000;
-        break_volume(&mut world, sick, VolumeCondition::Failing, 500_000);
+        world.break_volume(sick, VolumeCondition::Failing, 500_000);
         world.act(&Action::KillDatabase(sick));
         until(&mut world, 400_000, "the replacement", |world| is_replaced(world, sick));
         world.run_until(end);
@@ -215,8 +213,10 @@ fn primary_role_leaves_the_spare_and_rollouts_go_on() {
     until(&mut world, 400_000, "the replacement", |world| is_replaced(world, 0));
     pass(&mut world, 60_000);
     world.request("switchover", Some("1 to=db-3"));
-    until(&mut world, 60_000, "the spare leads", |world| primary(world) == Some(3));
-    until(&mut world, 120_000, "a listed member leads", |world| primary(world).is_some_and(|primary| primary < 3));
+    until(&mut world, 60_000, "the spare leads", |world| world.primary_ordinal() == Some(3));
+    until(&mut world, 120_000, "a listed member leads", |world| {
+        world.primary_ordinal().is_some_and(|primary| primary < 3)
+    });
     let starts = world.database_starts();
     world.act(&Action::Template(1));
     let has_restarted = |world: &World, pod: &str| world.database_starts().get(pod) > starts.get(pod);
@@ -264,7 +264,7 @@ fn spare_whose_own_node_dies_holds_up_nothing() {
             pass(&mut world, delay);
             world.act(&Action::LoseNode(3, FOR_GOOD));
             pass(&mut world, 10_000);
-            power_on(&mut world, 1);
+            world.power_on(1);
             until(&mut world, 900_000, "the first three", |world| members(world) == [0, 1, 2] && !has_operation(world));
             pass(&mut world, 60_000);
             world.act(&Action::LoseNode(2, FOR_GOOD));
@@ -322,9 +322,9 @@ fn spares_among_other_faults_lose_no_write() {
             let mut world = rested(model, seed, 3, "replace: { after: 30s, spares: 2 }");
             let mut chance = Chance::of(seed, model);
             for _ in 0..3 {
-                let dead = match primary(&world) {
+                let dead = match world.primary_ordinal() {
                     Some(primary) if chance.happens(500) => primary,
-                    Some(_) | None => coordinator(&world).unwrap_or(0),
+                    Some(_) | None => world.sole_coordinator_ordinal().unwrap_or(0),
                 };
                 let outages =
                     [Action::LoseNode(dead, FOR_GOOD), Action::Cut(vec![dead], chance.between(60_000, 200_000))];
@@ -342,7 +342,7 @@ fn spares_among_other_faults_lose_no_write() {
                     ];
                     world.act(chance.pick(&others).expect("one"));
                 }
-                power_on(&mut world, dead);
+                world.power_on(dead);
                 pass(&mut world, chance.between(0, 120_000));
             }
             world.heal();
@@ -371,8 +371,8 @@ fn returned_pod_without_room_for_a_copy_holds_up_nothing() {
     let mut world = rested("etcd", 16, 3, REPLACE);
     world.act(&Action::LoseNode(1, FOR_GOOD));
     until(&mut world, 400_000, "the replacement", |world| is_replaced(world, 1));
-    break_volume(&mut world, 1, VolumeCondition::Full, 400_000);
-    power_on(&mut world, 1);
+    world.break_volume(1, VolumeCondition::Full, 400_000);
+    world.power_on(1);
     until(&mut world, 120_000, "the remedy", |world| condition(world, "MemberRetired").contains("no room for a copy"));
     assert!(!world.run_while_not(120_000, has_operation));
     returns_to_three(&mut world);
@@ -386,7 +386,7 @@ fn budget_allows_one_eviction_beside_a_retired_member() {
     for (limit, expected) in [(0, 0), (3, 3), (1, 2)] {
         world.act(&Action::Budget(limit));
         pass(&mut world, 70_000);
-        assert_eq!(max_unavailable(&world), Some(expected));
+        assert_eq!(world.kubernetes().max_unavailable(), Some(expected));
     }
     let starts = world.database_starts();
     world.act(&Action::Template(1));
@@ -394,7 +394,7 @@ fn budget_allows_one_eviction_beside_a_retired_member() {
         ["db-1", "db-2", "db-3"].iter().all(|pod| world.database_starts().get(*pod) > starts.get(*pod))
     });
     returns_to_three(&mut world);
-    assert_eq!(max_unavailable(&world), Some(1));
+    assert_eq!(world.kubernetes().max_unavailable(), Some(1));
 }
 
 #[test]
@@ -409,5 +409,5 @@ fn budget_allows_for_a_retired_member_in_a_cluster_of_one() {
     world.request("members", Some("1"));
     until(&mut world, 600_000, "the scale-in", |world| members(world) == [1]);
     pass(&mut world, 70_000);
-    assert_eq!(max_unavailable(&world), Some(2));
+    assert_eq!(world.kubernetes().max_unavailable(), Some(2));
 }

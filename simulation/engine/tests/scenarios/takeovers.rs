@@ -4,16 +4,14 @@ use crate::spares::{
     FOR_GOOD, REPLACE, condition, is_replaced, members, policy, rested, returns_to_three, spares, takes_writes,
 };
 use crate::support::{at_rest, pass, until};
-use engine::internal::{break_volume, damage_data, power_on, set_policy};
 use engine::world::World;
 use engine::world::schedule::{Action, Whom};
 use protocol::health::VolumeCondition;
-use protocol::record::spares::GatedMembers;
 use summary::sample;
 
 pub(crate) fn gated_ring(seed: u64, members: u32) -> World {
     let mut world = rested("ring", seed, members, REPLACE);
-    let gated = |world: &World| world.kubernetes().record().map_or(0, |record| GatedMembers::of(&record).0.len());
+    let gated = |world: &World| world.kubernetes().record().map_or(0, |record| record.gated_members.0.len());
     until(&mut world, 60_000, "every start gate", |world| gated(world) == members as usize);
     world
 }
@@ -85,14 +83,14 @@ fn member_that_died_before_its_gate_was_recorded_gets_no_spare() {
     let mut world = rested("ring", 5, 3, "");
     world.act(&Action::LoseNode(1, FOR_GOOD));
     pass(&mut world, 20_000);
-    set_policy(&mut world, policy(REPLACE));
+    world.set_policy(policy(REPLACE));
     assert!(!world.run_while_not(300_000, |world| spares(world) > 0));
     assert!(condition(&world, "MemberDown").contains("take its tokens back"), "{}", condition(&world, "MemberDown"));
 
     // The others get the gate without a restart, and lose it with the setting.
-    let gated = |world: &World| world.kubernetes().record().map_or(0, |record| GatedMembers::of(&record).0.len());
+    let gated = |world: &World| world.kubernetes().record().map_or(0, |record| record.gated_members.0.len());
     assert_eq!(gated(&world), 2);
-    set_policy(&mut world, policy(""));
+    world.set_policy(policy(""));
     pass(&mut world, 30_000);
     assert_eq!(gated(&world), 0);
     world.act(&Action::Pause(Whom::Ordinal(2), FOR_GOOD));
@@ -105,7 +103,7 @@ fn member_that_died_before_its_gate_was_recorded_gets_no_spare() {
 fn failing_volume_gets_a_spare() {
     let mut world = gated_ring(6, 3);
     let end = world.now() + 700_000;
-    break_volume(&mut world, 1, VolumeCondition::Failing, 700_000);
+    world.break_volume(1, VolumeCondition::Failing, 700_000);
     world.act(&Action::KillDatabase(1));
     until(&mut world, 600_000, "the takeover", |world| is_replaced(world, 1));
     world.run_until(end);
@@ -123,7 +121,7 @@ fn scale_in_goes_on_beside_a_dead_member() {
         world.act(&Action::Scale(3));
         until(&mut world, 1_800_000, "three members", |world| members(world) == remaining);
         takes_writes(&mut world);
-        power_on(&mut world, dead);
+        world.power_on(dead);
         returns_to_three(&mut world);
     }
 }
@@ -151,7 +149,7 @@ fn returned_pod_takes_over_from_a_second_dead_member() {
     pass(&mut world, 120_000);
     world.act(&Action::LoseNode(2, FOR_GOOD));
     pass(&mut world, 60_000);
-    power_on(&mut world, 1);
+    world.power_on(1);
     until(&mut world, 900_000, "the second takeover", |world| is_replaced(world, 2));
     until(&mut world, 300_000, "one spare", |world| world.kubernetes().replicas() == Some(4));
     returns_to_three(&mut world);
@@ -178,7 +176,7 @@ fn start_that_waited_for_a_hung_volume_does_not_pass_the_gate() {
         let end = world.now() + 500_000;
         world.act(&Action::KillDatabase(1));
         pass(&mut world, delay);
-        break_volume(&mut world, 1, VolumeCondition::Hung, 500_000);
+        world.break_volume(1, VolumeCondition::Hung, 500_000);
         world.act(&Action::KillDatabase(1));
         until(&mut world, 490_000, "the takeover", |world| is_replaced(world, 1));
         world.run_until(end);
@@ -190,11 +188,11 @@ fn start_that_waited_for_a_hung_volume_does_not_pass_the_gate() {
 fn crashing_member_gets_a_spare_only_for_proven_damage() {
     let mut world = gated_ring(12, 3);
     let mut unproven = world.clone();
-    damage_data(&mut unproven, 1, false);
+    unproven.damage_data(1, false);
     unproven.act(&Action::KillDatabase(1));
     assert!(!unproven.run_while_not(300_000, |world| spares(world) > 0));
 
-    damage_data(&mut world, 1, true);
+    world.damage_data(1, true);
     world.act(&Action::KillDatabase(1));
     until(&mut world, 900_000, "the takeover", |world| is_replaced(world, 1));
     until(&mut world, 1_800_000, "a new copy", |world| members(world) == [0, 1, 2]);
@@ -210,11 +208,11 @@ fn spare_that_dies_before_the_takeover_gets_a_spare() {
     pass(&mut world, 20_000);
     world.act(&Action::LoseNode(3, FOR_GOOD));
     until(&mut world, 200_000, "the limit", |world| condition(world, "MemberDown").contains("allows only 1"));
-    set_policy(&mut world, policy("replace: { after: 60s, spares: 2 }"));
+    world.set_policy(policy("replace: { after: 60s, spares: 2 }"));
     until(&mut world, 200_000, "a second spare", |world| spares(world) == 2);
     for returned in [1, 3] {
         let mut world = world.clone();
-        power_on(&mut world, returned);
+        world.power_on(returned);
         until(&mut world, 1_800_000, "fewer spares", |world| spares(world) < 2 && members(world).len() == 3);
         returns_to_three(&mut world);
     }
@@ -226,13 +224,13 @@ fn spare_that_dies_before_the_takeover_gets_a_spare() {
 #[ignore = "slow: cargo e2e --shard scenarios"]
 fn spare_that_goes_silent_in_the_takeover_gets_no_rival() {
     let mut world = gated_ring(14, 3);
-    set_policy(&mut world, policy("replace: { after: 60s, spares: 2 }"));
+    world.set_policy(policy("replace: { after: 60s, spares: 2 }"));
     world.act(&Action::LoseNode(1, FOR_GOOD));
     until(&mut world, 600_000, "the spare's server", |world| world.database_runs("db-3"));
     world.act(&Action::LoseNode(3, FOR_GOOD));
     assert!(!world.run_while_not(200_000, |world| spares(world) > 1));
     assert!(condition(&world, "MemberRetired").contains("may still claim the tokens"));
-    power_on(&mut world, 3);
+    world.power_on(3);
     until(&mut world, 900_000, "the takeover", |world| is_replaced(world, 1));
     returns_to_three(&mut world);
 }

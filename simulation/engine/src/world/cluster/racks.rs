@@ -1,10 +1,9 @@
 //! What users do to racks and to the objects that pilots keep, and what the oracle reads of them.
 
-use super::{Cluster, NAMESPACE, SET, containers, image, time};
+use super::{Cluster, NAMESPACE, PROFILE, SET, containers, image, time};
 use crate::kubernetes::{KindId, Method, PatchKind, Request};
 use crate::world::racks::{Meddling, RACKS, SETS, Sizes};
 use bootstrap::cluster::DOCUMENT;
-use bootstrap::labels::Labels;
 use bootstrap::names;
 use serde_json::{Value, json};
 
@@ -32,7 +31,7 @@ impl Cluster {
         }
         self.scale(0, policies::world::share(self.replicas().unwrap_or(0), further.len() + 1, 0));
         if rendered {
-            let template = json!({"metadata": {"labels": Labels::cassandra(SET).selector()}});
+            let template = json!({"metadata": {"labels": PROFILE.labels(SET).selector()}});
             self.patch(
                 0,
                 &set_path(SET),
@@ -144,7 +143,7 @@ impl Cluster {
     pub(crate) fn drifted(&self) -> Option<&'static str> {
         let first = self.object(KindId::STATEFUL_SETS, SET)?;
         if first["metadata"]["annotations"][DOCUMENT].is_string() {
-            let selector = json!(Labels::cassandra(SET).selector());
+            let selector = json!(PROFILE.labels(SET).selector());
             for (what, kind, name, selects) in [
                 ("the clients' Service", KindId::SERVICES, SET, "/spec/selector"),
                 ("the members' Service", KindId::SERVICES, &names::members(SET), "/spec/selector"),

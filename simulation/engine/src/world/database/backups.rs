@@ -2,10 +2,9 @@
 
 use crate::world::agents::Life;
 use crate::world::{Happening, World};
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Failure, LATEST, Step, Summary, drill};
-use protocol::id::{DatabaseIdentity, OperationId, Uid};
-use protocol::restore::{RestoreStep, task_name};
+use protocol::backup::{BackupTask, Failure, LATEST, Step, StepId, StepResult, Summary, drill};
+use protocol::id::{DatabaseIdentity, Uid};
+use protocol::restore::{RestoreFrom, RestoreStep};
 use std::collections::{BTreeMap, BTreeSet};
 use steps::backup::{BackupCall, BackupReply, StepRun};
 use steps::event::Event;
@@ -19,7 +18,7 @@ pub struct BackupModel {
     /// Whether agents that start have a destination.
     pub enabled: bool,
     /// Their `restoreFrom`.
-    pub restore_from: Option<String>,
+    pub restore_from: Option<RestoreFrom>,
     /// A step that fails, and how.
     pub failing: Option<(Step, Failure)>,
     /// The complete backups, oldest first.
@@ -27,7 +26,7 @@ pub struct BackupModel {
     /// The volumes that hold a snapshot or downloads.
     pub leftovers: BTreeSet<Uid>,
     /// The members that have finished each step of each task.
-    pub finished: BTreeMap<(OperationId, Step), BTreeSet<DatabaseIdentity>>,
+    pub finished: BTreeMap<StepId, BTreeSet<DatabaseIdentity>>,
     /// Steps that would have lost data.
     pub violations: Vec<String>,
     /// Each agent's outstanding call.
@@ -35,17 +34,24 @@ pub struct BackupModel {
 }
 
 impl BackupModel {
-    fn apply(&mut self, StepRun { task, host, .. }: StepRun, volume: Uid, reseeds: bool) -> Result<Summary, Failure> {
+    fn apply(
+        &mut self,
+        StepRun { task, host, .. }: StepRun,
+        volume: Uid,
+        reseeds: bool,
+    ) -> Result<StepResult, Failure> {
         if let Some((_, failure)) = self.failing.as_ref().filter(|(step, _)| *step == task.step) {
             return Err(failure.clone());
         }
-        let id = OperationId::new(task_name(&task.id));
-        let finished = |id: OperationId, step| self.finished.get(&(id, step)).map_or(0, BTreeSet::len);
-        let restored = |step: RestoreStep| finished(step.assignment_id(&id), step.step());
+        let finished = |step, part| {
+            let id = StepId { task: task.id.clone(), step, part };
+            self.finished.get(&id).map_or(0, BTreeSet::len)
+        };
+        let restored = |step: RestoreStep| finished(step.step(), step.part());
         let all_have = |step| restored(step) >= task.members;
-        let mut name = task.work.backup.clone();
-        let promotes = matches!(TaskKind::decode(&task.work), TaskKind::Promotion { .. });
-        let is_safe = match (RestoreStep::of(&task), task.step) {
+        let mut name = task.work.backup().to_owned();
+        let promotes = matches!(task.work, BackupTask::Promote { .. });
+        let is_safe = match (task.restore_step(), task.step) {
             (Some(RestoreStep::Fetch), _) if promotes => true,
             (Some(RestoreStep::Recheck), _) if promotes => all_have(RestoreStep::Fetch),
             (Some(RestoreStep::Confirm), _) if promotes => all_have(RestoreStep::Recheck),
@@ -66,21 +72,19 @@ impl BackupModel {
             (Some(RestoreStep::Finish), _) => all_have(RestoreStep::Load),
             (Some(RestoreStep::Confirm), _) => restored(RestoreStep::Finish) == 1,
             (None, Step::Upload) if !self.leftovers.contains(&volume) => return Err(Failure::permanent("no snapshot")),
-            (None, Step::Commit) => finished(id.clone(), Step::Upload) >= task.members,
+            (None, Step::Commit) => finished(Step::Upload, None) >= task.members,
             (None, Step::Delete) => self.complete.last() != Some(&name),
             (None, Step::Snapshot | Step::Upload | Step::Check | Step::Verify) => true,
             (None, drill::STEP) => {
-                matches!(TaskKind::decode(&task.work), TaskKind::Drill { .. })
-                    && task.members == 1
-                    && self.complete.contains(&name)
+                matches!(task.work, BackupTask::Drill { .. }) && task.members == 1 && self.complete.contains(&name)
             }
             (Some(RestoreStep::Approval) | None, _) => false,
         };
         if !is_safe {
-            self.violations.push(format!("{host} ran {:?} of {} out of order", task.step, task.id));
+            self.violations.push(format!("{host} ran {:?} of {} out of order", task.step, task.step_id()));
         }
-        let is_drill = task.step == drill::STEP && matches!(TaskKind::decode(&task.work), TaskKind::Drill { .. });
-        if task.step == Step::Snapshot || is_drill || RestoreStep::of(&task) == Some(RestoreStep::Fetch) {
+        let is_drill = task.step == drill::STEP && matches!(task.work, BackupTask::Drill { .. });
+        if task.step == Step::Snapshot || is_drill || task.restore_step() == Some(RestoreStep::Fetch) {
             self.leftovers.insert(volume);
         } else if task.step == Step::Commit && !self.complete.contains(&name) {
             self.complete.push(name.clone());
@@ -90,8 +94,8 @@ impl BackupModel {
             let found = self.complete.iter().rfind(|other| name == LATEST || **other == name);
             name = found.cloned().ok_or_else(|| Failure::permanent("no such backup"))?;
         }
-        self.finished.entry((task.id, task.step)).or_default().insert(host);
-        Ok(Summary { name, created: task.started, ..Summary::default() })
+        self.finished.entry(task.step_id()).or_default().insert(host);
+        Ok(Summary { name, created: task.started, ..Summary::default() }.into())
     }
 }
 
@@ -122,14 +126,14 @@ impl World {
             BackupCall::Abort => Err(Failure::transient("aborted")),
             BackupCall::CleanUp => {
                 self.backups.leftovers.remove(&volume);
-                Ok(Summary::default())
+                Ok(StepResult::default())
             }
             BackupCall::Run(run) if run.task.step != Step::Upload && self.serving_process(&pod).is_none() => {
                 Err(Failure::transient("the database does not answer"))
             }
             BackupCall::Run(run) => {
-                self.tell(format!("{pod} ends {:?} of {}", run.task.step, run.task.id));
-                if RestoreStep::of(&run.task) == Some(RestoreStep::Fetch) {
+                self.tell(format!("{pod} ends {:?} of {}", run.task.step, run.task.step_id()));
+                if run.task.restore_step() == Some(RestoreStep::Fetch) {
                     self.model.stage_restore(self, &volume, life, &run.task.id);
                 }
                 self.backups.apply(*run, volume, self.model.traits().reseeds)

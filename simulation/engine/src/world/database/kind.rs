@@ -6,7 +6,7 @@ use super::consensus::MemberCallKind;
 use super::{Model, elasticsearch, etcd, ring};
 use crate::world::chance::Chance;
 use crate::world::run::Options;
-use policies::world::{Capabilities, Kept};
+use policies::world::Kept;
 
 /// Which database the members of a run have.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -18,13 +18,6 @@ pub enum Kind {
     Etcd,
     /// Nodes of Elasticsearch.
     Elasticsearch,
-}
-
-impl Kind {
-    /// What this model's driver declares. All models share the ring's simulation of versions.
-    pub fn capabilities(self) -> Capabilities {
-        Model::from(self).0.capabilities()
-    }
 }
 
 impl From<Kind> for Model {

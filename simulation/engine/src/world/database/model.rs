@@ -14,7 +14,6 @@ use crate::world::invariant::members::Sent;
 use crate::world::invariant::oracle::Rule;
 use crate::world::run::Options;
 use policies::database::DatabaseTraits;
-use policies::world::Capabilities;
 use protocol::admin::{AdminReport, Goal};
 use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid};
@@ -25,7 +24,7 @@ use protocol::record::ClusterState;
 use protocol::record::rack_restart::Placement;
 use std::panic::RefUnwindSafe;
 
-/// What the simulator needs to know about a model. Pilots never see this; they get [`Capabilities`].
+/// What the simulator needs to know about a model. Pilots never see this; they get [`DatabaseTraits`].
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Features {
     /// The smallest size to which pilots let a cluster shrink.
@@ -48,8 +47,6 @@ pub(crate) struct Features {
     pub(crate) has_schemas: bool,
     /// The plans include resizing through a cluster resource.
     pub(crate) has_documents: bool,
-    /// No pilot from before admin reports has its driver, so none is simulated.
-    pub(crate) needs_admin_reports: bool,
 }
 
 impl Features {
@@ -65,7 +62,6 @@ impl Features {
         outlives_forced_deletion: false,
         has_schemas: false,
         has_documents: false,
-        needs_admin_reports: false,
     };
 }
 
@@ -89,7 +85,7 @@ pub(crate) trait DatabaseModel: Sync + RefUnwindSafe {
     fn name(&self) -> &'static str;
 
     /// What its driver declares to the pilot.
-    fn capabilities(&self) -> Capabilities;
+    fn traits(&self) -> &'static DatabaseTraits;
 
     /// Starts a process in this pod, on this volume, and adds it to `world.databases.processes`.
     fn start(&self, world: &mut World, pod: &PilotName, claim: &Uid, start: Start);
@@ -139,11 +135,6 @@ pub(crate) trait DatabaseModel: Sync + RefUnwindSafe {
     fn step(&self, _world: &mut World) {}
 
     // The driver.
-
-    /// The family by whose traits pilots decide.
-    fn traits(&self) -> &'static DatabaseTraits {
-        DatabaseTraits::of(self.capabilities())
-    }
 
     /// The admin work, role and lag that the driver reports with a probe of the running process in this pod.
     fn admin_report(&self, _world: &World, _pod: &PilotName) -> Option<AdminReport> {

@@ -146,9 +146,6 @@ impl World {
             Action::SlowWrites(door, delay, length) => self.broken.fronts.slow_writes(*door, *delay, self.now + length),
             Action::SlowReads(door, delay, length) => self.broken.fronts.slow_reads(*door, *delay, self.now + length),
             Action::LoseNode(ordinal, length) => self.lose_node(*ordinal, *length),
-            Action::OlderPilot(_) if self.model.features().needs_admin_reports => {}
-            Action::OlderPilot(ordinal) => self.change_build(*ordinal, true),
-            Action::NewerPilot(ordinal) => self.change_build(*ordinal, false),
             Action::CutMemberCall(cut) => self.consensus.cut_next(*cut),
             Action::FillDisk(..) | Action::Replicas(_) => self.model.act(self, action),
             Action::Strip => self.cluster.strip(self.now),

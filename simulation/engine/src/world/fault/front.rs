@@ -31,60 +31,17 @@ impl Door {
     /// All of them.
     pub const ALL: [Self; 5] = [Self::Lease, Self::Record, Self::Set, Self::Claims, Self::Pods];
 
-    /// The one that this write goes through; none for reads and Events.
+    /// The kind of object that this call reads or writes.
     fn of(call: &Call) -> Option<Self> {
+        #[expect(clippy::wildcard_enum_match_arm, reason = "other objects have no door")]
         match call {
-            Call::CreateLease(_) | Call::ReplaceLease { .. } => Some(Self::Lease),
-            Call::CreateRecord(_) | Call::ReplaceRecord(..) => Some(Self::Record),
-            Call::StampSet(_) | Call::Scale(..) | Call::Make(..) | Call::Correct(..) => Some(Self::Set),
-            Call::MarkClaim(..) => Some(Self::Claims),
-            Call::StampPod(_) | Call::EvictPod(_) | Call::GiveImage { .. } => Some(Self::Pods),
-            Call::GetLease
-            | Call::GetRecord
-            | Call::GetSet
-            | Call::ListSets
-            | Call::GetOwned(_)
-            | Call::GetRevision(_)
-            | Call::ListPods
-            | Call::ListClaims
-            | Call::GetOwnPod
-            | Call::GetOwnClaim
-            | Call::GetDocument(_)
-            | Call::GetOutside(_)
-            | Call::TellDocument(..)
-            | Call::ListPilots
-            | Call::TellPilot { .. }
-            | Call::PostEvent(_) => None,
-        }
-    }
-
-    /// The kind of object that this question is about.
-    fn shown_by(call: &Call) -> Option<Self> {
-        match call {
-            Call::GetLease => Some(Self::Lease),
-            Call::GetRecord => Some(Self::Record),
-            Call::GetSet | Call::ListSets | Call::GetOwned(_) => Some(Self::Set),
-            Call::ListClaims | Call::GetOwnClaim => Some(Self::Claims),
-            Call::ListPods | Call::GetOwnPod => Some(Self::Pods),
-            Call::GetRevision(_)
-            | Call::GetDocument(_)
-            | Call::GetOutside(_)
-            | Call::ListPilots
-            | Call::CreateLease(_)
-            | Call::ReplaceLease { .. }
-            | Call::CreateRecord(_)
-            | Call::ReplaceRecord(..)
-            | Call::StampSet(_)
-            | Call::Scale(..)
-            | Call::Make(..)
-            | Call::Correct(..)
-            | Call::MarkClaim(..)
-            | Call::StampPod(_)
-            | Call::EvictPod(_)
-            | Call::GiveImage { .. }
-            | Call::TellDocument(..)
-            | Call::TellPilot { .. }
-            | Call::PostEvent(_) => None,
+            Call::GetLease | Call::CreateLease(_) | Call::ReplaceLease { .. } => Some(Self::Lease),
+            Call::GetRecord | Call::CreateRecord(_) | Call::ReplaceRecord(..) => Some(Self::Record),
+            Call::GetSet | Call::ListSets | Call::StampSet(_) | Call::Scale(..) => Some(Self::Set),
+            Call::GetOwned(_) | Call::Make(..) | Call::Correct(..) => Some(Self::Set),
+            Call::ListClaims | Call::GetOwnClaim | Call::MarkClaim(..) => Some(Self::Claims),
+            Call::ListPods | Call::GetOwnPod | Call::EvictPod(_) | Call::GiveImage { .. } => Some(Self::Pods),
+            _ => call.stamped_pod().map(|_| Self::Pods),
         }
     }
 }
@@ -175,10 +132,8 @@ impl Fronts {
 
     /// The latency added to this call, if any.
     pub(crate) fn delay(&self, now: u64, call: &Call) -> Option<u64> {
-        let slow = match Door::of(call) {
-            Some(door) => self.slow_writes.get(&door),
-            None => self.slow_reads.get(&Door::shown_by(call)?),
-        };
+        let doors = if call.is_write() { &self.slow_writes } else { &self.slow_reads };
+        let slow = doors.get(&Door::of(call)?);
         slow.filter(|slow| now < slow.until).map(|slow| slow.delay)
     }
 
@@ -226,7 +181,7 @@ impl Fronts {
             return refused
                 .then(|| refusal(Reason::Forbidden, &format!("writes to {door:?} in {NAMESPACE} are refused")));
         }
-        let kind = Door::shown_by(call);
+        let kind = Door::of(call);
         let still = match self.no_quorum.as_mut().filter(stands) {
             Some(still) => Some(still),
             None => self

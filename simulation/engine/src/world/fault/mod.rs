@@ -3,9 +3,8 @@
 pub(super) mod acts;
 pub mod front;
 pub(super) mod nodes;
-pub(super) mod older;
 pub mod plan;
 pub mod planted;
 pub mod schedule;
 pub(super) mod strays;
-pub(crate) mod volumes;
+pub(super) mod volumes;

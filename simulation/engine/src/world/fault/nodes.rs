@@ -85,7 +85,8 @@ impl World {
         self.kill_pod(&name);
     }
 
-    pub(crate) fn power_on(&mut self, ordinal: u32) {
+    /// Powers this node on again, and no other.
+    pub fn power_on(&mut self, ordinal: u32) {
         self.nodes.lost.remove(&ordinal);
     }
 

@@ -12,7 +12,7 @@ use crate::world::outcome::Outcome;
 use crate::world::run::Options;
 use policies::world::Kept;
 use protocol::id::PilotName;
-use protocol::record::IntentKind;
+use protocol::record::OperationKind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use steps::kubernetes::call::Call;
@@ -80,43 +80,26 @@ impl Step {
     /// What this write was, where it is one; `before` is the epoch that its object was stamped with. Renewals of the
     /// Lease and Events move nothing on.
     pub(crate) fn of(call: &Call, before: Option<u64>) -> Option<Self> {
+        #[expect(clippy::wildcard_enum_match_arm, reason = "most calls are no step")]
         match call {
             Call::ReplaceLease { content, .. } if content.holder.is_none() => Some(Self::LeaseReturned),
             Call::ReplaceLease { content, .. } => (before != Some(content.epoch.0)).then_some(Self::LeaseTaken),
             Call::CreateLease(_) => Some(Self::LeaseTaken),
             Call::CreateRecord(_) => Some(Self::RecordMade),
             Call::ReplaceRecord(_, record) => Some(match record.intent.as_ref().map(|i| &i.kind) {
-                Some(IntentKind::Form { .. }) => Self::RecordMade,
-                Some(IntentKind::Join { .. } | IntentKind::Replace { .. }) => Self::JoinIntent,
-                Some(IntentKind::Leave { granted: false, .. }) => Self::LeaveIntent,
-                Some(IntentKind::Leave { granted: true, .. }) => Self::LeaveGranted,
-                Some(IntentKind::Restart { .. }) => Self::RestartIntent,
+                Some(OperationKind::Initialize { .. }) => Self::RecordMade,
+                Some(OperationKind::Join { .. } | OperationKind::Replace { .. }) => Self::JoinIntent,
+                Some(OperationKind::Decommission { granted: false, .. }) => Self::LeaveIntent,
+                Some(OperationKind::Decommission { granted: true, .. }) => Self::LeaveGranted,
+                Some(OperationKind::Restart { .. }) => Self::RestartIntent,
                 None => Self::RecordRests,
             }),
             Call::StampSet(_) => Some(Self::SetStamped),
             Call::Scale(..) => Some(Self::SizeSet),
             Call::MarkClaim(..) => Some(Self::ClaimMarked),
-            Call::StampPod(_) => Some(Self::PodStamped),
             Call::EvictPod(_) => Some(Self::PodEvicted),
             Call::GiveImage { .. } => Some(Self::ImageGiven),
-            Call::GetLease
-            | Call::GetRecord
-            | Call::GetSet
-            | Call::ListSets
-            | Call::GetOwned(_)
-            | Call::Make(..)
-            | Call::Correct(..)
-            | Call::GetRevision(_)
-            | Call::ListPods
-            | Call::ListClaims
-            | Call::GetOwnPod
-            | Call::GetOwnClaim
-            | Call::GetDocument(_)
-            | Call::GetOutside(_)
-            | Call::TellDocument(..)
-            | Call::ListPilots
-            | Call::TellPilot { .. }
-            | Call::PostEvent(_) => None,
+            _ => call.stamped_pod().map(|_| Self::PodStamped),
         }
     }
 }

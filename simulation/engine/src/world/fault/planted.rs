@@ -12,7 +12,7 @@ use protocol::database::{DatabasePhase, DatabaseState, RingMember, RingStatus};
 use protocol::id::{PilotId, PilotName, Uid, Voter};
 use protocol::message::Message;
 use protocol::promise::Refusal;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use protocol::view::{Liveness, View};
 use serde_json::{Value, json};
 use std::borrow::Cow;
@@ -367,7 +367,8 @@ pub(crate) fn decided(planted: Option<Planted>, call: &mut Call) {
     if planted == Some(Planted::LeaverFromList)
         && let Call::ReplaceRecord(_, record) = call
         && let Some((name, member)) = record.members.iter().next().map(|(name, member)| (name.clone(), member.clone()))
-        && let Some(IntentKind::Leave { leaver, identity, .. }) = record.intent.as_mut().map(|intent| &mut intent.kind)
+        && let Some(OperationKind::Decommission { leaver, identity, .. }) =
+            record.intent.as_mut().map(|intent| &mut intent.kind)
     {
         *leaver = Voter { name, claim: member.claim };
         *identity = member.identity;

@@ -120,10 +120,6 @@ pub enum Action {
     SlowWrites(Door, u64, u64),
     /// Answers to reads of such objects are delayed by the first duration, for the second duration.
     SlowReads(Door, u64, u64),
-    /// The pilot of this pod is set back to the build before.
-    OlderPilot(u32),
-    /// The pilot of this pod is upgraded to this build.
-    NewerPilot(u32),
     /// The power of a pod's node is cut, and comes back later.
     LoseNode(u32, u64),
     /// Somebody takes every annotation off the set, its pods and its claims.
@@ -175,8 +171,6 @@ impl Action {
             | Self::FailMove(pod)
             | Self::LoseVolume(pod)
             | Self::LoseClaim(pod)
-            | Self::OlderPilot(pod)
-            | Self::NewerPilot(pod)
             | Self::LoseNode(pod, _)
             | Self::FillDisk(pod, _) => vec![pod],
             Self::ApiOutage(_)
@@ -246,7 +240,6 @@ impl Action {
             Self::Refuse(..) => "refuse",
             Self::SlowWrites(..) | Self::SlowReads(..) => "slow",
             Self::LoseNode(..) => "node",
-            Self::OlderPilot(_) | Self::NewerPilot(_) => "build",
             Self::Strip => "strip",
             Self::Budget(_) | Self::SecondBudget(_) => "budget",
             Self::Recreate(_) => "recreate",

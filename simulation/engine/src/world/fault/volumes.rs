@@ -13,7 +13,7 @@ use protocol::health::{CommitProbe, VolumeCondition};
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
 use protocol::time::Millis;
 use std::collections::{BTreeMap, BTreeSet};
-use steps::pilot::measurements::{Measurement, measure};
+use steps::pilot::Measurement;
 
 /// The delay of each write to a slow volume, in milliseconds.
 const SLOW_WRITE: u64 = 2_000;
@@ -76,36 +76,44 @@ impl SickVolumes {
     }
 }
 
-/// Has all pilots probe their volumes and commits from now on.
-pub fn measure_health(world: &mut World) {
-    world.sick_volumes.are_measured = true;
-}
-
-/// Puts a pod's volume into this condition for `length` milliseconds, unless it has a fault already.
-pub fn break_volume(world: &mut World, ordinal: u32, condition: VolumeCondition, length: u64) {
-    let Some(pod) = cluster::pod_name(ordinal) else { return };
-    if world.sick_volumes.fault(&pod, world.now).is_none() {
-        world.tell(format!("fault: the volume of {pod} is {condition} for {length} ms"));
-        world.sick_volumes.faults.insert(pod, (condition, world.now + length));
-    }
-}
-
-/// The ordinal of the member that reports being the primary of the highest term.
-pub fn primary(world: &World) -> Option<u32> {
-    world.primary_agent()?.place().ordinal()
-}
-
-/// The ordinal of the pilot that coordinates.
-pub fn coordinator(world: &World) -> Option<u32> {
-    let (life, _) = world.sole_coordinator().ok()?;
-    world.agents.get(&life)?.place().ordinal()
-}
-
 pub(crate) fn claims_primary(agent: &Agent) -> bool {
     agent.admin.as_ref().is_some_and(|admin| admin.role == Some(MemberRole::Primary))
 }
 
 impl World {
+    /// Has all pilots probe their volumes and commits from now on.
+    pub fn measure_health(&mut self) {
+        self.sick_volumes.are_measured = true;
+    }
+
+    /// Puts a pod's volume into this condition for `length` milliseconds, unless it has a fault already.
+    pub fn break_volume(&mut self, ordinal: u32, condition: VolumeCondition, length: u64) {
+        let Some(pod) = cluster::pod_name(ordinal) else { return };
+        if self.sick_volumes.fault(&pod, self.now).is_none() {
+            self.tell(format!("fault: the volume of {pod} is {condition} for {length} ms"));
+            self.sick_volumes.faults.insert(pod, (condition, self.now + length));
+        }
+    }
+
+    /// The ordinal of the member that reports being the primary of the highest term.
+    pub fn primary_ordinal(&self) -> Option<u32> {
+        self.primary_agent()?.place().ordinal()
+    }
+
+    /// The ordinal of the pilot that coordinates, unless another one does too.
+    pub fn sole_coordinator_ordinal(&self) -> Option<u32> {
+        let (life, _) = self.sole_coordinator().ok()?;
+        self.agents.get(&life)?.place().ordinal()
+    }
+
+    /// No server starts on this member's data any more. `is_provable` says whether its pilot finds the damage.
+    pub fn damage_data(&mut self, ordinal: u32, is_provable: bool) {
+        let Some(process) = cluster::pod_name(ordinal).and_then(|pod| self.databases.processes.get(&pod)) else {
+            return;
+        };
+        self.sick_volumes.damaged.insert(process.identity.clone(), is_provable);
+    }
+
     fn primary_agent(&self) -> Option<&Agent> {
         let claimants = self.agents.values().filter(|agent| claims_primary(agent));
         claimants.max_by_key(|agent| agent.admin.as_ref()?.term)
@@ -128,11 +136,11 @@ impl World {
         let probes = &mut agent.probes;
         if probes.flush_returns.is_none() && now >= probes.next_flush {
             probes.flush_returns = Some(self.sick_volumes.write_starts(&pod, now).unwrap_or(now));
-            measure(&mut agent.pilot, local, Measurement::FlushStarted);
+            agent.pilot.measure(local, Measurement::FlushStarted);
         }
         if probes.flush_returns.take_if(|at| now >= *at).is_some() {
             probes.next_flush = now + Millis::from(FLUSH_INTERVAL).0;
-            measure(&mut agent.pilot, local, Measurement::FlushEnded(self.sick_volumes.flush_result(&pod, now)));
+            agent.pilot.measure(local, Measurement::FlushEnded(self.sick_volumes.flush_result(&pod, now)));
         }
         if now >= probes.next_commit_check {
             probes.next_commit_check = now + Millis::from(COMMIT_PROBE_INTERVAL).0;
@@ -144,8 +152,8 @@ impl World {
             } else {
                 CommitProbe::Unknown
             };
-            measure(&mut agent.pilot, local, Measurement::OnlyCopy(false));
-            measure(&mut agent.pilot, local, Measurement::Commit(result));
+            agent.pilot.measure(local, Measurement::OnlyCopy(false));
+            agent.pilot.measure(local, Measurement::Commit(result));
         }
     }
 
@@ -173,15 +181,7 @@ impl World {
             }
         }
     }
-}
 
-/// No server starts on this member's data any more. `is_provable` says whether its pilot finds the damage.
-pub fn damage_data(world: &mut World, ordinal: u32, is_provable: bool) {
-    let Some(process) = cluster::pod_name(ordinal).and_then(|pod| world.databases.processes.get(&pod)) else { return };
-    world.sick_volumes.damaged.insert(process.identity.clone(), is_provable);
-}
-
-impl World {
     /// The driver's report if the data on this volume is damaged.
     pub(crate) fn damage_report(&self, claim: &Uid) -> Option<AdminReport> {
         let data = self.volumes.get(claim)?.data.as_ref()?;

@@ -12,7 +12,7 @@ use crate::world::{World, marks};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotId, PilotName, Uid, Voter};
 use protocol::record::spares::vacancies;
-use protocol::record::{ClusterState, Intent, IntentKind};
+use protocol::record::{ClusterState, Operation, OperationKind};
 use std::collections::{BTreeMap, BTreeSet};
 use steps::event::CallId;
 use steps::kubernetes::call::Call;
@@ -308,6 +308,10 @@ impl Oracle {
             let other = self.lives.get(&holder).map(ToString::to_string).unwrap_or_default();
             self.broken(Rule::Epoch, format!("{from} {what} at epoch {epoch}, which {other} has written at"));
         }
+        #[expect(
+            clippy::wildcard_enum_match_arm,
+            reason = "only the Lease and the cluster state have rules of their own"
+        )]
         match call {
             Call::CreateLease(content) | Call::ReplaceLease { content, .. } => {
                 if content.holder.is_some() {
@@ -344,30 +348,7 @@ impl Oracle {
                 self.record_epoch = stands;
                 self.retired.extend(record.iter().flat_map(|r| r.retired.keys().cloned()));
             }
-            Call::StampSet(_)
-            | Call::Scale(..)
-            | Call::Make(..)
-            | Call::Correct(..)
-            | Call::MarkClaim(..)
-            | Call::StampPod(_)
-            | Call::EvictPod(_)
-            | Call::GiveImage { .. } => {}
-            Call::GetLease
-            | Call::GetRecord
-            | Call::GetSet
-            | Call::ListSets
-            | Call::GetOwned(_)
-            | Call::GetRevision(_)
-            | Call::ListPods
-            | Call::ListClaims
-            | Call::GetOwnPod
-            | Call::GetOwnClaim
-            | Call::GetDocument(_)
-            | Call::GetOutside(_)
-            | Call::TellDocument(..)
-            | Call::ListPilots
-            | Call::TellPilot { .. }
-            | Call::PostEvent(_) => {}
+            _ => {}
         }
     }
 
@@ -391,9 +372,9 @@ impl Oracle {
                 if self.founders > 1 {
                     self.broken(Rule::Boot, format!("{pod} is started as a second founder"));
                 }
-                let named = record
-                    .and_then(|r| r.intent.as_ref())
-                    .is_some_and(|i| matches!(&i.kind, IntentKind::Form { founder } if founder.name.as_str() == pod));
+                let named = record.and_then(|r| r.intent.as_ref()).is_some_and(
+                    |i| matches!(&i.kind, OperationKind::Initialize { founder, .. } if founder.name.as_str() == pod),
+                );
                 if !named {
                     self.broken(Rule::Intent, format!("{pod} founds without an intent that names it"));
                 }
@@ -404,7 +385,7 @@ impl Oracle {
                 }
                 let named = record
                     .and_then(|r| r.intent.as_ref())
-                    .is_some_and(|i| matches!(&i.kind, IntentKind::Join { joiner, .. } | IntentKind::Replace { joiner, .. } if joiner.name.as_str() == pod));
+                    .is_some_and(|i| matches!(&i.kind, OperationKind::Join { joiner, .. } | OperationKind::Replace { joiner, .. } if joiner.name.as_str() == pod));
                 if !named {
                     self.broken(Rule::Intent, format!("{pod} starts as a new member without an intent that names it"));
                 }
@@ -416,7 +397,7 @@ impl Oracle {
     pub(crate) fn judge_leave(&mut self, pod: &str, identity: &str, record: Option<&ClusterState>) {
         self.changes += 1;
         let named = record.and_then(|r| r.intent.as_ref()).is_some_and(|i| {
-            matches!(&i.kind, IntentKind::Leave { leaver, identity: own, .. }
+            matches!(&i.kind, OperationKind::Decommission { leaver, identity: own, .. }
                 if leaver.name.as_str() == pod && own.as_str() == identity)
         });
         // One that was cut off during its decommission keeps trying, and cannot know that it was retired meanwhile.
@@ -444,7 +425,8 @@ impl World {
         let fenced = record.retired.values().filter(|gone| record.only_on.get(&gone.claim).is_some_and(is_out));
         let alone = fenced.map(|gone| &gone.operation).filter(|word| given_up_by(word).count() == 1);
         self.oracle.approved.extend(alone.map(ToString::to_string));
-        let Some(Intent { operation, kind: IntentKind::Replace { joiner, identity, .. }, .. }) = &record.intent else {
+        let Some(Operation { operation, kind: OperationKind::Replace { joiner, identity, .. }, .. }) = &record.intent
+        else {
             return;
         };
         if !self.oracle.replacements.insert(operation.clone()) {

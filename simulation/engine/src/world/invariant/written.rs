@@ -8,7 +8,7 @@ use crate::world::racks::OnMachine;
 use policies::world::{ObjectRead, ResourceVersion};
 use protocol::epoch::Epoch;
 use protocol::id::{PilotId, PilotName, Uid, Voter};
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use std::collections::BTreeMap;
 use steps::kubernetes::call::{Answer, Call};
 
@@ -108,7 +108,7 @@ impl World {
             self.judge_moves(record, after);
             self.model.judge_record(self, record, after);
             changes_anything(record, after)
-        } else if let Call::EvictPod(target) | Call::StampPod(target) = call {
+        } else if let Some(target) = crate::world::api::stamped_or_evicted(call) {
             // Nothing is lost with a pod in which no database runs.
             self.databases.processes.keys().any(|name| name.as_str() == target.name())
         } else {
@@ -162,7 +162,7 @@ impl World {
     /// somebody's sake it is the last.
     fn judge_leaver(&mut self, from: &PilotId, before: &ClusterState, after: &ClusterState) {
         let Some(intent) = after.intent.as_ref() else { return };
-        let IntentKind::Leave { leaver, .. } = &intent.kind else { return };
+        let OperationKind::Decommission { leaver, .. } = &intent.kind else { return };
         if before.intent.as_ref().is_some_and(|known| known.operation == intent.operation) {
             return;
         }
@@ -196,68 +196,22 @@ fn changes_anything(before: &ClusterState, after: &ClusterState) -> bool {
 
 /// The epoch at which a write is decided; none of a read, and of what only people are told.
 pub(crate) fn epoch_of(call: &Call) -> Option<Epoch> {
-    match call {
-        Call::CreateLease(content) | Call::ReplaceLease { content, .. } => Some(content.epoch),
-        Call::CreateRecord(record) => Some(record.epoch),
-        Call::ReplaceRecord(target, _)
-        | Call::StampSet(target)
-        | Call::Scale(target, _)
-        | Call::Correct(_, target, _)
-        | Call::MarkClaim(target, _)
-        | Call::StampPod(target)
-        | Call::EvictPod(target)
-        | Call::GiveImage { pod: target, .. } => Some(target.epoch()),
-        Call::GetLease
-        | Call::GetRecord
-        | Call::GetSet
-        | Call::ListSets
-        | Call::GetOwned(_)
-        | Call::Make(..)
-        | Call::GetRevision(_)
-        | Call::ListPods
-        | Call::ListClaims
-        | Call::GetOwnPod
-        | Call::GetOwnClaim
-        | Call::GetDocument(_)
-        | Call::GetOutside(_)
-        | Call::TellDocument(..)
-        | Call::ListPilots
-        | Call::TellPilot { .. }
-        | Call::PostEvent(_) => None,
+    if let Call::CreateLease(content) | Call::ReplaceLease { content, .. } = call {
+        Some(content.epoch)
+    } else if let Call::CreateRecord(record) = call {
+        Some(record.epoch)
+    } else if matches!(call, Call::TellDocument(..) | Call::TellPilot { .. }) {
+        None
+    } else {
+        Some(call.target()?.epoch())
     }
 }
 
 /// The object that a write was decided on, and its version then.
 pub(crate) fn decided_on(call: &Call) -> Option<(&Uid, &ResourceVersion)> {
-    match call {
-        Call::ReplaceRecord(target, _)
-        | Call::StampSet(target)
-        | Call::Scale(target, _)
-        | Call::Correct(_, target, _)
-        | Call::MarkClaim(target, _)
-        | Call::StampPod(target)
-        | Call::EvictPod(target)
-        | Call::TellDocument(_, target, _)
-        | Call::TellPilot { read: Some(target), .. }
-        | Call::GiveImage { pod: target, .. } => Some((target.uid(), target.version())),
-        Call::ReplaceLease { uid, version, .. } => Some((uid, version)),
-        Call::CreateLease(_)
-        | Call::CreateRecord(_)
-        | Call::GetLease
-        | Call::GetRecord
-        | Call::GetSet
-        | Call::ListSets
-        | Call::GetOwned(_)
-        | Call::Make(..)
-        | Call::GetRevision(_)
-        | Call::ListPods
-        | Call::ListClaims
-        | Call::GetOwnPod
-        | Call::GetOwnClaim
-        | Call::GetDocument(_)
-        | Call::GetOutside(_)
-        | Call::ListPilots
-        | Call::TellPilot { read: None, .. }
-        | Call::PostEvent(_) => None,
+    if let Call::ReplaceLease { uid, version, .. } = call {
+        return Some((uid, version));
     }
+    let target = call.target()?;
+    Some((target.uid(), target.version()))
 }

@@ -6,7 +6,7 @@ use crate::world::racks::OnMachine;
 use protocol::admin::MemberRole;
 use protocol::record::import_claim::Answer;
 use steps::import::{Import, Reply, Step, Survey};
-use steps::pilot::measurements::{Measurement, measure};
+use steps::pilot::Measurement;
 
 /// How long a copy and the last changes take, in milliseconds. Other work has time to begin meanwhile.
 const LONG_CALL: u64 = 25_000;
@@ -24,7 +24,7 @@ pub struct ImportModel {
     pub is_open: bool,
     /// Whether `follow` has been removed, so that no pilot reads the ConfigMap.
     pub is_removed: bool,
-    /// Whether the pilots neither report the import nor wait for a claim, as older ones do.
+    /// A planted bug: the pilots neither report the import nor wait for a claim.
     pub claims_nothing: bool,
     call: Option<Call>,
 }
@@ -44,22 +44,6 @@ struct Call {
     life: Life,
     sequence: u64,
     ends: u64,
-}
-
-/// Gives the cluster `follow.server`, unless it has that.
-pub fn follow_server(world: &mut World, online: bool) {
-    let source = SourceModel { replicates: online, ..SourceModel::default() };
-    world.moves.import.get_or_insert(ImportModel { source, ..ImportModel::default() });
-}
-
-/// The cluster's import.
-pub fn import(world: &World) -> Option<&ImportModel> {
-    world.moves.import.as_ref()
-}
-
-/// The same for a user's request. No CLI checks it, as if it had lost every race.
-pub fn import_mut(world: &mut World) -> Option<&mut ImportModel> {
-    world.moves.import.as_mut()
 }
 
 impl ImportModel {
@@ -95,6 +79,22 @@ impl ImportModel {
 }
 
 impl World {
+    /// Gives the cluster `follow.server`, unless it has that.
+    pub fn follow_server(&mut self, online: bool) {
+        let source = SourceModel { replicates: online, ..SourceModel::default() };
+        self.moves.import.get_or_insert(ImportModel { source, ..ImportModel::default() });
+    }
+
+    /// The cluster's import.
+    pub fn import(&self) -> Option<&ImportModel> {
+        self.moves.import.as_ref()
+    }
+
+    /// The same for a user's request. No CLI checks it, as if it had lost every race.
+    pub fn import_mut(&mut self) -> Option<&mut ImportModel> {
+        self.moves.import.as_mut()
+    }
+
     /// One pass of this pilot's task.
     pub(crate) fn run_import(&mut self, life: Life) {
         let (Some(model), Some(agent)) = (&self.moves.import, self.agents.get(&life)) else { return };
@@ -112,7 +112,7 @@ impl World {
         let report = reported.map(|model| model.stored.report());
         let local = self.reads(&pod);
         if let Some(agent) = self.agents.get_mut(&life) {
-            measure(&mut agent.pilot, local, Measurement::Import(report));
+            agent.pilot.measure(local, Measurement::Import(report));
         }
     }
 

@@ -3,11 +3,8 @@
 use super::import::ImportModel;
 use crate::world::World;
 use crate::world::invariant::oracle::Rule;
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Action, Task};
-use protocol::record::{ClusterState, IntentKind};
-use protocol::restore::BackupDetails;
-use protocol::standby::Site;
+use protocol::backup::{BackupTask, Task};
+use protocol::record::{ClusterState, OperationKind};
 use steps::import::Step;
 
 fn task(record: &ClusterState) -> Option<&Task> {
@@ -16,8 +13,8 @@ fn task(record: &ClusterState) -> Option<&Task> {
 
 fn replaces_data(record: &ClusterState) -> bool {
     let Some(task) = task(record) else { return false };
-    let is_dry_run = BackupDetails::of(&record.jobs).restore_of(&task.id).is_some_and(|restore| restore.dry_run);
-    TaskKind::decode(&task.work) == TaskKind::Replace && !is_dry_run
+    let is_dry_run = record.jobs.backup_details.restore_of(&task.id).is_some_and(|restore| restore.dry_run);
+    matches!(task.work, BackupTask::Restore { replaces: true, .. }) && !is_dry_run
 }
 
 /// Whether the source has paid for a copy that the user still wants.
@@ -35,15 +32,14 @@ fn clients_wait(model: &ImportModel) -> bool {
 impl World {
     /// Whether a restore, a promotion or an import is under way.
     pub(crate) fn moves_data_in_bulk(&self, record: &ClusterState) -> bool {
-        let promotes =
-            task(record).is_some_and(|task| matches!(TaskKind::decode(&task.work), TaskKind::Promotion { .. }));
+        let promotes = task(record).is_some_and(|task| matches!(task.work, BackupTask::Promote { .. }));
         promotes || replaces_data(record) || self.moves.import.as_ref().is_some_and(needs_copy)
     }
 
     /// C-DATA: neither a restore nor a fence takes the cluster from an import, and a fenced site restores nothing.
     pub(super) fn judge_overlap(&mut self, record: &ClusterState) {
         let replaces = replaces_data(record);
-        let is_fenced = Site::of(&record.jobs).is_fenced();
+        let is_fenced = record.jobs.site.is_fenced();
         let imports = self.moves.import.as_ref().is_some_and(needs_copy);
         let overlaps = [
             (imports && replaces, "a restore is to replace the copy of an import"),
@@ -58,15 +54,15 @@ impl World {
     /// Judges a write of the cluster state.
     pub(crate) fn judge_moves(&mut self, before: &ClusterState, after: &ClusterState) {
         self.judge_overlap(after);
-        let backs_up = task(before).is_none() && task(after).is_some_and(|task| task.work.action == Action::Create);
-        if backs_up && Site::of(&after.jobs).follows() {
+        let backs_up = task(before).is_none() && task(after).is_some_and(|task| task.work.is_backup());
+        if backs_up && after.jobs.site.follows() {
             self.oracle.broken(Rule::Data, "a standby backs up its outdated data".to_owned());
         }
         if before.intent.is_some() {
             return;
         }
         let Some(intent) = &after.intent else { return };
-        let stops_member = matches!(intent.kind, IntentKind::Restart { .. } | IntentKind::Leave { .. });
+        let stops_member = matches!(intent.kind, OperationKind::Restart { .. } | OperationKind::Decommission { .. });
         if stops_member && self.serving_process(&intent.kind.subject().name).is_some() {
             self.judge_disruption(intent.operation.as_str());
         }

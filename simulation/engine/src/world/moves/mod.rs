@@ -2,9 +2,9 @@
 //!
 //! The other side is a model: a source server with a fence and a log, or an archive of which every member has a copy.
 
-pub(crate) mod import;
+pub mod import;
 mod judge;
-pub(crate) mod site;
+mod site;
 
 use protocol::id::Uid;
 use protocol::standby::Site;

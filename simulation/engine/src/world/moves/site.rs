@@ -3,32 +3,32 @@
 use crate::world::World;
 use crate::world::agents::Life;
 use crate::world::racks::OnMachine;
-use protocol::standby::{Change, CopyReport, REQUEST_KEY, Request, Site, StandbyReport};
+use protocol::standby::{Change, CopyReport, REQUEST_KEY, Request, StandbyReport};
 
 const SOURCE: &str = "east/1";
 
-/// Gives every pod `follow.archive`.
-pub fn follow_archive(world: &mut World) {
-    world.moves.sites.get_or_insert_default();
-}
-
-/// A user requests this change of the site as it is now.
-pub fn change_site(world: &mut World, change: Change) {
-    let Some(record) = world.cluster.record() else { return };
-    let request = Request { cluster: record.cluster.to_string(), serial: Site::of(&record.jobs).serial, change };
-    world.request(REQUEST_KEY, Some(&serde_json::json!(request).to_string()));
-}
-
 impl World {
+    /// Gives every pod `follow.archive`.
+    pub fn follow_archive(&mut self) {
+        self.moves.sites.get_or_insert_default();
+    }
+
+    /// A user requests this change of the site as it is now.
+    pub fn change_site(&mut self, change: Change) {
+        let Some(record) = self.cluster.record() else { return };
+        let request = Request { cluster: record.cluster.to_string(), serial: record.jobs.site.serial, change };
+        self.request(REQUEST_KEY, Some(&serde_json::json!(request).to_string()));
+    }
+
     /// Lets a member read the site if it can, and returns its part in it.
     pub(crate) fn standby_report(&mut self, life: Life) -> Option<Box<StandbyReport>> {
         let agent = self.agents.get(&life)?;
         let site = self.moves.sites.as_mut()?.entry(agent.claim.clone()).or_default();
         if !self.broken.hinders_calls(self.now, agent.place().machine()?)
-            && let Some(recorded) = self.cluster.record().map(|record| Site::of(&record.jobs))
-            && recorded.serial > site.serial
+            && let Some(record) = self.cluster.record()
+            && record.jobs.site.serial > site.serial
         {
-            *site = recorded;
+            *site = record.jobs.site.clone();
         }
         let applied = site.follows().then_some(1);
         let copy = CopyReport { source: Some(SOURCE.to_owned()), applied, archived: applied, ..CopyReport::default() };

@@ -3,16 +3,14 @@
 use super::setting::Setting;
 use super::{MEMBERS, WITHIN, record, role, step};
 use crate::support::{pass, size, until};
-use engine::internal::{change_site, follow_server, import_mut, primary};
 use engine::world::World;
 use engine::world::schedule::Action;
 use engine::world::versions::holding;
 use policies::assess::activity::Activity;
 use policies::plan::condition::{REBUILD_NEEDED, UPGRADE_PAUSED};
 use protocol::rebuild::REBUILD;
-use protocol::regroup::RegroupRecord;
 use protocol::request::{PAUSE, SWITCHOVER};
-use protocol::standby::{Change, PromotionGoal, Site, SiteRole};
+use protocol::standby::{Change, PromotionGoal, SiteRole};
 use serde_json::{Value, json};
 use steps::import::{Approval, Step};
 
@@ -109,10 +107,10 @@ impl Doing {
     /// Brings about the state that it starts from, unless the other doing's state prevents that.
     pub(super) fn prepare(self, world: &mut World) {
         if self == Self::CutOver || self == Self::OfflineImport {
-            follow_server(world, self == Self::CutOver);
+            world.follow_server(self == Self::CutOver);
             world.run_while_not(60_000, |world| step(world) == Some(Step::Ready));
         } else if self == Self::Promote {
-            change_site(world, Change::Follow);
+            world.change_site(Change::Follow);
             pass(world, 15_000);
         } else if self == Self::Delete {
             Self::Backup.begin(world);
@@ -125,17 +123,17 @@ impl Doing {
 
     /// A request may be refused: the invariants say whether it had to be.
     pub(super) fn begin(self, world: &mut World) {
-        let primary = primary(world).unwrap_or(0);
+        let primary = world.primary_ordinal().unwrap_or(0);
         let serial = u32::try_from(world.now() / 1_000).expect("a short run");
         match self {
             Self::CutOver | Self::OfflineImport => {
-                _ = import_mut(world).expect("an import").stored.promote(Approval::default());
+                _ = world.import_mut().expect("an import").stored.promote(Approval::default());
             }
-            Self::Import => follow_server(world, true),
-            Self::Demote => change_site(world, Change::Demote(None)),
-            Self::Follow => change_site(world, Change::Follow),
-            Self::Promote => change_site(world, Change::Promote(PromotionGoal::AtLeast(1))),
-            Self::Cancel => match import_mut(world) {
+            Self::Import => world.follow_server(true),
+            Self::Demote => world.change_site(Change::Demote(None)),
+            Self::Follow => world.change_site(Change::Follow),
+            Self::Promote => world.change_site(Change::Promote(PromotionGoal::AtLeast(1))),
+            Self::Cancel => match world.import_mut() {
                 Some(import) => _ = import.stored.cancel(),
                 None => step_back(world),
             },
@@ -186,7 +184,7 @@ impl Doing {
                 Self::Cancel => step(world).is_none_or(|step| step == Step::Cancelled),
                 Self::Demote => role(world) == SiteRole::Demoted,
                 Self::Follow => role(world) == SiteRole::Standby,
-                Self::Promote => Site::of(&new.jobs).completed.is_some(),
+                Self::Promote => new.jobs.site.completed.is_some(),
                 Self::Restore => new.awaited().next().is_some(),
                 Self::DryRun | Self::Backup | Self::Verify | Self::Drill => {
                     outcomes.any(|outcome| outcome.request.is_some() && outcome.error.is_none())
@@ -195,14 +193,16 @@ impl Doing {
                 Self::LoseVolume => new.members != old.members || new.awaited().next().is_some(),
                 Self::PilotUpgrade => new.epoch > old.epoch,
                 Self::ScaleOut | Self::ScaleIn => size(world) != size(before),
-                Self::Failover | Self::Switchover => primary(world).is_some_and(|now| Some(now) != primary(before)),
+                Self::Failover | Self::Switchover => {
+                    world.primary_ordinal().is_some_and(|now| Some(now) != before.primary_ordinal())
+                }
                 Self::Repair => new.jobs.repair.is_some(),
                 Self::Pause => new.condition("Paused").is_some(),
                 Self::Delete => !world.backups.complete.contains(&before.backups.complete[0]),
                 Self::LoseMajority => {
                     new.awaited().any(|(_, approval)| approval.operation.as_str().contains("recover"))
                 }
-                Self::KillAll => RegroupRecord::of(&new).open.is_some(),
+                Self::KillAll => new.regroup.open.is_some(),
                 Self::Defragment => world.marks.count("maintenance defragment") > 0,
                 Self::FinishUpgrade => world.compatibility_of_mongodb() == 1,
                 Self::Rebuild => new.condition(REBUILD_NEEDED.name).is_none(),
@@ -219,9 +219,9 @@ fn request_task(world: &mut World, mut request: Value) {
 /// Requests the next change on the way back to a site that serves its own data.
 pub(super) fn step_back(world: &mut World) {
     match role(world) {
-        SiteRole::Promoting => change_site(world, Change::Abort),
-        SiteRole::Standby => change_site(world, Change::Cancel),
-        SiteRole::Demoted => change_site(world, Change::Reopen),
+        SiteRole::Promoting => world.change_site(Change::Abort),
+        SiteRole::Standby => world.change_site(Change::Cancel),
+        SiteRole::Demoted => world.change_site(Change::Reopen),
         SiteRole::Primary => {}
     }
 }

@@ -4,7 +4,6 @@ use super::doing::Doing;
 use super::setting::Setting;
 use super::{WITHIN, finish, held, step};
 use crate::support::{at_rest, pass, sound, until};
-use engine::internal::{import_mut, primary};
 use engine::world::World;
 use engine::world::schedule::{Action, Whom};
 use steps::import::Step;
@@ -23,7 +22,7 @@ fn copying() -> World {
 #[test]
 fn rollout_waits_for_an_offline_copy_through_every_fault() {
     let start = copying();
-    let primary = primary(&start).expect("a primary");
+    let primary = start.primary_ordinal().expect("a primary");
     let faults = [
         Action::KillAgent(Whom::Ordinal(primary)),
         Action::KillAgent(Whom::Coordinator),
@@ -45,7 +44,7 @@ fn rollout_waits_for_an_offline_copy_through_every_fault() {
 #[test]
 fn claim_of_an_abandoned_import_lapses_and_the_rollout_ends() {
     let mut world = copying();
-    import_mut(&mut world).expect("an import").is_removed = true;
+    world.import_mut().expect("an import").is_removed = true;
     pass(&mut world, 30_000);
     assert!(held(&world).is_some());
     until(&mut world, 60_000, "the lapse", |world| held(world).is_none());
@@ -79,7 +78,7 @@ fn routine_work_runs_beside_an_online_import() {
 fn invariants_catch_each_overlap_of_an_import_without_a_claim() {
     let mut start = Setting::Postgresql.cluster();
     Doing::OfflineImport.prepare(&mut start);
-    import_mut(&mut start).expect("an import").claims_nothing = true;
+    start.import_mut().expect("an import").claims_nothing = true;
     Doing::OfflineImport.begin(&mut start);
     until(&mut start, 30_000, "the copy", |world| step(world) == Some(Step::Copy));
     for doing in [

@@ -9,7 +9,6 @@ mod setting;
 
 use crate::support::{at_rest, pass, sound, until};
 use doing::{Doing, step_back};
-use engine::internal::import;
 use engine::world::World;
 use engine::world::schedule::Action;
 use policies::job::backup::RESTORE_PENDING;
@@ -18,9 +17,9 @@ use policies::plan::record::DATA_LOST;
 use protocol::maintenance::RunState;
 use protocol::rebuild::RebuildStage;
 use protocol::record::ClusterState;
-use protocol::record::import_claim::{ImportClaim, ImportStage};
+use protocol::record::import_claim::ImportStage;
 use protocol::request::PAUSE;
-use protocol::standby::{Site, SiteRole};
+use protocol::standby::SiteRole;
 use setting::Setting;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -38,15 +37,15 @@ fn record(world: &World) -> Arc<ClusterState> {
 }
 
 fn role(world: &World) -> SiteRole {
-    Site::of(&record(world).jobs).role
+    record(world).jobs.site.role
 }
 
 fn step(world: &World) -> Option<Step> {
-    import(world).map(|import| import.stored.step)
+    world.import().map(|import| import.stored.step)
 }
 
 fn held(world: &World) -> Option<ImportStage> {
-    ImportClaim::of(&record(world))?.held
+    record(world).import_claim.as_ref()?.held
 }
 
 fn is_idle(world: &World) -> bool {
@@ -76,7 +75,7 @@ fn see_through(world: &mut World) {
         if record(world).condition(GROUP_DOWN.name).is_some() && world.now() > start + 2 * doing::LONG {
             world.act(&Action::Approve);
         }
-        if record(world).jobs.rebuild().stage == Some(RebuildStage::Awaited) {
+        if record(world).jobs.rebuild.stage == Some(RebuildStage::Awaited) {
             Doing::Rebuild.begin(world);
         }
         if role(world) != SiteRole::Promoting {
@@ -96,7 +95,7 @@ fn finish(world: &mut World) {
     assert_eq!(world.backups.violations, [""; 0]);
     Doing::Cancel.begin(world);
     let is_free = |world: &World| {
-        import(world).is_none_or(|import| !import.source.has_slot && import.source.is_fenced == import.is_open)
+        world.import().is_none_or(|import| !import.source.has_slot && import.source.is_fenced == import.is_open)
     };
     until(world, 30_000, "a free source and cluster", |world| is_free(world) && held(world).is_none());
 }

@@ -4,7 +4,6 @@ use super::doing::Doing;
 use super::{MEMBERS, WITHIN, record};
 use crate::spares::{REPLACE, policy};
 use crate::support::{at_rest, pass, until};
-use engine::internal::{follow_archive, measure_health};
 use engine::world::World;
 use engine::world::database::{Model, RingAction, RingLayout};
 use engine::world::run::Options;
@@ -52,14 +51,14 @@ impl Setting {
     pub(super) fn cluster(self) -> World {
         let mut world = self.world();
         world.backups.enabled = true;
-        measure_health(&mut world);
+        world.measure_health();
         if self == Self::NewDatacenter {
             await_members(&mut world);
             return world;
         }
         until(&mut world, WITHIN, "the first backup", |world| !world.backups.complete.is_empty());
         if self == Self::Postgresql {
-            follow_archive(&mut world);
+            world.follow_archive();
         }
         at_rest(&mut world, WITHIN);
         world

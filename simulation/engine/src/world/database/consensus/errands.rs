@@ -36,6 +36,13 @@ pub(crate) enum Errand {
         /// What the call is for.
         goal: Goal,
     },
+    /// The same driver while it waits for the answer to its call.
+    AwaitAdminCall {
+        /// The pilot.
+        life: Life,
+        /// The number of the act that waits for it.
+        local: u64,
+    },
     /// The program that makes a member leave.
     Leave {
         /// Its pod.
@@ -65,9 +72,10 @@ impl World {
     /// The pod it is done from, as long as whoever does it is there.
     pub(crate) fn errand_from(&self, errand: &Errand) -> Option<PilotName> {
         match errand {
-            Errand::Join { life, .. } | Errand::Tend { life } | Errand::Administer { life, .. } => {
-                Some(self.agents.get(life)?.place().clone())
-            }
+            Errand::Join { life, .. }
+            | Errand::Tend { life }
+            | Errand::Administer { life, .. }
+            | Errand::AwaitAdminCall { life, .. } => Some(self.agents.get(life)?.place().clone()),
             Errand::Leave { pod, launcher, job } => {
                 let running = self.pods.get(pod)?.launcher.as_ref()?;
                 (running.life == *launcher && running.leave == Some(*job)).then(|| pod.clone())
@@ -82,7 +90,7 @@ impl World {
             Errand::Join { life, local } => self.model.join_step(self, &pod, *life, *local),
             Errand::Leave { .. } => self.model.leave_step(self, &pod, errand),
             Errand::Administer { life, local, goal } => self.model.administer(self, &pod, *life, *local, *goal),
-            Errand::Tend { .. } => {}
+            Errand::Tend { .. } | Errand::AwaitAdminCall { .. } => {}
         }
     }
 
@@ -138,7 +146,7 @@ impl World {
             (Errand::Join { life, local }, Err(failed)) => {
                 self.end_join(*life, *local, Err(format!("{} {}", request.call, failed.word())));
             }
-            (Errand::Administer { life, local, .. }, _) => {
+            (Errand::Administer { life, local, .. } | Errand::AwaitAdminCall { life, local }, _) => {
                 let result = result.clone().map_err(|failed| format!("{} {}", request.call, failed.word()));
                 self.end_admin_call(*life, *local, result);
             }

@@ -5,7 +5,6 @@ use crate::world::World;
 use crate::world::database::Stage;
 use crate::world::invariant::oracle::Rule;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
-use protocol::record::operation::OperationKind;
 
 /// A process that takes part.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -190,8 +189,6 @@ impl World {
     pub(crate) fn cluster_is_lost_with(&self, claim: &Uid) -> bool {
         let lies_there = self.volumes.get(claim).and_then(|v| v.data.as_ref());
         lies_there.is_some_and(|data| self.consensus.is_voter(&data.identity))
-            && self.cluster.record().is_none_or(|record| {
-                record.members.is_empty() && !OperationKind::open_in(&record).is_some_and(OperationKind::is_reseed)
-            })
+            && self.cluster.record().is_none_or(|record| record.members.is_empty() && record.open_reseed().is_none())
     }
 }

@@ -7,9 +7,8 @@ use crate::world::database::versions::Written;
 use crate::world::invariant::oracle::Rule;
 use crate::world::{Happening, World};
 use policies::plan::record::DATA_LOST;
-use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid, Voter};
+use protocol::id::{DatabaseIdentity, OperationId, OperationPurpose, PilotName, Uid, Voter};
 use protocol::record::ClusterState;
-use protocol::record::operation::OperationKind;
 use protocol::record::spares::vacancies;
 use std::collections::{BTreeMap, BTreeSet};
 use steps::event::Event;
@@ -141,8 +140,7 @@ impl World {
 
     /// Whether the first member of the open recovery has lost both its data and the copy.
     pub(crate) fn recovery_has_lost_its_data(&self, record: &ClusterState) -> bool {
-        let Some(intent) = record.intent.as_ref().filter(|open| OperationKind::decode(&open.operation).is_reseed())
-        else {
+        let Some(intent) = record.intent.as_ref().filter(|open| open.operation.purpose().is_reseed()) else {
             return false;
         };
         let claim = &intent.kind.subject().claim;
@@ -152,8 +150,7 @@ impl World {
 
     /// S-APPROVE and D-STOP, for the write that opens a recovery.
     pub(crate) fn judge_recovery(&mut self, before: &ClusterState, after: &ClusterState) {
-        let Some(intent) = after.intent.as_ref().filter(|open| OperationKind::decode(&open.operation).is_reseed())
-        else {
+        let Some(intent) = after.intent.as_ref().filter(|open| open.operation.purpose().is_reseed()) else {
             return;
         };
         let (operation, first) = (&intent.operation, intent.kind.subject());
@@ -162,7 +159,7 @@ impl World {
         }
         // A restore is approved as a task, and goes back in time on purpose.
         let mut promised = 0;
-        if OperationKind::decode(operation) == OperationKind::Recover {
+        if operation.purpose() == OperationPurpose::Recover {
             if !self.oracle.approved.contains(operation.as_str()) {
                 self.oracle.broken(Rule::Approve, format!("{operation} begins without an approval"));
             }

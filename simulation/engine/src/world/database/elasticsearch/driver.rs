@@ -8,7 +8,6 @@ use crate::world::database::{Process, Stage};
 use crate::world::fault::planted::Planted;
 use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::named_call::NamedCall;
 use protocol::record::rack_restart::Placement;
 use protocol::search::{Goal, SearchReport, holds_data, is_manager_eligible};
 use std::time::Duration;
@@ -79,9 +78,10 @@ impl World {
     }
 
     /// The driver makes the one call that the coordinator's command allows.
-    pub(crate) fn administer(&mut self, errand: &Errand, pod: &PilotName, (life, local): (Life, u64), goal: Goal) {
+    pub(crate) fn administer(&mut self, pod: &PilotName, life: Life, local: u64, goal: Goal) {
+        let errand = Errand::AwaitAdminCall { life, local };
         match self.next_step(pod, goal) {
-            Some(Next::Call(call)) => self.call_through_own_node(errand.clone(), pod, Call::Admin(call)),
+            Some(Next::Call(call)) => self.call_through_own_node(errand, pod, Call::Admin(call)),
             Some(Next::Wait(_) | Next::Done) => self.end_admin_call(life, local, Ok(())),
             None => self.end_admin_call(life, local, Err("the node has no elected manager".to_owned())),
         }
@@ -91,7 +91,7 @@ impl World {
     pub(crate) fn remove_node(&mut self, pod: &PilotName, life: Life, local: u64, node: &DatabaseIdentity) {
         let own = self.databases.processes.get(pod).map(|process| process.identity.clone());
         let step = own.and_then(|own| self.view_through(pod, &own)).map(|view| next(Goal::Remove, node, &view));
-        let errand = Errand::Administer { life, local, goal: NamedCall::GOAL };
+        let errand = Errand::AwaitAdminCall { life, local };
         match step {
             Some(Next::Call(call)) => self.call_through_own_node(errand, pod, Call::Admin(call)),
             Some(Next::Wait(_) | Next::Done) => self.end_admin_call(life, local, Ok(())),

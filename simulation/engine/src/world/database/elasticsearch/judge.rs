@@ -5,7 +5,7 @@ use crate::world::World;
 use crate::world::database::consensus::{Configuration, quorum};
 use crate::world::invariant::oracle::Rule;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
-use protocol::record::{ClusterState, Intent, IntentKind};
+use protocol::record::{ClusterState, Operation, OperationKind};
 use protocol::search::{holds_data, is_manager_eligible};
 use std::collections::BTreeMap;
 use steps::database::search::AdminCall;
@@ -116,7 +116,7 @@ impl World {
 
     /// E-ORDER: as a restart is opened. A healthy manager-eligible member waits for the other members that have an outdated pod.
     pub(crate) fn judge_restart_order(&mut self, before: &ClusterState, after: &ClusterState) {
-        let Some(Intent { kind: IntentKind::Restart { member, .. }, .. }) = &after.intent else { return };
+        let Some(Operation { kind: OperationKind::Restart { member, .. }, .. }) = &after.intent else { return };
         let is_manager = |name: &PilotName| is_manager_eligible(&self.options.roles_of(name));
         let state = &self.states.elasticsearch;
         // Only what has been so for long counts: an unavailable member goes first, and the pools get a template one by one.

@@ -13,12 +13,11 @@ use crate::world::fault::schedule::Action;
 use crate::world::invariant::members::Sent;
 use crate::world::invariant::oracle::Rule;
 use crate::world::run::Options;
-use policies::world::Capabilities;
+use policies::database::{DatabaseTraits, search};
 use protocol::admin::Goal;
 use protocol::database::DatabaseState;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
 use protocol::named_call::NamedCall;
-use protocol::order::command::Call;
 use protocol::record::ClusterState;
 use protocol::record::rack_restart::Placement;
 
@@ -31,8 +30,8 @@ impl DatabaseModel for Elasticsearch {
         "elasticsearch"
     }
 
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::SEARCH
+    fn traits(&self) -> &'static DatabaseTraits {
+        &search::TRAITS
     }
 
     fn features(&self) -> Features {
@@ -92,11 +91,11 @@ impl DatabaseModel for Elasticsearch {
     }
 
     fn administer(&self, world: &mut World, pod: &PilotName, life: Life, local: u64, goal: Goal) {
-        world.administer(&Errand::Administer { life, local, goal }, pod, (life, local), goal);
+        world.administer(pod, life, local, goal);
     }
 
     fn call_named(&self, world: &mut World, pod: &PilotName, life: Life, local: u64, call: &NamedCall) {
-        if let Call::RemoveMember(node) = Call::from(call) {
+        if let NamedCall::RemoveMember(node) = call {
             world.remove_node(pod, life, local, node);
         } else {
             world.end_admin_call(life, local, Err(format!("the model does not support `{call}`")));

@@ -27,7 +27,6 @@ impl Call {
             }
             membership::Call::Promote(identity) => Ok(Self::Promote(identity)),
             membership::Call::Remove(identity) => Ok(Self::Remove(identity)),
-            unknown => Err(format!("the model cannot {unknown}")),
         }
     }
 }

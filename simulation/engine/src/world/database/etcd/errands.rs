@@ -6,9 +6,7 @@ use crate::world::agents::Life;
 use crate::world::database::consensus::Errand;
 use crate::world::database::{Seed, seed};
 use crate::world::fault::planted::Planted;
-use protocol::admin::Goal;
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::named_call::NamedCall;
 use steps::database::etcd::membership::{self, Member, Next};
 
 const NO_MAJORITY: &str = "no member with a leader is reachable";
@@ -19,7 +17,6 @@ fn call_for(next: Next) -> Result<Option<Call>, String> {
         Next::Done => Ok(None),
         Next::Call(call) => Call::of(call).map(Some),
         Next::Refuse(why) => Err(why),
-        unknown => Err(format!("the model cannot follow {unknown:?}")),
     }
 }
 
@@ -78,7 +75,7 @@ impl World {
         };
         let list = self.list_members(pod, self.others_that_serve(pod));
         let step = list.map(|(through, members)| (through, membership::promote(&members, &process.identity)));
-        self.make_admin_call(life, local, Goal::Admit, step);
+        self.make_admin_call(life, local, step);
     }
 
     /// Removes a retired member or an abandoned learner, through this pod's own member.
@@ -92,15 +89,15 @@ impl World {
         let own = self.pods.get(pod).map(|own| (pod.clone(), own.address.clone()));
         let step =
             self.list_members(pod, own).map(|(through, members)| (through, membership::remove(&members, identity)));
-        self.make_admin_call(life, local, NamedCall::GOAL, step);
+        self.make_admin_call(life, local, step);
     }
 
-    fn make_admin_call(&mut self, life: Life, local: u64, goal: Goal, step: Option<(Seed, Next)>) {
+    fn make_admin_call(&mut self, life: Life, local: u64, step: Option<(Seed, Next)>) {
         let Some((through, next)) = step else {
             return self.end_admin_call(life, local, Err(NO_MAJORITY.to_owned()));
         };
         match call_for(next) {
-            Ok(Some(call)) => self.call_members(Errand::Administer { life, local, goal }, call, through),
+            Ok(Some(call)) => self.call_members(Errand::AwaitAdminCall { life, local }, call, through),
             Ok(None) => self.end_admin_call(life, local, Ok(())),
             Err(why) => self.end_admin_call(life, local, Err(why)),
         }

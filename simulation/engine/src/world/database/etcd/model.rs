@@ -13,13 +13,11 @@ use crate::world::invariant::members::Sent;
 use crate::world::invariant::oracle::Rule;
 use crate::world::run::Options;
 use policies::database::DatabaseTraits;
-use policies::database::etcd::{CAPABILITIES, TRAITS};
-use policies::world::Capabilities;
+use policies::database::etcd::TRAITS;
 use protocol::admin::{AdminReport, Goal};
 use protocol::database::DatabaseState;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
 use protocol::named_call::NamedCall;
-use protocol::order::command::Call;
 use protocol::primary::Successor;
 use protocol::record::ClusterState;
 
@@ -32,21 +30,12 @@ impl DatabaseModel for Etcd {
         "etcd"
     }
 
-    fn capabilities(&self) -> Capabilities {
-        CAPABILITIES
-    }
-
     fn traits(&self) -> &'static DatabaseTraits {
         &TRAITS
     }
 
     fn features(&self) -> Features {
-        Features {
-            replacement: Replacement::WithAllOthers,
-            added_before_start: true,
-            needs_admin_reports: true,
-            ..Features::BASIC
-        }
+        Features { replacement: Replacement::WithAllOthers, added_before_start: true, ..Features::BASIC }
     }
 
     fn start(&self, world: &mut World, pod: &PilotName, claim: &Uid, start: Start) {
@@ -102,15 +91,15 @@ impl DatabaseModel for Etcd {
     }
 
     fn call_named(&self, world: &mut World, pod: &PilotName, life: Life, local: u64, call: &NamedCall) {
-        match Call::from(call) {
-            Call::RemoveMember(identity) => world.remove_listed_member(pod, life, local, identity),
-            Call::Maintain(name) => world.maintain_etcd(pod, life, local, name),
-            Call::StageRecovery(operation) => world.stage_recovery(pod, life, local, operation),
-            Call::PrepareRegroup(_)
-            | Call::StartGroup { .. }
-            | Call::ClaimTopology(_)
-            | Call::ReleaseTopology(_)
-            | Call::Removal(_) => {
+        match call {
+            NamedCall::RemoveMember(identity) => world.remove_listed_member(pod, life, local, identity),
+            NamedCall::Maintain(name) => world.maintain_etcd(pod, life, local, name),
+            NamedCall::StageRecovery(operation) => world.stage_recovery(pod, life, local, operation),
+            NamedCall::PrepareRegroup(_)
+            | NamedCall::StartGroup { .. }
+            | NamedCall::ClaimTopology(_)
+            | NamedCall::ReleaseTopology(_)
+            | NamedCall::Removal(_) => {
                 world.end_admin_call(life, local, Err(format!("the model does not support `{call}`")))
             }
         }

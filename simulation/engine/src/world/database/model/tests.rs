@@ -9,7 +9,6 @@ use crate::world::fault::schedule::Action;
 use crate::world::invariant::members::Sent;
 use crate::world::run::Options;
 use policies::database::DatabaseTraits;
-use policies::world::Capabilities;
 use protocol::admin::{AdminReport, Lag, MemberRole};
 use protocol::database::DatabaseState;
 use protocol::id::{PilotName, Uid};
@@ -37,10 +36,6 @@ fn base() -> &'static dyn DatabaseModel {
 impl DatabaseModel for WithPrimary {
     fn name(&self) -> &'static str {
         TRAITS.name
-    }
-
-    fn capabilities(&self) -> Capabilities {
-        base().capabilities()
     }
 
     fn features(&self) -> Features {

@@ -31,7 +31,6 @@ impl Reconfiguration {
             }
             Call::Set(identity, standing) => (MemberCallKind::Promote, with_standing(&before, identity, *standing)),
             Call::Remove(identity) => (MemberCallKind::Remove, before.without(identity)),
-            unknown => return Err(format!("the model cannot {unknown}")),
         };
         Ok(Self { call, kind, before, after })
     }

@@ -6,7 +6,6 @@ use crate::world::database::consensus::{Configuration, Peer};
 use protocol::health::VolumeCondition;
 use protocol::id::DatabaseIdentity;
 use steps::database::mongodb::failover;
-use steps::pilot::measurements::published;
 
 /// `electionTimeoutMillis`.
 const ELECTION_TIMEOUT: u64 = 10_000;
@@ -59,7 +58,7 @@ impl World {
         let Some(configuration) = self.consensus.committed_configuration() else { return false };
         let life = configuration.member(member).and_then(|entry| self.pods.get(&entry.pod)?.agent);
         let Some(agent) = life.and_then(|life| self.agents.get(&life)) else { return false };
-        let Some(health) = published(&agent.pilot) else { return false };
+        let Some(health) = agent.pilot.published_health() else { return false };
         health.volume == VolumeCondition::Hung && health.resigned == Some(VolumeCondition::Hung)
     }
 

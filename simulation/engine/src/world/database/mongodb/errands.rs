@@ -5,7 +5,6 @@ use crate::world::World;
 use crate::world::agents::Life;
 use crate::world::database::Seed;
 use crate::world::database::consensus::{Configuration, Errand};
-use protocol::admin::Goal;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
 use steps::database::mongodb::membership::{self, Next, ReplicaSet};
 
@@ -54,7 +53,6 @@ impl World {
             }
             Next::Wait(_) => Ok(Progress::Waiting),
             Next::Refuse(why) => Err(why),
-            unknown => Err(format!("the model cannot follow {unknown:?}")),
         }
     }
 
@@ -101,10 +99,9 @@ impl World {
         pod: &PilotName,
         life: Life,
         local: u64,
-        goal: Goal,
         procedure: impl FnOnce(&ReplicaSet) -> Next,
     ) {
-        match self.follow_procedure(&Errand::Administer { life, local, goal }, pod, procedure) {
+        match self.follow_procedure(&Errand::AwaitAdminCall { life, local }, pod, procedure) {
             Ok(Progress::Done | Progress::Waiting) => self.end_admin_call(life, local, Ok(())),
             Ok(Progress::Calling) => {}
             Err(why) => self.end_admin_call(life, local, Err(why)),

@@ -4,7 +4,6 @@ use crate::world::World;
 use crate::world::agents::Life;
 use crate::world::database::versions::first_version;
 use protocol::id::PilotName;
-use protocol::named_call::NamedCall;
 use steps::database::mongodb::maintenance::Task;
 use steps::database::mongodb::membership;
 use steps::database::mongodb::upgrade::{self, Line};
@@ -15,10 +14,10 @@ impl World {
         self.marks.mark(format!("maintenance {name}"));
         match Task::parse(name) {
             Some(Task::GiveVote(id)) => {
-                self.reconfigure(pod, life, local, NamedCall::GOAL, |set| membership::admit(set, &id));
+                self.reconfigure(pod, life, local, |set| membership::admit(set, &id));
             }
             Some(Task::RemoveAbandoned(id)) => {
-                self.reconfigure(pod, life, local, NamedCall::GOAL, |set| membership::remove_abandoned(set, &id));
+                self.reconfigure(pod, life, local, |set| membership::remove_abandoned(set, &id));
             }
             Some(Task::Finalize(line)) => {
                 let result = self.raise_compatibility(pod, line);

@@ -13,13 +13,11 @@ use crate::world::invariant::members::Sent;
 use crate::world::invariant::oracle::Rule;
 use crate::world::run::Options;
 use policies::database::DatabaseTraits;
-use policies::database::mongodb::{CAPABILITIES, TRAITS};
-use policies::world::Capabilities;
+use policies::database::mongodb::TRAITS;
 use protocol::admin::{AdminReport, Goal};
 use protocol::database::DatabaseState;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
 use protocol::named_call::NamedCall;
-use protocol::order::command::Call;
 use protocol::primary::Successor;
 use protocol::record::ClusterState;
 use steps::database::mongodb::membership;
@@ -36,10 +34,6 @@ impl DatabaseModel for MongoDb {
         "mongodb"
     }
 
-    fn capabilities(&self) -> Capabilities {
-        CAPABILITIES
-    }
-
     fn traits(&self) -> &'static DatabaseTraits {
         &TRAITS
     }
@@ -49,7 +43,6 @@ impl DatabaseModel for MongoDb {
             replacement: Replacement::WithAllOthers,
             added_before_start: true,
             holds_elections: true,
-            needs_admin_reports: true,
             ..Features::BASIC
         }
     }
@@ -107,7 +100,7 @@ impl DatabaseModel for MongoDb {
         let Some(identity) = world.databases.processes.get(pod).map(|process| process.identity.clone()) else {
             return world.end_admin_call(life, local, Err("the database is not running".to_owned()));
         };
-        world.reconfigure(pod, life, local, goal, |set| membership::admit(set, &identity));
+        world.reconfigure(pod, life, local, |set| membership::admit(set, &identity));
     }
 
     fn hand_over(&self, world: &mut World, pod: &PilotName, life: Life, local: u64, successor: &Successor) {
@@ -116,17 +109,17 @@ impl DatabaseModel for MongoDb {
     }
 
     fn call_named(&self, world: &mut World, pod: &PilotName, life: Life, local: u64, call: &NamedCall) {
-        match Call::from(call) {
-            Call::RemoveMember(identity) => {
-                world.reconfigure(pod, life, local, NamedCall::GOAL, |set| membership::remove(set, identity));
+        match call {
+            NamedCall::RemoveMember(identity) => {
+                world.reconfigure(pod, life, local, |set| membership::remove(set, identity));
             }
-            Call::Maintain(name) => world.maintain_replica_set(pod, life, local, name),
-            Call::StageRecovery(operation) => world.stage_recovery(pod, life, local, operation),
-            Call::PrepareRegroup(_)
-            | Call::StartGroup { .. }
-            | Call::ClaimTopology(_)
-            | Call::ReleaseTopology(_)
-            | Call::Removal(_) => {
+            NamedCall::Maintain(name) => world.maintain_replica_set(pod, life, local, name),
+            NamedCall::StageRecovery(operation) => world.stage_recovery(pod, life, local, operation),
+            NamedCall::PrepareRegroup(_)
+            | NamedCall::StartGroup { .. }
+            | NamedCall::ClaimTopology(_)
+            | NamedCall::ReleaseTopology(_)
+            | NamedCall::Removal(_) => {
                 world.end_admin_call(life, local, Err(format!("the model does not support `{call}`")))
             }
         }

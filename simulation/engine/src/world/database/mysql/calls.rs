@@ -7,14 +7,12 @@ use crate::world::database::Stage;
 use crate::world::database::consensus::Errand;
 use protocol::id::PilotName;
 use protocol::named_call::NamedCall;
-use protocol::order::command::Call;
 use protocol::regroup::Group;
 use steps::database::mysql::group::GroupName;
 use steps::database::mysql::join::{self, Admission, Course, Obstacle};
 use steps::database::mysql::observe::Observation;
 use steps::database::mysql::step_down::{can_step_down, course};
 use steps::database::mysql::view::State;
-use steps::pilot::membership::recorded_identity;
 
 const NO_ANSWER: &str = "the server does not answer";
 
@@ -51,7 +49,7 @@ impl World {
 
     fn note_recorded_joiner(&mut self, pod: &PilotName, life: Life) {
         let Some((server, disk)) = self.answering_mysqld(pod) else { return };
-        let recorded = self.agents.get(&life).and_then(|agent| recorded_identity(&agent.pilot));
+        let recorded = self.agents.get(&life).and_then(|agent| agent.pilot.recorded_identity());
         let has_joined = recorded == Some(&disk.identity) && server.view.state_of(server.id) == State::Online;
         if has_joined && let Some((_, disk)) = self.mysqld_mut(pod) {
             disk.is_new = false;
@@ -84,15 +82,15 @@ impl World {
     /// Makes a call that the coordinator has commanded.
     pub(super) fn call_mysqld(&mut self, pod: &PilotName, life: Life, call: &NamedCall) -> Result<(), String> {
         self.attach_mysql_driver(pod, life);
-        match Call::from(call) {
-            Call::PrepareRegroup(generation) => self.prepare_mysql_regroup(pod, generation),
-            Call::StartGroup { group, digest } => self.start_mysql_group(pod, life, group, digest),
-            Call::RemoveMember(_) => Ok(()),
-            Call::Maintain(_)
-            | Call::StageRecovery(_)
-            | Call::ClaimTopology(_)
-            | Call::ReleaseTopology(_)
-            | Call::Removal(_) => Err(format!("the model does not support `{call}`")),
+        match call {
+            NamedCall::PrepareRegroup(generation) => self.prepare_mysql_regroup(pod, *generation),
+            NamedCall::StartGroup { group, digest } => self.start_mysql_group(pod, life, *group, digest),
+            NamedCall::RemoveMember(_) => Ok(()),
+            NamedCall::Maintain(_)
+            | NamedCall::StageRecovery(_)
+            | NamedCall::ClaimTopology(_)
+            | NamedCall::ReleaseTopology(_)
+            | NamedCall::Removal(_) => Err(format!("the model does not support `{call}`")),
         }
     }
 

@@ -61,7 +61,7 @@ impl World {
     }
 
     /// This server leaves its group, as at a clean shutdown.
-    pub(crate) fn leave_group_cleanly(&mut self, ordinal: u32) {
+    pub fn leave_group_cleanly(&mut self, ordinal: u32) {
         let Some(pod) = pod_name(ordinal) else { return };
         self.stop_group_replication(&pod);
     }

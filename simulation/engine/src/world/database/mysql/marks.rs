@@ -3,7 +3,7 @@
 use crate::world::World;
 use policies::assess::departures::member_token;
 use protocol::id::PilotName;
-use protocol::regroup::departures::Departures;
+use protocol::regroup::Departures;
 use steps::database::mysql::group::GroupName;
 use steps::database::mysql::marks::{Mark, Marks};
 use steps::database::mysql::observe::Observation;

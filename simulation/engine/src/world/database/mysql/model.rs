@@ -11,7 +11,6 @@ use crate::world::invariant::members::Sent;
 use crate::world::invariant::oracle::Rule;
 use crate::world::run::Options;
 use policies::database::{DatabaseTraits, mysql};
-use policies::world::Capabilities;
 use protocol::admin::AdminReport;
 use protocol::database::DatabaseState;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
@@ -30,15 +29,11 @@ impl DatabaseModel for MySql {
     }
 
     fn features(&self) -> Features {
-        Features { replacement: Replacement::WithAllOthers, needs_admin_reports: true, ..Features::BASIC }
+        Features { replacement: Replacement::WithAllOthers, ..Features::BASIC }
     }
 
     fn traits(&self) -> &'static DatabaseTraits {
         &mysql::TRAITS
-    }
-
-    fn capabilities(&self) -> Capabilities {
-        mysql::CAPABILITIES
     }
 
     fn prepare(&self, world: &mut World, members: Vec<(PilotName, DatabaseIdentity)>) -> Option<Directory> {

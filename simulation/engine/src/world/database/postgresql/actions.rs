@@ -75,7 +75,6 @@ impl State {
                 own.is_admitted = false;
                 (50, 300)
             }
-            unknown => return world.oracle.broken(Rule::Local, format!("the model cannot run {unknown:?}")),
         };
         let until = world.now + world.consensus.chance.between(shortest, longest);
         own.running = Some(Running { action, began: world.now, until, is_interrupted: false });
@@ -156,7 +155,6 @@ impl State {
             }
             Action::Admit => own.is_admitted = true,
             Action::Stop => self.shut_down(world, own),
-            _ => return None,
         }
         Some(Outcome::Done)
     }

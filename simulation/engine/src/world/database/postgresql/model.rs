@@ -11,12 +11,10 @@ use crate::world::invariant::oracle::Rule;
 use crate::world::run::Options;
 use crate::world::{Happening, World};
 use policies::database::{DatabaseTraits, postgresql};
-use policies::world::Capabilities;
 use protocol::admin::{AdminReport, Goal};
 use protocol::database::DatabaseState;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid};
 use protocol::named_call::NamedCall;
-use protocol::order::command::Call;
 use protocol::primary::Successor;
 use protocol::record::ClusterState;
 use steps::database::postgresql::voter::Request;
@@ -38,17 +36,8 @@ impl DatabaseModel for Postgresql {
         &postgresql::TRAITS
     }
 
-    fn capabilities(&self) -> Capabilities {
-        postgresql::CAPABILITIES
-    }
-
     fn features(&self) -> Features {
-        Features {
-            replacement: Replacement::WithAllOthers,
-            holds_elections: true,
-            needs_admin_reports: true,
-            ..Features::BASIC
-        }
+        Features { replacement: Replacement::WithAllOthers, holds_elections: true, ..Features::BASIC }
     }
 
     fn adapt(&self, mut options: Options) -> Options {
@@ -116,20 +105,20 @@ impl DatabaseModel for Postgresql {
     }
 
     fn call_named(&self, world: &mut World, pod: &PilotName, life: Life, local: u64, call: &NamedCall) {
-        match Call::from(call) {
-            Call::RemoveMember(identity) => {
+        match call {
+            NamedCall::RemoveMember(identity) => {
                 let request = Request::Remove(voter_id(world, identity));
                 with_state(world, |state, world| state.call(world, pod, life, local, request));
             }
-            Call::StageRecovery(recovery) => {
+            NamedCall::StageRecovery(recovery) => {
                 with_state(world, |state, world| state.stage(world, pod, life, local, recovery));
             }
-            Call::Maintain(_)
-            | Call::PrepareRegroup(_)
-            | Call::StartGroup { .. }
-            | Call::ClaimTopology(_)
-            | Call::ReleaseTopology(_)
-            | Call::Removal(_) => {
+            NamedCall::Maintain(_)
+            | NamedCall::PrepareRegroup(_)
+            | NamedCall::StartGroup { .. }
+            | NamedCall::ClaimTopology(_)
+            | NamedCall::ReleaseTopology(_)
+            | NamedCall::Removal(_) => {
                 world.end_admin_call(life, local, Err(format!("the model does not support `{call}`")));
             }
         }

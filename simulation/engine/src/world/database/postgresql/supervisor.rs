@@ -7,7 +7,6 @@ use super::wal::Wal;
 use crate::world::World;
 use crate::world::agents::Life;
 use crate::world::database::Stage;
-use crate::world::invariant::oracle::Rule;
 use election::command::Command;
 use election::gate::{Effect, Event, Gate, Memory};
 use election::{Stamp, VoterId};
@@ -188,7 +187,6 @@ impl State {
                     own.report(Input::Status(status));
                     own.next_observation = world.now;
                 }
-                unknown => world.oracle.broken(Rule::Local, format!("the model cannot perform {unknown:?}")),
             }
         }
     }

@@ -5,7 +5,6 @@ use crate::world::fault::planted::Planted;
 use crate::world::run::Options;
 use crate::world::{World, marks};
 use protocol::id::PilotName;
-use protocol::job::job_type::JobType;
 use protocol::job::{Job, JobKind};
 use protocol::maintenance::StorageMode;
 
@@ -33,20 +32,20 @@ pub(super) fn kinds(options: &Options) -> Vec<JobKind> {
 impl World {
     pub(super) fn run_ring_piece(&mut self, pod: &PilotName, job: &Job, piece: u32) -> Result<(), String> {
         let covers = |row: u32| row % PIECES == piece;
-        match JobType::decode(job.kind, &job.id) {
-            JobType::Cleanup => self.drop_unowned_rows(pod, covers),
-            JobType::Repair if self.options.planted == Some(Planted::ApprovedUnrepaired) => Ok(()),
-            JobType::Repair => {
+        match job.kind {
+            JobKind::Cleanup => self.drop_unowned_rows(pod, covers),
+            JobKind::Repair if self.options.planted == Some(Planted::ApprovedUnrepaired) => Ok(()),
+            JobKind::Repair => {
                 self.marks.mark(marks::REPAIRED);
                 self.repair_among_survivors(pod, &job.lost, covers)
             }
-            JobType::FullRepair if self.is_partitioned_from_datacenters() => {
+            JobKind::FullRepair if self.is_partitioned_from_datacenters() => {
                 Err("the replicas in other datacenters do not answer".to_owned())
             }
-            JobType::FullRepair => self.repair_piece(pod, job, piece, covers),
-            JobType::UpgradeSstables => self.rewrite_sstables(pod, job, piece),
-            JobType::Rebuild => self.rebuild_piece(pod, job, covers),
-            JobType::Unknown => Err("the model has no such job".to_owned()),
+            JobKind::FullRepair => self.repair_piece(pod, job, piece, covers),
+            JobKind::UpgradeSstables => self.rewrite_sstables(pod, job, piece),
+            JobKind::Rebuild => self.rebuild_piece(pod, job, covers),
+            JobKind::Unknown => Err("the model has no such job".to_owned()),
         }
     }
 

@@ -10,7 +10,7 @@ use crate::world::fault::schedule::Action;
 use crate::world::invariant::members::Sent;
 use crate::world::invariant::oracle::Rule;
 use crate::world::run::Options;
-use policies::world::Capabilities;
+use policies::database::{DatabaseTraits, cassandra};
 use protocol::admin::AdminReport;
 use protocol::database::{DatabaseState, RingMember};
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
@@ -29,8 +29,8 @@ impl DatabaseModel for Ring {
         "ring"
     }
 
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::RING
+    fn traits(&self) -> &'static DatabaseTraits {
+        &cassandra::TRAITS
     }
 
     fn features(&self) -> Features {

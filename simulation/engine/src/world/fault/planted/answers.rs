@@ -4,7 +4,7 @@ use super::{OPAQUE, Planted};
 use crate::world::cluster::SET;
 use protocol::id::{OperationId, PilotName, Uid};
 use protocol::message::Message;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use steps::kubernetes::call::{Answer, Call, EventContent, Failure};
@@ -45,8 +45,8 @@ pub(crate) fn again(planted: Option<Planted>, kept: &Kept, now: u64) -> Option<C
 impl Kept {
     /// Whether it takes this order for given, as it has given one of that operation before.
     pub(crate) fn has_given(&mut self, planted: Option<Planted>, to: &PilotName, message: &Message) -> bool {
-        let Message::Deliver { order, .. } = message else { return false };
-        planted == Some(Planted::OrderedOnce) && !self.ordered.insert((to.clone(), order.operation.clone()))
+        let Message::Deliver { command, .. } = message else { return false };
+        planted == Some(Planted::OrderedOnce) && !self.ordered.insert((to.clone(), command.operation.clone()))
     }
 }
 
@@ -121,7 +121,7 @@ pub(crate) fn misread(
         (Planted::LeaveForgotten, Call::GetRecord, Ok(Answer::Record(Some(facts)))) => {
             let wanted = |name: &PilotName| name.ordinal().is_some_and(|ordinal| ordinal < reader.size);
             facts.record.intent.take_if(|intent| {
-                matches!(&intent.kind, IntentKind::Leave { granted: true, leaver, .. } if wanted(&leaver.name))
+                matches!(&intent.kind, OperationKind::Decommission { granted: true, leaver, .. } if wanted(&leaver.name))
             });
         }
         _ => {}

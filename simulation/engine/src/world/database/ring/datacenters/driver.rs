@@ -13,7 +13,6 @@ use protocol::datacenter::{
 };
 use protocol::id::{DatabaseIdentity, PilotName};
 use protocol::named_call::NamedCall;
-use protocol::order::command::Call;
 use protocol::rebuild::RebuildStage;
 use protocol::removal::{RemovalCall, RemovalReport};
 use std::collections::BTreeMap;
@@ -107,23 +106,23 @@ impl View<'_> {
     fn change_for(&self, life: Life, call: &NamedCall) -> Result<Option<(Key, u32)>, String> {
         let own = &self.site.name;
         let exists = |id: &ClaimId| self.schema.claims().contains(&Claim::new(id.clone(), own.as_str()));
-        match Call::from(call) {
-            Call::ClaimTopology(id) if exists(id) || self.lock(life).rival.is_some() => Ok(None),
-            Call::ClaimTopology(id) => Ok(Some((Key::Claim(id.clone(), own.clone()), CREATED))),
-            Call::ReleaseTopology(id) if !exists(id) => Ok(None),
-            Call::ReleaseTopology(id) => Ok(Some((Key::Claim(id.clone(), own.clone()), DROPPED))),
-            Call::Removal(RemovalCall::Prepare) => {
+        match call {
+            NamedCall::ClaimTopology(id) if exists(id) || self.lock(life).rival.is_some() => Ok(None),
+            NamedCall::ClaimTopology(id) => Ok(Some((Key::Claim(id.clone(), own.clone()), CREATED))),
+            NamedCall::ReleaseTopology(id) if !exists(id) => Ok(None),
+            NamedCall::ReleaseTopology(id) => Ok(Some((Key::Claim(id.clone(), own.clone()), DROPPED))),
+            NamedCall::Removal(RemovalCall::Prepare) => {
                 if self.peers.iter().any(|peer| peer.status != RingStatus::Normal) {
                     return Err("the replication cannot change while a node joins or leaves".to_owned());
                 }
                 Ok(self.lower_system_replicas().map(|factor| (Key::SystemReplicas(own.clone()), factor)))
             }
-            Call::RemoveMember(_)
-            | Call::Maintain(_)
-            | Call::StageRecovery(_)
-            | Call::PrepareRegroup(_)
-            | Call::StartGroup { .. }
-            | Call::Removal(_) => Err(format!("the model does not support `{call}`")),
+            NamedCall::RemoveMember(_)
+            | NamedCall::Maintain(_)
+            | NamedCall::StageRecovery(_)
+            | NamedCall::PrepareRegroup(_)
+            | NamedCall::StartGroup { .. }
+            | NamedCall::Removal(_) => Err(format!("the model does not support `{call}`")),
         }
     }
 }

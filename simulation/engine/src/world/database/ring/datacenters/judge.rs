@@ -7,15 +7,16 @@ use crate::world::database::REPLICATION;
 use crate::world::invariant::oracle::Rule;
 use protocol::datacenter::LockRecord;
 use protocol::id::PilotName;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use std::collections::BTreeSet;
 
 /// The lines of the rival's story that go with its verdict.
 const STORY_LINES: usize = 60;
 
-fn topology_change(record: &ClusterState) -> Option<&IntentKind> {
+fn topology_change(record: &ClusterState) -> Option<&OperationKind> {
     let kind = &record.intent.as_ref()?.kind;
-    let changes = matches!(kind, IntentKind::Join { .. } | IntentKind::Leave { .. } | IntentKind::Replace { .. });
+    let changes =
+        matches!(kind, OperationKind::Join { .. } | OperationKind::Decommission { .. } | OperationKind::Replace { .. });
     if changes { Some(kind) } else { None }
 }
 
@@ -24,7 +25,7 @@ impl Site {
     fn touches_foreign_node(&self, record: &ClusterState) -> Option<(Rule, String)> {
         let is_foreign = |host: &str| self.ring.nodes.get(host).is_some_and(|node| node.datacenter != self.name);
         let members = record.members.values().map(|member| &member.identity);
-        let replaced = topology_change(record).and_then(IntentKind::replaces);
+        let replaced = topology_change(record).and_then(OperationKind::replaces);
         let mut recorded = members.chain(replaced).chain(record.retired.keys()).chain(record.given_up.values());
         if let Some(identity) = recorded.find(|identity| is_foreign(identity.as_str())) {
             return Some((Rule::Own, format!("the cluster state has the foreign node {identity}")));
@@ -40,7 +41,7 @@ impl Site {
     /// C-ONE: an operation is opened only under the lock or an approval to do without, and never beside another datacenter's.
     fn opens_unsafely(
         &self,
-        kind: &IntentKind,
+        kind: &OperationKind,
         lock: &LockRecord,
         approved: &BTreeSet<String>,
     ) -> Option<(Rule, String)> {
@@ -59,7 +60,7 @@ impl Site {
 
     /// S-APPROVE and C-DRAIN: a removal needs its own approval, and ends only when the last member has left.
     fn removes_unsafely(&self, record: &ClusterState, approved: &BTreeSet<String>) -> Option<(Rule, String)> {
-        let removal = record.jobs.removal()?;
+        let removal = record.jobs.removal.as_ref()?;
         if removal.approved && !approved.iter().any(|name| name.starts_with("remove-datacenter-")) {
             return Some((Rule::Approve, format!("the removal of {} goes ahead without an approval", self.name)));
         }
@@ -77,13 +78,13 @@ impl World {
         let mut broken = site.touches_foreign_node(after).or_else(|| site.removes_unsafely(after, approved));
         if let Some(kind) = topology_change(after) {
             if topology_change(before).is_none() {
-                broken = broken.or_else(|| site.opens_unsafely(kind, &after.jobs.topology_lock(), approved));
+                broken = broken.or_else(|| site.opens_unsafely(kind, &after.jobs.topology_lock, approved));
             }
             site.ring.operating.insert(site.name.clone());
         } else {
             site.ring.operating.remove(&site.name);
         }
-        site.is_removed |= after.jobs.removal().is_some_and(|removal| removal.finished);
+        site.is_removed |= after.jobs.removal.as_ref().is_some_and(|removal| removal.finished);
         if let Some((rule, why)) = broken {
             self.oracle.broken(rule, why);
         }
@@ -121,7 +122,7 @@ impl World {
     /// L-ESR: at rest, no claim on the lock is left, and the rival is at rest too.
     pub(crate) fn unrest_of_datacenters(&self, record: &ClusterState) -> Option<(Rule, String)> {
         let site = self.site()?;
-        if let Some(claim) = record.jobs.topology_lock().claim {
+        if let Some(claim) = &record.jobs.topology_lock.claim {
             return Some((Rule::Rest, format!("{} has not released the claim {claim}", site.name)));
         }
         if let Some(datacenter) = self.lock_claimants().first() {
@@ -187,7 +188,7 @@ mod tests {
         let mut world = world();
         let mut removal = Removal::default();
         removal.finished = true;
-        write_record(&mut world, |record| record.jobs.set_removal(Some(removal)));
+        write_record(&mut world, |record| record.jobs.removal = Some(removal));
         assert_eq!(verdict(world), Some(Rule::Reuse));
     }
 
