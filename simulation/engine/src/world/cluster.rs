@@ -8,7 +8,7 @@ use super::clock::WALL;
 pub(crate) use super::racks::pod_name;
 use crate::kubernetes::{DeleteOptions, KindId, Method, ModelApi, ModelTime, Request, Resource, Response, controllers};
 use bootstrap::cluster;
-use bootstrap::database::{Profile, cassandra};
+use bootstrap::database::Profile;
 use bootstrap::names;
 use policies::world::{Kept, Size};
 use protocol::id::{PilotName, Uid};
@@ -24,7 +24,7 @@ pub const SET: &str = "db";
 /// The claim template that holds the data.
 pub const TEMPLATE: &str = "data";
 /// All models use the Kubernetes objects of a Cassandra cluster.
-pub(crate) const PROFILE: &Profile = &cassandra::PROFILE;
+pub(crate) const PROFILE: &Profile = &bootstrap::database::cassandra::PROFILE;
 
 /// The claim of a pod, as its StatefulSet names it.
 pub(crate) fn claim_name(pod: &PilotName) -> String {
@@ -134,7 +134,7 @@ fn text(members: Option<u32>) -> String {
         spec["members"] = json!(members);
     }
     json!({
-        "apiVersion": cluster::API_VERSION, "kind": cassandra::KIND, "metadata": {"name": SET}, "spec": spec,
+        "apiVersion": cluster::API_VERSION, "kind": PROFILE.kind, "metadata": {"name": SET}, "spec": spec,
     })
     .to_string()
 }
@@ -437,7 +437,7 @@ impl Cluster {
     pub fn make_document(&mut self, now: u64, members: u32, kept: Kept) {
         let (kind, document) = match kept {
             Kept::Object => {
-                let kind = Resource::custom("pilotmesh.io", "v1alpha1", "CassandraCluster", cassandra::PLURAL);
+                let kind = Resource::custom("pilotmesh.io", "v1alpha1", PROFILE.kind, PROFILE.plural);
                 let document = json!({
                     "metadata": {"name": SET, "namespace": NAMESPACE},
                     "spec": {"members": members},
