@@ -10,11 +10,9 @@ use driver_core::{AdminDriver, AdminError, BoxFuture, JobContext};
 use protocol::admin::{AdminReport, Goal};
 use protocol::id::OperationId;
 use protocol::named_call::NamedCall;
-use protocol::order::command::Call;
 use protocol::primary::Successor;
 use protocol::reseed::Reseed;
 use serde_json::json;
-use std::error::Error;
 use std::net::IpAddr;
 use std::time::Duration;
 use steps::database::etcd::maintenance::{COMPACT, DEFRAGMENT, DISARM, ENABLE_AUTHENTICATION, REMOVE_LEARNER};
@@ -25,10 +23,6 @@ use tokio::time::Instant;
 const CALL_WITHIN: Duration = Duration::from_secs(20);
 /// The limit for a call that reads or rewrites the whole database.
 const REWRITE_WITHIN: Duration = Duration::from_secs(600);
-
-fn failed(call: impl ToString, source: impl Into<Box<dyn Error + Send + Sync>>) -> AdminError {
-    AdminError::Failed { call: call.to_string(), source: source.into() }
-}
 
 impl AdminDriver for Etcd {
     fn report(&self) -> Option<AdminReport> {
@@ -43,7 +37,7 @@ impl AdminDriver for Etcd {
             let Probe { seen, entries, .. } = self.probe_now(address).await?;
             let result = join::promote(&entries, &seen.id, &self.access).await;
             self.called.notify_one();
-            result.map_err(|error| failed("promote this learner", error))
+            result.map_err(|error| AdminError::failed("promote this learner", error))
         })
     }
 
@@ -57,7 +51,7 @@ impl AdminDriver for Etcd {
             self.called.notify_one();
             match result {
                 Err(error) if !error.says("not leader") => {
-                    Err(failed(format!("make {} the leader", successor.name), error))
+                    Err(AdminError::failed(format!("make {} the leader", successor.name), error))
                 }
                 Ok(()) | Err(_) => Ok(()),
             }
@@ -66,18 +60,20 @@ impl AdminDriver for Etcd {
 
     fn call_named<'a>(&'a self, call: &'a NamedCall, context: JobContext<'a>) -> BoxFuture<'a, Result<(), AdminError>> {
         Box::pin(async move {
-            let result = match Call::from(call) {
-                Call::RemoveMember(id) => {
+            let result = match call {
+                NamedCall::RemoveMember(id) => {
                     let mut voter = Voter::new(self.gateway(context.address));
-                    within(CALL_WITHIN, voter.remove(id)).await.map_err(|error| failed(format!("remove {id}"), error))
+                    within(CALL_WITHIN, voter.remove(id))
+                        .await
+                        .map_err(|error| AdminError::failed(format!("remove {id}"), error))
                 }
-                Call::Maintain(name) => self.maintain(name, context.address).await,
-                Call::StageRecovery(recovery) => self.stage_recovery(recovery, context).await,
-                Call::PrepareRegroup(_)
-                | Call::StartGroup { .. }
-                | Call::ClaimTopology(_)
-                | Call::ReleaseTopology(_)
-                | Call::Removal(_) => Err(AdminError::NoSuchCall(call.to_string())),
+                NamedCall::Maintain(name) => self.maintain(name, context.address).await,
+                NamedCall::StageRecovery(recovery) => self.stage_recovery(recovery, context).await,
+                NamedCall::PrepareRegroup(_)
+                | NamedCall::StartGroup { .. }
+                | NamedCall::ClaimTopology(_)
+                | NamedCall::ReleaseTopology(_)
+                | NamedCall::Removal(_) => Err(AdminError::NoSuchCall(call.to_string())),
             };
             self.called.notify_one();
             result
@@ -87,7 +83,7 @@ impl AdminDriver for Etcd {
     fn install_staged(&self, reseed: Reseed) -> Result<(), AdminError> {
         self.files.install(reseed.word()).map_err(|error| {
             let why = format!("{error}; if the volume has lost it, restore a backup into a new cluster");
-            failed("install the staged data", why)
+            AdminError::failed("install the staged data", why)
         })
     }
 }
@@ -103,13 +99,13 @@ impl Etcd {
     async fn maintain(&self, name: &str, address: IpAddr) -> Result<(), AdminError> {
         let probe = self.probe_now(address).await?;
         if let Read::Denied(why) = &probe.seen.read {
-            return Err(failed("log in", why.clone()));
+            return Err(AdminError::failed("log in", why.clone()));
         }
         if !probe.seen.report().maintenance.iter().any(|due| due.name == name) {
             return Ok(());
         }
         let result = within(REWRITE_WITHIN, self.do_maintenance(name, &probe, address)).await;
-        result.map_err(|error| failed(name.replace('-', " "), error))
+        result.map_err(|error| AdminError::failed(name.replace('-', " "), error))
     }
 
     async fn do_maintenance(&self, name: &str, probe: &Probe, address: IpAddr) -> Result<(), ApiError> {
@@ -148,11 +144,11 @@ impl Etcd {
         }
         self.shared().staged = None;
         let Some(position) = self.probe_now(context.address).await?.seen.report().position else {
-            return Err(failed(CALL, "the member has a leader, or is still reading its log"));
+            return Err(AdminError::failed(CALL, "the member has a leader, or is still reading its log"));
         };
-        let launch = self.launch(context.address, WithoutLog::Fail).map_err(|error| failed(CALL, error))?;
-        let program = self.command(&["stage-recovery"], &launch).map_err(|error| failed(CALL, error))?;
-        tool::run(context.tools, &program).await.map_err(|error| failed(CALL, error))?;
+        let launch = self.launch(context.address, WithoutLog::Fail).map_err(|error| AdminError::failed(CALL, error))?;
+        let program = self.command(&["stage-recovery"], &launch).map_err(|error| AdminError::failed(CALL, error))?;
+        tool::run(context.tools, &program).await.map_err(|error| AdminError::failed(CALL, error))?;
         self.shared().staged = Some((recovery.clone(), position));
         Ok(())
     }

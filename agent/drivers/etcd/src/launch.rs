@@ -5,6 +5,7 @@ use crate::gateway::Access;
 use crate::settings::Flags;
 use crate::volume::Files;
 use bootstrap::database::etcd::{CLIENT_PORT, METRICS_PORT, PEER_PORT};
+use driver_core::settings::host;
 use driver_core::{RenderError, task};
 use protocol::launcher::Program;
 use serde::{Deserialize, Serialize};
@@ -47,11 +48,7 @@ pub(crate) enum WithoutLog {
 impl Etcd {
     /// The URL under which the other members know this one. It must be the same in every pod.
     pub(crate) fn peer_url(&self) -> Result<String, RenderError> {
-        let host = match (&self.settings.domain, self.settings.peer_address) {
-            (Some(domain), _) => format!("{}.{domain}:{PEER_PORT}", self.name),
-            (None, Some(address)) => SocketAddr::new(address, PEER_PORT).to_string(),
-            (None, None) => return Err(RenderError::Overrides { reason: "driver.yaml has no `domain`".to_owned() }),
-        };
+        let host = host(&self.name, self.settings.domain.as_deref(), self.settings.peer_address, PEER_PORT)?;
         Ok(format!("{}://{host}", scheme(self.settings.tls.internode.is_some())))
     }
 

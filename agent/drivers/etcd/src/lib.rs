@@ -37,24 +37,24 @@ mod wal;
 mod watch;
 
 pub use entry::ETCD;
-pub use settings::{Certificate, Settings, Tls};
+pub use settings::Settings;
 
 use bootstrap::database::etcd::{CLIENT_PORT, METRICS_PORT};
 use driver_core::accounts::PasswordDriver;
+use driver_core::backup::runner::Backups;
 use driver_core::health::HealthDriver;
 use driver_core::layout::Layout;
 use driver_core::protection::Protection;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
-    StartKind, UpgradeDriver, VolumeError, member, task,
+    StartKind, ToolRunner, UpgradeDriver, VolumeError, member, task,
 };
 use gateway::{Access, Gateway};
 use http::Connection;
 use launch::WithoutLog;
 use peers::PeerPorts;
 use policies::database::DatabaseTraits;
-use policies::database::etcd::{CAPABILITIES, TRAITS};
-use policies::world::Capabilities;
+use policies::database::etcd::TRAITS;
 use policies::world::version::Version;
 use probe::Prober;
 use protocol::admin::AdminReport;
@@ -88,7 +88,7 @@ struct Etcd {
     access: Access,
     files: Files,
     layout: Layout,
-    backups: Option<Box<backup::Backups>>,
+    backups: Option<Box<Backups<Self>>>,
     watched: tokio::sync::Mutex<Option<watch::Watched>>,
     commits: tokio::sync::Mutex<commits::Commits>,
     shared: Arc<Mutex<Shared>>,
@@ -135,7 +135,10 @@ impl Etcd {
             overrides: parsed.flags.clone(),
             compare_every: parsed.compare_every,
             access: Access { tls: settings.client_tls(), credentials: settings.credentials.clone() },
-            files: Files { root: settings.volume.clone(), data_dir: settings.data_dir() },
+            files: Files {
+                root: settings.volume.clone(),
+                data_dir: member::data_directory(&settings.volume, &settings.data),
+            },
             layout: volume::layout(&settings.data),
             settings: settings.clone(),
             backups: None,
@@ -165,10 +168,6 @@ impl Driver for Etcd {
         NAME
     }
 
-    fn capabilities(&self) -> Capabilities {
-        CAPABILITIES
-    }
-
     fn traits(&self) -> &'static DatabaseTraits {
         &TRAITS
     }
@@ -184,7 +183,11 @@ impl Driver for Etcd {
         Ok(task::without_drain(self.command(&["start"], &launch)?, self.command(&["leave"], &launch)?))
     }
 
-    fn prepare(&self, context: StartContext) -> BoxFuture<'_, Result<StartContext, String>> {
+    fn prepare<'a>(
+        &'a self,
+        context: StartContext,
+        _tools: &'a Arc<dyn ToolRunner>,
+    ) -> BoxFuture<'a, Result<StartContext, String>> {
         Box::pin(async move {
             self.get_ready(&context).await.map_err(|error| error.to_string())?;
             Ok(context)

@@ -108,7 +108,6 @@ impl Voter {
             Next::Call(Call::Promote(id)) => ("cluster/member/promote", json!({ "ID": wire_id(&id)? })),
             Next::Call(Call::Remove(id)) => ("cluster/member/remove", json!({ "ID": wire_id(&id)? })),
             Next::Refuse(why) => return Err(ApiError::Unsafe(why)),
-            other => return Err(ApiError::Unsafe(format!("the driver does not know the step {other:?}"))),
         };
         self.gateway.command(path, body).await.map(|()| true)
     }

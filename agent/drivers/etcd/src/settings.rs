@@ -2,79 +2,20 @@
 
 use bootstrap::database::etcd::{is_flag_name, is_owned};
 use driver_core::member;
-use serde::{Deserialize, Serialize};
+use driver_core::settings::Tls;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::net::IpAddr;
-use std::path::PathBuf;
 use std::time::Duration;
-
-pub use driver_core::member::Certificate;
 
 /// Flags of etcd without their dashes, and their values.
 pub(crate) type Flags = BTreeMap<String, String>;
 
-/// The content of `driver.yaml`. Start from `default()`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct Settings {
-    /// The mount path of the data volume, which is the same in both containers.
-    pub volume: PathBuf,
-    /// The name of etcd's data directory within the volume. Empty if that is the volume itself. Default: `data`.
-    pub data: String,
-    /// A writable directory at the same path in both containers.
-    pub config: PathBuf,
-    /// The directory with `etcd`, `etcdutl` and `etcdctl`. Default: they are found in `PATH`.
-    pub bin: Option<PathBuf>,
-    /// The command that runs `pilot` in the database's container. Default: `/pilot-bin/pilot`.
-    pub pilot: Vec<String>,
-    /// The DNS name of the headless Service. A member's URLs have the host `POD.DOMAIN`.
-    pub domain: Option<String>,
-    /// Instead of `domain`, for pods that share one network: an address for peer traffic that this member keeps in every pod.
-    /// etcd then listens for clients only on the pod's address.
-    pub peer_address: Option<IpAddr>,
-    /// The user's flags as a YAML mapping, without their dashes.
-    pub overrides: Option<String>,
-    /// A mounted Secret with the `username` and `password` of the pilot's own user.
-    pub credentials: Option<PathBuf>,
-    /// A mounted Secret with the `username` and `password` of the administrator. The password is also that of `root`.
-    pub superuser: Option<PathBuf>,
-    /// The certificates.
-    pub tls: Tls,
+driver_core::member_settings! {
+    tls: Tls,
     /// The interval between comparisons of the members' hashes. Default: `10m`.
-    pub compare_every: String,
+    compare_every: String = "10m".to_owned(),
     /// A member is defragmented once this many MiB, and a third of its file, are unused. Default: 64.
-    pub defragment_above_mib: u32,
-}
-
-impl Default for Settings {
-    fn default() -> Self {
-        Self {
-            volume: PathBuf::new(),
-            data: "data".to_owned(),
-            config: PathBuf::new(),
-            bin: None,
-            pilot: Vec::new(),
-            domain: None,
-            peer_address: None,
-            overrides: None,
-            credentials: None,
-            superuser: None,
-            tls: Tls::default(),
-            compare_every: "10m".to_owned(),
-            defragment_above_mib: 64,
-        }
-    }
-}
-
-/// Which connections are encrypted. Start from `default()`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct Tls {
-    /// The client port.
-    pub client: Option<Certificate>,
-    /// The peer port.
-    pub internode: Option<Certificate>,
+    defragment_above_mib: u32 = 64,
 }
 
 /// What [`Settings::validate`] has parsed.
@@ -138,16 +79,6 @@ impl Settings {
             }
         }
         flags
-    }
-
-    /// etcd's `--data-dir`.
-    pub(crate) fn data_dir(&self) -> PathBuf {
-        member::data_directory(&self.volume, &self.data)
-    }
-
-    /// The mounted Secret for the client port.
-    pub(crate) fn client_tls(&self) -> Option<PathBuf> {
-        self.tls.client.as_ref().map(|certificate| certificate.secret.clone())
     }
 }
 

@@ -21,7 +21,7 @@ pub(crate) enum TaskFailure {
 }
 
 pub(crate) async fn run(tools: &dyn ToolRunner, program: &Program) -> Result<(), TaskFailure> {
-    let outcome = tools.run(program, STAGE_WITHIN).await?;
+    let outcome = tools.run_task(program, STAGE_WITHIN).await?;
     match outcome.code {
         Some(0) => Ok(()),
         Some(_) => Err(TaskFailure::Failed(last_error(&outcome).unwrap_or_else(|| "no output".to_owned()))),

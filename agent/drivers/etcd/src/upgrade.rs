@@ -1,17 +1,16 @@
 //! The versions of the server and of its data.
 
 use crate::Etcd;
-use crate::container::{is_at_least, parse_version, program_path};
+use crate::container::{is_at_least, parse_version};
 use crate::volume::{CLUSTER_VERSION, VERSION};
+use driver_core::program::{print_version, program_path};
 use driver_core::{BoxFuture, ToolError, ToolRunner, UpgradeDriver, UpgradeError, VolumeError, notes};
 use policies::database::etcd::VERSION_RULES;
 use policies::world::version::{Version, VersionRules};
 use protocol::database::Versions;
-use protocol::launcher::Program;
 use protocol::maintenance::StorageMode;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 /// Each release line, with the patch release that must have run on the data before it.
 const GATES: [(&str, &str); 2] = [("3.6", "3.5.32"), ("3.7", "3.6.11")];
@@ -26,10 +25,8 @@ impl UpgradeDriver for Etcd {
         tools: &'a Arc<dyn ToolRunner>,
     ) -> BoxFuture<'a, Result<Option<String>, ToolError>> {
         Box::pin(async move {
-            let etcd = program_path(self.settings.bin.as_deref(), "etcd").to_string_lossy().into_owned();
-            let program = Program { argv: vec![etcd, "--version".to_owned()], env: BTreeMap::new() };
-            let output = tools.run(&program, Duration::from_secs(20)).await?.stdout;
-            let version = parse_version(&output);
+            let etcd = program_path(self.settings.bin.as_deref(), "etcd");
+            let version = parse_version(&print_version(tools.as_ref(), &etcd, &[], BTreeMap::new()).await?.stdout);
             self.shared().installed.clone_from(&version);
             Ok(version.map(|version| version.to_string()))
         })

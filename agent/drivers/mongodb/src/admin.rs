@@ -11,10 +11,8 @@ use driver_core::{AdminDriver, AdminError, BoxFuture, JobContext};
 use protocol::admin::{AdminReport, Goal};
 use protocol::id::OperationId;
 use protocol::named_call::NamedCall;
-use protocol::order::command::Call;
 use protocol::primary::Successor;
 use protocol::reseed::Reseed;
-use std::error::Error;
 use std::net::IpAddr;
 use std::time::Duration;
 use steps::database::mongodb::maintenance::Task;
@@ -28,10 +26,6 @@ const READ_WITHIN: Duration = Duration::from_secs(5);
 const WRITE_WITHIN: Duration = Duration::from_secs(30);
 /// The limit for setting the feature compatibility version, which may rewrite the catalog.
 const FINALIZE_WITHIN: Duration = Duration::from_secs(600);
-
-fn failed(call: impl ToString, source: impl Into<Box<dyn Error + Send + Sync>>) -> AdminError {
-    AdminError::Failed { call: call.to_string(), source: source.into() }
-}
 
 impl AdminDriver for Mongo {
     fn report(&self) -> Option<AdminReport> {
@@ -54,25 +48,25 @@ impl AdminDriver for Mongo {
             let target = endpoint(successor.address);
             let result = election::hand_over(&self.access, &endpoint(address), &successor.identity, &target).await;
             self.called.notify_one();
-            result.map_err(|error| failed(format!("make {} the primary", successor.name), error))
+            result.map_err(|error| AdminError::failed(format!("make {} the primary", successor.name), error))
         })
     }
 
     fn call_named<'a>(&'a self, call: &'a NamedCall, context: JobContext<'a>) -> BoxFuture<'a, Result<(), AdminError>> {
         Box::pin(async move {
-            let result = match Call::from(call) {
-                Call::RemoveMember(id) => {
+            let result = match call {
+                NamedCall::RemoveMember(id) => {
                     let remove = |set: &ReplicaSet| membership::remove(set, id);
                     let removed = self.follow(context.address, &remove).await.and_then(Progress::require_done);
-                    removed.map_err(|error| failed(format!("remove the member {id}"), error))
+                    removed.map_err(|error| AdminError::failed(format!("remove the member {id}"), error))
                 }
-                Call::Maintain(name) => self.maintain(name, context.address).await,
-                Call::StageRecovery(recovery) => self.stage_recovery(recovery, context).await,
-                Call::PrepareRegroup(_)
-                | Call::StartGroup { .. }
-                | Call::ClaimTopology(_)
-                | Call::ReleaseTopology(_)
-                | Call::Removal(_) => Err(AdminError::NoSuchCall(call.to_string())),
+                NamedCall::Maintain(name) => self.maintain(name, context.address).await,
+                NamedCall::StageRecovery(recovery) => self.stage_recovery(recovery, context).await,
+                NamedCall::PrepareRegroup(_)
+                | NamedCall::StartGroup { .. }
+                | NamedCall::ClaimTopology(_)
+                | NamedCall::ReleaseTopology(_)
+                | NamedCall::Removal(_) => Err(AdminError::NoSuchCall(call.to_string())),
             };
             self.called.notify_one();
             result
@@ -82,7 +76,7 @@ impl AdminDriver for Mongo {
     fn install_staged(&self, reseed: Reseed) -> Result<(), AdminError> {
         self.files.install(reseed.word()).map_err(|error| {
             let why = format!("{error}; if the volume has lost it, restore a backup into a new cluster");
-            failed("install the staged data", why)
+            AdminError::failed("install the staged data", why)
         })
     }
 }
@@ -114,14 +108,14 @@ impl Mongo {
             return Ok(());
         }
         let admit = |set: &ReplicaSet| membership::admit(set, &seen.id);
-        self.follow(address, &admit).await.map(drop).map_err(|error| failed("admit this member", error))
+        self.follow(address, &admit).await.map(drop).map_err(|error| AdminError::failed("admit this member", error))
     }
 
     async fn maintain(&self, name: &str, address: IpAddr) -> Result<(), AdminError> {
         let task = Task::parse(name).ok_or_else(|| AdminError::NoSuchCall(name.to_owned()))?;
         let seen = self.probe_now(address).await?;
         if let Some(why) = &seen.denied {
-            return Err(failed("log in", why.clone()));
+            return Err(AdminError::failed("log in", why.clone()));
         }
         if !seen.tasks().contains(&task) {
             return Ok(());
@@ -143,9 +137,8 @@ impl Mongo {
                 .await
             }
             Task::Finalize(line) => within(FINALIZE_WITHIN, self.finalize(*line, address)).await,
-            _ => return Err(AdminError::NoSuchCall(name.to_owned())),
         };
-        result.map_err(|error| failed(name.replace('-', " "), error))
+        result.map_err(|error| AdminError::failed(name.replace('-', " "), error))
     }
 
     async fn finalize(&self, line: Line, address: IpAddr) -> Result<(), WireError> {
@@ -181,11 +174,11 @@ impl Mongo {
         }
         self.shared().staged = None;
         let Some(position) = self.probe_now(context.address).await?.report().position else {
-            return Err(failed(CALL, "the member has a primary, or its data is not consistent yet"));
+            return Err(AdminError::failed(CALL, "the member has a primary, or its data is not consistent yet"));
         };
-        let launch = self.launch(context.address).map_err(|error| failed(CALL, error))?;
-        let program = self.command(&["stage-recovery"], &launch).map_err(|error| failed(CALL, error))?;
-        driver_core::task::run(context.tools, &program).await.map_err(|error| failed(CALL, error))?;
+        let launch = self.launch(context.address).map_err(|error| AdminError::failed(CALL, error))?;
+        let program = self.command(&["stage-recovery"], &launch).map_err(|error| AdminError::failed(CALL, error))?;
+        driver_core::task::run(context.tools, &program).await.map_err(|error| AdminError::failed(CALL, error))?;
         self.shared().staged = Some((recovery.clone(), position));
         Ok(())
     }

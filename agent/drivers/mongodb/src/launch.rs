@@ -5,11 +5,12 @@ use crate::settings::Overrides;
 use crate::volume::Files;
 use crate::{Mongo, NAME};
 use bootstrap::database::mongodb::PORT;
+use driver_core::settings::host;
 use driver_core::transition::{PASSWORD_STEPS, TLS_STEPS, is_within_one_step};
 use driver_core::{RenderError, task};
 use protocol::launcher::Program;
 use serde::{Deserialize, Serialize};
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::path::PathBuf;
 
 /// The variable that carries a [`Launch`] as JSON.
@@ -75,13 +76,9 @@ fn parts(known_as: &str) -> Option<[&str; 4]> {
 }
 
 impl Mongo {
-    /// The host under which the other members know this one. It must be the same in every pod.
+    /// The host under which the other members know this one.
     pub(crate) fn host(&self) -> Result<String, RenderError> {
-        match (&self.settings.domain, self.settings.peer_address) {
-            (Some(domain), _) => Ok(format!("{}.{domain}:{PORT}", self.name)),
-            (None, Some(address)) => Ok(SocketAddr::new(address, PORT).to_string()),
-            (None, None) => Err(RenderError::Overrides { reason: "driver.yaml has no `domain`".to_owned() }),
-        }
+        host(&self.name, self.settings.domain.as_deref(), self.settings.peer_address, PORT)
     }
 
     /// The description of the member that is running.

@@ -14,7 +14,6 @@ mod container;
 mod crashes;
 mod declared;
 mod details;
-pub mod drop_scanner;
 mod election;
 mod entry;
 mod former;
@@ -41,22 +40,22 @@ pub mod wire;
 
 pub use bson;
 pub use entry::MONGODB;
-pub use settings::{Certificate, Settings, Tls};
+pub use settings::Settings;
 
 use access::Access;
 use bootstrap::database::mongodb::PORT;
 use driver_core::accounts::{PasswordDriver, UsersDriver};
 use driver_core::backup::restored_users::RestoredUsers;
+use driver_core::backup::runner::Backups;
 use driver_core::health::HealthDriver;
 use driver_core::import::agent::ImportDriver;
 use driver_core::transition::mounted_certificate;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
-    UpgradeDriver, VolumeError, member, task,
+    ToolRunner, UpgradeDriver, VolumeError, member, task,
 };
 use policies::database::DatabaseTraits;
-use policies::database::mongodb::{CAPABILITIES, TRAITS};
-use policies::world::Capabilities;
+use policies::database::mongodb::TRAITS;
 use policies::world::version::Version;
 use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
@@ -85,7 +84,8 @@ struct Mongo {
     overrides: Overrides,
     access: Access,
     files: Files,
-    backups: Option<Arc<backup::Backups>>,
+    backups: Option<Arc<Backups<Self>>>,
+    copied: Arc<backup::Copied>,
     watched: Arc<tokio::sync::Mutex<Option<watch::Watched>>>,
     commits: Arc<tokio::sync::Mutex<commits::Commits>>,
     shared: Arc<Mutex<Shared>>,
@@ -143,9 +143,13 @@ impl Mongo {
                 credentials: settings.credentials.clone(),
                 key_file: settings.key_file.clone(),
             },
-            files: Files { root: settings.volume.clone(), data_dir: settings.data_dir() },
+            files: Files {
+                root: settings.volume.clone(),
+                data_dir: member::data_directory(&settings.volume, &settings.data),
+            },
             settings,
             backups: None,
+            copied: Arc::default(),
             watched: Arc::default(),
             commits: Arc::default(),
             shared: Arc::default(),
@@ -182,10 +186,6 @@ impl Driver for Mongo {
         NAME
     }
 
-    fn capabilities(&self) -> Capabilities {
-        CAPABILITIES
-    }
-
     fn traits(&self) -> &'static DatabaseTraits {
         &TRAITS
     }
@@ -196,7 +196,11 @@ impl Driver for Mongo {
         Ok(task::without_drain(self.command(&["start"], &launch)?, self.command(&["leave"], &launch)?))
     }
 
-    fn prepare(&self, context: StartContext) -> BoxFuture<'_, Result<StartContext, String>> {
+    fn prepare<'a>(
+        &'a self,
+        context: StartContext,
+        _tools: &'a Arc<dyn ToolRunner>,
+    ) -> BoxFuture<'a, Result<StartContext, String>> {
         Box::pin(async move {
             self.get_ready(&context).await.map_err(|error| error.to_string())?;
             Ok(context)

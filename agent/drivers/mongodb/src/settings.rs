@@ -3,83 +3,25 @@
 use bootstrap::access::tls_mode::TlsMode;
 use bootstrap::database::mongodb::is_owned;
 use driver_core::member;
-use serde::{Deserialize, Serialize};
+use driver_core::settings::ClientTls;
 use serde_json::{Map, Value};
-use std::net::IpAddr;
 use std::path::PathBuf;
-
-pub use driver_core::member::Certificate;
 
 /// The sections of a `mongod.conf`.
 pub(crate) type Overrides = Map<String, Value>;
 
-/// The content of `driver.yaml`. Start from `default()`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct Settings {
-    /// The mount path of the data volume, which is the same in both containers.
-    pub volume: PathBuf,
-    /// The relative path of `dbPath` within the volume. Empty if that is the volume itself. Default: `data`.
-    pub data: String,
-    /// A writable directory at the same path in both containers.
-    pub config: PathBuf,
-    /// The directory with `mongod`. Default: it is found in `PATH`.
-    pub bin: Option<PathBuf>,
-    /// The command that runs `pilot` in the database's container. Default: `/pilot-bin/pilot`.
-    pub pilot: Vec<String>,
-    /// The DNS name of the headless Service. A member's host is `POD.DOMAIN`.
-    pub domain: Option<String>,
-    /// Instead of `domain`, for pods that share one network: an address that this member keeps in every pod.
-    /// The server then listens only on that address and the pod's.
-    pub peer_address: Option<IpAddr>,
+driver_core::member_settings! {
+    tls: ClientTls,
     /// The name of the replica set. Default: the cluster's name.
-    pub replica_set: Option<String>,
-    /// The text of the user's `mongod.conf`.
-    pub overrides: Option<String>,
-    /// A mounted Secret with the `username` and `password` of the pilot's own user.
-    pub credentials: Option<PathBuf>,
-    /// A mounted Secret with the `username` and `password` of the administrator. Only an adopted cluster can do without.
-    pub superuser: Option<PathBuf>,
+    replica_set: Option<String> = None,
     /// A file in a mounted Secret, with the key by which members know each other.
-    pub key_file: Option<PathBuf>,
+    key_file: Option<PathBuf> = None,
     /// Whether members and clients without a password are admitted.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) optional_passwords: bool,
-    /// The certificate.
-    pub tls: Tls,
-    /// How far it is enforced.
+    optional_passwords: bool = false,
+    /// How far TLS is enforced.
     #[serde(skip_serializing_if = "TlsMode::is_required")]
-    pub(crate) tls_mode: TlsMode,
-}
-
-impl Default for Settings {
-    fn default() -> Self {
-        Self {
-            volume: PathBuf::new(),
-            data: "data".to_owned(),
-            config: PathBuf::new(),
-            bin: None,
-            pilot: Vec::new(),
-            domain: None,
-            peer_address: None,
-            replica_set: None,
-            overrides: None,
-            credentials: None,
-            superuser: None,
-            key_file: None,
-            optional_passwords: false,
-            tls: Tls::default(),
-            tls_mode: TlsMode::Require,
-        }
-    }
-}
-
-/// Whether connections are encrypted. Start from `default()`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct Tls {
-    /// The one port, which clients and members share.
-    pub client: Option<Certificate>,
+    tls_mode: TlsMode = TlsMode::Require,
 }
 
 impl Settings {
@@ -120,16 +62,6 @@ impl Settings {
                 Overrides::new()
             }
         }
-    }
-
-    /// The server's `dbPath`.
-    pub(crate) fn data_dir(&self) -> PathBuf {
-        member::data_directory(&self.volume, &self.data)
-    }
-
-    /// The mounted Secret with the certificate.
-    pub(crate) fn client_tls(&self) -> Option<PathBuf> {
-        self.tls.client.as_ref().map(|certificate| certificate.secret.clone())
     }
 }
 

@@ -1,17 +1,16 @@
 //! The versions of the server and of its data.
 
 use crate::Mongo;
-use crate::container::{parse_version, program_path};
+use crate::container::parse_version;
 use crate::volume::{COMPATIBILITY, Files, VERSION};
+use driver_core::program::{print_version, program_path};
 use driver_core::{BoxFuture, ToolError, ToolRunner, UpgradeDriver, UpgradeError, VolumeError, notes};
 use policies::database::mongodb::VERSION_RULES;
 use policies::world::version::VersionRules;
 use protocol::database::Versions;
-use protocol::launcher::Program;
 use protocol::maintenance::StorageMode;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 use steps::database::mongodb::upgrade::Line;
 
 /// The oldest release line whose commands the driver speaks.
@@ -27,12 +26,10 @@ impl UpgradeDriver for Mongo {
         tools: &'a Arc<dyn ToolRunner>,
     ) -> BoxFuture<'a, Result<Option<String>, ToolError>> {
         Box::pin(async move {
-            let mongod = program_path(self.settings.bin.as_deref()).to_string_lossy().into_owned();
+            let mongod = program_path(self.settings.bin.as_deref(), "mongod");
             // With the official image's value, the program may exit at once on a recent kernel.
             let env = BTreeMap::from([("GLIBC_TUNABLES".to_owned(), String::new())]);
-            let program = Program { argv: vec![mongod, "--version".to_owned()], env };
-            let output = tools.run(&program, Duration::from_secs(20)).await?.stdout;
-            let version = parse_version(&output);
+            let version = parse_version(&print_version(tools.as_ref(), &mongod, &[], env).await?.stdout);
             self.shared().installed.clone_from(&version);
             Ok(version.map(|version| version.to_string()))
         })

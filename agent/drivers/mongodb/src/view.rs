@@ -108,7 +108,6 @@ impl View {
                     former.remember(&entry);
                 }
             }
-            other => return Err(WireError::Unsafe(format!("the driver cannot {other}"))),
         }
         former.write(&mut entries);
         let version = integer(&self.config, "version");

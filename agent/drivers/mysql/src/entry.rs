@@ -2,11 +2,12 @@
 
 use crate::command::Task;
 use crate::overrides::Overrides;
-use crate::settings::{Settings, Tls};
-use crate::{Certificate, Mysql, NAME, backup};
+use crate::settings::Settings;
+use crate::{Mysql, NAME, backup};
+use driver_core::backup::runner::Backups;
 use driver_core::family::Family;
 use driver_core::{BuildError, Driver, DriverArgs, DriverEntry};
-use policies::database::mysql::{CAPABILITIES, TRAITS, VERSION_RULES};
+use policies::database::mysql::{TRAITS, VERSION_RULES};
 use std::sync::Arc;
 
 /// `--database mysql`.
@@ -15,7 +16,6 @@ pub const MYSQL: &dyn DriverEntry = &ENTRY;
 static ENTRY: Family<Task> = Family {
     name: NAME,
     title: "MySQL",
-    capabilities: CAPABILITIES,
     traits: &TRAITS,
     version_rules: VERSION_RULES,
     offline_backups: &backup::Offline,
@@ -25,21 +25,8 @@ static ENTRY: Family<Task> = Family {
 
 fn build(args: DriverArgs) -> Result<Arc<dyn Driver>, BuildError> {
     let checked = args.checked_settings(Settings::validate)?;
-    let (settings, overrides) = checked.unwrap_or_else(|| (from_flags(&args), Overrides::new()));
+    let (settings, overrides) = checked.unwrap_or_else(|| (Settings::from_flags(&args), Overrides::new()));
     let mut mysql = Mysql::new(&args, settings, overrides);
-    if let Some(destination) = args.backups {
-        mysql.backups = Some(Arc::new(backup::Backups::new(mysql.clone(), destination)));
-    }
+    mysql.backups = args.backups.map(|settings| Arc::new(Backups { driver: mysql.clone(), settings }));
     Ok(Arc::new(mysql))
-}
-
-/// The settings without a file. They have no domain, so a start fails and names it.
-fn from_flags(args: &DriverArgs) -> Settings {
-    Settings {
-        tls: Tls { client: args.tls.clone().map(Certificate::new) },
-        credentials: args.credentials.clone(),
-        config: args.config_dir.clone(),
-        volume: args.data_dir.clone(),
-        ..Settings::default()
-    }
 }

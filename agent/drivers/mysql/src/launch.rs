@@ -6,12 +6,13 @@ use crate::sql::Endpoint;
 use crate::volume::Files;
 use crate::{Mysql, NAME};
 use bootstrap::database::mysql::PORT;
+use driver_core::settings::host;
 use driver_core::volume::{ORDINARY, Volume};
 use driver_core::{RenderError, task};
 use protocol::launcher::Program;
 use serde::{Deserialize, Serialize};
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 pub(crate) use crate::progress::Progress;
@@ -76,11 +77,7 @@ pub(crate) fn write_seeds(config: &Path, addresses: &[IpAddr]) -> io::Result<()>
 impl Mysql {
     /// The `HOST:PORT` under which the group knows this member.
     pub(crate) fn host(&self) -> Result<String, RenderError> {
-        if let Some(domain) = &self.settings.domain {
-            return Ok(format!("{}.{domain}:{PORT}", self.name));
-        }
-        let missing = || RenderError::Overrides { reason: "driver.yaml has no `domain`".to_owned() };
-        Ok(SocketAddr::new(self.settings.peer_address.ok_or_else(missing)?, PORT).to_string())
+        host(&self.name, self.settings.domain.as_deref(), self.settings.peer_address, PORT)
     }
 
     /// The description of this member in the pod with this address.

@@ -1,6 +1,6 @@
 //! MySQL with single-primary Group Replication.
 //!
-//! The driver probes the local member over [`sql`], and makes the calls that [`steps::database::mysql`] derives from that. The
+//! The driver probes the local member over SQL, and makes the calls that [`steps::database::mysql`] derives from that. The
 //! launcher starts the server through `pilot mysql`, which first builds any new data directory beside the live one.
 
 mod access;
@@ -10,7 +10,6 @@ mod backup;
 mod command;
 mod container;
 mod crashes;
-pub mod drop_scanner;
 mod entry;
 mod import;
 mod launch;
@@ -22,29 +21,28 @@ mod progress;
 mod relaxed;
 mod relay_logs;
 mod settings;
-pub mod sql;
+mod sql;
 mod top;
 mod upgrade;
 mod volume;
 
-pub use driver_core::member::Certificate;
 pub use entry::MYSQL;
-pub use settings::{Settings, Tls};
+pub use settings::Settings;
 
 use access::Access;
 use driver_core::accounts::UsersDriver;
 use driver_core::backup::restored_users::RestoredUsers;
+use driver_core::backup::runner::Backups;
 use driver_core::health::HealthDriver;
 use driver_core::import::agent::ImportDriver;
 use driver_core::transition::mounted_certificate;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
-    UpgradeDriver, VolumeError, member,
+    ToolRunner, UpgradeDriver, VolumeError, member,
 };
 use overrides::Overrides;
 use policies::database::DatabaseTraits;
-use policies::database::mysql::{CAPABILITIES, TRAITS};
-use policies::world::Capabilities;
+use policies::database::mysql::TRAITS;
 use policies::world::version::Version;
 use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
 use protocol::id::DatabaseIdentity;
@@ -69,7 +67,7 @@ struct Mysql {
     overrides: Overrides,
     access: Access,
     files: Files,
-    backups: Option<Arc<backup::Backups>>,
+    backups: Option<Arc<Backups<Self>>>,
     live: Arc<live::Live>,
     starts: Arc<Mutex<Starts>>,
     restored_users: Arc<RestoredUsers>,
@@ -97,7 +95,10 @@ impl Mysql {
         Self {
             name: args.pod.clone(),
             adopted: args.adopt,
-            files: Files { root: settings.volume.clone(), data_dir: settings.data_dir() },
+            files: Files {
+                root: settings.volume.clone(),
+                data_dir: member::data_directory(&settings.volume, &settings.data),
+            },
             settings,
             overrides,
             access,
@@ -137,11 +138,11 @@ impl Driver for Mysql {
         &TRAITS
     }
 
-    fn capabilities(&self) -> Capabilities {
-        CAPABILITIES
-    }
-
-    fn prepare(&self, context: StartContext) -> BoxFuture<'_, Result<StartContext, String>> {
+    fn prepare<'a>(
+        &'a self,
+        context: StartContext,
+        _tools: &'a Arc<dyn ToolRunner>,
+    ) -> BoxFuture<'a, Result<StartContext, String>> {
         Box::pin(async move {
             match self.get_ready(&context).await {
                 Ok(()) => Ok(context),

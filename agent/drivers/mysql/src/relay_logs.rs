@@ -14,8 +14,7 @@ const HEADER_BYTES: usize = 127;
 pub(crate) fn repair_index(files: &Files) -> io::Result<()> {
     let path = files.data_dir.join(format!("{PREFIX}index"));
     let Some(index) = if_found(files.volume().read(&path, LARGEST_INDEX))? else { return Ok(()) };
-    let index = String::from_utf8_lossy(&index);
-    let mut lines: Vec<&str> = index.split_inclusive('\n').collect();
+    let mut lines: Vec<&[u8]> = index.split_inclusive(|byte| *byte == b'\n').collect();
     while let Some(line) = lines.last()
         && !has_header(files, line)?
     {
@@ -26,14 +25,12 @@ pub(crate) fn repair_index(files: &Files) -> io::Result<()> {
         return Ok(());
     }
     tracing::warn!("the last relay log has no header, and is taken out of the index");
-    files.volume().replace(&path, repaired.as_bytes(), ORDINARY)
+    files.volume().replace(&path, &repaired, ORDINARY)
 }
 
-fn has_header(files: &Files, line: &str) -> io::Result<bool> {
-    let name = line.trim_end().rsplit('/').next().unwrap_or_default();
-    if !is_log(name) {
-        return Ok(false);
-    }
+fn has_header(files: &Files, line: &[u8]) -> io::Result<bool> {
+    let name = line.trim_ascii_end().rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+    let Some(name) = str::from_utf8(name).ok().filter(|name| is_log(name)) else { return Ok(false) };
     let Some(mut file) = if_found(files.volume().open(&files.data_dir.join(name)))? else { return Ok(false) };
     let mut header = [0; HEADER_BYTES];
     match file.read_exact(&mut header) {
@@ -78,5 +75,17 @@ mod tests {
         keep(&files, 4).unwrap();
         fs::remove_file(path("000001")).unwrap();
         assert_eq!(fs::read(files.data_dir.join(format!("torn-4-{PREFIX}000001"))).unwrap(), intact);
+    }
+
+    #[test]
+    fn repaired_index_keeps_a_path_that_is_not_utf8() {
+        let directory = tempfile::tempdir().unwrap();
+        let files = Files { root: directory.path().to_owned(), data_dir: directory.path().to_owned() };
+        let index = files.data_dir.join(format!("{PREFIX}index"));
+        fs::write(files.data_dir.join(format!("{PREFIX}000001")), MAGIC.repeat(100)).unwrap();
+        let intact = [b"/caf\xe9/", PREFIX.as_bytes(), b"000001\n"].concat();
+        fs::write(&index, [intact.as_slice(), b"./rel\xff"].concat()).unwrap();
+        repair_index(&files).unwrap();
+        assert_eq!(fs::read(&index).unwrap(), intact);
     }
 }

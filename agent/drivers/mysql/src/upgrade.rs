@@ -1,18 +1,17 @@
 //! The versions of the server and of its data.
 
 use crate::Mysql;
-use crate::container::{parse_version, program_path};
+use crate::container::parse_version;
 use crate::volume::{Files, VERSION};
+use driver_core::program::{print_version, program_path};
 use driver_core::{BoxFuture, ToolError, ToolRunner, UpgradeDriver, UpgradeError, VolumeError, notes};
 use policies::database::mysql::VERSION_RULES;
 use policies::world::version::{Version, VersionRules};
 use protocol::database::Versions;
-use protocol::launcher::Program;
 use protocol::maintenance::StorageMode;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 /// The oldest release series whose statements the driver uses.
 const OLDEST: &str = "8.4";
@@ -46,11 +45,10 @@ impl UpgradeDriver for Mysql {
         &'a self,
         tools: &'a Arc<dyn ToolRunner>,
     ) -> BoxFuture<'a, Result<Option<String>, ToolError>> {
-        let mysqld = program_path(self.settings.bin.as_deref()).to_string_lossy().into_owned();
-        let argv = vec![mysqld, "--no-defaults".to_owned(), "--version".to_owned()];
         Box::pin(async move {
-            let program = Program { argv, env: BTreeMap::new() };
-            let version = parse_version(&tools.run(&program, Duration::from_secs(20)).await?.stdout);
+            let mysqld = program_path(self.settings.bin.as_deref(), "mysqld");
+            let printed = print_version(tools.as_ref(), &mysqld, &["--no-defaults"], BTreeMap::new()).await?;
+            let version = parse_version(&printed.stdout);
             let text = version.as_ref().map(Version::to_string);
             self.starts().installed = version;
             Ok(text)

@@ -3,9 +3,10 @@
 use crate::command::Task;
 use crate::settings::{Reloadable, Settings};
 use crate::{NAME, Postgresql, backup};
+use driver_core::backup::runner::Backups;
 use driver_core::family::Family;
 use driver_core::{BuildError, Driver, DriverArgs, DriverEntry};
-use policies::database::postgresql::{CAPABILITIES, TRAITS, VERSION_RULES};
+use policies::database::postgresql::{TRAITS, VERSION_RULES};
 use std::sync::Arc;
 
 /// `--database postgresql`.
@@ -14,7 +15,6 @@ pub const POSTGRESQL: &dyn DriverEntry = &ENTRY;
 static ENTRY: Family<Task> = Family {
     name: NAME,
     title: "PostgreSQL",
-    capabilities: CAPABILITIES,
     traits: &TRAITS,
     version_rules: VERSION_RULES,
     offline_backups: &backup::Offline,
@@ -27,8 +27,6 @@ fn build(args: DriverArgs) -> Result<Arc<dyn Driver>, BuildError> {
         Some((settings, reloadable)) => Postgresql::new(&args, settings, reloadable),
         None => Postgresql::new(&args, Settings::from_flags(&args), Reloadable::default()),
     };
-    if let Some(destination) = args.backups {
-        driver.backups = Some(Arc::new(backup::Backups::new(driver.clone(), destination)));
-    }
+    driver.backups = args.backups.map(|settings| Arc::new(Backups { driver: driver.clone(), settings }));
     Ok(Arc::new(driver))
 }

@@ -1,8 +1,4 @@
-//! Lets a test stand in for a member's pilot, beside a real supervisor. Any of this may change.
-
-pub mod requests;
-
-pub use steps::database::postgresql::observation::{Observation, Work};
+//! Lets a test stand in for a member's pilot, beside a real supervisor.
 
 use crate::launch::MAY_FORM;
 use crate::link::{self, Peer, Reader, Report, Request};
@@ -23,6 +19,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
 use steps::database::postgresql::Lineage;
+use steps::database::postgresql::observation::{Observation, Work};
 use steps::database::postgresql::slots::Retention;
 use tokio::net::UnixStream;
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
@@ -172,6 +169,11 @@ impl Link {
         self.send(Request::Command(command));
     }
 
+    /// Reports that a majority is running without a primary.
+    pub fn election_due(&self) {
+        self.send(Request::ElectionDue);
+    }
+
     /// Names the other members and their addresses.
     pub fn peers(&self, peers: &[(VoterId, IpAddr)]) {
         let mut listed = Vec::new();
@@ -188,9 +190,7 @@ impl Link {
 
     /// Reports how far the members have flushed their WAL.
     pub fn retention(&self, flushed: Vec<(VoterId, Lsn)>) {
-        let mut retention = Retention::default();
-        retention.flushed = flushed;
-        self.send(Request::Retention(retention));
+        self.send(Request::Retention(Retention { flushed, ..Retention::default() }));
     }
 
     fn send(&self, request: Request) {

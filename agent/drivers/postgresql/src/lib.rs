@@ -10,7 +10,6 @@ mod command;
 mod container;
 mod crashes;
 mod dialect;
-pub mod drop_scanner;
 mod entry;
 mod greeting;
 pub mod harness;
@@ -27,26 +26,26 @@ mod sql;
 mod supervisor;
 mod top;
 mod upgrade;
+mod version;
 mod volume;
 
-pub use driver_core::member::Certificate;
 pub use entry::POSTGRESQL;
-pub use settings::{Settings, Tls};
+pub use settings::Settings;
 
 use access::Access;
 use driver_core::accounts::UsersDriver;
 use driver_core::backup::restored_users::RestoredUsers;
+use driver_core::backup::runner::Backups;
 use driver_core::health::HealthDriver;
 use driver_core::import::agent::ImportDriver;
 use driver_core::mesh::MeshDriver;
 use driver_core::transition::mounted_certificate;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
-    UpgradeDriver, VolumeError, member, task,
+    ToolRunner, UpgradeDriver, VolumeError, member, task,
 };
 use policies::database::DatabaseTraits;
-use policies::database::postgresql::{CAPABILITIES, TRAITS};
-use policies::world::Capabilities;
+use policies::database::postgresql::TRAITS;
 use policies::world::version::Version;
 use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
 use protocol::id::DatabaseIdentity;
@@ -69,7 +68,7 @@ struct Postgresql {
     settings: Settings,
     access: Access,
     files: Files,
-    backups: Option<Arc<backup::Backups>>,
+    backups: Option<Arc<Backups<Self>>>,
     live: Arc<live::Live>,
     reload: Arc<reload::Reload>,
     starts: Arc<Mutex<Starts>>,
@@ -91,13 +90,12 @@ struct Starts {
 
 impl Postgresql {
     fn new(args: &DriverArgs, settings: Settings, reloadable: Reloadable) -> Self {
-        let tls = settings.tls.client.as_ref().map(|certificate| certificate.secret.clone());
         Self {
             name: args.pod.clone(),
             adopted: args.adopt,
             access: Access {
                 config: settings.config.clone(),
-                tls: mounted_certificate(tls, settings.tls_mode),
+                tls: mounted_certificate(settings.client_tls(), settings.tls_mode),
                 tls_mode: settings.tls_mode,
                 credentials: settings.credentials.clone(),
             },
@@ -135,10 +133,6 @@ impl Driver for Postgresql {
         NAME
     }
 
-    fn capabilities(&self) -> Capabilities {
-        CAPABILITIES
-    }
-
     fn traits(&self) -> &'static DatabaseTraits {
         &TRAITS
     }
@@ -150,7 +144,11 @@ impl Driver for Postgresql {
         Ok(task::without_drain(run, self.command(&["leave"], &launch)?))
     }
 
-    fn prepare(&self, context: StartContext) -> BoxFuture<'_, Result<StartContext, String>> {
+    fn prepare<'a>(
+        &'a self,
+        context: StartContext,
+        _tools: &'a Arc<dyn ToolRunner>,
+    ) -> BoxFuture<'a, Result<StartContext, String>> {
         Box::pin(async move {
             self.get_ready(context.kind).await.map_err(|error| error.to_string())?;
             Ok(context)

@@ -135,8 +135,7 @@ mod tests {
     #[tokio::test]
     async fn unknown_and_missing_fields_are_tolerated() {
         let mut reader = Reader::new(&b"{\"observation\":{\"admitted\":true,\"colour\":1}}\n"[..]);
-        let mut expected = Observation::default();
-        expected.admitted = true;
+        let expected = Observation { admitted: true, ..Observation::default() };
         assert_eq!(reader.next::<Report>().await.unwrap(), Some(Report::Observation(Box::new(expected))));
     }
 

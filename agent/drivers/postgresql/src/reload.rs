@@ -123,8 +123,7 @@ mod tests {
     fn invalid_change_keeps_the_last_valid_settings() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("driver.yaml");
-        let mut args = DriverArgs::default();
-        args.settings_file = Some(file.clone());
+        let args = DriverArgs { settings_file: Some(file.clone()), ..DriverArgs::default() };
         let reload = Reload::new(&args, folder.path(), Reloadable::default());
         for (overrides, is_valid) in [("work_mem = 8MB", true), ("fsync = off", false), ("work_mem = '8MB'", true)] {
             let text = format!("{{volume: /v, config: /c, domain: d, credentials: /s, overrides: \"{overrides}\"}}");

@@ -1,11 +1,14 @@
 //! The entries of OpenSearch and Elasticsearch in the registry of drivers.
 
-use crate::{Certificate, Member, Product, Search, Settings, Task, Tls, VERSION_RULES};
+use crate::backup::Backups;
+use crate::settings::Member;
+use crate::{Product, Search, Settings, Task, VERSION_RULES};
 use clap::{ArgMatches, Command, FromArgMatches, Subcommand};
+use driver_core::member::Certificate;
+use driver_core::settings::Tls;
 use driver_core::{BuildError, ContainerCommand, Driver, DriverArgs, DriverEntry, DriverFlag};
 use futures_util::future::LocalBoxFuture;
 use policies::database::DatabaseTraits;
-use policies::world::Capabilities;
 use policies::world::version::VersionRules;
 use std::error::Error;
 use std::sync::Arc;
@@ -29,12 +32,8 @@ impl DriverEntry for Entry {
         }
     }
 
-    fn capabilities(&self) -> Capabilities {
-        self.0.capabilities()
-    }
-
     fn traits(&self) -> &'static DatabaseTraits {
-        DatabaseTraits::of(self.capabilities())
+        self.0.traits()
     }
 
     fn version_rules(&self) -> Option<VersionRules> {
@@ -57,10 +56,10 @@ impl DriverEntry for Entry {
             adopted: args.adopt,
             settings_file: args.settings_file,
         };
-        match Search::new(self.0, member, settings) {
-            Ok(driver) => Ok(Arc::new(driver.with_backups(args.backups))),
-            Err(errors) => Err(BuildError::Invalid { scope: "driver", errors }),
-        }
+        let mut search =
+            Search::new(self.0, member, settings).map_err(|errors| BuildError::Invalid { scope: "driver", errors })?;
+        search.backups = args.backups.map(|settings| Backups::new(self.0, search.settings.clone(), settings));
+        Ok(Arc::new(search))
     }
 
     fn container_command(&self) -> Option<&dyn ContainerCommand> {

@@ -43,14 +43,13 @@ mod watermark;
 pub use container::Task;
 pub use entry::{ELASTICSEARCH, OPENSEARCH};
 pub use product::Product;
-pub use settings::{Archive, Certificate, Member, Settings, Tls};
+pub use settings::{Archive, Settings};
 
 use anyhow::bail;
 use bootstrap::pod::SUPERUSER_AT;
 use client::{ApiError, Client};
 use cluster::Reader;
 use driver_core::accounts::{PasswordDriver, UsersDriver};
-use driver_core::backup::BackupSettings;
 use driver_core::health::HealthDriver;
 use driver_core::protection::Protection;
 use driver_core::server_text::withhold;
@@ -61,16 +60,16 @@ use driver_core::{
 };
 use history::History;
 use hyper::StatusCode;
-use policies::world::Capabilities;
+use policies::database::DatabaseTraits;
 use policies::world::version::{Version, VersionRules};
 use probe::{Contact, Prober};
 use protocol::database::{DatabasePhase, DatabaseState, Disk, Versions, VolumeState};
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::{DatabaseProgram, ProcessState, Program};
 use protocol::named_call::NamedCall;
-use protocol::order::command::Call;
 use protocol::search::{Goal, SearchReport, holds_data};
 use security::Security;
+use settings::Member;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::Path;
@@ -79,7 +78,7 @@ use std::time::Duration;
 use steps::database::search::{AdminCall, Next, next};
 use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout};
 
 /// The limit for reading the cluster state and making one admin call.
 const CALL_WITHIN: Duration = Duration::from_secs(20);
@@ -93,7 +92,7 @@ const BUSY_PROBE_EVERY: Duration = Duration::from_millis(250);
 const OPERATION_PROBE_EVERY: Duration = Duration::from_millis(100);
 
 /// The driver of one member's OpenSearch or Elasticsearch.
-pub struct Search {
+struct Search {
     product: Product,
     member: Member,
     settings: Settings,
@@ -140,33 +139,12 @@ fn lock(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
 }
 
 impl Search {
-    /// A driver for this member.
-    ///
-    /// # Errors
-    /// With every error in the settings, one per line.
-    pub fn new(product: Product, member: Member, settings: Settings) -> Result<Self, String> {
+    /// A driver for this member. The error has every mistake in the settings, one per line.
+    fn new(product: Product, member: Member, settings: Settings) -> Result<Self, String> {
         let overrides = settings.validate(member.adopted).map_err(|error| error.to_string())?;
         let (prober, commits, declared, on_volume, shared, called) = Default::default();
-        Ok(Self {
-            product,
-            member,
-            settings,
-            backups: None,
-            overrides,
-            prober,
-            commits,
-            declared,
-            on_volume,
-            shared,
-            called,
-        })
-    }
-
-    /// Adds backups, if there are settings for them.
-    #[must_use]
-    pub fn with_backups(self, settings: Option<BackupSettings>) -> Self {
-        let backups = settings.map(|settings| backup::Backups::new(self.product, self.settings.clone(), settings));
-        Self { backups, ..self }
+        let backups = None;
+        Ok(Self { product, member, settings, backups, overrides, prober, commits, declared, on_volume, shared, called })
     }
 
     fn shared(&self) -> MutexGuard<'_, Shared> {
@@ -277,7 +255,7 @@ impl Search {
                 self.shared().history.rejected = Some((Instant::now(), reason));
                 Ok(())
             }
-            (made, _) => made.map_err(|error| AdminError::Failed { call: call.to_string(), source: error.into() }),
+            (made, _) => made.map_err(|error| AdminError::failed(&call, error)),
         }
     }
 }
@@ -292,8 +270,8 @@ impl Driver for Search {
         self.product.name()
     }
 
-    fn capabilities(&self) -> Capabilities {
-        self.product.capabilities()
+    fn traits(&self) -> &'static DatabaseTraits {
+        self.product.traits()
     }
 
     fn program(&self, context: &StartContext) -> Result<DatabaseProgram, RenderError> {
@@ -306,7 +284,11 @@ impl Driver for Search {
         })
     }
 
-    fn prepare(&self, context: StartContext) -> BoxFuture<'_, Result<StartContext, String>> {
+    fn prepare<'a>(
+        &'a self,
+        context: StartContext,
+        _tools: &'a Arc<dyn ToolRunner>,
+    ) -> BoxFuture<'a, Result<StartContext, String>> {
         Box::pin(async {
             let secrets = self.check_security().map_err(shown)?;
             let (product, path) = (self.product, self.settings.volume.clone());
@@ -341,12 +323,7 @@ impl Driver for Search {
 
     fn probe_due(&self) -> BoxFuture<'_, ()> {
         let early = self.shared().early_probe;
-        Box::pin(async move {
-            match early {
-                Some(at) => drop(timeout_at(at, self.called.notified()).await),
-                None => self.called.notified().await,
-            }
-        })
+        Box::pin(driver_core::member::next_probe(early, &self.called))
     }
 
     fn fastest_probe_interval(&self) -> Option<Duration> {
@@ -404,7 +381,7 @@ impl AdminDriver for Search {
 
     fn call_named<'a>(&'a self, call: &'a NamedCall, context: JobContext<'a>) -> BoxFuture<'a, Result<(), AdminError>> {
         Box::pin(async move {
-            let Call::RemoveMember(node) = Call::from(call) else {
+            let NamedCall::RemoveMember(node) = call else {
                 return Err(AdminError::NoSuchCall(call.to_string()));
             };
             self.advance_in_time(Goal::Remove, Some(node), context.address).await

@@ -1,6 +1,7 @@
 //! What differs between OpenSearch and Elasticsearch.
 
-use policies::world::Capabilities;
+use policies::database::DatabaseTraits;
+use policies::database::search::{ELASTICSEARCH, OPENSEARCH};
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
@@ -24,10 +25,10 @@ impl Product {
     }
 
     /// What the server does by itself.
-    pub(super) fn capabilities(self) -> Capabilities {
+    pub(super) fn traits(self) -> &'static DatabaseTraits {
         match self {
-            Self::OpenSearch => Capabilities::OPENSEARCH,
-            Self::Elasticsearch => Capabilities::ELASTICSEARCH,
+            Self::OpenSearch => &OPENSEARCH,
+            Self::Elasticsearch => &ELASTICSEARCH,
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::Product;
 use bootstrap::database::search::{is_owned, is_setting_name};
+use driver_core::settings::Tls;
 use protocol::search::Roles;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -59,17 +60,17 @@ pub struct Settings {
 
 /// What differs between members, and so comes from the agent's arguments.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Member {
+pub(crate) struct Member {
     /// The pod's name, which becomes `node.name`.
-    pub name: String,
+    pub(crate) name: String,
     /// The pool's roles. Empty means the server's default, which is all of them.
-    pub roles: Roles,
+    pub(crate) roles: Roles,
     /// The value of `node.attr.zone`.
-    pub zone: Option<String>,
+    pub(crate) zone: Option<String>,
     /// Whether the server keeps the configuration that its container had before there were pilots.
-    pub adopted: bool,
+    pub(crate) adopted: bool,
     /// The file that the [`Settings`] came from. It is read again for `cluster_settings`.
-    pub settings_file: Option<PathBuf>,
+    pub(crate) settings_file: Option<PathBuf>,
 }
 
 /// An unpacked distribution, which may be read-only and shared between members.
@@ -80,26 +81,6 @@ pub struct Archive {
     /// The JDK to run it with. Default: the one that the start script finds.
     #[serde(default)]
     pub java_home: Option<PathBuf>,
-}
-
-/// Which connections are encrypted.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Tls {
-    /// The HTTP port.
-    #[serde(default)]
-    pub client: Option<Certificate>,
-    /// The transport port.
-    #[serde(default)]
-    pub internode: Option<Certificate>,
-}
-
-/// A certificate with its key and CA.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Certificate {
-    /// A mounted Secret with `tls.crt`, `tls.key` and `ca.crt`, at the same path in both containers.
-    pub secret: PathBuf,
 }
 
 /// A mistake in the settings.
@@ -135,7 +116,7 @@ impl Settings {
     ///
     /// # Errors
     /// With every error in the settings, one per line.
-    pub fn with_pool(mut self, json: &str) -> Result<Self, String> {
+    pub(crate) fn with_pool(mut self, json: &str) -> Result<Self, String> {
         let pool: Value = serde_json::from_str(json).map_err(|error| format!("they are not JSON: {error}"))?;
         if let Some(heap) = pool["heap"].as_str() {
             self.heap = Some(heap.to_owned());

@@ -70,6 +70,7 @@ fn text(attribute: &AttributeTypeAndValue) -> String {
     } else if tag == Tag::TeletexString {
         bytes.iter().copied().map(char::from).collect()
     } else {
+        // Java replaces the same bytes.
         String::from_utf8_lossy(bytes).into_owned()
     }
 }

@@ -1,20 +1,21 @@
 //! The member's steps of a restore. The switch itself is the coordinator's reseed.
 
-use super::{Contents, Task, api_failure};
+use super::{Contents, Task};
 use crate::container::is_at_least;
 use crate::gateway::Range;
 use crate::http::within;
 use crate::launch::WithoutLog;
 use crate::tool::{self, TaskFailure};
 use crate::volume::Staged;
-use crate::{BUMP_SINCE, STAGING_RESERVE, counter};
+use crate::{BUMP_SINCE, Etcd, STAGING_RESERVE, counter};
+use driver_core::JobContext;
 use driver_core::backup::download::Reader;
+use driver_core::backup::runner::Restores;
 use driver_core::backup::{Backup, Result, io_failure};
 use policies::database::etcd::VERSION_RULES;
 use policies::world::version::Version;
-use protocol::backup::{Action, Failure, Summary};
+use protocol::backup::Failure;
 use protocol::reseed::Reseed;
-use protocol::restore::{RestoreStep, with_notes};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
@@ -24,44 +25,72 @@ const BEGUN: &str = "begun";
 const STAGED: &str = "staged";
 const READ_WITHIN: Duration = Duration::from_secs(60);
 
-pub(super) async fn step(task: &Task<'_>, step: RestoreStep) -> Result<Summary> {
-    let notes = match step {
-        RestoreStep::Pin => return task.pin().await,
-        RestoreStep::Plan => plan(task).await?,
-        RestoreStep::Fetch => {
-            let Staged { keys, revision, .. } = task.workspace().once(STAGED, stage(task)).await?;
-            vec![format!("the backup has {keys} keys, and the cluster continues at revision {revision}")]
+impl Restores for Etcd {
+    async fn plan(task: &Task<'_>) -> Result<Vec<String>> {
+        if !task.run.task.work.is_whole() {
+            return Err(Failure::permanent(
+                "a backup of etcd is restored whole: restore it into a new cluster, and copy the keys that you need from there",
+            ));
         }
-        RestoreStep::Recheck => recheck(task).await.map(|()| Vec::new())?,
-        RestoreStep::Confirm => confirm(task).await.map(|()| Vec::new())?,
-        RestoreStep::Reconcile
-        | RestoreStep::Seal
-        | RestoreStep::Unstage
-        | RestoreStep::Approval
-        | RestoreStep::Prepare
-        | RestoreStep::Load
-        | RestoreStep::Finish => Vec::new(),
-    };
-    Ok(with_notes(Summary::default(), notes))
-}
-
-/// Checks that the restore can succeed, and says what it will do.
-async fn plan(task: &Task<'_>) -> Result<Vec<String>> {
-    if !task.run.task.work.only.is_empty() {
-        return Err(Failure::permanent(
-            "a backup of etcd is restored whole: restore it into a new cluster, and copy the keys that you need from there",
-        ));
+        let backup = task.backup(&task.repository()?).await?;
+        task.workspace().require_space(check_backup(task, &backup).await?)?;
+        let live = live_keys(task).await?;
+        Ok(vec![
+            format!(
+                "{} live keys and all users, roles and leases are replaced; the old files are kept on each volume",
+                live.count
+            ),
+            "`root` and the pilot keep the passwords of this cluster's Secrets".to_owned(),
+        ])
     }
-    let backup = task.backup(&task.repository()?).await?;
-    task.workspace().require_space(check_backup(task, &backup).await?)?;
-    let live = live_keys(task).await?;
-    Ok(vec![
-        format!(
-            "{} live keys and all users, roles and leases are replaced; the old files are kept on each volume",
-            live.count
-        ),
-        "`root` and the pilot keep the passwords of this cluster's Secrets".to_owned(),
-    ])
+
+    async fn stage(task: &Task<'_>) -> Result<Vec<String>> {
+        let Staged { keys, revision, .. } = task.workspace().once(STAGED, prove(task)).await?;
+        Ok(vec![format!("the backup has {keys} keys, and the cluster continues at revision {revision}")])
+    }
+
+    async fn recheck(task: &Task<'_>) -> Result<()> {
+        let files = &task.driver.files;
+        let kind = Reseed::Restore.word();
+        let staged: Staged = task.workspace().require(STAGED)?;
+        if files.staged(kind).ok().as_ref() != Some(&staged) || !files.is_intact(kind, &staged).unwrap_or(false) {
+            return Err(Failure::permanent("the staged data is gone: start the restore again"));
+        }
+        let probe = task.driver.probe_now(task.context.address).await.map_err(Failure::transient)?;
+        if probe.metrics.version.as_ref() != Some(&staged.version) {
+            return Err(Failure::permanent(
+                "etcd's version has changed since the data was staged: start the restore again",
+            ));
+        }
+        if live_keys(task).await?.header.revision >= staged.revision {
+            return Err(Failure::permanent("the cluster has passed the staged revision: start the restore again"));
+        }
+        Ok(())
+    }
+
+    async fn confirm(task: &Task<'_>) -> Result<()> {
+        let staged: Staged = task.workspace().require(STAGED)?;
+        let mut gateway = task.driver.gateway(task.context.address);
+        let header = within(READ_WITHIN, gateway.catch_up()).await.map_err(Failure::transient)?;
+        if header.member_id != staged.member || header.revision < staged.revision {
+            return Err(Failure::permanent("the member does not serve the staged data: restore again"));
+        }
+        match within(READ_WITHIN, gateway.count_keys(staged.revision)).await {
+            Ok(found) if found.count == staged.keys => Ok(()),
+            Ok(found) => Err(Failure::permanent(format!(
+                "the cluster has {} of {} keys: restore again",
+                found.count, staged.keys
+            ))),
+            // A client has compacted since, so only the member's ID can tell.
+            Err(error) if error.says("compacted") => Ok(()),
+            Err(error) => Err(Failure::transient(error)),
+        }
+    }
+
+    async fn clean_up(&self, _context: JobContext<'_>) -> Result<()> {
+        let staging = self.files.staging_dir(Reseed::Restore.word());
+        self.files.volume().remove_all(&staging).map_err(io_failure("remove", &staging))
+    }
 }
 
 /// Refuses a backup that this cluster cannot serve. Returns the bytes that the staging takes on the volume.
@@ -102,8 +131,8 @@ fn check_versions(backup: &Backup, contents: &Contents<'_>, running: &str) -> Re
 /// The live keyspace, if this restore may replace it.
 async fn live_keys(task: &Task<'_>) -> Result<Range> {
     let mut gateway = task.driver.gateway(task.context.address);
-    let live = within(READ_WITHIN, gateway.count_keys(0)).await.map_err(api_failure)?;
-    if live.count > 0 && task.run.task.work.action != Action::Replace {
+    let live = within(READ_WITHIN, gateway.count_keys(0)).await.map_err(Failure::transient)?;
+    if live.count > 0 && !task.run.task.work.replaces() {
         return Err(Failure::permanent(format!(
             "the cluster has {} keys, which a restore would replace: add `--replace`, or restore into a new cluster",
             live.count
@@ -112,7 +141,7 @@ async fn live_keys(task: &Task<'_>) -> Result<Range> {
     Ok(live)
 }
 
-async fn stage(task: &Task<'_>) -> Result<Staged> {
+async fn prove(task: &Task<'_>) -> Result<Staged> {
     let etcd = task.driver;
     let kind = Reseed::Restore.word();
     let directory = etcd.files.staging_dir(kind);
@@ -140,41 +169,4 @@ pub(super) async fn download(task: &Task<'_>, directory: &Path) -> Result<u64> {
     let reader = Reader { repository: &repository, backup: &backup, host, meter: task.meter };
     reader.download_to(task.driver.files.volume(), &repository.manifest(&backup, host).await?.files, directory).await?;
     Ok(revision)
-}
-
-async fn recheck(task: &Task<'_>) -> Result<()> {
-    let files = &task.driver.files;
-    let kind = Reseed::Restore.word();
-    let staged: Staged = task.workspace().require(STAGED)?;
-    if files.staged(kind).ok().as_ref() != Some(&staged) || !files.is_intact(kind, &staged).unwrap_or(false) {
-        return Err(Failure::permanent("the staged data is gone: start the restore again"));
-    }
-    let probe = task.driver.probe_now(task.context.address).await.map_err(Failure::transient)?;
-    if probe.metrics.version.as_ref() != Some(&staged.version) {
-        return Err(Failure::permanent(
-            "etcd's version has changed since the data was staged: start the restore again",
-        ));
-    }
-    if live_keys(task).await?.header.revision >= staged.revision {
-        return Err(Failure::permanent("the cluster has passed the staged revision: start the restore again"));
-    }
-    Ok(())
-}
-
-async fn confirm(task: &Task<'_>) -> Result<()> {
-    let staged: Staged = task.workspace().require(STAGED)?;
-    let mut gateway = task.driver.gateway(task.context.address);
-    let header = within(READ_WITHIN, gateway.catch_up()).await.map_err(api_failure)?;
-    if header.member_id != staged.member || header.revision < staged.revision {
-        return Err(Failure::permanent("the member does not serve the staged data: restore again"));
-    }
-    match within(READ_WITHIN, gateway.count_keys(staged.revision)).await {
-        Ok(found) if found.count == staged.keys => Ok(()),
-        Ok(found) => {
-            Err(Failure::permanent(format!("the cluster has {} of {} keys: restore again", found.count, staged.keys)))
-        }
-        // A client has compacted since, so only the member's ID can tell.
-        Err(error) if error.says("compacted") => Ok(()),
-        Err(error) => Err(api_failure(error)),
-    }
 }

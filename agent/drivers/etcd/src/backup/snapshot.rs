@@ -1,15 +1,15 @@
 //! Takes and uploads the snapshot.
 
-use super::{REVISION_PREFIX, Task, api_failure};
+use super::{Contents, REVISION_PREFIX, Task};
 use crate::gateway::Gateway;
 use crate::http::within;
 use crate::probe::Probe;
-use crate::{SNAPSHOT_FILE, hashes};
-use driver_core::backup::format::{Manifest, Member};
+use crate::{Etcd, SNAPSHOT_FILE, hashes};
+use driver_core::backup::format::{Manifest, Marker, Member};
+use driver_core::backup::single::Snapshots;
 use driver_core::backup::{Repository, Result, io_failure};
 use driver_core::system::evict_from_cache;
-use protocol::backup::{Failure, Summary};
-use protocol::restore::with_notes;
+use protocol::backup::{Failure, StepResult};
 use ring::digest::{Context, SHA256};
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -27,37 +27,51 @@ const FLUSH_EVERY: u64 = 8 << 20;
 /// Room that the server must keep for its log while the snapshot is on its volume.
 const RESERVE: u64 = 128 << 20;
 
-pub(super) async fn take(task: &Task<'_>) -> Result<Summary> {
-    let etcd = task.driver;
-    let workspace = task.workspace();
-    let Probe { seen, entries, metrics, cluster_version, is_corrupt } =
-        etcd.probe_now(task.context.address).await.map_err(Failure::transient)?;
-    if is_corrupt {
-        return Err(Failure::permanent("etcd has raised its CORRUPT alarm: see the condition DataInconsistent"));
+impl Snapshots for Etcd {
+    async fn take(task: &Task<'_>) -> Result<StepResult> {
+        let etcd = task.driver;
+        let workspace = task.workspace();
+        let Probe { seen, entries, metrics, cluster_version, is_corrupt } =
+            etcd.probe_now(task.context.address).await.map_err(Failure::transient)?;
+        if is_corrupt {
+            return Err(Failure::permanent("etcd has raised its CORRUPT alarm: see the condition DataInconsistent"));
+        }
+        workspace.remove()?;
+        workspace.require_space(seen.storage.size + RESERVE)?;
+        let mut gateway = etcd.gateway(task.context.address);
+        // A snapshot is local, so it has every acknowledged write only after this.
+        let revision = within(SILENCE, gateway.catch_up()).await.map_err(Failure::transient)?.revision;
+        task.meter.set(0, seen.storage.size);
+        let (saved, comparison) = tokio::join!(save(task, &mut gateway), hashes::compare(&entries, &etcd.access));
+        saved?;
+        if matches!(&comparison, Comparison::Minority(names) if names.contains(&etcd.name)) {
+            return Err(Failure::permanent(hashes::describe(&comparison).unwrap_or_default()));
+        }
+        let member = Member {
+            pod: etcd.name.clone(),
+            cluster_name: task.settings.cluster.clone(),
+            version: metrics.version.unwrap_or_default(),
+            compatibility_mode: cluster_version,
+            schema_version: format!("{REVISION_PREFIX}{revision}"),
+            ..Member::default()
+        };
+        workspace.save(SAVED, &Manifest { member, ..Manifest::default() })?;
+        let warning =
+            (comparison == Comparison::NoMajority).then(|| "the members' data differed when it was taken".to_owned());
+        Ok(StepResult::of_notes(warning))
     }
-    workspace.remove()?;
-    workspace.require_space(seen.storage.size + RESERVE)?;
-    let mut gateway = etcd.gateway(task.context.address);
-    // A snapshot is local, so it has every acknowledged write only after this.
-    let revision = within(SILENCE, gateway.catch_up()).await.map_err(api_failure)?.revision;
-    task.meter.set(0, seen.storage.size);
-    let (saved, comparison) = tokio::join!(save(task, &mut gateway), hashes::compare(&entries, &etcd.access));
-    saved?;
-    if matches!(&comparison, Comparison::Minority(names) if names.contains(&etcd.name)) {
-        return Err(Failure::permanent(hashes::describe(&comparison).unwrap_or_default()));
+
+    async fn upload(task: &Task<'_>, repository: &Repository) -> Result<()> {
+        let workspace = task.workspace();
+        let manifest: Manifest = workspace.require(SAVED)?;
+        let sources = BTreeMap::from([(SNAPSHOT_FILE.to_owned(), workspace.0.join(SNAPSHOT_FILE))]);
+        let home = task.home();
+        repository.upload(workspace.volume(), task.target(&home), manifest, &sources, task.meter).await
     }
-    let member = Member {
-        pod: etcd.name.clone(),
-        cluster_name: task.settings.cluster.clone(),
-        version: metrics.version.unwrap_or_default(),
-        compatibility_mode: cluster_version,
-        schema_version: format!("{REVISION_PREFIX}{revision}"),
-        ..Member::default()
-    };
-    workspace.save(SAVED, &Manifest { member, ..Manifest::default() })?;
-    let warning =
-        (comparison == Comparison::NoMajority).then(|| "the members' data differed when it was taken".to_owned());
-    Ok(with_notes(Summary::default(), warning))
+
+    fn require_own(marker: &Marker) -> Result<()> {
+        Contents::of(marker).map(drop)
+    }
 }
 
 /// Writes the stream to the workspace, and checks it against the hash that it ends with.
@@ -65,11 +79,11 @@ async fn save(task: &Task<'_>, gateway: &mut Gateway) -> Result<()> {
     let workspace = task.workspace();
     let path = workspace.0.join(SNAPSHOT_FILE);
     let mut file = workspace.volume().create(&path, 0o600).map_err(io_failure("create", &path))?;
-    let mut stream = within(SILENCE, gateway.snapshot()).await.map_err(api_failure)?;
+    let mut stream = within(SILENCE, gateway.snapshot()).await.map_err(Failure::transient)?;
     let mut checksum = Checksum::new();
     let mut written = 0;
     let mut flushed = 0;
-    while let Some(message) = within(SILENCE, stream.next()).await.map_err(api_failure)? {
+    while let Some(message) = within(SILENCE, stream.next()).await.map_err(Failure::transient)? {
         let data = message.bytes(BLOB).unwrap_or_default();
         checksum.add(data);
         file.write_all(data).map_err(io_failure("write", &path))?;
@@ -107,14 +121,6 @@ impl Checksum {
         }
         Ok(())
     }
-}
-
-pub(super) async fn upload(task: &Task<'_>, repository: &Repository) -> Result<()> {
-    let workspace = task.workspace();
-    let manifest: Manifest = workspace.require(SAVED)?;
-    let sources = BTreeMap::from([(SNAPSHOT_FILE.to_owned(), workspace.0.join(SNAPSHOT_FILE))]);
-    let home = task.home();
-    repository.upload_from(Some(workspace.volume()), task.target(&home), manifest, &sources, task.meter).await
 }
 
 #[cfg(test)]

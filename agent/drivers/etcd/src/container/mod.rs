@@ -10,11 +10,10 @@ mod received_snapshot;
 mod stage;
 mod start;
 
-pub(crate) use program::{is_at_least, parse_version, program_path};
+pub(crate) use program::{is_at_least, parse_version};
 
 use crate::launch::{Launch, VARIABLE};
 use error::TaskError;
-use std::env;
 
 /// A task of `pilot etcd`.
 #[derive(Debug, Clone, clap::Subcommand)]
@@ -39,9 +38,7 @@ pub(crate) enum Task {
 impl Task {
     /// Runs the task. `Start` returns only if it fails.
     pub(crate) async fn run(self) -> Result<(), TaskError> {
-        let launch = env::var(VARIABLE).ok().and_then(|json| serde_json::from_str::<Launch>(&json).ok());
-        let launch =
-            launch.ok_or_else(|| TaskError::Refused(format!("{VARIABLE} is unusable: only the launcher runs this")))?;
+        let launch: Launch = driver_core::task::description(VARIABLE).map_err(TaskError::Refused)?;
         match self {
             Self::Start => start::run(&launch).await,
             Self::Leave => leave::run(&launch).await,

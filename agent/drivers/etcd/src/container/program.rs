@@ -2,15 +2,11 @@
 
 use super::error::{TaskError, failed};
 use crate::launch::{Launch, VARIABLE};
+use driver_core::program::program_path;
 use policies::world::version::Version;
 use std::env;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
-
-/// The path of one of etcd's programs.
-pub(crate) fn program_path(bin: Option<&Path>, name: &str) -> PathBuf {
-    bin.map_or_else(|| name.into(), |bin| bin.join(name))
-}
 
 /// The version in the output of `etcd --version`.
 pub(crate) fn parse_version(output: &str) -> Option<Version> {

@@ -7,7 +7,7 @@ use super::handover::INCOMPLETE;
 use super::staging::Staging;
 use crate::wire::{Client, WireError, within};
 use bson::{Bson, doc};
-use driver_core::backup::extensions::DatabaseFiles;
+use driver_core::backup::DatabaseFiles;
 use driver_core::backup::format::{File, SchemaObject};
 use driver_core::volume::Volume;
 use std::io;

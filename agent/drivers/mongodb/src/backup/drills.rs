@@ -1,7 +1,8 @@
 //! Connects the steps of a restore to the shared drill.
 
 use super::handover::ORDER;
-use super::{Backups, Task, restore};
+use super::{Task, restore};
+use crate::Mongo;
 use driver_core::backup::drill::{Drills, KIND};
 use driver_core::backup::staging::Staging;
 use driver_core::backup::{Backup, Repository, Result, io_failure};
@@ -9,13 +10,13 @@ use driver_core::volume::Volume;
 use protocol::backup::Failure;
 use protocol::launcher::Program;
 
-impl Drills for Backups {
+impl Drills for Mongo {
     fn staging(&self) -> (Volume<'_>, Staging<'_>) {
-        (self.mongo.files.volume(), self.mongo.files.staging(KIND))
+        (self.files.volume(), self.files.staging(KIND))
     }
 
     fn program(task: &Task<'_>, name: &str) -> Result<Program> {
-        let mongo = &task.driver.mongo;
+        let mongo = task.driver;
         let launch = mongo.launch(task.context.address).map_err(Failure::transient)?;
         mongo.command(&[name], &launch).map_err(Failure::permanent)
     }

@@ -1,6 +1,6 @@
 //! What the agent and the tasks in the database's container leave for each other in a staging directory.
 //!
-//! The tasks run the launcher's binary, which may be older than the agent: add fields only with a default, and change none.
+//! The files outlast an upgrade and a rollback of the pilots: add fields only with a default, and change none.
 
 use super::catalog::Namespace;
 use super::files::Moment;

@@ -1,6 +1,8 @@
 //! `pilot backup show` and `export` for a backup of MongoDB.
 
 use super::Contents;
+use crate::archive::OplogScanner;
+use driver_core::backup::drops::Scanner;
 use driver_core::backup::format::Marker;
 use driver_core::backup::offline::{Detail, OfflineBackups};
 use driver_core::backup::{Backup, Meter, Repository, Result, single};
@@ -13,6 +15,10 @@ pub(crate) struct Offline;
 impl OfflineBackups for Offline {
     fn recognizes(&self, marker: &Marker) -> bool {
         Contents::of(marker).is_ok()
+    }
+
+    fn drop_scanner(&self, _marker: &Marker) -> Option<Box<dyn Scanner>> {
+        Some(Box::new(OplogScanner::default()))
     }
 
     fn describe<'a>(

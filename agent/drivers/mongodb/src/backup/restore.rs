@@ -4,30 +4,32 @@ use super::catalog::{self, Item, Namespace};
 use super::damage::Collections;
 use super::files::RESERVE;
 use super::handover::{ENTRIES, INCOMPLETE, ORDER, Order, PROOF, Proof};
+use super::query::Search;
 use super::selection::Part;
 use super::staging::Staging;
-use super::{Backups, Contents, Task, ask, in_container, local, primary, server};
+use super::{Contents, Task, ask, local, primary, server, snapshot};
+use crate::Mongo;
+use crate::archive::Oplog;
 use driver_core::JobContext;
 use driver_core::backup::download::Reader;
-use driver_core::backup::extensions::{Salvage, download_all, note_replay, replay_to, with_finding};
-use driver_core::backup::log::{Point, Replay};
-use driver_core::backup::{Backup, Meter, Repository, Result, io_failure};
-use driver_core::standby::has_fence;
+use driver_core::backup::drill::Query;
+use driver_core::backup::log::{LogSource, Point, Replay};
+use driver_core::backup::runner::{NO_REPLAY_NOTE, Restores, notes_of, run_task, staged_bytes};
+use driver_core::backup::{Backup, Meter, Repository, Result, Salvage, io_failure, note_replay, with_finding};
+use driver_core::standby::{StandbyDriver, has_fence};
 use driver_core::volume::ORDINARY;
 use policies::job::backup::time;
-use protocol::backup::{Action, Failure, Summary};
+use protocol::backup::Failure;
 use protocol::reseed::Reseed;
-use protocol::restore::log_target::LogTarget;
-use protocol::restore::{RestoreStep, task_name, with_notes};
 use serde::{Deserialize, Serialize};
 use std::io::{BufWriter, Write};
+use std::net::IpAddr;
 use std::path::Path;
 
 /// The workspace entry with the [`Staged`].
 const STAGED: &str = "staged";
 /// Replayed entries are on the volume as a file, in the oplog, and as the data that they write.
 const COPIES_OF_ENTRIES: u64 = 3;
-const NO_REPLAY_NOTE: &str = "writes after the backup are not replayed: to get them, restore to a time";
 const STAGED_STREAM_NOTE: &str = "a change stream on a database or the cluster sees the load under other names: its consumer \
                                   must read these collections again";
 const EXPIRY_NOTE: &str = "TTL indexes apply at once, so documents that have expired since the backup are deleted";
@@ -42,46 +44,116 @@ struct Staged {
     version: String,
 }
 
-pub(super) async fn step(task: &Task<'_>, step: RestoreStep) -> Result<Summary> {
-    let is_whole = task.run.task.work.only.is_empty();
-    let mut notes = Vec::new();
-    match step {
-        RestoreStep::Pin => return task.pin().await,
-        RestoreStep::Plan => notes = plan(task).await?,
-        RestoreStep::Fetch => {
-            let result = with_finding(task.workspace(), fetch(task).await);
-            note_replay(task, &result).await;
-            notes = result?;
-        }
-        RestoreStep::Recheck if is_whole => recheck(task).await?,
-        RestoreStep::Recheck => in_container(task, &["check-part"]).await?,
-        RestoreStep::Load if !is_whole => in_container(task, &["switch-part"]).await?,
-        RestoreStep::Confirm if is_whole => confirm(task).await?,
-        RestoreStep::Confirm => in_container(task, &["confirm-part"]).await?,
-        RestoreStep::Reconcile
-        | RestoreStep::Seal
-        | RestoreStep::Unstage
-        | RestoreStep::Approval
-        | RestoreStep::Prepare
-        | RestoreStep::Load
-        | RestoreStep::Finish => {}
-    }
-    Ok(with_notes(Summary::default(), notes))
-}
+impl Restores for Mongo {
+    async fn plan(task: &Task<'_>) -> Result<Vec<String>> {
+        let work = &task.run.task.work;
+        let repository = task.repository()?;
+        let backup = task.backup(&repository).await?;
+        let target = work.log_target()?;
+        task.workspace().require_space(check_backup(task, &repository, &backup).await?)?;
 
-/// Removes what a restore has staged, on the volume and in the live replica set.
-pub(super) async fn clean_up(backups: &Backups, context: JobContext<'_>) -> Result<()> {
-    let files = &backups.mongo.files;
-    let staging = files.staging(Reseed::Restore.word());
-    let directory = staging.directory();
-    // This also ends a task that is still staging.
-    files.volume().remove_all(&staging.data()).map_err(io_failure("remove", &directory))?;
-    // Nothing may be written behind a fence. The next restore of a part drops what is left.
-    if staging.load::<Order>(ORDER).is_ok_and(|order| order.part.is_some()) && !has_fence(backups) {
-        backups.in_container(context, &["unstage-part"]).await?;
+        let live = live_items(task).await?;
+        let mut notes = Vec::new();
+        match Part::of(work) {
+            None => {
+                check_replaceable(task, &live)?;
+                notes.push(format!(
+                    "{} live collections and all users and roles are replaced; the old files are kept on each volume",
+                    live.len()
+                ));
+                notes.push(
+                    "change streams cannot resume afterwards: their consumers must read the data again".to_owned(),
+                );
+                notes.push(match task.driver.access.credentials {
+                    Some(_) => "the superuser and the pilot keep the passwords of this cluster's Secrets".to_owned(),
+                    None => "this cluster asks for no passwords, whatever users the backup has".to_owned(),
+                });
+            }
+            Some(_) if target.is_some() => {
+                notes.push("which collections existed at that time is known only after the replay".to_owned());
+            }
+            Some(part) => {
+                let saved = saved_items(&repository, &backup).await?;
+                notes = plan_part(&part, &saved, &live)?;
+            }
+        }
+        if Part::of(work).is_some() {
+            notes.push(STAGED_STREAM_NOTE.to_owned());
+        }
+        if target.is_none() {
+            notes.push(NO_REPLAY_NOTE.to_owned());
+        }
+        notes.push(EXPIRY_NOTE.to_owned());
+        Ok(notes)
     }
-    let _turn = staging.take_turn().await.map_err(io_failure("lock", &directory))?;
-    staging.remove().map_err(io_failure("remove", &directory))
+
+    async fn stage(task: &Task<'_>) -> Result<Vec<String>> {
+        let staging = async { describe(task, &task.workspace().once(STAGED, prove(task)).await?).await };
+        let result = with_finding(task.workspace(), staging.await);
+        note_replay(task, &result).await;
+        result
+    }
+
+    async fn recheck(task: &Task<'_>) -> Result<()> {
+        let staged: Staged = task.workspace().require(STAGED)?;
+        let files = &task.driver.files;
+        let staging = files.staging(Reseed::Restore.word());
+        let is_intact = files.staged(staging.kind()).is_ok()
+            && staging.load::<Proof>(PROOF).is_ok_and(|proof| proof == staged.proof)
+            && staging.has("data/WiredTiger.turtle").unwrap_or(false);
+        if !is_intact {
+            return Err(Failure::permanent("the staged data is gone: start the restore again"));
+        }
+        if running_version(task).await? != staged.version {
+            return Err(Failure::permanent("MongoDB's version has changed since the staging: start the restore again"));
+        }
+        if ask(server::seniority(&mut primary(task).await?)).await?.term >= staged.proof.term {
+            return Err(Failure::permanent("the cluster has passed the staged election term: start the restore again"));
+        }
+        task.driver.restored_users.recheck(&staging)?;
+        check_replaceable(task, &live_items(task).await?)
+    }
+
+    /// Documents cannot be compared, because clients and TTL indexes may be changing them already.
+    async fn confirm(task: &Task<'_>) -> Result<()> {
+        let staged: Staged = task.workspace().require(STAGED)?;
+        let mut primary = primary(task).await?;
+        let has_history = ask(server::history(&mut primary)).await? == staged.proof.history;
+        if !has_history || ask(server::applied(&mut primary)).await? < staged.target.position {
+            return Err(Failure::permanent("the primary does not serve the staged data: restore again"));
+        }
+        Ok(())
+    }
+
+    async fn clean_up(&self, context: JobContext<'_>) -> Result<()> {
+        snapshot::remove_copy(self).await?;
+        let files = &self.files;
+        let staging = files.staging(Reseed::Restore.word());
+        let directory = staging.directory();
+        // This also ends a task that is still staging.
+        files.volume().remove_all(&staging.data()).map_err(io_failure("remove", &directory))?;
+        // Nothing may be written behind a fence. The next restore of a part drops what is left.
+        if staging.load::<Order>(ORDER).is_ok_and(|order| order.part.is_some()) && !has_fence(self) {
+            notes_of(context, &self.program(&["unstage-part"], context.address)?).await?;
+        }
+        let _turn = staging.take_turn().await.map_err(io_failure("lock", &directory))?;
+        staging.remove().map_err(io_failure("remove", &directory))
+    }
+
+    fn log_source(&self, address: IpAddr) -> Option<Box<dyn LogSource + '_>> {
+        Some(Box::new(Oplog::new(self, address)))
+    }
+
+    fn standby(&self) -> Option<&dyn StandbyDriver> {
+        Some(self)
+    }
+
+    fn check_queries(queries: &[String]) -> Result<()> {
+        for query in Query::all(queries) {
+            Search::parse(&query).map_err(Failure::permanent)?;
+        }
+        Ok(())
+    }
 }
 
 /// Refuses a backup that this cluster cannot open. Returns the bytes that the staging takes on the volume.
@@ -90,53 +162,7 @@ pub(super) async fn check_backup(task: &Task<'_>, repository: &Repository, backu
     let member = &contents.summary.member;
     let format = member.compatibility_mode.as_ref().unwrap_or(&member.version);
     check_versions(&backup.marker.name, format, &running_version(task).await?)?;
-    let entries = match LogTarget::of(&task.run.task.work)? {
-        Some(target) => replay_to(repository, backup, target).await?.bytes(),
-        None => 0,
-    };
-    let needed = entries.saturating_mul(COPIES_OF_ENTRIES).saturating_add(contents.summary.bytes);
-    Ok(needed.saturating_add(RESERVE))
-}
-
-/// Checks that the restore can succeed, and says what it will do.
-async fn plan(task: &Task<'_>) -> Result<Vec<String>> {
-    let work = &task.run.task.work;
-    let repository = task.repository()?;
-    let backup = task.backup(&repository).await?;
-    let target = LogTarget::of(work)?;
-    task.workspace().require_space(check_backup(task, &repository, &backup).await?)?;
-
-    let live = live_items(task).await?;
-    let mut notes = Vec::new();
-    match Part::of(work) {
-        None => {
-            check_replaceable(task, &live)?;
-            notes.push(format!(
-                "{} live collections and all users and roles are replaced; the old files are kept on each volume",
-                live.len()
-            ));
-            notes.push("change streams cannot resume afterwards: their consumers must read the data again".to_owned());
-            notes.push(match task.driver.mongo.access.credentials {
-                Some(_) => "the superuser and the pilot keep the passwords of this cluster's Secrets".to_owned(),
-                None => "this cluster asks for no passwords, whatever users the backup has".to_owned(),
-            });
-        }
-        Some(_) if target.is_some() => {
-            notes.push("which collections existed at that time is known only after the replay".to_owned());
-        }
-        Some(part) => {
-            let saved = saved_items(&repository, &backup).await?;
-            notes = plan_part(&part, &saved, &live)?;
-        }
-    }
-    if Part::of(work).is_some() {
-        notes.push(STAGED_STREAM_NOTE.to_owned());
-    }
-    if target.is_none() {
-        notes.push(NO_REPLAY_NOTE.to_owned());
-    }
-    notes.push(EXPIRY_NOTE.to_owned());
-    Ok(notes)
+    Ok(staged_bytes(task, repository, backup, COPIES_OF_ENTRIES).await?.saturating_add(RESERVE))
 }
 
 fn plan_part(part: &Part, saved: &[Item], live: &[Item]) -> Result<Vec<String>> {
@@ -189,7 +215,7 @@ async fn saved_items(repository: &Repository, backup: &Backup) -> Result<Vec<Ite
 }
 
 fn check_replaceable(task: &Task<'_>, live: &[Item]) -> Result<()> {
-    if live.is_empty() || task.run.task.work.action == Action::Replace {
+    if live.is_empty() || task.run.task.work.replaces() {
         return Ok(());
     }
     Err(Failure::permanent(format!(
@@ -199,20 +225,16 @@ fn check_replaceable(task: &Task<'_>, live: &[Item]) -> Result<()> {
     )))
 }
 
-async fn fetch(task: &Task<'_>) -> Result<Vec<String>> {
-    describe(task, &task.workspace().once(STAGED, stage(task)).await?).await
-}
-
-async fn stage(task: &Task<'_>) -> Result<Staged> {
-    let staging = task.driver.mongo.files.staging(Reseed::Restore.word());
+async fn prove(task: &Task<'_>) -> Result<Staged> {
+    let staging = task.driver.files.staging(Reseed::Restore.word());
     let directory = staging.directory();
     let failed = &io_failure("prepare", &directory);
     if let Some(turn) = staging.begin_download(task.workspace()).await? {
         let order = download(task, &staging).await?;
         staging.save(ORDER, &order).map_err(failed)?;
-        task.driver.mongo.restored_users.hand_over(&staging)?;
+        task.driver.restored_users.hand_over(&staging)?;
         drop(turn);
-        in_container(task, &["stage-restore"]).await?;
+        run_task(task, "stage-restore").await?;
     }
     let order: Order = staging.load(ORDER).map_err(failed)?;
     let proof: Proof = staging.load(PROOF).map_err(failed)?;
@@ -240,7 +262,7 @@ async fn require_all_loaded(task: &Task<'_>, part: &Part, proof: &Proof) -> Resu
 
 pub(super) async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<Order> {
     let work = &task.run.task.work;
-    let volume = task.driver.mongo.files.volume();
+    let volume = task.driver.files.volume();
     let repository = task.repository()?;
     let backup = task.backup(&repository).await?;
     let Contents { host, summary, moment } = Contents::of(&backup.marker)?;
@@ -249,11 +271,11 @@ pub(super) async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<O
     let path = staging.path(ENTRIES);
     let failed = &io_failure("write", &path);
     let mut output = BufWriter::new(volume.create(&path, ORDINARY).map_err(failed)?);
-    if let Some(until) = LogTarget::of(work)? {
+    if let Some(until) = work.log_target()? {
         if repository.base(&backup).await?.is_none_or(|base| base.point != moment.end) {
             return Err(Failure::permanent("the log archive does not continue from this backup: name an earlier one"));
         }
-        let mut replay = replay_to(&repository, &backup, until).await?;
+        let mut replay = repository.replay_to(&backup, until).await?;
         task.meter.set(0, summary.bytes.saturating_add(replay.bytes()));
         write_entries(&mut replay, &mut output, &path, task.meter).await?;
         target = replay.reached();
@@ -264,10 +286,10 @@ pub(super) async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<O
     let collections = Collections(&manifest.schema.objects);
     match Salvage::of(task) {
         Some(salvage) => salvage.download(reader, staging, &collections).await?,
-        None => download_all(reader, volume, &staging.data()).await?,
+        None => reader.download_all(volume, &staging.data()).await?,
     }
     let seniority = ask(server::seniority(&mut primary(task).await?)).await?;
-    Ok(Order { task: task_name(&task.run.task.id).to_owned(), moment, target, seniority, part: Part::of(work) })
+    Ok(Order { task: task.run.task.id.as_str().to_owned(), moment, target, seniority, part: Part::of(work) })
 }
 
 pub(super) async fn write_entries(
@@ -311,37 +333,6 @@ async fn describe(task: &Task<'_>, staged: &Staged) -> Result<Vec<String>> {
         notes.extend(surplus_note(surplus, &live_items(task).await?));
     }
     Ok(notes)
-}
-
-async fn recheck(task: &Task<'_>) -> Result<()> {
-    let staged: Staged = task.workspace().require(STAGED)?;
-    let files = &task.driver.mongo.files;
-    let staging = files.staging(Reseed::Restore.word());
-    let is_intact = files.staged(staging.kind()).is_ok()
-        && staging.load::<Proof>(PROOF).is_ok_and(|proof| proof == staged.proof)
-        && staging.has("data/WiredTiger.turtle").unwrap_or(false);
-    if !is_intact {
-        return Err(Failure::permanent("the staged data is gone: start the restore again"));
-    }
-    if running_version(task).await? != staged.version {
-        return Err(Failure::permanent("MongoDB's version has changed since the staging: start the restore again"));
-    }
-    if ask(server::seniority(&mut primary(task).await?)).await?.term >= staged.proof.term {
-        return Err(Failure::permanent("the cluster has passed the staged election term: start the restore again"));
-    }
-    task.driver.mongo.restored_users.recheck(&staging)?;
-    check_replaceable(task, &live_items(task).await?)
-}
-
-/// Documents cannot be compared, because clients and TTL indexes may be changing them already.
-async fn confirm(task: &Task<'_>) -> Result<()> {
-    let staged: Staged = task.workspace().require(STAGED)?;
-    let mut primary = primary(task).await?;
-    let has_history = ask(server::history(&mut primary)).await? == staged.proof.history;
-    if !has_history || ask(server::applied(&mut primary)).await? < staged.target.position {
-        return Err(Failure::permanent("the primary does not serve the staged data: restore again"));
-    }
-    Ok(())
 }
 
 #[cfg(test)]

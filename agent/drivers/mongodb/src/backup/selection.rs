@@ -2,7 +2,7 @@
 
 use super::catalog::{COLLECTION, INTERNAL, Item, Namespace, STAGED, VIEW};
 use driver_core::backup::name_matches;
-use protocol::backup::{Action, Work};
+use protocol::backup::BackupTask;
 use protocol::restore::Selection;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -54,9 +54,9 @@ pub(crate) enum SelectionError {
 
 impl Part {
     /// `None` for a restore of everything.
-    pub(crate) fn of(work: &Work) -> Option<Self> {
-        let Selection { only, rename, .. } = Selection::of(work);
-        (!only.is_empty()).then_some(Self { only, rename, replaces: work.action == Action::Replace })
+    pub(crate) fn of(work: &BackupTask) -> Option<Self> {
+        let Selection { only, rename } = work.selection().clone();
+        (!only.is_empty()).then_some(Self { only, rename, replaces: work.replaces() })
     }
 
     /// What is loaded from a backup that has these items.
@@ -134,6 +134,7 @@ fn is_valid(at: &Namespace) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use protocol::backup::Action;
 
     fn item(name: &str, kind: &str) -> Item {
         let (database, name) = name.split_once('.').unwrap();
@@ -141,7 +142,11 @@ mod tests {
     }
 
     fn part(only: &str, action: Action) -> Part {
-        Part::of(&Work { action, only: vec![only.to_owned()], ..Work::default() }).unwrap()
+        let (names, rename) = only.split_once(" as ").map_or((only, None), |(name, new)| (name, Some(new.to_owned())));
+        let selection = Selection { only: names.split(',').map(str::to_owned).collect(), rename };
+        let replaces = action == Action::Replace;
+        Part::of(&BackupTask::Restore { backup: String::new(), source: Default::default(), selection, replaces })
+            .unwrap()
     }
 
     fn targets(only: &str) -> Result<String, SelectionError> {

@@ -8,15 +8,17 @@ use super::handover::MOMENT;
 use super::lock::{ASK_EVERY, Lock};
 use super::need::Need;
 use super::staging::BACKUP;
-use super::{Task, ask, catalog, damage, followers, in_container, local, primary, server};
+use super::{Contents, Task, ask, catalog, damage, followers, local, primary, server};
 use crate::Mongo;
 use crate::wire::Client;
 use bson::doc;
-use driver_core::backup::format::{Manifest, Member, Schema, SchemaObject};
+use driver_core::backup::format::{Manifest, Marker, Member, Schema, SchemaObject};
 use driver_core::backup::log::Base;
+use driver_core::backup::runner::notes_of;
+use driver_core::backup::single::Snapshots;
 use driver_core::backup::{Repository, Result, io_failure};
-use protocol::backup::{Failure, Summary};
-use protocol::restore::with_notes;
+use driver_core::standby::StandbyDriver;
+use protocol::backup::{Failure, StepResult};
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -41,14 +43,14 @@ struct Snapshot {
 
 /// The copy on the volume. It is not synced to disk, so only the process that has seen it finished may trust it.
 #[derive(Default)]
-pub(super) struct Copied(Mutex<Option<Snapshot>>);
+pub(crate) struct Copied(Mutex<Option<Snapshot>>);
 
 impl Copied {
     fn slot(&self) -> MutexGuard<'_, Option<Snapshot>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn forget(&self) {
+    fn forget(&self) {
         *self.slot() = None;
     }
 
@@ -73,36 +75,52 @@ impl Drop for Copying<'_> {
     }
 }
 
-pub(super) async fn take(task: &Task<'_>) -> Result<Summary> {
-    require_indexes(&mut local(task).await?).await?;
-    task.driver.remove_copy().await?;
-    let bytes = live_size(task)?;
-    if !files::has_room(&task.driver.mongo.files, bytes) {
-        require_secondary(&mut local(task).await?, bytes).await?;
-        let warning = "the volume had no room for a copy, so the member did not replicate during the upload";
-        return Ok(with_notes(Summary::default(), [warning.to_owned()]));
+impl Snapshots for Mongo {
+    async fn take(task: &Task<'_>) -> Result<StepResult> {
+        require_indexes(&mut local(task).await?).await?;
+        remove_copy(task.driver).await?;
+        let bytes = live_size(task)?;
+        if !files::has_room(&task.driver.files, bytes) {
+            require_secondary(&mut local(task).await?, bytes).await?;
+            let warning = "the volume had no room for a copy, so the member did not replicate during the upload";
+            return Ok(StepResult::of_notes([warning.to_owned()]));
+        }
+        if bytes <= LARGEST_EARLY_COPY {
+            copy(task, bytes).await?;
+        }
+        Ok(StepResult::default())
     }
-    if bytes <= LARGEST_EARLY_COPY {
-        copy(task, bytes).await?;
+
+    async fn upload(task: &Task<'_>, repository: &Repository) -> Result<()> {
+        let snapshot = match task.driver.copied.of(task.run.task.work.backup()) {
+            Some(snapshot) => snapshot,
+            None => {
+                remove_copy(task.driver).await?;
+                let bytes = live_size(task)?;
+                if !files::has_room(&task.driver.files, bytes) {
+                    return upload_in_place(task, repository, bytes).await;
+                }
+                copy(task, bytes).await?
+            }
+        };
+        record_base(task, repository, &snapshot.moment).await?;
+        let data = task.driver.files.staging(BACKUP).data();
+        send(task, repository, snapshot.manifest, &data).await
     }
-    Ok(Summary::default())
+
+    fn require_own(marker: &Marker) -> Result<()> {
+        Contents::of(marker).map(drop)
+    }
 }
 
-pub(super) async fn upload(task: &Task<'_>, repository: &Repository) -> Result<()> {
-    let snapshot = match task.driver.copied.of(&task.run.task.work.backup) {
-        Some(snapshot) => snapshot,
-        None => {
-            task.driver.remove_copy().await?;
-            let bytes = live_size(task)?;
-            if !files::has_room(&task.driver.mongo.files, bytes) {
-                return upload_in_place(task, repository, bytes).await;
-            }
-            copy(task, bytes).await?
-        }
-    };
-    record_base(task, repository, &snapshot.moment).await?;
-    let data = task.driver.mongo.files.staging(BACKUP).data();
-    send(task, repository, snapshot.manifest, &data).await
+/// Removes the copy of a backup. A task that is still making it fails, and unlocks the server.
+pub(super) async fn remove_copy(mongo: &Mongo) -> Result<()> {
+    mongo.copied.forget();
+    let staging = mongo.files.staging(BACKUP);
+    let directory = staging.directory();
+    staging.remove().map_err(io_failure("remove", &directory))?;
+    let _turn = staging.take_turn().await.map_err(io_failure("lock", &directory))?;
+    staging.remove().map_err(io_failure("remove", &directory))
 }
 
 async fn require_indexes(client: &mut Client) -> Result<()> {
@@ -115,7 +133,7 @@ async fn require_indexes(client: &mut Client) -> Result<()> {
 }
 
 fn live_size(task: &Task<'_>) -> Result<u64> {
-    let volume = &task.driver.mongo.files;
+    let volume = &task.driver.files;
     files::size(volume, &volume.data_dir).map_err(io_failure("list", &volume.data_dir))
 }
 
@@ -132,30 +150,25 @@ async fn require_secondary(client: &mut Client, bytes: u64) -> Result<()> {
 
 async fn copy(task: &Task<'_>, bytes: u64) -> Result<Snapshot> {
     let mut client = local(task).await?;
-    let limit = task.driver.mongo.shared().backup_pause;
+    let limit = task.driver.shared().backup_pause;
     let pause = catch_up(task, &mut client, limit).await?;
-    let staging = task.driver.mongo.files.staging(BACKUP);
-    // The program in the container may be of an earlier release, which knows no such flag.
-    let flag = pause.map(|pause| format!("--pause-seconds={}", pause.as_secs()));
-    let arguments: Vec<&str> = ["copy-data"].into_iter().chain(flag.as_deref()).collect();
-    let announced = Copying::begin(&task.driver.mongo);
-    let mut copying = std::pin::pin!(in_container(task, &arguments));
+    let staging = task.driver.files.staging(BACKUP);
+    let flag = format!("--pause-seconds={}", pause.unwrap_or_default().as_secs());
+    let program = task.driver.program(&["copy-data", &flag], task.context.address)?;
+    let announced = Copying::begin(task.driver);
+    let mut copying = std::pin::pin!(notes_of(task.context, &program));
     let mut progress_in = PROGRESS_EVERY;
     loop {
         match timeout(progress_in, &mut copying).await {
-            Ok(Err(failure)) if flag.is_some() && failure.to_string().contains("--pause-seconds") => {
-                let why = "this pod started with an earlier pilot, so its backup cannot pause writes: bring the missing member back";
-                return Err(Failure::transient(why));
-            }
             // Another attempt would pause the writes again.
             Ok(Err(failure)) if pause.is_some() => {
                 let remedy = "bring the missing member back, or raise `health.backupPause`";
                 return Err(Failure::permanent(format!("{failure}: {remedy}")));
             }
-            Ok(result) => break result?,
+            Ok(result) => break drop(result?),
             Err(_) => {
                 let began = Instant::now();
-                task.meter.set(files::size(&task.driver.mongo.files, &staging.data()).unwrap_or(0).min(bytes), bytes);
+                task.meter.set(files::size(&task.driver.files, &staging.data()).unwrap_or(0).min(bytes), bytes);
                 progress_in = PROGRESS_EVERY.max(began.elapsed() * PROGRESS_SHARE);
             }
         }
@@ -165,13 +178,13 @@ async fn copy(task: &Task<'_>, bytes: u64) -> Result<Snapshot> {
     await_commit(&mut client, &moment).await?;
     let mut manifest = describe(task, &mut client, &moment).await?;
     damage::record_files(client, &mut manifest.schema.objects).await;
-    let snapshot = Snapshot { backup: task.run.task.work.backup.clone(), moment, manifest };
+    let snapshot = Snapshot { backup: task.run.task.work.backup().to_owned(), moment, manifest };
     *task.driver.copied.slot() = Some(snapshot.clone());
     Ok(snapshot)
 }
 
 async fn upload_in_place(task: &Task<'_>, repository: &Repository, bytes: u64) -> Result<()> {
-    let volume = &task.driver.mongo.files;
+    let volume = &task.driver.files;
     let mut client = local(task).await?;
     require_secondary(&mut client, bytes).await?;
     catch_up(task, &mut client, Duration::ZERO).await?;
@@ -187,7 +200,7 @@ async fn upload_in_place(task: &Task<'_>, repository: &Repository, bytes: u64) -
 async fn send_locked(task: &Task<'_>, repository: &Repository, lock: &mut Lock<'_>) -> Result<Moment> {
     let moment = ask(Moment::read(&mut lock.client)).await?;
     let manifest = describe(task, &mut lock.client, &moment).await?;
-    let mut sending = std::pin::pin!(send(task, repository, manifest, &task.driver.mongo.files.data_dir));
+    let mut sending = std::pin::pin!(send(task, repository, manifest, &task.driver.files.data_dir));
     loop {
         match timeout(ASK_EVERY, &mut sending).await {
             Ok(result) => return result.map(|()| moment),
@@ -209,7 +222,7 @@ async fn catch_up(task: &Task<'_>, client: &mut Client, pause: Duration) -> Resu
         }
         sleep(POLL_EVERY).await;
     }
-    followers::move_to_primary(&task.driver.mongo.access, client, &mut primary).await;
+    followers::move_to_primary(&task.driver.access, client, &mut primary).await;
     match ask(server::need(client)).await? {
         Some(Need::Majority) if !pause.is_zero() => Ok(Some(pause)),
         Some(need @ (Need::Election | Need::Majority | Need::Fence)) => Err(Failure::transient(need)),
@@ -236,7 +249,7 @@ async fn await_commit(client: &mut Client, moment: &Moment) -> Result<()> {
 /// The manifest without its files. Its collections are those of now, so a restore takes them only as a preview.
 async fn describe(task: &Task<'_>, client: &mut Client, moment: &Moment) -> Result<Manifest> {
     let member = Member {
-        pod: task.driver.mongo.name.clone(),
+        pod: task.driver.name.clone(),
         cluster_name: task.settings.cluster.clone(),
         version: ask(server::version(client)).await?,
         compatibility_mode: Some(ask(server::compatibility(client)).await?),
@@ -255,11 +268,11 @@ async fn describe(task: &Task<'_>, client: &mut Client, moment: &Moment) -> Resu
 
 async fn record_base(task: &Task<'_>, repository: &Repository, moment: &Moment) -> Result<()> {
     let base = Base::new(moment.history.clone(), moment.end);
-    repository.record_base(&task.home(), &task.run.task.work.backup, &base).await
+    repository.record_base(&task.home(), task.run.task.work.backup(), &base).await
 }
 
 async fn send(task: &Task<'_>, repository: &Repository, manifest: Manifest, data: &Path) -> Result<()> {
-    let volume = &task.driver.mongo.files;
+    let volume = &task.driver.files;
     let sources = files::list(volume, data).map_err(io_failure("list", data))?;
     // The server keeps this file only while it is locked.
     if !sources.contains_key("WiredTiger.backup") {
@@ -267,5 +280,5 @@ async fn send(task: &Task<'_>, repository: &Repository, manifest: Manifest, data
         return Err(Failure::transient("the files are gone, or are not those of the server that was locked"));
     }
     let home = task.home();
-    repository.upload_from(Some(volume.volume()), task.target(&home), manifest, &sources, task.meter).await
+    repository.upload(volume.volume(), task.target(&home), manifest, &sources, task.meter).await
 }

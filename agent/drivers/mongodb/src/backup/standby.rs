@@ -3,7 +3,8 @@
 //! MongoDB cannot replay in rounds outside its replica set, so the promotion replays all.
 
 use super::handover::{ENTRIES, Order};
-use super::{Backups, Contents, ask, restore, server};
+use super::{Contents, ask, restore, server};
+use crate::Mongo;
 use crate::archive::timestamp_at;
 use crate::container::stage::switch::durable;
 use crate::import::fence;
@@ -11,7 +12,6 @@ use crate::role::ROLE;
 use crate::wire::Client;
 use bson::doc;
 use driver_core::backup::download::Reader;
-use driver_core::backup::extensions::download_all;
 use driver_core::backup::log::{Point, Replay};
 use driver_core::backup::staging::Staging;
 use driver_core::backup::{Backup, Meter, Repository, Result, io_failure};
@@ -40,14 +40,14 @@ struct Downloaded {
     bytes: u64,
 }
 
-impl Backups {
+impl Mongo {
     async fn as_member(&self, address: IpAddr) -> Result<Client> {
-        ask(self.mongo.access.connect_as_member(&crate::endpoint(address))).await
+        ask(self.access.connect_as_member(&crate::endpoint(address))).await
     }
 
     /// Opens the entries at their recorded end.
     fn open_entries(&self, staging: &Staging<'_>, bytes: u64) -> std::io::Result<File> {
-        let mut file = self.mongo.files.volume().open_writable(&staging.path(ENTRIES))?;
+        let mut file = self.files.volume().open_writable(&staging.path(ENTRIES))?;
         file.set_len(bytes)?;
         file.seek(SeekFrom::End(0))?;
         Ok(file)
@@ -72,14 +72,14 @@ impl Backups {
 }
 
 #[async_trait(?Send)]
-impl StandbyDriver for Backups {
+impl StandbyDriver for Mongo {
     fn staging(&self, kind: &'static str) -> Staging<'_> {
-        self.mongo.files.staging(kind)
+        self.files.staging(kind)
     }
 
     fn program(&self, arguments: &[&str], address: IpAddr) -> Result<Program> {
-        let launch = self.mongo.launch(address).map_err(Failure::transient)?;
-        self.mongo.command(arguments, &launch).map_err(Failure::permanent)
+        let launch = self.launch(address).map_err(Failure::transient)?;
+        self.command(arguments, &launch).map_err(Failure::permanent)
     }
 
     fn replays_late(&self) -> bool {
@@ -104,8 +104,8 @@ impl StandbyDriver for Backups {
                 "the log archive does not continue from the source's backup: take a new one",
             ));
         }
-        let volume = self.mongo.files.volume();
-        download_all(Reader { repository, backup, host, meter }, volume, &staging.data()).await?;
+        let volume = self.files.volume();
+        Reader { repository, backup, host, meter }.download_all(volume, &staging.data()).await?;
         volume.create(&staging.path(ENTRIES), ORDINARY).map_err(io_failure("write to", &staging.directory()))?;
         let order = Order {
             task: String::new(),
@@ -179,12 +179,12 @@ impl StandbyDriver for Backups {
     }
 
     fn watch_log(&self, after: u64, address: IpAddr) -> Option<Box<dyn LogWatch + '_>> {
-        Some(Box::new(OplogWatch { backups: self, address, after }))
+        Some(Box::new(OplogWatch { mongo: self, address, after }))
     }
 }
 
 struct OplogWatch<'a> {
-    backups: &'a Backups,
+    mongo: &'a Mongo,
     address: IpAddr,
     after: u64,
 }
@@ -192,7 +192,7 @@ struct OplogWatch<'a> {
 #[async_trait(?Send)]
 impl LogWatch for OplogWatch<'_> {
     async fn has_write(&mut self) -> Result<bool> {
-        let mut local = self.backups.as_member(self.address).await?;
+        let mut local = self.mongo.as_member(self.address).await?;
         let applied = ask(server::applied(&mut local)).await?;
         // The pilots change their role and user when their Secret changes.
         let mut own = vec![format!("admin.{ROLE}")];

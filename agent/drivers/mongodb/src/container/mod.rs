@@ -12,7 +12,7 @@ mod seeds;
 pub(crate) mod stage;
 mod start;
 
-pub(crate) use program::{parse_version, program_path};
+pub(crate) use program::parse_version;
 
 use crate::launch::{Launch, VARIABLE};
 use driver_core::import::container::serve;

@@ -93,7 +93,7 @@ impl Seal {
         })
     }
 
-    /// Whether an older launcher, which knows no seal, has served the data.
+    /// Whether a launcher before 0.4.0, which knows no seal, has served the data.
     async fn is_broken(&self, client: &mut Client) -> Result<bool, WireError> {
         let find = doc! { "find": OPLOG, "sort": { "$natural": -1 }, "projection": { "t": 1 }, "limit": 1 };
         let last = client.all("local", find).await?.pop();

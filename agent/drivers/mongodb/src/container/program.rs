@@ -3,17 +3,13 @@
 use super::error::{TaskError, failed};
 use crate::launch::{Launch, VARIABLE};
 use driver_core::memory::memory_limit;
+use driver_core::program::program_path;
 use policies::world::version::Version;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::{env, fs};
 
 const TUNABLES: &str = "GLIBC_TUNABLES";
-
-/// The path of the server's program.
-pub(crate) fn program_path(bin: Option<&Path>) -> PathBuf {
-    bin.map_or_else(|| "mongod".into(), |bin| bin.join("mongod"))
-}
 
 /// The version in the output of `mongod --version`.
 pub(crate) fn parse_version(output: &str) -> Option<Version> {
@@ -22,7 +18,7 @@ pub(crate) fn parse_version(output: &str) -> Option<Version> {
 
 /// `mongod`, without arguments.
 pub(super) fn program(launch: &Launch) -> Command {
-    let mut command = Command::new(program_path(launch.bin.as_deref()));
+    let mut command = Command::new(program_path(launch.bin.as_deref(), "mongod"));
     command.env_remove(VARIABLE);
     if let Ok(given) = env::var(TUNABLES) {
         let kernel = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();

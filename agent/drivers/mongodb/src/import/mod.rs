@@ -80,7 +80,7 @@ pub(crate) struct Saved {
     size: [i64; 2],
     /// The end of the source's oplog, under the fence.
     position: Option<[u32; 2]>,
-    /// The same without the fence. In `position`, an older pilot would take expired documents for writes.
+    /// The same without the fence. The entries after it may be those of expired documents.
     unfenced_position: Option<[u32; 2]>,
 }
 

@@ -80,8 +80,7 @@ impl Client {
             "options": { "skipEmptyExchange": true },
         };
         let challenge = self.run(database, start).await?;
-        let text = String::from_utf8_lossy(challenge.get_binary_generic("payload")?);
-        let proof = scram.answer(&text, &mechanism.secret(user))?;
+        let proof = scram.answer(challenge.get_binary_generic("payload")?, &mechanism.secret(user))?;
         let conversation = challenge.get_i32("conversationId")?;
         let next = doc! { "saslContinue": 1, "conversationId": conversation, "payload": payload(proof.message) };
         let last = self.run(database, next).await?;

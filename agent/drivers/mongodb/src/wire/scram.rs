@@ -68,14 +68,16 @@ impl Scram {
     }
 
     /// The password is used without SASLprep, which changes no printable ASCII.
-    pub(super) fn answer(&self, challenge: &str, password: &str) -> Result<Proof, WireError> {
+    pub(super) fn answer(&self, challenge: &[u8], password: &str) -> Result<Proof, WireError> {
+        let invalid = || WireError::Unreadable("the login challenge is invalid".to_owned());
+        let challenge = str::from_utf8(challenge).map_err(|_| invalid())?;
         let field = |prefix: &str| challenge.split(',').find_map(|part| part.strip_prefix(prefix));
         let nonce = field("r=").filter(|nonce| nonce.starts_with(&self.nonce));
         let salt = field("s=").and_then(|salt| STANDARD.decode(salt).ok());
         let count = field("i=").and_then(|count| count.parse::<NonZeroU32>().ok());
         let count = count.filter(|count| ITERATIONS.contains(&count.get()));
         let (Some(nonce), Some(salt), Some(count)) = (nonce, salt, count) else {
-            return Err(WireError::Unreadable("the login challenge is invalid".to_owned()));
+            return Err(invalid());
         };
         let (derivation, algorithm) = match self.mechanism {
             Mechanism::Sha256 => (pbkdf2::PBKDF2_HMAC_SHA256, hmac::HMAC_SHA256),
@@ -106,7 +108,7 @@ mod tests {
     fn example_of_the_rfc_is_reproduced() {
         let scram = Scram::new(Mechanism::Sha256, "user", "rOprNGfwEbeRWgbNEkqO".to_owned());
         let challenge = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
-        let proof = scram.answer(challenge, "pencil").unwrap();
+        let proof = scram.answer(challenge.as_bytes(), "pencil").unwrap();
         assert!(proof.message.ends_with(",p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ="));
         assert_eq!(proof.expected, "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=");
     }
@@ -116,7 +118,9 @@ mod tests {
         let scram = Scram::new(Mechanism::Sha256, "a,b=c", "own".to_owned());
         assert_eq!(scram.first(), "n,,n=a=2Cb=3Dc,r=own");
         for challenge in ["r=other,s=AA==,i=4096", "r=own1,s=AA==,i=1", "r=own1,s=AA==,i=4000000000", ""] {
-            assert!(scram.answer(challenge, "pencil").is_err(), "{challenge}");
+            assert!(scram.answer(challenge.as_bytes(), "pencil").is_err(), "{challenge}");
         }
+        assert!(scram.answer(b"r=own1,s=AA==,i=4096", "pencil").is_ok());
+        assert!(scram.answer(b"r=own\xe9,s=AA==,i=4096", "pencil").is_err());
     }
 }

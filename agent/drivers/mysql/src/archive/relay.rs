@@ -4,7 +4,6 @@ use super::binlog::{LogError, Reader, Transaction};
 use super::entry::Stored;
 use super::event::Format;
 use super::schedule;
-use driver_core::backup::extensions::replay_to;
 use driver_core::backup::log::{Entry, Replay};
 use driver_core::backup::{Backup, Meter, Repository, Result, io_failure};
 use driver_core::volume::{ORDINARY, Volume};
@@ -59,7 +58,7 @@ pub(crate) async fn download(
     directory: &Path,
     meter: &Meter,
 ) -> Result<Relay> {
-    let mut replay = replay_to(repository, backup, target).await?;
+    let mut replay = repository.replay_to(backup, target).await?;
     let (done, total) = meter.progress();
     meter.set(done, total.saturating_add(replay.bytes()));
     write_relay(&mut replay, target, volume, directory, meter).await

@@ -1,5 +1,7 @@
 //! Splits a logged statement into words. The server has accepted it, so its syntax needs no check.
 
+use driver_core::text::escaped;
+
 /// The words, quoted texts and signs of a statement.
 #[derive(Clone, Copy)]
 pub(super) struct Words<'a> {
@@ -49,9 +51,9 @@ impl<'a> Words<'a> {
 
     pub(super) fn name(&mut self) -> Option<String> {
         Some(match self.next_word()? {
-            [b'`', name @ .., _] => String::from_utf8_lossy(name).replace("``", "`"),
-            [b'"', name @ .., _] => String::from_utf8_lossy(name).replace("\"\"", "\""),
-            name => String::from_utf8_lossy(name).into_owned(),
+            [b'`', name @ .., _] => escaped(name).replace("``", "`"),
+            [b'"', name @ .., _] => escaped(name).replace("\"\"", "\""),
+            name => escaped(name),
         })
     }
 
@@ -61,7 +63,7 @@ impl<'a> Words<'a> {
         if self.accept(".") {
             return Some(format!("{first}.{}", self.name()?));
         }
-        Some(format!("{}.{first}", String::from_utf8_lossy(self.database)))
+        Some(format!("{}.{first}", escaped(self.database)))
     }
 
     pub(super) fn list(&mut self, item: fn(&mut Self) -> Option<String>) -> Option<Vec<String>> {
@@ -85,4 +87,15 @@ fn quoted_length(text: &[u8]) -> usize {
         at += if is_escape { 2 } else { 1 };
     }
     text.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn name_that_is_not_utf8_shows_its_bytes() {
+        let mut words = Words { rest: b"`caf\xe9`", database: b"shop" };
+        assert_eq!(words.table().unwrap(), r"shop.caf\xe9");
+    }
 }

@@ -219,7 +219,7 @@ impl Catalog {
         Ok(catalog)
     }
 
-    /// Adds the libraries of MySQL 9.2 and later. A backup's description has none, because an older pilot could not read it then.
+    /// Adds the libraries of MySQL 9.2 and later. A backup's description lists none.
     pub(crate) async fn read_libraries(&mut self, client: &mut Connection) -> Result<(), SqlError> {
         let rows = match user_rows(client, LIBRARIES).await {
             Err(error) if error.code() == Some(UNKNOWN_TABLE) => return Ok(()),

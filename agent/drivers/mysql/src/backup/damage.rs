@@ -1,7 +1,7 @@
 //! Lets a private server start without a damaged tablespace of one database.
 
 use super::catalog::Catalog;
-use driver_core::backup::extensions::DatabaseFiles;
+use driver_core::backup::DatabaseFiles;
 use driver_core::backup::format::File;
 use driver_core::backup::staging::Staging;
 use driver_core::volume::Volume;

@@ -52,7 +52,7 @@ mod tests {
     #[test]
     fn rows_of_another_engine_make_the_backup_partial() {
         assert_eq!(lacking_rows(&[]), None);
-        assert!(findings::is_partial(&[lacking_rows(&["shop.old".to_owned()]).unwrap()]));
+        assert!(findings::is_partial(&[lacking_rows(&["shop.old".to_owned()]).unwrap().into()]));
     }
 
     #[test]

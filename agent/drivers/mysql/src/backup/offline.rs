@@ -2,6 +2,8 @@
 
 use super::catalog::{Item, Kind};
 use super::description;
+use crate::archive::BinlogScanner;
+use driver_core::backup::drops::Scanner;
 use driver_core::backup::format::Marker;
 use driver_core::backup::offline::{Detail, OfflineBackups};
 use driver_core::backup::{Backup, Meter, Repository, Result, io_failure, single};
@@ -22,6 +24,10 @@ fn names<'a>(items: impl Iterator<Item = &'a Item>) -> Vec<String> {
 impl OfflineBackups for Offline {
     fn recognizes(&self, marker: &Marker) -> bool {
         description::require_own(marker).is_ok()
+    }
+
+    fn drop_scanner(&self, _marker: &Marker) -> Option<Box<dyn Scanner>> {
+        Some(Box::new(BinlogScanner::default()))
     }
 
     fn describe<'a>(

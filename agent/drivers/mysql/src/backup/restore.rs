@@ -3,24 +3,23 @@
 use super::catalog::{Catalog, Kind};
 use super::description::{self, Description, Server};
 use super::files::{DICTIONARY, RESERVE};
-use super::handover::{LOADING, NOTE, ORDER, Order, PROGRESS, Proof, RELAY};
+use super::handover::{LOADING, ORDER, Order, PROGRESS, Proof, RELAY};
 use super::selection::Part;
-use super::{Task, notes, server};
+use super::{Task, notes, server, snapshot};
 use crate::sql::SqlError;
 use crate::{Mysql, archive};
 use driver_core::JobContext;
 use driver_core::backup::download::Reader;
-use driver_core::backup::extensions::{Salvage, download_all, note_replay, replay_to, with_finding};
-use driver_core::backup::single::{self, only_member};
+use driver_core::backup::log::LogSource;
+use driver_core::backup::runner::{NO_REPLAY_NOTE, Restores, notes_of, run_task, staged_bytes};
+use driver_core::backup::single::only_member;
 use driver_core::backup::staging::{PROOF, Staging};
-use driver_core::backup::{Backup, Meter, Repository, Result, io_failure};
-use driver_core::standby::has_fence;
+use driver_core::backup::{Backup, Meter, Repository, Result, Salvage, io_failure, note_replay, with_finding};
+use driver_core::standby::{StandbyDriver, has_fence};
 use policies::world::version::Version;
-use protocol::backup::{Action, Failure, Summary};
+use protocol::backup::Failure;
 use protocol::reseed::Reseed;
-use protocol::restore::log_target::LogTarget;
-use protocol::restore::target::is_of_another_cluster;
-use protocol::restore::{RestoreStep, with_notes};
+use std::net::IpAddr;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -30,7 +29,6 @@ const STAGED: &str = "staged";
 const COPIES_OF_LOG: u64 = 2;
 const PROGRESS_EVERY: Duration = Duration::from_secs(1);
 const ACCOUNTS_NOTE: &str = "the superuser, the pilot and the application keep the passwords of this cluster's Secrets";
-const NO_REPLAY_NOTE: &str = "writes after the backup are not replayed: to get them, restore to a time";
 const LATER_NOTE: &str = "which tables existed at that time is known only after the replay";
 
 /// The cluster that is restored into.
@@ -40,54 +38,126 @@ struct Live {
     persisted: Vec<String>,
 }
 
-pub(super) async fn step(task: &Task<'_>, step: RestoreStep) -> Result<Summary> {
-    let is_whole = task.run.task.work.only.is_empty();
-    let run = |name| in_container(task.driver, task.context, name);
-    let notes = match step {
-        RestoreStep::Pin => return task.pin().await,
-        RestoreStep::Plan => plan(task).await?,
-        RestoreStep::Fetch => stage(task).await?,
-        RestoreStep::Recheck if is_whole => recheck(task).await.map(|()| Vec::new())?,
-        RestoreStep::Recheck => run("check-part").await?,
-        RestoreStep::Load if !is_whole => run("switch-part").await?,
-        RestoreStep::Confirm if is_whole => confirm(task).await.map(|()| Vec::new())?,
-        RestoreStep::Confirm => run("confirm-part").await?,
-        RestoreStep::Reconcile
-        | RestoreStep::Seal
-        | RestoreStep::Unstage
-        | RestoreStep::Approval
-        | RestoreStep::Prepare
-        | RestoreStep::Load
-        | RestoreStep::Finish => Vec::new(),
-    };
-    Ok(with_notes(Summary::default(), notes))
-}
+impl Restores for Mysql {
+    async fn plan(task: &Task<'_>) -> Result<Vec<String>> {
+        let work = &task.run.task.work;
+        let repository = task.repository()?;
+        let backup = task.backup(&repository).await?;
+        let (_, saved) = description::read(&repository, &backup).await?;
+        let live = read_live(task.driver).await.map_err(Failure::transient)?;
+        saved.server.require_readable_by(&live.server)?;
+        let target = work.log_target()?;
+        task.workspace().require_space(needed_space(task, &repository, &backup).await?)?;
 
-/// Removes what a restore has staged, on the volume and in the live group.
-pub(super) async fn clean_up(mysql: &Mysql, context: JobContext<'_>) -> Result<()> {
-    let staging = staging(mysql);
-    let directory = staging.directory();
-    let failed = &io_failure("remove", &directory);
-    // This also ends a task that is still staging.
-    mysql.files.volume().remove_all(&staging.data()).map_err(failed)?;
-    drop(staging.take_turn().await.map_err(failed)?);
-    // Nothing may be written behind a fence. The next restore of a part drops what is left.
-    if staging.has(LOADING).map_err(failed)? && !has_fence(mysql) {
-        in_container(mysql, context, "unstage-part").await?;
+        let mut notes = match Part::of(work) {
+            None => {
+                check_replaceable(work.replaces(), &live.catalog)?;
+                plan_whole(&saved, &live)
+            }
+            Some(_) if task.driver.settings.superuser.is_none() => {
+                return Err(Failure::permanent(
+                    "a restore of a part creates tables as the superuser, but driver.yaml names no `superuser` Secret: add it, \
+                     or restore into a new cluster and copy the tables with mysqldump",
+                ));
+            }
+            Some(_) if target.is_some() => vec![LATER_NOTE.to_owned()],
+            Some(part) => {
+                let mut catalog = saved.catalog;
+                // Staging decides whether a copy's events run.
+                if task.run.task.is_of_another_cluster() {
+                    catalog.items.iter_mut().for_each(|item| item.status = None);
+                }
+                plan_part(&part, &catalog, &live.catalog)?
+            }
+        };
+        if target.is_none() {
+            notes.push(NO_REPLAY_NOTE.to_owned());
+        }
+        Ok(notes)
     }
-    staging.remove().map_err(failed)
+
+    async fn stage(task: &Task<'_>) -> Result<Vec<String>> {
+        let staging = staging(task.driver);
+        let directory = staging.directory();
+        if let Some(_turn) = staging.begin_download(task.workspace()).await? {
+            let order = download(task, &staging).await?;
+            staging.save(ORDER, &order).map_err(io_failure("write to", &directory))?;
+            task.driver.restored_users.hand_over(&staging)?;
+        }
+        let (_, downloaded) = task.meter.progress();
+        let mut proving = std::pin::pin!(run_task(task, "stage-restore"));
+        let notes = loop {
+            if let Ok(result) = timeout(PROGRESS_EVERY, &mut proving).await {
+                let result = with_finding(task.workspace(), result);
+                note_replay(task, &result).await;
+                break result?;
+            }
+            if let Ok((done, total)) = staging.load::<(u64, u64)>(PROGRESS) {
+                task.meter.set(downloaded.saturating_add(done), downloaded.saturating_add(total));
+            }
+        };
+        let proof: Proof = staging.load(PROOF).map_err(io_failure("read", &directory))?;
+        task.workspace().save(STAGED, &proof)?;
+        Ok(notes)
+    }
+
+    async fn recheck(task: &Task<'_>) -> Result<()> {
+        let proof: Proof = task.workspace().require(STAGED)?;
+        let staging = staging(task.driver);
+        let has_files = staging.has(&format!("data/{DICTIONARY}")).unwrap_or(false);
+        let staged = task.driver.files.staged(staging.kind()).ok();
+        let Some(staged) = staged.filter(|staged| has_files && staged.member == proof.member) else {
+            return Err(Failure::permanent("the staged data is gone: start the restore again"));
+        };
+        let live = read_live(task.driver).await.map_err(Failure::transient)?;
+        if Version::parse(&live.server.version) != Version::parse(&staged.version) {
+            return Err(Failure::permanent("MySQL's version has changed since the staging: start the restore again"));
+        }
+        task.driver.restored_users.recheck(&staging)?;
+        check_replaceable(task.run.task.work.replaces(), &live.catalog)
+    }
+
+    /// Rows cannot be compared, because clients and events may be changing them already.
+    async fn confirm(task: &Task<'_>) -> Result<()> {
+        let proof: Proof = task.workspace().require(STAGED)?;
+        let mut local = server::local(&task.driver.access).await.map_err(Failure::transient)?;
+        let member = local.value("SELECT @@server_uuid").await.map_err(Failure::transient)?;
+        local.close().await;
+        let mut primary = server::primary(&task.driver.access).await.map_err(Failure::transient)?;
+        let executed = server::executed(&mut primary).await.map_err(Failure::transient)?;
+        primary.close().await;
+        if member != Some(proof.member) || !executed.contains(&proof.executed) {
+            return Err(Failure::permanent("the cluster does not serve the staged data: restore again"));
+        }
+        Ok(())
+    }
+
+    async fn clean_up(&self, context: JobContext<'_>) -> Result<()> {
+        snapshot::remove_copy(self).await?;
+        let staging = staging(self);
+        let directory = staging.directory();
+        let failed = &io_failure("remove", &directory);
+        // This also ends a task that is still staging.
+        self.files.volume().remove_all(&staging.data()).map_err(failed)?;
+        drop(staging.take_turn().await.map_err(failed)?);
+        // Nothing may be written behind a fence. The next restore of a part drops what is left.
+        if staging.has(LOADING).map_err(failed)? && !has_fence(self) {
+            notes_of(context, &self.program(&["unstage-part"], context.address)?).await?;
+        }
+        staging.remove().map_err(failed)
+    }
+
+    fn log_source(&self, _address: IpAddr) -> Option<Box<dyn LogSource + '_>> {
+        Some(Box::new(archive::Source::new(self)))
+    }
+
+    fn standby(&self) -> Option<&dyn StandbyDriver> {
+        Some(self)
+    }
 }
 
 fn staging(mysql: &Mysql) -> Staging<'_> {
     mysql.files.staging(Reseed::Restore.word())
-}
-
-/// Runs a task of `pilot mysql` in the database's container, and returns its notes.
-async fn in_container(mysql: &Mysql, context: JobContext<'_>, name: &'static str) -> Result<Vec<String>> {
-    let launch = mysql.launch(context.address).map_err(Failure::transient)?;
-    let program = mysql.command(&[name], &launch).map_err(Failure::permanent)?;
-    let output = single::in_container(context, &program).await?;
-    Ok(output.lines().filter_map(|line| line.strip_prefix(NOTE)).map(str::to_owned).collect())
 }
 
 async fn read_live(mysql: &Mysql) -> std::result::Result<Live, SqlError> {
@@ -103,50 +173,7 @@ async fn read_live(mysql: &Mysql) -> std::result::Result<Live, SqlError> {
 
 /// The bytes that the staging takes on the volume.
 pub(super) async fn needed_space(task: &Task<'_>, repository: &Repository, backup: &Backup) -> Result<u64> {
-    let mut needed = backup.marker.summary().bytes.saturating_add(RESERVE);
-    if let Some(target) = LogTarget::of(&task.run.task.work)? {
-        let log = replay_to(repository, backup, target).await?.bytes();
-        needed = needed.saturating_add(log.saturating_mul(COPIES_OF_LOG));
-    }
-    Ok(needed)
-}
-
-/// Checks that the restore can succeed, and says what it will do. The notes that matter most come first.
-async fn plan(task: &Task<'_>) -> Result<Vec<String>> {
-    let work = &task.run.task.work;
-    let repository = task.repository()?;
-    let backup = task.backup(&repository).await?;
-    let (_, saved) = description::read(&repository, &backup).await?;
-    let live = read_live(task.driver).await.map_err(Failure::transient)?;
-    saved.server.require_readable_by(&live.server)?;
-    let target = LogTarget::of(work)?;
-    task.workspace().require_space(needed_space(task, &repository, &backup).await?)?;
-
-    let mut notes = match Part::of(work) {
-        None => {
-            check_replaceable(work.action, &live.catalog)?;
-            plan_whole(&saved, &live)
-        }
-        Some(_) if task.driver.settings.superuser.is_none() => {
-            return Err(Failure::permanent(
-                "a restore of a part creates tables as the superuser, but driver.yaml names no `superuser` Secret: add it, \
-                 or restore into a new cluster and copy the tables with mysqldump",
-            ));
-        }
-        Some(_) if target.is_some() => vec![LATER_NOTE.to_owned()],
-        Some(part) => {
-            let mut catalog = saved.catalog;
-            // Staging decides whether a copy's events run.
-            if is_of_another_cluster(&task.run.task) {
-                catalog.items.iter_mut().for_each(|item| item.status = None);
-            }
-            plan_part(&part, &catalog, &live.catalog)?
-        }
-    };
-    if target.is_none() {
-        notes.push(NO_REPLAY_NOTE.to_owned());
-    }
-    Ok(notes)
+    Ok(staged_bytes(task, repository, backup, COPIES_OF_LOG).await?.saturating_add(RESERVE))
 }
 
 fn plan_whole(saved: &Description, live: &Live) -> Vec<String> {
@@ -169,8 +196,8 @@ fn plan_part(part: &Part, saved: &Catalog, live: &Catalog) -> Result<Vec<String>
     Ok(notes::of_part(&selected, &surplus))
 }
 
-fn check_replaceable(action: Action, live: &Catalog) -> Result<()> {
-    if live.items.is_empty() || action == Action::Replace {
+fn check_replaceable(replaces: bool, live: &Catalog) -> Result<()> {
+    if live.items.is_empty() || replaces {
         return Ok(());
     }
     Err(Failure::permanent(format!(
@@ -178,32 +205,6 @@ fn check_replaceable(action: Action, live: &Catalog) -> Result<()> {
          new cluster",
         notes::listed(&live.items)
     )))
-}
-
-/// Downloads the backup, and has the database's container prove it. Returns the notes of that task.
-async fn stage(task: &Task<'_>) -> Result<Vec<String>> {
-    let staging = staging(task.driver);
-    let directory = staging.directory();
-    if let Some(_turn) = staging.begin_download(task.workspace()).await? {
-        let order = download(task, &staging).await?;
-        staging.save(ORDER, &order).map_err(io_failure("write to", &directory))?;
-        task.driver.restored_users.hand_over(&staging)?;
-    }
-    let (_, downloaded) = task.meter.progress();
-    let mut proving = std::pin::pin!(in_container(task.driver, task.context, "stage-restore"));
-    let notes = loop {
-        if let Ok(result) = timeout(PROGRESS_EVERY, &mut proving).await {
-            let result = with_finding(task.workspace(), result);
-            note_replay(task, &result).await;
-            break result?;
-        }
-        if let Ok((done, total)) = staging.load::<(u64, u64)>(PROGRESS) {
-            task.meter.set(downloaded.saturating_add(done), downloaded.saturating_add(total));
-        }
-    };
-    let proof: Proof = staging.load(PROOF).map_err(io_failure("read", &directory))?;
-    task.workspace().save(STAGED, &proof)?;
-    Ok(notes)
 }
 
 pub(super) async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<Order> {
@@ -214,11 +215,11 @@ pub(super) async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<O
     let (_, summary) = only_member(&backup.marker)?;
     task.meter.set(0, summary.bytes);
     let mut relay = None;
-    if let Some(target) = LogTarget::of(work)? {
+    if let Some(target) = work.log_target()? {
         relay = Some(archive::download(&repository, &backup, target, volume, &staging.path(RELAY), task.meter).await?);
     }
     let order = download_files(task.driver, &repository, &backup, staging, task.meter, Salvage::of(task)).await?;
-    Ok(Order { relay, part: Part::of(work), is_copy: is_of_another_cluster(&task.run.task), ..order })
+    Ok(Order { relay, part: Part::of(work), is_copy: task.run.task.is_of_another_cluster(), ..order })
 }
 
 pub(super) async fn download_files(
@@ -236,7 +237,7 @@ pub(super) async fn download_files(
     let reader = Reader { repository, backup, host, meter };
     match salvage {
         Some(salvage) => salvage.download(reader, staging, &saved.catalog).await?,
-        None => download_all(reader, volume, &data).await?,
+        None => reader.download_all(volume, &data).await?,
     }
     for directory in &saved.directories {
         volume.create_directories(&data.join(directory)).map_err(io_failure("write to", &data))?;
@@ -253,37 +254,6 @@ pub(super) async fn download_files(
     })
 }
 
-async fn recheck(task: &Task<'_>) -> Result<()> {
-    let proof: Proof = task.workspace().require(STAGED)?;
-    let staging = staging(task.driver);
-    let has_files = staging.has(&format!("data/{DICTIONARY}")).unwrap_or(false);
-    let staged = task.driver.files.staged(staging.kind()).ok();
-    let Some(staged) = staged.filter(|staged| has_files && staged.member == proof.member) else {
-        return Err(Failure::permanent("the staged data is gone: start the restore again"));
-    };
-    let live = read_live(task.driver).await.map_err(Failure::transient)?;
-    if Version::parse(&live.server.version) != Version::parse(&staged.version) {
-        return Err(Failure::permanent("MySQL's version has changed since the staging: start the restore again"));
-    }
-    task.driver.restored_users.recheck(&staging)?;
-    check_replaceable(task.run.task.work.action, &live.catalog)
-}
-
-/// Rows cannot be compared, because clients and events may be changing them already.
-async fn confirm(task: &Task<'_>) -> Result<()> {
-    let proof: Proof = task.workspace().require(STAGED)?;
-    let mut local = server::local(&task.driver.access).await.map_err(Failure::transient)?;
-    let member = local.value("SELECT @@server_uuid").await.map_err(Failure::transient)?;
-    local.close().await;
-    let mut primary = server::primary(&task.driver.access).await.map_err(Failure::transient)?;
-    let executed = server::executed(&mut primary).await.map_err(Failure::transient)?;
-    primary.close().await;
-    if member != Some(proof.member) || !executed.contains(&proof.executed) {
-        return Err(Failure::permanent("the cluster does not serve the staged data: restore again"));
-    }
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -293,10 +263,10 @@ mod tests {
     fn only_a_cluster_without_objects_is_replaced_without_approval() {
         let mut live = Catalog::default();
         live.databases.insert("shop".to_owned(), "utf8mb4_bin".to_owned());
-        assert_eq!(check_replaceable(Action::Restore, &live), Ok(()));
+        assert_eq!(check_replaceable(false, &live), Ok(()));
         live.items.push(Item::new(Name::new("shop", "close_day"), Kind::Procedure));
-        let refusal = check_replaceable(Action::Restore, &live).unwrap_err();
+        let refusal = check_replaceable(false, &live).unwrap_err();
         assert!(refusal.message.starts_with("the cluster has procedure shop.close_day,"), "{refusal}");
-        assert_eq!(check_replaceable(Action::Replace, &live), Ok(()));
+        assert_eq!(check_replaceable(true, &live), Ok(()));
     }
 }

@@ -5,7 +5,7 @@
 
 use super::catalog::{Catalog, Constraint, Item, Kind, Name, is_reserved};
 use driver_core::backup::name_matches;
-use protocol::backup::{Action, Work};
+use protocol::backup::BackupTask;
 use protocol::restore::Selection;
 use protocol::restore::log_target::LogTarget;
 use serde::{Deserialize, Serialize};
@@ -97,13 +97,13 @@ pub(crate) enum SelectionError {
 
 impl Part {
     /// `None` for a restore of everything.
-    pub(crate) fn of(work: &Work) -> Option<Self> {
-        let Selection { only, rename, .. } = Selection::of(work);
+    pub(crate) fn of(work: &BackupTask) -> Option<Self> {
+        let Selection { only, rename } = work.selection().clone();
         if only.is_empty() {
             return None;
         }
-        let is_from_log = matches!(LogTarget::of(work), Ok(Some(LogTarget::Before(_))));
-        Some(Self { only, rename, replaces: work.action == Action::Replace, is_from_log })
+        let is_from_log = matches!(work.log_target(), Ok(Some(LogTarget::Before(_))));
+        Some(Self { only, rename, replaces: work.replaces(), is_from_log })
     }
 
     /// The part with its names as the server stores them.
@@ -343,6 +343,7 @@ fn check_sources(selected: &Selected, staying: &[&Item]) -> Result<(), Selection
 #[cfg(test)]
 mod tests {
     use super::*;
+    use protocol::backup::Action;
 
     fn name(text: &str) -> Name {
         let (database, name) = text.split_once('.').unwrap();
@@ -394,7 +395,11 @@ mod tests {
     }
 
     fn part(only: &str, action: Action) -> Part {
-        Part::of(&Work { action, only: only.split(',').map(str::to_owned).collect(), ..Work::default() }).unwrap()
+        let (names, rename) = only.split_once(" as ").map_or((only, None), |(name, new)| (name, Some(new.to_owned())));
+        let selection = Selection { only: names.split(',').map(str::to_owned).collect(), rename };
+        let replaces = action == Action::Replace;
+        Part::of(&BackupTask::Restore { backup: String::new(), source: Default::default(), selection, replaces })
+            .unwrap()
     }
 
     fn select(only: &str) -> Result<Selected, SelectionError> {

@@ -6,11 +6,11 @@ use super::{Task, notes, redaction, server, unlogged};
 use crate::live::other_engines;
 use crate::sql::{Connection, SqlError, UNLIMITED, literal};
 use crate::{Mysql, archive};
-use driver_core::backup::format::{Manifest, Member, Schema};
+use driver_core::backup::format::{Manifest, Marker, Member, Schema};
 use driver_core::backup::log::Base;
+use driver_core::backup::single::Snapshots;
 use driver_core::backup::{Repository, Result, disk_space, io_failure, single};
-use protocol::backup::{Failure, Summary};
-use protocol::restore::with_notes;
+use protocol::backup::{Failure, StepResult};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
@@ -43,52 +43,58 @@ struct Snapshot {
     base: Option<Base>,
 }
 
-pub(super) async fn take(task: &Task<'_>) -> Result<Summary> {
-    let mysql = task.driver;
-    remove_copy(mysql).await?;
-    task.workspace().remove()?;
-    let description = if require_room(task)? <= LARGEST_EARLY_COPY {
-        task.workspace().once(SNAPSHOT, copy(task)).await?.description
-    } else {
-        describe_server(mysql).await.map_err(Failure::transient)?
-    };
-    let mut warnings = Vec::from_iter(unlogged::warning(&mysql.name, &description.unlogged));
-    if description.catalog.items.iter().any(|item| item.other_engine.is_some()) {
-        // This member may itself be a clone, without the rows.
-        let primary = server::primary(&mysql.access).await.map_err(Failure::transient)?;
-        let lacking = other_engines::having_rows(primary).await.map_err(Failure::transient)?;
-        warnings.extend(notes::lacking_rows(&lacking).or_else(|| notes::other_engines(&description.catalog)));
+impl Snapshots for Mysql {
+    async fn take(task: &Task<'_>) -> Result<StepResult> {
+        let mysql = task.driver;
+        remove_copy(mysql).await?;
+        task.workspace().remove()?;
+        let description = if require_room(task)? <= LARGEST_EARLY_COPY {
+            task.workspace().once(SNAPSHOT, copy(task)).await?.description
+        } else {
+            describe_server(mysql).await.map_err(Failure::transient)?
+        };
+        let mut warnings = Vec::from_iter(unlogged::warning(&mysql.name, &description.unlogged));
+        if description.catalog.items.iter().any(|item| item.other_engine.is_some()) {
+            // This member may itself be a clone, without the rows.
+            let primary = server::primary(&mysql.access).await.map_err(Failure::transient)?;
+            let lacking = other_engines::having_rows(primary).await.map_err(Failure::transient)?;
+            warnings.extend(notes::lacking_rows(&lacking).or_else(|| notes::other_engines(&description.catalog)));
+        }
+        if description.server.is_encrypted {
+            warnings.push(KEYRING_NOTE.to_owned());
+        }
+        Ok(StepResult::of_notes(warnings))
     }
-    if description.server.is_encrypted {
-        warnings.push(KEYRING_NOTE.to_owned());
-    }
-    Ok(with_notes(Summary::default(), warnings))
-}
 
-pub(super) async fn upload(task: &Task<'_>, repository: &Repository) -> Result<()> {
-    let Snapshot { mut description, base } = task.workspace().once(SNAPSHOT, copy(task)).await?;
-    let volume = &task.driver.files;
-    let data = volume.staging(BACKUP).data();
-    let tree = files::list(volume, &data).map_err(io_failure("list", &data))?;
-    if !tree.files.contains_key(DICTIONARY) {
-        return Err(Failure::permanent(format!("the copy in {} is gone: take another backup", data.display())));
+    async fn upload(task: &Task<'_>, repository: &Repository) -> Result<()> {
+        let Snapshot { mut description, base } = task.workspace().once(SNAPSHOT, copy(task)).await?;
+        let volume = &task.driver.files;
+        let data = volume.staging(BACKUP).data();
+        let tree = files::list(volume, &data).map_err(io_failure("list", &data))?;
+        if !tree.files.contains_key(DICTIONARY) {
+            return Err(Failure::permanent(format!("the copy in {} is gone: take another backup", data.display())));
+        }
+        description.directories = tree.empty_directories;
+        let member = Member {
+            pod: task.driver.name.clone(),
+            cluster_name: task.settings.cluster.clone(),
+            version: description.server.version.clone(),
+            schema_version: FORMAT.to_owned(),
+            ..Member::default()
+        };
+        let schema = Schema { objects: vec![description.to_object()?], ..Schema::default() };
+        drop(description);
+        let home = task.home();
+        if let Some(base) = &base {
+            repository.record_base(&home, task.run.task.work.backup(), base).await?;
+        }
+        let manifest = Manifest { member, schema, ..Manifest::default() };
+        repository.upload(volume.volume(), task.target(&home), manifest, &tree.files, task.meter).await
     }
-    description.directories = tree.empty_directories;
-    let member = Member {
-        pod: task.driver.name.clone(),
-        cluster_name: task.settings.cluster.clone(),
-        version: description.server.version.clone(),
-        schema_version: FORMAT.to_owned(),
-        ..Member::default()
-    };
-    let schema = Schema { objects: vec![description.to_object()?], ..Schema::default() };
-    drop(description);
-    let home = task.home();
-    if let Some(base) = &base {
-        repository.record_base(&home, &task.run.task.work.backup, base).await?;
+
+    fn require_own(marker: &Marker) -> Result<()> {
+        super::description::require_own(marker)
     }
-    let manifest = Manifest { member, schema, ..Manifest::default() };
-    repository.upload_from(Some(volume.volume()), task.target(&home), manifest, &tree.files, task.meter).await
 }
 
 /// Removes the copy. The server goes on with a clone whose connection is closed, so that is ended first.

@@ -46,7 +46,7 @@ impl StandbyDriver for Mysql {
 
     async fn append(&self, order: &Value, replay: &mut Replay<'_>, staging: &Staging<'_>) -> Result<(Value, Point)> {
         let mut order: Order = standby::parse(order)?;
-        let target = standby::target_of(replay);
+        let target = replay.target;
         let relay = archive::write_relay(
             replay,
             LogTarget::Time(target),

@@ -2,12 +2,13 @@
 
 use super::private::{self, PrivateServer};
 use super::start::{link_image_socket, superuser};
-use super::{TaskError, announce, failed, installed_version, program_path};
+use super::{TaskError, announce, failed, installed_version};
 use crate::access::generated_password;
 use crate::accounts;
 use crate::launch::{Launch, VARIABLE};
 use crate::volume::{FORM, Staged, new_member_id};
 use driver_core::credentials::Credentials;
+use driver_core::program::program_path;
 use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -78,7 +79,9 @@ async fn run_entry_point(
     link_image_socket(launch, Path::new(socket));
     let mut command = Command::new("bash");
     command.args(["-c", SET_UP, "entrypoint"]).arg(script).arg(socket);
-    command.arg(program_path(launch.bin.as_deref())).arg(format!("--defaults-file={}", option_file.display()));
+    command
+        .arg(program_path(launch.bin.as_deref(), "mysqld"))
+        .arg(format!("--defaults-file={}", option_file.display()));
     command.env_remove(VARIABLE).env_remove("MYSQL_ALLOW_EMPTY_PASSWORD");
     if let Some(superuser) = superuser {
         for name in ROOT_VARIABLES {

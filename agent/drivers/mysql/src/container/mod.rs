@@ -16,6 +16,7 @@ mod user_files;
 use crate::access::PRIVATE;
 use crate::launch::{Launch, Progress, VARIABLE};
 use crate::sql::SqlError;
+use driver_core::program::program_path;
 use driver_core::volume::Volume;
 use policies::world::version::Version;
 use protocol::backup::Failure;
@@ -49,14 +50,9 @@ pub(crate) fn failed(doing: &'static str, path: &Path) -> impl FnOnce(io::Error)
     move |source| TaskError::Io { doing, path, source }
 }
 
-/// The path of the server's program.
-pub(crate) fn program_path(bin: Option<&Path>) -> PathBuf {
-    bin.unwrap_or(Path::new("")).join("mysqld")
-}
-
 /// `mysqld` with this option file and no other.
 fn program(launch: &Launch, option_file: &Path) -> Command {
-    let mut command = Command::new(program_path(launch.bin.as_deref()));
+    let mut command = Command::new(program_path(launch.bin.as_deref(), "mysqld"));
     command.env_remove(VARIABLE);
     command.arg(format!("--defaults-file={}", option_file.display()));
     command
@@ -85,7 +81,7 @@ fn announce(launch: &Launch, doing: &str) {
 }
 
 fn installed_version(launch: &Launch) -> Result<Version, TaskError> {
-    let path = program_path(launch.bin.as_deref());
+    let path = program_path(launch.bin.as_deref(), "mysqld");
     let output = Command::new(&path).args(["--no-defaults", "--version"]).output().map_err(failed("run", &path))?;
     let unknown =
         || TaskError::Refused("`mysqld --version` names no version of MySQL: use the official image".to_owned());

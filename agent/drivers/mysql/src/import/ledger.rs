@@ -40,7 +40,7 @@ pub(super) struct Ledger {
 }
 
 impl Ledger {
-    /// An older pilot's copy has none, and lacks nothing.
+    /// A copy that a release before 0.4.0 has made may have none, and lacks nothing.
     pub(super) async fn read(target: &mut Connection, saved: &Saved) -> Outcome<Self> {
         let stored = match target.value(&format!("SELECT ledger FROM {VIEW}")).await {
             Err(error) if error.code() == Some(NO_SUCH_TABLE) => None,

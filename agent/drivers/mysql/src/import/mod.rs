@@ -98,7 +98,7 @@ impl From<TaskError> for Failure {
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Saved {
-    /// Tells this copy from others. An older pilot takes it for the digest of another schema, and starts over.
+    /// Tells this copy from others. Releases before 0.4.0 stored a digest of the schema here.
     #[serde(rename = "schema")]
     copy: String,
     /// See [`Ledger::applied`], which is not written at every call.

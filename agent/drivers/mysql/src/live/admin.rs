@@ -6,16 +6,10 @@ use crate::{Mysql, NAME};
 use driver_core::{AdminDriver, AdminError, BoxFuture, JobContext};
 use protocol::admin::{AdminReport, Goal};
 use protocol::named_call::NamedCall;
-use protocol::order::command::Call;
 use protocol::primary::Successor;
 use protocol::regroup::Peer;
 use protocol::reseed::Reseed;
-use std::error::Error;
 use std::net::IpAddr;
-
-fn failed(call: impl Into<String>, source: impl Into<Box<dyn Error + Send + Sync>>) -> AdminError {
-    AdminError::Failed { call: call.into(), source: source.into() }
-}
 
 impl AdminDriver for Mysql {
     fn report(&self) -> Option<AdminReport> {
@@ -35,14 +29,14 @@ impl AdminDriver for Mysql {
         Box::pin(async move {
             let result = hand_over::run(self, successor).await;
             self.live.changed.notify_one();
-            result.map_err(|error| failed(format!("make {} the primary", successor.name), error))
+            result.map_err(|error| AdminError::failed(format!("make {} the primary", successor.name), error))
         })
     }
 
     fn unreplicated_tables(&self) -> BoxFuture<'_, Result<Vec<String>, AdminError>> {
         Box::pin(async move {
             let found = super::other_engines::refresh(self).await;
-            found.map_err(|error| failed("look for rows outside InnoDB", error))
+            found.map_err(|error| AdminError::failed("look for rows outside InnoDB", error))
         })
     }
 
@@ -52,22 +46,22 @@ impl AdminDriver for Mysql {
         _context: JobContext<'a>,
     ) -> BoxFuture<'a, Result<(), AdminError>> {
         Box::pin(async move {
-            let result = match Call::from(call) {
+            let result = match call {
                 // The group expels a member that is down.
-                Call::RemoveMember(_) => Ok(()),
-                Call::PrepareRegroup(generation) => {
-                    let prepared = self.membership()?.prepare(generation).await;
-                    prepared.map_err(|error| failed("prepare for a new group", error))
+                NamedCall::RemoveMember(_) => Ok(()),
+                NamedCall::PrepareRegroup(generation) => {
+                    let prepared = self.membership()?.prepare(*generation).await;
+                    prepared.map_err(|error| AdminError::failed("prepare for a new group", error))
                 }
-                Call::StartGroup { group, digest } => {
-                    let started = self.membership()?.start_group(group, digest).await;
-                    started.map_err(|error| failed("bootstrap the group", error))
+                NamedCall::StartGroup { group, digest } => {
+                    let started = self.membership()?.start_group(*group, digest).await;
+                    started.map_err(|error| AdminError::failed("bootstrap the group", error))
                 }
-                Call::Maintain(_)
-                | Call::StageRecovery(_)
-                | Call::ClaimTopology(_)
-                | Call::ReleaseTopology(_)
-                | Call::Removal(_) => Err(AdminError::NoSuchCall(call.to_string())),
+                NamedCall::Maintain(_)
+                | NamedCall::StageRecovery(_)
+                | NamedCall::ClaimTopology(_)
+                | NamedCall::ReleaseTopology(_)
+                | NamedCall::Removal(_) => Err(AdminError::NoSuchCall(call.to_string())),
             };
             self.live.changed.notify_one();
             result
@@ -76,7 +70,10 @@ impl AdminDriver for Mysql {
 
     fn install_staged(&self, reseed: Reseed) -> Result<(), AdminError> {
         self.files.install(reseed.word()).map_err(|error| {
-            failed("install the restored data", format!("{error}; if it is gone, restore into a new cluster"))
+            AdminError::failed(
+                "install the restored data",
+                format!("{error}; if it is gone, restore into a new cluster"),
+            )
         })
     }
 }

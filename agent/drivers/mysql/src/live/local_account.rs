@@ -38,7 +38,8 @@ pub(super) fn is_drawn(config: &Path) -> bool {
 pub(super) fn credentials(config: &Path) -> Result<Credentials, SqlError> {
     let unreadable = |error| SqlError::Denied(format!("cannot read the password of {LOCAL_USER}: {error}"));
     let bytes = Volume::new(config).read(&config.join(FILE), 256).map_err(unreadable)?;
-    Ok(Credentials { username: LOCAL_USER.to_owned(), password: String::from_utf8_lossy(&bytes).into_owned() })
+    let password = String::from_utf8(bytes).map_err(|_| unreadable(io::Error::other("it is not UTF-8")))?;
+    Ok(Credentials { username: LOCAL_USER.to_owned(), password })
 }
 
 pub(crate) async fn connect(config: &Path) -> Result<Connection, SqlError> {
@@ -69,5 +70,13 @@ mod tests {
         let password = std::fs::read_to_string(&path).unwrap();
         assert!(second[1].contains(&password) && !first[1].contains(&password));
         assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, PRIVATE);
+    }
+
+    #[test]
+    fn password_that_is_not_utf8_is_refused() {
+        let config = tempfile::tempdir().unwrap();
+        std::fs::write(config.path().join(FILE), b"caf\xe9").unwrap();
+        let error = credentials(config.path()).err().unwrap();
+        assert!(error.to_string().ends_with("it is not UTF-8"), "{error}");
     }
 }

@@ -1,4 +1,4 @@
-//! Lets a server that an older build has configured outlast a short network cut, without a restart.
+//! Lets a server that a launcher before 0.4.0 has configured outlast a short network cut, without a restart.
 
 use crate::overrides;
 use crate::sql::{Connection, SqlError};

@@ -171,7 +171,6 @@ impl Membership {
                 self.process.facts().waiting = Some(why.to_owned());
                 return Ok(RETRY_SOON);
             }
-            _ => return Ok(RETRY_LATER),
         };
         accounts::catch_up(&self.mysql).await?;
         let Some(primary) = join::target(ledger.floor(), &peers).and_then(View::primary) else {

@@ -25,7 +25,6 @@ use std::time::Duration;
 use steps::database::mysql::join::{Course, Obstacle};
 use steps::database::mysql::marks::Marks;
 use steps::database::mysql::observe::Observation;
-use steps::database::mysql::stalled_link::set_stalled_link;
 use steps::database::mysql::step_down::course;
 use steps::database::mysql::view::State;
 use tokio::time::{Instant, timeout};
@@ -131,7 +130,7 @@ impl Watched {
         }
         self.add_peers(mysql, &server, &mut seen).await;
         let pods = mysql.live.shared().pods.clone();
-        set_stalled_link(&mut seen, self.links.stalled_member(&server.peer, &pods).await);
+        seen.stalled_link = self.links.stalled_member(&server.peer, &pods).await;
         if seen.peers.is_empty() && seen.waiting.is_none() {
             seen.waiting = self.peers.failure();
         }
@@ -287,7 +286,7 @@ fn next_step(seen: &Observation) -> Option<Step> {
         Course::Prepare => Some(Step::Join),
         Course::Wait if seen.holdings.is_some() => Some(Step::Compare),
         Course::Stay if seen.is_writable_secondary() => Some(Step::Protect),
-        Course::Stay | Course::Wait | _ => None,
+        Course::Stay | Course::Wait => None,
     }
 }
 

@@ -8,7 +8,7 @@ use mysql_async::{Conn, OptsBuilder};
 use std::time::Duration;
 
 /// The deadline of a statement that takes as long as the data demands.
-pub const UNLIMITED: Duration = Duration::from_secs(365 * 24 * 3600);
+pub(crate) const UNLIMITED: Duration = Duration::from_secs(365 * 24 * 3600);
 
 const OPEN_WITHIN: Duration = Duration::from_secs(5);
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
@@ -25,7 +25,7 @@ const AFTER_PASSWORD: [u16; 5] = [1203, 1226, 1862, 3032, 3118];
 
 /// A session. After a lost connection, a passed deadline or a cancelled call, every further statement fails.
 #[derive(Debug)]
-pub struct Connection {
+pub(crate) struct Connection {
     /// Taken while a statement runs, so that cancelling it closes the socket.
     session: Option<Conn>,
     id: u32,
@@ -37,7 +37,7 @@ impl Connection {
     ///
     /// # Errors
     /// If the server cannot be reached, or refuses the login.
-    pub async fn open(endpoint: &Endpoint, user: &Credentials, security: &Security) -> Result<Self, SqlError> {
+    pub(crate) async fn open(endpoint: &Endpoint, user: &Credentials, security: &Security) -> Result<Self, SqlError> {
         let (options, _socket) = login(endpoint, user, security)?;
         let opening = async {
             let mut session = Conn::new(options.init(vec![SESSION])).await?;
@@ -79,17 +79,17 @@ impl Connection {
     }
 
     /// The session's ID in the server's process list.
-    pub fn id(&self) -> u32 {
+    pub(crate) fn id(&self) -> u32 {
         self.id
     }
 
     /// Sets how long each further statement may take.
-    pub fn set_deadline(&mut self, deadline: Duration) {
+    pub(crate) fn set_deadline(&mut self, deadline: Duration) {
         self.deadline = deadline;
     }
 
     /// Whether the connection is known to be of no more use.
-    pub fn is_broken(&self) -> bool {
+    pub(crate) fn is_broken(&self) -> bool {
         self.session.is_none()
     }
 
@@ -97,7 +97,7 @@ impl Connection {
     ///
     /// # Errors
     /// If the server refuses it, or does not answer.
-    pub async fn rows(&mut self, statement: &str) -> Result<Vec<Row>, SqlError> {
+    pub(crate) async fn rows(&mut self, statement: &str) -> Result<Vec<Row>, SqlError> {
         let closed = || SqlError::Unreachable("the connection is closed".to_owned());
         let mut session = self.session.take().ok_or_else(closed)?;
         let query = session.query::<mysql_async::Row, _>(statement.to_owned());
@@ -109,26 +109,17 @@ impl Connection {
     }
 
     /// Runs one statement.
-    ///
-    /// # Errors
-    /// As [`Self::rows`].
-    pub async fn execute(&mut self, statement: &str) -> Result<(), SqlError> {
+    pub(crate) async fn execute(&mut self, statement: &str) -> Result<(), SqlError> {
         self.rows(statement).await.map(drop)
     }
 
     /// The first row of a query.
-    ///
-    /// # Errors
-    /// As [`Self::rows`].
-    pub async fn row(&mut self, query: &str) -> Result<Option<Row>, SqlError> {
+    pub(crate) async fn row(&mut self, query: &str) -> Result<Option<Row>, SqlError> {
         Ok(self.rows(query).await?.into_iter().next())
     }
 
     /// The first value of a query. `None` if it is NULL, or there is no row.
-    ///
-    /// # Errors
-    /// As [`Self::rows`].
-    pub async fn value(&mut self, query: &str) -> Result<Option<String>, SqlError> {
+    pub(crate) async fn value(&mut self, query: &str) -> Result<Option<String>, SqlError> {
         Ok(self.row(query).await?.and_then(|row| row.get(0).map(str::to_owned)))
     }
 
@@ -147,7 +138,7 @@ impl Connection {
     }
 
     /// Ends the session, so that the server does not count it as aborted.
-    pub async fn close(self) {
+    pub(crate) async fn close(self) {
         if let Some(session) = self.session {
             // The socket is closed either way.
             let _ = tokio::time::timeout(CLOSE_WITHIN, session.disconnect()).await;

@@ -12,7 +12,7 @@ const RESTRICTED: [u16; 6] = [1044, 1142, 1143, 1227, 1203, 1226];
 
 /// A failed connection or statement.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum SqlError {
+pub(crate) enum SqlError {
     /// There is no connection, or it was lost. A statement may have taken effect.
     #[error("cannot reach MySQL: {0}")]
     Unreachable(String),
@@ -37,7 +37,7 @@ pub enum SqlError {
 
 impl SqlError {
     /// The server's error number, if it refused a statement.
-    pub fn code(&self) -> Option<u16> {
+    pub(crate) fn code(&self) -> Option<u16> {
         if let Self::Server { code, .. } = self { Some(*code) } else { None }
     }
 
@@ -67,7 +67,7 @@ impl From<mysql_async::Error> for SqlError {
 ///
 /// # Errors
 /// Those of `work`, or [`SqlError::TimedOut`].
-pub async fn within<T>(limit: Duration, work: impl Future<Output = Result<T, SqlError>>) -> Result<T, SqlError> {
+pub(crate) async fn within<T>(limit: Duration, work: impl Future<Output = Result<T, SqlError>>) -> Result<T, SqlError> {
     tokio::time::timeout(limit, work).await.unwrap_or(Err(SqlError::TimedOut))
 }
 

@@ -6,10 +6,10 @@ mod quote;
 mod row;
 mod transport;
 
-pub use connection::{Connection, UNLIMITED};
-pub use error::{SqlError, within};
-pub use quote::{account, identifier, literal};
-pub use row::Row;
-pub use transport::{Endpoint, Security};
+pub(crate) use connection::{Connection, UNLIMITED};
+pub(crate) use error::{SqlError, within};
+pub(crate) use quote::{account, identifier, literal};
+pub(crate) use row::Row;
+pub(crate) use transport::{Endpoint, Security};
 
 pub(crate) use quote::SESSION;

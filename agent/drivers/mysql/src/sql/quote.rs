@@ -12,7 +12,7 @@ pub(crate) const SESSION: &str = "SET NAMES utf8mb4, SESSION sql_mode = 'STRICT_
     SESSION sql_quote_show_create = ON, SESSION group_replication_consistency = 'BEFORE_ON_PRIMARY_FAILOVER'";
 
 /// A string literal. It has no line break, so it also fits into an `--init-file`.
-pub fn literal(text: &str) -> String {
+pub(crate) fn literal(text: &str) -> String {
     let mut quoted = String::from("'");
     for character in text.chars() {
         match character {
@@ -29,12 +29,12 @@ pub fn literal(text: &str) -> String {
 }
 
 /// The quoted name of a database, table or column.
-pub fn identifier(name: &str) -> String {
+pub(crate) fn identifier(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
 /// The quoted name of an account.
-pub fn account(user: &str, host: &str) -> String {
+pub(crate) fn account(user: &str, host: &str) -> String {
     format!("{}@{}", literal(user), literal(host))
 }
 

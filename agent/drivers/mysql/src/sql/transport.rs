@@ -12,7 +12,7 @@ use std::path::PathBuf;
 
 /// Where a server listens.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Endpoint {
+pub(crate) enum Endpoint {
     /// An address.
     Tcp(SocketAddr),
     /// `HOST:PORT`.
@@ -23,7 +23,7 @@ pub enum Endpoint {
 
 impl Endpoint {
     /// The port of the member at this address.
-    pub fn member(address: IpAddr) -> Self {
+    pub(crate) fn member(address: IpAddr) -> Self {
         Self::Tcp(SocketAddr::new(address, PORT))
     }
 }
@@ -40,7 +40,7 @@ impl fmt::Display for Endpoint {
 
 /// The protection of a TCP connection. A Unix socket needs none.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Security {
+pub(crate) enum Security {
     /// No TLS.
     Plain,
     /// TLS with any certificate, such as the one that a server generates.

@@ -1,7 +1,6 @@
 //! Fetches the WAL between a backup and a time.
 
 use super::rebuild::{Rebuilder, Rebuilt, cut};
-use driver_core::backup::extensions::replay_to;
 use driver_core::backup::log::Replay;
 use driver_core::backup::{Backup, Meter, Repository, Result, require_space};
 use driver_core::volume::Volume;
@@ -19,7 +18,7 @@ pub(crate) async fn download(
     meter: &Meter,
 ) -> Result<Rebuilt> {
     let started = Instant::now();
-    let mut replay = replay_to(repository, backup, target).await?;
+    let mut replay = repository.replay_to(backup, target).await?;
     // What an earlier attempt has added must not count as used space.
     cut(volume, directory, replay.reached())?;
     require_space(directory, replay.bytes())?;

@@ -2,7 +2,7 @@
 
 use super::description::Description;
 use crate::access::DATABASE;
-use driver_core::backup::extensions::DatabaseFiles;
+use driver_core::backup::DatabaseFiles;
 use driver_core::backup::format::File;
 use driver_core::backup::staging::Staging;
 use driver_core::volume::{ORDINARY, Volume};

@@ -1,7 +1,6 @@
 //! Which files of a data directory belong in a copy of it. The rules are those of `pg_basebackup`.
 
-use driver_core::backup::extensions::{SortedNames, visit_names};
-use driver_core::volume::{Volume, if_found};
+use driver_core::volume::{SortedNames, Volume, if_found, visit_names};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,6 @@
 //! What the agent and the tasks in the database's container leave for each other in a staging directory.
 //!
-//! The tasks run the launcher's binary, which may be older than the agent: add fields only with a default, and change none.
+//! The files outlast an upgrade and a rollback of the pilots: add fields only with a default, and change none.
 
 use super::part::{Move, Part};
 use crate::archive::Rebuilt;
@@ -15,8 +15,6 @@ use serde::{Deserialize, Serialize};
 pub(crate) const ORDER: &str = "order";
 /// Exists once the live cluster may have staged databases.
 pub(crate) const LOADING: &str = "loading";
-/// Starts a line that a task prints for the user.
-pub(crate) const NOTE: &str = "note: ";
 
 /// What to make of the downloaded files.
 #[derive(Debug, Clone, Serialize, Deserialize)]

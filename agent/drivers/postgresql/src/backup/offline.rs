@@ -4,6 +4,7 @@ use super::description::{self, Description};
 use super::files::{self, WAL};
 use crate::archive;
 use crate::sql::lsn_text;
+use driver_core::backup::drops::Scanner;
 use driver_core::backup::format::Marker;
 use driver_core::backup::offline::{Detail, OfflineBackups};
 use driver_core::backup::{Backup, Meter, Repository, Result, io_failure, single};
@@ -30,6 +31,12 @@ pub(crate) struct Offline;
 impl OfflineBackups for Offline {
     fn recognizes(&self, marker: &Marker) -> bool {
         description::require_own(marker).is_ok()
+    }
+
+    fn drop_scanner(&self, marker: &Marker) -> Option<Box<dyn Scanner>> {
+        let (_, summary) = single::only_member(marker).ok()?;
+        let major = summary.member.version.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()?;
+        Some(Box::new(archive::WalScanner::new(major)))
     }
 
     fn export<'a>(

@@ -1,7 +1,7 @@
 //! Which databases a restore of a part loads, under which names, and what it replaces.
 
 use driver_core::backup::name_matches;
-use protocol::backup::{Action, Work};
+use protocol::backup::BackupTask;
 use protocol::restore::Selection;
 use serde::{Deserialize, Serialize};
 
@@ -80,12 +80,12 @@ fn is_reserved(name: &str) -> bool {
 
 impl Part {
     /// `None` for a restore of everything.
-    pub(crate) fn of(work: &Work) -> Option<Self> {
-        let selection = Selection::of(work);
-        if selection.only.is_empty() {
+    pub(crate) fn of(work: &BackupTask) -> Option<Self> {
+        let Selection { only, rename } = work.selection().clone();
+        if only.is_empty() {
             return None;
         }
-        Some(Self { only: selection.only, rename: selection.rename, replaces: work.action == Action::Replace })
+        Some(Self { only, rename, replaces: work.replaces() })
     }
 
     /// What is loaded from a backup that has these databases.
@@ -143,10 +143,18 @@ fn not_found(pattern: &str, saved: &[String]) -> PartError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use protocol::backup::Action;
 
     fn part(action: Action, only: &[&str]) -> Part {
-        let only = only.iter().map(|name| (*name).to_owned()).collect();
-        Part::of(&Work { action, only, ..Work::default() }).unwrap()
+        let mut selection = Selection { only: only.iter().map(ToString::to_string).collect(), rename: None };
+        if let [entry] = only
+            && let Some((name, rename)) = entry.split_once(" as ")
+        {
+            selection = Selection { only: vec![name.to_owned()], rename: Some(rename.to_owned()) };
+        }
+        let replaces = action == Action::Replace;
+        Part::of(&BackupTask::Restore { backup: String::new(), source: Default::default(), selection, replaces })
+            .unwrap()
     }
 
     fn select(only: &[&str]) -> Result<Vec<String>, PartError> {

@@ -9,13 +9,13 @@ use super::primary::Primary;
 use crate::Postgresql;
 use crate::archive::{self, Wal};
 use crate::sql::{Connection, SqlError, literal, parse_lsn};
-use driver_core::backup::extensions::{add_listed, inspect_with};
-use driver_core::backup::format::Member;
+use driver_core::backup::format::{Marker, Member};
 use driver_core::backup::live::LiveUpload;
 use driver_core::backup::log::{Base, Point};
+use driver_core::backup::single::Snapshots;
 use driver_core::backup::{Repository, Result, io_failure};
 use election::{Lsn, Position, Term};
-use protocol::backup::Failure;
+use protocol::backup::{Failure, StepResult};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -47,70 +47,86 @@ pub(super) fn check(driver: &Postgresql) -> Result<()> {
     Ok(files::require_no_tablespace(driver.files.volume(), &driver.files.data_dir)?)
 }
 
-/// Copies the member into the destination. Another attempt starts over, but uploads only what has changed.
-pub(super) async fn upload(task: &Task<'_>, repository: &Repository) -> Result<()> {
-    let started = Instant::now();
-    let driver = task.driver;
-    let volume = driver.files.volume();
-    let data = &driver.files.data_dir;
-    let home = task.home();
-    let mut upload = repository.begin_live_upload(volume, task.target(&home), task.meter).await?;
-    let session = Session::begin(driver).await?;
-    tracing::info!(took = ?started.elapsed(), "began a base backup");
-
-    let pages = session.check_pages(&mut upload).await?;
-    let mut walk = Walk::new(volume, data)?;
-    for (path, content) in files::read_unrepaired(volume, data).map_err(io_failure("read a file in", data))? {
-        upload.add_content(&path, &content).await?;
+impl Snapshots for Postgresql {
+    /// The files are read during the upload, so this step only finds what would prevent that.
+    async fn take(task: &Task<'_>) -> Result<StepResult> {
+        check(task.driver).map(|()| StepResult::default())
     }
-    let changing = walk.by_ref().filter(|file| !file.as_ref().is_ok_and(|(path, _)| files::is_unrepaired(path)));
-    add_listed(&mut upload, changing.map(|file| file.map_err(Failure::from)), &data.join("base")).await?;
-    // For a standby's backup, the control file records how much WAL the other files need. So it is read last.
-    let control = files::read_control(volume, data).map_err(io_failure("read the control file in", data))?;
-    upload.add_content(CONTROL, &control).await?;
-    let (start, end) = session.finish(&mut upload).await?;
-    check(driver)?;
 
-    let corruption = match pages {
-        Some(pages) => corruption(driver, &pages, start, end)?,
-        None => None,
-    };
-    match &corruption {
-        Some(warning) => {
-            tracing::error!("backup {}: {warning}", task.run.task.work.backup);
-            task.workspace().save(CORRUPTION, warning)?;
+    /// Copies the member into the destination. Another attempt starts over, but uploads only what has changed.
+    async fn upload(task: &Task<'_>, repository: &Repository) -> Result<()> {
+        let started = Instant::now();
+        let driver = task.driver;
+        let volume = driver.files.volume();
+        let data = &driver.files.data_dir;
+        let home = task.home();
+        let mut upload = repository.begin_live_upload(volume, task.target(&home), task.meter).await?;
+        let session = Session::begin(driver).await?;
+        tracing::info!(took = ?started.elapsed(), "began a base backup");
+
+        let pages = session.check_pages(&mut upload).await?;
+        let mut walk = Walk::new(volume, data)?;
+        for (path, content) in files::read_unrepaired(volume, data).map_err(io_failure("read a file in", data))? {
+            upload.add_content(&path, &content).await?;
         }
-        // An earlier attempt may have saved one.
-        None => task.workspace().remove()?,
-    }
-    let max_prepared = session.local.row(MAX_PREPARED).await.map_err(lost_session)?.number(0).unwrap_or_default();
-    let oids = session.local.rows(OIDS).await.map_err(lost_session)?;
-    let names_by_oid = oids.iter().map(|row| (row.text(0).to_owned(), row.text(1).to_owned())).collect();
-    let (version, databases) = session.describe().await.map_err(lost_session)?;
-    let major = version.split(|c: char| !c.is_ascii_digit()).next().and_then(|digits| digits.parse().ok());
-    let major = major.ok_or_else(|| Failure::permanent("the server reports no version: use the official image"))?;
-    let system_identifier = archive::system_identifier(volume, data)?;
-    let lineage = driver.live.lineage().ok_or_else(|| Failure::transient("the member has not joined the cluster"))?;
-    let base = Base::new(archive::history(lineage, system_identifier), end);
-    repository.record_base(&home, &task.run.task.work.backup, &base).await?;
+        let changing = walk.by_ref().filter(|file| !file.as_ref().is_ok_and(|(path, _)| files::is_unrepaired(path)));
+        upload.add_changing(changing.map(|file| file.map_err(Failure::from)), &data.join("base")).await?;
+        // For a standby's backup, the control file records how much WAL the other files need. So it is read last.
+        let control = files::read_control(volume, data).map_err(io_failure("read the control file in", data))?;
+        upload.add_content(CONTROL, &control).await?;
+        let (start, end) = session.finish(&mut upload).await?;
+        check(driver)?;
 
-    let member =
-        Member { pod: driver.name.clone(), cluster_name: task.settings.cluster.clone(), version, ..Member::default() };
-    let directories = walk.into_directories();
-    let description = Description {
-        major,
-        system_identifier,
-        start,
-        end,
-        databases,
-        names_by_oid,
-        directories,
-        max_prepared,
-        corruption,
-    };
-    upload.finish(description.to_manifest(member)?).await?;
-    tracing::info!(?start, ?end, bytes = task.meter.progress().1, took = ?started.elapsed(), "stored a base backup");
-    Ok(())
+        let corruption = match pages {
+            Some(pages) => corruption(driver, &pages, start, end)?,
+            None => None,
+        };
+        match &corruption {
+            Some(warning) => {
+                tracing::error!("backup {}: {warning}", task.run.task.work.backup());
+                task.workspace().save(CORRUPTION, warning)?;
+            }
+            // An earlier attempt may have saved one.
+            None => task.workspace().remove()?,
+        }
+        let max_prepared = session.local.row(MAX_PREPARED).await.map_err(lost_session)?.number(0).unwrap_or_default();
+        let oids = session.local.rows(OIDS).await.map_err(lost_session)?;
+        let names_by_oid = oids.iter().map(|row| (row.text(0).to_owned(), row.text(1).to_owned())).collect();
+        let (version, databases) = session.describe().await.map_err(lost_session)?;
+        let major = version.split(|c: char| !c.is_ascii_digit()).next().and_then(|digits| digits.parse().ok());
+        let major = major.ok_or_else(|| Failure::permanent("the server reports no version: use the official image"))?;
+        let system_identifier = archive::system_identifier(volume, data)?;
+        let lineage =
+            driver.live.lineage().ok_or_else(|| Failure::transient("the member has not joined the cluster"))?;
+        let base = Base::new(archive::history(lineage, system_identifier), end);
+        repository.record_base(&home, task.run.task.work.backup(), &base).await?;
+
+        let member = Member {
+            pod: driver.name.clone(),
+            cluster_name: task.settings.cluster.clone(),
+            version,
+            ..Member::default()
+        };
+        let directories = walk.into_directories();
+        let description = Description {
+            major,
+            system_identifier,
+            start,
+            end,
+            databases,
+            names_by_oid,
+            directories,
+            max_prepared,
+            corruption,
+        };
+        upload.finish(description.to_manifest(member)?).await?;
+        tracing::info!(?start, ?end, bytes = task.meter.progress().1, took = ?started.elapsed(), "stored a base backup");
+        Ok(())
+    }
+
+    fn require_own(marker: &Marker) -> Result<()> {
+        super::description::require_own(marker)
+    }
 }
 
 /// The warning for a backup with corrupt pages. It is kept, because all other data can be restored from it.
@@ -159,7 +175,7 @@ impl<'a> Session<'a> {
         let Some(pages_per_file) = layout.first().and_then(|row| row.number(0)) else { return Ok(None) };
         let check = Arc::new(PageCheck::new(pages_per_file));
         let shared = Arc::clone(&check);
-        inspect_with(upload, Arc::new(move |path, offset, chunk| shared.inspect(path, offset, chunk)));
+        upload.inspect_with(Arc::new(move |path, offset, chunk| shared.inspect(path, offset, chunk)));
         Ok(Some(check))
     }
 

@@ -2,12 +2,12 @@
 
 use super::accounts::Attributes;
 use super::binaries::Binaries;
+use super::config::raw::settings_in;
 use super::config::{altered, make_private};
 use super::{TaskError, failed, form};
 use crate::launch::Launch;
 use crate::settings::UserFiles;
 use crate::volume::{Files, ORIGIN, PG_VERSION, Staged};
-use bootstrap::database::postgresql::parse_settings;
 use rustix::fs::Access;
 use std::path::Path;
 use std::{fs, io};
@@ -87,11 +87,8 @@ fn check_parent(data: &Path) -> Result<(), TaskError> {
 
 /// An absolute path into a data directory at the volume's root leads nowhere after the move.
 fn check_includes(root: &Path) -> Result<(), TaskError> {
-    let text = fs::read(root.join("postgresql.conf")).unwrap_or_default();
-    for line in String::from_utf8_lossy(&text).lines() {
-        let Some(setting) = parse_settings(line).unwrap_or_default().pop() else { continue };
-        let path = Path::new(&setting.value);
-        if setting.is_include() && path.starts_with(root) {
+    for setting in settings_in(&root.join("postgresql.conf")) {
+        if let Some(path) = setting.included().filter(|path| path.starts_with(root)) {
             return Err(TaskError::Refused(format!(
                 "{} is not adopted, because its files move into a subdirectory, and postgresql.conf includes {}: without a \
                  pilot, make that path relative",

@@ -5,8 +5,9 @@ use super::exec::{self, Ending};
 use super::user::NO_NAME;
 use super::{TaskError, failed};
 use crate::launch::{Launch, VARIABLE};
-use crate::upgrade;
+use crate::version::{self, major_of, parse_version};
 use driver_core::health::crashes::REPLACE_MEMBER;
+use driver_core::program::program_path;
 use driver_core::server_text::withhold;
 use policies::world::version::Version;
 use protocol::backup::Failure;
@@ -28,22 +29,6 @@ pub(crate) struct Binaries {
     pub(crate) major: u32,
 }
 
-/// The path of a program in `bin`, or its bare name.
-pub(crate) fn program_path(bin: Option<&Path>, name: &str) -> PathBuf {
-    bin.map_or_else(|| PathBuf::from(name), |directory| directory.join(name))
-}
-
-/// The version in the output of `postgres --version`.
-pub(crate) fn parse_version(output: &str) -> Option<Version> {
-    let word = output.split_once("(PostgreSQL) ")?.1.split_whitespace().next()?;
-    Version::parse(word.split(|c: char| !c.is_ascii_digit() && c != '.').next()?)
-}
-
-/// The first number of a version.
-pub(crate) fn major_of(version: &Version) -> u32 {
-    version.to_string().split('.').next().and_then(|number| number.parse().ok()).unwrap_or_default()
-}
-
 impl Binaries {
     /// Those of the image.
     pub(crate) async fn installed(launch: &Launch) -> Result<Self, TaskError> {
@@ -59,10 +44,10 @@ impl Binaries {
             previous = Some(Self::at(launch.previous_bin.as_deref()).await?);
         }
         let previous_major = previous.as_ref().map(|binaries| binaries.major);
-        upgrade::check(installed.major, previous_major, needed)
+        version::check(installed.major, previous_major, needed)
             .map_err(|unfit| TaskError::Refused(unfit.to_string()))?;
         let binaries = previous.unwrap_or(installed);
-        upgrade::check_release(&binaries.version).map_err(|unfit| TaskError::Refused(unfit.to_string()))?;
+        version::check_release(&binaries.version).map_err(|unfit| TaskError::Refused(unfit.to_string()))?;
         Ok(binaries)
     }
 
@@ -182,15 +167,6 @@ pub(super) fn printed(program: &Path, output: &Output) -> Result<String, TaskErr
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn version_is_read_without_the_packagers_suffix() {
-        let version = parse_version("postgres (PostgreSQL) 17.10 (Debian 17.10-1.pgdg13+1)\n").unwrap();
-        assert_eq!(version.to_string(), "17.10");
-        assert_eq!(major_of(&version), 17);
-        assert_eq!(parse_version("postgres (PostgreSQL) 19beta1"), Version::parse("19"));
-        assert_eq!(parse_version("postgres: not found"), None);
-    }
 
     #[test]
     fn control_file_is_lost_only_from_a_directory_with_data() {

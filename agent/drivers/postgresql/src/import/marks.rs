@@ -27,7 +27,7 @@ pub(super) async fn removals(session: &Connection) -> Result<Vec<String>, SqlErr
     Ok(session.rows(&unused).await?.iter().map(|role| format!("DROP ROLE {}", identifier(role.text(0)))).collect())
 }
 
-/// A copy that an older launcher has made shows by its subscription or its owner.
+/// A copy that a release before 0.4.0 has made shows by its subscription or its owner.
 pub(crate) async fn databases(session: &Connection) -> Result<Databases, SqlError> {
     let query = format!(
         "SELECT datname, datconnlimit = 0 AND (\

@@ -7,13 +7,10 @@ use election::{Term, VoterId};
 use protocol::admin::{AdminReport, Goal};
 use protocol::id::DatabaseIdentity;
 use protocol::named_call::NamedCall;
-use protocol::order::command::Call;
 use protocol::primary::Successor;
 use protocol::reseed::Reseed;
-use std::error::Error;
 use std::net::IpAddr;
 use std::time::Duration;
-use steps::database::postgresql::accessors::name_of;
 use steps::database::postgresql::identity;
 use steps::database::postgresql::voter::{Input, Refusal, Request, Voter};
 use tokio::time::{Instant, sleep};
@@ -84,13 +81,9 @@ fn has_succeeded(voter: &Voter, request: Request, term: Term) -> Result<bool, Re
     }
     let is_decided = matches!(request, Request::HandOver(_)) && voter.memory().promised > term;
     match voter.primary() {
-        Some(winner) if is_decided => Err(RequestError::OtherWinner(name_of(voter, winner))),
+        Some(winner) if is_decided => Err(RequestError::OtherWinner(voter.name_of(winner))),
         Some(_) | None => Ok(false),
     }
-}
-
-fn failed(call: impl Into<String>, source: impl Into<Box<dyn Error + Send + Sync>>) -> AdminError {
-    AdminError::Failed { call: call.into(), source: source.into() }
 }
 
 impl AdminDriver for Postgresql {
@@ -103,41 +96,46 @@ impl AdminDriver for Postgresql {
             if goal != Goal::Admit {
                 return Err(AdminError::Unsupported { driver: NAME, goal });
             }
-            self.live.request(Request::Admit).await.map_err(|error| failed("give this member a vote", error))
+            self.live
+                .request(Request::Admit)
+                .await
+                .map_err(|error| AdminError::failed("give this member a vote", error))
         })
     }
 
     fn hand_over<'a>(&'a self, successor: &'a Successor, _address: IpAddr) -> BoxFuture<'a, Result<(), AdminError>> {
         Box::pin(async move {
             let result = self.live.request_for(&successor.identity, Request::HandOver).await;
-            result.map_err(|error| failed(format!("make {} the primary", successor.name), error))
+            result.map_err(|error| AdminError::failed(format!("make {} the primary", successor.name), error))
         })
     }
 
     fn unreplicated_tables(&self) -> BoxFuture<'_, Result<Vec<String>, AdminError>> {
-        Box::pin(async move { unlogged::scan(self).await.map_err(|error| failed("look for unlogged tables", error)) })
+        Box::pin(async move {
+            unlogged::scan(self).await.map_err(|error| AdminError::failed("look for unlogged tables", error))
+        })
     }
 
     fn call_named<'a>(&'a self, call: &'a NamedCall, context: JobContext<'a>) -> BoxFuture<'a, Result<(), AdminError>> {
         Box::pin(async move {
-            let result = match Call::from(call) {
-                Call::RemoveMember(member) => {
-                    let name = self.live.read(|voter| Some(name_of(voter, identity::voter(member)?)));
+            let result = match call {
+                NamedCall::RemoveMember(member) => {
+                    let name = self.live.read(|voter| Some(voter.name_of(identity::voter(member)?)));
                     let name = name.unwrap_or_else(|| member.to_string());
                     let removed = self.live.request_for(member, Request::Remove).await;
-                    removed.map_err(|error| failed(format!("remove the voter {name}"), error))
+                    removed.map_err(|error| AdminError::failed(format!("remove the voter {name}"), error))
                 }
-                Call::StageRecovery(operation) => recovery::stage(self, operation, context).await,
+                NamedCall::StageRecovery(operation) => recovery::stage(self, operation, context).await,
                 // The supervisor keeps the upgrade's state, and the reports show its progress.
-                Call::Maintain(name) => {
+                NamedCall::Maintain(name) => {
                     self.live.give(Input::Maintain(name.to_owned()));
                     Ok(())
                 }
-                Call::PrepareRegroup(_)
-                | Call::StartGroup { .. }
-                | Call::ClaimTopology(_)
-                | Call::ReleaseTopology(_)
-                | Call::Removal(_) => Err(AdminError::NoSuchCall(call.to_string())),
+                NamedCall::PrepareRegroup(_)
+                | NamedCall::StartGroup { .. }
+                | NamedCall::ClaimTopology(_)
+                | NamedCall::ReleaseTopology(_)
+                | NamedCall::Removal(_) => Err(AdminError::NoSuchCall(call.to_string())),
             };
             self.live.changed.notify_one();
             result

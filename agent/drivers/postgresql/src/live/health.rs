@@ -10,7 +10,6 @@ use protocol::id::ClusterId;
 use protocol::tolerance::Tolerance;
 use std::net::IpAddr;
 use std::path::PathBuf;
-use steps::database::postgresql::accessors::{abandon_term, exits};
 use steps::database::postgresql::voter::{Input, Voter};
 
 impl HealthDriver for Postgresql {
@@ -41,7 +40,7 @@ impl HealthDriver for Postgresql {
     fn demote_primary<'a>(&'a self, demotion: &'a Demotion) -> BoxFuture<'a, Result<(), AdminError>> {
         Box::pin(async move {
             if let Some(voter) = &mut self.live.shared().voter {
-                abandon_term(voter, demotion.term);
+                voter.abandon_term(demotion.term);
             }
             let primary = self.live.read(|voter| voter.known_primary()?.address.ip);
             if demotion.successor.is_none() {
@@ -61,7 +60,7 @@ impl HealthDriver for Postgresql {
     }
 
     fn server_crashes(&self) -> Option<u32> {
-        self.live.read(|voter| voter.observation().map(exits))
+        self.live.read(|voter| voter.observation().map(|seen| seen.exits))
     }
 
     fn probe_commit(&self, _address: IpAddr) -> BoxFuture<'_, CommitProbe> {

@@ -6,8 +6,7 @@ use driver_core::{Figure, Look};
 use protocol::admin::{AdminReport, ClusterHealth, HealthLevel};
 use protocol::database::{DatabasePhase, DatabaseState};
 use std::time::{Duration, Instant};
-use steps::database::postgresql::accessors::with_backlog;
-use steps::database::postgresql::voter::Voter;
+use steps::database::postgresql::voter::{Voter, with_backlog};
 use steps::pilot::is_admin_news;
 
 /// The voter has an input twice a second, unless a write to the volume hangs.
@@ -106,8 +105,6 @@ impl Shared {
 }
 
 fn without_vote(why: &str) -> AdminReport {
-    let mut report = AdminReport::default();
-    report.health = Some(ClusterHealth::new(HealthLevel::Degraded, "a member cannot vote", why));
-    report.notes.push("cannot vote".to_owned());
-    report
+    let health = Some(ClusterHealth::new(HealthLevel::Degraded, "a member cannot vote", why));
+    AdminReport { health, notes: vec!["cannot vote".to_owned()], ..AdminReport::default() }
 }

@@ -29,7 +29,7 @@ pub(super) struct Statistics {
     pub(super) disk: Option<Disk>,
     pub(super) figures: Vec<Figure>,
     pub(super) sizes: Option<Figure>,
-    /// The usable logical failover slots, which an older supervisor does not report.
+    /// The usable logical failover slots, which a supervisor before 0.4.0 may not report.
     pub(super) failover_slots: Option<BTreeSet<String>>,
     /// Empty unless this member is the primary.
     pub(super) checks: BTreeMap<String, Option<String>>,

@@ -17,7 +17,6 @@ use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 use steps::database::postgresql::Lineage;
-use steps::database::postgresql::accessors::{is_election_due, with_pod};
 use steps::database::postgresql::members::{Address, Peer};
 use steps::database::postgresql::peer::Envelope;
 use steps::database::postgresql::voter::{Input, Output, Request, Voter};
@@ -203,7 +202,6 @@ impl Voting<'_> {
                 Ok(envelope) => self.bystander.hear(self.driver, &envelope).await,
                 Err(error) => tracing::debug!(%peer, %error, "skipped a peer's message that this release cannot read"),
             },
-            _ => {}
         }
     }
 
@@ -238,7 +236,7 @@ impl Voting<'_> {
             Some(domain) => format!("{}.{domain}", self.driver.name),
             None => ip.to_string(),
         };
-        with_pod(Address::new(host, Some(ip), PORT), &self.driver.name)
+        Address { pod: Some(self.driver.name.clone()), ..Address::new(host, Some(ip), PORT) }
     }
 
     /// Drops the voter. While there is a link, a new one is loaded from the volume.
@@ -287,7 +285,7 @@ impl Voting<'_> {
                 self.broadcast(serde_json::to_vec(&envelope)?);
                 let is_in_touch = self.driver.live.read(|voter| Some(voter.is_in_touch())) == Some(true);
                 self.request(link::Request::InTouch(is_in_touch));
-                if self.driver.live.read(|voter| Some(is_election_due(voter))) == Some(true) {
+                if self.driver.live.read(|voter| Some(voter.is_election_due())) == Some(true) {
                     self.request(link::Request::ElectionDue);
                 }
             }

@@ -99,7 +99,6 @@ async fn dispatch(server: &Server, action: &Action, interrupt: &Interrupt) -> Re
             server.closed().has_tried_rules = false;
         }
         Action::Stop => primary::resign(server).await,
-        unknown => return Err(refused(format!("the supervisor cannot perform {unknown:?}"))),
     }
     Ok(Outcome::Done)
 }

@@ -195,9 +195,7 @@ mod tests {
     use steps::database::postgresql::observation::Sender;
 
     fn admitted() -> Observation {
-        let mut seen = Observation::default();
-        seen.admitted = true;
-        seen
+        Observation { admitted: true, ..Observation::default() }
     }
 
     #[test]

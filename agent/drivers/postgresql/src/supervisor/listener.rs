@@ -59,7 +59,7 @@ async fn converse(stream: UnixStream, server: Arc<Server>) {
 
 async fn receive(stream: OwnedReadHalf, server: &Server) -> io::Result<()> {
     let mut reader = Reader::new(stream);
-    // An older pilot does not say.
+    // Until the pilot says otherwise.
     server.closed().is_in_touch = true;
     while let Some(request) = reader.next::<Request>().await? {
         server.closed().heard = Instant::now();

@@ -55,7 +55,6 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use steps::database::postgresql::accessors::count_exit;
 use steps::database::postgresql::observation::Receiver;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{mpsc, oneshot};
@@ -252,7 +251,7 @@ impl Supervisor {
         let Some((postmaster, error)) = self.server.take_exited() else { return Ok(()) };
         let is_intended = self.server.closed().killed.take() == Some(postmaster.pid);
         if !is_intended {
-            self.server.observe(count_exit);
+            self.server.observe(|seen| seen.exits = seen.exits.saturating_add(1));
             self.fail(error.to_string(), failures::is_crash(postmaster.uptime()))?;
         }
         self.handle(Event::Exited).await
@@ -322,7 +321,6 @@ impl Supervisor {
                 }
                 Effect::Interrupt => self.running.iter().for_each(Running::interrupt),
                 Effect::Report(status) => self.report(status),
-                unknown => return Err(refused(format!("the supervisor cannot perform {unknown:?}"))),
             }
         }
         Ok(())

@@ -11,7 +11,7 @@ use super::{accounts, database, early_start, refused, slots, tablespaces, timeli
 use crate::access::PRIVATE;
 use crate::container::{TaskError, failed};
 use crate::sql::SqlError;
-use crate::upgrade::commits_alone_at_start;
+use crate::version::commits_alone_at_start;
 use crate::volume::Files;
 use driver_core::health::LOGIN_WITHIN;
 use election::gate::Outcome;

@@ -1,6 +1,5 @@
 //! Requests for backups, with errors that say whether to try again.
 
-use super::catalog;
 use crate::client::{ApiError, Client, Endpoint};
 use driver_core::backup::Result;
 use driver_core::server_text::withhold;
@@ -20,6 +19,9 @@ pub(super) const SHARD_REMEDY: &str =
 
 pub(super) struct Api(Client);
 
+/// The key of a snapshot's metadata that holds the cluster ID.
+pub(super) const CLUSTER_ID: &str = "pilotmesh_cluster_id";
+
 /// A snapshot, as the server lists it.
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -35,13 +37,18 @@ pub(super) struct Snapshot {
 }
 
 impl Snapshot {
+    /// The cluster that took it. Releases before 0.2.0 did not record that.
+    pub(super) fn cluster_id(&self) -> Option<&str> {
+        self.metadata[CLUSTER_ID].as_str()
+    }
+
     pub(super) fn succeeded(&self) -> bool {
         self.state == "SUCCESS"
     }
 
     /// Whether it is complete, or a partial backup of the pilots.
     pub(super) fn is_usable(&self) -> bool {
-        let is_partial_backup = self.state == "PARTIAL" && catalog::cluster_id(self).is_some();
+        let is_partial_backup = self.state == "PARTIAL" && self.cluster_id().is_some();
         self.succeeded() || (is_partial_backup && self.fatal_failure().is_none())
     }
 

@@ -1,9 +1,9 @@
 //! Which snapshots of a destination the pilots took, and for which cluster.
 
-use super::api::{Api, Snapshot};
+use super::api::{Api, CLUSTER_ID, Snapshot};
+use super::damage;
 use super::definitions::LARGEST;
-use super::repository::Repository;
-use super::{damage, rotation};
+use super::repository::{self, Repository};
 use driver_core::backup::Result;
 use protocol::backup::holdings::Holdings;
 use protocol::backup::protection::is_first_backup;
@@ -11,9 +11,7 @@ use protocol::backup::{Failure, findings};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The key of a snapshot's metadata that holds the cluster ID.
-const CLUSTER_ID: &str = "pilotmesh_cluster_id";
-/// The key that holds the cluster's namespace.
+/// The key of a snapshot's metadata that holds the cluster's namespace.
 const NAMESPACE: &str = "pilotmesh_namespace";
 /// The key that names what `backup.exclude` has left out.
 pub(super) const EXCLUDED: &str = "pilotmesh_excluded";
@@ -54,11 +52,6 @@ pub(super) fn metadata(cluster_id: &str, namespace: &str) -> Value {
     json!({ CLUSTER_ID: cluster_id, NAMESPACE: namespace })
 }
 
-/// The cluster that took a snapshot. Pilots before version 0.2 did not record it.
-pub(super) fn cluster_id(snapshot: &Snapshot) -> Option<&str> {
-    snapshot.metadata[CLUSTER_ID].as_str()
-}
-
 /// The last part of a name like `20260101-030000-7`. It rises from one backup of a cluster to the next.
 fn sequence(name: &str) -> Option<u64> {
     let parts: Vec<&str> = name.split('-').collect();
@@ -75,7 +68,7 @@ fn sequence(name: &str) -> Option<u64> {
 
 pub(super) fn is_by_pilots(snapshot: &Snapshot) -> bool {
     let has_metadata = snapshot.metadata.as_object().is_some_and(|metadata| !metadata.is_empty());
-    cluster_id(snapshot).is_some() || (!has_metadata && sequence(&snapshot.snapshot).is_some())
+    snapshot.cluster_id().is_some() || (!has_metadata && sequence(&snapshot.snapshot).is_some())
 }
 
 /// The snapshots of one repository.
@@ -87,7 +80,7 @@ pub(super) struct Listing {
 
 /// Lists the repository at this path of the API.
 pub(super) async fn list(api: &mut Api, path: &str) -> Result<Listing> {
-    let mut unreadable = rotation::names(api, path).await?;
+    let mut unreadable = repository::names(api, path).await?;
     let fields = ["snapshot", "state", "metadata", "start_time_in_millis", "failures.reason"];
     let fields = fields.map(|field| format!("snapshots.{field}")).join(",");
     let snapshots = api.snapshots(&format!("{path}/_all?ignore_unavailable=true&filter_path={fields}")).await?;
@@ -99,7 +92,7 @@ pub(super) async fn list(api: &mut Api, path: &str) -> Result<Listing> {
 pub(super) async fn find_own_latest(api: &mut Api, source: Option<&str>, own: &str) -> Result<String> {
     let mut catalog = Catalog::default();
     let mut failure = None;
-    for repository in rotation::registered(api, Repository::OWN).await? {
+    for repository in repository::registered(api, Repository::OWN).await? {
         match list(api, &repository.path()).await {
             Ok(listing) => catalog.add(repository, listing),
             Err(error) if !error.permanent => return Err(error),
@@ -168,12 +161,12 @@ impl Catalog {
 
     /// The ID of the cluster that took the newest backup.
     pub(super) fn last_writer(&self) -> Option<&str> {
-        self.backups.iter().rev().find_map(cluster_id)
+        self.backups.iter().rev().find_map(Snapshot::cluster_id)
     }
 
     /// Whether the repository with this number has a backup of that cluster.
     pub(super) fn has_backup_of(&self, cluster: &str, number: u8) -> bool {
-        let own = self.backups.iter().filter(|backup| cluster_id(backup) == Some(cluster));
+        let own = self.backups.iter().filter(|backup| backup.cluster_id() == Some(cluster));
         own.filter_map(|backup| self.places.get(&backup.snapshot)).any(|place| place.number == number)
     }
 
@@ -210,7 +203,7 @@ impl Catalog {
 
     /// The backups that are not known to be another cluster's, newest first.
     fn of(&self, cluster: &str) -> Vec<&Snapshot> {
-        self.backups.iter().rev().filter(|snapshot| cluster_id(snapshot).is_none_or(|id| id == cluster)).collect()
+        self.backups.iter().rev().filter(|snapshot| snapshot.cluster_id().is_none_or(|id| id == cluster)).collect()
     }
 
     /// The newest complete backup of this cluster, or else its newest partial one.
@@ -247,12 +240,12 @@ impl Catalog {
     fn latest(&self, cluster: Option<&str>, own: &str) -> Result<&str> {
         let mut candidates = self.newest_of_each_cluster();
         if let Some(cluster) = cluster {
-            candidates.retain(|snapshot| cluster_id(snapshot) == Some(cluster));
+            candidates.retain(|snapshot| snapshot.cluster_id() == Some(cluster));
         }
         // A cluster that was recreated without its data must not hide the backups of the lost one. Any other cluster counts even
         // with only its first backup, because it may be that lost one.
         if candidates.len() > 1 {
-            candidates.retain(|snapshot| cluster_id(snapshot) != Some(own) || !is_first_backup(&snapshot.snapshot));
+            candidates.retain(|snapshot| snapshot.cluster_id() != Some(own) || !is_first_backup(&snapshot.snapshot));
         }
         match candidates[..] {
             [only] => match self.unreadable.last().filter(|name| **name > only.snapshot) {
@@ -267,7 +260,7 @@ impl Catalog {
                  name, name a snapshot, or use --from for an earlier cluster",
             )),
             _ => {
-                let describe = |snapshot: &&Snapshot| match cluster_id(snapshot) {
+                let describe = |snapshot: &&Snapshot| match snapshot.cluster_id() {
                     Some(id) => format!("{} (cluster ID {id})", snapshot.snapshot),
                     None => snapshot.snapshot.clone(),
                 };
@@ -285,8 +278,8 @@ impl Catalog {
     fn newest_of_each_cluster(&self) -> Vec<&Snapshot> {
         let mut clusters: Vec<(&Snapshot, Option<u64>)> = Vec::new();
         for snapshot in self.backups.iter().rev() {
-            let known = clusters.iter_mut().find(|(newest, lowest)| match cluster_id(snapshot) {
-                Some(id) => cluster_id(newest) == Some(id),
+            let known = clusters.iter_mut().find(|(newest, lowest)| match snapshot.cluster_id() {
+                Some(id) => newest.cluster_id() == Some(id),
                 None => sequence(&snapshot.snapshot) < *lowest,
             });
             match known {

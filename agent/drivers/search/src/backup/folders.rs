@@ -1,8 +1,8 @@
 //! Gives each cluster a folder of its own, because two writers corrupt a snapshot repository.
 //!
 //! That folder is `NAME/CLUSTER-ID`. Repositories directly in `NAME` can hold backups of several clusters of that name. They
-//! belong to the cluster that has the newest backup there. It goes on writing to them, because older pilots look nowhere else
-//! after a rollback. Every other cluster only reads them.
+//! belong to the cluster that has the newest backup there. It goes on writing to them, because the pilots of 0.4.0 look
+//! nowhere else after a rollback. Every other cluster only reads them.
 //!
 //! The servers cannot list folders, and the pilots have no access to the destination. So each cluster also enters its ID in the
 //! *directory*: a repository with one empty snapshot for each cluster.
@@ -10,12 +10,11 @@
 use super::Backups;
 use super::api::Api;
 use super::catalog::{self, Catalog};
-use super::repository::Repository;
+use super::repository::{Folder, Repository};
 use super::rotation::{self, PROBE};
 use driver_core::backup::Result;
 use hyper::Method;
 use protocol::backup::Failure;
-use protocol::restore::Source;
 use serde_json::{Value, json};
 use std::time::Duration;
 use steps::backup::StepRun;
@@ -24,26 +23,6 @@ use steps::backup::StepRun;
 const DIRECTORY: &str = "clusters";
 /// How often a cluster tries to enter itself. Another one may be doing the same.
 const ENTRY_ATTEMPTS: usize = 3;
-
-/// A folder of repositories, below the destination.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Folder(String);
-
-impl Folder {
-    /// The folder that is named after the cluster alone, without its ID.
-    pub(super) fn of_name(name: &str) -> Self {
-        Self(name.to_owned())
-    }
-
-    /// Credentials may be limited to the name's folder, so all others are inside it.
-    pub(super) fn below(&self, name: &str) -> Self {
-        Self(format!("{}/{name}", self.0))
-    }
-
-    pub(super) fn as_str(&self) -> &str {
-        &self.0
-    }
-}
 
 /// What a folder holds, as read from the storage and not from the servers' cache.
 #[derive(Default)]
@@ -56,7 +35,7 @@ pub(super) struct Survey {
 impl Backups {
     /// The folder of the name that the task is about.
     pub(super) fn shared_folder(&self, run: &StepRun) -> Folder {
-        Folder::of_name(Source::of(&run.task.work).cluster.unwrap_or(&self.settings.cluster))
+        Folder::of_name(run.task.work.source().cluster.as_deref().unwrap_or(&self.settings.cluster))
     }
 
     fn folder_by_id(&self, run: &StepRun) -> Folder {
@@ -165,7 +144,7 @@ impl Backups {
 
     /// Deletes a backup that this cluster has left in the shared folder, unless another cluster now writes there.
     pub(super) async fn delete_earlier(&self, api: &mut Api, repository: Repository, run: &StepRun) -> Result<()> {
-        let name = &run.task.work.backup;
+        let name = run.task.work.backup();
         let shared = self.shared_folder(run);
         let catalog = self.survey(api, Repository::OWN, &shared, run).await?.catalog;
         if catalog.last_writer() != Some(run.task.cluster.as_str()) {

@@ -22,9 +22,9 @@ use driver_core::{BackupDriver, JobContext};
 use futures_util::future::LocalBoxFuture;
 use hyper::Method;
 use protocol::backup::findings::nothing_deleted;
-use protocol::backup::{Failure, LATEST, Step, Summary};
+use protocol::backup::{BackupTask, Failure, LATEST, Step, StepResult, Summary};
 use protocol::cause::bad_object;
-use protocol::restore::{RestoreStep, Selection, Source, pinned, with_notes};
+use protocol::restore::RestoreStep;
 use repository::Repository;
 use restore::{Declared, Stored};
 use rotation::Own;
@@ -35,7 +35,7 @@ use steps::backup::StepRun;
 
 /// Starts the name of every index that a drill creates. After a dot, the pattern `.*` would match it although it is hidden.
 pub(crate) const DRILL_PREFIX: &str = "pilotmesh-drill-";
-/// That, and the prefix that older pilots use.
+/// That, and the prefix of indices that a drill before 0.4.0 may have left.
 const DRILL_PREFIXES: [&str; 2] = [DRILL_PREFIX, ".pilot-drill-"];
 
 /// Whether this index exists only while a drill or a backup runs.
@@ -70,19 +70,19 @@ impl Backups {
         })
     }
 
-    async fn step(&self, run: &StepRun, api: &mut Api, meter: &Meter) -> Result<Summary> {
+    async fn step(&self, run: &StepRun, api: &mut Api, meter: &Meter) -> Result<StepResult> {
         let (work, workspace) = (&run.task.work, Workspace(&self.settings.workspace));
         match run.task.step {
             Step::Snapshot => self.start_snapshot(run, api).await,
-            Step::Upload => take::await_upload(&work.backup, api, meter).await,
+            Step::Upload => take::await_upload(work.backup(), api, meter).await,
             Step::Commit => {
                 // A cluster that entered itself at the same moment may have overwritten this one's entry.
                 self.enter_in_directory(api, run).await?;
                 take::commit(run, api, workspace).await
             }
-            Step::Check => Ok(Summary { name: self.own_backup(run, api).await?, ..Summary::default() }),
-            Step::Verify => self.verify(run, api, meter).await.map(|()| Summary::default()),
-            Step::Delete => self.delete(run, api).await.map(|()| Summary::default()),
+            Step::Check => Ok(Summary { name: self.own_backup(run, api).await?, ..Summary::default() }.into()),
+            Step::Verify => self.verify(run, api, meter).await.map(|()| StepResult::default()),
+            Step::Delete => self.delete(run, api).await.map(|()| StepResult::default()),
             Step::Queued
             | Step::Download
             | Step::Approval
@@ -90,14 +90,14 @@ impl Backups {
             | Step::Load
             | Step::Repair
             | Step::Confirm
-            | Step::Unknown => Err(Failure::permanent(format!("a {} has no step of {}", work.action, run.task.step))),
+            | Step::Unknown => Err(Failure::permanent(format!("a {} has no step of {}", work.action(), run.task.step))),
         }
     }
 
     /// The name of the backup of this cluster that the task asks for.
     async fn own_backup(&self, run: &StepRun, api: &mut Api) -> Result<String> {
         let own = self.own(api, run).await?;
-        let name = match run.task.work.backup.as_str() {
+        let name = match run.task.work.backup() {
             LATEST => own.catalog.newest_of(run.task.cluster.as_str()).unwrap_or(LATEST),
             name => name,
         };
@@ -118,7 +118,7 @@ impl Backups {
 
     /// The repository with the task's backup, and the backup's place in it.
     async fn find(&self, first: Repository, run: &StepRun, api: &mut Api) -> Result<(Repository, Stored)> {
-        let name = &run.task.work.backup;
+        let name = run.task.work.backup();
         let repository = rotation::locate(api, first, name).await?;
         let own_repository = repository.as_own(api).await?;
         Ok((repository, Stored { path: repository.snapshot(name), own_repository }))
@@ -128,7 +128,7 @@ impl Backups {
     async fn find_listed(&self, run: &StepRun, api: &mut Api) -> Result<(Repository, Stored)> {
         let own = self.own(api, run).await?;
         self.enter_in_directory(api, run).await?;
-        self.require_listed(api, &own, &run.task.work.backup, run).await?;
+        self.require_listed(api, &own, run.task.work.backup(), run).await?;
         self.find(Repository::OWN, run, api).await
     }
 
@@ -142,11 +142,11 @@ impl Backups {
         restore::drill::verify(api, &stored, &run.task, &suspects, Workspace(&self.settings.workspace), meter).await
     }
 
-    /// Fails if one of the backups in the work's `only`, which retention counts on, has lost any of its descriptions.
+    /// Fails if one of the backups that retention counts on has lost any of its descriptions.
     ///
     /// The servers have no call that looks for a snapshot's data files without downloading them.
     async fn check_kept(&self, own: &Own, run: &StepRun, api: &mut Api) -> Result<()> {
-        let kept = &run.task.work.only;
+        let BackupTask::Delete { counted_on: kept, .. } = &run.task.work else { return Ok(()) };
         if kept.is_empty() {
             return Ok(());
         }
@@ -168,7 +168,7 @@ impl Backups {
     }
 
     async fn delete(&self, run: &StepRun, api: &mut Api) -> Result<()> {
-        let name = &run.task.work.backup;
+        let name = run.task.work.backup();
         let own = self.own(api, run).await?;
         if own.catalog.newest_of(run.task.cluster.as_str()) == Some(name) {
             let why = format!("{name} is the newest backup, which is always kept: take another first");
@@ -184,7 +184,7 @@ impl Backups {
         if error.permanent && !self.own(api, run).await?.catalog.lists(name) { Ok(()) } else { Err(error) }
     }
 
-    async fn rehearse(&self, run: &StepRun, queries: &[String], api: &mut Api, meter: &Meter) -> Result<Summary> {
+    async fn rehearse(&self, run: &StepRun, queries: &[String], api: &mut Api, meter: &Meter) -> Result<StepResult> {
         let (repository, stored) = self.find_listed(run, api).await?;
         let snapshot = api.usable_snapshot(&stored.path).await?;
         let workspace = Workspace(&self.settings.workspace);
@@ -194,12 +194,13 @@ impl Backups {
         let stats = status(api, &stored.path).await;
         let bytes = bytes(&damage::check(api, repository, stats).await?, "total");
         let created = snapshot.start_time_in_millis / 1000;
-        Ok(with_notes(Summary { name: snapshot.snapshot, created, bytes, ..Summary::default() }, notes))
+        let summary = Summary { name: snapshot.snapshot, created, bytes, ..Summary::default() };
+        Ok(StepResult::from(summary).with_notes(notes))
     }
 
-    async fn restore_step(&self, step: RestoreStep, run: &StepRun, api: &mut Api, meter: &Meter) -> Result<Summary> {
+    async fn restore_step(&self, step: RestoreStep, run: &StepRun, api: &mut Api, meter: &Meter) -> Result<StepResult> {
         let (work, workspace) = (&run.task.work, Workspace(&self.settings.workspace));
-        let first = if Source::of(work).cluster.is_some() { Repository::SOURCE } else { Repository::OWN };
+        let first = if work.source().cluster.is_some() { Repository::SOURCE } else { Repository::OWN };
         let notes = match step {
             RestoreStep::Pin => return self.pin(first, run, api).await,
             RestoreStep::Plan => {
@@ -220,18 +221,18 @@ impl Backups {
                 restore::run(step, self.product, &declared, api, workspace, meter).await?
             }
         };
-        Ok(with_notes(Summary::default(), notes))
+        Ok(StepResult::of_notes(notes))
     }
 
     /// Finds the backup to restore.
-    async fn pin(&self, first: Repository, run: &StepRun, api: &mut Api) -> Result<Summary> {
+    async fn pin(&self, first: Repository, run: &StepRun, api: &mut Api) -> Result<StepResult> {
         let work = &run.task.work;
-        let wanted = Source::of(work).id;
+        let wanted = work.source().id.as_deref();
         let name = if first.is_source {
             self.open_source(api, run).await?
         } else {
             self.open_own(api, run).await?;
-            match work.backup.as_str() {
+            match work.backup() {
                 LATEST => catalog::find_own_latest(api, wanted, run.task.cluster.as_str()).await?,
                 name => name.to_owned(),
             }
@@ -240,22 +241,25 @@ impl Backups {
         let snapshot = api.usable_snapshot(&path).await?;
         let stats = damage::or_null(status(api, &path).await)?;
         let created = snapshot.start_time_in_millis / 1000;
-        let mut summary = Summary { name, created, bytes: bytes(&stats, "total"), ..Summary::default() };
+        let summary = Summary { name, created, bytes: bytes(&stats, "total"), ..Summary::default() };
         let mut notes = Vec::from_iter(restore::missing_shards(&snapshot, work)?);
-        if Selection::of(work).only.is_empty() {
+        if work.is_whole() {
             notes.extend(catalog::missing_definitions(&snapshot));
         }
-        match (catalog::cluster_id(&snapshot), wanted) {
+        let result = match (snapshot.cluster_id(), wanted) {
             (Some(id), Some(wanted)) if id != wanted => {
                 let why = format!("backup {} is of the cluster with ID {id}, not {wanted}: check both", summary.name);
                 return Err(Failure::permanent(why));
             }
-            (Some(id), _) => summary = pinned(summary, id),
-            (None, _) if catalog::is_by_pilots(&snapshot) => {}
-            (None, _) => notes.push("the pilots did not take this snapshot, so it may lack indices".to_owned()),
-        }
+            (Some(id), _) => StepResult::pinned(summary, id),
+            (None, _) if catalog::is_by_pilots(&snapshot) => summary.into(),
+            (None, _) => {
+                notes.push("the pilots did not take this snapshot, so it may lack indices".to_owned());
+                summary.into()
+            }
+        };
         notes.extend(catalog::omission(&snapshot));
-        Ok(with_notes(summary, notes))
+        Ok(result.with_notes(notes))
     }
 }
 
@@ -279,7 +283,7 @@ impl BackupDriver for Backups {
         run: &'a StepRun,
         context: JobContext<'a>,
         meter: &'a Meter,
-    ) -> LocalBoxFuture<'a, Result<Summary>> {
+    ) -> LocalBoxFuture<'a, Result<StepResult>> {
         Box::pin(async move { self.step(run, &mut self.api(context), meter).await })
     }
 
@@ -289,7 +293,7 @@ impl BackupDriver for Backups {
         run: &'a StepRun,
         context: JobContext<'a>,
         meter: &'a Meter,
-    ) -> LocalBoxFuture<'a, Result<Summary>> {
+    ) -> LocalBoxFuture<'a, Result<StepResult>> {
         Box::pin(async move { self.restore_step(step, run, &mut self.api(context), meter).await })
     }
 
@@ -299,7 +303,7 @@ impl BackupDriver for Backups {
         queries: &'a [String],
         context: JobContext<'a>,
         meter: &'a Meter,
-    ) -> LocalBoxFuture<'a, Result<Summary>> {
+    ) -> LocalBoxFuture<'a, Result<StepResult>> {
         Box::pin(async move { self.rehearse(run, queries, &mut self.api(context), meter).await })
     }
 

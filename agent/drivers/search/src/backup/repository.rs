@@ -2,9 +2,7 @@
 
 use super::Backups;
 use super::api::Api;
-use super::folders::Folder;
 use crate::Product;
-use driver_core::backup::restore_source::storage_for;
 use driver_core::backup::{Destination, Provider, Result};
 use hyper::Method;
 use protocol::backup::Failure;
@@ -17,6 +15,26 @@ const BANDWIDTH: &str = "max_snapshot_bytes_per_sec";
 const PLACE: [&str; 4] = ["location", "bucket", "container", "base_path"];
 /// The most repositories of one cluster. The servers cannot list folders, so a new cluster looks for each.
 const MOST: u8 = 8;
+
+/// A folder of repositories, below the destination.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Folder(String);
+
+impl Folder {
+    /// The folder that is named after the cluster alone, without its ID.
+    pub(super) fn of_name(name: &str) -> Self {
+        Self(name.to_owned())
+    }
+
+    /// Credentials may be limited to the name's folder, so all others are inside it.
+    pub(super) fn below(&self, name: &str) -> Self {
+        Self(format!("{}/{name}", self.0))
+    }
+
+    pub(super) fn as_str(&self) -> &str {
+        &self.0
+    }
+}
 
 /// One of a cluster's repositories. It has more than one only after damage.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,6 +99,22 @@ impl Repository {
     async fn read(self, api: &mut Api) -> Result<Value> {
         Ok(api.get(&self.path()).await?[self.name()].take())
     }
+}
+
+pub(super) async fn names(api: &mut Api, path: &str) -> Result<Vec<String>> {
+    let snapshots = api.snapshots(&format!("{path}/_all?verbose=false&filter_path=snapshots.snapshot")).await?;
+    Ok(snapshots.into_iter().map(|snapshot| snapshot.snapshot).collect())
+}
+
+/// `first`, and the further repositories that the servers know. For the cluster's own, those include the earlier ones.
+pub(super) async fn registered(api: &mut Api, first: Repository) -> Result<Vec<Repository>> {
+    let known = api.get("/_snapshot").await?;
+    let mut repositories: Vec<Repository> = first.series().collect();
+    if !first.is_source {
+        repositories.extend(Repository::EARLIER.series());
+    }
+    repositories.retain(|repository| *repository == first || known.get(repository.name()).is_some());
+    Ok(repositories)
 }
 
 impl Backups {
@@ -169,7 +203,7 @@ impl Backups {
     }
 
     fn place(&self, repository: Repository, folder: &Folder, run: &StepRun) -> Result<(&'static str, Value)> {
-        let storage = storage_for(&self.settings, &run.task.work);
+        let storage = self.settings.storage_for(&run.task.work);
         let destination = storage.destination.as_ref().ok_or_else(|| Failure::permanent("no destination is set"))?;
         if destination.provider == Provider::Azure && storage.endpoint.is_some() && self.azure_suffix().is_none() {
             let why = "the server cannot use this Azure endpoint: give one like https://ACCOUNT.blob.core.windows.net";
@@ -223,6 +257,8 @@ mod tests {
             cluster: String::new(),
             pod: String::new(),
             restore_from: None,
+            restore_storage: None,
+            follow: None,
             workspace: "/".into(),
         };
         Backups::new(product, Default::default(), settings).server_settings().into_iter().collect()

@@ -5,13 +5,11 @@
 
 use super::api::Api;
 use super::catalog::{self, Catalog};
-use super::folders::Folder;
-use super::repository::Repository;
+use super::repository::{Folder, Repository, names, registered};
 use super::{Backups, damage};
 use driver_core::backup::Result;
 use hyper::Method;
 use protocol::backup::Failure;
-use protocol::backup::scope::Scope;
 use protocol::cause::bad_object;
 use serde_json::Value;
 use steps::backup::StepRun;
@@ -165,8 +163,8 @@ impl Backups {
                 damaged.push(repository);
             }
         }
-        // The coordinator also knows what an older pilot has found.
-        if damaged.is_empty() && Scope::of(&run.task.work).fresh {
+        // The cluster state may name damage that a release before 0.4.0 has found, and has not marked.
+        if damaged.is_empty() && run.task.work.scope().fresh {
             damage::mark(api, current, &[]).await?;
         } else if !damaged.contains(&current) {
             return Ok(current);
@@ -208,22 +206,6 @@ pub(super) fn is_missing_folder(definition: &Value, error: &Failure) -> bool {
 /// Whether the storage answers, and the repository has a list of snapshots that cannot be read.
 pub(super) fn is_unreadable(error: &Failure) -> bool {
     error.permanent && !error.server_text.contains(CANNOT_LIST)
-}
-
-pub(super) async fn names(api: &mut Api, path: &str) -> Result<Vec<String>> {
-    let snapshots = api.snapshots(&format!("{path}/_all?verbose=false&filter_path=snapshots.snapshot")).await?;
-    Ok(snapshots.into_iter().map(|snapshot| snapshot.snapshot).collect())
-}
-
-/// `first`, and the further repositories that the servers know. For the cluster's own, those include the earlier ones.
-pub(super) async fn registered(api: &mut Api, first: Repository) -> Result<Vec<Repository>> {
-    let known = api.get("/_snapshot").await?;
-    let mut repositories: Vec<Repository> = first.series().collect();
-    if !first.is_source {
-        repositories.extend(Repository::EARLIER.series());
-    }
-    repositories.retain(|repository| *repository == first || known.get(repository.name()).is_some());
-    Ok(repositories)
 }
 
 /// The repository that has this snapshot, or else one that can say that it does not.

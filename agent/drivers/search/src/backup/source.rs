@@ -3,18 +3,16 @@
 use super::Backups;
 use super::api::{Api, no_such_backup};
 use super::catalog::Catalog;
-use super::folders::Folder;
-use super::repository::Repository;
+use super::repository::{Folder, Repository};
 use driver_core::backup::Result;
 use protocol::backup::{Failure, LATEST};
-use protocol::restore::Source;
 use steps::backup::StepRun;
 
 impl Backups {
     /// Registers the folder that has the task's backup as [`Repository::SOURCE`], and returns the backup's name.
     pub(super) async fn open_source(&self, api: &mut Api, run: &StepRun) -> Result<String> {
         let work = &run.task.work;
-        let wanted = Source::of(work).id;
+        let wanted = work.source().id.as_deref();
         let mut all = Catalog::default();
         let mut failure = None;
         let mut contents = Vec::new();
@@ -24,7 +22,7 @@ impl Backups {
             contents.push((folder, survey.catalog.names()));
             all.merge(survey.catalog);
         }
-        let name = match work.backup.as_str() {
+        let name = match work.backup() {
             LATEST => all.latest_unless_unreadable(wanted, run.task.cluster.as_str(), failure.clone())?,
             name => name.to_owned(),
         };
@@ -49,7 +47,7 @@ impl Backups {
     /// The folders of single clusters, and then the shared one.
     async fn folders_to_search(&self, api: &mut Api, run: &StepRun) -> Result<Vec<Folder>> {
         let shared = self.shared_folder(run);
-        let ids = match Source::of(&run.task.work).id {
+        let ids = match run.task.work.source().id.as_deref() {
             Some(id) => vec![id.to_owned()],
             None => self.directory(api, Repository::SOURCE, run).await?.map_err(|error| {
                 Failure::permanent(format!(

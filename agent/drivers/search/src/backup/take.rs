@@ -1,17 +1,14 @@
 //! The steps of a backup.
 
 use super::api::{Api, POLL_EVERY, Snapshot, shard_shortage};
-use super::catalog;
 use super::definitions::{self, Definitions, Reading};
 use super::repository::Repository;
 use super::restore::live::Live;
 use super::restore::{drill, indices, some_of};
-use super::{Backups, bytes, damage, rotation, status};
+use super::{Backups, bytes, catalog, damage, rotation, status};
 use driver_core::backup::{Meter, Result, Workspace, name_matches};
 use hyper::Method;
-use protocol::backup::scope::Scope;
-use protocol::backup::{Failure, Summary, findings};
-use protocol::restore::with_notes;
+use protocol::backup::{Failure, StepResult, Summary, findings};
 use serde_json::{Value, json};
 use steps::backup::StepRun;
 
@@ -26,14 +23,14 @@ const PROVISIONAL: &str = "provisional";
 const LONGEST_REASON: usize = 200;
 
 impl Backups {
-    pub(super) async fn start_snapshot(&self, run: &StepRun, api: &mut Api) -> Result<Summary> {
+    pub(super) async fn start_snapshot(&self, run: &StepRun, api: &mut Api) -> Result<StepResult> {
         let workspace = Workspace(&self.settings.workspace);
-        let name = &run.task.work.backup;
+        let name = run.task.work.backup();
         let own = self.own(api, run).await?;
         self.enter_in_directory(api, run).await?;
-        workspace.save(STARTED, name)?;
+        workspace.save(STARTED, &name)?;
         let holdings = catalog::holdings(&self.stored_lists(api, &own, run).await?);
-        let result = with_notes(Summary::default(), [holdings.to_string()]);
+        let result = StepResult::of_notes([holdings.to_string()]);
         if own.catalog.has_started(name) {
             return Ok(result);
         }
@@ -60,13 +57,13 @@ impl Backups {
         let metadata = catalog::metadata(run.task.cluster.as_str(), &self.settings.namespace);
         // By default, OpenSearch leaves closed indices out.
         let mut request = json!({ "partial": false, "expand_wildcards": "all", "metadata": metadata });
-        let excluded = excluded(&live, &Scope::of(&run.task.work).exclude);
+        let excluded = excluded(&live, &run.task.work.scope().exclude);
         if !excluded.is_empty() {
             request["indices"] = json!(all_but(&live, &excluded));
             request["ignore_unavailable"] = json!(true);
             request["metadata"][catalog::EXCLUDED] = json!(some_of(excluded));
         }
-        let index = definitions_index(&run.task.work.backup);
+        let index = definitions_index(run.task.work.backup());
         // A cluster at its shard limit or with full disks takes no new index, and needs its backup all the more.
         match self.store_definitions(api, &live, &index).await {
             Ok(left_out) if left_out.is_empty() => {}
@@ -130,7 +127,7 @@ fn all_but(live: &Live, excluded: &[&String]) -> Vec<String> {
 }
 
 /// Waits until the snapshot has ended, and says what it lacks.
-pub(super) async fn await_upload(name: &str, api: &mut Api, meter: &Meter) -> Result<Summary> {
+pub(super) async fn await_upload(name: &str, api: &mut Api, meter: &Meter) -> Result<StepResult> {
     let repository = rotation::locate(api, Repository::OWN, name).await?;
     let path = &repository.snapshot(name);
     while api.snapshot(path).await?.is_some_and(|snapshot| snapshot.state == "IN_PROGRESS") {
@@ -140,7 +137,7 @@ pub(super) async fn await_upload(name: &str, api: &mut Api, meter: &Meter) -> Re
         tokio::time::sleep(POLL_EVERY).await;
     }
     match api.usable_snapshot(path).await {
-        Ok(snapshot) => Ok(with_notes(Summary::default(), notes(&snapshot))),
+        Ok(snapshot) => Ok(StepResult::of_notes(notes(&snapshot))),
         Err(failure) => damage::check(api, repository, Err(failure)).await,
     }
 }
@@ -160,13 +157,13 @@ fn notes(snapshot: &Snapshot) -> Vec<String> {
     notes
 }
 
-pub(super) async fn commit(run: &StepRun, api: &mut Api, workspace: Workspace<'_>) -> Result<Summary> {
+pub(super) async fn commit(run: &StepRun, api: &mut Api, workspace: Workspace<'_>) -> Result<StepResult> {
     // If an earlier attempt passed, the cluster state may already list the backup.
     if workspace.load::<bool>(PROVISIONAL)?.is_none() {
         workspace.save(PROVISIONAL, &true)?;
     }
-    let repository = rotation::locate(api, Repository::OWN, &run.task.work.backup).await?;
-    let path = &repository.snapshot(&run.task.work.backup);
+    let repository = rotation::locate(api, Repository::OWN, run.task.work.backup()).await?;
+    let path = &repository.snapshot(run.task.work.backup());
     let name = api.usable_snapshot(path).await?.snapshot;
     let stats = status(api, path).await;
     let stats = damage::check(api, repository, stats).await?;
@@ -176,7 +173,8 @@ pub(super) async fn commit(run: &StepRun, api: &mut Api, workspace: Workspace<'_
         tracing::debug!(%error, "cannot delete the index with the backup's definitions yet");
     }
     let added_bytes = bytes(&stats, "incremental");
-    Ok(Summary { name, created: run.task.started, bytes: bytes(&stats, "total"), added_bytes, ..Summary::default() })
+    Ok(Summary { name, created: run.task.started, bytes: bytes(&stats, "total"), added_bytes, ..Summary::default() }
+        .into())
 }
 
 /// Removes what this member's last backup has left.

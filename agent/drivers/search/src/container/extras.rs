@@ -5,6 +5,7 @@ use crate::files;
 use crate::launch::Launch;
 use anyhow::{Context, bail};
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -63,15 +64,15 @@ pub(super) fn remove_unfinished_keystore(launch: &Launch) -> std::io::Result<()>
     if unfinished.exists() { fs::remove_file(unfinished) } else { Ok(()) }
 }
 
-fn entries(secrets: &[PathBuf]) -> anyhow::Result<Vec<(String, PathBuf)>> {
-    let mut found: Vec<(String, PathBuf)> = Vec::new();
+fn entries(secrets: &[PathBuf]) -> anyhow::Result<Vec<(OsString, PathBuf)>> {
+    let mut found: Vec<(OsString, PathBuf)> = Vec::new();
     for secret in secrets {
         let files =
             fs::read_dir(secret).with_context(|| format!("cannot read the keystore Secret {}", secret.display()))?;
         for file in files.flatten() {
-            let name = file.file_name().to_string_lossy().into_owned();
+            let name = file.file_name();
             // The kubelet keeps its own directories, such as `..data`, beside the entries.
-            if name.starts_with('.') {
+            if name.as_encoded_bytes().starts_with(b".") {
                 continue;
             }
             if let Some((_, other)) = found.iter().find(|(other, _)| *other == name) {
@@ -106,5 +107,17 @@ mod tests {
         let paths = secrets.each_ref().map(|secret| secret.path().to_owned());
         assert_eq!(entries(&paths[..1]).unwrap().len(), 1);
         assert!(entries(&paths).unwrap_err().to_string().contains("s3.client.default.secret_key set the same"));
+    }
+
+    /// macOS has no such file names.
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn keystore_entry_keeps_a_name_that_is_not_utf8() {
+        use std::os::unix::ffi::OsStringExt;
+
+        let secret = tempfile::tempdir().unwrap();
+        let name = OsString::from_vec(b"caf\xe9".to_vec());
+        fs::write(secret.path().join(&name), "x").unwrap();
+        assert_eq!(entries(&[secret.path().to_owned()]).unwrap()[0].0, name);
     }
 }

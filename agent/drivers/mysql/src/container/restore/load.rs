@@ -132,7 +132,10 @@ async fn read_definitions(saved: &mut Connection, selected: &Selected) -> Result
     let mut definitions = Vec::new();
     for item in &selected.programs {
         let definition = Definition::read(saved, item).await?;
-        definitions.push(definition.ok_or_else(|| refused(format!("the backup has no definition of the {item}")))?);
+        let definition = definition.ok_or_else(|| refused(format!("the backup has no definition of the {item}")))?;
+        // The switch would notice only after it has dropped the live object.
+        definition.require_exact().map_err(|error| explain(error, "this part cannot be restored", NEW_CLUSTER))?;
+        definitions.push(definition);
     }
     Ok(definitions)
 }

@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 
 /// The server's codes for a table, routine, trigger and event that does not exist.
 const ABSENT: [u16; 4] = [1146, 1305, 1360, 1539];
+/// The column of `SHOW CREATE TRIGGER` that has the statement.
+const OF_TRIGGER: &str = "SQL Original Statement";
 /// The session variables that an object keeps from its creation. They name columns of `SHOW CREATE`.
 const KEPT: [&str; 3] = ["collation_connection", "time_zone", "sql_mode"];
 
@@ -18,6 +20,9 @@ pub(crate) struct Definition {
     pub(crate) statement: String,
     /// Assignments for `SET SESSION`.
     settings: Vec<String>,
+    /// Whether the statement shows escapes for bytes that are not UTF-8. It can be compared, but not run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_escaped: bool,
 }
 
 impl Definition {
@@ -34,17 +39,32 @@ impl Definition {
             Err(error) if error.code().is_some_and(|code| ABSENT.contains(&code)) => return Ok(None),
             result => result?,
         };
-        let statement = row.named(&format!("Create {word}")).or_else(|| row.named("SQL Original Statement"));
+        let create = format!("Create {word}");
+        let is_escaped = row.is_escaped(&create) || row.is_escaped(OF_TRIGGER);
+        let statement = row.named(&create).or_else(|| row.named(OF_TRIGGER));
         let statement = statement.ok_or_else(|| SqlError::Unexpected(format!("the {item} has no definition")))?;
         let mut settings = Vec::new();
         for name in KEPT {
             settings.extend(row.named(name).map(|value| format!("{name} = {}", literal(value))));
         }
-        Ok(Some(Self { item: item.clone(), statement: statement.to_owned(), settings }))
+        Ok(Some(Self { item: item.clone(), statement: statement.to_owned(), settings, is_escaped }))
+    }
+
+    /// Fails if the statement would create the object with other bytes.
+    pub(super) fn require_exact(&self) -> Result<(), SqlError> {
+        if !self.is_escaped {
+            return Ok(());
+        }
+        Err(SqlError::Unexpected(format!(
+            "the definition of the {} has bytes that are not UTF-8. Write them as X'E9', with no prefix such as \
+             _binary or _latin1",
+            self.item
+        )))
     }
 
     /// Creates the object in this database, under the settings of its first creation.
     pub(crate) async fn create_in(&self, client: &mut Connection, database: &str) -> Result<(), SqlError> {
+        self.require_exact()?;
         client.execute(&format!("USE {}", identifier(database))).await?;
         client.execute(&format!("SET SESSION {}", self.settings.join(", "))).await?;
         let created = client.execute(&self.statement).await;
@@ -91,5 +111,21 @@ pub(super) async fn install(
             return Err(error);
         }
         pending = later;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn definition_with_escaped_bytes_is_not_run() {
+        let item = Item::new(crate::backup::catalog::Name::new("shop", "open"), Kind::View);
+        let mut definition = Definition { item, statement: String::new(), settings: Vec::new(), is_escaped: false };
+        assert_eq!(definition.require_exact(), Ok(()));
+        assert!(!serde_json::to_string(&definition).unwrap().contains("is_escaped"));
+        definition.is_escaped = true;
+        let error = definition.require_exact().unwrap_err().to_string();
+        assert!(error.contains("view shop.open has bytes that are not UTF-8"), "{error}");
     }
 }

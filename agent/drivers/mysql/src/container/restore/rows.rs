@@ -255,7 +255,7 @@ impl Rows {
                 ))
                 .into());
             };
-            let row = json::expand(&String::from_utf8_lossy(bytes))?;
+            let row = row_literal(bytes, &self.table)?;
             if !values.is_empty() && values.len() + row.len() >= batch {
                 live.execute(&format!("{start}{values}")).await?;
                 progress(copied)?;
@@ -274,6 +274,12 @@ impl Rows {
     }
 }
 
+/// The literal that the server has written for a row. It has all text in hexadecimal, so other bytes are a fault.
+fn row_literal(bytes: &[u8], table: &str) -> Result<String, SqlError> {
+    let garbled = |_| SqlError::Unexpected(format!("the literal of a row of {table} is not UTF-8"));
+    json::expand(str::from_utf8(bytes).map_err(garbled)?)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -290,5 +296,11 @@ mod tests {
         assert_eq!(longest_literal(64 << 20, 150_000_000, 0), (64 << 20) - 1024);
         assert_eq!(longest_literal(1 << 30, 150_000_000, 76), 300_000_000 - 1100);
         assert_eq!(longest_literal(1 << 30, 0, 0), (1 << 30) - 1024);
+    }
+
+    #[test]
+    fn literal_that_is_not_utf8_is_refused() {
+        assert_eq!(row_literal(b"(1,_binary x'E9')", "t").unwrap(), "(1,_binary x'E9')");
+        assert!(row_literal(b"(1,'\xe9')", "t").unwrap_err().to_string().ends_with("a row of t is not UTF-8"));
     }
 }

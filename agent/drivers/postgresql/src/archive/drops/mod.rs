@@ -15,9 +15,8 @@ use super::segments::SegmentSize;
 use crate::backup::files::WAL;
 use crate::backup::wal_of;
 use driver_core::backup::drops::{Loss, Scanner};
-use driver_core::backup::extensions::{FilePart, visit_files};
 use driver_core::backup::log::Point;
-use driver_core::backup::{Backup, Repository, Result};
+use driver_core::backup::{Backup, FilePart, Repository, Result};
 use driver_core::standby::async_trait;
 use follow::Follower;
 use page::PAGE_SIZE;
@@ -56,7 +55,7 @@ impl WalScanner {
                 catalog.add_page(file, page, bytes);
             }
         };
-        visit_files(repository, backup, is_wanted, add).await
+        repository.visit_files(backup, is_wanted, add).await
     }
 
     /// The files were copied while the server ran, and only the backup's own WAL makes them current.
@@ -69,7 +68,7 @@ impl WalScanner {
             let index = |lsn: u64| (lsn.saturating_sub(segment + part.offset) as usize).min(part.bytes.len());
             self.splitter.feed(&part.bytes[index(wal.start)..index(wal.end)], &mut self.follower);
         };
-        let read = visit_files(repository, backup, |path| path.starts_with(WAL) && !path.contains('.'), add).await;
+        let read = repository.visit_files(backup, |path| path.starts_with(WAL) && !path.contains('.'), add).await;
         // They are not after the backup.
         self.follower.found.clear();
         read
@@ -90,7 +89,7 @@ impl Scanner for WalScanner {
                 catalog.add_file_map(database, part.bytes);
             }
         };
-        visit_files(repository, backup, |path| path.ends_with(FILE_MAP), add_map).await?;
+        repository.visit_files(backup, |path| path.ends_with(FILE_MAP), add_map).await?;
         // The maps name the files of the first two, and `pg_class` those of the others.
         self.read_tables(repository, backup, &[Table::Class, Table::Database]).await?;
         self.read_tables(repository, backup, &[Table::Constraint, Table::Namespace]).await?;

@@ -1,6 +1,7 @@
 //! The leading columns of a row in a system catalog. They have fixed places, which the headers in `catalog/` define.
 
 use crate::archive::records::field;
+use driver_core::text::escaped;
 use std::rc::Rc;
 
 /// The bytes that have all columns of interest.
@@ -75,7 +76,7 @@ impl Row {
 
     pub(super) fn name(&self) -> String {
         let name = self.bytes[4..68].split(|byte| *byte == 0).next().unwrap_or_default();
-        String::from_utf8_lossy(name).into_owned()
+        escaped(name)
     }
 
     /// `pg_class.relnamespace`.
@@ -121,5 +122,15 @@ impl Row {
     /// Whether this row of `pg_database` is marked as being dropped.
     pub(super) fn is_invalid_database(&self) -> bool {
         self.number(80).cast_signed() == INVALID_DATABASE
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn name_in_another_encoding_shows_its_bytes() {
+        assert_eq!(Row::new(b"\0\0\0\0caf\xe9", 17).name(), r"caf\xe9");
     }
 }

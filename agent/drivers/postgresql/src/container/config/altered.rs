@@ -1,6 +1,6 @@
 //! Empties `postgresql.auto.conf`, which would outrank the pilot's settings. What `ALTER SYSTEM` has stored keeps applying.
 
-use super::extensions::settings_in;
+use super::raw::{RawSetting, settings_in};
 use crate::access::PRIVATE;
 use crate::dialect;
 use bootstrap::database::postgresql::Setting;
@@ -45,7 +45,8 @@ pub(crate) fn note_outranked(data: &Path, users: &[(String, String)]) -> io::Res
 /// The user's settings that apply. One whose value has changed since the adoption does, because `ALTER SYSTEM` is off.
 pub(crate) fn without_outranked(data: &Path, users: &[(String, String)]) -> Vec<(String, String)> {
     let outranked = settings_in(&data.join(OUTRANKED));
-    users.iter().filter(|(name, value)| !outranked.contains(&Setting::new(name, value))).cloned().collect()
+    let raw = |name: &str, value: &str| RawSetting { name: name.to_ascii_lowercase(), value: value.into() };
+    users.iter().filter(|(name, value)| !outranked.contains(&raw(name, value))).cloned().collect()
 }
 
 /// The settings in a line such as `postgres "-c" "work_mem=8MB" "--config-file=/etc/own.conf"`.
@@ -132,5 +133,18 @@ mod tests {
         assert_eq!(read(AUTO), "");
         assert_eq!(read(ALTERED), "\nwork_mem = '1MB'\nfsync = off");
         assert_eq!(read("postgresql.conf").matches(ALTERED).count(), 1);
+    }
+
+    #[test]
+    fn latin1_comments_and_values_are_preserved() {
+        let data = tempfile::tempdir().unwrap();
+        let read = |name: &str| fs::read(data.path().join(name)).unwrap();
+        let own = b"# Gr\xf6\xdfe\nport = 1\n";
+        let auto = b"a.word = 'caf\xe9'\n";
+        fs::write(data.path().join("postgresql.conf"), own).unwrap();
+        fs::write(data.path().join(AUTO), auto).unwrap();
+        set_aside(data.path()).unwrap();
+        assert!(read("postgresql.conf").starts_with(own));
+        assert!(read(ALTERED).ends_with(auto));
     }
 }

@@ -1,10 +1,11 @@
 //! The part of a member's settings that a private server needs to read its data: preloaded libraries, and their settings.
 
 use super::altered::{self, ALTERED};
+use super::raw::{line, settings_in};
 use crate::container::{TaskError, failed, statements};
 use crate::launch::Launch;
 use crate::settings::UserFiles;
-use bootstrap::database::postgresql::{Setting, parse_settings};
+use driver_core::text::escaped;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -17,7 +18,7 @@ const DEEPEST: usize = 10;
 
 /// Those settings, by name.
 #[derive(Debug, Default)]
-pub(crate) struct Extensions(BTreeMap<String, String>);
+pub(crate) struct Extensions(BTreeMap<String, Vec<u8>>);
 
 impl Extensions {
     /// From the same sources as the member's server, in the same order.
@@ -31,7 +32,9 @@ impl Extensions {
         for name in ["postgresql.conf", ALTERED] {
             found.add_file(&data.join(name), 0);
         }
-        found.0.extend(altered::without_outranked(data, users));
+        for (name, value) in altered::without_outranked(data, users) {
+            found.0.insert(name, value.into_bytes());
+        }
         found.0.retain(|name, _| name.contains('.') || NEEDED.contains(&name.as_str()));
         found
     }
@@ -42,18 +45,17 @@ impl Extensions {
 
     /// The lines that add statement statistics. `None` if the user has preloaded them, or turned them off.
     pub(super) fn with_statements(&self) -> Option<String> {
-        let libraries = self.0.get(LIBRARIES).map_or("", |libraries| libraries.trim());
-        let is_off = self.0.get("pg_stat_statements.track").is_some_and(|track| track.eq_ignore_ascii_case("none"));
-        if is_off || libraries.contains(statements::LIBRARY) {
+        let libraries = self.0.get(LIBRARIES).map(|libraries| libraries.trim_ascii()).unwrap_or_default();
+        let is_off = self.0.get("pg_stat_statements.track").is_some_and(|track| track.eq_ignore_ascii_case(b"none"));
+        if is_off || escaped(libraries).contains(statements::LIBRARY) {
             return None;
         }
         // Some extensions must come first.
         let separator = if libraries.is_empty() { "" } else { "," };
-        let mut text =
-            format!("{}\n", Setting::new(LIBRARIES, &format!("{libraries}{separator}{}", statements::LIBRARY)));
+        let mut text = line(LIBRARIES, &[libraries, separator.as_bytes(), statements::LIBRARY.as_bytes()].concat());
         for (name, value) in statements::DEFAULTS {
             if !self.0.contains_key(name) {
-                text.push_str(&format!("{}\n", Setting::new(name, value)));
+                text.push_str(&line(name, value.as_bytes()));
             }
         }
         Some(text)
@@ -61,13 +63,13 @@ impl Extensions {
 
     /// Whether the user has turned on this setting of an extension.
     pub(crate) fn is_on(&self, name: &str) -> bool {
-        let value = self.0.get(name).map(|value| value.to_ascii_lowercase());
-        value.is_some_and(|value| ["on", "true", "yes", "1"].contains(&value.as_str()))
+        let Some(value) = self.0.get(name) else { return false };
+        ["on", "true", "yes", "1"].iter().any(|word| value.eq_ignore_ascii_case(word.as_bytes()))
     }
 
     /// The text of a `postgresql.conf`.
     pub(crate) fn text(&self) -> String {
-        self.0.iter().map(|(name, value)| format!("{}\n", Setting::new(name, value))).collect::<Vec<_>>().concat()
+        self.0.iter().map(|(name, value)| line(name, value)).collect()
     }
 
     /// The member's server has accepted these files, so one that is missing is optional.
@@ -76,11 +78,11 @@ impl Extensions {
             return;
         }
         for setting in settings_in(path) {
-            if !setting.is_include() {
+            let Some(included) = setting.included() else {
                 self.0.insert(setting.name, setting.value);
                 continue;
-            }
-            let included = path.with_file_name("").join(&setting.value);
+            };
+            let included = path.with_file_name("").join(included);
             let mut files = vec![included.clone()];
             if setting.name == "include_dir" {
                 files = fs::read_dir(&included).into_iter().flatten().flatten().map(|entry| entry.path()).collect();
@@ -92,12 +94,6 @@ impl Extensions {
             }
         }
     }
-}
-
-/// The lines of a file that are settings. A missing file has none.
-pub(super) fn settings_in(path: &Path) -> Vec<Setting> {
-    let text = fs::read(path).unwrap_or_default();
-    String::from_utf8_lossy(&text).lines().flat_map(|line| parse_settings(line).unwrap_or_default()).collect()
 }
 
 #[cfg(test)]
@@ -127,5 +123,16 @@ mod tests {
         assert!(!lines("pg_stat_statements.max", "9000").unwrap().contains(".max"));
         assert_eq!(lines(LIBRARIES, "a, pg_stat_statements"), None);
         assert_eq!(lines("pg_stat_statements.track", "none"), None);
+    }
+
+    #[test]
+    fn latin1_comment_is_skipped_and_latin1_value_keeps_its_bytes() {
+        let pod = Pod::new();
+        let own = b"# Gr\xf6\xdfe\r\na.mode = 1 # caf\xe9\r\na.word = '\xe9'\na.octal = '\\351'\nshared_preload_libraries = '\xe9'\n";
+        fs::write(pod.at("postgresql.conf"), own).unwrap();
+        let found = Extensions::of(&pod.volume, &[]);
+        let expected = "a.mode = '1'\na.octal = '\\351'\na.word = '\\351'\nshared_preload_libraries = '\\351'\n";
+        assert_eq!(found.text(), expected);
+        assert!(found.with_statements().unwrap().starts_with(r"shared_preload_libraries = '\351\054\160\147"));
     }
 }

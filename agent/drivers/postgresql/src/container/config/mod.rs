@@ -7,6 +7,7 @@ pub(crate) mod hba;
 mod hba_copy;
 mod hba_includes;
 pub(super) mod limits;
+pub(super) mod raw;
 mod secrets;
 mod settings;
 mod verdicts;

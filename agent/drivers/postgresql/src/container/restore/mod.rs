@@ -16,9 +16,10 @@ pub(crate) mod whole;
 
 use super::{TaskError, failed};
 use crate::backup::files::RESERVE;
-use crate::backup::handover::{NOTE, ORDER, Order, Proof, staging};
+use crate::backup::handover::{ORDER, Order, Proof, staging};
 use crate::launch::Launch;
 use crate::sql::SqlError;
+use driver_core::backup::runner::NOTE;
 use driver_core::backup::staging::{OPENED, PROOF, Staging};
 use driver_core::headroom::{disk_shortage, memory_shortage};
 use driver_core::standby::container::conclude;

@@ -147,10 +147,11 @@ pub(super) async fn drop_leftovers(session: &Connection) -> Result<(), TaskError
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::backup::{Action, Work};
+    use protocol::backup::{Action, BackupTask};
 
     fn plan(action: Action, live: &[(u32, &str)]) -> Result<Switch, TaskError> {
-        let part = Part::of(&Work { action, only: vec!["shop".to_owned()], ..Work::default() }).unwrap();
+        let task = if action == Action::Replace { BackupTask::replace("b") } else { BackupTask::restore("b") };
+        let part = Part::of(&task.with_only(["shop"])).unwrap();
         let loaded = [Loaded { names: Move { from: "shop".to_owned(), to: "shop".to_owned() }, oid: 9 }];
         let live = live.iter().map(|&(oid, name)| LiveDatabase { oid, name: name.to_owned(), is_pinned: false });
         Switch::plan(&part, &loaded, &live.collect::<Vec<_>>())

@@ -115,9 +115,8 @@ impl Restore<'_> {
         self.workspace.once(SAVED, self.fetch_definitions()).await.map(drop)
     }
 
-    /// Empty if an older pilot has staged the restore.
     fn saved_definitions(&self) -> Result<Definitions> {
-        Ok(self.workspace.load(SAVED)?.unwrap_or_default())
+        self.workspace.require(SAVED)
     }
 
     fn needs(&self) -> Result<Needs> {

@@ -16,7 +16,7 @@ use driver_core::backup::drill::{Query, Verdict};
 use driver_core::backup::{Meter, Result, Workspace, name_matches};
 use driver_core::server_text::withhold;
 use hyper::Method;
-use protocol::backup::{Assignment, Failure, Work};
+use protocol::backup::{Assignment, Failure};
 use protocol::cause::no_room;
 use protocol::restore::Selection;
 use serde_json::{Value, json};
@@ -105,7 +105,7 @@ fn selects(pattern: &str, index: &Index) -> bool {
 
 async fn plan(api: &mut Api, stored: &Stored, task: &Assignment, only: Vec<String>) -> Result<Plan> {
     discard(api).await?;
-    let selection = Selection::of(&Work { only, ..Work::default() });
+    let selection = Selection { only, rename: None };
     let mut plan = Plan::read(api, stored, task, &selection, &Live::default()).await?;
     plan.prefix = format!("{DRILL_PREFIX}{}-", task.started);
     Ok(plan)

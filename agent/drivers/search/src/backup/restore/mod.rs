@@ -25,18 +25,15 @@ use super::api::{Api, Snapshot};
 use super::repository::Repository;
 use crate::Product;
 use driver_core::backup::{Meter, Result, Workspace};
-use hyper::Method;
 use live::Live;
 use losses::Losses;
 use plan::Plan;
-use protocol::backup::{Assignment, Failure, Work};
-use protocol::restore::{RestoreStep, Selection};
+use protocol::backup::{Assignment, BackupTask, Failure};
+use protocol::restore::RestoreStep;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 const PLAN: &str = "restore";
-/// The workspace entry in which pilots before version 0.2 listed the indices that they closed.
-const CLOSED: &str = "closed";
 
 /// Where a snapshot is.
 pub(super) struct Stored {
@@ -61,8 +58,8 @@ struct Restored {
 }
 
 /// The note that makes a restore partial, if the snapshot lacks shards of its selection.
-pub(super) fn missing_shards(snapshot: &Snapshot, work: &Work) -> Result<Option<String>> {
-    Ok(Plan::select(snapshot, &Selection::of(work), &Value::Null)?.missing_shards())
+pub(super) fn missing_shards(snapshot: &Snapshot, work: &BackupTask) -> Result<Option<String>> {
+    Ok(Plan::select(snapshot, work.selection(), &Value::Null)?.missing_shards())
 }
 
 /// The saved plan, without what has turned out to be damaged.
@@ -80,7 +77,7 @@ pub(super) async fn plan(
     workspace: Workspace<'_>,
 ) -> Result<Vec<String>> {
     let live = Live::read(api).await?;
-    let plan = Plan::read(api, stored, task, &Selection::of(&task.work), &live).await?;
+    let plan = Plan::read(api, stored, task, task.work.selection(), &live).await?;
     plan.check(&live)?;
     plan.check_space(api).await?;
     workspace.save(PLAN, &plan)?;
@@ -147,9 +144,6 @@ pub(super) async fn run(
 /// Removes what a restore has left in the cluster, however it ended.
 pub(super) async fn clean_up(api: &mut Api, workspace: Workspace<'_>) -> Result<()> {
     drill::clean_up(api, workspace).await?;
-    for index in workspace.load::<Vec<String>>(CLOSED)?.unwrap_or_default() {
-        api.send(Method::POST, &format!("{}/_open?ignore_unavailable=true", indices::path(&index)), None).await?;
-    }
     let Some(plan) = &workspace.load::<Plan>(PLAN)? else { return Ok(()) };
     let mut restore = Restore { api, workspace, plan };
     let needed = restore.finish_interrupted_switch().await?;

@@ -7,7 +7,7 @@ use crate::backup::repository::Repository;
 use crate::backup::{damage, definitions, is_scratch_index};
 use driver_core::backup::{Result, name_matches};
 use hyper::Method;
-use protocol::backup::{Action, Assignment, Failure, findings};
+use protocol::backup::{Assignment, Failure, findings};
 use protocol::restore::Selection;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -106,7 +106,7 @@ impl Plan {
             path: path.clone(),
             own_repository: stored.own_repository,
             prefix: format!("{TEMPORARY}{}-", task.started),
-            replaces: task.work.action == Action::Replace,
+            replaces: task.work.replaces(),
             has_live_data: live.indices.keys().chain(&live.streams).any(|name| !is_generated(name)),
             ..Self::select(&snapshot, selection, &sizes["snapshots"][0]["indices"])?
         })
@@ -272,7 +272,6 @@ impl Plan {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::backup::Work;
     use serde_json::json;
 
     fn select(only: &[&str]) -> Result<Vec<String>> {
@@ -283,8 +282,13 @@ mod tests {
             ],
             "data_streams": ["logs", "logs-eu", "ilm-history-7"],
         });
-        let work = Work { only: only.iter().map(ToString::to_string).collect(), ..Work::default() };
-        let plan = Plan::select(&serde_json::from_value(snapshot).unwrap(), &Selection::of(&work), &Value::Null)?;
+        let mut selection = Selection { only: only.iter().map(ToString::to_string).collect(), rename: None };
+        if let [entry] = only
+            && let Some((name, rename)) = entry.split_once(" as ")
+        {
+            selection = Selection { only: vec![name.to_owned()], rename: Some(rename.to_owned()) };
+        }
+        let plan = Plan::select(&serde_json::from_value(snapshot).unwrap(), &selection, &Value::Null)?;
         Ok(plan.indices.into_iter().map(|index| index.target).collect())
     }
 
