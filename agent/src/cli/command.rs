@@ -180,6 +180,7 @@ impl Command {
             Self::Restore(args) => args.check_operands(),
             Self::Expand(args) => args.operands().map(drop),
             Self::Job(command) => command.resolve(),
+            Self::Rbac(args) => args.check_namespace(),
             _ => Ok(()),
         }
     }

@@ -53,7 +53,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 /// Runs what these arguments say, the program's name first.
-pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> ExitCode {
+pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString>>) -> ExitCode {
     #[cfg(target_env = "gnu")]
     if cfg!(target_feature = "crt-static") {
         process::name_service::use_built_in_sources();

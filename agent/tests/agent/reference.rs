@@ -47,7 +47,7 @@ fn every_rule_and_every_condition_is_told_in_the_operations_guide() {
         assert!(told(rule.word()), "docs/reference/conditions-events.md does not tell the rule {}", rule.word());
     }
     let of_record = [
-        policies::decide::SIZE_REFUSED,
+        policies::plan::record::SIZE_REFUSED,
         policies::plan::record::DATA_LOST,
         policies::reconcile::versions::VERSION_REFUSED,
     ];

@@ -9,7 +9,7 @@ use super::refusal::Refusal;
 use super::services;
 use crate::cli::cluster::objects::{items, name_of};
 use bootstrap::access::Generated;
-use bootstrap::inject::survey::{Survey, survey};
+use bootstrap::inject::survey::{self, Survey};
 use bootstrap::inject::{Companions, Options, inject_file};
 use bootstrap::manifest::{Map, read};
 use serde_json::{Value, json};
@@ -54,7 +54,7 @@ pub(super) fn survey(workload: &Value, seen: &Objects, request: &Request) -> Res
     objects.push(stateful_set(workload, seen, None));
     let mut trees = trees(&objects)?;
     let set = trees.pop().unwrap_or_default();
-    survey(&set, &Vec::from_iter(&trees), &request.options).map_err(Refusal::Injection)
+    survey::survey(&set, &Vec::from_iter(&trees), &request.options).map_err(Refusal::Injection)
 }
 
 pub(super) fn convert(

@@ -223,7 +223,7 @@ fn start(mut args: CheckedArgs, entry: &dyn DriverEntry, backups: Option<BackupS
     let start = |builder: &mut Builder| builder.enable_all().build().context("cannot start");
     let (mesh, database) =
         (start(&mut Builder::new_current_thread())?, start(Builder::new_multi_thread().worker_threads(1))?);
-    let result = finish(mesh, runtime::run_with_driver_runtime(Host, args.settings(driver), database.handle().clone()));
+    let result = finish(mesh, runtime::run(Host, args.settings(driver), database.handle().clone()));
     database.shutdown_background();
     result.map_err(Error::msg)
 }

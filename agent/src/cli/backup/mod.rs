@@ -15,7 +15,7 @@ use super::output::{Done, question};
 use clap::{Arg, Subcommand};
 use driver_core::backup::StorageArgs;
 use drops::DropsArgs;
-use protocol::backup::{Action, LATEST, drill, retention};
+use protocol::backup::{Action, drill, retention};
 use requests::{Wait, request};
 use restorable::Restorable;
 use serde_json::json;
@@ -80,9 +80,8 @@ pub(super) enum BackupCommand {
     Drill {
         #[command(flatten)]
         target: TargetArgs,
-        /// The backup's name.
-        #[arg(default_value = LATEST)]
-        backup: String,
+        /// The backup's name [default: latest].
+        backup: Option<String>,
         /// A read-only query to run on the copy. An error, no row or false fails the drill. May be repeated. Default:
         /// `backup.drillQueries` in the policy.
         #[arg(long = "query", value_name = "TEXT")]

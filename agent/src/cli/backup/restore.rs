@@ -62,8 +62,8 @@ impl RestoreArgs {
 }
 
 pub(in crate::cli) async fn restore(args: RestoreArgs) -> Done {
-    let (target, backup) = if args.replays_log() && args.backup.is_none() {
-        args.target.with_backup_or_latest(LATEST.to_owned()).await?
+    let (target, backup) = if args.replays_log() {
+        args.target.with_backup_or_latest(args.backup).await?
     } else {
         args.target.with_backup(args.backup).await?
     };

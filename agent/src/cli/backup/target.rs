@@ -69,15 +69,15 @@ impl TargetArgs {
     }
 
     /// The cluster, and the backup that is `latest` by default.
-    pub(super) async fn with_backup_or_latest(mut self, second: String) -> anyhow::Result<(Target, String)> {
-        if second == LATEST
+    pub(super) async fn with_backup_or_latest(mut self, second: Option<String>) -> anyhow::Result<(Target, String)> {
+        if second.is_none()
             && let Some(backup) = self.take_backup().await
         {
             // The line is right if that operand was meant as the cluster, so this is no wrong usage.
             self.cluster = Some(Cluster::connect(&self.kube, None).await.context(CANNOT_INFER)?.name);
             return Ok((self.resolve().await?, backup));
         }
-        Ok((self.resolve().await?, second))
+        Ok((self.resolve().await?, second.unwrap_or_else(|| LATEST.to_owned())))
     }
 
     /// Takes the first operand, if it looks like a backup and names no cluster.
@@ -105,9 +105,8 @@ fn read_as_cluster(word: &str) -> String {
 pub(in crate::cli) struct SelectionArgs {
     #[command(flatten)]
     target: TargetArgs,
-    /// The backup's name.
-    #[arg(default_value = LATEST)]
-    backup: String,
+    /// The backup's name [default: latest].
+    backup: Option<String>,
     #[command(flatten)]
     storage: StorageArgs,
 }
@@ -126,9 +125,26 @@ impl SelectionArgs {
 
     pub(super) async fn resolve(self) -> anyhow::Result<Selection> {
         let (target, backup) = match self.storage.destination {
-            Some(_) => (self.target.resolve().await?, self.backup),
+            Some(_) => (self.target.resolve().await?, self.backup.unwrap_or_else(|| LATEST.to_owned())),
             None => self.target.with_backup_or_latest(self.backup).await?,
         };
         Ok(Selection { target, backup, storage: self.storage })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn two_operands_are_cluster_and_backup_whatever_they_look_like() {
+        let folder = tempfile::tempdir().unwrap();
+        // Any lookup fails, because this file does not exist.
+        let kube = KubeArgs { kubeconfig: Some(folder.path().join("config")), ..KubeArgs::default() };
+        let args = || TargetArgs { cluster: Some("1db".to_owned()), kube: kube.clone(), output: Output::Text };
+        let (target, backup) = args().with_backup_or_latest(Some(LATEST.to_owned())).await.unwrap();
+        assert_eq!((target.cluster.as_str(), backup.as_str()), ("1db", LATEST));
+        let alone = args().with_backup_or_latest(None).await.err().unwrap();
+        assert_eq!(alone.to_string(), CANNOT_INFER);
     }
 }

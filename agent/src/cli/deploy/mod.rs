@@ -7,6 +7,7 @@ mod ring;
 mod safeguards;
 mod standby;
 
+use super::operands::missing;
 use super::output::{Done, Reply, WrongUsage};
 use anyhow::{Error, anyhow, bail};
 use backup::BackupFlags;
@@ -58,11 +59,18 @@ pub(super) struct RbacArgs {
     racks: bool,
     /// Print only the cluster-wide permission to read PersistentVolumes and Nodes. With it, a member on a node tainted
     /// out-of-service is replaced without manual approval once you delete its PVC. Requires --namespace.
-    #[arg(long, requires = "namespace")]
+    #[arg(long)]
     nodes: bool,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Form::Yaml)]
     output: Form,
+}
+
+impl RbacArgs {
+    /// clap's own `requires` would not see a namespace that precedes the command.
+    pub(super) fn check_namespace(&self) -> Result<(), clap::Error> {
+        if self.nodes && self.namespace.is_none() { Err(missing("--namespace <NAME>")) } else { Ok(()) }
+    }
 }
 
 /// `pilot crd`.

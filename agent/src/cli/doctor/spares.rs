@@ -3,7 +3,6 @@
 use super::{Check, Outcome};
 use crate::cli::cluster::source::Source;
 use crate::cli::cluster::state::PilotState;
-use policies::assess::downtime::replace_after;
 use policies::policy::Policy;
 
 /// `None` if the cluster could get no spare, or its policy cannot be read.
@@ -12,7 +11,7 @@ pub(super) async fn check(source: &Source, state: &PilotState) -> Option<Check> 
         return None;
     }
     let policy = Policy::parse(&source.text("/policy").await.ok()?, "/policy").ok()?;
-    let outcome = match replace_after(&policy) {
+    let outcome = match policy.replace.delay() {
         Some(delay) => {
             Outcome::Ok(format!("a member that is down for {} gets a spare", humantime::format_duration(delay)))
         }

@@ -5,7 +5,9 @@
 
 use crate::cli::cluster::KubeArgs;
 use clap::error::ErrorKind;
+use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command};
+use std::ffi::OsString;
 
 /// The flags for a level above the command.
 pub(in crate::cli) fn flags() -> Vec<Arg> {
@@ -41,4 +43,26 @@ pub(super) fn matched<'a>(pilot: &'a mut Command, matches: &ArgMatches) -> Resul
         }
     }
     Ok(command)
+}
+
+/// Fails if a flag is given on two levels. clap would take the later one, so a command could act elsewhere than an alias says.
+pub(super) fn refuse_repeated(pilot: Command, words: &[OsString]) -> Result<(), clap::Error> {
+    let matches = without_globals(pilot).try_get_matches_from(words)?;
+    for flag in flags() {
+        let id = flag.get_id();
+        let is_typed = |level: &&ArgMatches| {
+            level.ids().any(|own| own == id) && level.value_source(id.as_str()) == Some(ValueSource::CommandLine)
+        };
+        let levels = std::iter::successors(Some(&matches), |level| level.subcommand().map(|(_, inner)| inner));
+        if levels.filter(is_typed).count() > 1 {
+            let message = format!("the argument '--{id}' cannot be used multiple times");
+            return Err(clap::Error::raw(ErrorKind::ArgumentConflict, message));
+        }
+    }
+    Ok(())
+}
+
+/// In its matches, each level keeps its own values.
+fn without_globals(command: Command) -> Command {
+    command.mut_args(|arg| arg.global(false)).mut_subcommands(without_globals)
 }

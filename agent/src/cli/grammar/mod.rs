@@ -20,9 +20,10 @@ pub(super) fn definition() -> clap::Command {
 }
 
 /// Parses a command line, the program's name first. It does no IO.
-pub(super) fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Result<Command, clap::Error> {
+pub(super) fn parse(words: impl IntoIterator<Item = impl Into<OsString>>) -> Result<Command, clap::Error> {
+    let words: Vec<OsString> = words.into_iter().map(Into::into).collect();
     let mut pilot = definition();
-    let matches = pilot.try_get_matches_from_mut(words)?;
+    let matches = pilot.try_get_matches_from_mut(&words)?;
     let mut command = Cli::from_arg_matches(&matches)?.command;
     let name = matches.subcommand_name().unwrap_or_default();
     if let Command::Task(_) = command {
@@ -32,6 +33,10 @@ pub(super) fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>
         };
     }
     let matched = connection::matched(&mut pilot, &matches)?;
+    // The top level has no other arguments than the connection flags.
+    if matches.ids().next().is_some() {
+        connection::refuse_repeated(definition(), &words).map_err(|error| error.format(matched))?;
+    }
     command.resolve().map_err(|error| error.format(matched))?;
     Ok(command)
 }

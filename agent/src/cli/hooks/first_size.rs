@@ -10,14 +10,14 @@ use bootstrap::cluster;
 use bootstrap::database::{self, Profile};
 use bootstrap::first_size::{FIRST_SIZE, FirstSize, RecordSeen, STOPPED_SIZE, SetSeen, first_size};
 use clap::Args;
-use policies::world::Size;
+use policies::world::{Size, WANTED_SIZE};
 use protocol::defaults::{self, Field, WouldChange};
 use protocol::record::ClusterState;
 use protocol::request::{OMITTED, PREFIX};
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::time::Duration;
-use steps::kubernetes::translate::{WANTED_SIZE, noted};
+use steps::kubernetes::translate::noted;
 
 /// Others write on a set that was just made, its controller first: so often it is read anew.
 const TRIES: u32 = 20;
@@ -243,7 +243,7 @@ mod tests {
                     "metadata": { "creationTimestamp": "2026-01-01T00:00:00Z", "annotations": { FIRST_SIZE: "3" } },
                     "spec": { "replicas": 4 },
                 }),
-                Some(cluster::PLURAL) => json!({ "metadata": {}, "spec": document }),
+                Some(database::cassandra::PLURAL) => json!({ "metadata": {}, "spec": document }),
                 _ => Value::Null,
             }
         });

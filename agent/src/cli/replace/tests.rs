@@ -181,7 +181,7 @@ fn nothing_is_deleted_until_a_step_to_two_replicas_is_repaired() {
         (2, 3, ChangeStage::RepairAfter, false),
     ] {
         let change = ReplicationChange::new(FactorStep::new("shop", from, to), stage);
-        let result = deletions(|observed| ReplicationChange::store(Some(change), &mut observed.record.jobs));
+        let result = deletions(|observed| observed.record.jobs.replication_change = Some(change));
         let reason = format!("factor of shop from {from} to {to} has not finished");
         assert_eq!(result.as_ref().is_err_and(|error| error.contains(&reason)), is_refused, "{result:?}");
         assert_eq!(result.is_err(), is_refused);
