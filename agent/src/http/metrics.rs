@@ -5,7 +5,7 @@
 
 mod certificates;
 mod datacenters;
-mod encode;
+mod families;
 mod health;
 mod protection;
 mod rules;
@@ -16,11 +16,12 @@ use super::board::Board;
 use super::counters::Counters;
 use super::process::{self, ProcessFacts};
 use super::summary::{Summary, site};
-use crate::driver::{Figure, FigureKind};
 use crate::gossip::GossipCounters;
 use crate::stream::StreamCounters;
-use encode::{Kind, Metrics};
+use driver_core::{Figure, FigureKind};
+use families::Metrics;
 use policies::plan::Verdict;
+use prometheus_client::metrics::MetricType;
 use protocol::archive::ArchiveStatus;
 use protocol::database::DatabasePhase;
 use protocol::report::{ApiReach, DatabaseReport, Role};
@@ -68,7 +69,7 @@ pub(super) fn render(board: &Board) -> String {
     of_database(&mut metrics, &board.figures());
     of_database(&mut metrics, &board.vitals().figures);
     own_process(&mut metrics, process::look());
-    metrics.end()
+    metrics.encode()
 }
 
 fn backups(metrics: &mut Metrics, state: &StateDocument) {
@@ -82,135 +83,102 @@ fn backups(metrics: &mut Metrics, state: &StateDocument) {
             verified,
         ),
     ] {
-        let mut family = metrics.family(name, Kind::Gauge, "seconds", help);
+        let family = metrics.gauge(name, help);
         if let Some(started) = started {
-            family.sample("", &[], now.saturating_sub(started));
+            family.sample(&[], now.saturating_sub(started));
         }
     }
 }
 
 fn log_archive(metrics: &mut Metrics, status: Option<&ArchiveStatus>) {
     let help = "The time since the log archive last had every committed write; present only on the primary.";
-    let mut family = metrics.family("pilot_log_archive_lag_seconds", Kind::Gauge, "seconds", help);
+    let family = metrics.gauge("pilot_log_archive_lag_seconds", help);
     if let Some(until) = status.and_then(|status| status.complete_until) {
         let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
-        family.sample("", &[], now.saturating_sub(std::time::Duration::from_millis(until)).as_secs_f64());
+        family.sample(&[], now.saturating_sub(std::time::Duration::from_millis(until)).as_secs_f64());
     }
 }
 
 fn mesh(metrics: &mut Metrics, state: &StateDocument) {
-    metrics.family("pilot_build", Kind::Info, "", "The version of this pilot.").sample(
-        "_info",
-        &[("version", &state.me.version)],
-        1,
-    );
+    metrics
+        .family("pilot_build", MetricType::Info, "", "The version of this pilot.")
+        .sample(&[("version", &state.me.version)], true);
     let leads = matches!(state.me.role, Role::Coordinator { .. });
     metrics
-        .family("pilot_role", Kind::StateSet, "", "This pilot's role: coordinator or follower.")
-        .sample("", &[("pilot_role", "coordinator")], flag(leads))
-        .sample("", &[("pilot_role", "follower")], flag(!leads));
+        .gauge("pilot_role", "This pilot's role: coordinator or follower.")
+        .sample(&[("pilot_role", "coordinator")], leads)
+        .sample(&[("pilot_role", "follower")], !leads);
 
-    let mut family = metrics.family(
-        "pilot_coordinator_epoch",
-        Kind::Gauge,
-        "",
-        "The epoch of the current coordinator; absent if none is known.",
-    );
+    let family =
+        metrics.gauge("pilot_coordinator_epoch", "The epoch of the current coordinator; absent if none is known.");
     if let Some(coordinator) = &state.coordinator {
-        family.sample("", &[], coordinator.epoch.0);
+        family.sample(&[], coordinator.epoch.0);
     }
     let degraded = state.coordinator.as_ref().is_some_and(|c| c.degraded.is_some());
-    metrics.family("pilot_coordinator_known", Kind::Gauge, "", "1 if this pilot knows of a coordinator.").sample(
-        "",
-        &[],
-        flag(state.coordinator.is_some()),
-    );
     metrics
-        .family(
+        .gauge("pilot_coordinator_known", "1 if this pilot knows of a coordinator.")
+        .sample(&[], state.coordinator.is_some());
+    metrics
+        .gauge(
             "pilot_coordinator_degraded",
-            Kind::Gauge,
-            "",
             "1 if the coordinator cannot make decisions because it lacks a quorum or the Kubernetes API.",
         )
-        .sample("", &[], flag(degraded));
-    let mut family = metrics.family(
-        "pilot_promise_epoch",
-        Kind::Gauge,
-        "",
-        "The epoch of this pilot's latest vote; absent before its first vote.",
-    );
+        .sample(&[], degraded);
+    let family =
+        metrics.gauge("pilot_promise_epoch", "The epoch of this pilot's latest vote; absent before its first vote.");
     if let Some(promise) = &state.me.promise {
-        family.sample("", &[], promise.epoch.0);
+        family.sample(&[], promise.epoch.0);
     }
     if let Some((fresh, of)) = state.coordinator.as_ref().and_then(|c| c.promises) {
         metrics
-            .family(
+            .gauge(
                 "pilot_promises_fresh",
-                Kind::Gauge,
-                "",
                 "Pilots that recently voted for the coordinator; exported by the coordinator only.",
             )
-            .sample("", &[], count(fresh));
+            .sample(&[], fresh);
         metrics
-            .family(
+            .gauge(
                 "pilot_promises_roster",
-                Kind::Gauge,
-                "",
                 "Pilots that the coordinator requests votes from; exported by the coordinator only.",
             )
-            .sample("", &[], count(of));
+            .sample(&[], of);
     }
     metrics
-        .family(
-            "pilot_roster_voters",
-            Kind::Gauge,
-            "",
-            "Voting members that count towards quorum, as last known to this pilot.",
-        )
-        .sample("", &[], count(state.roster.len()));
-    metrics.family("pilot_operation_running", Kind::Gauge, "", "1 while an operation is in progress.").sample(
-        "",
-        &[],
-        flag(state.operation.is_some()),
-    );
-    let mut family = metrics.family(
+        .gauge("pilot_roster_voters", "Voting members that count towards quorum, as last known to this pilot.")
+        .sample(&[], state.roster.len());
+    metrics
+        .gauge("pilot_operation_running", "1 while an operation is in progress.")
+        .sample(&[], state.operation.is_some());
+    let family = metrics.gauge(
         "pilot_api_reachable",
-        Kind::Gauge,
-        "",
         "1 if the Kubernetes API answered the last request, 0 if not; absent before the first request.",
     );
     match state.me.api {
         ApiReach::Untried => {}
-        ApiReach::Reachable => _ = family.sample("", &[], 1),
-        ApiReach::Unreachable => _ = family.sample("", &[], 0),
+        ApiReach::Reachable => _ = family.sample(&[], true),
+        ApiReach::Unreachable => _ = family.sample(&[], false),
     }
 
-    let mut family = metrics.family("pilot_pilots", Kind::Gauge, "", "Known pilots, including this one, by liveness.");
+    let family = metrics.gauge("pilot_pilots", "Known pilots, including this one, by liveness.");
     for (liveness, word) in LIVENESS {
         let number = state.members.iter().filter(|m| m.liveness == liveness).count();
-        family.sample("", &[("liveness", word)], count(number));
+        family.sample(&[("liveness", word)], number);
     }
-    let mut family =
-        metrics.family("pilot_members", Kind::Gauge, "", "Known members, including this one, by last reported phase.");
+    let family = metrics.gauge("pilot_members", "Known members, including this one, by last reported phase.");
     for (phase, word) in PHASES {
         let told = |d: &Option<DatabaseReport>| d.as_ref().map_or(DatabasePhase::Unknown, |d| d.phase);
         let number = state.members.iter().filter(|m| told(&m.database) == phase).count();
-        family.sample("", &[("phase", word)], count(number));
+        family.sample(&[("phase", word)], number);
     }
     metrics
-        .family("pilot_policy_differing_pilots", Kind::Gauge, "", "Pilots whose policy differs from this pilot's.")
-        .sample("", &[], count(state.policy.differing.len()));
+        .gauge("pilot_policy_differing_pilots", "Pilots whose policy differs from this pilot's.")
+        .sample(&[], state.policy.differing.len());
     metrics
-        .family(
-            "pilot_gossip_digest_bytes",
-            Kind::Gauge,
-            "bytes",
-            "Size of the gossip digest, which lists every pilot.",
-        )
-        .sample("", &[], count(state.gossip.digest_bytes));
+        .gauge("pilot_gossip_digest_bytes", "Size of the gossip digest, which lists every pilot.")
+        .sample(&[], state.gossip.digest_bytes);
     metrics
-        .family("pilot_gossip_lonely", Kind::Gauge, "", "1 if other pilots exist but this one can reach none of them.")
-        .sample("", &[], flag(state.gossip.lonely));
+        .gauge("pilot_gossip_lonely", "1 if other pilots exist but this one can reach none of them.")
+        .sample(&[], state.gossip.lonely);
 
     if let Some(own) = state.members.iter().find(|m| m.name == state.me.name).and_then(|m| m.database.as_ref()) {
         database(metrics, own);
@@ -225,7 +193,7 @@ fn database(metrics: &mut Metrics, own: &DatabaseReport) {
             ("pilot_database_starts", "Starts of this pod's database process.", own.starts),
             ("pilot_database_unintended_ends", ends, own.unintended_ends),
         ] {
-            metrics.family(name, Kind::Counter, "", help).sample("_total", &[], count);
+            metrics.counter(name, help).sample(&[], count);
         }
     }
     for (name, help, value) in [
@@ -244,9 +212,9 @@ fn database(metrics: &mut Metrics, own: &DatabaseReport) {
         ),
     ] {
         // Unknown is not zero: it is absent.
-        let mut family = metrics.family(name, Kind::Gauge, "bytes", help);
+        let family = metrics.gauge(name, help);
         if let Some(value) = value {
-            family.sample("", &[], value);
+            family.sample(&[], value);
         }
     }
 }
@@ -254,65 +222,54 @@ fn database(metrics: &mut Metrics, own: &DatabaseReport) {
 /// What the database itself counts, under its own name.
 fn of_database(metrics: &mut Metrics, figures: &[Figure]) {
     for figure in figures {
-        let (kind, suffix) = match figure.kind {
-            FigureKind::Gauge => (Kind::Gauge, ""),
-            FigureKind::Counter => (Kind::Counter, "_total"),
+        let kind = match figure.kind {
+            FigureKind::Gauge => MetricType::Gauge,
+            FigureKind::Counter => MetricType::Counter,
         };
-        let mut family = metrics.family(figure.name, kind, figure.unit, figure.help);
+        let family = metrics.family(figure.name, kind, figure.unit, figure.help);
         for (part, value) in &figure.parts {
             let label = [(figure.label, *part)];
-            family.sample(suffix, if figure.label.is_empty() { &[] } else { &label }, value);
+            family.sample(if figure.label.is_empty() { &[] } else { &label }, *value);
         }
     }
 }
 
 fn happened(metrics: &mut Metrics, counters: &Counters) {
-    let mut family = metrics.family(
-        "pilot_decisions",
-        Kind::Counter,
-        "",
-        "Reasons recorded in this pilot's decisions as coordinator, by verdict and rule.",
-    );
+    let family = metrics
+        .counter("pilot_decisions", "Reasons recorded in this pilot's decisions as coordinator, by verdict and rule.");
     for ((verdict, rule), number) in &counters.decisions {
-        family.sample("_total", &[("verdict", verdict_word(*verdict)), ("rule", rule.word())], *number);
+        family.sample(&[("verdict", verdict_word(*verdict)), ("rule", rule.word())], *number);
     }
-    let mut family = metrics.family("pilot_api_requests", Kind::Counter, "", "Requests to the Kubernetes API.");
+    let family = metrics.counter("pilot_api_requests", "Requests to the Kubernetes API.");
     for ((verb, answered), number) in &counters.calls {
         let outcome = if *answered { "answered" } else { "failed" };
-        family.sample("_total", &[("verb", verb), ("outcome", outcome)], *number);
+        family.sample(&[("verb", verb), ("outcome", outcome)], *number);
     }
-    let mut family =
-        metrics.family("pilot_orders_given", Kind::Counter, "", "Commands this pilot sent as coordinator.");
+    let family = metrics.counter("pilot_orders_given", "Commands this pilot sent as coordinator.");
     for (order, number) in &counters.given {
-        family.sample("_total", &[("order", &order.to_string())], *number);
+        family.sample(&[("order", &order.to_string())], *number);
     }
-    let mut family = metrics.family("pilot_orders_taken", Kind::Counter, "", "Commands this pilot received.");
+    let family = metrics.counter("pilot_orders_taken", "Commands this pilot received.");
     for ((order, obeyed), number) in &counters.taken {
         let outcome = if *obeyed { "obeyed" } else { "refused" };
-        family.sample("_total", &[("order", &order.to_string()), ("outcome", outcome)], *number);
+        family.sample(&[("order", &order.to_string()), ("outcome", outcome)], *number);
     }
-    let mut family = metrics.family(
-        "pilot_task_restarts",
-        Kind::Counter,
-        "",
-        "Internal tasks that stopped unexpectedly and were restarted.",
-    );
+    let family = metrics.counter("pilot_task_restarts", "Internal tasks that stopped unexpectedly and were restarted.");
     for (task, number) in &counters.restarts {
-        family.sample("_total", &[("task", task.word())], *number);
+        family.sample(&[("task", task.word())], *number);
     }
 }
 
 fn datagrams(metrics: &mut Metrics, gossip: &GossipCounters) {
     metrics
-        .family("pilot_gossip_datagrams", Kind::Counter, "", "Authenticated gossip datagrams.")
-        .sample("_total", &[("direction", "received")], gossip.received)
-        .sample("_total", &[("direction", "sent")], gossip.sent);
+        .counter("pilot_gossip_datagrams", "Authenticated gossip datagrams.")
+        .sample(&[("direction", "received")], gossip.received)
+        .sample(&[("direction", "sent")], gossip.sent);
     metrics
-        .family("pilot_gossip_traffic_bytes", Kind::Counter, "bytes", "Bytes of authenticated gossip datagrams.")
-        .sample("_total", &[("direction", "received")], gossip.received_bytes)
-        .sample("_total", &[("direction", "sent")], gossip.sent_bytes);
-    let mut family =
-        metrics.family("pilot_gossip_dropped_datagrams", Kind::Counter, "", "Dropped gossip datagrams, by reason.");
+        .counter("pilot_gossip_traffic_bytes", "Bytes of authenticated gossip datagrams.")
+        .sample(&[("direction", "received")], gossip.received_bytes)
+        .sample(&[("direction", "sent")], gossip.sent_bytes);
+    let family = metrics.counter("pilot_gossip_dropped_datagrams", "Dropped gossip datagrams, by reason.");
     for (reason, number) in [
         ("malformed", gossip.malformed),
         ("unknown-key", gossip.unknown_key),
@@ -330,48 +287,28 @@ fn datagrams(metrics: &mut Metrics, gossip: &GossipCounters) {
         ("undecodable", gossip.undecodable),
         ("foreign", gossip.foreign),
     ] {
-        family.sample("_total", &[("reason", reason)], number);
+        family.sample(&[("reason", reason)], number);
     }
 }
 
 fn streams(metrics: &mut Metrics, counted: &StreamCounters) {
     metrics
-        .family(
-            "pilot_stream_frames",
-            Kind::Counter,
-            "",
-            "Frames on control connections between pilots, including pings.",
-        )
-        .sample("_total", &[("direction", "received")], counted.received_frames)
-        .sample("_total", &[("direction", "sent")], counted.sent_frames);
+        .counter("pilot_stream_frames", "Frames on control connections between pilots, including pings.")
+        .sample(&[("direction", "received")], counted.received_frames)
+        .sample(&[("direction", "sent")], counted.sent_frames);
     metrics
-        .family(
-            "pilot_stream_traffic_bytes",
-            Kind::Counter,
-            "bytes",
-            "Bytes of frames on control connections between pilots.",
-        )
-        .sample("_total", &[("direction", "received")], counted.received_bytes)
-        .sample("_total", &[("direction", "sent")], counted.sent_bytes);
+        .counter("pilot_stream_traffic_bytes", "Bytes of frames on control connections between pilots.")
+        .sample(&[("direction", "received")], counted.received_bytes)
+        .sample(&[("direction", "sent")], counted.sent_bytes);
 }
 
 fn own_process(metrics: &mut Metrics, facts: ProcessFacts) {
     if let Some(resident) = facts.resident {
-        metrics
-            .family("process_resident_memory_bytes", Kind::Gauge, "bytes", "Resident memory of the pilot process.")
-            .sample("", &[], resident);
+        metrics.gauge("process_resident_memory_bytes", "Resident memory of the pilot process.").sample(&[], resident);
     }
-    metrics.family("process_cpu_seconds", Kind::Counter, "seconds", "CPU time used by the pilot process.").sample(
-        "_total",
-        &[],
-        facts.cpu,
-    );
+    metrics.counter("process_cpu_seconds", "CPU time used by the pilot process.").sample(&[], facts.cpu);
     if let Some(descriptors) = facts.descriptors {
-        metrics.family("process_open_fds", Kind::Gauge, "", "Open file descriptors of the pilot process.").sample(
-            "",
-            &[],
-            descriptors,
-        );
+        metrics.gauge("process_open_fds", "Open file descriptors of the pilot process.").sample(&[], descriptors);
     }
 }
 
@@ -401,12 +338,4 @@ fn verdict_word(verdict: Verdict) -> &'static str {
         Verdict::Refuse => "refuse",
         Verdict::Done => "done",
     }
-}
-
-fn flag(holds: bool) -> u64 {
-    u64::from(holds)
-}
-
-fn count(number: usize) -> u64 {
-    u64::try_from(number).unwrap_or(u64::MAX)
 }

@@ -1,6 +1,6 @@
 //! When the certificates that this pod has mounted expire.
 
-use super::encode::{Kind, Metrics};
+use super::families::Metrics;
 use crate::access::expiry::{self, AUTHORITIES, CERTIFICATE};
 use std::path::Path;
 use std::time::SystemTime;
@@ -8,13 +8,13 @@ use std::time::SystemTime;
 /// `directories` are those of the client certificate and of the internode certificate.
 pub(super) fn render(metrics: &mut Metrics, directories: &[String]) {
     let help = "When a mounted certificate or its authority expires; absent without TLS.";
-    let mut family = metrics.family("pilot_certificate_expiry_timestamp_seconds", Kind::Gauge, "seconds", help);
+    let family = metrics.gauge("pilot_certificate_expiry_timestamp_seconds", help);
     for (purpose, directory) in ["client", "internode"].into_iter().zip(directories) {
         for entry in [CERTIFICATE, AUTHORITIES] {
             let content = std::fs::read(Path::new(directory).join(entry)).unwrap_or_default();
             let Some(end) = expiry::of_entry(entry, &content) else { continue };
             let seconds = end.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
-            family.sample("", &[("certificate", purpose), ("file", entry)], seconds);
+            family.sample(&[("certificate", purpose), ("file", entry)], seconds);
         }
     }
 }
@@ -37,7 +37,7 @@ mod tests {
         }
         let mut metrics = Metrics::default();
         render(&mut metrics, &[directory.path().display().to_string(), "/absent".to_owned()]);
-        let text = metrics.end();
+        let text = metrics.encode();
         let samples: Vec<&str> = text.lines().filter_map(|line| line.split_once('{')).map(|(_, rest)| rest).collect();
         assert_eq!(
             samples,

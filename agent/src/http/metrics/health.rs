@@ -1,7 +1,6 @@
 //! The metrics that repeat what `pilot status` concludes, for alerts.
 
-use super::encode::{Kind, Metrics};
-use super::flag;
+use super::families::Metrics;
 use crate::http::summary::admin::AdminView;
 use crate::http::summary::{self, Level, Summary};
 use protocol::admin::{AdminReport, MemberRole};
@@ -16,9 +15,9 @@ pub(super) fn render(
     sent: Option<&AdminReport>,
 ) {
     let mut gauge = |name, help, value: Option<usize>| {
-        let mut family = metrics.family(name, Kind::Gauge, "", help);
+        let family = metrics.gauge(name, help);
         if let Some(value) = value {
-            family.sample("", &[], value);
+            family.sample(&[], value);
         }
     };
     let own = state.members.iter().find(|member| member.name == state.me.name).map(summary::phase);
@@ -35,14 +34,14 @@ pub(super) fn render(
     let down = usize::from(is_member && !summary::is_datacenter_removed(state) && own.is_none_or(is_down));
     gauge("pilot_database_down", "1 if this pod is a member and neither serves, joins nor leaves.", Some(down));
 
-    let mut family = metrics.family("pilot_cluster_status", Kind::Gauge, "", "1 for the verdict of `pilot status`.");
+    let family = metrics.gauge("pilot_cluster_status", "1 for the verdict of `pilot status`.");
     for (level, word) in [(Level::Healthy, "healthy"), (Level::Working, "working"), (Level::Attention, "attention")] {
-        family.sample("", &[("status", word)], flag(summary.level == level));
+        family.sample(&[("status", word)], summary.level == level);
     }
-    let mut family = metrics.family("pilot_condition", Kind::Gauge, "", "1 for each condition that holds.");
+    let family = metrics.gauge("pilot_condition", "1 for each condition that holds.");
     let notices = summary::overview(state).into_iter().flat_map(|overview| &overview.notices);
     for condition in notices.filter_map(|notice| notice.condition.as_deref()) {
-        family.sample("", &[("condition", condition)], 1);
+        family.sample(&[("condition", condition)], true);
     }
     if let Some(report) = sent
         && admin.ring.is_none()
@@ -55,12 +54,12 @@ pub(super) fn render(
 fn role_and_lag(metrics: &mut Metrics, report: &AdminReport) {
     let roles =
         [(MemberRole::Primary, "primary"), (MemberRole::Secondary, "secondary"), (MemberRole::Learner, "learner")];
-    let mut family = metrics.family("database_member_role", Kind::Gauge, "", "1 for this member's role.");
+    let family = metrics.gauge("database_member_role", "1 for this member's role.");
     for (role, word) in roles {
-        family.sample("", &[("role", word)], flag(report.role == Some(role)));
+        family.sample(&[("role", word)], report.role == Some(role));
     }
-    let mut family = metrics.family("database_member_lag", Kind::Gauge, "", "How far this secondary is behind.");
+    let family = metrics.gauge("database_member_lag", "How far this secondary is behind.");
     if let Some(lag) = report.lag {
-        family.sample("", &[], lag.behind);
+        family.sample(&[], lag.behind);
     }
 }

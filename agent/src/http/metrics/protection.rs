@@ -1,7 +1,6 @@
 //! The metrics of the writes at risk, restore drills and old data.
 
-use super::encode::{Kind, Metrics};
-use super::flag;
+use super::families::Metrics;
 use crate::http::summary::backups::ProtectionSummary;
 use crate::http::summary::protection::AtRisk;
 use crate::http::summary::writes::Writes;
@@ -10,34 +9,34 @@ use steps::pilot::state::StateDocument;
 pub(super) fn render(metrics: &mut Metrics, state: &StateDocument, writes: &Writes, summary: &ProtectionSummary) {
     let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
     let help = "How far back the writes go that only the volumes hold; +Inf if no backup leads to the present data.";
-    let mut family = metrics.family("pilot_backup_at_risk_seconds", Kind::Gauge, "seconds", help);
+    let family = metrics.gauge("pilot_backup_at_risk_seconds", help);
     match summary.at_risk {
         Some(AtRisk::SinceBackup(time) | AtRisk::SinceArchive(time)) => {
-            family.sample("", &[], now.saturating_sub(time));
+            family.sample(&[], now.saturating_sub(time));
         }
         Some(AtRisk::Everything | AtRisk::SinceRestore) => {
-            family.sample("", &[], "+Inf");
+            family.sample(&[], f64::INFINITY);
         }
         None => {}
     }
 
-    let mut gauge = |name, unit, help, value: Option<u64>| {
-        let mut family = metrics.family(name, Kind::Gauge, unit, help);
+    let mut gauge = |name, help, value: Option<u64>| {
+        let family = metrics.gauge(name, help);
         if let Some(value) = value {
-            family.sample("", &[], value);
+            family.sample(&[], value);
         }
     };
     let passed = summary.drill_passed;
     let failed = summary.drill_failed;
 
     let help = "1 if the last restore drill failed, and 0 if it passed; absent if none has run.";
-    gauge("pilot_backup_drill_failed", "", help, (failed || passed.is_some()).then_some(flag(failed)));
+    gauge("pilot_backup_drill_failed", help, (failed || passed.is_some()).then_some(u64::from(failed)));
     let help = "The time since a restore drill last passed; absent if none has.";
-    gauge("pilot_backup_drill_age_seconds", "seconds", help, passed.map(|drill| now.saturating_sub(drill.ended)));
+    gauge("pilot_backup_drill_age_seconds", help, passed.map(|drill| now.saturating_sub(drill.ended)));
     let help = "How long the last restore drill that passed took; absent if none has.";
-    gauge("pilot_backup_drill_duration_seconds", "seconds", help, passed.map(|drill| drill.seconds));
+    gauge("pilot_backup_drill_duration_seconds", help, passed.map(|drill| drill.seconds));
 
     let old_data = writes.members.get(&state.me.name).and_then(|health| health.old_data.as_ref());
     let help = "The size of the data that was moved aside on this member's volume; absent if there is none.";
-    gauge("pilot_old_data_bytes", "bytes", help, old_data.map(|data| data.bytes));
+    gauge("pilot_old_data_bytes", help, old_data.map(|data| data.bytes));
 }
