@@ -1,10 +1,16 @@
 //! The agent's side of the talk with the launcher: one connection, made again for life.
 
-use crate::machine::{ByteStream, Host, Machine};
+mod own_binary;
+mod tools;
+
+use crate::launch::kill_socket;
+use crate::machine::{ByteStream, Machine};
+use own_binary::OwnBinary;
 use protocol::launcher::{Ask, LONGEST_LINE, LauncherStatus, Line, Reply, Request};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::sync::{mpsc, oneshot};
@@ -52,6 +58,7 @@ pub enum AskError {
 pub struct LauncherClient {
     to: mpsc::Sender<Pending>,
     socket: PathBuf,
+    own_binary: Arc<OwnBinary>,
 }
 
 #[derive(Debug)]
@@ -65,21 +72,27 @@ impl LauncherClient {
     ///
     /// The receiver must be read, or answers wait too: each connection begins with [`LauncherEvent::Connected`] and ends with
     /// [`LauncherEvent::Lost`].
-    pub fn connect(socket: impl AsRef<Path>) -> (Self, mpsc::Receiver<LauncherEvent>) {
-        Self::connect_on(Host, socket)
-    }
-
-    /// The same on another machine.
-    pub fn connect_on(machine: impl Machine, socket: impl AsRef<Path>) -> (Self, mpsc::Receiver<LauncherEvent>) {
+    pub fn connect(machine: impl Machine, socket: impl AsRef<Path>) -> (Self, mpsc::Receiver<LauncherEvent>) {
         let (to, asks) = mpsc::channel(WAITING);
         let (events, from) = mpsc::channel(WAITING);
-        tokio::spawn(serve(machine, socket.as_ref().to_owned(), asks, events));
-        (Self { to, socket: socket.as_ref().to_owned() }, from)
+        let socket = socket.as_ref().to_owned();
+        let own_binary = Arc::new(OwnBinary::beside(&socket));
+        tokio::spawn(serve(machine, socket.clone(), asks, events));
+        (Self { to, socket, own_binary }, from)
     }
 
     /// The path of the launcher's socket.
     pub(crate) fn socket(&self) -> &Path {
         &self.socket
+    }
+
+    /// Sends SIGKILL to the database's process group `pid`. The launcher then restarts it as after a crash.
+    ///
+    /// This is no [`Ask`], because the launcher persists a request before it acts, which a sick volume prevents.
+    pub(crate) fn kill_database(&self, pid: u32) {
+        if let Err(error) = kill_socket::request(&self.socket, pid) {
+            tracing::warn!(pid, %error, "cannot kill the database: restart its pod if that is older than 0.2.0");
+        }
     }
 
     /// Asks, and waits for the answer: 10 s, for a tool so much longer as it may run.
