@@ -6,7 +6,7 @@
 //! | --- | --- |
 //! | `clock`, `network`, [`keyring`], [`state_file`], [`caught`] | Time, sockets, mesh keys, state files and caught panics. |
 //! | `answered`, `golden` | Helpers for unit tests. |
-//! | [`driver`] | The registry of drivers, and re-exports of their crates. |
+//! | `driver` | The registry of drivers. |
 //! | `access` | Generated Secrets and declared users. |
 //! | [`gossip`], [`stream`] | Traffic between pilots. |
 //! | `pulse` | What the agent and its watchdog tell each other. |
@@ -25,7 +25,7 @@ mod answered;
 pub mod caught;
 pub mod cli;
 mod clock;
-pub mod driver;
+mod driver;
 mod forecast;
 #[cfg(test)]
 mod golden;

@@ -38,10 +38,8 @@ async fn answer<T>(call: impl Future<Output = kube::Result<T>>) -> Result<T, Sta
     Ok(tokio::time::timeout(ANSWER_WITHIN, call).await.map_err(|_| StateError::TimedOut)?.map_err(Box::new)?)
 }
 
-fn parse<T: serde::de::DeserializeOwned>(map: &ConfigMap, entry: &str) -> Result<T, StateError> {
-    let text = map.data.as_ref().and_then(|data| data.get(entry)).map_or("", String::as_str);
-    serde_json::from_str(text)
-        .map_err(|error| StateError::Unreadable(map.metadata.name.clone().unwrap_or_default(), error))
+fn text<'a>(map: &'a ConfigMap, entry: &str) -> &'a str {
+    map.data.as_ref().and_then(|data| data.get(entry)).map_or("", String::as_str)
 }
 
 impl ImportStore {
@@ -51,7 +49,9 @@ impl ImportStore {
     }
 
     pub(crate) async fn cluster_state(&self) -> Result<ClusterState, StateError> {
-        parse(&answer(self.api.get(&bootstrap::names::record(&self.cluster))).await?, "record")
+        let name = bootstrap::names::record(&self.cluster);
+        let map = answer(self.api.get(&name)).await?;
+        ClusterState::decode(text(&map, ClusterState::KEY)).map_err(|error| StateError::Unreadable(name, error))
     }
 
     pub(crate) async fn cluster_id(&self) -> Result<String, StateError> {
@@ -62,9 +62,13 @@ impl ImportStore {
         StateError::Unreadable(self.name.clone(), error)
     }
 
+    fn parse(&self, map: &ConfigMap) -> Result<Value, StateError> {
+        serde_json::from_str(text(map, STATE)).map_err(|error| self.unreadable(error))
+    }
+
     pub(crate) async fn read(&self) -> Result<Option<Import>, StateError> {
         let Some(map) = answer(self.api.get_opt(&self.name)).await? else { return Ok(None) };
-        Import::decode(&parse(&map, STATE)?).map(Some).map_err(|error| self.unreadable(error))
+        Import::decode(&self.parse(&map)?).map(Some).map_err(|error| self.unreadable(error))
     }
 
     /// Applies `change` to the current state, again after each conflict. Returns the stored result.
@@ -81,7 +85,7 @@ impl ImportStore {
         loop {
             let found = answer(self.api.get_opt(&self.name)).await?;
             let stored = match &found {
-                Some(map) => parse(map, STATE)?,
+                Some(map) => self.parse(map)?,
                 None => initial.clone().ok_or(StateError::Deleted)?,
             };
             let before = Import::decode(&stored).map_err(|error| self.unreadable(error))?;
@@ -117,15 +121,15 @@ pub(crate) async fn source(secrets: &Secrets, name: &str) -> Result<Source, Acce
     if !is_name && host.parse::<std::net::IpAddr>().is_err() {
         return Err(secret.invalid("host"));
     }
-    let port = match secret.text("port").trim() {
+    let port = match secret.checked_text("port")?.trim() {
         "" => secrets.profile.client_port.number,
         text => text.parse().map_err(|_| secret.invalid("port"))?,
     };
-    let ssl_mode = match secret.text("sslmode").trim() {
+    let ssl_mode = match secret.checked_text("sslmode")?.trim() {
         "" => SslMode::default(),
         text => SslMode::parse(text).ok_or_else(|| secret.invalid("sslmode"))?,
     };
-    let most_log_bytes = match secret.text("max-log-mib").trim() {
+    let most_log_bytes = match secret.checked_text("max-log-mib")?.trim() {
         "" => None,
         text => Some(u64::from(text.parse::<u32>().map_err(|_| secret.invalid("max-log-mib"))?) << 20),
     };
@@ -135,7 +139,7 @@ pub(crate) async fn source(secrets: &Secrets, name: &str) -> Result<Source, Acce
         username: secret.line("username")?.to_owned(),
         password: secret.line("password")?.to_owned(),
         ssl_mode,
-        ca: secret.text("ca.crt").to_owned(),
+        ca: secret.checked_text("ca.crt")?.to_owned(),
         most_log_bytes,
     };
     Ok(source.or_public_cas())

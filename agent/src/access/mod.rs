@@ -33,6 +33,8 @@ pub(crate) enum AccessError {
     NotProvided(String),
     #[error("Secret {secret} has no valid `{entry}`: correct it")]
     Entry { secret: String, entry: &'static str },
+    #[error("Secret {secret} has no valid `{entry}`: store it as UTF-8 text, and a certificate as PEM")]
+    NotText { secret: String, entry: String },
     #[error(
         "Secret {0} was not generated for this user, and is left as it is: choose another `secret`, and name your own as `passwordSecret`"
     )]

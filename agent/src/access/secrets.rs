@@ -38,9 +38,15 @@ impl Stored {
         bytes.and_then(|bytes| str::from_utf8(&bytes.0).ok()).unwrap_or_default()
     }
 
+    /// An entry that the user provides, or nothing if it is missing. Other bytes than UTF-8 must not select a default.
+    pub(crate) fn checked_text(&self, entry: &str) -> Result<&str, AccessError> {
+        let Some(bytes) = self.0.data.as_ref().and_then(|data| data.get(entry)) else { return Ok("") };
+        str::from_utf8(&bytes.0).map_err(|_| AccessError::NotText { secret: self.name(), entry: entry.to_owned() })
+    }
+
     /// An entry that must be one line, as in a mounted Secret.
     pub(crate) fn line(&self, entry: &'static str) -> Result<&str, AccessError> {
-        let mut lines = self.text(entry).lines();
+        let mut lines = self.checked_text(entry)?.lines();
         match (lines.next(), lines.next()) {
             (Some(line), None) if (1..=1024).contains(&line.len()) && !line.contains('\0') => Ok(line),
             _ => Err(self.invalid(entry)),

@@ -5,7 +5,6 @@ use super::{AccessError, nested_databases, within};
 use bootstrap::access::client::{Login, Target, Urls};
 use bootstrap::access::declared::{DeclaredAccess, DeclaredUser};
 use bootstrap::access::{POOLER_LOGINS, PoolerLogin, PoolerLogins};
-use bootstrap::accessors::security;
 use driver_core::accounts::{Grant, Need, UsersDriver};
 use driver_core::credentials::Credentials;
 use policies::assess::approval::APPROVE;
@@ -17,7 +16,7 @@ const USER_OF: &str = "pilotmesh.io/user-of";
 /// The annotation that appears once the database has the user.
 pub(crate) const USER_APPLIED: &str = "pilotmesh.io/user-applied";
 
-/// The annotation with the [`grant_of`] the user that was last applied. Older pilots do not write it.
+/// The annotation with the [`grant_of`] the user that was last applied. A Secret from before 0.4.0 may lack it.
 const GRANT_APPLIED: &str = "pilotmesh.io/grant-applied";
 
 fn grant_of(user: &DeclaredUser) -> String {
@@ -98,7 +97,7 @@ impl<'a> UserSecret<'a> {
             self.secrets.read_provided(name).await?.line("password")?.clone_into(&mut self.login.password);
         }
         match &self.secrets.spec.client_tls {
-            Some(name) => Ok(self.entries(self.secrets.read_provided(name).await?.text("ca.crt"))),
+            Some(name) => Ok(self.entries(self.secrets.read_provided(name).await?.checked_text("ca.crt")?)),
             None => Ok(self.entries("")),
         }
     }
@@ -164,7 +163,7 @@ impl<'a> UserSecret<'a> {
                 ("DATABASE_PASSWORD", self.login.password.clone()),
             ]));
         }
-        if let Some(urls_of) = security(profile).urls {
+        if let Some(urls_of) = profile.security.urls {
             entries.extend(url_entries(urls_of(&target), "", "DATABASE_URL"));
             let pooler = spec.pooler();
             let pooled = urls_of(&Target { host: &host(pooler.as_ref()), ..target });
@@ -279,7 +278,7 @@ mod tests {
         let mut annotations = BTreeMap::new();
         assert!(!has_access(&annotations, "shop"));
         annotations.insert(USER_APPLIED.to_owned(), "true".to_owned());
-        assert!(has_access(&annotations, "shop"), "an older pilot has applied it");
+        assert!(has_access(&annotations, "shop"), "it was applied before 0.4.0");
         annotations.insert(GRANT_APPLIED.to_owned(), r#"["shop","readOnly"]"#.to_owned());
         assert!(has_access(&annotations, "shop"));
         assert!(!has_access(&annotations, "shop-eu"));

@@ -43,9 +43,12 @@ pub(crate) fn backup_reader(marker: &Marker) -> Option<&'static dyn OfflineBacku
 
 /// What finds drops in the log that belongs to this backup.
 pub(crate) fn drop_scanner(marker: &Marker) -> Option<Box<dyn Scanner>> {
-    driver_mongodb::drop_scanner::drop_scanner(marker)
-        .or_else(|| driver_mysql::drop_scanner::drop_scanner(marker))
-        .or_else(|| driver_postgresql::drop_scanner::drop_scanner(marker))
+    backup_reader(marker)?.drop_scanner(marker)
+}
+
+/// Whether this is a subcommand of `pilot` that a driver runs in the database's container.
+pub(crate) fn is_container_command(word: &str) -> bool {
+    ALL.iter().filter_map(|entry| entry.container_command()).any(|command| command.definition().get_name() == word)
 }
 
 /// The help text of `--database`.
@@ -89,9 +92,8 @@ mod tests {
             let driver = entry.build(DriverArgs::default()).unwrap();
             assert_eq!(driver.name(), entry.name());
             assert!(entry.traits().has_primary || !profile.has_primary, "{}", profile.name);
-            assert_eq!(driver.capabilities(), entry.capabilities(), "{}", profile.name);
             assert_eq!(driver.traits(), entry.traits());
-            assert_eq!(driver.version_rules(), entry.version_rules(), "{}", profile.name);
+            assert_eq!(driver.upgrades().map(|upgrades| upgrades.rules()), entry.version_rules(), "{}", profile.name);
         }
     }
 

@@ -6,8 +6,8 @@ use super::cut::{Cut, CutsNotAllowed};
 use super::direct::{Audience, Outbox};
 use super::heartbeat::{self, Monitor};
 use super::membership::{
-    DEPARTING, DIRECT, HEARTBEATS, Incident, IncidentKind, KEYS, Membership, MembershipView, OwnView, PeerView,
-    PublishError, Values, check_values,
+    DEPARTING, DIRECT, HEARTBEATS, Incident, IncidentKind, KEYS, MembershipView, OwnView, PeerView, PublishError,
+    Values, check_values,
 };
 use super::network::{Identity, Network};
 use super::observe::Observer;
@@ -138,8 +138,8 @@ pub struct ChitchatMembership {
 }
 
 impl ChitchatMembership {
-    /// Starts gossip on these sockets and this clock. [`Self::start_on`] takes them from a machine.
-    pub(crate) async fn start_with(
+    /// Starts gossip on these sockets and this clock.
+    pub(crate) async fn start(
         sockets: impl crate::network::Network,
         clock: SharedClock,
         codec: Option<Arc<dyn GossipCodec>>,
@@ -225,16 +225,15 @@ impl ChitchatMembership {
         self.flags.is_idle.load(Ordering::Relaxed)
     }
 
-    /// Like [`Membership::publish`], but an idle mesh stays idle and spreads the values slowly.
-    ///
-    /// # Errors
-    /// If the values exceed what gossip can carry.
-    pub fn publish_lazily(&mut self, values: &Values) -> Result<(), PublishError> {
-        self.publish_for(values, None)
+    /// Replaces the addresses at which peers may be found.
+    pub fn set_seeds(&self, addresses: &[SocketAddr]) {
+        self.seeds.send_replace(addresses.to_vec());
     }
 
-    /// Publishes the values, and has them sent to this audience at once.
-    pub(crate) fn publish_for(&self, values: &Values, audience: Option<Audience>) -> Result<(), PublishError> {
+    /// Replaces this pilot's values, and has them sent to this audience at once. Without one, an idle mesh stays idle.
+    ///
+    /// If they exceed what gossip can carry, the previous values stay.
+    pub(crate) fn publish(&self, values: &Values, audience: Option<Audience>) -> Result<(), PublishError> {
         check_values(values)?;
         self.values.send_if_modified(|now| {
             let changed = now != values;
@@ -283,22 +282,13 @@ impl ChitchatMembership {
     }
 
     #[cfg(test)]
-    pub(super) async fn crash(&self) {
-        let _ = self.commands.send(Command::Crash).await;
-    }
-}
-
-impl Membership for ChitchatMembership {
-    fn publish(&mut self, values: &Values) -> Result<(), PublishError> {
-        self.publish_for(values, Some(Audience::Everyone))
-    }
-
-    fn view(&self) -> Arc<MembershipView> {
+    pub(super) fn view(&self) -> Arc<MembershipView> {
         self.view.borrow().clone()
     }
 
-    fn seeds(&mut self, addresses: &[SocketAddr]) {
-        self.seeds.send_replace(addresses.to_vec());
+    #[cfg(test)]
+    pub(super) async fn crash(&self) {
+        let _ = self.commands.send(Command::Crash).await;
     }
 }
 

@@ -1,4 +1,4 @@
-//! What the rest of the pilot sees of gossip, whoever provides it.
+//! What the rest of the pilot sees of gossip.
 
 use super::counters::GossipCounters;
 use protocol::id::{Generation, PilotName};
@@ -15,27 +15,11 @@ pub const DEPARTING: &str = "departing";
 pub const KEYS: &str = "keys";
 /// The key under which a pilot announces that it answers heartbeats.
 pub(super) const HEARTBEATS: &str = "heartbeats";
-/// The key under which a pilot announces that it takes direct messages.
+/// A pilot of 0.4.0 sends direct messages only to peers that set this key.
 pub(super) const DIRECT: &str = "heartbeats.direct";
 
 /// Values by key.
 pub type Values = BTreeMap<String, String>;
-
-/// Knowledge of the mesh: what this pilot says, and what it knows of all. Never authority.
-pub trait Membership {
-    /// Replaces everything this pilot says.
-    ///
-    /// # Errors
-    /// When it is more than gossip can carry; then what it said before stands, whole.
-    fn publish(&mut self, values: &Values) -> Result<(), PublishError>;
-
-    /// What is known now.
-    fn view(&self) -> Arc<MembershipView>;
-
-    /// Where peers may be found: from DNS, EndpointSlices, a file of known peers. Replaces the addresses of before;
-    /// to be told again for life, since every address changes one day.
-    fn seeds(&mut self, addresses: &[SocketAddr]);
-}
 
 /// Why values were refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -1,6 +1,6 @@
 //! Gossip: what pilots say of themselves, to all, sealed. Knowledge, never authority.
 //!
-//! [`ChitchatMembership`] runs chitchat behind the [`Membership`] trait. Its datagrams go through [`seal`]: nothing is
+//! [`ChitchatMembership`] runs chitchat. Its datagrams go through [`seal`]: nothing is
 //! decoded, kept or answered that is not from a pilot of this mesh, new, and of its newest life.
 //!
 //! What a shared key cannot do: it proves *a* pilot, not *which*. A pilot that turns on its peers can still lie.
@@ -32,8 +32,7 @@ pub use counters::GossipCounters;
 pub use cut::{Cut, CutsNotAllowed};
 pub(crate) use direct::Audience;
 pub use membership::{
-    DEPARTING, Incident, IncidentKind, KEYS, Membership, MembershipView, OwnView, PeerView, PublishError, Values,
-    check_values,
+    DEPARTING, Incident, IncidentKind, KEYS, MembershipView, OwnView, PeerView, PublishError, Values, check_values,
 };
 pub use replay::ReplayWindow;
 pub use settings::GossipSettings;

@@ -2,7 +2,9 @@
 
 use super::seal::Sealer;
 use super::*;
+use crate::clock::Clock;
 use crate::keyring::{KeyRing, SharedKeyRing};
+use crate::network::Sockets;
 use protocol::id::{ClusterId, Generation, PilotName};
 use protocol::view::Liveness;
 use std::net::SocketAddr;
@@ -14,6 +16,18 @@ use tokio::sync::watch;
 const DEADLINE: Duration = Duration::from_secs(40);
 const OLD: &[u8] = &[1; 32];
 const NEW: &[u8] = &[2; 32];
+
+struct SystemClock;
+
+impl Clock for SystemClock {
+    fn boot(&self) -> Duration {
+        boottime()
+    }
+
+    fn wall(&self) -> std::time::SystemTime {
+        std::time::SystemTime::now()
+    }
+}
 
 fn quick() -> GossipSettings {
     GossipSettings {
@@ -59,18 +73,23 @@ async fn node_with(
     seeds: &[SocketAddr],
 ) -> Node {
     let (ring, shared): (_, SharedKeyRing) = watch::channel(secret);
-    let gossip = ChitchatMembership::start(GossipStart {
-        settings,
-        name: name(who),
-        generation: Generation(generation),
-        listen,
-        advertise: ([127, 0, 0, 1], 0).into(),
-        cluster: ClusterId::new(cluster),
-        ring: shared,
-        seeds: seeds.to_vec(),
-        next_generation: Box::new(|floor| Ok(Generation(floor.0 + 1))),
-        allow_cuts: true,
-    })
+    let gossip = ChitchatMembership::start(
+        Sockets,
+        Arc::new(SystemClock),
+        None,
+        GossipStart {
+            settings,
+            name: name(who),
+            generation: Generation(generation),
+            listen,
+            advertise: ([127, 0, 0, 1], 0).into(),
+            cluster: ClusterId::new(cluster),
+            ring: shared,
+            seeds: seeds.to_vec(),
+            next_generation: Box::new(|floor| Ok(Generation(floor.0 + 1))),
+            allow_cuts: true,
+        },
+    )
     .await
     .expect("gossip starts");
     let address = gossip.view().own.address;
@@ -97,7 +116,7 @@ impl Node {
 
     fn say(&mut self, key: &str, value: &str) {
         let values = [(key.to_owned(), value.to_owned())].into();
-        self.gossip.publish(&values).expect("small");
+        self.gossip.publish(&values, Some(Audience::Everyone)).expect("small");
     }
 
     async fn until_said(&self, by: &str, key: &str, value: &str) {
@@ -149,10 +168,10 @@ async fn three_pilots_with_one_key_hear_each_other_and_a_wrong_key_or_cluster_is
 async fn a_value_of_the_greatest_size_arrives_and_too_much_is_refused_whole() {
     let (mut a, b, _c) = three().await;
     let mut values: Values = (0..8).map(|i| (format!("key-{i}"), "v".repeat(1000))).collect();
-    a.gossip.publish(&values).expect("8 kB are allowed");
+    a.gossip.publish(&values, Some(Audience::Everyone)).expect("8 kB are allowed");
     b.until_said("a", "key-7", &"v".repeat(1000)).await;
     values.insert("one-more".to_owned(), "v".repeat(1000));
-    assert!(a.gossip.publish(&values).is_err());
+    assert!(a.gossip.publish(&values, Some(Audience::Everyone)).is_err());
     a.say("key-0", "short");
     b.until_said("a", "key-0", "short").await;
     let seen = b.until("the taken back values gone", |view| view.peers[&name("a")].values.len() == 4).await;
@@ -330,9 +349,9 @@ async fn a_cut_hides_both_ways_and_its_healing_brings_everybody_back() {
 #[tokio::test]
 async fn a_pilot_alone_finds_the_others_when_seeds_come_later() {
     let a = node("a", 1, &[]).await;
-    let mut b = node("b", 1, &[]).await;
+    let b = node("b", 1, &[]).await;
     b.until("lonely", |view| view.lonely).await;
-    b.gossip.seeds(&[b.address, a.address]);
+    b.gossip.set_seeds(&[b.address, a.address]);
     b.until_live(&["a"]).await;
     a.until_live(&["b"]).await;
 }
@@ -526,10 +545,10 @@ async fn f55_five_meshes_of_forty_pilots_of_the_same_names_and_with_mixed_seeds_
 
 #[tokio::test]
 async fn idle_mesh_still_spreads_values_admits_a_pilot_and_notices_a_loss() {
-    let (a, mut b, c) = three().await;
+    let (a, b, c) = three().await;
     a.gossip.set_coordinator(true);
     b.until("idle", |_| b.gossip.is_idle()).await;
-    b.gossip.publish_lazily(&[("disk".to_owned(), "1".to_owned())].into()).expect("small");
+    b.gossip.publish(&[("disk".to_owned(), "1".to_owned())].into(), None).expect("small");
     c.until_said("b", "disk", "1").await;
     let d = node("d", 1, &[c.address]).await;
     d.until_live(&["a", "b", "c"]).await;
@@ -550,7 +569,7 @@ async fn large_mesh_spreads_news_a_restart_and_the_loss_of_its_coordinator() {
         node.until("all live", |view| live(view).len() == 10).await;
     }
     let values = [("ring".to_owned(), "x".repeat(900))].into();
-    nodes[1].gossip.publish_for(&values, Some(Audience::Coordinator)).expect("small");
+    nodes[1].gossip.publish(&values, Some(Audience::Coordinator)).expect("small");
     for node in [&nodes[0], &nodes[7]] {
         node.until_said("n1", "ring", &values["ring"]).await;
     }

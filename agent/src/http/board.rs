@@ -10,23 +10,22 @@ use super::summary::timeline::{self, Event};
 use super::summary::writes::Writes;
 use super::summary::{Level, Summary};
 use super::vitals::VitalSigns;
-use crate::driver::Figure;
 use crate::gossip::GossipCounters;
 use crate::signs::cgroup::Usage;
 use crate::signs::meter::counters;
 use crate::stream::StreamCounters;
+use driver_core::Figure;
 use driver_core::health::signs::Sources;
 use hyper::body::Bytes;
 use policies::database::{DatabaseTraits, Replacement};
 use policies::policy::Policy;
 use policies::policy::automation::measure::Measure;
 use policies::policy::automation::rule::ScaleRule;
-use policies::policy::automation::short_forms::scale_rules;
 use protocol::admin::AdminReports;
+use protocol::command::CommandName;
 use protocol::datacenter::RingDetails;
 use protocol::health::HealthReports;
 use protocol::health::bottleneck::Bottleneck;
-use protocol::order::OrderName;
 use protocol::scaling::{Readings, RuleStatus};
 use protocol::time::Timestamp;
 use schemars::JsonSchema;
@@ -34,8 +33,8 @@ use serde::Serialize;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Instant;
+use steps::decisions::Entry;
 use steps::kubernetes::call::Call;
-use steps::pilot::decisions::Entry;
 use steps::pilot::primary::status::PrimaryStatus;
 use steps::pilot::state::{DecisionsDocument, MemberState, SelfState, StateDocument};
 use tokio::sync::watch;
@@ -88,7 +87,7 @@ struct ClusterVerdict {
     headline: String,
 }
 
-/// The body of `/state`. [`StateDocument`] is a released type, so later fields are added here.
+/// The body of `/state`.
 #[derive(Serialize, JsonSchema)]
 pub(super) struct StateBody<'a> {
     #[serde(flatten)]
@@ -233,18 +232,7 @@ impl Board {
     }
 
     /// Says what is known now. Called again and again: a runtime that stops saying anything counts as stuck.
-    pub fn set(&self, state: StateDocument, decisions: DecisionsDocument, health: Health) {
-        self.set_with_admin(state, AdminReports::new(), decisions, health);
-    }
-
-    /// As [`Self::set`], with the admin reports that pilots have sent.
-    pub(crate) fn set_with_admin(
-        &self,
-        state: StateDocument,
-        admin: AdminReports,
-        decisions: DecisionsDocument,
-        health: Health,
-    ) {
+    pub fn set(&self, state: StateDocument, admin: AdminReports, decisions: DecisionsDocument, health: Health) {
         let mut ring = RingOverview::of(&state, &admin, self.ring_details().as_deref());
         // The reports of stopped members are empty, and readers would take them for those of a database with a primary.
         if ring.is_none() && !admin.is_empty() && self.is_ring() {
@@ -331,7 +319,7 @@ impl Board {
     pub fn set_policy(&self, policy: &Policy) {
         let mut rest = lock(&self.0.rest);
         rest.policy = Some(Arc::new(policy.without_queries()));
-        rest.rules = scale_rules(policy);
+        rest.rules = policy.all_rules();
     }
 
     pub(super) fn policy(&self) -> Option<Arc<Policy>> {
@@ -421,14 +409,14 @@ impl Board {
         lock(&self.0.counters).decision(entry);
     }
 
-    /// Counts an order that this pilot gave as coordinator.
-    pub fn count_order_given(&self, order: OrderName) {
-        lock(&self.0.counters).given(order);
+    /// Counts a command that this pilot sent as coordinator.
+    pub fn count_command_given(&self, command: CommandName) {
+        lock(&self.0.counters).given(command);
     }
 
-    /// Counts an order that this pilot was given, and whether it obeyed.
-    pub fn count_order_taken(&self, order: OrderName, obeyed: bool) {
-        lock(&self.0.counters).taken(order, obeyed);
+    /// Counts a command that this pilot received, and whether it accepted it.
+    pub fn count_command_taken(&self, command: CommandName, accepted: bool) {
+        lock(&self.0.counters).taken(command, accepted);
     }
 
     /// Counts a task of this process that ended unasked and was started again.

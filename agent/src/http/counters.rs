@@ -1,10 +1,10 @@
 //! What happened how often since this process began. Every key comes from an enum of ours, so the number of series is bounded.
 
 use policies::plan::{Rule, Verdict};
-use protocol::order::OrderName;
+use protocol::command::CommandName;
 use std::collections::BTreeMap;
+use steps::decisions::Entry;
 use steps::kubernetes::call::Call;
-use steps::pilot::decisions::Entry;
 
 /// The tasks that are started again when they end unasked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,8 +33,8 @@ pub(super) struct Counters {
     /// By call and whether it was answered as hoped.
     pub(super) calls: BTreeMap<(&'static str, bool), u64>,
     pub(super) decisions: BTreeMap<(Verdict, Rule), u64>,
-    pub(super) given: BTreeMap<OrderName, u64>,
-    pub(super) taken: BTreeMap<(OrderName, bool), u64>,
+    pub(super) given: BTreeMap<CommandName, u64>,
+    pub(super) taken: BTreeMap<(CommandName, bool), u64>,
     pub(super) restarts: BTreeMap<Task, u64>,
 }
 
@@ -49,12 +49,12 @@ impl Counters {
         }
     }
 
-    pub(super) fn given(&mut self, order: OrderName) {
-        add(&mut self.given, order);
+    pub(super) fn given(&mut self, command: CommandName) {
+        add(&mut self.given, command);
     }
 
-    pub(super) fn taken(&mut self, order: OrderName, obeyed: bool) {
-        add(&mut self.taken, (order, obeyed));
+    pub(super) fn taken(&mut self, command: CommandName, accepted: bool) {
+        add(&mut self.taken, (command, accepted));
     }
 
     pub(super) fn restart(&mut self, task: Task) {
@@ -92,6 +92,9 @@ fn verb(call: &Call) -> &'static str {
         | Call::Correct(..)
         | Call::MarkClaim(..)
         | Call::StampPod(_)
+        | Call::LabelPod { .. }
+        | Call::AnnotatePod { .. }
+        | Call::ResizePod { .. }
         | Call::GiveImage { .. }
         | Call::TellDocument(..)
         | Call::TellPilot { read: Some(_), .. } => "patch",

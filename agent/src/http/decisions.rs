@@ -7,7 +7,7 @@ use steps::pilot::state::DecisionsDocument;
 
 const TIME: &str = "time";
 
-/// The document, with the wall-clock time of each decision. Its entries are released types, and have only the pilot's own clock.
+/// The document, with the wall-clock time of each decision. Its entries have only the pilot's own clock.
 pub(super) fn body(decisions: &DecisionsDocument, now: Timestamp, unix: u64) -> Value {
     let time = |at: Timestamp| json!(rfc3339(unix.saturating_sub(now.since(at).as_secs())));
     let mut body = json!(decisions);

@@ -30,7 +30,7 @@ pub(super) fn compress(body: &[u8]) -> io::Result<Bytes> {
     Ok(encoder.finish()?.into())
 }
 
-/// The text of an answer, of at most `limit` bytes. An older pilot or a proxy may send it uncompressed.
+/// The text of an answer, of at most `limit` bytes. A proxy may send it uncompressed.
 pub(crate) fn decompress(body: Bytes, limit: usize) -> io::Result<Bytes> {
     if !body.starts_with(&MAGIC) {
         return Ok(body);

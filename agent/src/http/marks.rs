@@ -5,7 +5,6 @@ use super::summary::{backup_task, overview};
 use crate::signs::history::{History, MarkKind};
 use protocol::database::DatabasePhase;
 use protocol::id::{Generation, PilotName, Uid};
-use protocol::restore::task_name;
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
 use steps::pilot::state::{MemberState, StateDocument};
@@ -95,7 +94,7 @@ impl Marks {
         // A backup would be marked again once it is complete.
         self.backup = self.backup.max(now).max(assignment.started);
         // The title changes when `latest` has been looked up.
-        let name = task_name(&assignment.id);
+        let name = assignment.id.as_str();
         if self.task.as_deref() != Some(name) {
             self.task = Some(name.to_owned());
             history.mark(now, MarkKind::Backup, format!("{} {}", task.title, self.began()));

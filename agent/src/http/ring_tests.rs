@@ -17,7 +17,7 @@ fn board(admin: AdminReports, details: Option<RingDetails>) -> Board {
     let board = Board::new();
     board.set_traits(DatabaseTraits::of_reports([]));
     board.set_ring_details(details);
-    board.set_with_admin(healthy(), admin, decisions(), Health { alive: Ok(()), started: true, ready: Vec::new() });
+    board.set(healthy(), admin, decisions(), Health { alive: Ok(()), started: true, ready: Vec::new() });
     board
 }
 

@@ -1,18 +1,18 @@
 //! A mesh in the middle of a join, as its coordinator sees it: what tests render.
 
 use policies::plan::{Reason, Rule, Verdict};
+use protocol::command::CommandName;
 use protocol::database::{DatabasePhase, Disk, Progress, RingMember, RingStatus, Versions, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, PilotId, PilotName, Uid, Voter};
 use protocol::job::{JobAssignment, JobKind};
-use protocol::order::OrderName;
 use protocol::overview::{Estimate, Notice, StatusOverview};
 use protocol::promise::Promise;
 use protocol::report::{About, ApiReach, Brief, DatabaseReport, MeshReport, OperationReport, Report, Role};
 use protocol::time::{Millis, Timestamp};
 use protocol::view::Liveness;
 use std::sync::Arc;
-use steps::pilot::decisions::Entry;
+use steps::decisions::Entry;
 use steps::pilot::state::{
     CoordinatorState, DecisionsDocument, GossipState, MemberState, PolicyState, SelfState, StateDocument,
 };
@@ -120,7 +120,7 @@ pub(crate) fn report(ordinal: usize) -> Report {
             api: ApiReach::Reachable,
             ended: vec![],
             silent: vec![],
-            obeyed: (ordinal == 3).then(|| (OperationId::new("op-12"), OrderName::Join)),
+            obeyed: (ordinal == 3).then(|| (OperationId::new("op-12"), CommandName::Join)),
             repair: None,
             keys: vec!["k1".into()],
         },

@@ -3,7 +3,8 @@
 use super::sample::{decisions, entry, state};
 use super::server::{Waits, serve_with};
 use super::*;
-use crate::driver::{Figure, FigureKind};
+use driver_core::{Figure, FigureKind};
+use protocol::admin::AdminReports;
 use protocol::database::DatabasePhase;
 use protocol::time::Timestamp;
 use std::net::SocketAddr;
@@ -21,7 +22,7 @@ fn health() -> Health {
 
 fn filled() -> Board {
     let board = Board::new();
-    board.set(state(), decisions(), health());
+    board.set(state(), AdminReports::new(), decisions(), health());
     board
 }
 
@@ -101,7 +102,7 @@ async fn before_the_first_word_the_pilot_is_alive_but_neither_started_nor_ready(
     assert_eq!(status("/state").await, 503);
     assert_eq!(status("/decisions").await, 200);
     assert_eq!(status("/metrics").await, 200);
-    board.set(state(), decisions(), health());
+    board.set(state(), AdminReports::new(), decisions(), health());
     assert_eq!(status("/startupz").await, 200);
     assert_eq!(status("/readyz").await, 200);
 }
@@ -110,13 +111,18 @@ async fn before_the_first_word_the_pilot_is_alive_but_neither_started_nor_ready(
 async fn a_member_that_does_not_serve_is_alive_and_not_ready_and_says_why() {
     let board = filled();
     let ready = vec![("database".to_owned(), Err("the database drains".to_owned()))];
-    board.set(state(), decisions(), Health { ready, ..health() });
+    board.set(state(), AdminReports::new(), decisions(), Health { ready, ..health() });
     let handle = served(&board).await;
     assert_eq!(get(handle.address(), "/livez").await, (200, "ok\n".into()));
     let (status, text) = get(handle.address(), "/readyz").await;
     assert_eq!((status, text.contains("[-]database failed: the database drains")), (503, true));
     assert_eq!(get(handle.address(), "/readyz?exclude=database").await.0, 200);
-    board.set(state(), decisions(), Health { alive: Err("its memory cannot be written".into()), ..health() });
+    board.set(
+        state(),
+        AdminReports::new(),
+        decisions(),
+        Health { alive: Err("its memory cannot be written".into()), ..health() },
+    );
     assert_eq!(get(handle.address(), "/livez").await.0, 503);
 }
 
@@ -159,7 +165,7 @@ async fn a_watcher_is_told_the_state_at_once_and_then_each_change_but_not_each_t
     let mut ticked = state();
     ticked.me.now = Timestamp::from_millis(999_999);
     ticked.members[0].phi = Some(3.0);
-    board.set(ticked.clone(), decisions(), health());
+    board.set(ticked.clone(), AdminReports::new(), decisions(), health());
     assert_eq!(
         serde_json::from_str::<StateDocument>(&get(handle.address(), "/state").await.1).unwrap(),
         ticked,
@@ -167,7 +173,7 @@ async fn a_watcher_is_told_the_state_at_once_and_then_each_change_but_not_each_t
     );
     let mut changed = ticked;
     changed.members[3].database.as_mut().unwrap().phase = DatabasePhase::Serving;
-    board.set(changed.clone(), decisions(), health());
+    board.set(changed.clone(), AdminReports::new(), decisions(), health());
     assert_eq!(next_document(&mut lines).await, changed, "the tick alone was not told");
 }
 
@@ -180,7 +186,7 @@ async fn a_watch_begun_before_anything_is_known_is_told_the_first_state() {
     let mut heading = String::new();
     timeout(PATIENCE, lines.read_line(&mut heading)).await.unwrap().unwrap();
     assert!(heading.contains("200"), "{heading}");
-    board.set(state(), decisions(), health());
+    board.set(state(), AdminReports::new(), decisions(), health());
     assert_eq!(next_document(&mut lines).await, state());
 }
 
@@ -229,7 +235,7 @@ fn large() -> StateDocument {
 #[tokio::test]
 async fn a_reader_that_stops_reading_is_dropped() {
     let board = filled();
-    board.set(large(), decisions(), health());
+    board.set(large(), AdminReports::new(), decisions(), health());
     let waits = Waits { stall: Duration::from_millis(200), ..Waits::default() };
     let handle = serve_with("127.0.0.1:0".parse().unwrap(), board, waits).unwrap();
     for path in ["/state", "/state/watch"] {
@@ -252,7 +258,7 @@ async fn a_reader_that_stops_reading_is_dropped() {
 #[tokio::test]
 async fn a_large_state_reaches_a_reader_that_reads() {
     let board = filled();
-    board.set(large(), decisions(), health());
+    board.set(large(), AdminReports::new(), decisions(), health());
     let handle = served(&board).await;
     let (status, body) = get(handle.address(), "/state").await;
     assert_eq!((status, serde_json::from_str::<StateDocument>(&body).unwrap().members.len()), (200, 4000));
@@ -328,15 +334,15 @@ async fn a_port_in_use_is_told_with_the_address() {
 
 #[tokio::test]
 async fn metrics_are_whole_and_their_series_do_not_grow_with_the_mesh() {
-    use protocol::order::OrderName;
+    use protocol::command::CommandName;
     use steps::kubernetes::call::Call;
     let board = filled();
     board.count_decision(&entry(1, 0));
     board.count_decision(&entry(2, 0));
     board.count_call(&Call::GetLease, true);
     board.count_call(&Call::ListPods, false);
-    board.count_order_given(OrderName::Join);
-    board.count_order_taken(OrderName::Leave, false);
+    board.count_command_given(CommandName::Join);
+    board.count_command_taken(CommandName::Decommission, false);
     board.count_restart(Task::Gossip);
     board.set_gossip(crate::gossip::GossipCounters { forged: 3, ..Default::default() });
     let figure = |name, kind, label, parts| Figure { name, unit: "", kind, help: "Some.", label, parts };
@@ -386,7 +392,7 @@ async fn metrics_are_whole_and_their_series_do_not_grow_with_the_mesh() {
         assert!(page.contains(&format!("\n| `{name}")), "docs/reference/metrics.md does not tell {name}");
     }
 
-    board.set(large(), decisions(), health());
+    board.set(large(), AdminReports::new(), decisions(), health());
     let (_, grown) = get(handle.address(), "/metrics").await;
     assert_eq!(grown.lines().count(), text.lines().count());
 }
@@ -411,7 +417,7 @@ async fn watcher_of_patches_follows_the_state_from_its_changes() {
 
     let mut changed = state();
     changed.members[0].database.as_mut().unwrap().phase = DatabasePhase::Stopped;
-    board.set(changed.clone(), decisions(), health());
+    board.set(changed.clone(), AdminReports::new(), decisions(), health());
     let (second, part) = follow().await;
     assert_eq!(second, changed);
     assert!(part * 4 < whole, "{part} of {whole} bytes");
@@ -452,7 +458,7 @@ async fn sampled_watch_also_sends_a_change_of_only_the_clock() {
             if line.starts_with('[') {
                 json_patch::patch(&mut document, &serde_json::from_str::<json_patch::Patch>(&line).unwrap()).unwrap();
                 sizes.push(line.len());
-                board.set(later.clone(), decisions(), health());
+                board.set(later.clone(), AdminReports::new(), decisions(), health());
             }
         }
         assert!(sizes[sizes.len() - 1] * 10 < sizes[0], "{path}: {sizes:?}");

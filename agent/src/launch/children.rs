@@ -2,7 +2,6 @@
 //! PID 1 or subreaper it can take in orphans without losing the ends of its own.
 
 use super::last_output::LastOutput;
-use super::machine::{End, Job, Signal};
 use driver_core::server_text::SOCKET_VARIABLE;
 use protocol::launcher::Program;
 use rustix::process::{Pid, WaitId, WaitIdOptions, WaitOptions, WaitStatus};
@@ -13,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use steps::launch::machine::{End, Job, Signal};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::task::JoinHandle;
 

@@ -1,9 +1,9 @@
 //! One agent's connection: lines in, lines out. Decides nothing.
 
-use super::machine::Client;
 use super::wire::{Heard, hear};
 use protocol::launcher::LONGEST_LINE;
 use std::io;
+use steps::launch::machine::Client;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::net::unix::OwnedReadHalf;

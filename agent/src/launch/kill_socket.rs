@@ -3,7 +3,6 @@
 //! The launcher's main thread writes to the data volume, and may hang with it. This socket's thread never touches that volume.
 
 use super::children::signal_group;
-use super::machine::Signal;
 use driver_core::volume::if_found;
 use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind};
@@ -11,6 +10,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
+use steps::launch::machine::Signal;
 
 /// The running database, which is the only process group that a request can kill.
 #[derive(Clone, Default)]
@@ -32,7 +32,7 @@ fn path_beside(main_socket: &Path) -> PathBuf {
     main_socket.with_extension("kill")
 }
 
-/// Sends a request without waiting. It fails if the launcher is too old to have this socket.
+/// Sends a request without waiting. It fails if the launcher is from before 0.2.0, and so lacks this socket.
 pub(crate) fn request(main_socket: &Path, pid: u32) -> io::Result<()> {
     let socket = UnixDatagram::unbound()?;
     socket.set_nonblocking(true)?;

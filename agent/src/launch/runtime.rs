@@ -2,13 +2,9 @@
 
 use super::children::{Children, Reaped, group_lives, signal_group};
 use super::connection::{Connection, FromClient};
-use super::facts;
-use super::kill_socket;
-use super::machine::{Client, Effect, End, Event, Job, Machine, MachineSettings, Purpose, Signal};
-use super::open_files;
 use super::store::{Found, Store};
-use super::usage_socket;
 use super::wire::{Heard, say};
+use super::{facts, kill_socket, open_files, usage_socket};
 use crate::state_file::StateFileError;
 use protocol::id::Uid;
 use protocol::launcher::{Care, LauncherStatus, Line, ProcessState, Reply};
@@ -20,6 +16,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
+use steps::launch::machine::{Client, Effect, End, Event, Job, Machine, MachineSettings, Purpose, Signal};
 use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
@@ -67,7 +64,7 @@ impl LaunchSettings {
             pod_uid,
             grace: Duration::from_secs(60),
             reattach: Duration::from_secs(5),
-            care: super::default_care(),
+            care: steps::launch::default_care(),
             command: Vec::new(),
             roots: Vec::new(),
             memory_events: facts::memory_events(),

@@ -1,11 +1,11 @@
 //! The launcher's two files on the volume: its memory and its accounts.
 
-use super::accounts::Accounts;
-use super::memory::Memory;
 use crate::state_file::{Loaded, StateFile, StateFileError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::path::{Path, PathBuf};
+use steps::launch::accounts::Accounts;
+use steps::launch::memory::Memory;
 
 /// A request fills one line at most, and memory holds little more than one request.
 const MEMORY_CAPACITY: u32 = 2 << 20;

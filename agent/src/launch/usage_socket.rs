@@ -1,4 +1,4 @@
-//! A socket that answers each connection with the container's CPU and memory, as JSON. The main protocol cannot grow.
+//! A socket that answers each connection with the container's CPU and memory, as JSON.
 
 use crate::signs::cgroup::Usage;
 use driver_core::memory::memory_limit;
@@ -30,7 +30,7 @@ fn path_beside(main_socket: &Path) -> PathBuf {
     main_socket.with_extension("stat")
 }
 
-/// Fails if the launcher is too old to have this socket.
+/// Fails if the launcher is from before this socket existed.
 pub(crate) async fn read(main_socket: &Path) -> io::Result<Usage> {
     let mut answer = Vec::new();
     let mut stream = UnixStream::connect(path_beside(main_socket)).await?.take(LONGEST_ANSWER);

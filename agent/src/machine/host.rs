@@ -1,10 +1,11 @@
 //! The machine of production: the system's own sockets, clocks, files and signals.
 
-use super::keeper::{self, Keeper, MemoryError};
+use super::keeper::{Keeper, MemoryError};
 use super::kube_client::{self, ApiError};
 use super::{Clock, Machine, SharedClock, Signals};
 use crate::gossip::{GossipCodec, boottime};
 use crate::http::{Board, Handle, ServeError};
+use crate::machine::keeper;
 use crate::network::Sockets;
 use crate::state_file::{Loaded, StateFile};
 use std::io;

@@ -4,7 +4,7 @@ use crate::machine::packed;
 use crate::state_file::{Loaded, StateFile, StateFileError};
 use protocol::id::Generation;
 use std::path::{Path, PathBuf};
-use steps::pilot::durable::Durable;
+use steps::durable::Durable;
 use tokio::sync::mpsc;
 
 /// Why there is no memory.

@@ -3,10 +3,9 @@
 //! [`Host`] is the machine of production. A simulation gives another one to the very same loop, so that every await of
 //! every adapter can be made late, wrong or the last. Nothing here decides anything.
 
-mod gossip;
 mod host;
-pub(crate) mod keeper;
-pub(crate) mod kube_client;
+pub mod keeper;
+pub mod kube_client;
 pub(crate) mod packed;
 
 pub use crate::clock::{Clock, SharedClock};
@@ -61,7 +60,7 @@ pub trait Machine: Clone + Send + Sync + 'static {
     /// Writes to the memory, beside the loop.
     fn keep(&self, disk: Self::Disk) -> Keeper;
 
-    /// Whether the state directory is on a real volume, whose flushes can be timed. Unstable.
+    /// Whether the state directory is on a real volume, whose flushes can be timed.
     fn has_real_volume(&self) -> bool {
         false
     }

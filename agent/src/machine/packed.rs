@@ -1,7 +1,6 @@
 //! Compresses the list of voters where it would exceed the state file or a control message.
 //!
-//! Whatever fits is written as older pilots expect it, and the state file keeps its size, so no migration can be interrupted or
-//! need disk space. An older pilot still reads the vote and everything else from a packed state file, and learns the voters again.
+//! Whatever fits is written plainly, and the state file keeps its size, so no migration can be interrupted or need disk space.
 
 use crate::state_file::DEFAULT_CAPACITY;
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -10,7 +9,7 @@ use protocol::message::Message;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io;
-use steps::pilot::durable::Durable;
+use steps::durable::Durable;
 
 /// Takes the place of the codec's version byte.
 const PACKED_MESSAGE: u8 = 0x81;
@@ -109,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn older_pilot_keeps_its_vote_and_any_voters_that_fit() {
+    fn only_voters_that_do_not_fit_are_packed() {
         for (count, kept) in [(500, 500), (1_000, 0)] {
             let state = Durable { promise: Some(vote()), roster: voters(count), ..Durable::default() };
             let read: Durable = serde_json::from_slice(&encode_state(&state).unwrap()).unwrap();

@@ -6,7 +6,6 @@ mod origin;
 mod removed;
 mod reverted;
 
-use super::member::ThroughLauncher;
 use super::protection::ProtectionGuard;
 use super::settings::AgentSettings;
 use super::vitals::Recorder;
@@ -16,12 +15,12 @@ use crate::access::authority::Parsed;
 use crate::access::certificate::{self, MOUNTED_ISSUER};
 use crate::access::secrets::{IfMissing, Secrets};
 use crate::access::{users, within};
-use crate::driver::Driver;
 use crate::keyring::SharedKeyRing;
+use crate::launch_client::LauncherClient;
 use bootstrap::access::follow::SourceServer;
 use bootstrap::access::{ACCESS_FILE, ACCESS_VARIABLE, AccessSpec, Generated};
-use bootstrap::accessors::tls_directories;
 use bootstrap::database::{self, Profile};
+use driver_core::Driver;
 use driver_core::volume::if_found;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Patch, PatchParams};
@@ -38,7 +37,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use std::{env, fs, io};
-use steps::pilot::declared::is_applier;
 use steps::pilot::state::StateDocument;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -106,7 +104,7 @@ impl AccessTasks {
         settings: &AgentSettings,
         client: kube::Client,
         keys: SharedKeyRing,
-        tools: ThroughLauncher,
+        tools: LauncherClient,
         recorder: Recorder,
         users_are_settled: watch::Sender<bool>,
         runtime: &Handle,
@@ -157,7 +155,7 @@ impl AccessTasks {
     /// Notes whether this pilot applies the declared entries, if the database has no primary.
     pub(super) fn follow_mesh(&self, state: &StateDocument) {
         let sizes = state.members.iter().filter_map(|member| member.report.as_ref()?.overview.desired);
-        let turn = is_applier(state).then(|| declared::Turn { wanted_members: sizes.max().unwrap_or_default() });
+        let turn = state.is_applier().then(|| declared::Turn { wanted_members: sizes.max().unwrap_or_default() });
         self.shared.turn.send_if_modified(|known| std::mem::replace(known, turn) != turn);
     }
 
@@ -247,7 +245,7 @@ impl Shared {
         let mut secrets = self.secrets(USERS_NOT_APPLIED)?;
         let digest = applied::digest(&secrets.spec);
         let withheld = self.withhold_imported(&mut secrets.spec).await;
-        let [directory, _] = tls_directories(secrets.profile);
+        let [directory, _] = secrets.profile.tls_directories();
         let ca = match secrets.spec.client_tls {
             Some(_) => fs::read_to_string(format!("{directory}/ca.crt")),
             None => Ok(String::new()),
@@ -299,7 +297,7 @@ impl Shared {
 }
 
 fn mounted_certificates(profile: &Profile) -> Vec<Parsed> {
-    let files = tls_directories(profile).map(|directory| fs::read_to_string(format!("{directory}/tls.crt")));
+    let files = profile.tls_directories().map(|directory| fs::read_to_string(format!("{directory}/tls.crt")));
     files.into_iter().filter_map(|text| Parsed::of(&text.ok()?)).collect()
 }
 

@@ -3,12 +3,10 @@
 mod list;
 mod oidc;
 
-pub use crate::machine::kube_client::{ApiError, client};
-
 use crate::machine::SharedClock;
-use crate::machine::kube_client::{SILENT, choose, connect, given};
+use crate::machine::kube_client::{ApiError, SILENT, choose, connect, given};
 use crate::runtime::rights::may_read;
-use bootstrap::database::{self, Profile};
+use bootstrap::database::Profile;
 use http_body_util::BodyExt;
 use hyper::body::Bytes;
 use kube::client::Body;
@@ -17,7 +15,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use steps::kubernetes::call::{Answer, Call, Failure, TIMEOUT};
-use steps::kubernetes::translate::{HttpCall, Names, encode_for, read};
+use steps::kubernetes::translate::{HttpCall, Names, encode, read};
 
 /// The longest answer that is read, in bytes: a page of 500 pods has about 5 MB.
 const LONGEST: usize = 32 << 20;
@@ -90,40 +88,16 @@ impl Response {
 
 impl Api {
     /// Speaks through a client.
-    pub fn new(client: kube::Client, names: Names, clock: SharedClock) -> Self {
-        Self { client, names, profile: database::DEFAULT, clock, filters: Arc::default() }
-    }
-
-    /// For a cluster of this database instead of the default one.
-    #[must_use]
-    pub fn with_profile(self, profile: &'static Profile) -> Self {
-        Self { profile, ..self }
+    pub fn new(client: kube::Client, names: Names, profile: &'static Profile, clock: SharedClock) -> Self {
+        Self { client, names, profile, clock, filters: Arc::default() }
     }
 
     /// Sends a call once. No answer in time is a failure that says nothing of what was done.
     ///
     /// # Errors
     /// As [`Failure`] tells them apart.
-    pub async fn send(&self, call: &Call, within: Duration) -> Result<Answer, Failure> {
-        self.send_with_retry_after(call, within).await.map_err(|failed| failed.failure)
-    }
-
-    /// Like [`Self::send`], but a failure also carries the response's `Retry-After`.
-    ///
-    /// # Errors
-    /// As [`Failure`] tells them apart.
-    pub async fn send_with_retry_after(&self, call: &Call, within: Duration) -> Result<Answer, Failed> {
-        self.send_amended(call, within, |_| {}).await
-    }
-
-    /// Like [`Self::send_with_retry_after`], after `amend` has added to the request.
-    pub(super) async fn send_amended(
-        &self,
-        call: &Call,
-        within: Duration,
-        amend: impl FnOnce(&mut HttpCall),
-    ) -> Result<Answer, Failed> {
-        match tokio::time::timeout(within, self.exchange(call, amend)).await {
+    pub async fn send(&self, call: &Call, within: Duration) -> Result<Answer, Failed> {
+        match tokio::time::timeout(within, self.exchange(call)).await {
             Ok(result) => result,
             Err(_) => Err(Failure::Ambiguous(format!("timed out after {within:?}")).into()),
         }
@@ -131,7 +105,7 @@ impl Api {
 
     /// Opens a watch on the object that `read` gets. The error of a refusal is its status code.
     pub(super) async fn watch(&self, read: &Call) -> anyhow::Result<Body> {
-        let path = encode_for(self.profile, &self.names, read, "")?.path;
+        let path = encode(self.profile, &self.names, read, "")?.path;
         let (collection, name) = path.rsplit_once('/').unwrap_or_default();
         let uri = format!("{collection}?watch=true&fieldSelector=metadata.name%3D{name}");
         let request = http::Request::get(uri).header("accept", "application/json").body(Body::empty())?;
@@ -140,17 +114,16 @@ impl Api {
         Ok(response.into_body())
     }
 
-    async fn exchange(&self, call: &Call, amend: impl FnOnce(&mut HttpCall)) -> Result<Answer, Failed> {
-        if matches!(call, Call::GetOutside(_)) && !may_read(&self.client, call.access()).await {
+    async fn exchange(&self, call: &Call) -> Result<Answer, Failed> {
+        if matches!(call, Call::GetOutside(_)) && !may_read(&self.client, self.profile, call.access()).await {
             return Err(Failure::Unreadable(
                 "no permission to read nodes and PVs (`pilot rbac --nodes` prints it)".to_owned(),
             )
             .into());
         }
         let wall = humantime::format_rfc3339_micros(self.clock.wall()).to_string();
-        let mut http = encode_for(self.profile, &self.names, call, &wall)?;
-        amend(&mut http);
-        if matches!(call, Call::ListSets | Call::ListPods | Call::ListClaims | Call::ListPilots) {
+        let http = encode(self.profile, &self.names, call, &wall)?;
+        if call.is_list() {
             return self.list(call, &http).await;
         }
         let response = self.request(&http).await?;

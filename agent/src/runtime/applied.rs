@@ -1,9 +1,8 @@
 //! What a policy's settings are called in the code that goes by them.
 
 use crate::gossip::GossipSettings;
-use policies::decide::Limits;
-use policies::policy::Policy;
-use steps::pilot::Rules;
+use policies::policy::{Limits, Policy};
+use steps::rules::Rules;
 
 /// What the pilot's step machine goes by.
 pub(super) fn rules(policy: &Policy) -> Rules {
@@ -34,7 +33,7 @@ pub(super) fn gossip_settings(policy: &Policy) -> GossipSettings {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use policies::decide::Roll;
+    use policies::policy::Roll;
     use std::time::Duration;
 
     /// Every setting has a value that no other has, and none its default.

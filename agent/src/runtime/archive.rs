@@ -3,8 +3,8 @@
 //! Two archivers at once are harmless, so this follows the member's own view of its role.
 
 use crate::caught::caught;
-use crate::driver::Driver;
 use crate::pulse::Work;
+use driver_core::Driver;
 use driver_core::backup::log::{Archiver, Tasks};
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::archive::ArchiveStatus;

@@ -1,26 +1,19 @@
 //! Passes the state machine's backup calls to the driver, on a thread that may block.
 
-use super::member::ThroughLauncher;
 use super::{deletion, late_target, restore_pin};
 use crate::access::import::ImportStore;
 use crate::caught::caught;
-use crate::driver::{Driver, JobContext};
+use crate::launch_client::LauncherClient;
 use crate::pulse;
-use driver_core::BackupDriver;
-use driver_core::backup::extensions::{meter_up_to, read_all_files, take_damaged_backup, use_scratch_directory};
-use driver_core::backup::restore_source::storage_for;
-use driver_core::backup::{Meter, Repository, Result};
+use driver_core::backup::{Meter, Repository, Result, use_scratch_directory};
 use driver_core::standby::take_copy;
+use driver_core::{BackupDriver, Driver, JobContext};
 use futures_util::future::LocalBoxFuture;
-use protocol::archive::target_time;
 use protocol::backup::findings::{NO_EARLIER_BACKUP, other_backup_is_damaged};
-use protocol::backup::scope::Scope;
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Action, Failure, Step, Summary, Work, drill};
-use protocol::id::{OperationId, PilotName};
+use protocol::backup::{BackupTask, Failure, Step, StepId, StepResult, drill};
+use protocol::id::PilotName;
 use protocol::report::Report;
-use protocol::restore::target::is_to_latest;
-use protocol::restore::{RestoreStep, describe_step, task_name, with_notes};
+use protocol::restore::RestoreStep;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,10 +31,8 @@ const BLOCKING_THREADS: usize = 8;
 pub(super) struct Worker {
     pub(super) driver: Arc<dyn Driver>,
     pub(super) address: IpAddr,
-    pub(super) tools: ThroughLauncher,
+    pub(super) tools: LauncherClient,
     pub(super) events: mpsc::Sender<Event>,
-    /// The newest format that every pilot of the mesh reads.
-    pub(super) backup_format: u32,
     /// Reads the cluster state.
     pub(super) state: Arc<ImportStore>,
     /// Whether this member, as the primary, has applied the declared users.
@@ -75,57 +66,56 @@ impl Worker {
         handle
     }
 
-    async fn work(&self, run: Option<&StepRun>) -> Result<Summary> {
+    async fn work(&self, run: Option<&StepRun>) -> Result<StepResult> {
         let driver = self.driver.backups().ok_or_else(|| Failure::permanent("no backup destination is configured"))?;
         let context = JobContext { address: self.address, tools: &self.tools };
-        let Some(run) = run else { return driver.clean_up(context).await.map(|()| Summary::default()) };
-        let finds_target = RestoreStep::of(&run.task) == Some(RestoreStep::Pin) && is_to_latest(&run.task.work);
-        if !finds_target && target_time(&run.task.work)?.is_some() && driver.log_source(self.address).is_none() {
+        let Some(run) = run else { return driver.clean_up(context).await.map(|()| StepResult::default()) };
+        let finds_target = run.task.restore_step() == Some(RestoreStep::Pin) && run.task.work.is_to_latest();
+        if !finds_target && run.task.work.target_time()?.is_some() && driver.log_source(self.address).is_none() {
             return Err(Failure::permanent(format!(
                 "{} has no log archive, so it cannot be restored to a time: restore a backup without one",
                 self.driver.name()
             )));
         }
         tracing::info!(step = describe(run), "backup step started");
-        let kind = TaskKind::decode(&run.task.work);
-        let name = format!("{} {:?}", run.task.id, run.task.step);
+        let name = format!("{} {:?}", run.task.step_id(), run.task.step);
         // A restore that has begun to replace data must not be given up.
-        let _work = if RestoreStep::of(&run.task).is_some_and(RestoreStep::changes_data) {
+        let _work = if run.task.restore_step().is_some_and(RestoreStep::changes_data) {
             pulse::Work::resume(&name, drop).await
         } else {
             pulse::Work::begin(name).map_err(Failure::permanent)?
         };
         if let Some(standby) = driver.standby()
-            && let TaskKind::Promotion { .. } = kind
+            && let BackupTask::Promote { .. } = run.task.work
             && run.task.step == Step::Download
         {
-            take_copy(standby, driver.settings(), task_name(&run.task.id)).await?;
+            take_copy(standby, driver.settings(), run.task.id.as_str()).await?;
         }
-        if matches!(kind, TaskKind::Restore | TaskKind::Replace)
-            && RestoreStep::of(&run.task) == Some(RestoreStep::Confirm)
-            && run.task.work.only.is_empty()
+        if matches!(run.task.work, BackupTask::Restore { .. })
+            && run.task.restore_step() == Some(RestoreStep::Confirm)
+            && run.task.work.is_whole()
         {
             self.await_declared_users().await;
         }
         use_scratch_directory(&driver.settings().workspace);
-        let mut meter = meter_up_to(self.backup_format, run.bandwidth);
-        if Scope::of(&run.task.work).fresh {
-            read_all_files(&mut meter);
-        }
+        let mut meter = Meter::new(run.bandwidth);
+        meter.reads_all_files = run.task.work.scope().fresh;
         // If the queue is full, the next report replaces this one.
         let report = |done, total| drop(self.events.try_send(Event::Backup(BackupReply::Progress(done, total))));
         let profile = bootstrap::database::named(self.driver.name());
         let backs_up_itself = profile.is_none_or(|profile| profile.backs_up_itself);
-        let step: LocalBoxFuture<'_, _> = match kind {
-            TaskKind::Backup if run.task.step == Step::Upload && !backs_up_itself => {
+        let step: LocalBoxFuture<'_, _> = match &run.task.work {
+            BackupTask::Create { .. } if run.task.step == Step::Upload && !backs_up_itself => {
                 Box::pin(upload_step(driver, run, context, &meter))
             }
-            TaskKind::Deletion => {
+            BackupTask::Delete { .. } | BackupTask::Thin { .. } => {
                 Box::pin(deletion::delete(driver, backs_up_itself, run, context, &meter, &self.state))
             }
-            TaskKind::Backup | TaskKind::Verification => driver.run(run, context, &meter),
-            TaskKind::Drill { queries } => Box::pin(drill_step(driver, run, queries, context, &meter, &self.state)),
-            TaskKind::Restore | TaskKind::Replace | TaskKind::Promotion { .. } => match RestoreStep::of(&run.task) {
+            BackupTask::Create { .. } | BackupTask::Verify { .. } => driver.run(run, context, &meter),
+            BackupTask::Drill { queries, .. } => {
+                Box::pin(drill_step(driver, run, queries, context, &meter, &self.state))
+            }
+            BackupTask::Restore { .. } | BackupTask::Promote { .. } => match run.task.restore_step() {
                 Some(RestoreStep::Pin) => {
                     Box::pin(restore_pin::pin(driver, backs_up_itself, run, context, &meter, &self.state))
                 }
@@ -133,7 +123,7 @@ impl Worker {
                 Some(step) => driver.restore(step, run, context, &meter),
                 None => return Err(unknown("the restore's step")),
             },
-            TaskKind::Unreadable => return Err(unknown("this kind of task")),
+            BackupTask::Keep { .. } | BackupTask::Unknown(_) => return Err(unknown("this kind of task")),
         };
         meter.watch(PROGRESS_EVERY, report, step).await
     }
@@ -160,13 +150,13 @@ async fn upload_step(
     run: &StepRun,
     context: JobContext<'_>,
     meter: &Meter,
-) -> Result<Summary> {
+) -> Result<StepResult> {
     let settings = driver.settings();
     let home = format!("{}/{}", settings.cluster, run.task.cluster);
-    let is_first = Repository::open(storage_for(settings, &run.task.work))?.list(&home).await?.is_empty();
+    let is_first = Repository::open(settings.storage_for(&run.task.work))?.list(&home).await?.is_empty();
     let result = driver.run(run, context, meter).await?;
-    let damaged = take_damaged_backup(meter).map(|name| other_backup_is_damaged(&name));
-    Ok(with_notes(result, is_first.then(|| NO_EARLIER_BACKUP.to_owned()).into_iter().chain(damaged)))
+    let damaged = meter.take_damaged_backup().map(|name| other_backup_is_damaged(&name));
+    Ok(result.with_notes(is_first.then(|| NO_EARLIER_BACKUP.to_owned()).into_iter().chain(damaged)))
 }
 
 /// The driver sees a task about the whole backup, and gets the queries beside it.
@@ -177,9 +167,9 @@ async fn drill_step(
     context: JobContext<'_>,
     meter: &Meter,
     state: &ImportStore,
-) -> Result<Summary> {
+) -> Result<StepResult> {
     let mut plain = run.clone();
-    plain.task.work = Work { action: Action::Verify, backup: run.task.work.backup.clone(), ..Work::default() };
+    plain.task.work = BackupTask::verify(run.task.work.backup());
     if run.task.step == drill::STEP {
         let queries = if queries == [drill::WITHHELD] { recorded_queries(run, state).await? } else { queries.to_vec() };
         driver.drill(&plain, &queries, context, meter).await
@@ -192,18 +182,18 @@ async fn drill_step(
 async fn recorded_queries(run: &StepRun, state: &ImportStore) -> Result<Vec<String>> {
     let record = state.cluster_state().await.map_err(Failure::transient)?;
     let task = record.jobs.backups.and_then(|backups| backups.task).filter(|task| task.id == run.task.id);
-    let Some(TaskKind::Drill { queries }) = task.as_ref().map(|task| TaskKind::decode(&task.work)) else {
+    let Some(BackupTask::Drill { queries, .. }) = task.map(|task| task.work) else {
         return Err(Failure::transient("the cluster state no longer lists this drill"));
     };
-    Ok(queries.to_vec())
+    Ok(queries)
 }
 
 fn describe(run: &StepRun) -> String {
-    format!("{}: {}", task_name(&run.task.id), describe_step(&run.task))
+    format!("{}: {}", run.task.id, run.task.describe_step())
 }
 
 /// The step that a coordinator's report assigns to one member.
-pub(super) fn assignment(report: &Report) -> Option<(&PilotName, &OperationId, Step)> {
+pub(super) fn assignment(report: &Report) -> Option<(&PilotName, StepId)> {
     let task = report.jobs.backup.as_ref()?.coordinated.as_ref()?.task.as_ref()?;
-    Some((task.member.as_ref()?, &task.id, task.step))
+    Some((task.member.as_ref()?, task.step_id()))
 }

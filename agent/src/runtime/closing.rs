@@ -1,10 +1,9 @@
 //! How long a member keeps its clients out, so that the log archive gets their last commits before a full restore.
 
 use protocol::backup::Assignment;
-use protocol::backup::protection::Protection;
 use protocol::id::OperationId;
 use protocol::job::JobsRecord;
-use protocol::restore::{BackupDetails, RestoreStep, task_name};
+use protocol::restore::RestoreStep;
 use std::time::{Duration, Instant};
 
 /// Somewhat longer than the coordinator waits for the last commits.
@@ -29,25 +28,25 @@ enum Stage {
 
 /// Whether this task is a restore that is about to switch. A pause can last, so it admits the clients again.
 pub(super) fn is_at_switch(task: &Assignment) -> bool {
-    let step = RestoreStep::of(task);
+    let step = task.restore_step();
     step == Some(RestoreStep::Prepare) || step == Some(RestoreStep::Recheck) && !task.paused
 }
 
 impl Closing {
     /// The one that the cluster state has. `restoreFrom` has had the fence from the start, and only its end is left.
     pub(super) fn of(jobs: &JobsRecord, now: Instant) -> Option<Self> {
-        if let Some(closing) = Protection::of(jobs).closing {
-            return Some(Self { task: closing.task, stage: Stage::Archiving(now) });
+        if let Some(closing) = &jobs.protection.closing {
+            return Some(Self { task: closing.task.clone(), stage: Stage::Archiving(now) });
         }
         let backups = jobs.backups.as_ref().filter(|backups| backups.awaits_restore)?;
         let task = &backups.task.as_ref()?.id;
-        let step = BackupDetails::of(jobs).restore_of(task)?.step?;
+        let step = jobs.backup_details.restore_of(task)?.step?;
         step.changes_data().then(|| Self { task: task.clone(), stage: Stage::Switching })
     }
 
     /// Takes in the coordinator's task, if one is known, and whether the member's server is stopped.
     pub(super) fn follow(&mut self, task: Option<&Assignment>, is_stopped: bool, now: Instant) {
-        let has_begun = task.and_then(RestoreStep::of).is_some_and(RestoreStep::changes_data);
+        let has_begun = task.and_then(Assignment::restore_step).is_some_and(RestoreStep::changes_data);
         self.stage = match self.stage {
             Stage::Stopped => Stage::Stopped,
             _ if has_begun && is_stopped => Stage::Stopped,
@@ -62,7 +61,7 @@ impl Closing {
         match self.stage {
             Stage::Expired | Stage::Stopped => Some(false),
             Stage::Archiving(_) | Stage::Switching => {
-                let is_own = |task: &Assignment| is_at_switch(task) && task_name(&task.id) == self.task.as_str();
+                let is_own = |task: &Assignment| is_at_switch(task) && task.id == self.task;
                 task.is_some_and(is_own).then_some(true)
             }
         }
@@ -72,7 +71,7 @@ impl Closing {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::backup::{Action, Work};
+    use protocol::backup::BackupTask;
     use protocol::id::ClusterId;
 
     /// Whether the fence is wanted after each of these looks: the seconds so far, the step, and whether the server is stopped.
@@ -83,9 +82,10 @@ mod tests {
         let mut wanted = Vec::new();
         for (seconds, step, is_stopped) in looks {
             let task = step.map(|step| Assignment {
-                id: step.assignment_id(&name),
+                id: name.clone(),
+                part: step.part(),
                 cluster: ClusterId::new("c"),
-                work: Work { action: Action::Replace, ..Work::default() },
+                work: BackupTask::replace(""),
                 step: step.step(),
                 started: 0,
                 member: None,

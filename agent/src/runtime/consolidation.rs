@@ -5,8 +5,7 @@ use driver_core::import::{Import, Step};
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Patch, PatchParams};
 use protocol::database::DatabasePhase;
-use protocol::job::JobState;
-use protocol::job::job_type::JobType;
+use protocol::job::{JobKind, JobState};
 use protocol::report::Report;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -24,9 +23,7 @@ const RETRY: Duration = Duration::from_secs(60);
 pub(super) fn transfers_data(report: &Report) -> bool {
     matches!(report.database.phase, DatabasePhase::Joining | DatabasePhase::Leaving)
         || report.jobs.backup.as_ref().is_some_and(|backup| backup.restoring)
-        || report.jobs.own.as_ref().is_some_and(|own| {
-            JobType::decode(own.kind, &own.job) == JobType::Rebuild && own.state == JobState::Running
-        })
+        || report.jobs.own.as_ref().is_some_and(|own| own.kind == JobKind::Rebuild && own.state == JobState::Running)
 }
 
 /// Whether this pod runs a long step of the import, which an eviction would start over.

@@ -1,7 +1,7 @@
 //! Carries the messages of a driver that talks to its peers over the control connections.
 
-use crate::driver::Driver;
 use crate::stream::{SendRefused, StreamEvent, StreamsHandle};
+use driver_core::Driver;
 use driver_core::mesh::{Carrier, Mesh, MeshEvent, Surroundings};
 use policies::reconcile::conditions::MESSAGE_TOO_LONG;
 use protocol::admin::AdminReport;
@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 
-/// Takes the place of the codec's version byte, so a pilot of an earlier release ignores the message.
+/// Takes the place of the codec's version byte.
 const DRIVER_MESSAGE: u8 = 0x82;
 
 /// The driver repeats its messages, so a problem that lasts shows again within this time.

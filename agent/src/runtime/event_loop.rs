@@ -7,7 +7,6 @@ use super::crashes::Crashes;
 use super::cuts::CutFile;
 use super::executor::Executor;
 use super::health::{InheritedReadiness, health};
-use super::keeper::Written;
 use super::member::Watched;
 use super::mesh_view::Reports;
 use super::policy_file::PolicyFile;
@@ -17,16 +16,16 @@ use super::watches::Watches;
 use super::whereabouts::Whereabouts;
 use super::{AgentError, driver_mesh, log_text};
 use crate::gossip::fallback::Routes;
-use crate::gossip::{Audience, ChitchatMembership, Membership, MembershipView};
+use crate::gossip::{Audience, ChitchatMembership, MembershipView};
 use crate::keyring::KeyRingWatch;
 use crate::launch_client::LauncherEvent;
-use crate::machine::packed;
-use crate::machine::{Machine, SharedClock, Signals};
+use crate::machine::keeper::Written;
+use crate::machine::{Machine, SharedClock, Signals, packed};
 use crate::pulse::{self, Server};
 use crate::stream::{Evidence, StreamEvent};
 use policies::policy::Policy;
 use protocol::admin::AdminReport;
-use protocol::database::DatabasePhase;
+use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::health::{MemberHealth, PilotProblems, is_news as is_health_news};
 use protocol::id::PilotId;
 use protocol::job::JobState;
@@ -38,10 +37,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use steps::event::Event;
-use steps::pilot::{
-    PUBLISH_AT_MOST, Pilot, differs_in_usage_only, is_admin_news, is_news, measurements as member_health, membership,
-};
-use steps::step::Input;
+use steps::pilot::{Measurement, PUBLISH_AT_MOST, Pilot, differs_in_usage_only, is_admin_news, is_news};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, Interval};
 
@@ -128,26 +124,22 @@ impl<M: Machine> Agent<M> {
     /// If a task that the pilot depends on has stopped, or gossip has started a new generation.
     pub(super) async fn run(&mut self) -> Result<(), AgentError> {
         loop {
-            let Some(event) = self.next_event().await? else { continue };
+            let Some(mut event) = self.next_event().await? else { continue };
             if let Ok(unix) = self.clock.wall().duration_since(std::time::UNIX_EPOCH) {
                 self.pilot.set_clock(unix.as_secs());
             }
             let now = self.now();
-            let is_view = matches!(event, Event::View(_));
-            if is_view {
-                member_health::set_peers(&mut self.pilot, now, self.reports.health_reports());
-            }
+            let is_view = matches!(event, Event::View { .. });
             self.vitals.deliver(&mut self.pilot, now);
-            let input = self.with_admin_reports(event);
-            let outputs = self.pilot.step(self.now(), input);
-            self.executor.count_orders(self.pilot.take_order_counts());
-            let may_start = membership::may_send_start(&self.pilot, self.now());
-            self.executor.start_gate.update(membership::wants_start_gate(&self.pilot), may_start);
-            if is_view {
-                self.executor.backup_format = member_health::common_backup_format(&self.pilot);
+            if let Event::Database { state, admin } = &mut event {
+                *admin = self.complete_probe(state).map(Box::new);
             }
+            let effects = self.pilot.handle(self.now(), event);
+            self.executor.count_commands(self.pilot.take_command_counts());
+            let may_start = self.pilot.may_send_start(self.now());
+            self.executor.start_gate.update(self.pilot.wants_start_gate(), may_start);
             self.executor.cluster.clone_from(&self.pilot.durable().cluster);
-            let outcome = self.executor.perform(outputs);
+            let outcome = self.executor.perform(effects);
             if is_view || outcome.report.is_some() {
                 self.vitals.update_driver(self.executor.driver.as_ref(), &self.pilot, now);
                 self.vitals.remove_old_data(&self.pilot);
@@ -159,7 +151,7 @@ impl<M: Machine> Agent<M> {
                     self.refresh_at = Some(self.refreshed_at + REFRESH_INTERVAL);
                 }
                 self.log_phase_change(&report);
-                let health = member_health::published(&self.pilot);
+                let health = self.pilot.published_health();
                 let has_changed_state = is_admin_news(self.last_admin_report.as_ref(), outcome.admin.as_ref())
                     || is_health_news(self.last_health.as_ref(), health);
                 let has_rule_news = super::rule_news::is_news(self.last_health.as_ref(), health);
@@ -178,8 +170,8 @@ impl<M: Machine> Agent<M> {
             self.follow_role();
             self.update_probe_target();
             if let Some(health) = self.executor.driver.health() {
-                health.set_recorded_identity(membership::recorded_identity(&self.pilot));
-                health.set_accepted_copy(membership::accepted_copy(&self.pilot));
+                health.set_recorded_identity(self.pilot.recorded_identity());
+                health.set_accepted_copy(self.pilot.accepted_copy());
             }
             if let Some(mesh) = &self.executor.driver_mesh {
                 mesh.set_claim(self.pilot.confirmed_claim());
@@ -208,37 +200,31 @@ impl<M: Machine> Agent<M> {
         per_peer.mul_f64(peers as f64).clamp(REFRESH_INTERVAL, IDLE_REFRESH_INTERVAL)
     }
 
-    /// Adds the admin reports that belong to a probe or a view.
-    fn with_admin_reports(&mut self, event: Event) -> Input {
-        if let Event::Database(mut state) = event {
-            state.requires_login = self.executor.driver.requires_login();
-            let mut admin = self.executor.driver.admin().and_then(|admin| admin.report());
-            if let Some(report) = &mut admin {
-                self.archive.add_status(report);
-                // The next start may reset the stage, and the pilot must not bring the old one back.
-                if state.phase != DatabasePhase::Stopped {
-                    report.rebuild = self.executor.driver.jobs().and_then(|jobs| jobs.rebuild_stage());
-                }
+    /// Adds what the probe's task does not know, and returns the admin report that belongs to the probe.
+    fn complete_probe(&mut self, state: &mut DatabaseState) -> Option<AdminReport> {
+        state.requires_login = self.executor.driver.requires_login();
+        let mut admin = self.executor.driver.admin().and_then(|admin| admin.report());
+        if let Some(report) = &mut admin {
+            self.archive.add_status(report);
+            // The next start may reset the stage, and the pilot must not bring the old one back.
+            if state.phase != DatabasePhase::Stopped {
+                report.rebuild = self.executor.driver.jobs().and_then(|jobs| jobs.rebuild_stage());
             }
-            if let Some(standby) = self.standby.as_ref().filter(|standby| admin.is_some() || standby.is_in_use()) {
-                standby.add_status(admin.get_or_insert_default());
-            }
-            self.access.follow(state.phase, &mut admin);
-            if let Some(mesh) = &self.executor.driver_mesh {
-                mesh.add_condition(&mut admin);
-            }
-            let now = self.now();
-            self.crashes.follow(now, state.phase, self.launcher_status.as_ref(), &mut admin);
-            // In the same report as the probe, because a rack's restart is decided as soon as the database is healthy.
-            if let Some(health) = self.executor.driver.health() {
-                member_health::measure(&mut self.pilot, now, member_health::Measurement::Placement(health.placement()));
-            }
-            return Input::Probe(state, admin.map(Box::new));
         }
-        if let Event::View(view) = event {
-            return Input::View(view, self.reports.admin_reports());
+        if let Some(standby) = self.standby.as_ref().filter(|standby| admin.is_some() || standby.is_in_use()) {
+            standby.add_status(admin.get_or_insert_default());
         }
-        Input::Event(event)
+        self.access.follow(state.phase, &mut admin);
+        if let Some(mesh) = &self.executor.driver_mesh {
+            mesh.add_condition(&mut admin);
+        }
+        let now = self.now();
+        self.crashes.follow(now, state.phase, self.launcher_status.as_ref(), &mut admin);
+        // In the same report as the probe, because a rack's restart is decided as soon as the database is healthy.
+        if let Some(health) = self.executor.driver.health() {
+            self.pilot.measure(now, Measurement::Placement(health.placement()));
+        }
+        admin
     }
 
     /// Starts or stops what only a coordinator does, and notes whether the pilot is idle.
@@ -307,7 +293,7 @@ impl<M: Machine> Agent<M> {
             Some(event) = sources.inbox.recv() => Some(event),
             changed = sources.seeds.changed() => {
                 changed.map_err(|_| TaskEnded("the seed resolver task"))?;
-                self.gossip.seeds(&sources.seeds.borrow_and_update());
+                self.gossip.set_seeds(&sources.seeds.borrow_and_update());
                 None
             }
             () = sources.signals.told_to_end() => Some(Event::Terminate),
@@ -333,7 +319,11 @@ impl<M: Machine> Agent<M> {
         self.executor.board.set_gossip(view.counters);
         let view = self.reports.translate(&view);
         self.executor.update_peers(&view);
-        Ok(Event::View(Box::new(view)))
+        Ok(Event::View {
+            view: Box::new(view),
+            admin: self.reports.admin_reports(),
+            health: self.reports.health_reports(),
+        })
     }
 
     fn on_launcher(&mut self, event: LauncherEvent) -> Event {
@@ -391,7 +381,7 @@ impl<M: Machine> Agent<M> {
             tracing::warn!("no UDP arrives from some pilots, so gossip with them uses TCP");
         }
         self.problems = problems.clone();
-        self.vitals.recorder().record(member_health::Measurement::Problems(problems));
+        self.vitals.recorder().record(Measurement::Problems(problems));
     }
 
     fn log_phase_change(&mut self, report: &Report) {
@@ -411,7 +401,7 @@ impl<M: Machine> Agent<M> {
         let audience = of_report.max(has_changed_state.then_some(Audience::Everyone));
         let admin = self.last_admin_report.as_ref();
         let published = match self.reports.own_values(&self.pilot.id().name, report, admin, self.last_health.as_ref()) {
-            Ok(values) => self.gossip.publish_for(&values, audience).map_err(|error| error.to_string()),
+            Ok(values) => self.gossip.publish(&values, audience).map_err(|error| error.to_string()),
             Err(error) => Err(error.to_string()),
         };
         if let Err(error) = published {
@@ -485,7 +475,7 @@ impl<M: Machine> Agent<M> {
         if own.and_then(|member| member.report.as_ref()?.jobs.backup.as_ref()).is_some_and(|backup| backup.restoring) {
             health.ready.push(("restore".to_owned(), Err("the backup has not been loaded yet".to_owned())));
         }
-        if member_health::is_sidelined(&self.pilot) {
+        if self.pilot.is_sidelined(&self.pilot.id().name) {
             health.ready.push(("volume".to_owned(), Err("the volume takes no writes".to_owned())));
         }
         if self.awaits_rebuild() {
@@ -511,9 +501,9 @@ impl<M: Machine> Agent<M> {
                 standby.add_status(Arc::make_mut(own));
             }
         }
-        board.set_member_health(steps::pilot::measurements::reports(&self.pilot, self.now()));
-        board.set_primary(steps::pilot::primary::status::status(&self.pilot));
-        board.set_with_admin(state, admin, self.pilot.decisions(), health);
+        board.set_member_health(self.pilot.health_reports(self.now()));
+        board.set_primary(self.pilot.primary_status().cloned());
+        board.set(state, admin, self.pilot.decisions(), health);
     }
 
     /// Has the driver note what the pilot has learned about the rebuild, and returns whether the pod must stay unready.

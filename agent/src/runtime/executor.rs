@@ -8,16 +8,13 @@ use crate::access::import::ImportStore;
 use crate::caught::caught;
 use crate::http::Board;
 use crate::launch_client::LauncherClient;
-use crate::machine::Machine;
-use crate::machine::packed;
+use crate::machine::{Machine, packed};
 use crate::stream::StreamsHandle;
 use policies::policy::Policy;
 use protocol::admin::AdminReport;
 use protocol::id::PilotName;
 use protocol::launcher::{Ask, Care};
 use protocol::message::Message;
-use protocol::named_call::NamedCall;
-use protocol::primary::Successor;
 use protocol::regroup::Peer;
 use protocol::report::Report;
 use protocol::time::Millis;
@@ -26,16 +23,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use steps::backup::{BackupCall, StepRun};
+use steps::decisions::Entry;
+use steps::durable::Durable;
 use steps::effect::{Effect, LocalAct, StartAs};
 use steps::event::{CallId, Event};
 use steps::kubernetes::call::{Call, Failure};
-use steps::kubernetes::translate::resize::add_pod_change;
-use steps::kubernetes::translate::{HttpCall, set_role_label};
-use steps::pilot::OrderCounts;
-use steps::pilot::decisions::Entry;
-use steps::pilot::durable::Durable;
-use steps::pod_write::PodWrite;
-use steps::step::Output;
+use steps::pilot::CommandCounts;
 use tokio::sync::{mpsc, oneshot, watch};
 
 /// The adapters that effects go to.
@@ -44,7 +37,7 @@ pub(super) struct Executor<M> {
     pub(super) streams: StreamsHandle,
     pub(super) api: Api,
     pub(super) launcher: LauncherClient,
-    pub(super) driver: Arc<dyn crate::driver::Driver>,
+    pub(super) driver: Arc<dyn driver_core::Driver>,
     /// Present if the driver talks to its peers.
     pub(super) driver_mesh: Option<DriverMesh>,
     pub(super) place: Place,
@@ -55,8 +48,6 @@ pub(super) struct Executor<M> {
     pub(super) peers: Peers,
     /// Aborts the running backup call when it is dropped.
     pub(super) backup_call: Option<oneshot::Sender<()>>,
-    /// The newest backup format that every pilot reads, as of the newest gossip view.
-    pub(super) backup_format: u32,
     /// The cluster's ID, once the member knows it.
     pub(super) cluster: Option<protocol::id::ClusterId>,
     /// Reads the cluster state for a restore.
@@ -91,29 +82,11 @@ pub(super) struct Outcome {
 }
 
 impl<M: Machine> Executor<M> {
-    /// Performs the outputs in order.
-    pub(super) fn perform(&mut self, outputs: Vec<Output>) -> Outcome {
+    /// Performs the effects in order.
+    pub(super) fn perform(&mut self, effects: Vec<Effect>) -> Outcome {
         let mut outcome = Outcome::default();
-        for output in outputs {
-            match output {
-                Output::Effect(effect) => self.perform_effect(effect, &mut outcome),
-                Output::Publish(report, admin) => {
-                    outcome.report = Some(*report);
-                    outcome.admin = Some(*admin);
-                }
-                Output::LabelPod { id, call, within, label } => {
-                    self.call_api(id, call, within, move |request| set_role_label(request, label));
-                }
-                Output::PatchPod(PodWrite { id, call, within, change }) => {
-                    self.call_api(id, call, within, move |request| add_pod_change(request, &change));
-                }
-                Output::HandOver { id, successor } => self.hand_over(id, successor),
-                Output::NamedCall { id, call } => self.call_named(id, call),
-                Output::KillDatabase { pid } => {
-                    tokio::spawn(super::vitals::kill_database(self.launcher.clone(), pid));
-                }
-                other => tracing::error!(?other, "the runtime cannot perform this output: please report this bug"),
-            }
+        for effect in effects {
+            self.perform_effect(effect, &mut outcome);
         }
         outcome
     }
@@ -123,16 +96,18 @@ impl<M: Machine> Executor<M> {
             Effect::Keep(number, durable) => {
                 outcome.writer_stopped |= self.state_writer.send((number, durable)).is_err();
             }
-            Effect::Publish(report) => outcome.report = Some(*report),
+            Effect::Publish { report, admin } => {
+                outcome.report = Some(*report);
+                outcome.admin = admin.map(|admin| *admin);
+            }
             Effect::Streams(wanted) => {
                 self.peers.wanted = wanted;
                 self.update_connections();
             }
             Effect::Send(to, message) => self.send_message(&to, &message),
-            Effect::Api { id, call, within } => self.call_api(id, call, within, |_| {}),
+            Effect::Api { id, call, within } => self.call_api(id, call, within),
             Effect::Local(id, act) => self.run_action(id, act),
-            // No longer produced.
-            Effect::Repair(_) => {}
+            Effect::KillDatabase { pid } => self.launcher.kill_database(pid),
             Effect::Job(call) => {
                 let (driver, launcher, events) = (self.driver.clone(), self.launcher.clone(), self.events.clone());
                 self.driver_runtime.spawn(jobs::call(call, driver, self.place.address, launcher, events));
@@ -146,12 +121,12 @@ impl<M: Machine> Executor<M> {
     }
 
     /// Adds commands to the metrics.
-    pub(super) fn count_orders(&self, counts: OrderCounts) {
-        for (order, count) in counts.given {
-            (0..count).for_each(|_| self.board.count_order_given(order));
+    pub(super) fn count_commands(&self, counts: CommandCounts) {
+        for (command, count) in counts.given {
+            (0..count).for_each(|_| self.board.count_command_given(command));
         }
-        for ((order, obeyed), count) in counts.taken {
-            (0..count).for_each(|_| self.board.count_order_taken(order, obeyed));
+        for ((command, accepted), count) in counts.taken {
+            (0..count).for_each(|_| self.board.count_command_taken(command, accepted));
         }
     }
 
@@ -211,18 +186,12 @@ impl<M: Machine> Executor<M> {
         }
     }
 
-    fn call_api(
-        &self,
-        id: CallId,
-        call: Box<Call>,
-        within: Millis,
-        amend: impl FnOnce(&mut HttpCall) + Send + 'static,
-    ) {
+    fn call_api(&self, id: CallId, call: Box<Call>, within: Millis) {
         let (api, events) = (self.api.clone(), self.events.clone());
         let board = self.board.clone();
         tokio::spawn(async move {
             // The state machine needs a result. After a panic it is unknown whether the request took effect.
-            let sent = caught(api.send_amended(&call, within.into(), amend)).await;
+            let sent = caught(api.send(&call, within.into())).await;
             let result = sent.unwrap_or_else(|panicked| Err(Failure::Ambiguous(panicked.to_string()).into()));
             if let Some(wait) = result.as_ref().err().and_then(|failed| failed.retry_after) {
                 let _ = events.send(Event::RetryAfter { id, wait: wait.into() }).await;
@@ -230,7 +199,7 @@ impl<M: Machine> Executor<M> {
             let result = result.map_err(|failed| failed.failure);
             if let Err(error) = &result {
                 let right = call.access().right();
-                let resource = right.rule.resource_for(api.profile);
+                let resource = right.rule.resource(api.profile);
                 tracing::debug!(verb = right.verb, resource, %error, "Kubernetes API request failed");
             }
             board.count_call(&call, result.is_ok());
@@ -252,7 +221,7 @@ impl<M: Machine> Executor<M> {
             if let Some(cluster) = stopping {
                 super::last_commits::archive(driver.clone(), &launcher, cluster, place.address).await;
             }
-            let acting = member::act_with_gate(&machine, act, &place, seeds, driver, &launcher, &gate);
+            let acting = member::act(&machine, act, &place, seeds, driver, &launcher, &gate);
             let acted = match protection {
                 Some(protection) => caught(protection.start(acting)).await,
                 None => caught(acting).await,
@@ -266,34 +235,13 @@ impl<M: Machine> Executor<M> {
         });
     }
 
-    fn hand_over(&self, id: u64, successor: Successor) {
-        let (driver, events) = (self.driver.clone(), self.events.clone());
-        let address = self.place.address;
-        self.driver_runtime.spawn(async move {
-            let result = super::hand_over::run(driver.as_ref(), address, &successor).await;
-            let result = result.map_err(|error| format!("{error:#}"));
-            let _ = events.send(Event::Local { id, result }).await;
-        });
-    }
-
-    fn call_named(&self, id: u64, call: NamedCall) {
-        let (driver, events) = (self.driver.clone(), self.events.clone());
-        let (address, tools) = (self.place.address, member::ThroughLauncher(self.launcher.clone()));
-        self.driver_runtime.spawn(async move {
-            let result = super::named_call::run(driver.as_ref(), address, tools, &call).await;
-            let result = result.map_err(|error| format!("{error:#}"));
-            let _ = events.send(Event::Local { id, result }).await;
-        });
-    }
-
     fn start_backup_call(&mut self, run: Option<StepRun>) {
         let (driver, events) = (self.driver.clone(), self.events.clone());
-        let tools = member::ThroughLauncher(self.launcher.clone());
-        let backup_format = self.backup_format;
+        let tools = self.launcher.clone();
         let state = Arc::clone(&self.stored_state);
         let users_are_settled = self.users_are_settled.clone();
         let address = self.place.address;
-        let worker = backups::Worker { driver, address, tools, events, backup_format, state, users_are_settled };
+        let worker = backups::Worker { driver, address, tools, events, state, users_are_settled };
         self.backup_call = Some(worker.start(run));
     }
 
@@ -329,6 +277,8 @@ impl<M: Machine> Executor<M> {
             | LocalAct::Restart
             | LocalAct::CleanUpJoin(_)
             | LocalAct::Administer(_)
+            | LocalAct::Switchover(_)
+            | LocalAct::Call(_)
             | LocalAct::Deadline(_)
             | LocalAct::MoveAside { .. } => Vec::new(),
         }

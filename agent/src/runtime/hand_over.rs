@@ -1,9 +1,8 @@
 //! Has the driver hand the primary role to another member.
 
 use crate::caught::caught;
-use crate::driver::Driver;
-use anyhow::{Error, anyhow, bail};
-use driver_core::AdminDriver;
+use anyhow::{Error, bail};
+use driver_core::{AdminDriver, Driver};
 use policies::assess::planned_loss::tables_at_risk;
 use protocol::primary::Successor;
 use std::net::IpAddr;
@@ -21,16 +20,10 @@ pub(super) async fn run(driver: &dyn Driver, address: IpAddr, successor: &Succes
     if let Some(given_up) = &successor.given_up {
         require_no_new_rows(admin, given_up).await?;
     }
-    tracing::info!(successor = %successor.name, "switching over");
-    let result = match tokio::time::timeout(TIMEOUT, caught(admin.hand_over(successor, address))).await {
-        Ok(Ok(result)) => result.map_err(Error::msg),
-        Ok(Err(panicked)) => Err(panicked.into()),
-        Err(_) => Err(anyhow!("the database did not answer within {}", humantime::format_duration(TIMEOUT))),
+    let Ok(result) = tokio::time::timeout(TIMEOUT, admin.hand_over(successor, address)).await else {
+        bail!("the database did not answer within {}", humantime::format_duration(TIMEOUT));
     };
-    if let Err(error) = &result {
-        tracing::warn!(successor = %successor.name, error = %format_args!("{error:#}"), "the switchover failed");
-    }
-    result
+    result.map_err(Error::msg)
 }
 
 /// Fails if a table has got rows since the report on which the coordinator has decided.

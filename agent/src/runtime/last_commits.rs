@@ -1,7 +1,7 @@
 //! Lets a terminating primary archive its last commits before the launcher stops it, on a thread that may block.
 
-use crate::driver::Driver;
 use crate::launch_client::LauncherClient;
+use driver_core::Driver;
 use driver_core::backup::log::archive_last_commits;
 use protocol::id::ClusterId;
 use protocol::launcher::{Ask, ProcessState, Reply};

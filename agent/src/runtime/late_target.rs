@@ -1,15 +1,15 @@
 //! Warns if the restore of a part has replayed a drop or truncation in that part. The user may be looking for just that data.
 
-use crate::driver::{JobContext, registry};
-use driver_core::BackupDriver;
+use crate::driver::registry;
 use driver_core::backup::drops::{Finding, Loss, Scan, Verb};
 use driver_core::backup::notes::listed;
-use driver_core::backup::restore_source::storage_for;
 use driver_core::backup::{Backup, Meter, Repository, Result, name_matches};
+use driver_core::{BackupDriver, JobContext};
 use policies::job::backup::time;
-use protocol::backup::{Failure, Summary};
+use protocol::backup::findings::Note;
+use protocol::backup::{Failure, StepResult};
+use protocol::restore::RestoreStep;
 use protocol::restore::log_target::LogTarget;
-use protocol::restore::{RestoreStep, Selection, notes, with_notes};
 use steps::backup::StepRun;
 
 /// Starts the note, which the CLI repeats with the result.
@@ -21,10 +21,10 @@ pub(super) async fn fetch(
     run: &StepRun,
     context: JobContext<'_>,
     meter: &Meter,
-) -> Result<Summary> {
-    let result = driver.restore(RestoreStep::Fetch, run, context, meter).await?;
+) -> Result<StepResult> {
+    let mut result = driver.restore(RestoreStep::Fetch, run, context, meter).await?;
     let work = &run.task.work;
-    let (Some(LogTarget::Time(target)), false) = (LogTarget::of(work)?, work.only.is_empty()) else {
+    let (Some(LogTarget::Time(target)), false) = (work.log_target()?, work.is_whole()) else {
         return Ok(result);
     };
     let warning = match last_loss(driver, run, target, meter).await {
@@ -32,17 +32,16 @@ pub(super) async fn fetch(
         Ok(Some(loss)) => describe(&loss),
         Err(error) => format!("cannot tell whether the replayed log drops a part of the data: {error}"),
     };
-    let name = result.name.lines().next().unwrap_or_default().to_owned();
-    let all: Vec<String> = [warning].into_iter().chain(notes(&result).map(str::to_owned)).collect();
-    Ok(with_notes(Summary { name, ..result }, all))
+    let notes = result.take_notes();
+    Ok(result.with_notes([Note::from(warning)].into_iter().chain(notes)))
 }
 
 async fn last_loss(driver: &dyn BackupDriver, run: &StepRun, target: u64, meter: &Meter) -> Result<Option<Loss>> {
     let settings = driver.settings();
-    let repository = Repository::open(storage_for(settings, &run.task.work))?;
+    let repository = Repository::open(settings.storage_for(&run.task.work))?;
     let backup = repository.find_for(&settings.cluster, &run.task).await?;
     let Some(base) = repository.base(&backup).await? else { return Ok(None) };
-    let only = Selection::of(&run.task.work).only;
+    let only = &run.task.work.selection().only;
     let scanner_for = |backup: &Backup| {
         registry::drop_scanner(&backup.marker).ok_or_else(|| Failure::permanent("the backup is of another database"))
     };

@@ -37,6 +37,8 @@ pub(super) fn action(act: &LocalAct) -> String {
         LocalAct::CleanUpJoin(JoinCleanup::Discard) => "delete the data of an unfinished bootstrap, if any".to_owned(),
         LocalAct::TellSeeds { .. } => "reload seeds".to_owned(),
         LocalAct::Administer(goal) => format!("admin call ({goal})"),
+        LocalAct::Switchover(successor) => format!("switch over to {}", successor.name),
+        LocalAct::Call(call) => format!("admin call ({call})"),
         LocalAct::Deadline(left) => {
             format!("set the shutdown deadline: {} s of the grace period remain", Duration::from(*left).as_secs())
         }

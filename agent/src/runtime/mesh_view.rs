@@ -3,7 +3,6 @@
 use crate::gossip::{MembershipView, Values};
 use protocol::admin::{AdminReport, AdminReports};
 use protocol::database::RingMember;
-use protocol::health;
 use protocol::health::{HealthReports, MemberHealth};
 use protocol::id::PilotName;
 use protocol::report::{Identities, Report, ReportError, RingSet};
@@ -15,7 +14,7 @@ use std::sync::Arc;
 
 /// Reports read out of what peers say, kept as long as a peer says the same: in a quiet mesh a round reads nothing anew.
 #[derive(Debug, Default)]
-pub struct Reports {
+pub(crate) struct Reports {
     read: BTreeMap<PilotName, Read>,
     identities: Identities,
     /// Rings that were told as sets, by how they were told: in a quiet mesh all of them are told alike, and are held once.
@@ -36,7 +35,7 @@ struct Read {
 
 impl Reports {
     /// Reads the reports out of a membership view. A report that cannot be read leaves the peer without one.
-    pub fn translate(&mut self, view: &MembershipView) -> View {
+    pub(crate) fn translate(&mut self, view: &MembershipView) -> View {
         self.read.retain(|name, _| view.peers.contains_key(name));
         for (name, peer) in &view.peers {
             self.take(name, &peer.values);
@@ -66,14 +65,6 @@ impl Reports {
         }
     }
 
-    /// What this pilot says of itself as gossip carries it, and whose its own database is.
-    ///
-    /// # Errors
-    /// As [`Report::to_values`].
-    pub fn tell(&mut self, own: &PilotName, report: &Report) -> Result<BTreeMap<String, String>, ReportError> {
-        self.own_values(own, report, None, None)
-    }
-
     /// The admin reports of the peers in the view that was translated last.
     pub(super) fn admin_reports(&self) -> AdminReports {
         self.read.iter().filter_map(|(name, read)| Some((name.clone(), read.admin.clone()?))).collect()
@@ -84,7 +75,7 @@ impl Reports {
         self.read.iter().filter_map(|(name, read)| Some((name.clone(), read.health.clone()?))).collect()
     }
 
-    /// As [`Self::tell`], with an admin report and a health report.
+    /// This pilot's reports as gossip carries them.
     pub(super) fn own_values(
         &mut self,
         own: &PilotName,
@@ -95,7 +86,7 @@ impl Reports {
         if let Some(identity) = &report.database.identity {
             self.identities.note(own, identity);
         }
-        health::to_values(report, &self.identities, admin, health)
+        report.to_values_among(&self.identities, admin, health)
     }
 
     fn take(&mut self, name: &PilotName, values: &Arc<Values>) {
@@ -191,7 +182,7 @@ mod tests {
                 let mut report = report(0);
                 report.database.identity = Some(identity(n));
                 report.ring = Some(ring.clone());
-                (name(n), reports.tell(&name(n), &report).expect("fits"))
+                (name(n), reports.own_values(&name(n), &report, None, None).expect("fits"))
             })
             .collect()
     }

@@ -21,9 +21,8 @@ mod jobs;
 mod last_commits;
 pub(crate) mod late_target;
 mod log_text;
-pub mod member;
-pub mod mesh_view;
-mod named_call;
+mod member;
+mod mesh_view;
 mod policy_file;
 mod policy_sharing;
 mod protection;
@@ -41,14 +40,9 @@ mod volume;
 mod watches;
 mod whereabouts;
 
-/// The state file's writer.
-pub mod keeper {
-    pub use crate::machine::keeper::{
-        Disk, Keeper, Memory, MemoryError, Written, begin_life, keep, open, write_newest,
-    };
-}
-
 use crate::machine::Machine;
+use crate::machine::keeper::MemoryError;
+use crate::machine::kube_client::ApiError;
 use settings::AgentSettings;
 use tokio::runtime::Handle;
 
@@ -60,7 +54,7 @@ pub enum AgentError {
     Policy(String),
     /// The memory.
     #[error(transparent)]
-    Memory(#[from] keeper::MemoryError),
+    Memory(#[from] MemoryError),
     /// The keys.
     #[error("{0}")]
     Keys(String),
@@ -72,7 +66,7 @@ pub enum AgentError {
     Streams(String),
     /// The API.
     #[error(transparent)]
-    Api(#[from] api::ApiError),
+    Api(#[from] ApiError),
     /// The endpoints.
     #[error("{0}")]
     Http(String),
@@ -89,18 +83,11 @@ pub enum AgentError {
 
 /// Runs an agent on a machine until it is told to end.
 ///
+/// It calls the database driver on `driver_runtime`, where a slow volume cannot delay heartbeats.
+///
 /// # Errors
 /// When it cannot start, or must not go on.
-pub async fn run(machine: impl Machine, settings: AgentSettings) -> Result<(), AgentError> {
-    run_with_driver_runtime(machine, settings, Handle::current()).await
-}
-
-/// Like [`run`], but calls the database driver on another runtime, where a slow volume cannot delay heartbeats.
-pub(crate) async fn run_with_driver_runtime(
-    machine: impl Machine,
-    settings: AgentSettings,
-    driver_runtime: Handle,
-) -> Result<(), AgentError> {
+pub async fn run(machine: impl Machine, settings: AgentSettings, driver_runtime: Handle) -> Result<(), AgentError> {
     let mut agent = startup::start(machine, &settings, driver_runtime).await?;
     agent.run().await?;
     agent.shut_down().await;

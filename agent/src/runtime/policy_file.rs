@@ -4,8 +4,8 @@
 //! not start without it. So the text accepted last is kept on the member's volume.
 
 use super::AgentError;
-use super::keeper::Disk;
 use crate::machine::Machine;
+use crate::machine::keeper::Disk;
 use crate::state_file::{DEFAULT_CAPACITY, Loaded};
 use policies::policy::Policy;
 use std::path::{Path, PathBuf};

@@ -3,9 +3,8 @@
 //! The note is a file of its own, so that it outlasts a rollback of the pilot.
 
 use super::settings::AgentSettings;
-use crate::driver::Driver;
-use driver_core::notes;
 use driver_core::protection::Protection;
+use driver_core::{Driver, notes};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
@@ -92,7 +91,7 @@ impl ProtectionGuard {
         self.write(Note { started: Some(next), ..note }).await
     }
 
-    /// Notes that the server serves, and uses up the approval. One that an older pilot has started has the present settings.
+    /// Notes that the server serves, and uses up the approval. One that was started without a note has the present settings.
     pub(super) async fn note_serving(&self) -> Result<(), ProtectionError> {
         let Some((present, note)) = self.read().await? else { return Ok(()) };
         let running = note.started.unwrap_or(present);
@@ -152,8 +151,8 @@ fn read_note(directory: &Path) -> io::Result<Note> {
 mod tests {
     use super::*;
     use crate::answered::answered;
-    use crate::driver::{BoxFuture, Look, MovedAside, RenderError, StartContext, VolumeError};
     use driver_core::protection::Level;
+    use driver_core::{BoxFuture, Look, MovedAside, RenderError, StartContext, VolumeError};
     use protocol::database::{DatabaseState, VolumeState};
     use protocol::id::DatabaseIdentity;
     use protocol::launcher::DatabaseProgram;
@@ -164,6 +163,10 @@ mod tests {
     struct Configured(Protection);
 
     impl Driver for Configured {
+        fn traits(&self) -> &'static policies::database::DatabaseTraits {
+            &policies::database::cassandra::TRAITS
+        }
+
         fn name(&self) -> &'static str {
             "configured"
         }
@@ -226,7 +229,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn member_that_an_older_pilot_started_keeps_its_passwords() {
+    async fn member_that_was_started_without_a_note_keeps_its_passwords() {
         let member = Member::new();
         member.with(Protection::FULL).note_serving().await.unwrap();
         let refusal = member.serve(OPEN).await.unwrap_err().to_string();

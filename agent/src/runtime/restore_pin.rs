@@ -5,20 +5,16 @@ mod damaged;
 mod outdated;
 
 use crate::access::import::ImportStore;
-use crate::driver::JobContext;
 use damaged::skip_damaged_base;
-use driver_core::BackupDriver;
-use driver_core::backup::extensions::{ArchiveEnd, archive_end, place_in_log};
-use driver_core::backup::restore_source::storage_for;
-use driver_core::backup::{Backup, Meter, Repository, Result};
+use driver_core::backup::{ArchiveEnd, Backup, Meter, Repository, Result};
 use driver_core::standby::has_fence;
+use driver_core::{BackupDriver, JobContext};
 use outdated::{later_cluster_note, other_site_note};
 use policies::job::backup::time;
-use protocol::archive::target_time;
+use protocol::backup::findings::{LEFT_OUT, Note};
 use protocol::backup::protection::is_first_backup;
-use protocol::backup::{Failure, LATEST, Summary, findings};
-use protocol::restore::target::{LEFT_OUT, is_to_latest, pinned_until, set_target};
-use protocol::restore::{self, RestoreStep, Source, pinned, with_notes};
+use protocol::backup::{Failure, LATEST, StepResult};
+use protocol::restore::RestoreStep;
 use steps::backup::StepRun;
 
 /// Runs [`RestoreStep::Pin`]. The driver never sees `latest` as a time.
@@ -29,67 +25,68 @@ pub(super) async fn pin(
     context: JobContext<'_>,
     meter: &Meter,
     state: &ImportStore,
-) -> Result<Summary> {
+) -> Result<StepResult> {
     let task = &run.task;
     let requested = &task.work;
     // It would have to log in and write as a client does.
-    if !requested.only.is_empty() && driver.standby().is_some_and(has_fence) {
+    if !requested.is_whole() && driver.standby().is_some_and(has_fence) {
         return Err(Failure::permanent(
             "the cluster admits no client until `restoreFrom` has its data, so a part cannot be restored yet: restore without \
              --only. For only a part, first remove `restoreFrom`, or run `pilot backup release` if you have cancelled it",
         ));
     }
     let has_log = driver.log_source(context.address).is_some();
-    let replays = has_log && Source::of(requested).target.is_some();
+    let replays = has_log && requested.source().target.is_some();
     let mut run = run.clone();
-    if is_to_latest(requested) {
-        set_target(&mut run.task.work, None);
+    if requested.is_to_latest() {
+        run.task.work.set_target(None);
     }
-    let open = || Repository::open(storage_for(driver.settings(), requested));
+    let open = || Repository::open(driver.settings().storage_for(requested));
     let mut notes = Vec::new();
     if !backs_up_itself {
         ambiguous::choose_cluster(&open()?, &driver.settings().cluster, &mut run.task).await?;
     }
-    if replays && requested.backup == LATEST {
+    if replays && requested.backup() == LATEST {
         notes.extend(skip_damaged_base(&open()?, &driver.settings().cluster, &mut run.task, state).await?);
     }
     let mut result = driver.restore(RestoreStep::Pin, &run, context, meter).await?;
-    let (name, id) = restore::pin(&result);
+    let name = result.summary.name.as_str();
+    let id = result.cluster_id.as_deref();
     // An earlier backup lacks the later writes, so only the user can choose.
-    if requested.backup == LATEST
-        && let Some(missing) = restore::notes(&result).find_map(findings::missing)
+    if requested.backup() == LATEST
+        && let Some(missing) = result.notes().iter().find_map(Note::missing)
     {
         return Err(Failure::permanent(format!(
             "the newest backup, {name}, is partial: name it to restore what it has, or name an earlier one from `pilot \
              backup list`. Note that {missing}"
         )));
     }
-    if requested.backup == LATEST && is_first_backup(name) {
+    if requested.backup() == LATEST && is_first_backup(name) {
         notes.push(first_backup_note(name, replays)?);
     }
     if !has_log && !backs_up_itself {
-        let taken = result.created.saturating_mul(1000);
+        let taken = result.summary.created.saturating_mul(1000);
         notes.extend(later_cluster_note(driver.settings(), task, id, taken, taken, None).await?);
     }
-    let (true, Some(id)) = (has_log, id) else { return Ok(with_notes(result, notes)) };
+    let (true, Some(id)) = (has_log, id) else { return Ok(result.with_notes(notes)) };
 
     let repository = open()?;
-    let cluster = Source::of(requested).cluster.unwrap_or(&driver.settings().cluster);
+    let cluster = requested.source().cluster.as_ref().unwrap_or(&driver.settings().cluster);
     let backup = repository.find(&[format!("{cluster}/{id}")], name).await?;
-    let end = archive_end(&repository, &backup).await;
+    let end = repository.archive_end(&backup).await;
     let reach = end.as_ref().ok().copied().flatten().map(|end| end.time);
-    let target = if is_to_latest(requested) { reach } else { target_time(requested)? };
+    let target = if requested.is_to_latest() { reach } else { requested.target_time()? };
     let taken = backup.marker.created.saturating_mul(1000);
     let archived = Some((&repository, &backup));
     let restored = target.unwrap_or(taken);
     notes.splice(..0, later_cluster_note(driver.settings(), task, Some(id), taken, restored, archived).await?);
     let other_site = other_site_note(&repository, &backup, requested, target, reach.unwrap_or(taken)).await?;
-    if is_to_latest(requested) {
+    if requested.is_to_latest() {
         result = pin_to_end(&backup, end?)?;
     } else {
         // A backup can be restored without its archive, even if that is damaged.
         let note = match end {
-            Ok(end) => left_out_note(&backup.marker.name, end, target_time(requested)?),
+            Ok(end) => left_out_note(&backup.marker.name, end, requested.target_time()?),
             Err(error) => Some(format!("cannot tell whether the log archive has later commits: {error}")),
         };
         notes.splice(..0, note);
@@ -99,17 +96,17 @@ pub(super) async fn pin(
         Err(error) => notes.push(format!("cannot tell whether a later backup has another history: {error}")),
     }
     notes.splice(..0, other_site);
-    Ok(with_notes(result, notes))
+    Ok(result.with_notes(notes))
 }
 
 /// A whole restore, a recovery or a major upgrade starts a log that no earlier backup leads to.
 async fn later_history_note(repository: &Repository, backup: &Backup) -> Result<Option<String>> {
     let Some(newest) = repository.list(&backup.home).await?.pop() else { return Ok(None) };
-    let own = place_in_log(repository, backup).await?.map(|base| base.history);
+    let own = repository.place_in_log(backup).await?.map(|base| base.history);
     let Some(base) = repository.base(&newest).await?.filter(|base| Some(&base.history) != own.as_ref()) else {
         return Ok(None);
     };
-    let end = archive_end(repository, &newest).await?;
+    let end = repository.archive_end(&newest).await?;
     let last = end.map_or(base.point.time, |end| end.beyond_gap.unwrap_or(end.time));
     Ok(Some(format!(
         "{LEFT_OUT} {} in a new history, which only a later backup such as {} restores",
@@ -130,13 +127,15 @@ fn first_backup_note(name: &str, replays: bool) -> Result<String> {
     )))
 }
 
-fn pin_to_end(backup: &Backup, end: Option<ArchiveEnd>) -> Result<Summary> {
+fn pin_to_end(backup: &Backup, end: Option<ArchiveEnd>) -> Result<StepResult> {
     let summary = backup.marker.summary();
     let Some(end) = end else {
         let note = "no log is archived after this backup, so it is restored as it was taken".to_owned();
-        return Ok(with_notes(pinned(summary, backup.cluster_id()), [note]));
+        return Ok(StepResult::pinned(summary, backup.cluster_id()).with_notes([note]));
     };
-    let Some(beyond) = end.beyond_gap else { return Ok(pinned_until(summary, backup.cluster_id(), end.time)) };
+    let Some(beyond) = end.beyond_gap else {
+        return Ok(StepResult::pinned_until(summary, backup.cluster_id(), end.time));
+    };
     Err(Failure::permanent(format!(
         "{LEFT_OUT} {}, but backup {} reaches only a gap at {}: use a later backup, or restore to the time of the gap and \
          lose the rest",

@@ -56,10 +56,9 @@ impl Account {
                 }
                 if !refused.is_empty() {
                     let object = name.map(|name| format!(" {name}")).unwrap_or_default();
-                    let why = rule.why_for(self.profile).replace('\n', " ");
+                    let why = rule.why(self.profile).replace('\n', " ");
                     // A String takes whatever it is given.
-                    let _ =
-                        write!(told, "\n  {} {}{object}: {why}", refused.join(", "), rule.resource_for(self.profile));
+                    let _ = write!(told, "\n  {} {}{object}: {why}", refused.join(", "), rule.resource(self.profile));
                 }
             }
         }
@@ -80,9 +79,9 @@ impl Account {
     }
 
     fn question(&self, rule: Rule, verb: &str, name: Option<&String>) -> SelfSubjectAccessReview {
-        let (resource, part) = match rule.resource_for(self.profile).split_once('/') {
+        let (resource, part) = match rule.resource(self.profile).split_once('/') {
             Some((resource, part)) => (resource, Some(part.to_owned())),
-            None => (rule.resource_for(self.profile), None),
+            None => (rule.resource(self.profile), None),
         };
         let attributes = ResourceAttributes {
             namespace: Some(self.namespace.clone()),
@@ -103,12 +102,12 @@ impl Account {
 
 /// Whether the account may read this. Where the API does not tell, it is found out by trying: an API that does tell is not asked for
 /// what it would refuse, which its audit log would hold against the pilot.
-pub(super) async fn may_read(client: &kube::Client, access: Access) -> bool {
+pub(super) async fn may_read(client: &kube::Client, profile: &Profile, access: Access) -> bool {
     let Right { verb, rule } = access.right();
     let attributes = ResourceAttributes {
         verb: Some(verb.to_owned()),
         group: Some(rule.group().to_owned()),
-        resource: Some(rule.resource().to_owned()),
+        resource: Some(rule.resource(profile).to_owned()),
         ..ResourceAttributes::default()
     };
     let spec = SelfSubjectAccessReviewSpec { resource_attributes: Some(attributes), ..Default::default() };

@@ -1,6 +1,6 @@
 //! What an agent is told when it is started.
 
-use crate::driver::Driver;
+use driver_core::Driver;
 use policies::world::Kept;
 use protocol::id::{PilotName, Uid};
 use std::net::{IpAddr, SocketAddr};

@@ -3,21 +3,18 @@
 //! The member takes the newest site from its volume, its peers and the cluster state. So a fence needs no API to last.
 
 use super::closing::{self, Closing};
-use super::member::ThroughLauncher;
 use super::settings::AgentSettings;
 use crate::caught::caught;
-use crate::driver::{Driver, JobContext};
 use crate::launch_client::LauncherClient;
-use driver_core::BackupDriver;
-use driver_core::standby::{Fence, FenceInput, FollowSettings, Follower, Instruction, PromotionTask, has_fence};
+use driver_core::standby::{Fence, FenceInput, Follower, Instruction, PromotionTask, has_fence};
+use driver_core::{BackupDriver, Driver, JobContext};
 use k8s_openapi::api::core::v1::ConfigMap;
 use protocol::admin::{AdminReport, AdminReports, MemberRole};
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Overview, Step};
+use protocol::backup::{Assignment, BackupTask, Overview, Step};
 use protocol::database::DatabasePhase;
 use protocol::launcher::{Ask, ProcessState, Reply};
 use protocol::record::ClusterState;
-use protocol::restore::{RestoreStep, task_name};
+use protocol::restore::RestoreStep;
 use protocol::standby::{CopyReport, PromotionGoal, Site, SiteRole, StandbyReport};
 use protocol::view::Liveness;
 use std::net::IpAddr;
@@ -62,9 +59,9 @@ struct Shared {
 
 impl Standby {
     /// `None` for a cluster without a log archive.
-    pub(super) fn start(settings: &AgentSettings, client: kube::Client, tools: ThroughLauncher) -> Option<Self> {
+    pub(super) fn start(settings: &AgentSettings, client: kube::Client, tools: LauncherClient) -> Option<Self> {
         let backups = settings.driver.backups().filter(|backups| backups.standby().is_some())?;
-        let follows = FollowSettings::of(backups.settings()).is_some();
+        let follows = backups.settings().follow.is_some();
         let (sender, report) =
             watch::channel(StandbyReport { copy: follows.then(CopyReport::default), ..StandbyReport::default() });
         let shared = Arc::new(Shared {
@@ -122,11 +119,11 @@ impl Standby {
             }
         }
         let task = state.backups.as_ref().and_then(|backups| backups.task.as_ref());
-        let (task, approval) = match task.map(|task| TaskKind::decode(&task.work)) {
-            Some(TaskKind::Promotion { serial }) => (task, Some(serial)),
+        let (task, approval) = match task.map(|task| &task.work) {
+            Some(BackupTask::Promote { serial }) => (task, Some(*serial)),
             Some(_) | None => (None, None),
         };
-        let is_switching = task.and_then(RestoreStep::of).is_some_and(RestoreStep::changes_data);
+        let is_switching = task.and_then(Assignment::restore_step).is_some_and(RestoreStep::changes_data);
         input.serves &= !(is_switching && shared.instruction.borrow().site.is_fenced());
         let assignment = state.backups.as_ref().and_then(|backups| backups.task.as_ref());
         input.awaits_data = match &state.backups {
@@ -145,8 +142,8 @@ impl Standby {
             }
         });
         // The fence must not be written into the restored data.
-        input.serves &=
-            !(input.awaits_data == Some(true) && assignment.and_then(RestoreStep::of) == Some(RestoreStep::Prepare));
+        input.serves &= !(input.awaits_data == Some(true)
+            && assignment.and_then(Assignment::restore_step) == Some(RestoreStep::Prepare));
         input.is_primary &= input.serves;
         update(&shared.member, |known| *known = input);
         update(&shared.instruction, |known| {
@@ -155,7 +152,7 @@ impl Standby {
             let goal = known.site.promoting().map(|promotion| promotion.goal);
             if state.backups.is_some() {
                 known.task = task.map(|task| PromotionTask {
-                    name: task_name(&task.id).to_owned(),
+                    name: task.id.to_string(),
                     is_mine: task.member.as_ref() == Some(me),
                     has_fallback: matches!(goal, Some(PromotionGoal::AtLeast(time)) if others_applied >= Some(time)),
                     is_staged: task.step > Step::Download,
@@ -184,7 +181,7 @@ impl Standby {
 
 /// [`FenceInput::awaits_data`]. After a cancelled `restoreFrom`, the fence stays for as long as the pods are not ready.
 fn awaits_data(backups: &Overview, awaits_restore: bool) -> Option<bool> {
-    let has_switched = backups.task.as_ref().and_then(RestoreStep::of) > Some(RestoreStep::Prepare);
+    let has_switched = backups.task.as_ref().and_then(Assignment::restore_step) > Some(RestoreStep::Prepare);
     if has_switched || !backups.restoring {
         return Some(false);
     }
@@ -199,7 +196,7 @@ pub(super) async fn shorten_stop(driver: &dyn Driver, launcher: &LauncherClient)
     if let Ok(Reply::Status(status)) = launcher.ask(Ask::Watch).await
         && let ProcessState::Stopping { pid } | ProcessState::Draining { pid } = status.process
     {
-        super::vitals::kill_database(launcher.clone(), pid).await;
+        launcher.kill_database(pid);
     }
 }
 
@@ -249,9 +246,9 @@ impl Shared {
         while let Ok(wanted) = sequence.wait_for(|now| now.is_some() && *now != read).await.map(|now| *now) {
             let map =
                 timeout(API_WITHIN, api.get(&bootstrap::names::record(&self.name))).await.ok().and_then(Result::ok);
-            match map.and_then(|map| serde_json::from_str::<ClusterState>(map.data?.get("record")?).ok()) {
+            match map.and_then(|map| ClusterState::decode(map.data?.get(ClusterState::KEY)?).ok()) {
                 Some(record) => {
-                    self.learn(&Site::of(&record.jobs));
+                    self.learn(&record.jobs.site);
                     let closing = Closing::of(&record.jobs, Instant::now());
                     self.closing.send_modify(|known| {
                         if known.as_ref().map(|it| &it.task) != closing.as_ref().map(|it| &it.task) {
@@ -308,9 +305,9 @@ impl Shared {
         }
     }
 
-    async fn keep_copy(&self, tools: &ThroughLauncher) {
+    async fn keep_copy(&self, tools: &LauncherClient) {
         let Some(backups) = self.driver.backups() else { return };
-        let Some((driver, settings)) = backups.standby().zip(FollowSettings::of(backups.settings())) else { return };
+        let Some((driver, settings)) = backups.standby().zip(backups.settings().follow.as_ref()) else { return };
         let mut instruction = self.instruction.subscribe();
         // A promotion does not wait for the pause after a crash loop.
         let _work = tokio::select! {

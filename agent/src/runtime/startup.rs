@@ -1,6 +1,5 @@
 //! Starts an agent: load its state, join the mesh, connect the adapters and spawn the background tasks.
 
-use super::AgentError;
 use super::access::AccessTasks;
 use super::api::Api;
 use super::applied::{gossip_settings, rules};
@@ -10,11 +9,9 @@ use super::cuts::CutFile;
 use super::driver_mesh::DriverMesh;
 use super::event_loop::{Agent, Sources};
 use super::executor::{Executor, Peers};
-use super::keeper::{self, Memory};
 use super::member::{self, Place, Watched};
 use super::mesh_view::Reports;
 use super::policy_file::PolicyFile;
-use super::policy_sharing;
 use super::protection::ProtectionGuard;
 use super::rights::Account;
 use super::seeds::Seeds;
@@ -22,15 +19,18 @@ use super::settings::AgentSettings;
 use super::vitals::Vitals;
 use super::watches::Watches;
 use super::whereabouts::Whereabouts;
+use super::{AgentError, policy_sharing};
 use crate::access::import::ImportStore;
 use crate::gossip::fallback::{Routes, WithFallback};
 use crate::gossip::{ChitchatMembership, GossipStart};
 use crate::http::Board;
 use crate::keyring::KeyRingWatch;
 use crate::launch_client::LauncherClient;
-use crate::machine::{Machine, SharedClock};
+use crate::machine::keeper::Memory;
+use crate::machine::{Machine, SharedClock, keeper};
 use crate::stream::{StreamEvent, StreamSettings, StreamStart, Streams, StreamsHandle};
 use bootstrap::database::{self, Profile};
+use driver_core::UpgradeDriver;
 use driver_core::health::crashes::CrashSigns;
 use policies::policy::Policy;
 use protocol::health::PilotProblems;
@@ -40,9 +40,9 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
+use steps::durable::Durable;
 use steps::event::Event;
 use steps::kubernetes::translate::Names;
-use steps::pilot::durable::Durable;
 use steps::pilot::{Pilot, Setup};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, Interval, MissedTickBehavior};
@@ -93,25 +93,17 @@ pub(super) async fn start<M: Machine>(
     let (streams, stream_events) = cx.start_streams(&keys).await?;
 
     let (api, account) = cx.connect_api(&clock).await?;
-    let (launcher, launcher_events) = LauncherClient::connect_on(machine.clone(), &settings.launcher);
+    let (launcher, launcher_events) = LauncherClient::connect(machine.clone(), &settings.launcher);
     let board = Board::new();
     board.set_policy(&policy);
     board.set_traits(settings.driver.traits());
     if let Some(profile) = bootstrap::database::named(settings.driver.name()) {
-        board.set_tls_directories(bootstrap::accessors::tls_directories(profile));
+        board.set_tls_directories(profile.tls_directories());
     }
     let (http, endpoints) =
         machine.serve(settings.http, board.clone()).await.map_err(|e| AgentError::Http(e.to_string()))?;
 
-    let pilot = Pilot::new(cx.setup(memory.durable, streams.address(), http))
-        .with_profile(cx.profile())
-        .with_traits(settings.driver.traits())
-        .with_seeds(&settings.seeds);
-    let pilot = match settings.driver.backups() {
-        Some(backups) => pilot.with_backups(backups.settings().restore_from.clone()),
-        None => pilot,
-    };
-    let pilot = pilot.with_rack(&settings.rack);
+    let pilot = Pilot::new(cx.setup(memory.durable, streams.address(), http));
     let (state_writer, state_writes) = machine.keep(memory.disk);
     let (events, inbox) = mpsc::channel::<Event>(256);
     let pod = settings.pod_uid.clone();
@@ -132,7 +124,6 @@ pub(super) async fn start<M: Machine>(
         board,
         peers: Peers::default(),
         backup_call: None,
-        backup_format: 2,
         cluster: None,
         stored_state: Arc::new(ImportStore::new(&account.client, &settings.namespace, &settings.set)),
         users_are_settled: users_are_settled.subscribe(),
@@ -141,20 +132,18 @@ pub(super) async fn start<M: Machine>(
     };
     let transfers_data =
         super::consolidation::protect(account.client.clone(), &settings.namespace, settings.pod.to_string());
-    let tools = member::ThroughLauncher(executor.launcher.clone());
     let mut vitals = Vitals::new(clock.clone());
     let mut access = AccessTasks::start(
         settings,
         account.client.clone(),
         keys.ring(),
-        tools,
+        executor.launcher.clone(),
         vitals.recorder(),
         users_are_settled,
         &executor.driver_runtime,
     );
     access.keep_protection_note(protection, &executor.driver_runtime);
-    let tools = member::ThroughLauncher(executor.launcher.clone());
-    let standby = super::standby::Standby::start(settings, account.client.clone(), tools);
+    let standby = super::standby::Standby::start(settings, account.client.clone(), executor.launcher.clone());
     if let Some(file) = &policy_file {
         let pods = kube::Api::namespaced(account.client.clone(), &settings.namespace);
         tokio::spawn(policy_sharing::offer(pods, settings.pod.to_string(), settings.mesh.clone(), file.rejections()));
@@ -289,9 +278,9 @@ impl<'a, M: Machine> Context<'a, M> {
         // Any other machine is a model, whose tests decide which datagrams are lost.
         let started = if machine.has_real_volume() {
             let network = WithFallback { network: machine.network(), address: settings.address, routes };
-            ChitchatMembership::start_with(network, machine.clock(), machine.gossip_codec(), start).await
+            ChitchatMembership::start(network, machine.clock(), machine.gossip_codec(), start).await
         } else {
-            ChitchatMembership::start_on(machine, start).await
+            ChitchatMembership::start(machine.network(), machine.clock(), machine.gossip_codec(), start).await
         };
         started.map_err(|e| AgentError::Gossip(e.to_string()))
     }
@@ -310,7 +299,7 @@ impl<'a, M: Machine> Context<'a, M> {
             ring: keys.ring(),
             allow_cuts: settings.cuts.is_some(),
         };
-        Streams::start_on(self.machine.network(), start).await.map_err(|e| AgentError::Streams(e.to_string()))
+        Streams::start(self.machine.network(), start).await.map_err(|e| AgentError::Streams(e.to_string()))
     }
 
     async fn connect_api(&self, clock: &SharedClock) -> Result<(Api, Account), AgentError> {
@@ -330,7 +319,7 @@ impl<'a, M: Machine> Context<'a, M> {
             document: settings.document,
             racks: settings.pod.set() != settings.set,
         };
-        Ok((Api::new(client, names, clock.clone()).with_profile(self.profile()), account))
+        Ok((Api::new(client, names, self.profile(), clock.clone()), account))
     }
 
     /// The model database has no profile of its own, and is deployed like the default one.
@@ -341,6 +330,7 @@ impl<'a, M: Machine> Context<'a, M> {
     /// The state machine's settings. `stream` and `http` are the addresses that were bound.
     fn setup(&self, durable: Durable, stream: SocketAddr, http: SocketAddr) -> Setup {
         let settings = self.settings;
+        let backups = settings.driver.backups();
         Setup {
             id: self.id.clone(),
             pod: settings.pod_uid.clone(),
@@ -355,8 +345,13 @@ impl<'a, M: Machine> Context<'a, M> {
             nonce: self.nonce,
             adopts: settings.adopts,
             document: settings.document,
-            versions: settings.driver.version_rules(),
-            capabilities: settings.driver.capabilities(),
+            versions: settings.driver.upgrades().map(UpgradeDriver::rules),
+            traits: settings.driver.traits(),
+            profile: self.profile(),
+            seeds: settings.seeds.clone(),
+            rack: Some(settings.rack.clone()),
+            has_backups: backups.is_some(),
+            restore_from: backups.and_then(|backups| backups.settings().restore_from.clone()),
             jobs: settings.driver.jobs().map(|jobs| jobs.kinds()).unwrap_or_default(),
         }
     }

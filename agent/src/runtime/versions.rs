@@ -1,7 +1,7 @@
 //! What is known of the own member's versions, looked at no more often than they can change.
 
-use crate::driver::{Driver, ToolRunner};
 use crate::machine::Machine;
+use driver_core::{Driver, ToolRunner, UpgradeDriver};
 use protocol::database::{Versions, VolumeState};
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,7 +47,11 @@ impl KnownVersions {
         self.noted = None;
         let mut news = false;
         if self.program.as_ref().is_none_or(|(life, _)| *life != launcher) {
-            let version = match driver.program_version(tools).await {
+            let installed = match driver.upgrades() {
+                Some(upgrades) => upgrades.installed_version(tools).await,
+                None => Ok(None),
+            };
+            let version = match installed {
                 Ok(version) => version,
                 Err(error) => {
                     self.failures += 1;
@@ -84,7 +88,8 @@ impl KnownVersions {
         self.volume = None;
         if self.noted.as_deref() != Some(version) {
             let (driver, text) = (Arc::clone(driver), version.to_owned());
-            match machine.beside(move || driver.note_version(&text).map_err(|e| e.to_string())).await.flatten() {
+            let record = move || driver.upgrades().map_or(Ok(()), |upgrades| upgrades.record_version(&text));
+            match machine.beside(move || record().map_err(|e| e.to_string())).await.flatten() {
                 Ok(()) => self.noted = Some(version.to_owned()),
                 Err(error) => tracing::warn!(%error, "cannot record the running database version on the volume"),
             }
@@ -104,7 +109,7 @@ impl KnownVersions {
     async fn look_at_data(&mut self, machine: &impl Machine, driver: &Arc<dyn Driver>) {
         self.looked = Some(Instant::now());
         let driver = Arc::clone(driver);
-        match machine.beside(move || driver.data_versions()).await {
+        match machine.beside(move || driver.upgrades().map(UpgradeDriver::volume_versions).unwrap_or_default()).await {
             Ok(data) => self.versions = Versions { program: self.versions.program.take(), ..data },
             Err(error) => tracing::error!(%error, "cannot determine which database version wrote the data"),
         }
@@ -114,9 +119,9 @@ impl KnownVersions {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::driver::cassandra::{Cassandra, Run, Settings};
-    use crate::driver::{BoxFuture, ToolError};
     use crate::machine::Host;
+    use driver_cassandra::{Cassandra, Run, Settings};
+    use driver_core::{BoxFuture, ToolError};
     use protocol::launcher::{Program, ToolOutcome};
 
     struct NoLauncher;

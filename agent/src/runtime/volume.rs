@@ -3,8 +3,8 @@
 //! A volume may hang for as long as it likes. That stops no look, and holds one thread: only one thing is read at a time.
 
 use super::versions::{Asked, KnownVersions};
-use crate::driver::{Driver, ToolRunner};
 use crate::machine::Machine;
+use driver_core::{Driver, ToolRunner};
 use protocol::database::{Versions, VolumeState};
 use protocol::id::DatabaseIdentity;
 use std::pin::Pin;

@@ -92,7 +92,7 @@ impl Watcher {
             if error.downcast_ref() == Some(&http::StatusCode::FORBIDDEN) {
                 pause = RETRY.1;
                 if !std::mem::replace(&mut has_warned, true) {
-                    let resource = self.read.access().right().rule.resource_for(self.api.profile);
+                    let resource = self.read.access().right().rule.resource(self.api.profile);
                     tracing::info!(
                         "no permission to watch {resource}, so changes are noticed within ten seconds: `pilot rbac` prints the \
                          current Role"

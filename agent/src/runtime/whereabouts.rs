@@ -6,7 +6,6 @@ use policies::assess::copies::{Namespaces, describe, operation};
 use protocol::time::Timestamp;
 use std::path::PathBuf;
 use steps::pilot::Pilot;
-use steps::pilot::membership::judge_copies;
 
 const NOTE: &str = "namespace";
 
@@ -44,7 +43,7 @@ impl Whereabouts {
     /// What to report if the cluster is a restored copy.
     pub(super) fn problem(&self, pilot: &Pilot, now: Timestamp) -> Option<String> {
         let namespaces = Namespaces { present: &self.present, noted: self.noted.as_deref() };
-        let verdict = judge_copies(pilot, now, namespaces)?;
+        let verdict = pilot.judge_copies(now, namespaces)?;
         let mut problem = describe(&self.cluster, &verdict);
         if verdict.is_ok() {
             problem += &format!(", then run `pilot approve -n {} {}`", self.present, operation(&self.cluster));

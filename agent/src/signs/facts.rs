@@ -5,7 +5,6 @@ use driver_core::health::signs::Sign;
 use policies::database::DatabaseTraits;
 use policies::policy::automation::measure::{Measure, NOT_FILLING_HOURS};
 use policies::policy::automation::sample::MemberSample;
-use policies::world::measures::has_measure;
 use protocol::id::PilotName;
 use protocol::scaling::{Reading, Readings};
 use serde::{Deserialize, Serialize};
@@ -67,7 +66,7 @@ const FORMULAS: &[(Measure, Formula)] = &[
     (Measure::HintFiles, Formula::Scaled(Sign::HintFiles, 1.0)),
 ];
 
-/// A database without a primary has these in its main report, which older pilots read too.
+/// A database without a primary has these in its main report.
 const OF_TRAFFIC: [Measure; 4] = [Measure::Reads, Measure::Writes, Measure::ReadLatency, Measure::WriteLatency];
 
 impl Formula {
@@ -88,7 +87,7 @@ pub(crate) fn readings(history: &History, traits: &DatabaseTraits, is_primary: b
     let sign = |sign: Sign| Some(f64::from(history.value(sign, 0))).filter(|value| value.is_finite());
     let mut values = BTreeMap::new();
     for (measure, formula) in FORMULAS {
-        let is_wanted = has_measure(traits, *measure) && (traits.has_primary || !OF_TRAFFIC.contains(measure));
+        let is_wanted = traits.has_measure(*measure) && (traits.has_primary || !OF_TRAFFIC.contains(measure));
         if is_wanted && let Some(value) = formula.value(&sign) {
             values.entry(*measure).or_insert(value);
         }
@@ -232,7 +231,7 @@ mod tests {
             let sources = driver.health().unwrap().vital_signs().iter().chain(crate::signs::cgroup::SIGNS);
             let signs: Vec<_> = sources.map(|(sign, _)| (*sign, 5.0)).chain([(Sign::Disk, 5.0)]).collect();
             let found = facts(&signs, traits, true);
-            for measure in Measure::ALL.iter().copied().filter(|measure| has_measure(traits, *measure)) {
+            for measure in Measure::ALL.iter().copied().filter(|measure| traits.has_measure(*measure)) {
                 let is_reported = reported.contains(&measure) || (!traits.has_primary && OF_TRAFFIC.contains(&measure));
                 let is_measured =
                     found.get(measure.name()).is_some_and(|value| *value > 0.0 || measure != Measure::Writes);

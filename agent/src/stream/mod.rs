@@ -22,7 +22,7 @@ pub use settings::{LONGEST_MESSAGE, StreamSettings};
 
 use crate::gossip::{Cut, CutsNotAllowed};
 use crate::keyring::SharedKeyRing;
-use crate::network::{Listener, Network, Sockets};
+use crate::network::{Listener, Network};
 use handshake::Hello;
 use hub::{Command, Hub};
 use protocol::id::{ClusterId, PilotId, PilotName};
@@ -66,15 +66,7 @@ impl Streams {
     ///
     /// # Errors
     /// When the address cannot be listened on.
-    pub async fn start(start: StreamStart) -> Result<(StreamsHandle, mpsc::Receiver<StreamEvent>), StreamError> {
-        Self::start_on(Sockets, start).await
-    }
-
-    /// The same over another network.
-    ///
-    /// # Errors
-    /// As [`Self::start`].
-    pub async fn start_on(
+    pub async fn start(
         network: impl Network,
         start: StreamStart,
     ) -> Result<(StreamsHandle, mpsc::Receiver<StreamEvent>), StreamError> {

@@ -30,15 +30,18 @@ struct Node {
 
 async fn node_with(who: &str, generation: u64, cluster: &str, secret: Arc<KeyRing>, settings: StreamSettings) -> Node {
     let (ring, shared): (_, SharedKeyRing) = watch::channel(secret);
-    let (handle, events) = Streams::start(StreamStart {
-        settings,
-        own: PilotId { name: name(who), generation: Generation(generation) },
-        listen: ([127, 0, 0, 1], 0).into(),
-        advertise: ([127, 0, 0, 1], 0).into(),
-        cluster: ClusterId::new(cluster),
-        ring: shared,
-        allow_cuts: true,
-    })
+    let (handle, events) = Streams::start(
+        crate::network::Sockets,
+        StreamStart {
+            settings,
+            own: PilotId { name: name(who), generation: Generation(generation) },
+            listen: ([127, 0, 0, 1], 0).into(),
+            advertise: ([127, 0, 0, 1], 0).into(),
+            cluster: ClusterId::new(cluster),
+            ring: shared,
+            allow_cuts: true,
+        },
+    )
     .await
     .expect("streams start");
     Node { handle, events, ring }

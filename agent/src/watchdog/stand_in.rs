@@ -6,6 +6,7 @@
 use super::LabelledPod;
 use crate::http::{self, Board, Handle, Health};
 use crate::launch_client::{LauncherClient, LauncherEvent};
+use crate::machine::Host;
 use crate::pulse::Server;
 use std::io;
 use std::net::TcpListener;
@@ -73,7 +74,7 @@ async fn check(launcher: PathBuf, pod: Option<LabelledPod>, server: Server, boar
 
 /// Returns once the server has stopped or is about to. A terminating launcher would take this connection for an agent's, and wait.
 async fn server_stops(launcher: PathBuf, server: Server) {
-    let (_client, mut events) = LauncherClient::connect(launcher);
+    let (_client, mut events) = LauncherClient::connect(Host, launcher);
     let mut event = timeout(LAUNCHER_WITHIN, events.recv()).await.ok().flatten();
     while let Some(LauncherEvent::Connected(status) | LauncherEvent::Changed(status)) = &event
         && Server::of(status) == Some(server)

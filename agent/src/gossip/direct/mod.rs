@@ -12,7 +12,7 @@ mod tests;
 
 pub(super) use changes::Changes;
 
-use super::membership::{DIRECT, PeerView};
+use super::membership::PeerView;
 use protocol::id::{Generation, PilotId, PilotName};
 use protocol::view::Liveness;
 use std::collections::BTreeMap;
@@ -58,7 +58,7 @@ impl Recipient {
     }
 }
 
-/// The peers that take direct messages, and the versions that they have yet to confirm. It is empty in a small mesh,
+/// The peers whose values have arrived, and the versions that they have yet to confirm. It is empty in a small mesh,
 /// unless no packet from a peer reaches this pilot.
 #[derive(Debug)]
 pub(super) struct Outbox {
@@ -87,7 +87,7 @@ impl Outbox {
             peer.is_some_and(|peer| peer.generation == recipient.generation && peer.address == recipient.address)
         });
         for (name, peer) in peers {
-            if !is_present(peer) || self.recipients.contains_key(name) || !peer.values.contains_key(DIRECT) {
+            if !is_present(peer) || self.recipients.contains_key(name) || peer.values.is_empty() {
                 continue;
             }
             let recipient = Recipient {

@@ -22,7 +22,7 @@ fn peers(count: u16) -> BTreeMap<PilotName, PeerView> {
         silence: Duration::ZERO,
         timeout: None,
         phi: None,
-        values: Arc::new([(DIRECT.to_owned(), "1".to_owned())].into()),
+        values: Arc::new([("key".to_owned(), "1".to_owned())].into()),
     };
     (1..=count).map(|index| (id(index).name, peer(index))).collect()
 }
@@ -37,7 +37,7 @@ fn confirmed() -> Outbox {
 }
 
 #[test]
-fn small_mesh_and_older_pilot_get_only_gossip() {
+fn small_mesh_and_pilot_without_values_get_only_gossip() {
     let mut outbox = Outbox::new(ROUND);
     outbox.follow(Duration::ZERO, &peers(8), 1);
     assert!(!outbox.send_to(Duration::ZERO, &id(1).name, 2));

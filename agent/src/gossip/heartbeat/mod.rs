@@ -17,7 +17,7 @@ mod tests;
 pub(super) use message::{Kind, Message};
 
 use super::direct::MIN_PILOTS;
-use super::membership::{DIRECT, HEARTBEATS, PeerView};
+use super::membership::{HEARTBEATS, PeerView};
 use super::settings::GossipSettings;
 use message::{Fingerprint, Late};
 use pace::Pace;
@@ -49,7 +49,6 @@ struct Peer {
     generation: Generation,
     address: SocketAddr,
     takes_part: bool,
-    takes_direct: bool,
     is_live: bool,
     known_since: Duration,
     /// Its gossip counter, and when that last advanced.
@@ -73,7 +72,6 @@ impl Peer {
             generation,
             address,
             takes_part: false,
-            takes_direct: false,
             is_live: false,
             known_since: now,
             gossiped: (0, now),
@@ -213,7 +211,7 @@ impl Monitor {
     pub(super) fn want_gossip(&mut self, now: Duration, reason: &str) {
         if self.is_direct(now) {
             self.next_beacon = now;
-            let coordinators = self.peers.values().filter(|peer| peer.is_coordinator && peer.takes_direct);
+            let coordinators = self.peers.values().filter(|peer| peer.is_coordinator);
             self.outbox.extend(coordinators.map(|peer| (peer.address, Kind::WantGossip)));
         }
         self.pace.want_gossip(now, reason);
@@ -250,7 +248,6 @@ impl Monitor {
         for (name, view) in views {
             let peer = self.peers.entry(name.clone()).or_insert_with(|| Peer::new(now, view.generation, view.address));
             (peer.address, peer.takes_part) = (view.address, view.values.get(HEARTBEATS) == Some(&advertised));
-            peer.takes_direct = view.values.contains_key(DIRECT);
             let has_stirred = !peer.is_live && peer.gossiped.0 != view.heartbeat;
             has_news |= has_stirred;
             // A new process introduces itself to everyone, and a departed one has said goodbye.
@@ -425,7 +422,7 @@ impl Monitor {
         let is_direct = late.is_empty()
             && !self.pace.wants_gossip(now)
             && live().count() + 1 >= MIN_PILOTS
-            && live().all(|(_, peer)| peer.takes_part && peer.takes_direct);
+            && live().all(|(_, peer)| peer.takes_part);
         let beacon = if is_direct {
             Kind::DirectBeacon { members: self.members, idle }
         } else {

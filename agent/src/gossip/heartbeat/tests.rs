@@ -21,7 +21,7 @@ struct Mesh {
     nodes: Vec<Node>,
     is_cut: fn(usize, usize) -> bool,
     frozen: Option<usize>,
-    older: Option<usize>,
+    slower: Option<usize>,
     loss: f64,
     rng: StdRng,
     suspicions: usize,
@@ -31,8 +31,12 @@ fn id(index: usize) -> PilotId {
     PilotId { name: PilotName::parse(&format!("c-{index}")).expect("a name"), generation: Generation(1) }
 }
 
+fn advertised(is_slower: bool) -> BTreeMap<String, String> {
+    [(HEARTBEATS.to_owned(), if is_slower { "1000" } else { "500" }.to_owned())].into()
+}
+
 impl Mesh {
-    fn settled(older: Option<usize>) -> Self {
+    fn settled(slower: Option<usize>) -> Self {
         let node = |index| {
             let mut monitor = Monitor::new(id(index), GossipSettings::default());
             monitor.set_coordinator(index == 0);
@@ -44,7 +48,7 @@ impl Mesh {
             nodes,
             is_cut: |_, _| false,
             frozen: None,
-            older,
+            slower,
             loss: 0.0,
             rng,
             suspicions: 0,
@@ -91,7 +95,6 @@ impl Mesh {
         let node = &mut self.nodes[index];
         let view = |other: usize| {
             let (heartbeat, silence) = (node.gossiped[other].0, self.now - node.gossiped[other].1);
-            let advertised = (self.older != Some(other)).then(|| (HEARTBEATS.to_owned(), "500".to_owned()));
             PeerView {
                 generation: Generation(1),
                 address: ([127, 0, 0, 1], other as u16).into(),
@@ -101,7 +104,7 @@ impl Mesh {
                 silence,
                 timeout: None,
                 phi: None,
-                values: Arc::new(advertised.into_iter().collect()),
+                values: Arc::new(advertised(self.slower == Some(other))),
             }
         };
         let others = (0..SIZE).filter(|other| *other != index);
@@ -116,7 +119,7 @@ impl Mesh {
         let node = &mut self.nodes[from];
         for (to, message) in node.monitor.drain(node.counter).collect::<Vec<_>>() {
             let to = usize::from(to.port());
-            assert_ne!(Some(to), self.older, "an older pilot cannot decode a heartbeat");
+            assert_ne!(Some(to), self.slower, "a pilot with another interval takes no part");
             if self.arrives(from, to) && self.nodes[to].monitor.receive(self.now, &id(from), message) {
                 self.tick(to);
             }
@@ -212,7 +215,7 @@ fn both_sides_of_a_partition_lose_the_other() {
 }
 
 #[test]
-fn mesh_with_an_older_pilot_keeps_gossiping() {
+fn mesh_with_a_pilot_of_another_interval_keeps_gossiping() {
     let mesh = Mesh::settled(Some(4));
     assert_eq!((mesh.suspicions, mesh.idle()), (0, 0));
 }
@@ -225,22 +228,18 @@ fn gossip_resumes_before_chitchat_forgets_an_idle_peer() {
     assert_eq!(mesh.suspicions, 0);
 }
 
-/// Pilot `own` of this many, which all take direct messages unless they are `older`.
-fn among(own: usize, size: usize, older: Option<usize>) -> Monitor {
-    let view = |index: usize| {
-        let direct = (older != Some(index)).then_some((DIRECT, "1"));
-        let values = [(HEARTBEATS, "500")].into_iter().chain(direct);
-        PeerView {
-            generation: Generation(1),
-            address: ([127, 0, 0, 1], index as u16).into(),
-            liveness: Liveness::Live,
-            met: true,
-            heartbeat: 1,
-            silence: Duration::ZERO,
-            timeout: None,
-            phi: None,
-            values: Arc::new(values.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()),
-        }
+/// Pilot `own` of this many. One of them may have another gossip interval.
+fn among(own: usize, size: usize, slower: Option<usize>) -> Monitor {
+    let view = |index: usize| PeerView {
+        generation: Generation(1),
+        address: ([127, 0, 0, 1], index as u16).into(),
+        liveness: Liveness::Live,
+        met: true,
+        heartbeat: 1,
+        silence: Duration::ZERO,
+        timeout: None,
+        phi: None,
+        values: Arc::new(advertised(slower == Some(index))),
     };
     let mut monitor = Monitor::new(id(own), GossipSettings::default());
     monitor.set_coordinator(own == 0);
@@ -250,9 +249,9 @@ fn among(own: usize, size: usize, older: Option<usize>) -> Monitor {
 }
 
 #[test]
-fn gossip_stays_slow_only_in_a_large_mesh_of_new_pilots_that_all_answer() {
-    let is_direct = |size, older, millis| {
-        let (mut coordinator, now) = (among(0, size, older), Duration::from_millis(millis));
+fn gossip_stays_slow_only_in_a_large_mesh_of_pilots_that_all_answer() {
+    let is_direct = |size, slower, millis| {
+        let (mut coordinator, now) = (among(0, size, slower), Duration::from_millis(millis));
         coordinator.tick(now);
         coordinator.is_direct(now)
     };

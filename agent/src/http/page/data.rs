@@ -67,10 +67,11 @@ fn member(state: &StateDocument, admin: &AdminView, member: &MemberState) -> Val
 }
 
 fn settings(policy: &Policy) -> impl Iterator<Item = Value> {
-    let rules = policies::policy::automation::short_forms::scale_rules(policy)
+    let rules = policy
+        .all_rules()
         .into_iter()
         .map(|rule| json!({ "path": format!("rule {}", rule.name), "value": rule.to_string(), "changed": true }));
-    let exclusions = policies::policy::json_settings::changed_json_settings(policy).into_iter();
+    let exclusions = policy.changed_json_settings().into_iter();
     let exclusions =
         exclusions.map(|(path, value)| json!({ "path": path, "value": value.to_string(), "changed": true }));
     policy.explain().into_iter().map(|setting| {

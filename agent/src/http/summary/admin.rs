@@ -206,6 +206,6 @@ fn drain(drain: &Drain) -> Option<String> {
         Drain::Running { remaining: None } => Some("being drained".to_owned()),
         Drain::Blocked { reason } => Some(format!("the drain cannot finish: {reason}")),
         Drain::Done => Some("drained".to_owned()),
-        Drain::None | Drain::Unknown | _ => None,
+        Drain::None | Drain::Unknown => None,
     }
 }

@@ -8,8 +8,6 @@ use steps::pilot::state::{MemberState, StateDocument};
 
 const NEEDS_QUORUM: &str = "make sure that most pilots run, and reach each other and the Kubernetes API";
 const WAIT: &str = "wait; if this lasts a minute, check that the pilots reach each other and the Kubernetes API";
-/// Starts the versions of the pilots that report no overview.
-const WITHOUT_OVERVIEW: &str = "0.1.";
 
 pub(super) fn finding(state: &StateDocument) -> Option<Finding> {
     let Some(coordinator) = &state.coordinator else { return Some(vacancy(state)) };
@@ -18,7 +16,7 @@ pub(super) fn finding(state: &StateDocument) -> Option<Finding> {
         let message = format!("the coordinator {pilot} cannot act: {reason}");
         return Some(Finding::new(Level::Attention, message, NEEDS_QUORUM));
     }
-    if has_reported(state, pilot) {
+    if overview(state).is_some_and(|overview| overview.desired.is_some()) {
         return None;
     }
     let report = member(state, pilot).and_then(|member| member.report.as_ref());
@@ -50,12 +48,6 @@ fn vacancy(state: &StateDocument) -> Finding {
 
 fn member<'a>(state: &'a StateDocument, name: &PilotName) -> Option<&'a MemberState> {
     state.members.iter().find(|member| member.name == *name)
-}
-
-fn has_reported(state: &StateDocument, coordinator: &PilotName) -> bool {
-    let report = member(state, coordinator).and_then(|member| member.report.as_ref());
-    report.is_some_and(|report| report.about.version.starts_with(WITHOUT_OVERVIEW))
-        || overview(state).is_some_and(|overview| overview.desired.is_some())
 }
 
 /// The pilot that has this pilot's vote, if it is shutting down in order, as it does in every rollout.

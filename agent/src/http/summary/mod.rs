@@ -31,7 +31,7 @@ use backups::ProtectionSummary;
 use policies::plan::condition::DATACENTER_REMOVED;
 use protocol::database::DatabasePhase;
 use protocol::id::{OperationId, PilotName};
-use protocol::job::job_type::JobType;
+use protocol::job::JobKind;
 use protocol::overview::{Estimate, StatusOverview};
 use protocol::record::rack_restart::split_step;
 use protocol::view::Liveness;
@@ -59,7 +59,7 @@ pub(crate) struct Summary {
     /// Whether the database commits no write, as far as this pilot can tell.
     pub(crate) outage: bool,
     pub(crate) ready: usize,
-    /// Unknown without a coordinator, or with one of an earlier release.
+    /// Unknown without a coordinator, or until it has reported.
     pub(crate) desired: Option<usize>,
     /// The most urgent first.
     pub(crate) findings: Vec<Finding>,
@@ -168,7 +168,7 @@ pub(crate) fn is_datacenter_removed(state: &StateDocument) -> bool {
 
 /// Whether a rebuild is running. One that is paused may need the user.
 pub(crate) fn is_rebuilding(state: &StateDocument) -> bool {
-    state.jobs.iter().any(|job| JobType::decode(job.kind, &job.job) == JobType::Rebuild && job.member.is_some())
+    state.jobs.iter().any(|job| job.kind == JobKind::Rebuild && job.member.is_some())
 }
 
 /// The progress of the operation or job with this name.
@@ -224,7 +224,7 @@ fn tasks(state: &StateDocument) -> Vec<Task> {
         }
     });
     let jobs = state.jobs.iter().map(|job| Task {
-        title: format!("{}, {} of {} members done", job.name(), job.members_done, job.members_total),
+        title: format!("{}, {} of {} members done", job.kind, job.members_done, job.members_total),
         step: job.step.clone(),
         progress: progress(state, &job.job).cloned(),
     });
@@ -235,8 +235,8 @@ fn tasks(state: &StateDocument) -> Vec<Task> {
 pub(crate) fn backup_task(state: &StateDocument) -> Option<Task> {
     let task = state.backups.as_ref()?.task.as_ref()?;
     Some(Task {
-        title: format!("{} {}", protocol::backup::drill::task_noun(&task.work), task.work.backup),
-        step: protocol::restore::describe_step(task),
-        progress: progress(state, &protocol::id::OperationId::new(protocol::restore::task_name(&task.id))).cloned(),
+        title: format!("{} {}", task.work.noun(), task.work.backup()),
+        step: task.describe_step(),
+        progress: progress(state, &task.id).cloned(),
     })
 }

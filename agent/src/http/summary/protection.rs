@@ -4,7 +4,6 @@ use super::admin::AdminView;
 use super::site;
 use super::writes::Writes;
 use protocol::admin::AdminReport;
-use protocol::backup::Action;
 use protocol::backup::protection::ProtectionReport;
 use steps::pilot::state::StateDocument;
 
@@ -34,7 +33,7 @@ pub(super) fn is_closing_gap(state: &StateDocument, admin: &AdminView) -> bool {
     let Some(backups) = &state.backups else { return false };
     let (_, sequence) = backups.revision;
     let mut archives = state.members.iter().filter_map(|member| admin.report(&member.name)?.archive.as_ref());
-    backups.task.as_ref().is_some_and(|task| task.work.action == Action::Create)
+    backups.task.as_ref().is_some_and(|task| task.work.is_backup())
         || report(state, &admin.writes).is_some_and(|report| report.backup_due)
         || archives.any(|archive| archive.surveyed != Some(sequence) && backups.task.is_none())
 }

@@ -150,7 +150,7 @@ fn unknown_condition_needs_the_user_but_a_past_refusal_does_not() {
 }
 
 #[test]
-fn hold_of_an_older_coordinator_leads_with_the_lines_to_add() {
+fn hold_of_a_0_4_0_coordinator_leads_with_the_lines_to_add() {
     use protocol::defaults::{Field, hold};
     let paused = |reason: &str| {
         let message = format!("operations and jobs wait for `pilot resume`; reason: {reason:?}");

@@ -19,7 +19,7 @@ const RECENT_COMMIT_SECONDS: u64 = 10;
 /// An election that takes longer than this needs the user.
 const ELECTION_TIME: Duration = Duration::from_secs(30);
 
-/// The parts of `/state` that show whether clients can write. Older pilots serve neither.
+/// The parts of `/state` that show whether clients can write.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Writes {
     /// The reports of the answering pilot and its reachable peers.

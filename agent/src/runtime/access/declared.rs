@@ -111,8 +111,8 @@ async fn pass(shared: &Shared, driver: &dyn UsersDriver) -> Option<Pass> {
 async fn cluster_state(shared: &Shared, cluster: &str) -> anyhow::Result<ClusterState> {
     let maps = kube::Api::<ConfigMap>::namespaced(shared.client.clone(), &shared.namespace);
     let map = timeout(PASS_EVERY, maps.get(&bootstrap::names::record(cluster))).await??;
-    let text = map.data.unwrap_or_default().remove("record").unwrap_or_default();
-    let record: ClusterState = serde_json::from_str(&text)?;
+    let text = map.data.unwrap_or_default().remove(ClusterState::KEY).unwrap_or_default();
+    let record = ClusterState::decode(&text)?;
     entry::check(&record)?;
     Ok(record)
 }

@@ -3,8 +3,8 @@
 use super::{READ_FILES_EVERY, Shared, origin};
 use crate::access::import::{ImportStore, StateError, source};
 use crate::access::secrets::Secrets;
+use crate::launch_client::LauncherClient;
 use crate::runtime::consolidation::copies_import;
-use crate::runtime::member::ThroughLauncher;
 use crate::runtime::vitals::Recorder;
 use bootstrap::access::follow::SourceServer;
 use driver_core::import::agent::ImportDriver;
@@ -15,7 +15,7 @@ use protocol::record::import_claim::{Answer, ImportReport};
 use protocol::record::{ClusterState, entry};
 use std::sync::Arc;
 use std::time::Duration;
-use steps::pilot::measurements::Measurement;
+use steps::pilot::Measurement;
 use tokio::time::{Instant, sleep};
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
@@ -28,7 +28,7 @@ const UNANSWERED: &str = "the coordinator has not answered: check `pilot status`
 const REMOVED: &str = "`follow` was removed during the import, so the source may still be fenced or keep its log for this \
     cluster: put it back, and run `pilot follow cancel`";
 
-pub(super) async fn keep_import(shared: Arc<Shared>, tools: ThroughLauncher, recorder: Recorder) {
+pub(super) async fn keep_import(shared: Arc<Shared>, tools: LauncherClient, recorder: Recorder) {
     let Some(driver) = shared.driver.imports() else { return };
     let mut task = Task { shared: &shared, driver, tools, recorder, cluster: None, is_active: false };
     let mut failures_in_a_row = 0;
@@ -49,7 +49,7 @@ pub(super) async fn keep_import(shared: Arc<Shared>, tools: ThroughLauncher, rec
 struct Task<'a> {
     shared: &'a Shared,
     driver: &'a dyn ImportDriver,
-    tools: ThroughLauncher,
+    tools: LauncherClient,
     recorder: Recorder,
     /// The cluster's ID, once it has been read.
     cluster: Option<String>,
@@ -237,7 +237,7 @@ async fn await_answer(store: &ImportStore, report: ImportReport) -> Result<Answe
         if answer != Answer::Pending {
             return Ok(answer);
         }
-        // The answer usually comes at once, but an older coordinator gives none.
+        // The answer usually comes at once, but not while there is no coordinator.
         sleep((started.elapsed() / 10).max(POLL_CLAIM_EVERY)).await;
     }
     Ok(Answer::Waits(UNANSWERED.to_owned()))

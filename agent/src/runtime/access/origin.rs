@@ -2,8 +2,7 @@
 
 use super::Shared;
 use crate::access::{AccessError, within};
-use driver_core::backup::BackupSettings;
-use driver_core::backup::extensions::earlier_clusters;
+use driver_core::backup::{BackupSettings, earlier_clusters};
 use driver_core::import::agent::ImportDriver;
 use protocol::backup::Failure;
 use steps::import::{Import, Origin};

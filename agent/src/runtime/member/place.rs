@@ -1,6 +1,6 @@
 //! The member's names and address, from which the context of a start is built.
 
-use crate::driver::{StartContext, StartKind};
+use driver_core::{StartContext, StartKind};
 use protocol::id::{ClusterId, Uid};
 use protocol::record::copies::stem;
 use std::collections::BTreeSet;
@@ -8,17 +8,17 @@ use std::net::IpAddr;
 
 /// Where this member is.
 #[derive(Debug, Clone)]
-pub struct Place {
+pub(crate) struct Place {
     /// The cluster's name as the user gave it. The database's own cluster name also has a part of the cluster ID.
-    pub cluster_name: String,
+    pub(crate) cluster_name: String,
     /// The member's address.
-    pub address: IpAddr,
+    pub(crate) address: IpAddr,
     /// Its datacenter.
-    pub data_center: String,
+    pub(crate) data_center: String,
     /// Its rack.
-    pub rack: String,
+    pub(crate) rack: String,
     /// Its pod.
-    pub pod: Uid,
+    pub(crate) pod: Uid,
 }
 
 impl Place {

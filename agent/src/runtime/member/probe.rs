@@ -1,12 +1,11 @@
 //! The task that probes the member's database and inspects its volume.
 
-use super::ThroughLauncher;
 use crate::caught::caught;
-use crate::driver::{Driver, Look, ToolRunner};
 use crate::http::{Board, Task};
 use crate::launch_client::LauncherClient;
 use crate::machine::Machine;
 use crate::runtime::volume::{Reader, Wanted};
+use driver_core::{Driver, Look, ToolRunner};
 use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::ProcessState;
@@ -32,21 +31,21 @@ const VOLUME_EVERY: Duration = Duration::from_secs(2);
 
 /// What the probing task needs to know about the member.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Watched {
+pub(crate) struct Watched {
     /// The state of the process. `None` while the launcher is not connected.
-    pub process: Option<ProcessState>,
+    pub(crate) process: Option<ProcessState>,
     /// The identity recorded for the volume.
-    pub identity: Option<DatabaseIdentity>,
+    pub(crate) identity: Option<DatabaseIdentity>,
     /// The launcher's generation. The installed version can only change with it.
-    pub launcher: Option<u64>,
+    pub(crate) launcher: Option<u64>,
     /// Whether the coordinator is running an operation, which may be waiting for what this member sees.
-    pub operation_is_open: bool,
+    pub(crate) operation_is_open: bool,
     /// Whether the database serves and no pilot has had news for a while.
-    pub is_idle: bool,
+    pub(crate) is_idle: bool,
 }
 
 /// Runs [`look`], and restarts it after a panic. The database's phase is unknown until the next probe.
-pub async fn keep_looking(
+pub(crate) async fn keep_looking(
     machine: impl Machine,
     driver: Arc<dyn Driver>,
     address: IpAddr,
@@ -63,7 +62,7 @@ pub async fn keep_looking(
         tracing::error!(%panicked, "the database probe panicked and will be restarted");
         board.count_restart(Task::Database);
         let unknown = DatabaseState::bare(DatabasePhase::Unknown);
-        if events.send(Event::Database(Box::new(unknown))).await.is_err() {
+        if events.send(Event::Database { state: Box::new(unknown), admin: None }).await.is_err() {
             return;
         }
         tokio::time::sleep(PROBE_EVERY).await;
@@ -71,7 +70,7 @@ pub async fn keep_looking(
 }
 
 /// Probes the database repeatedly and sends the results as events, until a channel closes.
-pub async fn look(
+async fn look(
     machine: impl Machine,
     driver: Arc<dyn Driver>,
     address: IpAddr,
@@ -80,7 +79,7 @@ pub async fn look(
     events: mpsc::Sender<Event>,
     board: Board,
 ) {
-    let tools: Arc<dyn ToolRunner> = Arc::new(ThroughLauncher(launcher));
+    let tools: Arc<dyn ToolRunner> = Arc::new(launcher);
     let mut volume = Reader::new(machine, driver.clone(), tools.clone());
     let mut fast_until = Instant::now();
     loop {
@@ -102,7 +101,7 @@ pub async fn look(
                 board.set_figures(driver.figures());
                 board.set_ring_details(driver.ring_details());
                 let version = state.version.clone();
-                if events.send(Event::Database(Box::new(state))).await.is_err() {
+                if events.send(Event::Database { state: Box::new(state), admin: None }).await.is_err() {
                     return;
                 }
                 volume.want(Wanted::Running(version));
@@ -113,7 +112,7 @@ pub async fn look(
                 let stopped = driver.stopped();
                 // They say why a start is refused.
                 board.set_ring_details(driver.ring_details());
-                if events.send(Event::Database(Box::new(stopped))).await.is_err() {
+                if events.send(Event::Database { state: Box::new(stopped), admin: None }).await.is_err() {
                     return;
                 }
                 // These families refuse to start a member without its data, so that may be why it crashes.
@@ -166,8 +165,11 @@ fn probe_pause(fastest: Option<Duration>, took: Duration, members: usize) -> Dur
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::driver::{BoxFuture, Figure, FigureKind, MovedAside, RenderError, StartContext, VolumeError};
     use crate::machine::Host;
+    use driver_core::{BoxFuture, Figure, FigureKind, MovedAside, RenderError, StartContext, VolumeError};
+    use driver_core::{ToolError, UpgradeDriver};
+    use policies::database::DatabaseTraits;
+    use policies::world::version::VersionRules;
     use protocol::database::{Versions, VolumeState};
     use protocol::launcher::DatabaseProgram;
     use protocol::time::Millis;
@@ -212,12 +214,12 @@ mod tests {
             Box::pin(async { DatabaseState { version, ..DatabaseState::bare(DatabasePhase::Serving) } })
         }
 
-        fn data_versions(&self) -> Versions {
-            if let Some((read, until)) = &self.hangs {
-                read.send(()).expect("somebody counts");
-                assert!(until.lock().expect("no panic").recv().is_err());
-            }
-            Versions::default()
+        fn traits(&self) -> &'static DatabaseTraits {
+            &policies::database::cassandra::TRAITS
+        }
+
+        fn upgrades(&self) -> Option<&dyn UpgradeDriver> {
+            Some(self)
         }
 
         fn figures(&self) -> Vec<Figure> {
@@ -226,10 +228,31 @@ mod tests {
         }
     }
 
+    impl UpgradeDriver for Counts {
+        fn rules(&self) -> VersionRules {
+            unreachable!("a probe does not ask for them")
+        }
+
+        fn installed_version<'a>(
+            &'a self,
+            _: &'a Arc<dyn ToolRunner>,
+        ) -> BoxFuture<'a, Result<Option<String>, ToolError>> {
+            Box::pin(async { Ok(None) })
+        }
+
+        fn volume_versions(&self) -> Versions {
+            if let Some((read, until)) = &self.hangs {
+                read.send(()).expect("somebody counts");
+                assert!(until.lock().expect("no panic").recv().is_err());
+            }
+            Versions::default()
+        }
+    }
+
     #[tokio::test]
     async fn a_volume_that_hangs_hides_no_state_of_the_database_and_is_read_by_one_thread() {
         let folder = tempfile::tempdir().expect("folder");
-        let (launcher, _nobody) = LauncherClient::connect(folder.path().join("none"));
+        let (launcher, _nobody) = LauncherClient::connect(Host, folder.path().join("none"));
         let (events, mut heard) = mpsc::channel(16);
         let of = |process| Watched {
             process: Some(process),
@@ -253,7 +276,9 @@ mod tests {
                 (running(3), DatabasePhase::Stopped),
                 (running(4), DatabasePhase::Serving),
             ] {
-                while !matches!(heard.recv().await.expect("looks"), Event::Database(state) if state.phase == phase) {}
+                while !matches!(heard.recv().await.expect("looks"), Event::Database { state, .. } if state.phase == phase)
+                {
+                }
                 tell.send_replace(then);
             }
             assert!(reads.try_recv().is_err(), "it is read once more while it hangs");
@@ -270,7 +295,7 @@ mod tests {
     #[tokio::test]
     async fn a_database_that_has_ended_has_no_figures_any_more() {
         let folder = tempfile::tempdir().expect("folder");
-        let (launcher, _nobody) = LauncherClient::connect(folder.path().join("none"));
+        let (launcher, _nobody) = LauncherClient::connect(Host, folder.path().join("none"));
         let board = Board::new();
         let (events, mut heard) = mpsc::channel(16);
         let of = |process| Watched {
@@ -292,7 +317,9 @@ mod tests {
                 if let Some(process) = process {
                     tell.send_replace(of(process));
                 }
-                while !matches!(heard.recv().await.expect("looks"), Event::Database(state) if state.phase == phase) {}
+                while !matches!(heard.recv().await.expect("looks"), Event::Database { state, .. } if state.phase == phase)
+                {
+                }
                 assert_eq!(board.figures().len(), figures, "{phase:?}");
             }
         };

@@ -3,15 +3,14 @@
 use driver_core::backup::{Backup, Repository, Result};
 use protocol::backup::protection::is_first_backup;
 use protocol::backup::{Assignment, Failure, LATEST};
-use protocol::restore::Source;
 
 /// Pins the task to the only cluster that its source can mean. `name` is that of the cluster that is being restored.
 ///
 /// # Errors
 /// If the source can mean several.
 pub(super) async fn choose_cluster(repository: &Repository, name: &str, task: &mut Assignment) -> Result<()> {
-    let source = Source::of(&task.work);
-    let (Some(cluster), None, LATEST) = (source.cluster, source.id, task.work.backup.as_str()) else {
+    let source = task.work.source();
+    let (Some(cluster), None, LATEST) = (&source.cluster, &source.id, task.work.backup()) else {
         return Ok(());
     };
     let mut newest = Vec::new();
@@ -19,7 +18,7 @@ pub(super) async fn choose_cluster(repository: &Repository, name: &str, task: &m
         newest.extend(repository.list(&home).await?.pop());
     }
     if let Some(chosen) = only_candidate(newest, name, task.cluster.as_str())? {
-        task.work.from = Some(source.pinned_to(chosen.cluster_id()));
+        task.work.pin(chosen.cluster_id());
     }
     Ok(())
 }

@@ -1,27 +1,25 @@
 //! Keeps a restore from passing off outdated data, when another site or a later cluster has taken the writes.
 
-use driver_core::backup::extensions::{StoredCluster, Wanted, check_sites, earlier_clusters, last_write};
-use driver_core::backup::{Backup, BackupSettings, Repository, Result};
+use driver_core::backup::{Backup, BackupSettings, Repository, Result, StoredCluster, Wanted, earlier_clusters};
 use policies::job::backup::time;
-use protocol::archive::target_time;
-use protocol::backup::{Action, Assignment, Failure, LATEST, Work};
-use protocol::restore::Source;
-use protocol::restore::target::{LEFT_OUT, is_to_latest};
+use protocol::backup::findings::LEFT_OUT;
+use protocol::backup::{Assignment, BackupTask, Failure, LATEST};
+use protocol::restore::RestoreFrom;
 
 /// Refuses a restore that lacks another site's writes, and warns of one that may. The backup's log ends at `end`.
 pub(super) async fn other_site_note(
     repository: &Repository,
     backup: &Backup,
-    requested: &Work,
+    requested: &BackupTask,
     target: Option<u64>,
     end: u64,
 ) -> Result<Option<String>> {
-    let Some(doubt) = check_sites(repository, backup, wanted(requested, target)).await? else {
+    let Some(doubt) = repository.check_sites(backup, wanted(requested, target)).await? else {
         return Ok(None);
     };
     // Only a restore that replaces data waits for an approval, before which the user reads the note.
-    let waits_for_approval = requested.action == Action::Replace;
-    let names_backup = requested.backup != LATEST;
+    let waits_for_approval = requested.replaces();
+    let names_backup = requested.backup() != LATEST;
     if doubt.needs_consent() && !waits_for_approval && !names_backup {
         let target = match target {
             Some(target) => time::format(target),
@@ -37,13 +35,13 @@ pub(super) async fn other_site_note(
 }
 
 /// Which data the user expects from the restore.
-fn wanted(requested: &Work, target: Option<u64>) -> Wanted {
-    if is_to_latest(requested) {
+fn wanted(requested: &BackupTask, target: Option<u64>) -> Wanted {
+    if requested.is_to_latest() {
         return Wanted::Latest(target);
     }
     match target {
         Some(target) => Wanted::Time(target),
-        None if requested.backup == LATEST => Wanted::Latest(None),
+        None if requested.backup() == LATEST => Wanted::Latest(None),
         None => Wanted::Backup,
     }
 }
@@ -79,13 +77,13 @@ pub(super) async fn later_cluster_note(
     };
 
     let source_end = match archived {
-        Some((repository, backup)) => last_write(repository, &backup.home).await?,
+        Some((repository, backup)) => repository.last_write(&backup.home).await?,
         None => None,
     };
     // A source that still runs has the newer data, but none of the earlier installation's writes. Only a backup or a time from
     // after that installation began shows that the values were written since.
-    let named = match (source_index, is_to_latest(&task.work) || Source::of(&task.work).target.is_none()) {
-        (None, true) if task.work.backup == LATEST => 0,
+    let named = match (source_index, task.work.is_to_latest() || task.work.source().target.is_none()) {
+        (None, true) if task.work.backup() == LATEST => 0,
         (None, true) => taken,
         (None, false) | (Some(_), _) => restored,
     };
@@ -109,12 +107,9 @@ pub(super) async fn later_cluster_note(
 }
 
 /// Whether this is the whole restore that `restoreFrom` requests.
-fn is_restore_from(settings: &BackupSettings, work: &Work) -> bool {
-    let Some(from) = &work.from else {
-        return false;
-    };
-    let requested = format!("{from}/{}", work.backup);
-    work.only.is_empty() && settings.restore_from == Some(requested)
+fn is_restore_from(settings: &BackupSettings, work: &BackupTask) -> bool {
+    let is_requested = |from: &RestoreFrom| from.source == *work.source() && from.backup == work.backup();
+    work.is_whole() && settings.restore_from.as_ref().is_some_and(is_requested)
 }
 
 /// A cluster's home is `NAME/CLUSTER-ID`.
@@ -123,10 +118,10 @@ fn has_id(cluster: &StoredCluster, id: &str) -> bool {
 }
 
 /// Says how to restore the data of `later`, and how to restore the source's data anyway.
-fn refusal(settings: &BackupSettings, work: &Work, chosen: &str, later: &StoredCluster) -> Result<String> {
-    let to_flag = if is_to_latest(work) {
+fn refusal(settings: &BackupSettings, work: &BackupTask, chosen: &str, later: &StoredCluster) -> Result<String> {
+    let to_flag = if work.is_to_latest() {
         format!(" --to {LATEST}")
-    } else if let Some(target) = target_time(work)? {
+    } else if let Some(target) = work.target_time()? {
         format!(" --to {}", time::format(target))
     } else {
         String::new()
@@ -134,8 +129,8 @@ fn refusal(settings: &BackupSettings, work: &Work, chosen: &str, later: &StoredC
     let name = &settings.cluster;
     let later_end = time::format(later.last_write);
     let later_backup = &later.newest.name;
-    let backup = &work.backup;
-    let source = Source::of(work).cluster.unwrap_or_default();
+    let backup = work.backup();
+    let source = work.source().cluster.as_deref().unwrap_or_default();
     Ok(format!(
         "an earlier installation has its own data in this cluster's destination, up to {later_end}: set `restoreFrom: \
          {{ cluster: {name}, backup: {later_backup}, time: latest }}`, without `source`. For the source's data, run \

@@ -3,14 +3,13 @@
 //! It lists the destination only when the keys or the backups have changed. A log archiver does the same by itself.
 
 use super::Recorder;
-use driver_core::backup::extensions::{key_ids, newest_without_key};
-use driver_core::backup::{BackupSettings, Repository, Result};
+use driver_core::backup::{BackupSettings, Repository, Result, key_ids};
 use protocol::backup::Failure;
 use protocol::backup::retention::KeySurvey;
 use protocol::id::ClusterId;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
-use steps::pilot::measurements::Measurement;
+use steps::pilot::Measurement;
 use steps::pilot::state::StateDocument;
 
 const READ_KEYS_EVERY: Duration = Duration::from_secs(10);
@@ -104,7 +103,7 @@ fn survey(settings: &BackupSettings, revision: &Revision) -> Result<KeySurvey> {
     runtime.map_err(Failure::transient)?.block_on(async {
         let repository = Repository::open(&settings.storage)?;
         let list = async {
-            let missing = newest_without_key(&repository, &home).await?;
+            let missing = repository.newest_without_key(&home).await?;
             let empty = repository.list(&home).await?.is_empty();
             Ok(KeySurvey { sequence: revision.sequence, missing, empty })
         };

@@ -2,12 +2,12 @@
 
 use super::Recorder;
 use crate::caught::caught;
-use crate::driver::Driver;
+use driver_core::Driver;
 use protocol::health::{Demotion, LoginProbe};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use steps::pilot::measurements::Measurement;
+use steps::pilot::Measurement;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 

@@ -1,14 +1,14 @@
 //! Has the driver check for commits while the server runs.
 
 use super::Recorder;
-use crate::driver::Driver;
 use crate::runtime::member::Watched;
+use driver_core::Driver;
 use policies::health::{COMMIT_PROBE_INTERVAL, COMMIT_PROBE_TIMEOUT};
 use protocol::health::CommitProbe;
 use protocol::launcher::ProcessState;
 use std::net::IpAddr;
 use std::sync::Arc;
-use steps::pilot::measurements::Measurement;
+use steps::pilot::Measurement;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout};

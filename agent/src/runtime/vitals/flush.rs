@@ -9,7 +9,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use steps::pilot::measurements::Measurement;
+use steps::pilot::Measurement;
 
 const FILE_NAME: &str = "flush.probe";
 const BLOCK_BYTES: usize = 4096;

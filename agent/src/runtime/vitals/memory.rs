@@ -2,13 +2,13 @@
 
 use super::Recorder;
 use crate::caught::caught;
-use crate::driver::Driver;
 use crate::signs::cgroup::Usage;
+use driver_core::Driver;
 use protocol::health::MemoryReport;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use steps::pilot::measurements::Measurement;
+use steps::pilot::Measurement;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 

@@ -7,22 +7,20 @@ mod clients;
 mod commits;
 mod device;
 mod flush;
-mod kill;
 mod memory;
 mod old_data;
 mod own_pod;
 mod signs;
 mod transactions;
 
-pub(super) use kill::kill_database;
 pub(super) use own_pod::OwnPod;
 
 use super::member::Watched;
-use crate::driver::Driver;
 use crate::http::Board;
 use crate::machine::SharedClock;
 use backup_keys::KeyWatch;
 use device::Device;
+use driver_core::Driver;
 use old_data::OldDataKeeper;
 use policies::health::FailoverMode;
 use protocol::health::HealthReports;
@@ -30,9 +28,8 @@ use protocol::time::{Millis, Timestamp};
 use std::net::IpAddr;
 use std::path::Path;
 use std::sync::{Arc, mpsc};
-use steps::pilot::measurements::Measurement;
 use steps::pilot::state::StateDocument;
-use steps::pilot::{Pilot, measurements as health};
+use steps::pilot::{Measurement, Pilot};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
@@ -128,7 +125,7 @@ impl Vitals {
     /// Starts the removal of old data that the coordinator has permitted.
     pub(super) fn remove_old_data(&mut self, pilot: &Pilot) {
         if let Some(keeper) = &mut self.old_data {
-            keeper.permit(health::old_data_to_remove(pilot));
+            keeper.permit(pilot.old_data_to_remove());
         }
     }
 
@@ -166,39 +163,39 @@ impl Vitals {
 
     /// Paces the logins and the count of transactions, and starts this member's part in a move off an unready primary.
     pub(super) fn follow_clients(&mut self, pilot: &Pilot, driver: &Arc<dyn Driver>, runtime: &Handle) {
-        let interval = health::login_interval(pilot);
+        let interval = pilot.login_interval();
         self.login_interval.send_if_modified(|known| std::mem::replace(known, interval) != interval);
-        let is_due = health::is_about_to_stop(pilot);
+        let is_due = pilot.is_about_to_stop();
         self.is_about_to_stop.send_if_modified(|known| std::mem::replace(known, is_due) != is_due);
         if self.demotion.as_ref().is_none_or(|running| running.is_finished()) {
-            self.demotion = health::demotion(pilot).map(|due| runtime.spawn(clients::demote(driver.clone(), due)));
+            self.demotion = pilot.demotion().map(|due| runtime.spawn(clients::demote(driver.clone(), due)));
         }
     }
 
     /// Gives the pilot all that was measured since the last call.
     pub(super) fn deliver(&mut self, pilot: &mut Pilot, now: Timestamp) {
         for (at, measurement) in self.queue.try_iter() {
-            health::measure(pilot, at, measurement);
+            pilot.measure(at, measurement);
         }
         if let Some(counters) = self.device.as_mut().and_then(|device| device.read_if_due(now)) {
-            health::measure(pilot, now, Measurement::Device(counters));
+            pilot.measure(now, Measurement::Device(counters));
         }
     }
 
     /// Gives the driver the failover mode and the members' health, if they have changed.
     pub(super) fn update_driver(&mut self, driver: &dyn Driver, pilot: &Pilot, now: Timestamp) {
         let Some(driver) = driver.health() else { return };
-        let mode = health::failover_mode(pilot);
+        let mode = pilot.failover_mode();
         if self.failover_mode.replace(mode) != Some(mode) {
             driver.set_failover_mode(mode);
         }
-        let pause = health::backup_pause(pilot);
+        let pause = pilot.backup_pause();
         if self.backup_pause.replace(pause) != Some(pause) {
             driver.set_backup_pause(pause);
         }
-        let Some(own) = health::published(pilot) else { return };
+        let Some(own) = pilot.published_health() else { return };
         let name = &pilot.id().name;
-        let mut reports = health::reports(pilot, now);
+        let mut reports = pilot.health_reports(now);
         reports.insert(name.clone(), own.clone());
         if reports != self.told_driver {
             self.told_driver.clone_from(&reports);

@@ -10,7 +10,7 @@ use driver_core::health::signs::Sources;
 use policies::database::DatabaseTraits;
 use std::path::PathBuf;
 use std::time::Duration;
-use steps::pilot::measurements::Measurement;
+use steps::pilot::Measurement;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 
