@@ -101,3 +101,22 @@ pub enum AdminError {
         source: Box<dyn Error + Send + Sync>,
     },
 }
+
+impl AdminError {
+    /// The failure of a call. `call` says what it does.
+    pub fn failed(call: impl ToString, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
+        Self::Failed { call: call.to_string(), source: source.into() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn error_names_the_call_or_the_goal() {
+        assert_eq!(AdminError::failed("drain 127.0.0.1", "refused").to_string(), "cannot drain 127.0.0.1: refused");
+        let refused = AdminError::Unsupported { driver: "minimal", goal: Goal::Drain };
+        assert_eq!(refused.to_string(), format!("the minimal driver does not support `{}`", Goal::Drain));
+    }
+}

@@ -1,36 +1,29 @@
 //! The [`Driver`] trait, and the types in its signatures.
 
+use crate::error::{RenderError, VolumeError};
+use crate::future::BoxFuture;
 use crate::mesh::MeshDriver;
 use crate::protection::{Level, Protection};
-use crate::{AdminDriver, AdminError, BackupDriver, Figure, JobDriver, RingDriver, UpgradeDriver};
+use crate::tools::ToolRunner;
+use crate::{AdminDriver, BackupDriver, Figure, JobDriver, RingDriver, UpgradeDriver};
 use policies::database::DatabaseTraits;
-use policies::world::Capabilities;
-use policies::world::version::VersionRules;
-use protocol::admin::Goal;
-use protocol::database::{DatabasePhase, DatabaseState, Versions, VolumeState};
+use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
 use protocol::datacenter::RingDetails;
 use protocol::id::DatabaseIdentity;
-use protocol::launcher::{DatabaseProgram, ProcessState, Program, ToolOutcome};
-use protocol::maintenance::StorageMode;
+use protocol::launcher::{DatabaseProgram, ProcessState, Program};
 use std::collections::BTreeSet;
-use std::future::Future;
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
-
-/// A future that a trait object returns.
-pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// The IO of one database member: it renders the server's commands, inspects the volume and probes the server.
 ///
 /// A driver makes no decisions. It reports what it sees in the terms of [`protocol::database`], and reports `Unknown` or `None`
 /// for what it cannot tell. A [`DriverEntry`](crate::DriverEntry) creates it.
 ///
-/// Five methods are required: [`name`](Self::name), [`program`](Self::program), [`volume`](Self::volume),
-/// [`move_aside`](Self::move_aside) and [`probe`](Self::probe). Every database but a token ring also overrides
-/// [`capabilities`](Self::capabilities) and [`traits`](Self::traits). The rest is optional, and mostly comes in parts:
+/// Six methods are required: [`name`](Self::name), [`traits`](Self::traits), [`program`](Self::program), [`volume`](Self::volume),
+/// [`move_aside`](Self::move_aside) and [`probe`](Self::probe). The rest is optional, and mostly comes in parts:
 ///
 /// | Accessor | Part | For a database that |
 /// | --- | --- | --- |
@@ -40,9 +33,6 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 /// | [`jobs`](Self::jobs) | [`JobDriver`] | needs long maintenance work |
 /// | [`backups`](Self::backups) | [`BackupDriver`] | has backups |
 /// | [`mesh`](Self::mesh) | [`MeshDriver`] | has its primary elected by the pilots |
-///
-/// The methods whose description starts with "Calls" forward to a part. The pilot uses them, so overriding one still works, but
-/// a new driver implements the part instead.
 ///
 /// A method that "may block" is called on a thread of its own. No other method may block.
 pub trait Driver: Send + Sync {
@@ -79,38 +69,21 @@ pub trait Driver: Send + Sync {
     /// It cannot fail: what it could not find out is unknown. Probes never overlap, so one may compare itself with the last.
     fn probe<'a>(&'a self, look: Look<'a>) -> BoxFuture<'a, DatabaseState>;
 
-    /// What the database does by itself. The default is a token ring, which does nothing by itself.
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::default()
-    }
-
     /// The description of the database's family, from its folder in `policies::database`.
-    ///
-    /// The default only knows the families that [`Self::capabilities`] can tell apart, so a new family must override it.
-    fn traits(&self) -> &'static DatabaseTraits {
-        DatabaseTraits::of(self.capabilities())
-    }
+    fn traits(&self) -> &'static DatabaseTraits;
 
     /// Runs before every start. It provides what a program must not contain, such as keys, checks the start against the other
-    /// members, and may complete the context.
+    /// members, and may complete the context. What it reads in the database's container, such as the image's configuration,
+    /// applies to every [`Self::program`] until the next call.
     ///
     /// # Errors
     /// If the server must not start yet. The message names the remedy, and the call is repeated.
-    fn prepare(&self, context: StartContext) -> BoxFuture<'_, Result<StartContext, String>> {
-        Box::pin(async { Ok(context) })
-    }
-
-    /// [`Self::prepare`] for a driver that also reads files in the database's container, such as the image's configuration. What
-    /// it reads applies to every [`Self::program`] until the next call.
-    ///
-    /// # Errors
-    /// As [`Self::prepare`].
-    fn prepare_start<'a>(
+    fn prepare<'a>(
         &'a self,
         context: StartContext,
         _tools: &'a Arc<dyn ToolRunner>,
     ) -> BoxFuture<'a, Result<StartContext, String>> {
-        self.prepare(context)
+        Box::pin(async { Ok(context) })
     }
 
     /// What the server would ask of clients and members with these settings and the mounted Secrets. The pilot starts it with no less
@@ -216,118 +189,6 @@ pub trait Driver: Send + Sync {
     fn health(&self) -> Option<&dyn crate::health::HealthDriver> {
         None
     }
-
-    /// Calls [`AdminDriver::call`].
-    ///
-    /// # Errors
-    /// If that fails, or the driver has no admin part.
-    fn administer(&self, goal: Goal, address: IpAddr) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async move {
-            let result = match self.admin() {
-                Some(admin) => admin.call(goal, address).await,
-                None => Err(AdminError::Unsupported { driver: self.name(), goal }),
-            };
-            result.map_err(|error| error.to_string())
-        })
-    }
-
-    /// Calls [`RingDriver::find_address`]. Without a ring the result is `None`, so a replacement joins like any new member.
-    ///
-    /// # Errors
-    /// If that fails.
-    fn last_address<'a>(
-        &'a self,
-        identity: &'a DatabaseIdentity,
-        members: &'a [IpAddr],
-    ) -> BoxFuture<'a, Result<Option<IpAddr>, String>> {
-        Box::pin(async move {
-            let Some(ring) = self.ring() else { return Ok(None) };
-            ring.find_address(identity, members).await.map_err(|error| error.to_string())
-        })
-    }
-
-    /// Calls [`RingDriver::has_partial_data`]. May block.
-    fn holds_unfinished_join(&self) -> bool {
-        self.ring().is_some_and(RingDriver::has_partial_data)
-    }
-
-    /// Calls [`RingDriver::discard_partial_data`]. May block.
-    ///
-    /// # Errors
-    /// If that fails.
-    fn discard_unfinished_join(&self) -> Result<bool, VolumeError> {
-        match self.ring() {
-            Some(ring) => ring.discard_partial_data(),
-            None => Ok(false),
-        }
-    }
-
-    /// Calls [`Self::reload_seeds`], or the method of [`RingDriver`] that renders this step's command.
-    ///
-    /// # Errors
-    /// If the database has no such step, or the context breaks one of its rules.
-    fn step(&self, step: &LocalStep) -> Result<Program, RenderError> {
-        let ring = self.ring();
-        let (name, command) = match step {
-            LocalStep::ReloadSeeds(context) => return self.reload_seeds(context),
-            LocalStep::LimitStreaming { mebibytes_per_second } => {
-                ("limit-streaming", ring.map(|ring| ring.limit_streaming_command(*mebibytes_per_second)))
-            }
-            LocalStep::Repair => ("repair", ring.and_then(RingDriver::repair_command)),
-            LocalStep::Status => ("status", ring.map(RingDriver::status_command)),
-        };
-        command.ok_or(RenderError::NoSuchStep { driver: self.name(), step: name })
-    }
-
-    /// Calls [`UpgradeDriver::rules`].
-    fn version_rules(&self) -> Option<VersionRules> {
-        self.upgrades().map(UpgradeDriver::rules)
-    }
-
-    /// Calls [`UpgradeDriver::installed_version`].
-    ///
-    /// # Errors
-    /// If that fails.
-    fn program_version<'a>(
-        &'a self,
-        tools: &'a Arc<dyn ToolRunner>,
-    ) -> BoxFuture<'a, Result<Option<String>, ToolError>> {
-        match self.upgrades() {
-            Some(upgrades) => upgrades.installed_version(tools),
-            None => Box::pin(async { Ok(None) }),
-        }
-    }
-
-    /// Calls [`UpgradeDriver::before_start`].
-    ///
-    /// # Errors
-    /// If that fails.
-    fn prepare_upgrade<'a>(
-        &'a self,
-        mode: Option<StorageMode>,
-        tools: &'a Arc<dyn ToolRunner>,
-    ) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(async move {
-            let Some(upgrades) = self.upgrades() else { return Ok(()) };
-            upgrades.before_start(mode, tools).await.map_err(|error| error.to_string())
-        })
-    }
-
-    /// Calls [`UpgradeDriver::volume_versions`]. May block.
-    fn data_versions(&self) -> Versions {
-        self.upgrades().map(UpgradeDriver::volume_versions).unwrap_or_default()
-    }
-
-    /// Calls [`UpgradeDriver::record_version`]. May block.
-    ///
-    /// # Errors
-    /// If that fails.
-    fn note_version(&self, version: &str) -> Result<(), VolumeError> {
-        match self.upgrades() {
-            Some(upgrades) => upgrades.record_version(version),
-            None => Ok(()),
-        }
-    }
 }
 
 /// How a start comes about. It decides through whom the process finds its cluster.
@@ -377,55 +238,6 @@ pub struct Look<'a> {
     pub deadline: Duration,
 }
 
-/// A small step that concerns only this member.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum LocalStep {
-    /// Takes note of the members' present addresses without a restart. The context is that of the running process
-    /// with new `seeds`.
-    ReloadSeeds(StartContext),
-    /// Bounds the data this member sends to others when the ring changes; `None` lifts the bound.
-    LimitStreaming {
-        /// Mebibytes a second.
-        mebibytes_per_second: Option<u32>,
-    },
-    /// Makes this member and the others that hold copies of its data agree about all of it; those that are down are left out.
-    ///
-    /// The pilot no longer runs this step. It repairs through [`Driver::jobs`].
-    Repair,
-    /// Prints the ring as this member sees it, for a person.
-    Status,
-}
-
-/// Runs a tool where the database runs. Behind it is the launcher, or, in tests, the machine itself.
-pub trait ToolRunner: Send + Sync {
-    /// Runs it to its end, at most for `timeout`.
-    ///
-    /// # Errors
-    /// When it is not known what the tool did.
-    fn run<'a>(&'a self, program: &'a Program, timeout: Duration) -> BoxFuture<'a, Result<ToolOutcome, ToolError>>;
-}
-
-/// A tool's outcome is not known.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ToolError {
-    /// There is nobody to run it.
-    #[error("`{program}` was not run: the launcher cannot be reached ({reason})")]
-    NoLauncher {
-        /// The program.
-        program: String,
-        /// What the connection said.
-        reason: String,
-    },
-    /// The launcher refused.
-    #[error("`{program}` was not run: the launcher refused it ({reason})")]
-    Refused {
-        /// The program.
-        program: String,
-        /// Its reason.
-        reason: String,
-    },
-}
-
 /// What [`Driver::move_aside`] did.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MovedAside {
@@ -437,86 +249,43 @@ pub enum MovedAside {
     Already(PathBuf),
 }
 
-/// Why nothing can be rendered. The found value, the rule, the remedy.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum RenderError {
-    /// A join without anybody to join.
-    #[error("{address} cannot join yet: no other serving member is known to use as a seed")]
-    NobodyToJoin {
-        /// Who wanted to join.
-        address: IpAddr,
-    },
-    /// A replacement at the very address of whom it replaces.
-    #[error(
-        "{address} is also the address of the member being replaced, so the database would take over its retired \
-         host ID: delete this pod so that it gets a new address"
-    )]
-    SameAddress {
-        /// Both.
-        address: IpAddr,
-    },
-    /// An empty name, or one that the database cannot carry.
-    #[error("{what} is `{found}` but must be 1 to 64 letters, digits, spaces, `-`, `_` or `.`: choose another name")]
-    Name {
-        /// Which name.
-        what: &'static str,
-        /// Its value.
-        found: String,
-    },
-    /// A database whose configuration is the pilot's cannot be started as it was without one.
-    #[error(
-        "the pilot generates the {driver} configuration here, so it cannot start the database with its configuration \
-         from before adoption: remove --adopt, or the driver's settings"
-    )]
-    NotAsBefore {
-        /// The driver.
-        driver: &'static str,
-    },
-    /// The user's own settings file is no mapping.
-    #[error("cannot read the custom database settings ({reason}): provide a YAML mapping of setting names to values")]
-    Overrides {
-        /// What is wrong with it.
-        reason: String,
-    },
-    /// The database has no such step.
-    #[error("the {driver} driver does not support `{step}`")]
-    NoSuchStep {
-        /// The driver.
-        driver: &'static str,
-        /// The step.
-        step: &'static str,
-    },
-}
-
-/// The file system refused.
-#[derive(Debug, thiserror::Error)]
-pub enum VolumeError {
-    /// The label cannot be a folder's name.
-    #[error(
-        "`{found}` is not a valid directory name for retired data: use 1 to 100 letters, digits, `-`, `_` or `.`, \
-         not beginning with `.`"
-    )]
-    Label {
-        /// The label.
-        found: String,
-    },
-    /// Reading, making or moving failed.
-    #[error("cannot {doing} {path}: {source}; fix the file system and the step resumes where it stopped", path = path.display())]
-    Io {
-        /// What was being attempted.
-        doing: &'static str,
-        /// On what.
-        path: PathBuf,
-        /// What the system said.
-        source: std::io::Error,
-    },
-    /// Both the live folder and the retired one hold the same part.
-    #[error("cannot move old data to {path}, which already exists: inspect both copies and keep one", path = path.display())]
-    Occupied {
-        /// The target.
-        path: PathBuf,
-    },
-}
-
 #[cfg(test)]
-mod tests;
+mod tests {
+    use super::*;
+
+    /// A driver with only the required methods.
+    struct Minimal;
+
+    impl Driver for Minimal {
+        fn name(&self) -> &'static str {
+            "minimal"
+        }
+
+        fn traits(&self) -> &'static DatabaseTraits {
+            &policies::database::cassandra::TRAITS
+        }
+
+        fn program(&self, context: &StartContext) -> Result<DatabaseProgram, RenderError> {
+            Err(RenderError::NobodyToJoin { address: context.address })
+        }
+
+        fn volume(&self, _: Option<&DatabaseIdentity>) -> VolumeState {
+            VolumeState::Empty
+        }
+
+        fn move_aside(&self, _: &str) -> Result<MovedAside, VolumeError> {
+            Ok(MovedAside::Nothing)
+        }
+
+        fn probe<'a>(&'a self, _: Look<'a>) -> BoxFuture<'a, DatabaseState> {
+            Box::pin(async { self.stopped() })
+        }
+    }
+
+    #[test]
+    fn driver_with_only_the_required_methods_has_no_parts() {
+        let reloaded = Minimal.reload_seeds(&StartContext::example(StartKind::Return, &[]));
+        assert_eq!(reloaded, Err(RenderError::NoSuchStep { driver: "minimal", step: "reload-seeds" }));
+        assert!(Minimal.admin().is_none() && Minimal.ring().is_none() && Minimal.upgrades().is_none());
+    }
+}

@@ -5,7 +5,6 @@ use crate::backup::BackupSettings;
 use crate::backup::offline::OfflineBackups;
 use futures_util::future::LocalBoxFuture;
 use policies::database::DatabaseTraits;
-use policies::world::Capabilities;
 use policies::world::version::VersionRules;
 use protocol::admin::Roles;
 use serde::de::DeserializeOwned;
@@ -17,16 +16,13 @@ use std::sync::Arc;
 /// One database in the registry, `agent/src/driver/registry.rs`.
 ///
 /// Commands that run outside a pod, such as `pilot plan`, have no [`Driver`] and ask the entry. Both must give the same name,
-/// capabilities, traits and version rules.
+/// traits and version rules.
 pub trait DriverEntry: Sync {
     /// The value of `--database`, which is also the name of the database's profile.
     fn name(&self) -> &'static str;
 
     /// The product's name in messages.
     fn title(&self) -> &'static str;
-
-    /// See [`Driver::capabilities`].
-    fn capabilities(&self) -> Capabilities;
 
     /// See [`Driver::traits`].
     fn traits(&self) -> &'static DatabaseTraits;

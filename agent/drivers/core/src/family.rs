@@ -5,7 +5,6 @@ use crate::{BuildError, ContainerCommand, Driver, DriverArgs, DriverEntry, Drive
 use clap::{ArgMatches, Command, Subcommand};
 use futures_util::future::LocalBoxFuture;
 use policies::database::DatabaseTraits;
-use policies::world::Capabilities;
 use policies::world::version::VersionRules;
 use std::error::Error;
 use std::sync::Arc;
@@ -19,8 +18,6 @@ pub struct Family<T> {
     pub name: &'static str,
     /// See [`DriverEntry::title`].
     pub title: &'static str,
-    /// See [`DriverEntry::capabilities`].
-    pub capabilities: Capabilities,
     /// See [`DriverEntry::traits`].
     pub traits: &'static DatabaseTraits,
     /// See [`DriverEntry::version_rules`].
@@ -40,10 +37,6 @@ impl<T: Subcommand> DriverEntry for Family<T> {
 
     fn title(&self) -> &'static str {
         self.title
-    }
-
-    fn capabilities(&self) -> Capabilities {
-        self.capabilities
     }
 
     fn traits(&self) -> &'static DatabaseTraits {

@@ -39,7 +39,7 @@ pub struct Proxy {
 
 impl Proxy {
     /// A proxy for HTTPS. Plain HTTP, which the clouds' metadata services speak, stays direct.
-    pub fn for_https(url: String, no_proxy: String) -> Self {
+    pub(crate) fn for_https(url: String, no_proxy: String) -> Self {
         Self { url, no_proxy, is_for_all: false }
     }
 

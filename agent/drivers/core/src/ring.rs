@@ -38,11 +38,6 @@ pub trait RingDriver: Send + Sync {
     /// The command that limits how fast this member streams data to others. `None` lifts the limit.
     fn limit_streaming_command(&self, mebibytes_per_second: Option<u32>) -> Program;
 
-    /// The command that repairs all data of this member, if the database has one. The pilot itself repairs through jobs.
-    fn repair_command(&self) -> Option<Program> {
-        None
-    }
-
     /// The command that prints the ring as this member sees it.
     fn status_command(&self) -> Program;
 }

@@ -27,6 +27,8 @@ pub enum TaskFailure {
 
 /// `pilot DATABASE ARGUMENTS`, with the member's description as JSON in `variable`. An empty `pilot` is the installed binary.
 ///
+/// [`ToolRunner::run_task`] replaces the binary by the agent's own. In a [`DatabaseProgram`] it is the launcher's, of any release.
+///
 /// # Errors
 /// If the description has no JSON form.
 pub fn program(
@@ -65,7 +67,7 @@ pub fn without_drain(run: Program, leave: Program) -> DatabaseProgram {
 /// # Errors
 /// If it fails, or takes longer than a day.
 pub async fn run(tools: &dyn ToolRunner, program: &Program) -> Result<String, TaskFailure> {
-    let outcome = tools.run(program, TASK_WITHIN).await?;
+    let outcome = tools.run_task(program, TASK_WITHIN).await?;
     match outcome.code {
         Some(0) => Ok(outcome.stdout),
         Some(_) => Err(TaskFailure::Failed(last_error(&outcome).unwrap_or_else(|| "no output".to_owned()))),

@@ -1,7 +1,7 @@
 //! How a task in the database's container tells the agent why it has failed.
 //!
-//! The task is the launcher's binary, which an upgrade of the pilots does not replace. One that prints no [`Cause`] is
-//! older, and may quote the server, so its whole message is withheld.
+//! After a rollback, an agent of 0.4.0 runs its tasks on this release's launcher, so these lines must keep their form.
+//! The message of a task that prints no [`Cause`], as after a panic, may quote the server and is withheld.
 
 use crate::server_text::withhold;
 use protocol::backup::Failure;
@@ -14,8 +14,6 @@ const REFUSED: &str = "refused: ";
 const CAUSE: &str = "cause: ";
 /// Starts the line before that, if the failure has a [`Failure::refused_after`].
 const REFUSED_AFTER: &str = "refused after: ";
-/// The exit code of a `pilot` that does not know a subcommand or flag.
-pub(crate) const USAGE_ERROR: i32 = 2;
 
 /// Prints a failure that another attempt would repeat. The task then exits with 0.
 pub fn print_refusal(failure: &Failure) {
@@ -35,13 +33,7 @@ pub fn print_cause(cause: Cause) {
 pub(crate) fn refusal(stdout: &str) -> Option<Failure> {
     let message = stdout.lines().find_map(|line| line.strip_prefix(REFUSED))?;
     let Some(cause) = cause(stdout) else {
-        let failure = Failure::permanent(format!("the task was refused: {}", withhold(message)));
-        let marked = match Cause::of_older_release(message) {
-            Cause::BadObject => protocol::cause::bad_object(failure),
-            Cause::BadData => protocol::cause::bad_data(failure),
-            Cause::NoRoom | Cause::Other => failure,
-        };
-        return Some(marked);
+        return Some(Failure::permanent(format!("the task was refused: {}", withhold(message))));
     };
     Some(Failure { cause: Some(cause), refused_after: refused_after(stdout), ..Failure::permanent(message) })
 }
@@ -53,7 +45,7 @@ fn refused_after(stdout: &str) -> Option<u64> {
 /// The message of a task that has exited with an error, unless it has printed none.
 pub fn last_error(outcome: &ToolOutcome) -> Option<String> {
     let line = outcome.stderr.trim().lines().last()?;
-    if outcome.code == Some(USAGE_ERROR) || cause(&outcome.stdout).is_some() {
+    if cause(&outcome.stdout).is_some() {
         return Some(line.to_owned());
     }
     Some(withhold(line))
@@ -87,8 +79,8 @@ mod tests {
     }
 
     #[test]
-    fn older_launcher_is_understood_by_its_own_words() {
-        assert_eq!(damage("refused: collection \"a.b\": [BadData] it is corrupt: check\n"), Some(Damage::Data));
+    fn refusal_without_a_cause_says_nothing_about_the_backup() {
+        assert_eq!(damage("refused: collection \"a.b\": [BadData] it is corrupt: check\n"), None);
         assert_eq!(damage("refused: the query `SELECT 1` failed: the attachment is corrupt (again)\n"), None);
     }
 }

@@ -3,11 +3,12 @@
 //! A symbolic link on such a volume would resolve among the pilot's own mounts, which hold its token and keys, and a FIFO would
 //! block a reader forever. So every path is resolved from a handle of the volume's root, and only regular files are opened.
 
-pub(crate) mod directory;
+mod directory;
 pub mod old_data;
 pub mod reading;
 
 pub(crate) use directory::Directory;
+pub use directory::{SortedNames, visit_names};
 
 use crate::system::{self, Links, PATH_ONLY, permissions};
 use rustix::fs::{AtFlags, FileType, Mode, OFlags};
@@ -139,16 +140,6 @@ impl<'a> Volume<'a> {
         Ok(if_found(self.kind(path))?.is_some())
     }
 
-    /// The entries of a directory. One that does not exist has none.
-    pub fn entries(self, directory: &Path) -> io::Result<Vec<Entry>> {
-        let mut entries = Vec::new();
-        directory::visit_names(self, directory, |name, kind| {
-            entries.push(Entry { path: directory.join(name), kind });
-            Ok(())
-        })?;
-        Ok(entries)
-    }
-
     /// Creates a directory and its parents, as far as they are missing. It does not create the volume's root.
     pub fn create_directories(self, path: &Path) -> io::Result<()> {
         let mut directory = self.root.to_owned();
@@ -178,6 +169,12 @@ impl<'a> Volume<'a> {
     pub fn hard_link(self, from: &Path, to: &Path) -> io::Result<()> {
         let (from, to) = (self.parent(from)?, self.parent(to)?);
         Ok(rustix::fs::linkat(from.0, from.1, to.0, to.1, AtFlags::empty())?)
+    }
+
+    /// Gives a file that is not on the volume a second name on it, if both are on one mount. A link at `from` is followed.
+    pub fn link_from_outside(self, from: &Path, to: &Path) -> io::Result<()> {
+        let (directory, name) = self.parent(to)?;
+        Ok(rustix::fs::linkat(rustix::fs::CWD, from, directory, name, AtFlags::SYMLINK_FOLLOW)?)
     }
 
     /// Removes a file, or a link itself, if it exists.

@@ -2,8 +2,7 @@
 
 use crate::Model;
 use driver_core::{BuildError, Driver, DriverArgs, DriverEntry};
-use policies::database::DatabaseTraits;
-use policies::world::Capabilities;
+use policies::database::{DatabaseTraits, cassandra};
 use std::sync::Arc;
 
 /// `--database model`.
@@ -20,12 +19,8 @@ impl DriverEntry for Entry {
         "the model database"
     }
 
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::RING
-    }
-
     fn traits(&self) -> &'static DatabaseTraits {
-        DatabaseTraits::of(self.capabilities())
+        &cassandra::TRAITS
     }
 
     fn build(&self, args: DriverArgs) -> Result<Arc<dyn Driver>, BuildError> {

@@ -16,7 +16,7 @@ pub use volume::{DATA, IDENTITY};
 use driver_core::{
     BoxFuture, Driver, Look, MovedAside, RenderError, RingDriver, RingError, StartContext, StartKind, VolumeError,
 };
-use policies::world::Capabilities;
+use policies::database::{DatabaseTraits, cassandra};
 use protocol::database::{DatabasePhase, DatabaseState, Disk, RingMember, VolumeState};
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::{DatabaseProgram, ProcessState, Program};
@@ -214,8 +214,8 @@ impl Driver for Model {
         "model"
     }
 
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::RING
+    fn traits(&self) -> &'static DatabaseTraits {
+        &cassandra::TRAITS
     }
 
     fn program(&self, context: &StartContext) -> Result<DatabaseProgram, RenderError> {

@@ -7,7 +7,6 @@ use driver_core::{
     RingDriver, StartContext, VolumeError,
 };
 use policies::database::{BackupBy, DatabaseTraits, Quorum, Replacement};
-use policies::world::Capabilities;
 use protocol::admin::{AdminReport, Column, Goal, Lag, MemberRole};
 use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
 use protocol::id::DatabaseIdentity;
@@ -96,10 +95,6 @@ impl DriverEntry for Entry {
         "the model database with a primary"
     }
 
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::RING
-    }
-
     fn traits(&self) -> &'static DatabaseTraits {
         &TRAITS
     }
@@ -153,10 +148,6 @@ impl WithPrimary {
 impl Driver for WithPrimary {
     fn name(&self) -> &'static str {
         NAME
-    }
-
-    fn capabilities(&self) -> Capabilities {
-        self.model.capabilities()
     }
 
     fn traits(&self) -> &'static DatabaseTraits {

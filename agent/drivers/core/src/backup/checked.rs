@@ -1,15 +1,11 @@
 //! Uploads that compare files with the database's own checksums while they read them.
 //!
-//! The result is kept in [`File::stamp`], which older pilots only compare. A corrupt file is stored too, so that it can be
+//! The result is kept in [`File::stamp`]. A corrupt file is stored too, so that it can be
 //! exported and salvaged.
 
 use super::format::{File, Manifest};
-use super::upload::Target;
-use super::{Meter, Repository, Result};
-use crate::volume::Volume;
-use std::collections::BTreeMap;
-use std::path::PathBuf;
-use std::sync::Arc;
+use super::target::Target;
+use super::{Repository, Result};
 
 /// Comes between a stamp and the checksum. A file is thus read again if it was never checked, or its checksum has changed.
 pub(super) const CHECKED: &str = ":checksum=";
@@ -52,27 +48,17 @@ impl Integrity {
     }
 }
 
-/// [`Repository::upload_from`] with a check. Returns the paths of the corrupt files.
-pub async fn upload_checked(
-    repository: &Repository,
-    volume: Volume<'_>,
-    target: Target<'_>,
-    manifest: Manifest,
-    sources: &BTreeMap<String, PathBuf>,
-    meter: &Meter,
-    check: Arc<dyn FileCheck>,
-) -> Result<Vec<String>> {
-    repository.upload_with(Some(volume), target, manifest, sources, meter, Some(check)).await
+impl Repository {
+    /// Visits the host ID and the manifest of each member that has finished its upload of a running backup.
+    pub async fn visit_uploaded(
+        &self,
+        Target { home, name, .. }: Target<'_>,
+        mut visit: impl FnMut(&str, &Manifest),
+    ) -> Result<()> {
+        for host in self.store.names(&format!("{home}/manifests/{name}")).await? {
+            visit(&host, &self.read_manifest(home, name, &host, self.keys.current()).await?);
+        }
+        Ok(())
+    }
 }
 
-/// Visits the host ID and the manifest of each member that has finished its upload of a running backup.
-pub async fn visit_uploaded(
-    repository: &Repository,
-    Target { home, name, .. }: Target<'_>,
-    mut visit: impl FnMut(&str, &Manifest),
-) -> Result<()> {
-    for host in repository.store.names(&format!("{home}/manifests/{name}")).await? {
-        visit(&host, &repository.read_manifest(home, name, &host, repository.keys.current()).await?);
-    }
-    Ok(())
-}

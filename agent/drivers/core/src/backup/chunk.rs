@@ -15,7 +15,7 @@ pub(super) const RECORD: usize = 40;
 pub struct Chunk {
     pub(super) hash: [u8; 32],
     pub(super) generation: u32,
-    /// The object's size. A pilot that knows only format 1 cannot parse a name with it, and so never deletes the object.
+    /// The object's size, which format 1 lacks.
     pub(super) stored: Option<NonZeroU32>,
     /// Whether it is in the folder [`SHARED`], with which its name in a manifest then starts.
     pub(super) is_shared: bool,
@@ -106,4 +106,12 @@ impl TryFrom<String> for Chunk {
         };
         Ok(Self { slice, ..chunk.ok_or(INVALID)? })
     }
+}
+
+/// A chunk with the place of its content.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Part {
+    pub(super) chunk: Chunk,
+    pub(super) offset: u64,
+    pub(super) length: usize,
 }

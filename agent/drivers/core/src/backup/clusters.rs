@@ -30,14 +30,6 @@ pub async fn earlier_clusters(settings: &BackupSettings, own_id: &str) -> Result
     Repository::open(&settings.storage)?.clusters(&settings.cluster, &[&own]).await
 }
 
-/// Up to when the cluster with this home is known to have taken writes, if it has a backup.
-///
-/// # Errors
-/// If the destination cannot be read.
-pub async fn last_write(repository: &Repository, home: &str) -> Result<Option<u64>> {
-    Ok(repository.clusters(home, &[]).await?.pop().map(|cluster| cluster.last_write))
-}
-
 impl StoredCluster {
     /// Whether it may have replaced a cluster that took writes until this time: it took later ones, and did not begin empty.
     pub fn outlives(&self, time: u64) -> bool {
@@ -51,6 +43,14 @@ impl StoredCluster {
 }
 
 impl Repository {
+    /// Up to when the cluster with this home is known to have taken writes, if it has a backup.
+    ///
+    /// # Errors
+    /// If the destination cannot be read.
+    pub async fn last_write(&self, home: &str) -> Result<Option<u64>> {
+        Ok(self.clusters(home, &[]).await?.pop().map(|cluster| cluster.last_write))
+    }
+
     /// The clusters that `NAME` or `NAME/CLUSTER-ID` stands for, except these homes. The latest write comes last.
     pub(crate) async fn clusters(&self, name: &str, except: &[&str]) -> Result<Vec<StoredCluster>> {
         let homes = if name.contains('/') { vec![name.to_owned()] } else { self.homes(name).await? };

@@ -48,13 +48,12 @@ impl Codec {
     }
 
     /// The first `length` bytes of the buffer as an object, with room for its encryption.
-    pub(super) fn encode(&mut self, length: usize, may_compress: bool) -> Vec<u8> {
+    pub(super) fn encode(&mut self, length: usize) -> Vec<u8> {
         let content = &self.buffer[..length];
         let mut object = Vec::with_capacity(length + OVERHEAD);
         let is_worthwhile = |size: usize| size < length - length / LEAST_GAIN;
         // It fails if the result would be longer than the content.
-        let is_compressed =
-            may_compress && self.compressor.compress(&mut object, content, LEVEL).is_ok_and(is_worthwhile);
+        let is_compressed = self.compressor.compress(&mut object, content, LEVEL).is_ok_and(is_worthwhile);
         if !is_compressed {
             object.clear();
             object.extend_from_slice(content);

@@ -1,9 +1,10 @@
 //! Checks that all of a backup is stored, and marks it as complete.
 
+use super::chunk::Part;
 use super::fetch::{Fetched, Source};
 use super::file_list::FileList;
 use super::format::{Manifest, Marker, MemberSummary, Schema, SchemaObject};
-use super::pages::{Page, Part};
+use super::pages::Page;
 use super::{Repository, Result};
 use protocol::backup::Failure;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,11 +1,11 @@
 //! Reads a backup's files. Every chunk is checked against its hash.
 
+use super::chunk::Part;
 use super::codec::Workers;
 use super::fetch::{Damaged, Fetched, Source};
 use super::file_list::Unread;
 use super::format::{DAMAGED, File, SchemaObject};
 use super::meter::{REQUESTS, SECTIONS_IN_TRANSFER, SMALL_REQUESTS};
-use super::pages::Part;
 use super::unpack::{self, Grouped, Outputs, Packed};
 use super::{Backup, Meter, Repository, Result, io_failure, require_space};
 use crate::volume::{ORDINARY, Volume};
@@ -45,7 +45,7 @@ impl<'a> Reader<'a> {
     }
 
     /// [`Self::verify`] for all files and their list, which is never in memory as a whole.
-    pub(crate) async fn verify_all(self) -> Result<()> {
+    pub async fn verify_all(self) -> Result<()> {
         let transfer = &self.transfer()?;
         let verify = |unread: Unread| async move {
             match transfer.source.load(&transfer.workers, unread).await? {
@@ -88,7 +88,7 @@ impl<'a> Reader<'a> {
     }
 
     /// [`Self::download_to`] for all files, whose list is never in memory as a whole.
-    pub(crate) async fn download_all(self, volume: Volume<'_>, folder: &Path) -> Result<()> {
+    pub async fn download_all(self, volume: Volume<'_>, folder: &Path) -> Result<()> {
         self.download_around(volume, folder, &|_: &File, _: Damaged| false).await
     }
 
@@ -312,7 +312,7 @@ impl Repository {
     ///
     /// # Errors
     /// If the backup's key is missing, or `folder` is too small or holds anything but an earlier export of it.
-    pub fn begin_export(&self, backup: &Backup, folder: &Path, meter: &Meter) -> Result<()> {
+    pub(super) fn begin_export(&self, backup: &Backup, folder: &Path, meter: &Meter) -> Result<()> {
         self.check_key(backup)?;
         let failed = &io_failure("write to", folder);
         fs::create_dir_all(folder).map_err(failed)?;

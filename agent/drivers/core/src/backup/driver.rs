@@ -4,7 +4,7 @@ use crate::JobContext;
 use crate::backup::log::LogSource;
 use crate::backup::{BackupSettings, Meter, Result};
 use futures_util::future::LocalBoxFuture;
-use protocol::backup::{Failure, Summary};
+use protocol::backup::{Failure, StepResult};
 use protocol::restore::RestoreStep;
 use std::net::IpAddr;
 use steps::backup::StepRun;
@@ -20,26 +20,16 @@ pub trait BackupDriver {
         run: &'a StepRun,
         context: JobContext<'a>,
         meter: &'a Meter,
-    ) -> LocalBoxFuture<'a, Result<Summary>>;
+    ) -> LocalBoxFuture<'a, Result<StepResult>>;
 
     /// Runs this member's part of a restore's step. Must be safe to interrupt and to repeat.
-    ///
-    /// By default, the steps that [`Self::run`] knows go to it, and the others do nothing.
     fn restore<'a>(
         &'a self,
         step: RestoreStep,
         run: &'a StepRun,
         context: JobContext<'a>,
         meter: &'a Meter,
-    ) -> LocalBoxFuture<'a, Result<Summary>> {
-        use RestoreStep::{
-            Approval, Confirm, Fetch, Finish, Load, Pin, Plan, Prepare, Recheck, Reconcile, Seal, Unstage,
-        };
-        match step {
-            Pin | Fetch | Prepare | Load | Finish | Confirm => self.run(run, context, meter),
-            Plan | Reconcile | Seal | Unstage | Approval | Recheck => Box::pin(async { Ok(Summary::default()) }),
-        }
-    }
+    ) -> LocalBoxFuture<'a, Result<StepResult>>;
 
     /// Rehearses the restore of the task's backup and its log on this member, runs the read-only `queries` on the copy, and
     /// discards it. Returns the backup's summary. Must be safe to interrupt and to repeat.
@@ -49,7 +39,7 @@ pub trait BackupDriver {
         _queries: &'a [String],
         _context: JobContext<'a>,
         _meter: &'a Meter,
-    ) -> LocalBoxFuture<'a, Result<Summary>> {
+    ) -> LocalBoxFuture<'a, Result<StepResult>> {
         Box::pin(async { Err(Failure::permanent("this database has no restore drills: use `pilot backup verify`")) })
     }
 

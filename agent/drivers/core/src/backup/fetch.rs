@@ -1,14 +1,12 @@
 //! Reads one chunk, and checks it against its hash.
 
-use super::chunk::Chunk;
+use super::Result;
+use super::chunk::{Chunk, Part};
 use super::codec::{Damage, Workers};
 use super::format::File;
 use super::keys::Cipher;
-use super::pages::Part;
 use super::store::Store;
-use super::{Backup, Repository, Result};
 use protocol::backup::Failure;
-use protocol::backup::drill::BAD_OBJECT;
 use protocol::cause::bad_object;
 
 /// A chunk that is missing or corrupt.
@@ -28,12 +26,6 @@ pub(super) struct Source<'a> {
     pub(super) cipher: Cipher<'a>,
     pub(super) home: &'a str,
     pub(super) host: &'a str,
-}
-
-impl Repository {
-    pub(super) fn source<'a>(&'a self, backup: &'a Backup, host: &'a str) -> Result<Source<'a>> {
-        Ok(Source { store: &self.store, cipher: self.cipher(backup)?, home: &backup.home, host })
-    }
 }
 
 impl Source<'_> {
@@ -65,7 +57,7 @@ impl Source<'_> {
 
     fn describe(self, object: &str, Damaged { chunk, damage }: Damaged) -> Failure {
         bad_object(format!(
-            "{object} {BAD_OBJECT} ({damage}): use another backup, and take a new one. The object is {}",
+            "{object} is missing or corrupt ({damage}): use another backup, and take a new one. The object is {}",
             chunk.key(self.home, self.host)
         ))
     }

@@ -1,11 +1,10 @@
 //! Reads a member's list of files one section at a time, in every format.
 
 use super::Result;
-use super::chunk::SHARED;
+use super::chunk::{Part, SHARED};
 use super::codec::{Damage, Workers};
 use super::fetch::{Damaged, Fetched, Source};
 use super::format::{File, Manifest, Member, Schema};
-use super::pages::Part;
 use super::section::{Section, SectionRef};
 use futures_util::future::try_join_all;
 use protocol::backup::Failure;
@@ -18,7 +17,7 @@ use std::{fmt, io, vec};
 const GROUP: usize = 4096;
 const SECTIONS_AT_ONCE: usize = 6;
 
-/// A manifest as it is stored. In format 3 it has no `files`, so an older pilot cannot take it for an empty backup.
+/// A manifest as it is stored. In format 3 it has no `files`.
 #[derive(Serialize, Deserialize)]
 pub(super) struct StoredManifest {
     generation: u32,

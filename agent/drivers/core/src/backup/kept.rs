@@ -1,14 +1,13 @@
 //! Checks the backups that a deletion would leave. It reads their lists of files, and none of their data.
 
-use super::chunk::{Chunk, SHARED};
+use super::chunk::{Chunk, Part, SHARED};
 use super::chunk_table::ChunkTable;
 use super::fetch::{Fetched, Source};
 use super::file_list::FileList;
 use super::keys::Keys;
-use super::pages::{Page, Part};
+use super::pages::Page;
 use super::reuse::Stored;
 use super::{Backup, Repository, Result, StorageArgs};
-use protocol::backup::drill::BAD_OBJECT;
 use protocol::backup::retention::MissingKey;
 use protocol::cause::bad_object;
 use std::collections::BTreeSet;
@@ -22,37 +21,49 @@ pub struct Unreadable {
     pub problem: String,
 }
 
-/// One of these backups, oldest first, that lacks an object or its key. The newest are checked first.
-///
-/// # Errors
-/// If the destination cannot be read.
-pub async fn find_unreadable(repository: &Repository, home: &str, names: &[&str]) -> Result<Option<Unreadable>> {
-    let mut backups = repository.list(home).await?;
-    if let Some(gone) = names.iter().rfind(|name| backups.iter().all(|backup| backup.marker.name != **name)) {
-        let problem = format!("{home}/complete/{gone}.json is missing");
-        return Ok(Some(Unreadable { backup: (*gone).to_owned(), problem }));
-    }
-    backups.retain(|backup| names.contains(&backup.marker.name.as_str()));
-    backups.reverse();
-    let unreadable = |backup: &Backup, problem| Ok(Some(Unreadable { backup: backup.marker.name.clone(), problem }));
-    for backup in &backups {
-        if let Err(error) = repository.check_key(backup) {
-            return unreadable(backup, error.message);
+impl Repository {
+    /// One of these backups, oldest first, that lacks an object or its key. The newest are checked first.
+    ///
+    /// # Errors
+    /// If the destination cannot be read.
+    pub async fn find_unreadable(&self, home: &str, names: &[&str]) -> Result<Option<Unreadable>> {
+        let mut backups = self.list(home).await?;
+        if let Some(gone) = names.iter().rfind(|name| backups.iter().all(|backup| backup.marker.name != **name)) {
+            let problem = format!("{home}/complete/{gone}.json is missing");
+            return Ok(Some(Unreadable { backup: (*gone).to_owned(), problem }));
         }
-    }
-    let hosts = backups.iter().flat_map(|backup| backup.marker.members.keys());
-    let folders: BTreeSet<&str> = hosts.map(String::as_str).chain([SHARED]).collect();
-    for name in folders {
-        let stored = repository.stored_chunks(home, name, |_| true).await?;
-        let mut folder = Folder { name, stored, read: ChunkTable::default() };
+        backups.retain(|backup| names.contains(&backup.marker.name.as_str()));
+        backups.reverse();
+        let unreadable =
+            |backup: &Backup, problem| Ok(Some(Unreadable { backup: backup.marker.name.clone(), problem }));
         for backup in &backups {
-            match folder.check(repository, backup).await {
-                Err(error) if error.damage().is_some() => return unreadable(backup, error.message),
-                result => result?,
+            if let Err(error) = self.check_key(backup) {
+                return unreadable(backup, error.message);
             }
         }
+        let hosts = backups.iter().flat_map(|backup| backup.marker.members.keys());
+        let folders: BTreeSet<&str> = hosts.map(String::as_str).chain([SHARED]).collect();
+        for name in folders {
+            let stored = self.stored_chunks(home, name, |_| true).await?;
+            let mut folder = Folder { name, stored, read: ChunkTable::default() };
+            for backup in &backups {
+                match folder.check(self, backup).await {
+                    Err(error) if error.damage().is_some() => return unreadable(backup, error.message),
+                    result => result?,
+                }
+            }
+        }
+        Ok(None)
     }
-    Ok(None)
+
+    /// The newest of a cluster's backups whose key is not configured.
+    ///
+    /// # Errors
+    /// If the destination cannot be read.
+    pub async fn newest_without_key(&self, home: &str) -> Result<Option<MissingKey>> {
+        let newest = self.list(home).await?.into_iter().rfind(|backup| self.check_key(backup).is_err());
+        Ok(newest.and_then(|Backup { marker, .. }| Some(MissingKey { id: marker.key_id?, backup: marker.name })))
+    }
 }
 
 /// The IDs of the configured encryption keys. It makes no request.
@@ -61,15 +72,6 @@ pub async fn find_unreadable(repository: &Repository, home: &str, names: &[&str]
 /// If they cannot be read.
 pub fn key_ids(storage: &StorageArgs) -> Result<Vec<String>> {
     Ok(Keys::read(storage.encryption_keys.as_deref())?.ids())
-}
-
-/// The newest of a cluster's backups whose key is not configured.
-///
-/// # Errors
-/// If the destination cannot be read.
-pub async fn newest_without_key(repository: &Repository, home: &str) -> Result<Option<MissingKey>> {
-    let newest = repository.list(home).await?.into_iter().rfind(|backup| repository.check_key(backup).is_err());
-    Ok(newest.and_then(|Backup { marker, .. }| Some(MissingKey { id: marker.key_id?, backup: marker.name })))
 }
 
 /// The chunks of one host, or the [`SHARED`] ones.
@@ -99,7 +101,7 @@ impl Folder<'_> {
             if stored.has(source.cipher, part)? {
                 return Ok(());
             }
-            Err(bad_object(format!("{} {BAD_OBJECT}", part.chunk.key(source.home, source.host))))
+            Err(bad_object(format!("{} is missing or corrupt", part.chunk.key(source.home, source.host))))
         };
         let mut sections = source.sections(list.sections);
         while let Some(loaded) = sections.next_intact().await? {

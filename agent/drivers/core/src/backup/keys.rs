@@ -17,10 +17,14 @@ pub(super) fn read_secret(folder: &Path) -> Result<BTreeMap<String, Vec<u8>>> {
     let mut entries = BTreeMap::new();
     for entry in std::fs::read_dir(folder).map_err(io_failure("read", folder))? {
         let entry = entry.map_err(io_failure("read", folder))?;
-        let (name, path) = (entry.file_name().to_string_lossy().into_owned(), entry.path());
-        if !name.starts_with('.') && path.is_file() {
-            entries.insert(name, std::fs::read(&path).map_err(io_failure("read", &path))?);
+        let path = entry.path();
+        if entry.file_name().as_encoded_bytes().starts_with(b".") || !path.is_file() {
+            continue;
         }
+        let Ok(name) = entry.file_name().into_string() else {
+            return Err(Failure::permanent(format!("the name of {} is not UTF-8: rename it", path.display())));
+        };
+        entries.insert(name, std::fs::read(&path).map_err(io_failure("read", &path))?);
     }
     Ok(entries)
 }
@@ -149,5 +153,21 @@ impl<'a> Cipher<'a> {
             stored.truncate(length);
         }
         Some(stored)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::ffi::OsStr;
+    use std::os::unix::ffi::OsStrExt;
+
+    #[test]
+    #[cfg_attr(target_os = "macos", ignore = "its file system has no such names")]
+    fn key_whose_name_is_not_utf8_is_refused() {
+        let secret = tempfile::tempdir().unwrap();
+        std::fs::write(secret.path().join(OsStr::from_bytes(b"key-\xe9")), [b'k'; SHORTEST_KEY]).unwrap();
+        let failure = Keys::read(Some(secret.path())).err().unwrap();
+        assert!(failure.permanent && failure.message.contains("is not UTF-8"), "{failure}");
     }
 }

@@ -1,13 +1,13 @@
 //! Uploads files while the database writes them, for a database whose log repairs such a copy.
 
 use super::format::{File, Manifest};
-use super::packer::{Input, MOST_UNPACKED};
+use super::packer::Input;
 use super::reuse::Layout;
-use super::upload::{Target, stamp};
-use super::uploader::{Content, Inspector, Uploader};
+use super::target::Target;
+use super::upload::stamp;
+use super::uploader::{Content, Inspector, MOST_UNPACKED, Uploader};
 use super::{Meter, Repository, Result, io_failure};
 use crate::volume::{Volume, if_found};
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -33,27 +33,22 @@ impl Repository {
         target: Target<'a>,
         meter: &'a Meter,
     ) -> Result<LiveUpload<'a>> {
-        let uploader = Uploader::begin(self, Some(volume), target, Layout::Shared, meter).await?;
+        let uploader = Uploader::begin(self, volume, target, Layout::Shared, meter).await?;
         meter.set(0, 0);
         Ok(LiveUpload { uploader, volume, meter, files: Vec::new() })
     }
 }
 
 impl LiveUpload<'_> {
-    /// Adds files that may change meanwhile, by their paths in the backup. Each has the size that it has now, or is left out
-    /// if it is gone.
+    /// Adds any number of files that may change meanwhile, sorted by their paths in the backup. Each has the size that it has now,
+    /// or is left out if it is gone. The size of the directory `bulk` is the expected total until all are listed.
     ///
     /// # Errors
     /// If a file cannot be read, or the destination fails.
-    pub async fn add_changing(&mut self, sources: &BTreeMap<String, PathBuf>) -> Result<()> {
-        self.add_listed(sources.iter().map(|(path, source)| Ok((path.clone(), source.clone()))), None).await
-    }
-
-    /// [`Self::add_changing`] for files that are listed meanwhile. The size of `bulk` is the expected total until all are known.
-    pub(crate) async fn add_listed(
+    pub async fn add_changing(
         &mut self,
         sources: impl Iterator<Item = Result<(String, PathBuf)>>,
-        bulk: Option<&Path>,
+        bulk: &Path,
     ) -> Result<()> {
         let volume = self.volume;
         let mut inputs =
@@ -64,13 +59,11 @@ impl LiveUpload<'_> {
         if packs { self.add_packed(inputs, bulk).await } else { self.add_chunked(inputs).await }
     }
 
-    async fn add_packed(&mut self, inputs: impl Iterator<Item = Result<Input>>, bulk: Option<&Path>) -> Result<()> {
+    async fn add_packed(&mut self, inputs: impl Iterator<Item = Result<Input>>, bulk: &Path) -> Result<()> {
         let meter = self.meter;
         let (_, mut listed) = meter.progress();
-        if let Some(bulk) = bulk {
-            let bytes = self.volume.sum_below(bulk, |file| u64::try_from(file.st_size).unwrap_or_default());
-            self.expect(bytes.map_err(io_failure("list", bulk))?);
-        }
+        let bytes = self.volume.sum_below(bulk, |file| u64::try_from(file.st_size).unwrap_or_default());
+        self.expect(bytes.map_err(io_failure("list", bulk))?);
         let count = |input: &Result<Input>| {
             listed = listed.saturating_add(input.as_ref().map_or(0, |input| input.file.size));
             let (done, total) = meter.progress();
@@ -128,7 +121,8 @@ impl LiveUpload<'_> {
         self.uploader.finish(manifest).await
     }
 
-    pub(crate) fn set_inspector(&mut self, inspector: Inspector) {
+    /// Shows each chunk that is read from now on to `inspector`. A file that has not changed is not read.
+    pub fn inspect_with(&mut self, inspector: Inspector) {
         self.uploader.inspector = Some(inspector);
     }
 
@@ -188,7 +182,7 @@ mod tests {
         let sources = ["fresh", "gone", "settled"].map(|name| (name.to_owned(), pod.at(name)));
 
         let mut upload = repository.begin_live_upload(Volume::new(&pod.volume), TARGET, &meter).await.unwrap();
-        upload.add_changing(&sources.into()).await.unwrap();
+        upload.add_changing(sources.into_iter().map(Ok), &pod.volume).await.unwrap();
         upload.add_start("log", &pod.at("log"), 2).await.unwrap();
         upload.add_content("label", b"text").await.unwrap();
         upload.finish(manifest()).await.unwrap();

@@ -1,6 +1,6 @@
 //! The progress, bandwidth and memory of a transfer.
 
-use super::format::{CHUNK_SIZE, VERSION};
+use super::format::CHUNK_SIZE;
 use super::{Result, budget};
 use protocol::backup::Failure;
 use std::cell::Cell;
@@ -24,12 +24,10 @@ pub struct Meter {
     /// When the bytes so far will have been paid for.
     free_at: Cell<Instant>,
     memory: Semaphore,
-    /// The newest format that uploads may have.
-    pub(crate) newest_format: u32,
-    /// Whether uploads also read the files that seem unchanged.
-    pub(crate) reads_all_files: bool,
+    /// Whether uploads also read the files that seem unchanged. They then reuse a chunk only if it has the hash of the live data.
+    pub reads_all_files: bool,
     /// The previous backup, if an upload has found it damaged.
-    pub(crate) damaged_backup: Cell<Option<String>>,
+    pub(super) damaged_backup: Cell<Option<String>>,
 }
 
 impl Meter {
@@ -42,7 +40,6 @@ impl Meter {
             bandwidth,
             free_at: Cell::new(Instant::now()),
             memory: Semaphore::new(buffered as usize),
-            newest_format: VERSION,
             reads_all_files: false,
             damaged_backup: Cell::default(),
         }
@@ -61,6 +58,11 @@ impl Meter {
     /// Adds to the bytes processed.
     pub fn advance(&self, bytes: u64) {
         self.progress.update(|(done, total)| (done.saturating_add(bytes), total));
+    }
+
+    /// The name of the previous backup, if an upload has found it damaged.
+    pub fn take_damaged_backup(&self) -> Option<String> {
+        self.damaged_backup.take()
     }
 
     /// Waits until a request for a chunk of this size may begin.

@@ -4,26 +4,23 @@
 
 mod archive;
 mod budget;
-pub(crate) mod checked;
+mod checked;
 mod chunk;
-pub(crate) mod chunk_table;
+mod chunk_table;
 pub(crate) mod clusters;
 mod codec;
 mod commit;
-pub(crate) mod contents;
+mod contents;
 mod crc_uploads;
-#[cfg(feature = "testing")]
-pub(crate) mod decoders;
 pub mod download;
 pub mod drill;
 pub(crate) mod driver;
 pub mod drops;
-pub mod extensions;
 mod fetch;
 mod file_list;
 pub mod format;
 mod http;
-pub(crate) mod kept;
+mod kept;
 mod keys;
 pub mod live;
 pub mod log;
@@ -35,26 +32,42 @@ mod pages;
 mod prune;
 mod remedy;
 mod repository;
-pub mod restore_source;
 pub mod restored_users;
 mod reuse;
-pub(crate) mod salvage;
+pub mod runner;
+mod salvage;
 mod section;
 mod settings;
 pub mod single;
 pub(crate) mod site;
-pub(crate) mod sources;
 pub mod staging;
 pub mod store;
+mod target;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
 pub(crate) mod timeline;
 mod unpack;
-pub mod upload;
-pub(crate) mod uploader;
+mod upload;
+mod uploader;
 mod workspace;
 
+pub use checked::{FileCheck, Integrity};
+pub use chunk_table::use_scratch_directory;
+pub use clusters::{StoredCluster, earlier_clusters};
+pub use contents::FilePart;
+pub use kept::{Unreadable, key_ids};
+pub use log::barrier::note_replay;
+pub use log::end::ArchiveEnd;
 pub use meter::Meter;
 pub use repository::{Backup, Repository};
-pub use settings::{BackupSettings, Destination, Provider, StorageArgs, WriteArgs, parse_source, with_whole_log};
+pub use salvage::{DatabaseFiles, Salvage, with_finding};
+pub use settings::{
+    BackupSettings, Destination, FollowSettings, Provider, SourceArgs, StorageArgs, WriteArgs, parse_source,
+    with_whole_log,
+};
+pub use target::Target;
+pub use timeline::restore::{Doubt, Wanted};
+pub use uploader::Inspector;
 pub use workspace::Workspace;
 
 use protocol::backup::Failure;

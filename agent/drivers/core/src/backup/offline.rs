@@ -1,5 +1,6 @@
 //! The database's part of the `pilot backup` commands that read a destination without a cluster.
 
+use super::drops::Scanner;
 use super::format::Marker;
 use super::{Backup, Meter, Repository, Result};
 use futures_util::future::LocalBoxFuture;
@@ -26,6 +27,11 @@ pub trait OfflineBackups: Sync {
         folder: &'a Path,
         meter: &'a Meter,
     ) -> LocalBoxFuture<'a, Result<()>>;
+
+    /// Finds the drops and truncations in the log archive that follows a backup which it [`recognizes`](Self::recognizes).
+    fn drop_scanner(&self, _marker: &Marker) -> Option<Box<dyn Scanner>> {
+        None
+    }
 }
 
 /// One fact about a backup's contents.

@@ -20,8 +20,6 @@ use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// A backup with no more files keeps format 2, which more releases read.
-pub(super) const MOST_UNPACKED: usize = 5000;
 const FEWEST_IN_SECTION: usize = 1024;
 const MOST_IN_SECTION: usize = 4096;
 const MOST_PATH_BYTES: usize = 512 << 10;
@@ -52,7 +50,7 @@ impl Input {
 /// The files of one section, sorted by path, as the threads read them.
 struct Batch {
     inputs: Vec<Input>,
-    volume: Option<OwnedVolume>,
+    volume: OwnedVolume,
     inspector: Option<Inspector>,
 }
 
@@ -64,9 +62,11 @@ impl Batch {
 
     /// Fills `content` from a file, and returns its hash.
     fn read(&self, input: &Input, cipher: Cipher<'_>, content: &mut [u8]) -> Result<String> {
-        let volume = self.volume.as_ref().map(OwnedVolume::volume);
         let failed = &io_failure("read", &input.source);
-        open(volume, input.content(), 0, content.len()).map_err(failed)?.read_exact(content).map_err(failed)?;
+        open(self.volume.volume(), input.content(), 0, content.len())
+            .map_err(failed)?
+            .read_exact(content)
+            .map_err(failed)?;
         if let Some(inspect) = &self.inspector {
             inspect(&input.file.path, 0, content);
         }
@@ -120,7 +120,7 @@ impl Uploader<'_> {
 
     async fn store_batch(&self, mut inputs: Vec<Input>) -> Result<SectionRef> {
         inputs.sort_by(|a, b| a.file.path.cmp(&b.file.path));
-        let volume = self.volume.map(OwnedVolume::of);
+        let volume = OwnedVolume::of(self.volume);
         let batch = Arc::new(Batch { inputs, volume, inspector: self.inspector.clone() });
         let Section { files, packs, .. } = self.earlier_entries(&batch).await?;
         let (files, packs) = tokio::try_join!(self.store_large(&batch, files), self.store_small(&batch, packs))?;

@@ -3,7 +3,7 @@
 //! The manifest names the chunks of a small file. For a larger one, it names *index chunks*, each of which lists one page.
 
 use super::Result;
-use super::chunk::{Chunk, RECORD};
+use super::chunk::{Chunk, Part, RECORD};
 use super::codec::Workers;
 use super::fetch::{Fetched, Source};
 use super::format::{CHUNK_SIZE, File};
@@ -14,14 +14,6 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 pub(super) const PAGE_CHUNKS: usize = 1024;
 /// A file with more chunks gets index chunks.
 pub(super) const MOST_IN_MANIFEST: u64 = 8;
-
-/// A chunk with the place of its content.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Part {
-    pub(super) chunk: Chunk,
-    pub(super) offset: u64,
-    pub(super) length: usize,
-}
 
 /// Consecutive chunks of a file.
 pub(super) struct Page {

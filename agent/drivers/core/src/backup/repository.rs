@@ -1,6 +1,6 @@
 //! Finds and reads the backups in a destination.
 
-use super::fetch::Source as ChunkSource;
+use super::fetch::Source;
 use super::file_list::{FileList, StoredManifest};
 use super::format::{Manifest, Marker, VERSION};
 use super::keys::{Cipher, Keys};
@@ -9,10 +9,8 @@ use super::store::Store;
 use super::{Result, StorageArgs};
 use futures_util::future::try_join_all;
 use policies::job::backup::request::check_name;
-use protocol::backup::drill::BAD_OBJECT;
 use protocol::backup::{Assignment, Failure, LATEST};
 use protocol::cause::bad_object;
-use protocol::restore::Source;
 use protocol::restore::log_target::LogTarget;
 use serde::Serialize;
 use std::io::{BufReader, BufWriter, Read, Write};
@@ -119,21 +117,22 @@ impl Repository {
     /// As [`Self::find`], if its key is not configured, or if the log archive does not lead to the task's target time.
     pub async fn find_for(&self, own_cluster: &str, task: &Assignment) -> Result<Backup> {
         let work = &task.work;
-        let source = Source::of(work);
-        let cluster = source.cluster.unwrap_or(own_cluster);
+        let name = work.backup();
+        let source = work.source();
+        let cluster = source.cluster.as_deref().unwrap_or(own_cluster);
         let own_home = format!("{own_cluster}/{}", task.cluster);
         let is_own = source.cluster.is_none()
             && source.id.is_none()
-            && (work.backup == LATEST || self.read_marker(&own_home, &work.backup).await?.is_some());
-        let homes = match source.id {
+            && (name == LATEST || self.read_marker(&own_home, name).await?.is_some());
+        let homes = match &source.id {
             Some(id) => vec![format!("{cluster}/{id}")],
             None if is_own => vec![own_home],
             None => self.homes(cluster).await?,
         };
-        let backup = self.find(&homes, &work.backup).await?;
-        match LogTarget::of(work)? {
-            Some(LogTarget::Time(target)) => self.find_base(&backup.home, &work.backup, target).await,
-            Some(LogTarget::Before(mark)) => self.find_base_before(&backup.home, &work.backup, mark).await,
+        let backup = self.find(&homes, name).await?;
+        match work.log_target()? {
+            Some(LogTarget::Time(target)) => self.find_base(&backup.home, name, target).await,
+            Some(LogTarget::Before(mark)) => self.find_base_before(&backup.home, name, mark).await,
             None => self.check_key(&backup).map(|()| backup),
         }
     }
@@ -177,11 +176,16 @@ impl Repository {
         self.keys.find(backup.marker.key_id.as_deref())
     }
 
+    /// Where a member's chunks are read from.
+    pub(super) fn source<'a>(&'a self, backup: &'a Backup, host: &'a str) -> Result<Source<'a>> {
+        Ok(Source { store: &self.store, cipher: self.cipher(backup)?, home: &backup.home, host })
+    }
+
     /// Checks that a backup's key is configured.
     ///
     /// # Errors
     /// If it is not.
-    pub fn check_key(&self, backup: &Backup) -> Result<()> {
+    pub(crate) fn check_key(&self, backup: &Backup) -> Result<()> {
         self.cipher(backup).map(drop)
     }
 
@@ -201,7 +205,7 @@ impl Repository {
         cipher: Cipher<'_>,
     ) -> Result<Manifest> {
         let (mut manifest, list) = self.open_manifest(home, name, host, cipher).await?;
-        let mut sections = ChunkSource { store: &self.store, cipher, home, host }.sections(list.sections);
+        let mut sections = Source { store: &self.store, cipher, home, host }.sections(list.sections);
         while let Some(loaded) = sections.next_intact().await? {
             manifest.files.extend(loaded.section.into_files());
         }
@@ -229,7 +233,7 @@ impl Repository {
             manifest.split()
         };
         let manifest = self.store.get(&format!("{home}/{key}")).await?.and_then(decode);
-        manifest.ok_or_else(|| bad_object(format!("{home}/{key} {BAD_OBJECT}, so backup {name} is unusable")))
+        manifest.ok_or_else(|| bad_object(format!("{home}/{key} is missing or corrupt, so backup {name} is unusable")))
     }
 
     pub(super) async fn write_manifest(

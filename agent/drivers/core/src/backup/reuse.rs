@@ -3,7 +3,7 @@
 //! Those are the chunks of the newest complete backup and those of a later generation. Pruning removes neither, so it is safe
 //! beside an upload, even on a member that was frozen or cut off.
 
-use super::chunk::{Chunk, SHARED};
+use super::chunk::{Chunk, Part, SHARED};
 use super::chunk_table::ChunkTable;
 use super::codec::Workers;
 use super::fetch::{Fetched, Source};
@@ -11,10 +11,10 @@ use super::file_list::Unread;
 use super::format::{DAMAGED, File};
 use super::keys::Cipher;
 use super::meter::REQUESTS;
-use super::pages::{Page, Part};
+use super::pages::Page;
 use super::section::SectionRef;
 use super::store::Listed;
-use super::upload::Target;
+use super::target::Target;
 use super::{Backup, Meter, Repository, Result};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,8 +25,6 @@ pub(super) const TRUSTED_FROM: u64 = 1 << 20;
 /// How an upload stores its chunks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Layout {
-    /// As every release reads them: uncompressed, and in the member's folder.
-    Format1,
     /// In the member's folder, because the other members have other data.
     PerMember,
     /// In one folder for all members.
@@ -116,8 +114,7 @@ impl Repository {
         let newest = self.list(target.home).await?.pop();
         let generation = newest.as_ref().map_or(0, |backup| backup.marker.generation).saturating_add(1);
         let folder = if layout == Layout::Shared { SHARED } else { target.host };
-        let fits_layout = |chunk: Chunk| layout != Layout::Format1 || chunk.stored.is_none();
-        let stored = self.stored_chunks(target.home, folder, fits_layout).await?;
+        let stored = self.stored_chunks(target.home, folder, |_| true).await?;
 
         let mut reusable = Reusable { generation, chunks: ChunkTable::default(), previous: Previous::default() };
         for entry in stored.listed.entries() {
@@ -133,9 +130,8 @@ impl Repository {
             let trusts_stamps = host == target.host && !meter.reads_all_files;
             let added = self.add_intact(&newest, host, &stored, &mut reusable.chunks, trusts_stamps, meter).await;
             // After a change of the layout, the previous backup's chunks are not among those that were listed.
-            let was_listed = |previous: &Previous| previous.folder == folder && layout != Layout::Format1;
             let is_damaged = match &added {
-                Ok(previous) => previous.has_bad_list || (previous.lacks_chunk && was_listed(previous)),
+                Ok(previous) => previous.has_bad_list || (previous.lacks_chunk && previous.folder == folder),
                 Err(error) => error.damage().is_some(),
             };
             if is_damaged {

@@ -10,12 +10,8 @@ use super::staging::{OPENED, Staging};
 use super::{Result, Workspace, io_failure, name_matches};
 use crate::volume::Volume;
 use policies::job::backup::mark::target_flag;
-use protocol::archive::target_time;
-use protocol::backup::drill::BAD_OBJECT;
-use protocol::backup::task::TaskKind;
-use protocol::backup::{Failure, Work};
+use protocol::backup::{BackupTask, Failure};
 use protocol::cause::bad_object;
-use protocol::restore::Selection;
 use protocol::restore::log_target::LogTarget;
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
@@ -46,7 +42,7 @@ struct Finding {
 /// A restore that a user has asked for. Drills and standbys need all files.
 #[derive(Clone, Copy)]
 pub struct Salvage<'a> {
-    work: &'a Work,
+    work: &'a BackupTask,
     workspace: Workspace<'a>,
 }
 
@@ -54,15 +50,15 @@ impl<'a> Salvage<'a> {
     /// `None` for any other task.
     pub fn of<D>(task: &Task<'a, D>) -> Option<Self> {
         let work = &task.run.task.work;
-        let is_restore = matches!(TaskKind::decode(work), TaskKind::Restore | TaskKind::Replace);
+        let is_restore = matches!(work, BackupTask::Restore { .. });
         is_restore.then(|| Self { work, workspace: task.workspace() })
     }
 
     /// Downloads the files into the staged data. It fails at the first damaged one that the restore needs.
     pub async fn download<L: DatabaseFiles>(self, reader: Reader<'_>, staging: &Staging<'_>, layout: &L) -> Result<()> {
-        let only = Selection::of(self.work).only;
-        let may_omit = L::REPLAYS_AROUND_DAMAGE || target_time(self.work)?.is_none();
-        let is_needed = |file: &File| !may_omit || layout.database(&file.path).is_none_or(|it| selects(&only, &it));
+        let only = &self.work.selection().only;
+        let may_omit = L::REPLAYS_AROUND_DAMAGE || self.work.target_time()?.is_none();
+        let is_needed = |file: &File| !may_omit || layout.database(&file.path).is_none_or(|it| selects(only, &it));
         let found = RefCell::new(Vec::new());
         let tolerate = |file: &File, damaged: Damaged| {
             found.borrow_mut().push((file.clone(), damaged));
@@ -78,7 +74,7 @@ impl<'a> Salvage<'a> {
                 None => "",
             };
             return Err(bad_object(format!(
-                "{} {BAD_OBJECT}: {}{others}. The object is {}",
+                "{} is missing or corrupt: {}{others}. The object is {}",
                 describe(layout, file),
                 self.remedy(reader, &found).await,
                 damaged.chunk.key(&reader.backup.home, reader.host)
@@ -97,7 +93,7 @@ impl<'a> Salvage<'a> {
             tracing::warn!(file = describe(layout, file), key, "the restore leaves out a damaged file");
             layout.omit(staging.volume, staging, file).map_err(failed)?;
         }
-        let problem = format!("{} {BAD_OBJECT}", listed(found.iter().map(|(file, _)| describe(layout, file))));
+        let problem = format!("{} is missing or corrupt", listed(found.iter().map(|(file, _)| describe(layout, file))));
         self.workspace.save(FINDING, &Finding { problem, remedy: self.remedy(reader, &found).await })
     }
 
@@ -113,7 +109,7 @@ impl<'a> Salvage<'a> {
     async fn other_way(self, reader: Reader<'_>, found: &[(File, Damaged)]) -> Result<Option<String>> {
         let Reader { repository, backup, .. } = reader;
         let Some(base) = repository.base(backup).await? else { return Ok(None) };
-        let target = LogTarget::of(self.work)?.unwrap_or(LogTarget::Time(base.point.time));
+        let target = self.work.log_target()?.unwrap_or(LogTarget::Time(base.point.time));
         let corrupt: Vec<_> = found.iter().map(|(_, damaged)| damaged.chunk).collect();
         let earlier = earlier_base(repository, backup, target.time(), &[], &corrupt).await?;
         Ok(earlier.map(|(name, _)| format!("restore backup {name} with `{}`", target_flag(target))))

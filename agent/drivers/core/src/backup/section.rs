@@ -1,8 +1,7 @@
 //! One section of a backup's list of files, and the packs that hold its small files. These are the stored types of format 3.
 
-use super::chunk::{Chunk, Slice};
+use super::chunk::{Chunk, Part, Slice};
 use super::format::{CHUNK_SIZE, File, is_relative};
-use super::pages::Part;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroU32;

@@ -1,15 +1,14 @@
 //! Where backups are stored.
 
-use crate::backup::sources::Carried;
 use bootstrap::backup::WriteOptions;
 use policies::job::backup::request::check_name;
 use policies::job::backup::time;
-use protocol::archive::{AT, with_target_time};
-use protocol::backup::LATEST;
-use protocol::restore::target::to_latest;
+use protocol::backup::{BackupTask, LATEST};
+use protocol::restore::{RestoreFrom, RestoreTarget, Source};
 use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
+use std::time::Duration;
 
 /// The flags that locate and open a backup destination.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
@@ -50,6 +49,43 @@ pub struct WriteArgs {
     pub storage_class: Option<String>,
 }
 
+/// The flags that locate and open the destination that `restoreFrom` reads, if that is not the cluster's own.
+#[derive(Debug, Clone, Default, clap::Args)]
+pub struct SourceArgs {
+    /// The destination that --restore-from reads, and never writes. Default: --backup-destination.
+    #[arg(long, env = "PILOT_RESTORE_DESTINATION", value_name = "URL", requires = "restore_from")]
+    restore_destination: Option<Destination>,
+    /// As --backup-endpoint, for --restore-destination.
+    #[arg(long, env = "PILOT_RESTORE_ENDPOINT", value_name = "URL", requires = "restore_destination")]
+    restore_endpoint: Option<http::Uri>,
+    /// As --backup-region, for --restore-destination.
+    #[arg(long, env = "PILOT_RESTORE_REGION", value_name = "NAME", requires = "restore_destination")]
+    restore_region: Option<String>,
+    /// As --backup-credentials, for --restore-destination.
+    #[arg(long, env = "PILOT_RESTORE_CREDENTIALS", value_name = "DIR", requires = "restore_destination")]
+    restore_credentials: Option<PathBuf>,
+    /// As --backup-ambient-credentials, for --restore-destination.
+    #[arg(long, env = "PILOT_RESTORE_AMBIENT_CREDENTIALS")]
+    restore_ambient_credentials: bool,
+    /// As --backup-encryption-keys, for --restore-destination.
+    #[arg(long, env = "PILOT_RESTORE_ENCRYPTION_KEYS", value_name = "DIR", requires = "restore_destination")]
+    restore_encryption_keys: Option<PathBuf>,
+}
+
+impl SourceArgs {
+    /// The value of [`BackupSettings::restore_storage`].
+    pub fn into_storage(self) -> Option<StorageArgs> {
+        Some(StorageArgs {
+            destination: Some(self.restore_destination?),
+            endpoint: self.restore_endpoint,
+            region: self.restore_region,
+            credentials: self.restore_credentials,
+            ambient_credentials: self.restore_ambient_credentials,
+            encryption_keys: self.restore_encryption_keys,
+        })
+    }
+}
+
 /// What a driver needs for backups.
 #[derive(Debug, Clone)]
 pub struct BackupSettings {
@@ -61,39 +97,72 @@ pub struct BackupSettings {
     pub cluster: String,
     /// The pod's name.
     pub pod: String,
-    /// The `CLUSTER/BACKUP` that a new cluster is restored from.
-    pub restore_from: Option<String>,
+    /// The backup that a new cluster is restored from.
+    pub restore_from: Option<RestoreFrom>,
+    /// The storage of that backup, if it is not the cluster's own. Only restores open it.
+    pub restore_storage: Option<StorageArgs>,
+    /// The archive that a standby reads.
+    pub follow: Option<FollowSettings>,
     /// A directory on the data volume for downloads and the progress of a task.
     pub workspace: PathBuf,
 }
 
-/// Validates `CLUSTER` or `CLUSTER/BACKUP`, and returns the second form.
-///
-/// Either may end with `@TIME` or `@latest`. The result then has the time after the cluster, as a task has it.
+impl BackupSettings {
+    /// The storage that `restoreFrom` reads.
+    pub fn source_storage(&self) -> &StorageArgs {
+        self.restore_storage.as_ref().unwrap_or(&self.storage)
+    }
+
+    /// The storage of a task: that of `restoreFrom` for a restore that names the same cluster, and otherwise the cluster's own.
+    pub fn storage_for(&self, task: &BackupTask) -> &StorageArgs {
+        let is_source = self.restore_from.as_ref().is_some_and(|from| from.source.cluster == task.source().cluster);
+        if task.restores() && is_source { self.source_storage() } else { &self.storage }
+    }
+}
+
+/// The source of a standby.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FollowSettings {
+    /// `NAME` or `NAME/CLUSTER-ID`.
+    pub(crate) cluster: String,
+    pub(crate) delay: Duration,
+    pub(crate) storage: StorageArgs,
+}
+
+impl FollowSettings {
+    /// Whether they may mean the cluster with this home.
+    pub(crate) fn names(&self, home: &str) -> bool {
+        home == self.cluster
+            || home.split_once('/').is_some_and(|(name, id)| name == self.cluster && check_name(id).is_ok())
+    }
+}
+
+/// Parses the flag `--restore-from`: `CLUSTER` or `CLUSTER/BACKUP`, which may end with `@TIME` or `@latest`.
 ///
 /// # Errors
 /// If a name or the time is invalid.
-pub fn parse_source(text: &str) -> Result<String, String> {
-    let (names, target) = match text.split_once(AT) {
+pub fn parse_source(text: &str) -> Result<RestoreFrom, String> {
+    let (names, target) = match text.split_once('@') {
         Some((names, target)) => (names, Some(target)),
         None => (text, None),
     };
     let (cluster, backup) = names.split_once('/').unwrap_or((names, LATEST));
     check_name(cluster).and(check_name(backup))?;
-    let from = match target {
-        None => cluster.to_owned(),
-        Some(LATEST) => to_latest(Some(cluster)),
-        Some(target) => with_target_time(Some(cluster), time::parse(target)?),
+    let target = match target {
+        None => None,
+        Some(LATEST) => Some(RestoreTarget::Latest),
+        Some(target) => Some(RestoreTarget::time(time::parse(target)?)),
     };
-    Ok(format!("{from}/{backup}"))
+    let source = Source { cluster: Some(cluster.to_owned()), id: None, target };
+    Ok(RestoreFrom { source, backup: backup.to_owned() })
 }
 
-/// Makes a result of [`parse_source`] that names neither a backup nor a time mean the end of the log archive.
-pub fn with_whole_log(source: String) -> String {
-    match source.split_once('/') {
-        Some((cluster, LATEST)) if !cluster.contains(AT) => format!("{}/{LATEST}", to_latest(Some(cluster))),
-        Some(_) | None => source,
+/// Makes a source that names neither a backup nor a time mean the end of the log archive.
+pub fn with_whole_log(mut from: RestoreFrom) -> RestoreFrom {
+    if from.backup == LATEST {
+        from.source.target.get_or_insert(RestoreTarget::Latest);
     }
+    from
 }
 
 /// A kind of storage.
@@ -120,7 +189,6 @@ pub struct Destination {
     pub path: String,
     url: String,
     pub(super) options: WriteOptions,
-    pub(crate) carried: Carried,
 }
 
 impl Destination {
@@ -129,7 +197,7 @@ impl Destination {
     /// # Errors
     /// If this kind of storage lacks the option, or backups could not be read back.
     pub fn with_options(self, args: WriteArgs) -> Result<Self, String> {
-        let options = WriteOptions::new(args.kms_key, args.storage_class);
+        let options = WriteOptions { kms_key: args.kms_key, storage_class: args.storage_class };
         options.check(&self.url)?;
         Ok(Self { options, ..self })
     }
@@ -156,14 +224,7 @@ impl FromStr for Destination {
             _ => return Err(invalid()),
         };
         let (bucket, path) = (bucket.to_owned(), path.trim_matches('/').to_owned());
-        Ok(Self {
-            provider,
-            bucket,
-            path,
-            url: url.to_owned(),
-            options: WriteOptions::default(),
-            carried: Carried::default(),
-        })
+        Ok(Self { provider, bucket, path, url: url.to_owned(), options: WriteOptions::default() })
     }
 }
 

@@ -2,14 +2,11 @@
 
 use super::download::Reader;
 use super::format::{Marker, MemberSummary};
-use super::upload::Target;
+use super::target::Target;
 use super::{Backup, BackupSettings, Meter, Repository, Result, Workspace};
 use crate::JobContext;
-use crate::backup::restore_source::storage_for;
-use protocol::backup::scope::Scope;
-use protocol::backup::{Failure, Step, Summary};
+use protocol::backup::{Failure, Step, StepResult};
 use protocol::launcher::Program;
-use protocol::restore::{pinned, with_notes};
 use std::path::Path;
 use steps::backup::StepRun;
 
@@ -30,7 +27,7 @@ pub struct Task<'a, D> {
 /// The database's part of taking a backup.
 pub trait Snapshots: Sized {
     /// Runs [`Step::Snapshot`].
-    fn take(task: &Task<'_, Self>) -> impl Future<Output = Result<Summary>>;
+    fn take(task: &Task<'_, Self>) -> impl Future<Output = Result<StepResult>>;
 
     /// Runs [`Step::Upload`].
     fn upload(task: &Task<'_, Self>, repository: &Repository) -> impl Future<Output = Result<()>>;
@@ -85,7 +82,7 @@ impl<'a, D> Task<'a, D> {
 
     /// Where this member uploads to. `home` is [`Self::home`].
     pub fn target<'b>(&'b self, home: &'b str) -> Target<'b> {
-        Target { home, name: &self.run.task.work.backup, host: self.run.host.as_str() }
+        Target { home, name: self.run.task.work.backup(), host: self.run.host.as_str() }
     }
 
     /// The directory that the task's steps share.
@@ -95,7 +92,7 @@ impl<'a, D> Task<'a, D> {
 
     /// Opens the destination.
     pub fn repository(&self) -> Result<Repository> {
-        Repository::open(storage_for(self.settings, &self.run.task.work))
+        Repository::open(self.settings.storage_for(&self.run.task.work))
     }
 
     /// The backup that the task names.
@@ -104,31 +101,35 @@ impl<'a, D> Task<'a, D> {
     }
 
     /// The result of [`protocol::restore::RestoreStep::Pin`].
-    pub async fn pin(&self) -> Result<Summary> {
+    pub async fn pin(&self) -> Result<StepResult> {
         let backup = self.backup(&self.repository()?).await?;
-        Ok(pinned(backup.marker.summary(), backup.cluster_id()))
+        Ok(StepResult::pinned(backup.marker.summary(), backup.cluster_id()))
     }
 }
 
 impl<D: Snapshots> Task<'_, D> {
     /// Runs the assigned step of a backup, a verification or a deletion.
-    pub async fn step(&self) -> Result<Summary> {
+    pub async fn step(&self) -> Result<StepResult> {
         let task = &self.run.task;
-        let name = &task.work.backup;
+        let name = task.work.backup();
         let repository = self.repository()?;
         match task.step {
-            Step::Snapshot if !Scope::of(&task.work).exclude.is_empty() => {
+            Step::Snapshot if !task.work.scope().exclude.is_empty() => {
                 let ignored = "`backup.exclude` has no effect, because this database is backed up as a whole";
-                return Ok(with_notes(D::take(self).await?, [ignored.to_owned()]));
+                return Ok(D::take(self).await?.with_notes([ignored]));
             }
             Step::Snapshot => return D::take(self).await,
             Step::Upload => D::upload(self, &repository).await?,
             Step::Commit => {
                 let home = self.home();
                 let namespace = &self.settings.namespace;
-                return Ok(repository.commit(&home, namespace, name, task.started, task.members).await?.summary());
+                return Ok(repository
+                    .commit(&home, namespace, name, task.started, task.members)
+                    .await?
+                    .summary()
+                    .into());
             }
-            Step::Check => return Ok(self.backup(&repository).await?.marker.summary()),
+            Step::Check => return Ok(self.backup(&repository).await?.marker.summary().into()),
             Step::Verify => self.verify(&repository).await?,
             Step::Delete => repository.delete(&self.home(), name).await?,
             Step::Queued
@@ -140,7 +141,7 @@ impl<D: Snapshots> Task<'_, D> {
             | Step::Confirm
             | Step::Unknown => return Err(Failure::permanent("a backup task has no such step")),
         }
-        Ok(Summary::default())
+        Ok(StepResult::default())
     }
 
     async fn verify(&self, repository: &Repository) -> Result<()> {

@@ -17,7 +17,7 @@ pub(crate) struct Notice {
     pub(crate) hand_over: Option<HandOver>,
     /// For the cluster's own next primary.
     pub(crate) first_seal: Option<FirstSeal>,
-    /// An older pilot drops it, so that a timeline never lacks a change of the site unnoticed.
+    /// A notice from before 0.3.0 has none.
     pub(crate) timeline: Option<Timeline>,
 }
 

@@ -62,16 +62,22 @@ impl Store {
         let destination =
             args.destination.clone().ok_or_else(|| Failure::permanent("--backup-destination is not set"))?;
         let secret = args.credentials.as_deref().map(read_secret).transpose()?.unwrap_or_default();
-        let entry = |name: &str| secret.get(name).map(|value| String::from_utf8_lossy(value).trim().to_owned());
+        let entry = |name: &str| match secret.get(name).map(|value| str::from_utf8(value)) {
+            None => Ok(None),
+            Some(Ok(text)) => Ok(Some(text.trim().to_owned())),
+            Some(Err(_)) => Err(Failure::permanent(format!(
+                "{name} in the credentials for {destination} is not UTF-8 text: correct that entry of the Secret"
+            ))),
+        };
         // Without credentials the library would ask the cloud's metadata service.
-        let required = |name: &str| match entry(name) {
+        let required = |name: &str| match entry(name)? {
             None if !args.ambient_credentials => Err(Failure::permanent(format!(
                 "the credentials for {destination} have no entry {name}: add it, or turn on ambient credentials"
             ))),
             value => Ok(value),
         };
-        let proxy = match entry("HTTPS_PROXY") {
-            Some(url) => Proxy::for_https(url, entry("NO_PROXY").unwrap_or_default()),
+        let proxy = match entry("HTTPS_PROXY")? {
+            Some(url) => Proxy::for_https(url, entry("NO_PROXY")?.unwrap_or_default()),
             None => Proxy::from_environment(),
         };
         let mut http = Http::new(secret.get("ca.crt").map_or(&[], Vec::as_slice), proxy)?;
@@ -95,9 +101,12 @@ impl Store {
             }};
         }
         let bucket = Some(&destination.bucket);
-        let is_virtual_hosted = entry(VIRTUAL_HOSTED).map(|value| value.parse::<bool>()).transpose().map_err(|_| {
-            Failure::permanent(format!("{VIRTUAL_HOSTED} in the credentials for {destination} must be true or false"))
-        })?;
+        let is_virtual_hosted =
+            entry(VIRTUAL_HOSTED)?.map(|value| value.parse::<bool>()).transpose().map_err(|_| {
+                Failure::permanent(format!(
+                    "{VIRTUAL_HOSTED} in the credentials for {destination} must be true or false"
+                ))
+            })?;
         let s3_endpoint = match (&endpoint, is_virtual_hosted) {
             (Some(url), Some(true)) => Some(url.replacen("://", &format!("://{}.", destination.bucket), 1)),
             _ => endpoint.clone(),
@@ -111,7 +120,7 @@ impl Store {
                 with_region: &args.region,
                 with_access_key_id: required("AWS_ACCESS_KEY_ID")?,
                 with_secret_access_key: required("AWS_SECRET_ACCESS_KEY")?,
-                with_token: entry("AWS_SESSION_TOKEN"),
+                with_token: entry("AWS_SESSION_TOKEN")?,
                 with_sse_kms_encryption: kms_key,
                 with_unsigned_payload: is_unsigned,
                 with_checksum_algorithm: checksum))
@@ -372,4 +381,33 @@ async fn delete_all(objects: &dyn ObjectStore, paths: Vec<Path>) -> object_store
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn credential_that_is_not_utf8_is_refused_and_not_quoted() {
+        for name in ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "HTTPS_PROXY"] {
+            let secret = tempfile::tempdir().unwrap();
+            let write = |name: &str, content: &[u8]| std::fs::write(secret.path().join(name), content).unwrap();
+            write("AWS_ACCESS_KEY_ID", b"id");
+            write("AWS_SECRET_ACCESS_KEY", b"key");
+            write("unused", b"\xff");
+            // Opening makes no request.
+            let args = StorageArgs {
+                destination: "s3://bucket/prefix".parse().ok(),
+                endpoint: "http://127.0.0.1:1".parse().ok(),
+                credentials: Some(secret.path().to_owned()),
+                ..StorageArgs::default()
+            };
+            assert!(Store::open(&args).is_ok());
+
+            write(name, b"hunter\xe92");
+            let failure = Store::open(&args).err().expect(name);
+            assert!(failure.permanent && failure.message.starts_with(name), "{failure}");
+            assert!(failure.message.contains("not UTF-8") && !failure.message.contains("hunter"), "{failure}");
+        }
+    }
 }

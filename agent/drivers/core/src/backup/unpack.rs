@@ -3,10 +3,9 @@
 //! A flush and a rename for each would take most of a restore's time. So they get their names at once, are flushed together,
 //! and count as downloaded only if they match their hashes.
 
-use super::chunk::Chunk;
+use super::chunk::{Chunk, Part};
 use super::format::File;
 use super::keys::Cipher;
-use super::pages::Part;
 use super::{Result, io_failure};
 use crate::volume::{Directory, ORDINARY, OwnedVolume, Volume};
 use protocol::backup::Failure;

@@ -4,6 +4,7 @@ use super::checked::{CHECKED, CORRUPT, FileCheck};
 use super::format::{File, Manifest};
 use super::packer::Input;
 use super::reuse::Layout;
+use super::target::Target;
 use super::uploader::{Content, Uploader};
 use super::{Meter, Repository, Result};
 use crate::volume::Volume;
@@ -14,36 +15,14 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Where an upload goes.
-#[derive(Debug, Clone, Copy)]
-pub struct Target<'a> {
-    /// The cluster's folder.
-    pub home: &'a str,
-    /// The backup's name.
-    pub name: &'a str,
-    /// The member's host ID.
-    pub host: &'a str,
-}
-
 impl Repository {
-    /// Uploads the chunks that the destination lacks, and then the manifest. `sources` maps paths in the backup to local files.
+    /// Uploads the chunks that the destination lacks, and then the manifest. `sources` maps paths in the backup to files on `volume`.
     ///
     /// # Errors
     /// If a file has vanished or the destination fails. Another call resumes.
     pub async fn upload(
         &self,
-        target: Target<'_>,
-        manifest: Manifest,
-        sources: &BTreeMap<String, PathBuf>,
-        meter: &Meter,
-    ) -> Result<()> {
-        self.upload_from(None, target, manifest, sources, meter).await
-    }
-
-    /// [`Self::upload`] that reads nothing outside `volume`, if there is one.
-    pub async fn upload_from(
-        &self,
-        volume: Option<Volume<'_>>,
+        volume: Volume<'_>,
         target: Target<'_>,
         manifest: Manifest,
         sources: &BTreeMap<String, PathBuf>,
@@ -52,10 +31,25 @@ impl Repository {
         self.upload_with(volume, target, manifest, sources, meter, None).await.map(drop)
     }
 
-    /// Returns the paths of the files that `check` finds corrupt.
-    pub(super) async fn upload_with(
+    /// Uploads files that have checksums of their own. Returns the paths of those that `check` finds corrupt.
+    ///
+    /// # Errors
+    /// As [`Self::upload`].
+    pub async fn upload_checked(
         &self,
-        volume: Option<Volume<'_>>,
+        volume: Volume<'_>,
+        target: Target<'_>,
+        manifest: Manifest,
+        sources: &BTreeMap<String, PathBuf>,
+        meter: &Meter,
+        check: Arc<dyn FileCheck>,
+    ) -> Result<Vec<String>> {
+        self.upload_with(volume, target, manifest, sources, meter, Some(check)).await
+    }
+
+    async fn upload_with(
+        &self,
+        volume: Volume<'_>,
         target: Target<'_>,
         mut manifest: Manifest,
         sources: &BTreeMap<String, PathBuf>,
@@ -108,12 +102,8 @@ impl Repository {
     }
 }
 
-fn describe(volume: Option<Volume<'_>>, path: &str, source: &Path) -> Result<File> {
-    let metadata = match volume {
-        Some(volume) => volume.metadata(source),
-        None => source.metadata(),
-    };
-    let metadata = metadata.map_err(|error| {
+fn describe(volume: Volume<'_>, path: &str, source: &Path) -> Result<File> {
+    let metadata = volume.metadata(source).map_err(|error| {
         Failure::permanent(format!(
             "snapshot file {} is gone or unreadable ({error}): take another backup",
             source.display()
@@ -137,18 +127,20 @@ mod tests {
     async fn file_outside_the_volume_is_not_read() {
         let pod = Pod::new();
         pod.link("link", "private/token");
-        let volume = Some(Volume::new(&pod.volume));
+        let volume = Volume::new(&pod.volume);
         let destination = format!("file://{}", pod.volume.display()).parse().ok();
         let repository = Repository::open(&StorageArgs { destination, ..StorageArgs::default() }).unwrap();
         let target = Target { home: "orders/1", name: "first", host: "a" };
         let meter = Meter::new(None);
-        let read = async |volume, source: &Path| {
+        let read = async |source: &Path| {
             let uploader = Uploader::begin(&repository, volume, target, Layout::Shared, &meter).await?;
             uploader.store_part("x", Content::Fixed(source), 0, 1).await
         };
+        std::fs::write(pod.at("inside"), "x").unwrap();
+        assert!(read(&pod.at("inside")).await.is_ok());
         for source in [pod.at("link"), pod.volume.with_file_name("private/token")] {
-            assert!(read(None, &source).await.is_ok());
-            assert!(describe(volume, "x", &source).is_err() && read(volume, &source).await.is_err());
+            assert!(source.is_file());
+            assert!(describe(volume, "x", &source).is_err() && read(&source).await.is_err());
         }
     }
 }

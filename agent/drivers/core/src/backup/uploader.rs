@@ -8,11 +8,10 @@ use super::file_list::StoredManifest;
 use super::format::{File, Manifest};
 use super::keys::OwnedKey;
 use super::meter::{REQUESTS, Reservation, SMALL_REQUESTS};
-use super::packer::MOST_UNPACKED;
 use super::pages::{MOST_IN_MANIFEST, PAGE_CHUNKS};
 use super::reuse::{Layout, Previous, Reusable};
 use super::section::SectionRef;
-use super::upload::Target;
+use super::target::Target;
 use super::{Meter, Repository, Result, io_failure};
 use crate::volume::{Volume, if_found};
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -21,6 +20,9 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::num::NonZeroU32;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// A backup with no more files has format 2.
+pub(super) const MOST_UNPACKED: usize = 5000;
 
 /// Sees each chunk that is read, with the file's path in the backup and the offset. It runs on threads that may block.
 pub type Inspector = Arc<dyn Fn(&str, u64, &[u8]) + Send + Sync>;
@@ -38,8 +40,8 @@ pub(super) enum Content<'a> {
 /// One member's upload.
 pub(super) struct Uploader<'a> {
     repository: &'a Repository,
-    /// If there is one, nothing outside it is read.
-    pub(super) volume: Option<Volume<'a>>,
+    /// Nothing outside it is read.
+    pub(super) volume: Volume<'a>,
     target: Target<'a>,
     pub(super) meter: &'a Meter,
     pub(super) workers: Workers,
@@ -96,10 +98,9 @@ impl Encoder {
         if let Some(chunk) = known {
             return Ok((chunk, None));
         }
-        let is_format_2 = self.layout != Layout::Format1;
-        let mut object = cipher.encrypt(&hash, codec.encode(length, is_format_2))?;
+        let mut object = cipher.encrypt(&hash, codec.encode(length))?;
         object.shrink_to_fit();
-        let stored = if is_format_2 { NonZeroU32::new(object.len() as u32) } else { None };
+        let stored = NonZeroU32::new(object.len() as u32);
         let is_shared = self.layout == Layout::Shared;
         Ok((Chunk { hash, generation: self.generation, stored, is_shared, slice: None }, Some(object)))
     }
@@ -108,12 +109,11 @@ impl Encoder {
 impl<'a> Uploader<'a> {
     pub(super) async fn begin(
         repository: &'a Repository,
-        volume: Option<Volume<'a>>,
+        volume: Volume<'a>,
         target: Target<'a>,
-        preferred: Layout,
+        layout: Layout,
         meter: &'a Meter,
     ) -> Result<Self> {
-        let layout = if meter.newest_format == 1 { Layout::Format1 } else { preferred };
         let Reusable { generation, chunks, previous } = repository.reusable(target, layout, meter).await?;
         let key = repository.keys.current().to_owned_key();
         Ok(Self {
@@ -133,7 +133,7 @@ impl<'a> Uploader<'a> {
     /// Whether a backup of this many files is to have format 3.
     pub(super) fn packs(&self, files: usize) -> bool {
         let has_many = files > MOST_UNPACKED || !self.sections.is_empty();
-        has_many && self.meter.newest_format >= 3 && self.encoder.layout == Layout::Shared
+        has_many && self.encoder.layout == Layout::Shared
     }
 
     /// Where the chunks that it may reuse are read from.
@@ -162,7 +162,7 @@ impl<'a> Uploader<'a> {
     /// Writes the manifest. A file that format 1 has listed chunk by chunk gets its index chunks first.
     pub(super) async fn finish(mut self, mut manifest: Manifest) -> Result<()> {
         for file in &mut manifest.files {
-            if self.needs_index(file) && file.chunks.len() as u64 == file.chunk_count() {
+            if needs_index(file) && file.chunks.len() as u64 == file.chunk_count() {
                 for page in std::mem::take(&mut file.chunks).chunks(PAGE_CHUNKS) {
                     file.chunks.push(self.store_index(page).await?);
                 }
@@ -179,16 +179,12 @@ impl<'a> Uploader<'a> {
         self.repository.write_manifest(home, name, host, &StoredManifest::with_sections(manifest, self.sections)).await
     }
 
-    fn needs_index(&self, file: &File) -> bool {
-        self.encoder.layout != Layout::Format1 && file.chunk_count() > MOST_IN_MANIFEST
-    }
-
     async fn store_file(&self, file: &mut File, content: Content<'_>) -> Result<()> {
         for page in 0..file.page_count() {
             let store = |(offset, length)| self.store_part(&file.path, content, offset, length);
             let chunks: Vec<Chunk> =
                 stream::iter(file.extents(page)).map(store).buffered(REQUESTS).try_collect().await?;
-            if self.needs_index(file) {
+            if needs_index(file) {
                 file.chunks.push(self.store_index(&chunks).await?);
             } else {
                 file.chunks.extend(chunks);
@@ -263,18 +259,19 @@ impl<'a> Uploader<'a> {
     }
 }
 
+fn needs_index(file: &File) -> bool {
+    file.chunk_count() > MOST_IN_MANIFEST
+}
+
 /// A reader of the content from this offset.
 pub(super) fn open(
-    volume: Option<Volume<'_>>,
+    volume: Volume<'_>,
     content: Content<'_>,
     offset: u64,
     length: usize,
 ) -> io::Result<Box<dyn Read + Send>> {
     let open = |path: &Path| {
-        let mut file = match volume {
-            Some(volume) => volume.open(path)?,
-            None => std::fs::File::open(path)?,
-        };
+        let mut file = volume.open(path)?;
         file.seek(SeekFrom::Start(offset))?;
         Ok(file)
     };

@@ -1,8 +1,8 @@
 //! The agent's side of a call.
 
 use super::{
-    AWAITED, Failure, Import, LARGEST_FILE, NONCE, Outcome, PRIVATE, PROGRESS, Progress, REPLY, REQUEST, Reply,
-    Request, Source, Step, TURN, directory, transient,
+    AWAITED, Import, LARGEST_FILE, NONCE, Outcome, PRIVATE, PROGRESS, Progress, REPLY, REQUEST, Reply, Request, Source,
+    Step, TURN, directory, transient,
 };
 use crate::accounts::AccountCall;
 use crate::backup::staging::lock_file;
@@ -32,7 +32,7 @@ pub trait ImportDriver: Send + Sync {
     /// The task that calls [`super::container::serve`].
     fn import_program(&self, address: IpAddr) -> Result<Program, RenderError>;
 
-    /// The databases of the local server, without unopened copies. The agent asks itself, because the launcher may be older.
+    /// The databases of the local server, without unopened copies.
     fn open_databases(&self, address: IpAddr) -> AccountCall<'_, BTreeSet<String>>;
 }
 
@@ -46,18 +46,13 @@ pub async fn call(
 ) -> Outcome<Reply> {
     let is_long = matches!(import.step, Step::Copy | Step::Compare | Step::Prepare | Step::Finish);
     let short = if import.only_checks() { CHECK } else { SHORT_CALL };
-    let request = Request { nonce: hex::encode(rand::random::<[u8; 8]>()), reads_outdated: true, import, source };
+    let request = Request { nonce: hex::encode(rand::random::<[u8; 8]>()), import, source };
     let mut program = driver.import_program(address).map_err(transient)?;
     program.env.insert(NONCE.to_owned(), request.nonce.clone());
     let _awaited = hand_over(driver.shared_directory(), &request).await.map_err(transient)?;
-    let ended = tools.run(&program, if is_long { LONG_CALL } else { short }).await.map_err(transient)?;
+    let ended = tools.run_task(&program, if is_long { LONG_CALL } else { short }).await.map_err(transient)?;
     if let Some(result) = read(driver, REPLY) {
         return result;
-    }
-    if ended.stderr.contains("unrecognized subcommand") {
-        let message =
-            "the database container runs a launcher without imports: recreate the pods with `kubectl rollout restart`";
-        return Err(Failure::Refused(message.to_owned()));
     }
     if ended.timed_out {
         return Err(transient("the source or this cluster did not answer in time"));

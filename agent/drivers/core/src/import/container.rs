@@ -101,11 +101,8 @@ impl Call {
     }
 
     /// Adds what the driver has noted.
-    fn complete(&self, result: Outcome<Reply>, reads_outdated: bool) -> Outcome<Reply> {
+    fn complete(&self, result: Outcome<Reply>) -> Outcome<Reply> {
         let Reply { mut differences, mut left_out, outdated, setback, .. } = self.noted.take();
-        if let (Some(why), false) = (&outdated, reads_outdated) {
-            return Err(Failure::Diverged(why.clone()));
-        }
         if outdated.is_some() {
             return Ok(Reply { outdated, driver: self.import.driver.clone(), ..Reply::default() });
         }
@@ -175,7 +172,7 @@ pub async fn serve(config: &Path, volume: &Path, importer: &impl Importer) -> io
     let files = Volume::new(config);
     let directory = directory(config);
     let _turn = lock_file(files, &directory.join(TURN)).await?;
-    let Request { nonce, reads_outdated, import, source } =
+    let Request { nonce, import, source } =
         serde_json::from_slice(&files.read(&directory.join(REQUEST), LARGEST_FILE)?)?;
     if std::env::var(NONCE).ok() != Some(nonce) {
         return Err(io::Error::other("a later call has replaced this one"));
@@ -197,7 +194,7 @@ pub async fn serve(config: &Path, volume: &Path, importer: &impl Importer) -> io
         _ = disk_shortage(volume, RESERVE), if matches!(call.import.step, Step::Copy | Step::Compare) => {
             Err(Failure::Refused("the copy was about to fill the volume: expand the volumes".to_owned()))
         }
-        result = Box::pin(run(importer, &call)) => call.complete(result, reads_outdated),
+        result = Box::pin(run(importer, &call)) => call.complete(result),
     };
     files.replace(&directory.join(REPLY), &serde_json::to_vec(&result)?, PRIVATE)
 }

@@ -36,9 +36,6 @@ pub type Outcome<T = ()> = Result<T, Failure>;
 #[derive(Serialize, Deserialize)]
 pub struct Request {
     nonce: String,
-    /// An older agent would take a reply with [`Reply::outdated`] for a success.
-    #[serde(default)]
-    reads_outdated: bool,
     /// The recorded state, whose step names the call.
     pub import: Import,
     /// How to reach the source.

@@ -46,7 +46,7 @@ impl<'a> Applier<'a> {
                 let _turn = staging.take_turn().await.map_err(failed)?;
                 let awaited = lock_file(staging.volume, &staging.path(AWAITED)).await.map_err(failed)?;
                 let end = async move {
-                    let outcome = context.tools.run(&program, TASK_LASTS).await;
+                    let outcome = context.tools.run_task(&program, TASK_LASTS).await;
                     outcome.map_or_else(Failure::transient, |outcome| cause(&outcome))
                 };
                 self.0.insert(Running { end: Box::pin(end), _awaited: awaited })
@@ -70,11 +70,6 @@ impl<'a> Applier<'a> {
 fn cause(outcome: &ToolOutcome) -> Failure {
     if let Some(refusal) = refusal(&outcome.stdout) {
         return refusal;
-    }
-    if outcome.stderr.contains("unrecognized subcommand") {
-        return Failure::transient(
-            "the launcher is too old for a standby: recreate the pods with `kubectl rollout restart`",
-        );
     }
     let last_line = outcome.code.and_then(|_| last_error(outcome));
     Failure::transient(last_line.as_deref().unwrap_or("the task that applies the log was killed"))

@@ -1,6 +1,5 @@
 //! Decides from which backup a copy is staged, and when it is ready for a promotion.
 
-use super::replica::Progress;
 use crate::backup::log::{Base, DISORDER};
 use crate::backup::site::Notice;
 use protocol::standby::PromotionGoal;
@@ -83,6 +82,16 @@ pub(super) fn has_reached(goal: PromotionGoal, applied: u64, progress: Option<Pr
         PromotionGoal::AtLeast(time) => applied >= time,
         PromotionGoal::Until(time) => applied == time || applied < time && progress == Some(Progress::AtLimit),
     }
+}
+
+/// How a step has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Progress {
+    Advanced,
+    /// The next entry is later than the limit.
+    AtLimit,
+    /// The archive has nothing more, or has a gap here.
+    AtEnd,
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The task that applies the batches, in the database's container. It runs the launcher's binary, which may be older than the agent.
+//! The task that applies the batches, in the database's container.
 
 use crate::backup::drill::{released, while_space_lasts};
 use crate::backup::staging::Staging;

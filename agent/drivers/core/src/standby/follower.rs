@@ -3,15 +3,15 @@
 mod restage;
 mod standing;
 
-use super::choose::{self, Need};
-use super::replica::{self, Progress, Replica};
+use super::choose::{self, Need, Progress};
+use super::replica::{self, Replica};
 use super::source::Source;
 use super::trouble::Trouble;
-use super::{CURRENT, FollowSettings, NEXT, StandbyDriver, fence, within};
+use super::{CURRENT, NEXT, StandbyDriver, fence, outdated, within};
 use crate::JobContext;
 use crate::backup::log::cursor::Limit;
 use crate::backup::log::now;
-use crate::backup::{BackupSettings, Result, io_failure};
+use crate::backup::{BackupSettings, FollowSettings, Result, io_failure};
 use policies::job::backup::time;
 use protocol::backup::Failure;
 use protocol::reseed::Reseed;
@@ -69,8 +69,8 @@ pub struct Follower<'a> {
     publish: &'a dyn Fn(CopyReport),
     own: &'a BackupSettings,
     source: Source,
-    standing: Option<standing::Standing>,
-    earlier: Option<standing::Earlier>,
+    standing: Option<outdated::Standing>,
+    earlier: Option<outdated::Earlier>,
     /// The serial of the last promotion for which the source was surveyed.
     surveyed_for: Option<u64>,
     copy: Option<Replica<'a>>,

@@ -18,7 +18,7 @@ pub use async_trait::async_trait;
 pub use fence::{FENCE, Fence, FenceInput, has_fence, is_fenced};
 pub use follower::{Follower, Instruction, PromotionTask};
 pub use replica::take_copy;
-pub use settings::{FollowArgs, FollowSettings};
+pub use settings::FollowArgs;
 
 use crate::backup::log::{Point, Replay};
 use crate::backup::staging::Staging;
@@ -130,11 +130,6 @@ pub trait StandbyDriver {
 pub trait LogWatch {
     /// Whether a client has written since the last call. After an error, drop the watch.
     async fn has_write(&mut self) -> Result<bool>;
-}
-
-/// The time up to which a batch is replayed.
-pub fn target_of(replay: &Replay<'_>) -> u64 {
-    replay.target
 }
 
 /// Fails unless the first two numbers of both versions are the same. Otherwise there would be no way back.

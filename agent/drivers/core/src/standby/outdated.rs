@@ -1,9 +1,11 @@
 //! Decides whether the writes have moved from a standby's source to another cluster.
 
+use crate::backup::Result;
 use crate::backup::clusters::StoredCluster;
 use crate::backup::timeline::{Period, Timeline};
 use policies::job::backup::time::format;
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 /// Why a copy lacks writes, however closely it follows its source.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
@@ -118,6 +120,17 @@ fn took_over(cluster: &StoredCluster, facts: Facts<'_>, source_end: u64) -> Opti
     let first_backup = cluster.oldest.created.saturating_mul(1000);
     (was_open_site && cluster.last_write > facts.began.min(source_end)).then_some(source_end.min(first_backup))
 }
+
+/// What the destinations last said. It is kept on the volume, because a promotion must work without them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Standing {
+    pub(super) home: String,
+    pub(super) timeline: Timeline,
+    pub(super) outdated: Option<Outdated>,
+}
+
+/// The other clusters in the own destination, and when that was read.
+pub(super) type Earlier = (Result<Vec<StoredCluster>>, Instant);
 
 #[cfg(test)]
 mod tests {

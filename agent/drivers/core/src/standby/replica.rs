@@ -4,6 +4,7 @@
 //! applied again without the destination.
 
 use super::applier::Applier;
+use super::choose::Progress;
 use super::{CURRENT, NEXT, StandbyDriver, choose, within};
 use crate::JobContext;
 use crate::backup::drill::{require_space, while_space_lasts};
@@ -36,16 +37,6 @@ pub(super) struct Record {
     /// The time of the last entry that is known to be applied.
     pub(super) applied: u64,
     order: Value,
-}
-
-/// How a step has ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Progress {
-    Advanced,
-    /// The next entry is later than the limit.
-    AtLimit,
-    /// The archive has nothing more, or has a gap here.
-    AtEnd,
 }
 
 pub(super) struct Replica<'a> {

@@ -1,7 +1,6 @@
 //! The archive that a standby reads.
 
-use crate::backup::sources::Sources;
-use crate::backup::{BackupSettings, Destination, StorageArgs};
+use crate::backup::{Destination, FollowSettings, StorageArgs};
 use policies::job::backup::request::check_name;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -37,22 +36,14 @@ pub struct FollowArgs {
     follow_encryption_keys: Option<PathBuf>,
 }
 
-/// The source of a standby.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FollowSettings {
-    pub(super) cluster: String,
-    pub(super) delay: Duration,
-    pub(super) storage: StorageArgs,
-}
-
 fn parse_cluster(text: &str) -> Result<String, String> {
     text.splitn(2, '/').try_for_each(check_name).map(|()| text.to_owned())
 }
 
 impl FollowArgs {
-    /// Makes this a source of the cluster with that storage.
-    pub fn attach_to(self, storage: &mut StorageArgs) {
-        let (Some(sources), Some(cluster)) = (Sources::of_mut(storage), self.follow_cluster) else { return };
+    /// The value of [`BackupSettings::follow`](crate::backup::BackupSettings::follow).
+    pub fn into_settings(self) -> Option<FollowSettings> {
+        let cluster = self.follow_cluster?;
         let storage = StorageArgs {
             destination: self.follow_destination,
             endpoint: self.follow_endpoint,
@@ -61,19 +52,6 @@ impl FollowArgs {
             ambient_credentials: self.follow_ambient_credentials,
             encryption_keys: self.follow_encryption_keys,
         };
-        sources.follow = Some(FollowSettings { cluster, delay: self.follow_delay.unwrap_or_default(), storage });
-    }
-}
-
-impl FollowSettings {
-    /// Those of a cluster that has `follow.archive`.
-    pub fn of(settings: &BackupSettings) -> Option<&Self> {
-        Sources::of(settings)?.follow.as_ref()
-    }
-
-    /// Whether they may mean the cluster with this home.
-    pub(super) fn names(&self, home: &str) -> bool {
-        home == self.cluster
-            || home.split_once('/').is_some_and(|(name, id)| name == self.cluster && check_name(id).is_ok())
+        Some(FollowSettings { cluster, delay: self.follow_delay.unwrap_or_default(), storage })
     }
 }

@@ -1,11 +1,11 @@
 //! What a member knows about the source's destination.
 
-use super::{FollowSettings, choose, within};
+use super::{choose, within};
 use crate::backup::log::cursor::last_entry;
 use crate::backup::log::{Base, now};
 use crate::backup::site::{Notice, Seed};
 use crate::backup::timeline::Timeline;
-use crate::backup::{Repository, Result};
+use crate::backup::{FollowSettings, Repository, Result};
 use protocol::backup::Failure;
 use std::rc::Rc;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Directories with more files than fit into memory, or than should each be resolved from the volume's root.
 
-use super::{Volume, if_found, outside};
+use super::{Entry, Volume, if_found, outside};
 use crate::system::permissions;
 use rustix::fs::{AtFlags, Dir, FileType, OFlags, Stat};
 use std::collections::BinaryHeap;
@@ -18,6 +18,16 @@ const WINDOW: usize = 1 << 16;
 pub(crate) struct Directory(OwnedFd);
 
 impl Volume<'_> {
+    /// The entries of a directory. One that does not exist has none.
+    pub fn entries(self, directory: &Path) -> io::Result<Vec<Entry>> {
+        let mut entries = Vec::new();
+        visit_names(self, directory, |name, kind| {
+            entries.push(Entry { path: directory.join(name), kind });
+            Ok(())
+        })?;
+        Ok(entries)
+    }
+
     pub(crate) fn directory(self, path: &Path) -> io::Result<Directory> {
         self.resolve(path, OFlags::RDONLY | OFlags::DIRECTORY).map(Directory)
     }

@@ -2,17 +2,16 @@
 
 use super::query::ON_THE_COPY;
 use super::{AWAITED, NOTE, QUERIES, require_space, while_space_lasts};
-use crate::backup::extensions::{archive_end, note_replay};
+use crate::backup::log::barrier::note_replay;
 use crate::backup::single::Task;
 use crate::backup::staging::{Staging, lock_file};
 use crate::backup::{Backup, Repository, Result, io_failure};
-use crate::task_failure::{USAGE_ERROR, last_error, refusal};
+use crate::task_failure::{last_error, refusal};
 use crate::volume::Volume;
 use policies::job::backup::time;
-use protocol::archive::with_target_time;
-use protocol::backup::{Failure, LATEST, Summary};
+use protocol::backup::{Failure, LATEST, StepResult};
 use protocol::launcher::{Program, ToolOutcome};
-use protocol::restore::with_notes;
+use protocol::restore::RestoreTarget;
 use std::time::Duration;
 
 const TASK_WITHIN: Duration = Duration::from_secs(24 * 3600);
@@ -33,7 +32,7 @@ pub trait Drills: Sized {
 }
 
 /// Runs a drill. Every attempt starts over, so that its duration is that of a whole staging.
-pub async fn run<D: Drills>(task: &Task<'_, D>, queries: &[String]) -> Result<Summary> {
+pub async fn run<D: Drills>(task: &Task<'_, D>, queries: &[String]) -> Result<StepResult> {
     discard(task.driver).await?;
     in_container(task, "plan-drill").await?;
     let repository = task.repository()?;
@@ -41,12 +40,9 @@ pub async fn run<D: Drills>(task: &Task<'_, D>, queries: &[String]) -> Result<Su
     let target = target(&repository, &backup).await?;
 
     let mut run = task.run.clone();
-    let source = format!("/{}", backup.cluster_id());
-    run.task.work.backup.clone_from(&backup.marker.name);
-    run.task.work.from = Some(match target {
-        Some(target) => with_target_time(Some(&source), target),
-        None => source,
-    });
+    run.task.work.set_backup(backup.marker.name.clone());
+    run.task.work.pin(backup.cluster_id());
+    run.task.work.set_target(target.map(RestoreTarget::time));
     let task = &Task::new(task.driver, task.settings, &run, task.context, task.meter);
     let needed = D::check(task, &repository, &backup).await?;
     let checked = rehearse(task, needed, queries).await;
@@ -56,7 +52,7 @@ pub async fn run<D: Drills>(task: &Task<'_, D>, queries: &[String]) -> Result<Su
     }
     let notes = checked.map_err(|failure| with_end_of_replay(failure, target))?;
     let replayed = target.map(|target| format!("replayed the log up to {}", time::format(target)));
-    Ok(with_notes(backup.marker.summary(), replayed.into_iter().chain(notes)))
+    Ok(StepResult::from(backup.marker.summary()).with_notes(replayed.into_iter().chain(notes)))
 }
 
 /// A query also fails if its rows were written after the end of the log archive.
@@ -83,7 +79,7 @@ pub async fn discard(driver: &impl Drills) -> Result<()> {
 
 /// The end of the log that follows the backup. A gap after an older backup is no fault: a later one may bridge it.
 async fn target(repository: &Repository, backup: &Backup) -> Result<Option<u64>> {
-    let Some(end) = archive_end(repository, backup).await? else { return Ok(None) };
+    let Some(end) = repository.archive_end(backup).await? else { return Ok(None) };
     let name = &backup.marker.name;
     if let Some(unreachable) = end.beyond_gap
         && repository.find(std::slice::from_ref(&backup.home), LATEST).await?.marker.name == *name
@@ -116,40 +112,21 @@ async fn rehearse<D: Drills>(task: &Task<'_, D>, needed: u64, queries: &[String]
 
 async fn in_container<D: Drills>(task: &Task<'_, D>, name: &str) -> Result<Vec<String>> {
     let program = D::program(task, name)?;
-    let outcome = task.context.tools.run(&program, TASK_WITHIN).await.map_err(Failure::transient)?;
-    notes_of(&outcome, &task.settings.pod)
+    let outcome = task.context.tools.run_task(&program, TASK_WITHIN).await.map_err(Failure::transient)?;
+    notes_of(&outcome)
 }
 
-fn notes_of(outcome: &ToolOutcome, pod: &str) -> Result<Vec<String>> {
+fn notes_of(outcome: &ToolOutcome) -> Result<Vec<String>> {
     let lines = |start: &'static str| outcome.stdout.lines().filter_map(move |line| line.strip_prefix(start));
     if let Some(refusal) = refusal(&outcome.stdout) {
         return Err(refusal);
     }
     match outcome.code {
         Some(0) => Ok(lines(NOTE).map(str::to_owned).collect()),
-        Some(USAGE_ERROR) if outcome.stderr.contains("unrecognized subcommand") => Err(Failure::permanent(format!(
-            "the database container of {pod} still runs a launcher without drills: recreate the pods with `kubectl \
-             rollout restart`, and use `pilot backup verify` until then"
-        ))),
         Some(_) => Err(Failure::transient(last_error(outcome).as_deref().unwrap_or("the drill's task failed"))),
         None if outcome.timed_out => {
             Err(Failure::permanent("the drill took more than a day: check the volume's speed"))
         }
         None => Err(Failure::transient("the drill's task was killed")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn launcher_without_drills_is_refused_with_a_remedy() {
-        let older = clap::Command::new("pilot").subcommand(clap::Command::new("stage-restore"));
-        let error = older.try_get_matches_from(["pilot", "plan-drill"]).unwrap_err();
-        let code = Some(error.exit_code());
-        let outcome = ToolOutcome { code, stdout: String::new(), stderr: error.to_string(), timed_out: false };
-        let failure = notes_of(&outcome, "orders-2").unwrap_err();
-        assert!(failure.permanent && failure.message.contains("rollout restart"), "{failure}");
     }
 }

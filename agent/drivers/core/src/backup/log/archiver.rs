@@ -3,6 +3,7 @@
 use super::LogSource;
 use super::clock::Jump;
 use super::inventory::Inventory;
+use super::tasks::Tasks;
 use super::writer::{Progress, Writer};
 use crate::backup::keys::Keys;
 use crate::backup::{Repository, Result, StorageArgs};
@@ -29,22 +30,6 @@ const REPORT_FAILURE_AFTER: Duration = Duration::from_secs(30);
 /// The status must fit into a gossip value, beside the rest of the admin report.
 const MOST_RANGES: usize = 3;
 const LONGEST_ERROR: usize = 300;
-
-/// The state of the cluster's backup tasks.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Tasks {
-    /// The number of steps so far.
-    pub sequence: u64,
-    /// Whether a task is unfinished.
-    pub is_running: bool,
-}
-
-impl Tasks {
-    /// The state after this many steps.
-    pub fn new(sequence: u64, is_running: bool) -> Self {
-        Self { sequence, is_running }
-    }
-}
 
 /// Failures in a row. The first message is kept, because each new one would rewrite a condition.
 #[derive(Default)]

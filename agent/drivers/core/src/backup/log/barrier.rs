@@ -10,9 +10,7 @@ use super::{Base, Point};
 use crate::backup::single::Task;
 use crate::backup::{Backup, Repository, Result, budget};
 use policies::job::backup::time;
-use protocol::archive::target_time;
 use protocol::backup::Failure;
-use protocol::restore::log_target::LogTarget;
 
 /// An entry that no replay gets past.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -102,7 +100,7 @@ pub async fn note_replay<D, T>(task: &Task<'_, D>, result: &Result<T>) {
 async fn note_result<D>(task: &Task<'_, D>, failure: Option<&Failure>) -> Result<()> {
     let work = &task.run.task.work;
     let refused_after = failure.and_then(|failure| failure.refused_after);
-    if LogTarget::of(work)?.is_none() || (failure.is_some() && refused_after.is_none()) {
+    if work.log_target()?.is_none() || (failure.is_some() && refused_after.is_none()) {
         return Ok(());
     }
     let repository = task.repository()?;
@@ -111,7 +109,7 @@ async fn note_result<D>(task: &Task<'_, D>, failure: Option<&Failure>) -> Result
     if backup.home != task.home() {
         return Ok(());
     }
-    match (refused_after, target_time(work)?) {
+    match (refused_after, work.target_time()?) {
         (Some(position), _) => repository.note_refused_entry(&backup, position).await,
         (None, Some(target)) => repository.note_replayed(&backup, target).await,
         (None, None) => Ok(()),

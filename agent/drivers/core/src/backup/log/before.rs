@@ -9,31 +9,31 @@ use policies::job::backup::mark::format_mark;
 use protocol::backup::{Failure, LATEST};
 use protocol::restore::log_target::{LogTarget, Mark};
 
-/// Plans the replay of the log from a backup to a restore's target.
-///
-/// # Errors
-/// If the archive does not lead from the backup to there, or a key is not configured.
-pub async fn replay_to<'a>(repository: &'a Repository, backup: &Backup, target: LogTarget) -> Result<Replay<'a>> {
-    let mark = match target {
-        LogTarget::Time(time) => return repository.replay(backup, time).await,
-        LogTarget::Before(mark) => mark,
-    };
-    if let Some(base) = repository.base(backup).await?
-        && let Some(route) = repository.route_before(&backup.home, &base, mark).await?
-    {
-        let mut replay = repository.replay_along(route, &backup.home, base, u64::MAX).await?;
-        replay.stop_before = Some(mark.position);
-        return Ok(replay);
-    }
-    Err(refusal(&backup.marker.name, mark))
-}
-
 /// Whether a backup that ends here lacks the entry. A backup may have entries beyond its position, but none beyond its time.
 pub(super) fn precedes(base: Point, mark: Mark) -> bool {
     base.position < mark.position && base.time < mark.time
 }
 
 impl Repository {
+    /// Plans the replay of the log from a backup to a restore's target.
+    ///
+    /// # Errors
+    /// If the archive does not lead from the backup to there, or a key is not configured.
+    pub async fn replay_to(&self, backup: &Backup, target: LogTarget) -> Result<Replay<'_>> {
+        let mark = match target {
+            LogTarget::Time(time) => return self.replay(backup, time).await,
+            LogTarget::Before(mark) => mark,
+        };
+        if let Some(base) = self.base(backup).await?
+            && let Some(route) = self.route_before(&backup.home, &base, mark).await?
+        {
+            let mut replay = self.replay_along(route, &backup.home, base, u64::MAX).await?;
+            replay.stop_before = Some(mark.position);
+            return Ok(replay);
+        }
+        Err(refusal(&backup.marker.name, mark))
+    }
+
     /// The backup with this name, or else the newest, from which the log leads to the entry.
     pub(in crate::backup) async fn find_base_before(&self, home: &str, name: &str, mark: Mark) -> Result<Backup> {
         let mut bases = self.complete_bases(home).await?;

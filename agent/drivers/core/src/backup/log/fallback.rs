@@ -7,19 +7,21 @@ use crate::backup::pages::Page;
 use crate::backup::single::only_member;
 use crate::backup::{Backup, Repository, Result};
 
-/// The name and base of the backup to replay instead of this one. `None` if this one seems intact, or no other will do.
-///
-/// `damaged` names the backups that the cluster state marks so.
-pub async fn substitute_base(
-    repository: &Repository,
-    backup: &Backup,
-    target: u64,
-    damaged: &[String],
-) -> Result<Option<(String, Base)>> {
-    if !damaged.contains(&backup.marker.name) && seems_intact(repository, backup, &[]).await? {
-        return Ok(None);
+impl Repository {
+    /// The name and base of the backup to replay instead of this one. `None` if this one seems intact, or no other will do.
+    ///
+    /// `damaged` names the backups that the cluster state marks so.
+    pub async fn substitute_base(
+        &self,
+        backup: &Backup,
+        target: u64,
+        damaged: &[String],
+    ) -> Result<Option<(String, Base)>> {
+        if !damaged.contains(&backup.marker.name) && seems_intact(self, backup, &[]).await? {
+            return Ok(None);
+        }
+        earlier_base(self, backup, target, damaged, &[]).await
     }
-    earlier_base(repository, backup, target, damaged, &[]).await
 }
 
 /// The newest earlier backup of the same history that reaches the target, and is not known to be damaged.

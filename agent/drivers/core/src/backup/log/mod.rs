@@ -12,8 +12,6 @@
 //! that it holds, and only committed entries are archived. So two writers of one name write the same entries, writers of
 //! different names merely overlap, and no lock or fence is needed.
 //!
-//! Pilots that predate the archive never look into `log`. If one deletes a backup, the next deletion prunes its log.
-//!
 //! All times are in Unix milliseconds.
 
 mod archiver;
@@ -24,6 +22,7 @@ mod choose;
 mod clock;
 pub(crate) mod cursor;
 pub(crate) mod end;
+mod entry;
 pub(crate) mod fallback;
 mod finish;
 mod inventory;
@@ -36,72 +35,26 @@ pub(crate) mod scan;
 mod segment;
 mod span;
 mod stretch;
+mod tasks;
 #[cfg(test)]
 mod tests;
 pub(crate) mod thinned;
 mod walk;
 mod writer;
 
-pub use archiver::{Archiver, Tasks};
+pub use archiver::Archiver;
 pub(crate) use archiver::{HURRY, TIMELINE_CHANGED};
 pub use base::Base;
 pub(crate) use clock::DISORDER;
+pub use entry::{Entry, Point};
 pub use finish::archive_last_commits;
 pub use replay::Replay;
+pub use tasks::Tasks;
 
 use super::Result;
 use futures_util::future::LocalBoxFuture;
-use pieces::Upload;
 use protocol::backup::Failure;
-use serde::{Deserialize, Serialize};
 use std::time::UNIX_EPOCH;
-
-/// The place of an entry in a log.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Point {
-    /// Rises with every entry of one history, by any amount.
-    pub position: u64,
-    /// Tells the entry from one that another primary wrote at the same position. Zero if there can be none.
-    pub term: u64,
-    /// When the primary wrote it, by its own clock. It need not rise.
-    pub time: u64,
-}
-
-impl Point {
-    /// The place with this position, term and time.
-    pub fn new(position: u64, term: u64, time: u64) -> Self {
-        Self { position, term, time }
-    }
-
-    fn is_same_entry(self, other: Self) -> bool {
-        self.position == other.position && self.term == other.term
-    }
-}
-
-/// The smallest part of a log, such as one change or one transaction.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Entry {
-    /// Its place.
-    pub point: Point,
-    /// The entry in the database's own format, at most 24 MiB.
-    pub content: Vec<u8>,
-    /// The number of bytes that follow `content`. They pass through [`LogSource::read_rest`] and [`Replay::read_rest`].
-    pub rest: u64,
-    /// Where those bytes are stored, once they are.
-    upload: Option<Upload>,
-}
-
-impl Entry {
-    /// An entry at this place.
-    pub fn new(point: Point, content: Vec<u8>) -> Self {
-        Self::with_rest(point, content, 0)
-    }
-
-    /// An entry of any size, which starts with `content` and has `rest` more bytes.
-    pub fn with_rest(point: Point, content: Vec<u8>, rest: u64) -> Self {
-        Self { point, content, rest, upload: None }
-    }
-}
 
 /// Reads a member's log. Any call may be cancelled.
 pub trait LogSource {

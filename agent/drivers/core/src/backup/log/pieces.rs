@@ -7,6 +7,7 @@
 //! and the piece's offset and size. Its content is one Zstandard frame, encrypted with the segment's key.
 
 use super::Entry;
+use super::entry::Upload;
 use super::segment::{Log, parse_number};
 use crate::backup::Result;
 use protocol::backup::Failure;
@@ -14,13 +15,6 @@ use std::io::{self, Write};
 
 /// The size of every piece but an entry's last. It is part of the stored form.
 pub(super) const PIECE_BYTES: u64 = 4 << 20;
-
-/// One writer's copy of an entry's pieces.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Upload {
-    pub(super) number: u64,
-    pub(super) key_id: Option<String>,
-}
 
 /// What the name of a piece says.
 #[derive(Debug, Clone, Copy)]

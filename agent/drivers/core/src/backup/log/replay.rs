@@ -13,7 +13,6 @@ use crate::backup::{Backup, Meter, Repository, Result, budget};
 use futures_util::future::try_join_all;
 use policies::job::backup::time;
 use protocol::backup::Failure;
-use protocol::backup::drill::BAD_OBJECT;
 use protocol::cause::bad_object;
 
 /// Further segments are read at once only up to this many bytes.
@@ -24,7 +23,8 @@ pub struct Replay<'a> {
     repository: &'a Repository,
     home: String,
     history: String,
-    pub(crate) target: u64,
+    /// The time up to which the log is replayed.
+    pub target: u64,
     /// The position of the entry that ends the replay, whatever the times are.
     pub(super) stop_before: Option<u64>,
     /// As [`Route::settled`].
@@ -319,7 +319,7 @@ impl<'a> Replay<'a> {
 
 fn damaged(after: u64, key: &str) -> Failure {
     bad_object(format!(
-        "the log after {} {BAD_OBJECT}: restore to an earlier time, and take a new backup. The object is {key}",
+        "the log after {} is missing or corrupt: restore to an earlier time, and take a new backup. The object is {key}",
         time::format(after)
     ))
 }

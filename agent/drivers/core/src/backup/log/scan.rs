@@ -2,7 +2,8 @@
 
 use super::before::precedes;
 use super::clock::DISORDER;
-use super::pieces::{Piece, Upload};
+use super::entry::Upload;
+use super::pieces::Piece;
 use super::segment::{Log, Segment, Unpacked};
 use super::stretch::{Stretch, overlaps};
 use super::walk::Walk;

@@ -7,7 +7,7 @@
 //! length, as big-endian numbers of eight bytes. If the length's highest bit is set, the entry goes on in pieces, and
 //! their total size and the number of their upload come before its content.
 
-use super::pieces::Upload;
+use super::entry::Upload;
 use super::{Entry, Point};
 use crate::backup::format::DAMAGED;
 use crate::backup::store::Listed;

@@ -14,12 +14,14 @@ use super::pieces::PIECE_BYTES;
 use super::writer::{Progress, SEGMENT_BYTES};
 use super::{Archiver, Base, Entry, LogSource, Point, Tasks, now};
 use crate::backup::format::{Manifest, Member};
-use crate::backup::upload::Target;
+use crate::backup::target::Target;
 use crate::backup::{Backup, Meter, Repository, Result, StorageArgs, parse_source, with_whole_log};
+use crate::volume::Volume;
 use futures_util::future::LocalBoxFuture;
-use protocol::archive::{ArchiveStatus, TimeRange, with_target_time};
-use protocol::backup::{Action, Assignment, Failure, LATEST, Step, Work};
+use protocol::archive::{ArchiveStatus, TimeRange};
+use protocol::backup::{Assignment, BackupTask, Failure, LATEST, Step};
 use protocol::id::{ClusterId, OperationId};
+use protocol::restore::{RestoreTarget, Source};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::fs;
@@ -133,7 +135,8 @@ impl Site {
         let member = Member { pod: "orders-0".to_owned(), ..Member::default() };
         let manifest = Manifest { member, ..Manifest::default() };
         let target = Target { home: HOME, name: &name, host: "host" };
-        repository.upload(target, manifest, &BTreeMap::new(), &Meter::new(None)).await.unwrap();
+        let volume = Volume::new(std::path::Path::new("/no/files"));
+        repository.upload(volume, target, manifest, &BTreeMap::new(), &Meter::new(None)).await.unwrap();
         repository.commit(HOME, "shop", &name, end.time / 1000, 1).await.unwrap();
         self.sequence.set(self.sequence.get() + 1);
     }
@@ -159,11 +162,12 @@ impl Site {
     }
 
     async fn find(&self, name: &str, target: u64) -> Result<Backup> {
-        let from = Some(with_target_time(None, target));
+        let source = Source { target: Some(RestoreTarget::time(target)), ..Source::default() };
         let task = Assignment {
             id: OperationId::new("restore-1"),
             cluster: ClusterId::new("1"),
-            work: Work { action: Action::Replace, backup: name.to_owned(), from, only: Vec::new() },
+            work: BackupTask::replace(name).with_source(source),
+            part: None,
             step: Step::Check,
             started: 0,
             member: None,
@@ -220,14 +224,14 @@ async fn restore_replays_from_the_newest_backup_before_the_target() {
 
 #[test]
 fn source_of_a_new_cluster_carries_its_time() {
-    assert_eq!(parse_source("old@1970-01-01T00:00:02.5Z").as_deref(), Ok("old@2500/latest"));
-    assert_eq!(parse_source("old/b1@1970-01-01T00:00:02Z").as_deref(), Ok("old@2000/b1"));
+    assert_eq!(parse_source("old@1970-01-01T00:00:02.5Z").unwrap().to_string(), "old@2500/latest");
+    assert_eq!(parse_source("old/b1@1970-01-01T00:00:02Z").unwrap().to_string(), "old@2000/b1");
     assert!(parse_source("old@yesterday").is_err());
 }
 
 #[test]
 fn source_without_a_backup_or_time_means_the_whole_log() {
-    let resolved = |text| with_whole_log(parse_source(text).unwrap());
+    let resolved = |text| with_whole_log(parse_source(text).unwrap()).to_string();
     assert_eq!(resolved("old"), "old@latest/latest");
     assert_eq!(resolved("old/latest"), "old@latest/latest");
     assert_eq!(resolved("old/b1"), "old/b1");

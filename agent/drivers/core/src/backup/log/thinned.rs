@@ -13,43 +13,45 @@ pub(super) fn thinned_folder(home: &str) -> String {
     format!("{home}/log/thinned")
 }
 
-/// Gives up the log after these backups, which the next deletion then removes. It can be repeated.
-///
-/// # Errors
-/// If the destination fails.
-pub async fn thin(repository: &Repository, home: &str, names: &[&str]) -> Result<()> {
-    if names.is_empty() {
-        return Ok(());
-    }
-    let store = &repository.store;
-    for file in store.names(&bases_folder(home)).await? {
-        if !file.strip_suffix(".json").is_some_and(|name| names.contains(&name)) {
-            continue;
+impl Repository {
+    /// Gives up the log after these backups, which the next deletion then removes. It can be repeated.
+    ///
+    /// # Errors
+    /// If the destination fails.
+    pub async fn thin(&self, home: &str, names: &[&str]) -> Result<()> {
+        if names.is_empty() {
+            return Ok(());
         }
-        let Some(base) = store.get(&format!("{}/{file}", bases_folder(home))).await? else { continue };
-        store.put(&format!("{}/{file}", thinned_folder(home)), base).await?;
-        store.delete(bases_folder(home), vec![file]).await?;
+        let store = &self.store;
+        for file in store.names(&bases_folder(home)).await? {
+            if !file.strip_suffix(".json").is_some_and(|name| names.contains(&name)) {
+                continue;
+            }
+            let Some(base) = store.get(&format!("{}/{file}", bases_folder(home))).await? else { continue };
+            store.put(&format!("{}/{file}", thinned_folder(home)), base).await?;
+            store.delete(bases_folder(home), vec![file]).await?;
+        }
+        Ok(())
     }
-    Ok(())
-}
 
-/// The names of a cluster's backups that were thinned. An older pilot may have deleted some of them.
-///
-/// # Errors
-/// If the destination cannot be listed.
-pub async fn thinned_backups(repository: &Repository, home: &str) -> Result<Vec<String>> {
-    let files = repository.store.names(&thinned_folder(home)).await?;
-    Ok(files.iter().filter_map(|file| file.strip_suffix(".json")).map(str::to_owned).collect())
-}
+    /// The names of a cluster's backups that were thinned. A release before 0.4.0 may have deleted some and left their names.
+    ///
+    /// # Errors
+    /// If the destination cannot be listed.
+    pub async fn thinned_backups(&self, home: &str) -> Result<Vec<String>> {
+        let files = self.store.names(&thinned_folder(home)).await?;
+        Ok(files.iter().filter_map(|file| file.strip_suffix(".json")).map(str::to_owned).collect())
+    }
 
-/// Where in the log a backup ends, even if that log is no longer kept.
-///
-/// # Errors
-/// If that cannot be read.
-pub async fn place_in_log(repository: &Repository, backup: &Backup) -> Result<Option<Base>> {
-    match repository.base(backup).await? {
-        Some(base) => Ok(Some(base)),
-        None => repository.read_base_in(&thinned_folder(&backup.home), &backup.marker.name).await,
+    /// Where in the log a backup ends, even if that log is no longer kept.
+    ///
+    /// # Errors
+    /// If that cannot be read.
+    pub async fn place_in_log(&self, backup: &Backup) -> Result<Option<Base>> {
+        match self.base(backup).await? {
+            Some(base) => Ok(Some(base)),
+            None => self.read_base_in(&thinned_folder(&backup.home), &backup.marker.name).await,
+        }
     }
 }
 
@@ -60,7 +62,7 @@ pub(super) async fn nearest(
     ranges: &[TimeRange],
     target: u64,
 ) -> Result<Option<String>> {
-    let thinned = thinned_backups(repository, home).await?;
+    let thinned = repository.thinned_backups(home).await?;
     if thinned.is_empty() {
         return Ok(None);
     }

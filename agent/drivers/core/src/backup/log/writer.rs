@@ -5,7 +5,8 @@
 
 use super::barrier::{self, Barrier};
 use super::clock::Jump;
-use super::pieces::{Piece, Upload};
+use super::entry::Upload;
+use super::pieces::Piece;
 use super::segment::{Log, is_in_order, stored_size};
 use super::span::Spans;
 use super::{Entry, LogSource, Point, Tasks, now};

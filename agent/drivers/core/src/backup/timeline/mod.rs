@@ -35,7 +35,7 @@ pub(crate) struct Period {
     pub(crate) serial: u64,
     /// No client's commit is later.
     pub(crate) from: u64,
-    /// Whether the fence may be much older than `from`, because an older pilot has set it.
+    /// Whether the fence may be much older than `from`, because the notice that it was read from had no timeline.
     #[serde(default)]
     pub(crate) undated: bool,
     /// The token of the promotion to which the site handed over.

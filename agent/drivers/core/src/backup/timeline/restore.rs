@@ -2,7 +2,6 @@
 
 use super::{End, Period, Timeline};
 use crate::backup::log::Base;
-use crate::backup::log::thinned::place_in_log;
 use crate::backup::{Backup, Repository};
 use policies::job::backup::time::format;
 use protocol::backup::Failure;
@@ -40,7 +39,7 @@ pub enum Doubt {
     /// The site may have been replaced before its fence.
     #[error("this site was demoted at {}: if another was promoted earlier, this restore lacks its writes", format(*.0))]
     Demoted(u64),
-    /// The notice is from an older pilot, or damaged.
+    /// The stored notice has no timeline, or is damaged.
     #[error("this archive cannot tell whether another site took the writes then. If so, this restore lacks them")]
     Unrecorded,
 }
@@ -123,27 +122,30 @@ impl Timeline {
     }
 }
 
-/// Why the restore of this backup may lack the writes of another site.
-///
-/// # Errors
-/// If it is known to lack them, or the destination cannot be read.
-pub async fn check_sites(repository: &Repository, backup: &Backup, wanted: Wanted) -> Result<Option<Doubt>, Failure> {
-    let timeline = repository.timeline(&backup.home).await?;
-    if timeline == Timeline::default() {
-        return Ok(None);
+impl Repository {
+    /// Why the restore of this backup may lack the writes of another site.
+    ///
+    /// # Errors
+    /// If it is known to lack them, or the destination cannot be read.
+    pub async fn check_sites(&self, backup: &Backup, wanted: Wanted) -> Result<Option<Doubt>, Failure> {
+        let timeline = self.timeline(&backup.home).await?;
+        if timeline == Timeline::default() {
+            return Ok(None);
+        }
+        match self.place_in_log(backup).await {
+            Ok(Some(base)) => timeline.judge(&backup.marker.name, &base, wanted).map_err(Failure::permanent),
+            Err(error) if !error.permanent => Err(error),
+            // A backup can be restored without its archive, even if that is damaged.
+            Ok(None) | Err(_) => Ok(Some(Doubt::Unrecorded)),
+        }
     }
-    match place_in_log(repository, backup).await {
-        Ok(Some(base)) => timeline.judge(&backup.marker.name, &base, wanted).map_err(Failure::permanent),
-        Err(error) if !error.permanent => Err(error),
-        // A backup can be restored without its archive, even if that is damaged.
-        Ok(None) | Err(_) => Ok(Some(Doubt::Unrecorded)),
+
+    /// Up to when the archive of the cluster with this home may lack a record of its fences.
+    ///
+    /// # Errors
+    /// If the destination cannot be read.
+    pub async fn unrecorded_until(&self, home: &str) -> Result<Option<u64>, Failure> {
+        Ok(self.timeline(home).await?.unrecorded.map(|past| past.until))
     }
 }
 
-/// Up to when the archive of the cluster with this home may lack a record of its fences.
-///
-/// # Errors
-/// If the destination cannot be read.
-pub async fn unrecorded_until(repository: &Repository, home: &str) -> Result<Option<u64>, Failure> {
-    Ok(repository.timeline(home).await?.unrecorded.map(|past| past.until))
-}

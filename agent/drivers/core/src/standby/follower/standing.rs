@@ -1,32 +1,19 @@
 //! Keeps track of whether the source is still the site that takes the writes.
 
 use super::{Follower, Instruction};
-use crate::backup::clusters::{StoredCluster, earlier_clusters};
-use crate::backup::timeline::Timeline;
+use crate::backup::clusters::earlier_clusters;
 use crate::backup::{Result, io_failure};
-use crate::standby::outdated::{self, Facts, Outdated};
+use crate::standby::outdated::{self, Facts, Outdated, Standing};
 use crate::standby::{FENCE, within};
 use policies::job::backup::time;
 use protocol::backup::Failure;
 use protocol::standby::PromotionGoal;
-use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// The entry with the [`Standing`].
 const STANDING: &str = "source";
 const RETRY_EVERY: Duration = Duration::from_secs(60);
-
-/// What the destinations last said. It is kept on the volume, because a promotion must work without them.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Standing {
-    home: String,
-    timeline: Timeline,
-    outdated: Option<Outdated>,
-}
-
-/// The other clusters in the own destination, and when that was read.
-pub(super) type Earlier = (Result<Vec<StoredCluster>>, Instant);
 
 impl Follower<'_> {
     pub(super) fn load_standing(&mut self) {

@@ -2,7 +2,7 @@
 
 use super::{Database, HOME, Site, files_below, point, refused, seconds};
 use crate::backup::Result;
-use crate::backup::log::end::{ArchiveEnd, archive_end};
+use crate::backup::log::end::ArchiveEnd;
 use crate::backup::log::{Archiver, Entry, LogSource};
 use futures_util::future::LocalBoxFuture;
 use protocol::backup::LATEST;
@@ -57,7 +57,7 @@ async fn failed_replay_ends_the_range_until_one_gets_past() {
     repository.note_refused_entry(&backup, 20).await.unwrap();
     assert_eq!(site.ranges().await, [(10, 20)]);
     assert!(site.archive(&mut site.archiver(&database)).await.needs_backup);
-    let end = archive_end(&repository, &backup).await.unwrap();
+    let end = repository.archive_end(&backup).await.unwrap();
     assert_eq!(end, Some(ArchiveEnd { time: 20_000, beyond_gap: Some(40_000) }));
     assert!(site.find("b010", 40_000).await.is_ok(), "a named backup can be tried again");
 

@@ -3,7 +3,6 @@
 use super::{Database, HOME, Site, files_below, refused, seconds};
 use crate::backup::Meter;
 use crate::backup::log::cursor::{Cursor, Limit};
-use crate::backup::log::end::archive_end;
 use crate::backup::log::segment::Log;
 use crate::backup::log::{Base, Entry, Point, now};
 use protocol::backup::LATEST;
@@ -110,7 +109,7 @@ impl Jumpy {
     async fn assert_latest_has_everything(&self) {
         let repository = self.site.open();
         let backup = repository.find(&[HOME.to_owned()], LATEST).await.unwrap();
-        let end = archive_end(&repository, &backup).await.unwrap().unwrap();
+        let end = repository.archive_end(&backup).await.unwrap().unwrap();
         let mut replay = repository.replay(&backup, end.time).await.unwrap();
         while replay.next_entries(&Meter::new(None)).await.unwrap().is_some() {}
         assert_eq!(replay.reached().position, 200);

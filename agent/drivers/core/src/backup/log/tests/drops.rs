@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::backup::drops::{Finding, Loss, Scan, Scanner, Verb};
-use crate::backup::extensions::replay_to;
 use async_trait::async_trait;
 use protocol::restore::log_target::{LogTarget, Mark};
 
@@ -44,7 +43,7 @@ async fn restore_before(site: &Site, position: u64, time: u64) -> Result<(String
     let mark = Mark { time, position, kept: 0 };
     let repository = site.open();
     let backup = repository.find_base_before(HOME, LATEST, mark).await?;
-    let mut replay = replay_to(&repository, &backup, LogTarget::Before(mark)).await?;
+    let mut replay = repository.replay_to(&backup, LogTarget::Before(mark)).await?;
     while replay.next_entries(&Meter::new(None)).await?.is_some() {}
     Ok((backup.marker.name, replay.reached().position))
 }

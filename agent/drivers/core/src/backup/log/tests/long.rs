@@ -2,7 +2,7 @@
 
 use super::{Database, HOME, Site, point, refused, seconds};
 use crate::backup::Meter;
-use crate::backup::log::end::{ArchiveEnd, archive_end};
+use crate::backup::log::end::ArchiveEnd;
 use crate::backup::log::segment::Log;
 use protocol::backup::LATEST;
 use std::fs;
@@ -37,7 +37,7 @@ impl Site {
 
     async fn end(&self) -> Option<ArchiveEnd> {
         let backup = self.open().find(&[HOME.to_owned()], LATEST).await.unwrap();
-        archive_end(&self.open(), &backup).await.unwrap()
+        self.open().archive_end(&backup).await.unwrap()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::{HOME, Site, refused};
 use crate::backup::Result;
-use crate::backup::timeline::restore::{Doubt, Wanted, check_sites};
+use crate::backup::timeline::restore::{Doubt, Wanted};
 use std::fs;
 
 const HANDED_OVER: &str = r#"{"history":"h","fenced":true,"handOver":{"successor":"west.2","position":25},
@@ -17,7 +17,7 @@ async fn with_notice(notice: &str) -> Site {
 
 async fn check(site: &Site, wanted: Wanted) -> Result<Option<Doubt>> {
     let repository = site.open();
-    check_sites(&repository, &repository.list(HOME).await.unwrap()[0], wanted).await
+    repository.check_sites(&repository.list(HOME).await.unwrap()[0], wanted).await
 }
 
 #[tokio::test]

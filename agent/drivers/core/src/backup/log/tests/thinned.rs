@@ -2,8 +2,6 @@
 
 use super::{HOME, Site, files_below, point, refused};
 use crate::backup::Meter;
-use crate::backup::log::end::archive_end;
-use crate::backup::log::thinned::{place_in_log, thin};
 use protocol::backup::LATEST;
 
 #[tokio::test]
@@ -13,15 +11,15 @@ async fn thinned_backup_keeps_no_log_and_is_offered_for_a_time_in_the_hole() {
     site.back_up("h", point(22)).await;
     site.back_up("h", point(35)).await;
     let repository = site.open();
-    thin(&repository, HOME, &["b010", "b022"]).await.unwrap();
+    repository.thin(HOME, &["b010", "b022"]).await.unwrap();
     repository.delete(HOME, "(log)").await.unwrap();
     assert_eq!(site.segments().len(), 1);
     assert_eq!(site.ranges().await, [(35, 40)]);
     site.assert_restores(38_000, "b035", 36..=38).await;
 
     let oldest = repository.find(&[HOME.to_owned()], "b010").await.unwrap();
-    assert_eq!(archive_end(&repository, &oldest).await, Ok(None));
-    assert_eq!(place_in_log(&repository, &oldest).await.unwrap().unwrap().point, point(10));
+    assert_eq!(repository.archive_end(&oldest).await, Ok(None));
+    assert_eq!(repository.place_in_log(&oldest).await.unwrap().unwrap().point, point(10));
     repository.verify_log(&oldest, &Meter::new(None)).await.unwrap();
     refused(site.find(LATEST, 15_000).await, "b010 of 1970-01-01T00:00:10.000Z, or b022 of");
     refused(site.find(LATEST, 30_000).await, "can be restored is 1970-01-01T00:00:35.000Z");
