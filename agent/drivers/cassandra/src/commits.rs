@@ -1,9 +1,9 @@
 //! Checks whether the clients' writes can reach a quorum. The pilot's role cannot write, so it follows the server's counters.
 
+use crate::Cassandra;
 use crate::cql::rows;
 use crate::figures::SYSTEM;
-use crate::wire::{Connection, CqlError};
-use crate::{Cassandra, access};
+use crate::wire::{Connection, CqlError, access};
 use driver_core::BoxFuture;
 use driver_core::health::crashes::CrashSigns;
 use driver_core::health::{HealthDriver, broken_login, timed_login};
@@ -185,11 +185,6 @@ impl HealthDriver for Cassandra {
     }
 
     fn set_health(&self, own: &MemberHealth, peers: &HealthReports) {
-        if let Some(backups) = &self.backups {
-            let are_all_able = peers.values().all(|peer| peer.restores_factors);
-            crate::datacenters::locked(&backups.declared_factors).able_pilots =
-                if are_all_able { peers.len() + 1 } else { 0 };
-        }
         let mut health = self.known_health();
         health.volume = own.volume;
         health.reported_volumes = peers.len() + 1;

@@ -7,7 +7,7 @@ use driver_core::backup::{self, Backup, Meter, Repository};
 use driver_core::{BuildError, Driver, DriverArgs, DriverEntry};
 use futures_util::future::LocalBoxFuture;
 use policies::database::DatabaseTraits;
-use policies::world::Capabilities;
+use policies::database::cassandra::TRAITS;
 use policies::world::version::VersionRules;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -27,12 +27,8 @@ impl DriverEntry for Entry {
         "Cassandra"
     }
 
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::RING
-    }
-
     fn traits(&self) -> &'static DatabaseTraits {
-        DatabaseTraits::of(self.capabilities())
+        &TRAITS
     }
 
     fn version_rules(&self) -> Option<VersionRules> {

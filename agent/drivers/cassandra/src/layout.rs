@@ -7,7 +7,8 @@
 use super::base::Base;
 use super::cql::rows;
 use super::wire::{Connection, CqlError};
-use super::{Cassandra, MEMBER_ANSWERS_WITHIN, access, notes, volume, yaml};
+use super::{Cassandra, MEMBER_ANSWERS_WITHIN, notes, volume, yaml};
+use crate::wire::access;
 use anyhow::{Context, Error, bail};
 use driver_core::{StartContext, StartKind};
 use protocol::database::VolumeState;

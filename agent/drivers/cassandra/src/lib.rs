@@ -20,6 +20,7 @@ mod declared;
 mod disk_failure;
 mod durability;
 mod entry;
+mod error_text;
 mod facts;
 mod figures;
 mod heap;
@@ -31,11 +32,14 @@ mod leftovers;
 mod lock;
 mod maintenance;
 mod modes;
+mod mutex;
+mod node;
 mod notes;
 mod password;
 mod placement;
 mod preflight;
 mod probe;
+mod quote;
 mod racks;
 mod removal;
 mod renamed;
@@ -66,7 +70,6 @@ pub use settings::{Ports, Run, Settings, Timing};
 pub use tls::{ClientTls, InternodeTls, PlainText, Tls};
 
 use certificates::Certificates;
-use cql::Node;
 use datacenters::Datacenters;
 use driver_core::accounts::{PasswordDriver, UsersDriver};
 use driver_core::backup::BackupSettings;
@@ -77,9 +80,14 @@ use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, Figure, JobDriver, Look, MovedAside, RenderError, RingDriver,
     RingError, StartContext, ToolError, ToolRunner, UpgradeDriver, UpgradeError, VolumeError,
 };
+use error_text::shown;
 use facts::Door;
+use job::full_repair::Timeouts;
+use job::rebuild::state::Rebuilds;
 use modes::Modes;
-use policies::world::Capabilities;
+use node::Node;
+use policies::database::DatabaseTraits;
+use policies::database::cassandra::TRAITS;
 use policies::world::version::VersionRules;
 use protocol::database::{DatabasePhase, DatabaseState, Disk, Versions, VolumeState};
 use protocol::datacenter::RingDetails;
@@ -94,7 +102,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::{Instant, timeout};
-use wire::{Access, CqlError};
+use wire::{CqlError, access};
 
 /// The driver of one member's Cassandra.
 pub struct Cassandra {
@@ -108,8 +116,8 @@ pub struct Cassandra {
     base: Mutex<base::Base>,
     /// The storage mode of the next start, if an upgrade has pinned one.
     pinned_mode: Mutex<Option<StorageMode>>,
-    repair_timeouts: job::Timeouts,
-    rebuilds: job::Rebuilds,
+    repair_timeouts: Timeouts,
+    rebuilds: Rebuilds,
     datacenters: Datacenters,
     declared: declared::Declared,
     /// This member's part in the removal of its datacenter, if one is under way.
@@ -209,7 +217,7 @@ impl Cassandra {
     /// A driver for one member.
     pub fn new(settings: Settings) -> Self {
         Self {
-            rebuilds: job::Rebuilds::load(&settings.volume),
+            rebuilds: Rebuilds::load(&settings.volume),
             settings,
             backups: None,
             began: Instant::now(),
@@ -217,7 +225,7 @@ impl Cassandra {
             figures: Arc::default(),
             base: Mutex::default(),
             pinned_mode: Mutex::default(),
-            repair_timeouts: job::Timeouts::default(),
+            repair_timeouts: Timeouts::default(),
             datacenters: Datacenters::default(),
             declared: declared::Declared::default(),
             removal: Mutex::default(),
@@ -262,32 +270,16 @@ impl Cassandra {
     }
 }
 
-/// How the database in this pod is asked, or that of another member. Changed settings come to a pilot that is started again before the pod has
-/// what they name, and its database, which began before, asks for none of it.
-fn access(settings: &Settings, in_this_pod: bool) -> Access<'_> {
-    let is_there = |secret: &&Path| !in_this_pod || secret.exists();
-    let client = settings.tls.client.as_ref();
-    Access {
-        tls: client.map(|client| client.secret.as_path()).filter(is_there),
-        plain_will_do: in_this_pod || client.is_some_and(|client| client.optional),
-        credentials: settings.credentials.as_deref().filter(is_there),
-    }
-}
-
-/// An error with its causes, as the driver's traits and the log take it.
-///
-/// The messages of `CqlError`, `CredentialsError` and `VolumeError` already include their source. Convert them with
-/// [`anyhow::Error::msg`], because `?` would make it appear twice.
-fn shown(error: anyhow::Error) -> String {
-    format!("{error:#}")
-}
-
 /// So long another member is asked about the others.
 const MEMBER_ANSWERS_WITHIN: Duration = Duration::from_secs(5);
 
 impl Driver for Cassandra {
     fn name(&self) -> &'static str {
         "cassandra"
+    }
+
+    fn traits(&self) -> &'static DatabaseTraits {
+        &TRAITS
     }
 
     fn program(&self, context: &StartContext) -> Result<DatabaseProgram, RenderError> {
@@ -323,14 +315,7 @@ impl Driver for Cassandra {
         self.set_isolated_approval(approved);
     }
 
-    fn prepare(&self, context: StartContext) -> BoxFuture<'_, Result<StartContext, String>> {
-        Box::pin(async {
-            self.make_ready(&context).await?;
-            self.placed(context).await
-        })
-    }
-
-    fn prepare_start<'a>(
+    fn prepare<'a>(
         &'a self,
         context: StartContext,
         tools: &'a Arc<dyn ToolRunner>,
@@ -341,7 +326,8 @@ impl Driver for Cassandra {
                 let tokens = backups.initial_tokens(&context).await;
                 self.base().tokens = tokens;
             }
-            let context = self.prepare(context).await?;
+            self.make_ready(&context).await?;
+            let context = self.placed(context).await?;
             self.prepare_rebuild(&context).await.map_err(|error| error.to_string())?;
             self.in_ring(context, tools).await.map_err(shown)
         })
@@ -393,10 +379,6 @@ impl Driver for Cassandra {
 
     fn admin(&self) -> Option<&dyn AdminDriver> {
         Some(self)
-    }
-
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::RING
     }
 
     fn reload_seeds(&self, context: &StartContext) -> Result<Program, RenderError> {
@@ -462,10 +444,6 @@ impl RingDriver for Cassandra {
         tools::limit_streaming(&self.settings, mebibytes_per_second)
     }
 
-    fn repair_command(&self) -> Option<Program> {
-        Some(tools::nodetool(&self.settings, &["repair", "--full", "--force"]))
-    }
-
     fn status_command(&self) -> Program {
         tools::nodetool(&self.settings, &["status"])
     }
@@ -510,7 +488,6 @@ impl UpgradeDriver for Cassandra {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use driver_core::LocalStep;
     use protocol::launcher::{ProcessState, ToolOutcome};
     use protocol::time::Millis;
 
@@ -571,8 +548,7 @@ mod tests {
             let mut settings = Settings::new(run, "/v".into(), "/r".into());
             settings.overrides = Some("jmx_encryption_options: {keystore_password: hunter2}".to_owned());
             let context = StartContext::example(driver_core::StartKind::Return, &["10.0.0.7"]);
-            let arguments =
-                Cassandra::new(settings).step(&LocalStep::ReloadSeeds(context)).expect("a program").argv.concat();
+            let arguments = Cassandra::new(settings).reload_seeds(&context).expect("a program").argv.concat();
             assert!(arguments.contains("10.0.0.7") && !arguments.contains("hunter2"), "{arguments}");
         }
     }

@@ -3,10 +3,10 @@
 //! A claim is a keyspace without tables or replicas, whose replication map names its datacenter. Unlike a lightweight
 //! transaction it needs no table with replicas in every datacenter, and no repair.
 
-use crate::datacenters::View;
+use crate::datacenters::view::View;
 use crate::rows::Keyspace;
-use crate::wire::{Access, Connection, CqlError};
-use crate::{Cassandra, access, cql};
+use crate::wire::{Access, Connection, CqlError, access};
+use crate::{Cassandra, cql};
 use driver_core::AdminError;
 use protocol::datacenter::{Claim, ClaimId, LockObstacle, LockReport};
 use std::collections::{BTreeMap, BTreeSet};

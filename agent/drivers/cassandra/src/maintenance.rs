@@ -1,11 +1,13 @@
 //! Reads what maintenance depends on. It has a session of its own, so that a failure here never makes a member look unhealthy.
 
 use super::cql::{has_other_datacenters, keyspaces, rows};
-use super::job::needs_repair;
 use super::job::topology::Topology;
 use super::settings::Settings;
+use super::upgrade;
 use super::wire::{Connection, CqlError};
-use super::{access, shown, upgrade};
+use crate::error_text::shown;
+use crate::replication::needs_repair;
+use crate::wire::access;
 use anyhow::{Error, anyhow};
 use protocol::coverage::TableFacts;
 use protocol::maintenance::{MaintenanceFacts, StorageMode, Tables};

@@ -1,9 +1,9 @@
 //! Changes the superuser's password.
 
+use crate::Cassandra;
 use crate::cql::has_other_datacenters;
-use crate::roles::{literal, name};
-use crate::wire::{Connection, CqlError};
-use crate::{Cassandra, access};
+use crate::quote::{literal, name};
+use crate::wire::{Connection, CqlError, access};
 use driver_core::accounts::{AccountCall, PasswordDriver};
 use driver_core::credentials::Credentials;
 use std::net::{IpAddr, SocketAddr};

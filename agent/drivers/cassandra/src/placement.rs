@@ -3,7 +3,7 @@
 //! `NetworkTopologyStrategy` takes a second replica from a rack only when there are fewer racks than replicas. So with R racks and a
 //! factor F, one rack has at most 1 + (F - R) replicas of a range, and never more than it has nodes.
 
-use crate::datacenters::View;
+use crate::datacenters::view::View;
 use crate::replication::{AUTH, Replication, is_system};
 use crate::rows::Keyspace;
 use protocol::database::RingStatus;
@@ -59,7 +59,7 @@ fn obstacle(view: &View, racks: &BTreeMap<&str, u32>, rack: &str, keyspace: &Key
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::datacenters::Node;
+    use crate::datacenters::view::Node;
     use protocol::id::DatabaseIdentity;
 
     /// A ring with a node for each letter, in the rack of that name.

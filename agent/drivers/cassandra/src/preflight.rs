@@ -36,6 +36,11 @@ impl Cassandra {
         let mut base = Base::read(conf, runner).await?;
         check_requests(&self.settings, context, runner).await?;
         let inherited = yaml::inherited(&self.settings, &base)?;
+        // The launcher has replaced the bytes that are not UTF-8, which could change a password.
+        let is_changed = |value: &Value| value.to_string().contains(char::REPLACEMENT_CHARACTER);
+        if let Some((name, _)) = inherited.iter().find(|(_, value)| is_changed(value)) {
+            bail!("`{name}` in {} of the database container is not UTF-8 text: save the file as UTF-8", base.path);
+        }
         let mut missing = Vec::new();
         missing.extend(missing_credentials(&self.settings, &inherited));
         missing.extend(missing_client_certificate(&self.settings, &inherited));

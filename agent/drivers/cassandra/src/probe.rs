@@ -1,16 +1,16 @@
 //! One probe of the local node: its phase, the ring, and the checks that run with each probe.
 
 use crate::commits::Replicas;
-use crate::cql::Node;
 use crate::damage::DamageCheck;
-use crate::datacenters::View;
+use crate::datacenters::view::View;
 use crate::disk_failure::{Sample, Server};
 use crate::facts::{self, Door, Signs, see};
 use crate::modes::Modes;
+use crate::node::Node;
 use crate::roles::Found;
 use crate::rows::Rows;
-use crate::wire::{Access, Connection};
-use crate::{Cassandra, Memory, access, disk_failure, figures, placement, replication, yaml};
+use crate::wire::{Access, Connection, access};
+use crate::{Cassandra, Memory, disk_failure, figures, placement, replication, yaml};
 use driver_core::Look;
 use protocol::database::{DatabasePhase, DatabaseState, Disk};
 use protocol::id::DatabaseIdentity;

@@ -12,9 +12,6 @@ use protocol::database::VolumeState;
 use std::io;
 use std::path::Path;
 
-/// What Cassandra's own file has tokens spread for.
-const COPIES: usize = 3;
-
 impl Cassandra {
     /// Adds to what a start is rendered from in which data centre and rack it is, and in which racks the others are.
     ///
@@ -112,23 +109,11 @@ fn join(context: &StartContext, local: &Local, peers: &[Peer]) -> Option<StartCo
     Some(StartContext { data_center, rack, racks, ..context.clone() })
 }
 
-/// For how many copies the tokens of a start are spread evenly. Only a new member gets any.
-///
-/// Cassandra (`TokenAllocation`, 4.0 to 5.0) refuses a new member in a rack that has members already where there are several
-/// racks, and fewer than copies. For one copy it refuses nobody, and spreads a little less evenly.
-pub(super) fn copies(context: &StartContext) -> usize {
-    let is_refused = match context.racks.len() {
-        // Nobody has told.
-        0 => context.kind == StartKind::Join,
-        racks => (2..COPIES).contains(&racks) && context.racks.contains(&context.rack),
-    };
-    if is_refused { 1 } else { COPIES }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::settings::Settings;
+    use crate::yaml::copies;
     use driver_core::testing::{MARKER, Pod};
     use std::net::IpAddr;
 

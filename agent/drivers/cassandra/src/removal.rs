@@ -4,11 +4,12 @@
 //! in `system_distributed` and `system_traces` are dropped, and the one in `system_auth` is lowered. That one cannot be dropped
 //! while the datacenter has a node, so the last member's decommission is forced.
 
-use super::datacenters::{View, system_keyspaces};
+use super::datacenters::system_keyspaces;
 use super::replication::{self, AUTH, Replication};
 use super::rows::Keyspace;
 use super::settings::Settings;
 use super::{Cassandra, cql, notes, unfinished_join};
+use crate::datacenters::view::View;
 use driver_core::AdminError;
 use driver_core::credentials::Credentials;
 use protocol::datacenter::Statement;

@@ -3,9 +3,9 @@
 //! Such a statement replaces the whole replication map, so each one repeats every other entry as it was read.
 
 use crate::facts::{SHARED_OF_ITS_OWN, factor};
-use crate::job::needs_repair;
-use crate::roles::{literal, name};
+use crate::quote::{literal, name};
 use crate::rows::{Keyspace, Rows};
+use protocol::coverage::STAGING_PREFIX;
 use protocol::datacenter::{Statement, is_lock_keyspace};
 use protocol::factors::Factors;
 use std::collections::BTreeMap;
@@ -201,6 +201,14 @@ pub(crate) fn removal(keyspaces: &[Keyspace], datacenter: &str) -> Vec<Statement
     }
     statements.sort_by_key(|it| (it.keyspace == AUTH, is_system(&it.keyspace), it.keyspace.clone()));
     statements
+}
+
+/// Keyspaces that are not repaired, because they are local or hold diagnostics only.
+const SKIPPED_KEYSPACES: [&str; 4] = ["system", "system_schema", "system_distributed", "system_traces"];
+
+/// Whether repair jobs cover this keyspace.
+pub(super) fn needs_repair(keyspace: &str) -> bool {
+    !SKIPPED_KEYSPACES.contains(&keyspace) && !keyspace.starts_with(STAGING_PREFIX) && !is_lock_keyspace(keyspace)
 }
 
 #[cfg(test)]

@@ -8,7 +8,9 @@ use super::datacenters::system_keyspaces::copy_roles;
 use super::rows::{Keyspace, Rows};
 use super::settings::{Settings, Timing};
 use super::wire::{Connection, CqlError};
-use super::{Cassandra, access, notes, tools};
+use super::{Cassandra, notes, tools};
+use crate::quote::{literal, name};
+use crate::wire::access;
 use driver_core::ToolRunner;
 use driver_core::credentials::Credentials;
 use driver_core::server_text::withhold;
@@ -134,15 +136,6 @@ fn chore(ring: &[RingMember], own: &str, copies: usize, repaired: Option<usize>)
         return (first && repaired.is_none()).then_some(Chore::Copy(wanted));
     }
     (copies > 1 && repaired != Some(copies)).then_some(Chore::Repair(copies))
-}
-
-/// A name as CQL takes any.
-pub(super) fn name(text: &str) -> String {
-    format!("\"{}\"", text.replace('"', "\"\""))
-}
-
-pub(super) fn literal(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
 }
 
 /// What a look found, as far as it matters here.

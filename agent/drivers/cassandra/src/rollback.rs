@@ -4,10 +4,12 @@
 //! on the volume whenever it changes.
 
 use super::cql::rows;
+use super::notes;
 use super::rows::Local;
 use super::settings::Settings;
 use super::wire::{Connection, CqlError};
-use super::{access, notes, shown};
+use crate::error_text::shown;
+use crate::wire::access;
 use anyhow::{Error, anyhow};
 use policies::world::version::Version;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,8 +1,8 @@
 //! Running queries, thread pools, compactions and the busiest tables, for `pilot top`.
 
 use crate::figures::SYSTEM;
-use crate::wire::Connection;
-use crate::{Cassandra, access, cql};
+use crate::wire::{Connection, access};
+use crate::{Cassandra, cql};
 use driver_core::BoxFuture;
 use driver_core::top::{Session, Snapshot, Table, TopDriver, TopResult, shortened};
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! The keyspaces that lose their quorum with one member. Pure.
 
-use crate::datacenters::View;
+use crate::datacenters::view::View;
 use crate::replication::{AUTH, Replication, is_system};
 use crate::rows::Keyspace;
 use protocol::database::RingStatus;

@@ -4,7 +4,7 @@ use super::settings::{Settings, text};
 use super::{Cassandra, notes, tools, versions};
 use anyhow::{Context, Error, bail};
 use driver_core::volume::Volume;
-use driver_core::{Driver, ToolRunner, VolumeError};
+use driver_core::{ToolRunner, UpgradeDriver, VolumeError};
 use policies::world::version::Version;
 use protocol::maintenance::StorageMode;
 use std::path::Path;
@@ -54,7 +54,7 @@ pub(super) async fn prepare(
     let mut mode = mode.max(pinned_mode(volume)?);
     let needs_snapshot = is_old(read(volume, notes::VERSION)?) && read(volume, SNAPSHOT_NOTE)?.is_none();
     if needs_snapshot || mode.is_some() {
-        let program = driver.program_version(tools).await?;
+        let program = driver.installed_version(tools).await?;
         if is_old(program.clone()) {
             // Cassandra 4 refuses the setting.
             mode = None;
@@ -144,7 +144,7 @@ mod tests {
         fs::create_dir_all(table.join(".by_name")).expect("a table");
         write("nb-1-big-Data.db");
         write(".by_name/nb-1-big-Data.db");
-        start(volume, "4.1.9", None).await.note_version("4.1.9").expect("noted");
+        start(volume, "4.1.9", None).await.record_version("4.1.9").expect("noted");
         start(volume, "4.1.10", None).await;
         assert!(!has(""));
 
@@ -153,7 +153,7 @@ mod tests {
         start(volume, "5.0.9", None).await;
         assert!(has("nb-1-big-Data.db") && has(".by_name/nb-1-big-Data.db") && !has("nb-2-big-Data.db"));
 
-        start(volume, "4.1.10", None).await.note_version("4.1.10").expect("noted");
+        start(volume, "4.1.10", None).await.record_version("4.1.10").expect("noted");
         start(volume, "5.0.9", None).await;
         assert!(has("nb-2-big-Data.db"));
     }

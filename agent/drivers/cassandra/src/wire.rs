@@ -4,6 +4,7 @@
 //! pilot asks one node, and it cannot be given the one TLS provider that the rest of the pilot has.
 
 use super::tls::{self, Connected, Mounted, TlsError};
+use crate::settings::Settings;
 use driver_core::credentials::{Credentials, CredentialsError};
 use driver_core::server_text::withhold;
 use scylla_cql::frame::frame_errors::{
@@ -210,5 +211,17 @@ impl From<tls::ConnectError> for CqlError {
             tls::ConnectError::Tls(error) => Self::Tls(error),
             tls::ConnectError::Connection(error) => Self::Connection(error),
         }
+    }
+}
+
+/// How the database in this pod is asked, or that of another member. Changed settings come to a pilot that is started again before the pod has
+/// what they name, and its database, which began before, asks for none of it.
+pub(crate) fn access(settings: &Settings, in_this_pod: bool) -> Access<'_> {
+    let is_there = |secret: &&Path| !in_this_pod || secret.exists();
+    let client = settings.tls.client.as_ref();
+    Access {
+        tls: client.map(|client| client.secret.as_path()).filter(is_there),
+        plain_will_do: in_this_pod || client.is_some_and(|client| client.optional),
+        credentials: settings.credentials.as_deref().filter(is_there),
     }
 }

@@ -1,7 +1,6 @@
 //! `cassandra.yaml`: the pilot's settings, the base file and the user's overrides, merged; and the seeds.
 
 use super::base::{Base, class_name, enables_tls};
-use super::racks;
 use super::renamed::current_name;
 use super::settings::{Run, Settings, Timing, text};
 use super::tls::{PlainText, Stores, Tls};
@@ -342,10 +341,26 @@ fn ours(settings: &Settings, context: &StartContext) -> Result<Map<String, Value
     }
     match settings.timing {
         // Spreads tokens evenly for three replicas, which costs a longer wait when joining.
-        Timing::Stock => set("allocate_tokens_for_local_replication_factor", json!(racks::copies(context))),
+        Timing::Stock => set("allocate_tokens_for_local_replication_factor", json!(copies(context))),
         Timing::Short => {}
     }
     Ok(map)
+}
+
+/// What Cassandra's own file has tokens spread for.
+const COPIES: usize = 3;
+
+/// For how many copies the tokens of a start are spread evenly. Only a new member gets any.
+///
+/// Cassandra (`TokenAllocation`, 4.0 to 5.0) refuses a new member in a rack that has members already where there are several
+/// racks, and fewer than copies. For one copy it refuses nobody, and spreads a little less evenly.
+pub(super) fn copies(context: &StartContext) -> usize {
+    let is_refused = match context.racks.len() {
+        // Nobody has told.
+        0 => context.kind == StartKind::Join,
+        racks => (2..COPIES).contains(&racks) && context.racks.contains(&context.rack),
+    };
+    if is_refused { 1 } else { COPIES }
 }
 
 #[cfg(test)]

@@ -1,9 +1,11 @@
 //! Whether a backup that runs without some members holds every write that was acknowledged at QUORUM.
 
+use super::datacenters;
 use super::session::Session;
-use super::{Task, datacenters};
-use crate::job::topology::Topology;
-use crate::job::{self, TokenRange};
+use super::task::Task;
+use crate::job::repair::local_ranges;
+use crate::job::server::Server;
+use crate::job::topology::{TokenRange, Topology};
 use driver_core::backup::Result;
 use driver_core::backup::format::Schema;
 use protocol::backup::Failure;
@@ -38,7 +40,7 @@ pub(super) async fn uncovered(
     schema: &Schema,
     absent: &[IpAddr],
 ) -> Result<Vec<String>> {
-    let server = job::Server { settings: task.server.settings, context: task.server.context };
+    let server = Server { settings: task.server.settings, context: task.server.context };
     // Keyspaces with the same replication have the same ranges.
     let mut groups: BTreeMap<_, Vec<String>> = BTreeMap::new();
     for (keyspace, replication) in &schema.replication {
@@ -46,7 +48,7 @@ pub(super) async fn uncovered(
     }
     let mut uncovered = Vec::new();
     for (replication, keyspaces) in groups {
-        let ranges = job::local_ranges(server, topology, &keyspaces[0]).await.map_err(Failure::transient)?;
+        let ranges = local_ranges(server, topology, &keyspaces[0]).await.map_err(Failure::transient)?;
         // Beside other datacenters, a range with a single replica is listed without it.
         let is_single = datacenters::factor_in(replication, &topology.datacenter) == Some(1);
         if is_single || datacenters::is_unrepaired(replication) || !ranges.iter().all(|range| is_covered(range, absent))

@@ -1,6 +1,6 @@
 //! Reads and rewrites the statements that `DESCRIBE` prints. Names and literals are never taken for syntax.
 
-use crate::roles::name as quoted;
+use crate::quote::name as quoted;
 use std::collections::BTreeMap;
 
 /// A word, a quoted name, a literal or a single other character.

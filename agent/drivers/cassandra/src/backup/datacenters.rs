@@ -1,8 +1,8 @@
 //! What a backup holds of a ring with several datacenters, and how its replication fits the ring that it is restored into.
 
-use super::{cql, restore, schema};
+use super::{cql, gate, schema};
 use crate::job::topology::{Topology, has_replicas_in, is_per_datacenter};
-use crate::roles::literal;
+use crate::quote::literal;
 use driver_core::backup::format::Schema;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,7 +61,7 @@ pub(super) fn for_backup(live: &mut Schema, topology: &Topology, unbuilt: &BTree
 
 /// Removes the tables that a restore in any datacenter is still filling, and returns their names. They have no views yet.
 fn remove_closed_tables(live: &mut Schema) -> Vec<String> {
-    let closed = live.tables.iter().filter(|(_, table)| restore::is_closed(table));
+    let closed = live.tables.iter().filter(|(_, table)| gate::is_closed(table));
     let closed: Vec<String> = closed.map(|(name, _)| name.clone()).collect();
     live.tables.retain(|name, _| !closed.contains(name));
     live.objects.retain(|object| object.table.as_ref().is_none_or(|table| !closed.contains(table)));

@@ -1,9 +1,8 @@
 //! Compares an SSTable's `Data.db` with its `Digest.crc32`, which holds the CRC-32 of the whole file in decimal.
 
 use crc32fast::Hasher;
-use driver_core::backup::extensions::FileCheck;
 use driver_core::backup::format::File;
-use driver_core::backup::{Result, io_failure};
+use driver_core::backup::{FileCheck, Result, io_failure};
 use driver_core::volume::Volume;
 use protocol::backup::Failure;
 use std::collections::BTreeMap;

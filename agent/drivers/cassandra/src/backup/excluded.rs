@@ -12,10 +12,9 @@
 //! | `table` | None |
 //! | `cql` | `-- `, then one line of JSON: a [`Schema`] with only this keyspace |
 //!
-//! Older pilots skip the objects of a keyspace that the manifest does not list, and so never replace the live keyspace with an
-//! empty one. In an exported `schema.cql`, the placeholder is a comment.
+//! In an exported `schema.cql`, the placeholder is a comment.
 
-use super::{datacenters, restore, schema};
+use super::{datacenters, gate, schema};
 use driver_core::backup::format::{Schema, SchemaObject};
 use driver_core::backup::{Result, name_matches};
 use protocol::backup::scope::Scope;
@@ -142,13 +141,13 @@ pub(super) fn add_missing(saved: &mut Schema, live: &Schema) -> Result<BTreeSet<
 /// Whether a keyspace has no live tables, or one that an interrupted restore has left closed.
 fn needs_creating(live: &Schema, keyspace: &str) -> bool {
     let tables: Vec<_> = live.tables.iter().filter(|(name, _)| schema::split(name).0 == keyspace).collect();
-    let was_interrupted = tables.iter().any(|(_, table)| restore::is_closed(table));
+    let was_interrupted = tables.iter().any(|(_, table)| gate::is_closed(table));
     tables.is_empty() || was_interrupted
 }
 
 /// Whether clients can have written to this table.
 pub(super) fn is_in_use(live: &Schema, table: &str) -> bool {
-    live.tables.get(table).is_some_and(|table| !restore::is_closed(table))
+    live.tables.get(table).is_some_and(|table| !gate::is_closed(table))
 }
 
 #[cfg(test)]

@@ -1,10 +1,9 @@
 //! What the members' parts of a backup lack, and whether the other replicas make up for it.
 
 use super::{datacenters, excluded};
-use driver_core::backup::extensions::Integrity;
 use driver_core::backup::format::{Manifest, Schema};
 use driver_core::backup::offline::Detail;
-use driver_core::backup::{Backup, Repository, Result};
+use driver_core::backup::{Backup, Integrity, Repository, Result};
 use protocol::backup::{Failure, findings};
 use protocol::cause::bad_object;
 use serde::{Deserialize, Serialize};

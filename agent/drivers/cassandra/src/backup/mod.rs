@@ -5,31 +5,35 @@
 mod coverage;
 mod cql;
 mod datacenters;
+mod declared_factors;
 mod digests;
 mod excluded;
+mod gate;
 mod losses;
 mod restore;
 mod roles;
 mod schema;
 mod session;
 mod snapshot;
+mod task;
 mod tokens;
 
 pub(super) use losses::describe as describe_losses;
 
 use super::settings::Settings;
+use declared_factors::DeclaredFactors;
 use driver_core::accounts::Grant;
 use driver_core::backup::download::Reader;
 use driver_core::backup::{Backup, BackupSettings, Meter, Repository, Result, Workspace};
 use driver_core::{BackupDriver, JobContext};
 use futures_util::future::LocalBoxFuture;
-use protocol::backup::{Failure, Step, Summary};
-use protocol::restore::{RestoreStep, with_notes};
-use restore::declared_factors::DeclaredFactors;
+use protocol::backup::{Failure, Step, StepResult};
+use protocol::restore::RestoreStep;
 use session::Server;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use steps::backup::StepRun;
+use task::Task;
 
 /// The backup driver of one member.
 pub(super) struct Backups {
@@ -38,19 +42,6 @@ pub(super) struct Backups {
     /// By name.
     pub(super) declared_users: Mutex<BTreeMap<String, Grant>>,
     pub(super) declared_factors: Mutex<DeclaredFactors>,
-}
-
-/// What every step works with.
-struct Task<'a> {
-    run: &'a StepRun,
-    settings: &'a BackupSettings,
-    server: Server<'a>,
-    /// This cluster's folder in the destination.
-    home: String,
-    workspace: Workspace<'a>,
-    meter: &'a Meter,
-    declared_users: &'a Mutex<BTreeMap<String, Grant>>,
-    declared_factors: &'a Mutex<DeclaredFactors>,
 }
 
 impl Backups {
@@ -79,7 +70,7 @@ impl BackupDriver for Backups {
         run: &'a StepRun,
         context: JobContext<'a>,
         meter: &'a Meter,
-    ) -> LocalBoxFuture<'a, Result<Summary>> {
+    ) -> LocalBoxFuture<'a, Result<StepResult>> {
         Box::pin(async move { self.task(run, context, meter).step().await })
     }
 
@@ -89,7 +80,7 @@ impl BackupDriver for Backups {
         run: &'a StepRun,
         context: JobContext<'a>,
         meter: &'a Meter,
-    ) -> LocalBoxFuture<'a, Result<Summary>> {
+    ) -> LocalBoxFuture<'a, Result<StepResult>> {
         Box::pin(async move { restore::step(&self.task(run, context, meter), step).await })
     }
 
@@ -99,7 +90,7 @@ impl BackupDriver for Backups {
         queries: &'a [String],
         context: JobContext<'a>,
         meter: &'a Meter,
-    ) -> LocalBoxFuture<'a, Result<Summary>> {
+    ) -> LocalBoxFuture<'a, Result<StepResult>> {
         Box::pin(async move { restore::drill(&self.task(run, context, meter), queries).await })
     }
 
@@ -114,18 +105,18 @@ impl BackupDriver for Backups {
 }
 
 impl Task<'_> {
-    async fn step(&self) -> Result<Summary> {
+    async fn step(&self) -> Result<StepResult> {
         let task = &self.run.task;
-        let name = &task.work.backup;
+        let name = task.work.backup();
         let repository = self.repository()?;
         match task.step {
-            Step::Snapshot => return Ok(with_notes(Summary::default(), snapshot::take(self).await?)),
-            Step::Upload => return Ok(with_notes(Summary::default(), snapshot::upload(self).await?)),
+            Step::Snapshot => return Ok(StepResult::of_notes(snapshot::take(self).await?)),
+            Step::Upload => return Ok(StepResult::of_notes(snapshot::upload(self).await?)),
             Step::Commit => {
                 let marker = repository.commit(&self.home, &self.settings.namespace, name, task.started, task.members);
-                return Ok(marker.await?.summary());
+                return Ok(marker.await?.summary().into());
             }
-            Step::Check => return Ok(self.backup(&repository).await?.marker.summary()),
+            Step::Check => return Ok(self.backup(&repository).await?.marker.summary().into()),
             Step::Verify => self.verify(&repository).await?,
             Step::Delete => repository.delete(&self.home, name).await?,
             Step::Queued
@@ -137,24 +128,7 @@ impl Task<'_> {
             | Step::Confirm
             | Step::Unknown => return Err(Failure::permanent("a backup task has no such step")),
         }
-        Ok(Summary::default())
-    }
-
-    /// Opens the destination. The switch of a restore never does.
-    fn repository(&self) -> Result<Repository> {
-        Repository::open(driver_core::backup::restore_source::storage_for(self.settings, &self.run.task.work))
-    }
-
-    /// The task's backup, if its key is configured.
-    async fn backup(&self, repository: &Repository) -> Result<Backup> {
-        repository.find_for(&self.settings.cluster, &self.run.task).await
-    }
-
-    /// This member's place in the sorted ring, if it sees the members that the coordinator does.
-    fn rank(&self) -> Result<usize> {
-        let StepRun { ring, host, task, .. } = self.run;
-        let rank = ring.iter().position(|member| member == host).filter(|_| ring.len() == task.members);
-        rank.ok_or_else(|| Failure::transient(format!("Cassandra reports {} of {} members", ring.len(), task.members)))
+        Ok(StepResult::default())
     }
 
     /// The members of a backup whose files this member checks.

@@ -1,18 +1,18 @@
 //! Reads the schema, and turns it into the statements that recreate it.
 
+use super::cql;
 use super::session::Session;
-use super::{Task, cql, restore};
-use crate::roles::{literal, name as quoted};
+use crate::quote::{literal, name as quoted};
 use driver_core::backup::Result;
 use driver_core::backup::format::{Schema, SchemaObject, Table};
 use protocol::backup::Failure;
+use protocol::coverage::STAGING_PREFIX;
 use protocol::datacenter::is_lock_keyspace;
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 /// The schema of the user's keyspaces.
 pub(super) async fn read(session: &mut Session) -> Result<Schema> {
-    read_keyspaces(session, |keyspace| !restore::is_staging(keyspace)).await
+    read_keyspaces(session, |keyspace| !is_staging(keyspace)).await
 }
 
 /// The schema of all keyspaces but Cassandra's own.
@@ -139,28 +139,8 @@ pub(super) fn not_created(object: &SchemaObject, error: Failure) -> Failure {
     Failure { message: format!("cannot create {} {name}: {error}", kind.replace('_', " ")), ..error }
 }
 
-pub(super) async fn await_agreement(task: &Task<'_>, session: &mut Session) -> Result<()> {
-    const PEERS: &str = "SELECT CAST(host_id AS text), CAST(schema_version AS text) FROM system.peers_v2";
-    task.rank()?;
-    let mut lagging = None;
-    for _ in 0..300 {
-        let own = Some(session.member("").await?.schema_version);
-        let peers: Vec<(Option<String>, Option<String>)> = session.rows(PEERS).await?;
-        let mut others = task.run.ring.iter().filter(|host| **host != task.run.host);
-        // Another datacenter must not miss a step of a restore's schema changes either.
-        lagging =
-            session.foreign_gossip().await?.into_iter().find(|node| node.schema != own).map(|node| node.datacenter);
-        if others.all(|host| peers.contains(&(Some(host.to_string()), own.clone()))) && lagging.is_none() {
-            return Ok(());
-        }
-        tokio::time::sleep(Duration::from_millis(200)).await;
-    }
-    if let Some(datacenter) = lagging {
-        return Err(Failure::transient(format!(
-            "a node of datacenter {datacenter} is down or has another schema: check `nodetool describecluster`"
-        )));
-    }
-    Err(Failure::transient("the members do not agree on the schema: check `nodetool describecluster`"))
+pub(super) fn is_staging(keyspace: &str) -> bool {
+    keyspace.starts_with(STAGING_PREFIX)
 }
 
 #[cfg(test)]

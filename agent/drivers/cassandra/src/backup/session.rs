@@ -1,9 +1,10 @@
 //! CQL and `nodetool` on this pod's Cassandra.
 
+use crate::job::server::output;
 use crate::job::topology::Topology;
 use crate::settings::Settings;
-use crate::wire::{Access, Connection, CqlError};
-use crate::{access, job, tools};
+use crate::tools;
+use crate::wire::{Access, Connection, CqlError, access};
 use driver_core::JobContext;
 use driver_core::backup::Result;
 use driver_core::backup::format::Member;
@@ -55,7 +56,7 @@ impl Server<'_> {
     pub(super) async fn nodetool(self, arguments: &[&str]) -> Result<()> {
         let outcome = self.context.tools.run(&tools::nodetool(self.settings, arguments), TOOL_TIMEOUT).await;
         let command = arguments.first().unwrap_or(&"");
-        job::output(outcome.map_err(Failure::transient)?)
+        output(outcome.map_err(Failure::transient)?)
             .map(drop)
             .map_err(|why| Failure::transient(format!("nodetool {command}: {why}")))
     }

@@ -2,17 +2,15 @@
 
 use super::digests::Digests;
 use super::losses::Losses;
-use super::{Task, coverage, datacenters, excluded, roles, schema};
-use crate::job::noted_unbuilt;
+use super::task::Task;
+use super::{coverage, datacenters, excluded, roles, schema};
+use crate::job::rebuild::state::noted_unbuilt;
 use crate::rows::Keyspace;
 use crate::settings::Settings;
-use driver_core::backup::extensions::{upload_checked, visit_uploaded};
 use driver_core::backup::format::Manifest;
 use driver_core::backup::notes::listed;
-use driver_core::backup::upload::Target;
-use driver_core::backup::{Result, disk_space, io_failure};
+use driver_core::backup::{Result, Target, disk_space, io_failure};
 use driver_core::volume::Volume;
-use protocol::backup::scope::Scope;
 use protocol::backup::{Failure, findings};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -41,13 +39,13 @@ pub(super) async fn take(task: &Task<'_>) -> Result<Vec<String>> {
     let topology = session.topology().await?;
     let absent = coverage::absent_nodes(task, &mut session, &topology).await?;
     let mut warnings = datacenters::for_backup(&mut schema, &topology, &unbuilt);
-    let scope = Scope::of(&task.run.task.work);
-    warnings.extend(excluded::for_backup(&mut schema, &scope));
+    let scope = task.run.task.work.scope();
+    warnings.extend(excluded::for_backup(&mut schema, scope));
     if let Some(keyspace) = &scope.unrepaired {
         datacenters::mark_unrepaired(&mut schema, keyspace, &member.datacenter);
     }
     // The `nodetool` of an agent that was killed may still be running, so each attempt has a tag of its own.
-    let tag = format!("{TAG}{}-{:04x}", task.run.task.work.backup, rand::random::<u16>());
+    let tag = format!("{TAG}{}-{:04x}", task.run.task.work.backup(), rand::random::<u16>());
     if !schema.tables.is_empty() {
         // Cassandra removes the snapshot itself if no pilot does.
         let ttl = format!("{}m", task.run.deadline.as_secs() / 60 + 60);
@@ -114,7 +112,14 @@ pub(super) fn files_in(settings: &Settings, folder: &Path) -> Result<Vec<String>
             if entry.kind.is_dir() {
                 folders.push(entry.path);
             } else if entry.kind.is_file() && entry.path != list {
-                files.push(entry.path.strip_prefix(folder).map_err(Failure::permanent)?.to_string_lossy().into_owned());
+                let relative = entry.path.strip_prefix(folder).map_err(Failure::permanent)?;
+                let Some(name) = relative.to_str() else {
+                    let path = entry.path.display();
+                    return Err(Failure::permanent(format!(
+                        "the name of {path} is not UTF-8: rename or remove that file"
+                    )));
+                };
+                files.push(name.to_owned());
             }
         }
     }
@@ -124,7 +129,7 @@ pub(super) fn files_in(settings: &Settings, folder: &Path) -> Result<Vec<String>
 /// Returns what the SSTables' digests have shown.
 pub(super) async fn upload(task: &Task<'_>) -> Result<Vec<String>> {
     let (manifest, files): (Manifest, BTreeMap<String, PathBuf>) = task.workspace.require(SAVED)?;
-    let target = Target { home: &task.home, name: &task.run.task.work.backup, host: task.run.host.as_str() };
+    let target = Target { home: &task.home, name: task.run.task.work.backup(), host: task.run.host.as_str() };
     let repository = task.repository()?;
     let volume = Volume::new(&task.server.settings.volume);
     let digests = Arc::new(Digests::read(volume, &files)?);
@@ -132,7 +137,7 @@ pub(super) async fn upload(task: &Task<'_>) -> Result<Vec<String>> {
     // A snapshot keeps the files that compaction has replaced.
     let dropped = "the data volume is more than 95% full and filling, so the snapshot was dropped: expand the volume";
     let corrupt = tokio::select! {
-        result = upload_checked(&repository, volume, target, manifest, &files, task.meter, digests) => result?,
+        result = repository.upload_checked(volume, target, manifest, &files, task.meter, digests) => result?,
         Err(error) = watch_disk(&task.server.settings.volume, dropped) => return Err(error),
     };
     if corrupt.is_empty() {
@@ -143,7 +148,7 @@ pub(super) async fn upload(task: &Task<'_>) -> Result<Vec<String>> {
     }
     // Of the members with corrupt files, the last to finish sees the manifests of all.
     let mut losses = Losses::default();
-    visit_uploaded(&repository, target, |host, manifest| losses.add(host, manifest, task.run.task.members)).await?;
+    repository.visit_uploaded(target, |host, manifest| losses.add(host, manifest, task.run.task.members)).await?;
     let warning = findings::of_member(format!(
         "{} has corrupt SSTables ({}): replace that member, or scrub and repair the table",
         task.settings.pod,
@@ -181,6 +186,8 @@ mod tests {
     use super::*;
     use crate::Run;
     use driver_core::testing::Pod;
+    use std::ffi::OsStr;
+    use std::os::unix::ffi::OsStrExt;
 
     #[test]
     fn snapshot_is_listed_and_cleared_without_following_links() {
@@ -195,5 +202,16 @@ mod tests {
         clear(&settings).unwrap();
         assert!(!pod.at(&folder).exists());
         pod.assert_private_is_untouched();
+    }
+
+    #[test]
+    #[cfg_attr(target_os = "macos", ignore = "its file system has no such names")]
+    fn file_whose_name_is_not_utf8_fails_the_snapshot() {
+        let pod = Pod::new();
+        let settings = Settings::new(Run::EntryPoint, pod.volume.clone(), "/r".into());
+        std::fs::write(pod.at("snapshot/manifest.json"), r#"{"files": []}"#).unwrap();
+        std::fs::write(pod.at("snapshot").join(OsStr::from_bytes(b"nb-1-\xe9-Data.db")), "").unwrap();
+        let failure = files_in(&settings, &pod.at("snapshot")).unwrap_err();
+        assert!(failure.permanent && failure.message.contains("is not UTF-8"), "{failure}");
     }
 }

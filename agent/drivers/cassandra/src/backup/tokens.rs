@@ -4,11 +4,12 @@
 
 use super::Backups;
 use super::session::Session;
-use crate::access;
+use crate::wire::access;
 use driver_core::backup::format::Member;
-use driver_core::backup::{Repository, Result, restore_source};
+use driver_core::backup::{Repository, Result};
 use driver_core::{StartContext, StartKind};
 use protocol::backup::Failure;
+use protocol::restore::RestoreFrom;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -18,8 +19,8 @@ impl Backups {
     /// The tokens for a new member, or none to let Cassandra choose.
     pub(crate) async fn initial_tokens(&self, context: &StartContext) -> Vec<String> {
         let is_new = matches!(context.kind, StartKind::Found | StartKind::Join) && context.replaces.is_none();
-        let source = restore_source::names(&self.settings);
-        let Some((cluster, backup)) = source.filter(|_| is_new) else { return Vec::new() };
+        let Some(RestoreFrom { source, backup }) = &self.settings.restore_from else { return Vec::new() };
+        let Some(cluster) = source.cluster.as_deref().filter(|_| is_new) else { return Vec::new() };
         let tokens = tokio::time::timeout(TIMEOUT, self.saved_tokens(cluster, backup, context)).await;
         tokens.map_err(Failure::transient).flatten().unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot read the tokens of the backup in `restoreFrom`, so Cassandra chooses new ones");
@@ -28,7 +29,7 @@ impl Backups {
     }
 
     async fn saved_tokens(&self, cluster: &str, backup: &str, context: &StartContext) -> Result<Vec<String>> {
-        let repository = Repository::open(restore_source::storage(&self.settings))?;
+        let repository = Repository::open(self.settings.source_storage())?;
         let marker = repository.find(&repository.homes(cluster).await?, backup).await?.marker;
         let mut unused: Vec<Member> = marker.members.into_values().map(|summary| summary.member).collect();
         if context.kind == StartKind::Join {

@@ -2,7 +2,8 @@
 //!
 //! The first line of a refusal has the problem and the remedy. Statements follow on further lines.
 
-use super::{Ring, View};
+use super::settings::Ring;
+use super::view::View;
 use crate::replication::{self, Replication, is_system};
 use crate::{lock, rows::Keyspace};
 use protocol::datacenter::Statement;

@@ -1,7 +1,7 @@
 //! Rings and keyspaces for tests.
 
-use super::view::Node;
-use super::{Ring, View};
+use super::settings::Ring;
+use super::view::{Node, View};
 use crate::replication::SYSTEM;
 use crate::rows::Keyspace;
 use protocol::database::RingStatus;

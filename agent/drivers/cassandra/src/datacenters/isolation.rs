@@ -1,9 +1,10 @@
 //! Lets a replacement bootstrap while another datacenter is unreachable.
 
-use super::{View, locked};
+use super::view::View;
 use crate::facts::{HEARTBEAT_MAY_REST, Heartbeats, see};
-use crate::wire::CqlError;
-use crate::{Cassandra, MEMBER_ANSWERS_WITHIN, access, cql};
+use crate::mutex::locked;
+use crate::wire::{CqlError, access};
+use crate::{Cassandra, MEMBER_ANSWERS_WITHIN, node};
 use anyhow::bail;
 use driver_core::StartContext;
 use protocol::datacenter::NodeCounts;
@@ -67,7 +68,7 @@ impl Cassandra {
 
     async fn watch_ring(&self, member: IpAddr) -> Result<View, CqlError> {
         let address = SocketAddr::new(member, self.settings.ports.native);
-        let mut node = cql::Node::open(address, access(&self.settings, false)).await?;
+        let mut node = node::Node::open(address, access(&self.settings, false)).await?;
         let mut heartbeats = Heartbeats::default();
         let first = node.look().await?;
         see(&first, Duration::ZERO, &mut heartbeats);

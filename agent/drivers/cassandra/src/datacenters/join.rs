@@ -1,13 +1,16 @@
 //! What a start needs in a ring with several datacenters, above all that of the first member, which joins through a seed.
 
 use super::admission::{self, Applicant, SHARED};
-use super::{Ring, View, locked, name, role, seeds, system_keyspaces};
+use super::settings::Ring;
+use super::view::View;
+use super::{name, role, seeds, system_keyspaces};
 use crate::base::class_name;
-use crate::cql::{self, rows};
+use crate::cql::rows;
 use crate::facts::{Heartbeats, see};
+use crate::mutex::locked;
 use crate::tls::{self, PlainText};
-use crate::wire::{Connection, CqlError};
-use crate::{Cassandra, MEMBER_ANSWERS_WITHIN, Run, access, unfinished_join, yaml};
+use crate::wire::{Connection, CqlError, access};
+use crate::{Cassandra, MEMBER_ANSWERS_WITHIN, Run, node, unfinished_join, yaml};
 use anyhow::{Context, Error, anyhow, bail};
 use driver_core::credentials::Credentials;
 use driver_core::{StartContext, StartKind, ToolRunner, UpgradeDriver};
@@ -51,7 +54,7 @@ struct Roles {
 }
 
 /// The ring as the node at the other end sees it. One reading does not show which nodes are up.
-async fn survey(node: &mut cql::Node) -> Result<View, CqlError> {
+async fn survey(node: &mut node::Node) -> Result<View, CqlError> {
     let rows = node.look().await?;
     let mut seen = see(&rows, Duration::ZERO, &mut Heartbeats::default());
     Ok(View::split(&rows, node.labels(), None, &mut seen))
@@ -201,7 +204,7 @@ impl Cassandra {
         let is_adopted = self.settings.run == Run::EntryPoint;
         for member in members.iter().copied() {
             let address = SocketAddr::new(member, self.settings.ports.native);
-            let surveyed = async { survey(&mut cql::Node::open(address, access(&self.settings, false)).await?).await };
+            let surveyed = async { survey(&mut node::Node::open(address, access(&self.settings, false)).await?).await };
             match timeout(MEMBER_ANSWERS_WITHIN, surveyed).await {
                 Ok(Ok(view)) if is_adopted || name::is_own_ring(&view, wanted, &members) => return Some(view),
                 Ok(Ok(_)) => tracing::warn!(%member, "ignoring this address, because another cluster answers at it"),
@@ -247,7 +250,7 @@ impl Cassandra {
         let superuser = roles.as_ref().map(|roles| roles.superuser.clone());
         let resolved = self.resolve_seeds(ring, context.address).await;
         let (seed, connection) = seeds::connect(&self.settings, ring, &resolved, superuser).await?;
-        let mut node = cql::Node::over(connection);
+        let mut node = node::Node::over(connection);
         let mut view = survey(&mut node).await.map_err(|error| {
             anyhow!("cannot read the ring from {seed}, which takes Cassandra 4.1 or later and a superuser: {error}")
         })?;

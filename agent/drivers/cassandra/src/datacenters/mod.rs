@@ -11,18 +11,17 @@ pub(crate) mod role;
 mod seeds;
 mod settings;
 pub(crate) mod system_keyspaces;
-mod view;
+pub(crate) mod view;
 
 pub use settings::Ring;
-#[cfg(test)]
-pub(crate) use view::Node;
-pub(crate) use view::{Label, Labels, View};
 
 use crate::Cassandra;
+use crate::mutex::locked;
 use protocol::datacenter::{DatacenterReport, RingDetails, RingProblem};
 use settings::{Section, Source};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
+use view::View;
 
 /// What probes, starts and reports share.
 #[derive(Default)]
@@ -31,16 +30,12 @@ pub(crate) struct Datacenters {
     view: Mutex<Option<Arc<View>>>,
     /// Why the join, or the copy of the roles that follows it, does not proceed.
     problem: Mutex<Option<RingProblem>>,
-    /// `Driver::prepare_start` finds these, and `Driver::program` renders them.
+    /// `Driver::prepare` finds these, and `Driver::program` renders them.
     next_start: Mutex<join::StartOptions>,
     /// Whether the approval of the next replacement accepts that the Paxos repair is skipped.
     isolated_approval: Mutex<bool>,
     seeds: Mutex<seeds::Watch>,
     pub(crate) last_claim: crate::lock::LastClaim,
-}
-
-pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Cassandra {

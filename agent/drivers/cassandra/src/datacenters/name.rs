@@ -1,6 +1,7 @@
 //! The cluster name of a start. Cassandra refuses to start on data that was written under another name.
 
-use super::{Ring, View};
+use super::settings::Ring;
+use super::view::View;
 use crate::{Run, Settings, notes, render, volume};
 use anyhow::{Context, Error, bail};
 use driver_core::VolumeError;

@@ -3,10 +3,11 @@
 //! Cassandra does not record who created a role. So a cluster first creates a marker: a role without a login, named after its
 //! datacenter and its pilots' role. A role without that marker is used as it is, and never changed.
 
-use super::{Ring, seeds};
+use super::seeds;
+use super::settings::Ring;
 use crate::Settings;
 use crate::cql::{may_look, rows_at};
-use crate::roles::{literal, name};
+use crate::quote::{literal, name};
 use crate::wire::{Connection, CqlError};
 use anyhow::{Error, bail};
 use driver_core::credentials::Credentials;

@@ -1,8 +1,10 @@
 //! The seeds in other datacenters. The pilot resolves them, so that no start of Cassandra depends on DNS.
 
-use super::{Ring, View, locked};
-use crate::wire::{Access, Connection, CqlError};
-use crate::{Cassandra, Settings, access, notes, tools};
+use super::settings::Ring;
+use super::view::View;
+use crate::mutex::locked;
+use crate::wire::{Access, Connection, CqlError, access};
+use crate::{Cassandra, Settings, notes, tools};
 use anyhow::{Context, bail};
 use driver_core::credentials::Credentials;
 use driver_core::{Driver, StartContext, StartKind, ToolRunner};

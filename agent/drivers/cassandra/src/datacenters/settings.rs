@@ -1,6 +1,6 @@
 //! The `ring` section. It is read again while the pilot runs, because a change of it restarts no pod.
 
-use crate::shown;
+use crate::error_text::shown;
 use anyhow::{Context, Error};
 use serde::{Deserialize, Serialize};
 use std::io::ErrorKind;

@@ -7,13 +7,18 @@
 //! Cassandra accepts an entry only for a datacenter that has a node, and until then no role can log in to that node. So the first
 //! step goes through a seed.
 
-use super::{Ring, View, locked, role, seeds};
+use super::settings::Ring;
+use super::view::View;
+use super::{role, seeds};
 use crate::cql::{self, rows};
+use crate::error_text::shown;
+use crate::mutex::locked;
+use crate::quote::name;
 use crate::replication::{self, AUTH, Replication, SYSTEM};
-use crate::roles::{COPIES, name, settled};
+use crate::roles::{COPIES, settled};
 use crate::rows::Keyspace;
-use crate::wire::{Connection, CqlError};
-use crate::{Cassandra, Run, Settings, access, notes, removal, shown};
+use crate::wire::{Connection, CqlError, access};
+use crate::{Cassandra, Run, Settings, notes, removal};
 use anyhow::{Context, Error, anyhow};
 use driver_core::credentials::Credentials;
 use protocol::database::RingStatus;

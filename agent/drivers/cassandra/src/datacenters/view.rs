@@ -1,6 +1,6 @@
 //! The ring by datacenter, as one node sees it, and what is reported of it. Pure.
 
-use super::Ring;
+use super::settings::Ring;
 use crate::facts::{self, Seen};
 use crate::replication::{self, Extent, Replication, is_system};
 use crate::rows::{Keyspace, Rows};

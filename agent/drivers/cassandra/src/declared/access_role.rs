@@ -3,7 +3,7 @@
 //! A Cassandra role has no comment in which the pilots could record an entry. So a declared user is a member of a role without a
 //! login, whose name gives the access, the keyspace and the datacenter that declares it. Backups include that membership.
 
-use crate::roles::name as quoted;
+use crate::quote::name as quoted;
 use bootstrap::access::declared::AccessLevel;
 
 pub(super) const PREFIX: &str = "pilotmesh-access:";

@@ -1,8 +1,8 @@
 //! What a declared keyspace needs, or why the pilots leave it as it is. Pure.
 
-use crate::datacenters::View;
+use crate::datacenters::view::View;
+use crate::quote::{literal, name};
 use crate::replication::{self, Replication};
-use crate::roles::{literal, name};
 use crate::rows::Keyspace;
 use protocol::database::RingStatus;
 use protocol::job::replication::FactorStep;

@@ -3,7 +3,7 @@
 
 use super::access_role::AccessRole;
 use crate::cql::{data_center, rows_at};
-use crate::roles::name as quoted;
+use crate::quote::name as quoted;
 use crate::wire::{Connection, CqlError};
 use driver_core::accounts::OpenAccount;
 use scylla_cql::frame::types::Consistency;

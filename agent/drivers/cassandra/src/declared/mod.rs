@@ -1,18 +1,16 @@
 //! Declared users and keyspaces. Nothing here drops a keyspace, a table or a role.
 
-mod access_role;
+pub(crate) mod access_role;
 mod caches;
 mod factor;
 mod keyspaces;
 mod locked_users;
 mod users;
 
-pub(crate) use access_role::AccessRole;
-
-use crate::datacenters::locked;
+use crate::Cassandra;
+use crate::mutex::locked;
 use crate::roles::COPIES;
-use crate::wire::{Access, Connection, CqlError};
-use crate::{Cassandra, access};
+use crate::wire::{Access, Connection, CqlError, access};
 use bootstrap::access::declared::DeclaredUser;
 use bootstrap::access::schema::{DeclaredSchema, SchemaObject};
 use driver_core::accounts::{

@@ -6,7 +6,7 @@ use super::{DeclaredError, caches, locked, locked_users};
 use crate::Cassandra;
 use crate::cql::{self, rows_at};
 use crate::job::topology::Topology;
-use crate::roles::{literal, name as quoted};
+use crate::quote::{literal, name as quoted};
 use crate::wire::{Connection, CqlError};
 use bootstrap::access::declared::AccessLevel;
 use driver_core::accounts::{Grant, Refusal};

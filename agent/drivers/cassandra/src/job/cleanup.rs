@@ -1,6 +1,7 @@
 //! `nodetool cleanup`, in pieces: a flush, each large table, then all tables.
 
-use super::{DISK_USAGE, JobError, Server, words};
+use super::error::JobError;
+use super::server::{DISK_USAGE, Server, words};
 use protocol::coverage::STAGING_PREFIX;
 use protocol::datacenter::is_lock_keyspace;
 use protocol::job::Piece;

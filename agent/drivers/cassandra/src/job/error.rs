@@ -1,7 +1,6 @@
 //! Why a job cannot be planned, or a piece has failed.
 
-use super::QUERY_TIMEOUT;
-use super::rebuild::{RANGES, STALLED_AFTER_HOURS};
+use super::limits::{QUERY_TIMEOUT, STALLED_AFTER_HOURS};
 use super::segments::DivisionError;
 use crate::wire::CqlError;
 use driver_core::ToolError;
@@ -83,7 +82,7 @@ pub(crate) enum JobError {
     NotHere { keyspace: String },
     #[error("the replication of keyspace {keyspace} has changed")]
     ReplicationChanged { keyspace: String },
-    #[error("set `superuser`, or grant SELECT and MODIFY on {RANGES}: {0}")]
+    #[error("set `superuser`, or grant SELECT and MODIFY on system.available_ranges_v2: {0}")]
     RangesDenied(String),
     #[error("Cassandra did not answer within {} s", QUERY_TIMEOUT.as_secs())]
     Unanswered,

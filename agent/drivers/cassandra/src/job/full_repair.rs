@@ -4,10 +4,14 @@
 //!
 //! With other datacenters, a primary replica may be foreign. A member then repairs the ranges whose first local replica it is.
 
+use super::error::JobError;
+use super::limits::QUERY_TIMEOUT;
 use super::ranges::{REPAIR_RANGES, RangeRepair, share};
-use super::repair::{TokenRange, describe_ring};
+use super::repair::describe_ring;
 use super::segments::{Segment, Tokens, merge};
-use super::{DISK_USAGE, JobError, QUERY_TIMEOUT, Server, needs_repair, output, words};
+use super::server::{DISK_USAGE, Server, output, words};
+use super::topology::TokenRange;
+use crate::replication::needs_repair;
 use crate::tools;
 use protocol::id::OperationId;
 use protocol::job::{Job, Piece};

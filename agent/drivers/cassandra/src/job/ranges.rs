@@ -1,9 +1,9 @@
 //! The JMX calls of a repair in a ring with other datacenters. `nodetool` repairs only one range with each JVM.
 
-use super::repair::{RANGES_PER_PAGE, TokenRange, read_pages};
+use super::error::JobError;
 use super::segments::{Segment, Tokens};
-use super::topology::Topology;
-use super::{JobError, Server, output, words};
+use super::server::{Server, output, words};
+use super::topology::{TokenRange, Topology};
 use crate::calls;
 use driver_core::volume::Volume;
 use protocol::launcher::Program;
@@ -76,4 +76,40 @@ pub(crate) fn share(
     halvings: u32,
 ) -> Result<Vec<Segment>, JobError> {
     Ok(Tokens::of(topology)?.share(ranges, wanted, halvings)?)
+}
+
+/// Ranges read by one command. The launcher returns at most 64 kB of a tool's output.
+pub(super) const RANGES_PER_PAGE: usize = 200;
+
+/// All ranges, from a tool that prints one page after skipping a number of them.
+pub(super) async fn read_pages<F>(keyspace: &str, print: impl Fn(usize) -> F) -> Result<Vec<TokenRange>, JobError>
+where
+    F: Future<Output = Result<String, JobError>>,
+{
+    let mut ranges = Vec::new();
+    loop {
+        let output = print(ranges.len()).await?;
+        let (total, page) = parse_page(&output, ranges.len())
+            .ok_or_else(|| JobError::UnreadableRanges { keyspace: keyspace.to_owned() })?;
+        ranges.extend(page);
+        if ranges.len() == total {
+            return Ok(ranges);
+        }
+    }
+}
+
+/// The number of all ranges, and those after the first `skipped`. `None` if any is missing: it would not be repaired.
+pub(super) fn parse_page(output: &str, skipped: usize) -> Option<(usize, Vec<TokenRange>)> {
+    let mut lines = output.lines();
+    let total: usize = lines.next()?.trim().parse().ok()?;
+    let page: Vec<TokenRange> = lines.map(parse_range).collect::<Option<_>>()?;
+    (total > skipped && page.len() == RANGES_PER_PAGE.min(total - skipped)).then_some((total, page))
+}
+
+pub(super) fn parse_range(line: &str) -> Option<TokenRange> {
+    let mut fields = line.split([' ', ',']).filter(|field| !field.is_empty());
+    let (start, end) = (fields.next()?.to_owned(), fields.next()?.to_owned());
+    // Java may append a zone to an IPv6 address.
+    let replicas = fields.map(|address| address.split('%').next()?.parse().ok()).collect::<Option<_>>()?;
+    Some(TokenRange { start, end, replicas })
 }

@@ -5,10 +5,13 @@
 //!
 //! Other datacenters take no part, because the replacement streams from local replicas and they may be unreachable.
 
-use super::ranges::{RangeRepair, host_list};
+use super::error::JobError;
+use super::limits::QUERY_TIMEOUT;
+use super::ranges::{RANGES_PER_PAGE, RangeRepair, host_list, read_pages};
 use super::segments::{MOST_RANGES, Tokens};
-use super::topology::Topology;
-use super::{JobError, QUERY_TIMEOUT, Server, needs_repair, words};
+use super::server::{Server, words};
+use super::topology::{TokenRange, Topology};
+use crate::replication::needs_repair;
 use crate::tools;
 use protocol::id::DatabaseIdentity;
 use protocol::job::Piece;
@@ -19,8 +22,6 @@ use std::time::Duration;
 
 /// The time allowed for one range. A repair session that has run for longer counts as hung and is not waited for.
 pub(super) const PIECE_TIMEOUT: Duration = Duration::from_secs(12 * 3_600);
-/// Ranges read by one command. The launcher returns at most 64 kB of a tool's output.
-pub(super) const RANGES_PER_PAGE: usize = 200;
 
 /// Prints the number of ranges, then one page of `start end address, address, …`. Arguments: keyspace, lines, nodetool.
 const DESCRIBE_RING: &str = r#"
@@ -32,23 +33,6 @@ printf '%s\n' "$ring" |
   sed -n 's/.*TokenRange(start_token:\([^,]*\), end_token:\([^,]*\), endpoints:\[\([^]]*\)\].*/\1 \2 \3/p' |
   LC_ALL=C sort | sed -n "${lines}p"
 "#;
-
-/// A token range and its replicas.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct TokenRange {
-    pub(super) start: String,
-    pub(super) end: String,
-    pub(crate) replicas: Vec<IpAddr>,
-}
-
-#[cfg(test)]
-impl TokenRange {
-    /// A range whose replicas have these last bytes in their addresses.
-    pub(crate) fn example(start: i64, end: i64, replicas: &[u8]) -> Self {
-        let replicas = replicas.iter().map(|number| IpAddr::from([10, 0, 0, *number])).collect();
-        Self { start: start.to_string(), end: end.to_string(), replicas }
-    }
-}
 
 /// The members of the ring, as this one knows them.
 struct Ring<'a> {
@@ -173,42 +157,10 @@ pub(super) async fn describe_ring(server: Server<'_>, keyspace: &str) -> Result<
     read_pages(keyspace, page).await
 }
 
-/// All ranges, from a tool that prints one page after skipping a number of them.
-pub(super) async fn read_pages<F>(keyspace: &str, print: impl Fn(usize) -> F) -> Result<Vec<TokenRange>, JobError>
-where
-    F: Future<Output = Result<String, JobError>>,
-{
-    let mut ranges = Vec::new();
-    loop {
-        let output = print(ranges.len()).await?;
-        let (total, page) = parse_page(&output, ranges.len())
-            .ok_or_else(|| JobError::UnreadableRanges { keyspace: keyspace.to_owned() })?;
-        ranges.extend(page);
-        if ranges.len() == total {
-            return Ok(ranges);
-        }
-    }
-}
-
-/// The number of all ranges, and those after the first `skipped`. `None` if any is missing: it would not be repaired.
-fn parse_page(output: &str, skipped: usize) -> Option<(usize, Vec<TokenRange>)> {
-    let mut lines = output.lines();
-    let total: usize = lines.next()?.trim().parse().ok()?;
-    let page: Vec<TokenRange> = lines.map(parse_range).collect::<Option<_>>()?;
-    (total > skipped && page.len() == RANGES_PER_PAGE.min(total - skipped)).then_some((total, page))
-}
-
-fn parse_range(line: &str) -> Option<TokenRange> {
-    let mut fields = line.split([' ', ',']).filter(|field| !field.is_empty());
-    let (start, end) = (fields.next()?.to_owned(), fields.next()?.to_owned());
-    // Java may append a zone to an IPv6 address.
-    let replicas = fields.map(|address| address.split('%').next()?.parse().ok()).collect::<Option<_>>()?;
-    Some(TokenRange { start, end, replicas })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::job::ranges::{parse_page, parse_range};
     use std::process::Command;
 
     const RANGES: [&str; 4] = [

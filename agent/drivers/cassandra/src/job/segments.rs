@@ -3,8 +3,7 @@
 //! The first local replica of a token repairs it, so the members of one datacenter cover all of its data once. Cassandra refuses
 //! to repair a range that spans the token of any node, so one repair takes many small ranges.
 
-use super::repair::TokenRange;
-use super::topology::{Node, Topology};
+use super::topology::{Node, TokenRange, Topology};
 use std::collections::BTreeSet;
 use std::ops::Bound::{Excluded, Unbounded};
 

@@ -1,7 +1,8 @@
 //! `nodetool upgradesstables`, in pieces: each large table, then all tables.
 
 use super::cleanup::{self, LARGE_TABLE_MIB};
-use super::{DISK_USAGE, JobError, Server, words};
+use super::error::JobError;
+use super::server::{DISK_USAGE, Server, words};
 use crate::{maintenance, versions};
 use protocol::job::Piece;
 use protocol::maintenance::StorageMode;

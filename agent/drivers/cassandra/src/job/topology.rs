@@ -85,6 +85,23 @@ pub(crate) fn has_replicas_in(replication: &BTreeMap<String, String>, datacenter
     replication.get(datacenter).is_some_and(|factor| factor != "0")
 }
 
+/// A token range and its replicas.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct TokenRange {
+    pub(super) start: String,
+    pub(super) end: String,
+    pub(crate) replicas: Vec<IpAddr>,
+}
+
+#[cfg(test)]
+impl TokenRange {
+    /// A range whose replicas have these last bytes in their addresses.
+    pub(crate) fn example(start: i64, end: i64, replicas: &[u8]) -> Self {
+        let replicas = replicas.iter().map(|number| IpAddr::from([10, 0, 0, *number])).collect();
+        Self { start: start.to_string(), end: end.to_string(), replicas }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

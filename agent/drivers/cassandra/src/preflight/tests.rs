@@ -50,7 +50,7 @@ impl Pod {
     async fn text(&self, kind: StartKind) -> Result<String, String> {
         let driver = Cassandra::new(self.settings.clone());
         let tools: Arc<dyn ToolRunner> = Arc::new(Shell);
-        let context = driver.prepare_start(StartContext::example(kind, &[]), &tools).await?;
+        let context = driver.prepare(StartContext::example(kind, &[]), &tools).await?;
         let files = driver.program(&context).map_err(|error| error.to_string())?.files;
         Ok(files.into_iter().find(|(path, _)| path.ends_with("/cassandra.yaml")).expect("rendered").1)
     }
@@ -101,6 +101,28 @@ async fn stock_settings_are_kept_unless_the_pilot_sets_them() {
     assert_eq!(file["seed_provider"][0]["parameters"][0]["seeds"], "10.0.0.2:7000");
     assert_eq!([&file["rpc_address"], &file["broadcast_rpc_address"]], ["0.0.0.0", "10.0.0.2"]);
     assert_eq!((&file["commitlog_sync"], file.get("commitlog_sync_period")), (&json!("batch"), None));
+}
+
+#[tokio::test]
+async fn setting_that_is_not_utf8_blocks_the_start_and_is_not_quoted() {
+    let pod = Pod::with("");
+    let file = pod.folder.path().join("conf/cassandra.yaml");
+    fs::write(&file, b"max_hint_window: 2h # caf\xe9\n").expect("a file");
+    assert_eq!(pod.merged(StartKind::Found).await["max_hint_window"], "2h");
+
+    fs::write(&file, b"jmx_encryption_options:\n  keystore_password: hunter\xe92\n").expect("a file");
+    let refusal = pod.refusal().await;
+    assert!(refusal.contains("`jmx_encryption_options`") && refusal.contains("not UTF-8"), "{refusal}");
+    assert!(!refusal.contains("hunter"), "{refusal}");
+}
+
+#[tokio::test]
+async fn replaced_setting_need_not_be_utf8() {
+    let pod = Pod::with("").overriding("max_hint_window: 2h");
+    let content = b"cluster_name: caf\xe9\nmax_hint_window: \xe9\n";
+    fs::write(pod.folder.path().join("conf/cassandra.yaml"), content).expect("a file");
+    let file = pod.merged(StartKind::Found).await;
+    assert_eq!([&file["cluster_name"], &file["max_hint_window"]], ["orders", "2h"]);
 }
 
 #[tokio::test]

@@ -1,11 +1,12 @@
 //! Compares a member's tables with the backup, and waits until its indexes and views are built.
 
-use super::fetch::{SEALED, Sealed};
 use super::fit;
 use super::plan::RestorePlan;
+use super::sealed::{SEALED, Sealed};
 use super::switch::{LOADED, Loaded};
+use crate::backup::schema;
 use crate::backup::session::Session;
-use crate::backup::{Task, schema};
+use crate::backup::task::Task;
 use driver_core::backup::Result;
 use driver_core::backup::format::{Schema, SchemaObject};
 use protocol::backup::Failure;

@@ -8,7 +8,7 @@ use super::grants::{self, field, role_names};
 use super::plan::RestorePlan;
 use crate::backup::datacenters::listing;
 use crate::backup::roles::{self, Rows, parsed};
-use crate::declared::AccessRole;
+use crate::declared::access_role::AccessRole;
 use bootstrap::access::declared::AccessLevel;
 use driver_core::accounts::Grant;
 use serde_json::{Value, json};

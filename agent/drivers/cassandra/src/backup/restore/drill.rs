@@ -6,24 +6,25 @@
 use super::fit::Mode;
 use super::plan::{self, Keyspace, Placement, RestorePlan};
 use super::share::{Division, Sstable};
-use super::{fetch, salvage, select, staging};
+use super::{batch, compatibility, salvage, select, staging};
 use crate::backup::losses::Losses;
 use crate::backup::session::{Server, Session};
-use crate::backup::{Task, datacenters, excluded};
+use crate::backup::task::Task;
+use crate::backup::{datacenters, excluded};
 use driver_core::backup::download::Reader;
 use driver_core::backup::drill::{require_space, while_space_lasts};
 use driver_core::backup::format::{Manifest, Member, Schema};
 use driver_core::backup::{Backup, Repository, Result, io_failure};
 use driver_core::volume::Volume;
-use protocol::backup::{Failure, Summary};
+use protocol::backup::{Failure, StepResult};
 use protocol::coverage::STAGING_PREFIX;
-use protocol::restore::{Selection, with_notes};
+use protocol::restore::Selection;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A portion has at most this many bytes, or else one SSTable.
 const PORTION_BYTES: u64 = 1 << 30;
 
-pub(in crate::backup) async fn run(task: &Task<'_>, queries: &[String]) -> Result<Summary> {
+pub(in crate::backup) async fn run(task: &Task<'_>, queries: &[String]) -> Result<StepResult> {
     if !queries.is_empty() {
         return Err(Failure::permanent(
             "a drill of Cassandra cannot run queries, because it never holds a whole table: remove them, and use `pilot \
@@ -60,7 +61,7 @@ pub(in crate::backup) async fn run(task: &Task<'_>, queries: &[String]) -> Resul
     }
     let members = backup.marker.members.len();
     let note = format!("Cassandra accepted the schema, and verified {count} SSTables of {members} members");
-    Ok(with_notes(backup.marker.summary(), [note].into_iter().chain(plan.losses.notes(&plan.schema))))
+    Ok(StepResult::from(backup.marker.summary()).with_notes([note].into_iter().chain(plan.losses.notes(&plan.schema))))
 }
 
 /// Starts the names of all drills' keyspaces.
@@ -94,7 +95,7 @@ async fn make_plan(
     backup: &Backup,
 ) -> Result<RestorePlan> {
     for summary in backup.marker.members.values() {
-        plan::check_version(&summary.member, own)?;
+        compatibility::check_version(&summary.member, own)?;
     }
     let Manifest { member, mut schema, .. } = repository.catalog(backup).await?;
     let losses = Losses::read(repository, backup).await?;
@@ -103,10 +104,10 @@ async fn make_plan(
     let empty = excluded::add_missing(&mut schema, &Schema::default())?;
     datacenters::remove_unsaved(&mut schema, &member.datacenter);
     let mut schema = select::select(schema, &Selection::default()).map_err(Failure::permanent)?;
-    if plan::release_line(&member) > plan::release_line(own) {
-        plan::remove_newer_options(&mut schema);
+    if compatibility::release_line(&member) > compatibility::release_line(own) {
+        compatibility::remove_newer_options(&mut schema);
     }
-    plan::check_settings(session, &schema).await?;
+    compatibility::check_settings(session, &schema).await?;
 
     // NetworkTopologyStrategy demands at least one replica.
     let replication = BTreeMap::from([
@@ -164,10 +165,10 @@ async fn verify_part(task: &Task<'_>, plan: &RestorePlan, reader: Reader<'_>) ->
     let sstables = Division::new(0, 1).sstables(plan, reader.host, &manifest);
     let mut left = sstables.as_slice();
     while !left.is_empty() {
-        let (portion, rest) = left.split_at(fetch::fitting(left.iter().map(Sstable::bytes), PORTION_BYTES));
-        let usable = salvage::download(task, reader, portion, &fetch::downloads(task).join(reader.host)).await?;
-        fetch::load_batch(task, plan, reader.host, &usable).await?;
-        task.workspace.remove_below(&fetch::downloads(task))?;
+        let (portion, rest) = left.split_at(batch::fitting(left.iter().map(Sstable::bytes), PORTION_BYTES));
+        let usable = salvage::download(task, reader, portion, &batch::downloads(task).join(reader.host)).await?;
+        batch::load_batch(task, plan, reader.host, &usable).await?;
+        task.workspace.remove_below(&batch::downloads(task))?;
         let mut filled = BTreeSet::new();
         for sstable in portion {
             filled.insert(plan.keyspace_of(sstable.table)?.staging.as_str());

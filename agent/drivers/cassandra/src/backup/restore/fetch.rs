@@ -2,45 +2,30 @@
 //!
 //! Loading an SSTable twice is harmless, so an interrupted batch is repeated.
 
-use super::folders::{Attempt, remove_attempts};
+use super::batch::{downloads, fitting};
+use super::folders::remove_attempts;
 use super::jmx::{self, Call};
-use super::plan::{BATCH_BYTES, Placement, RestorePlan};
+use super::plan::{BATCH_BYTES, Placement, REPAIR_BYTES, REPAIR_TABLES, RestorePlan};
+use super::sealed::{SEALED, Sealed, sealed_folder};
 use super::share::{Division, Sstable};
 use super::{salvage, staging};
-use crate::backup::{Task, schema, snapshot};
+use crate::backup::task::Task;
+use crate::backup::{schema, snapshot};
 use driver_core::backup::download::Reader;
 use driver_core::backup::{Result, io_failure};
 use driver_core::volume::Volume;
 use protocol::backup::Failure;
-use protocol::cause::bad_data;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::time::Duration;
 
 /// The workspace entry with [`Fetched`].
 const FETCHED: &str = "fetched";
-/// The workspace entry with [`Sealed`].
-pub(super) const SEALED: &str = "sealed";
-/// One repair covers tables up to this size, so that a failure repeats little.
-pub(super) const REPAIR_BYTES: u64 = 1 << 30;
-pub(super) const REPAIR_TABLES: usize = 50;
-/// The end of a compressed data file may hold no row, and is then not streamed.
-const UNSTREAMED_BYTES: u64 = 64;
 
 /// How much of this member's share Cassandra has accepted.
 #[derive(Default, Serialize, Deserialize)]
 struct Fetched {
     sstables: usize,
     bytes: u64,
-}
-
-/// The size of each kept file, by table and file name.
-pub(super) type Sealed = BTreeMap<String, BTreeMap<String, u64>>;
-
-pub(super) fn sealed_folder(task: &Task<'_>, table: &str) -> PathBuf {
-    let (keyspace, table) = schema::split(table);
-    task.workspace.0.join("staged").join(keyspace).join(table)
 }
 
 /// Stops work that stages data before it fills the volume of the live data.
@@ -86,48 +71,6 @@ async fn fetch_share(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
     Ok(())
 }
 
-/// How many of these sizes fit the limit. The first always does.
-pub(super) fn fitting(sizes: impl Iterator<Item = u64>, limit: u64) -> usize {
-    let mut sum = 0;
-    let fits = |size: &u64| {
-        sum += size;
-        sum <= limit
-    };
-    sizes.take_while(fits).count().max(1)
-}
-
-pub(super) fn downloads(task: &Task<'_>) -> PathBuf {
-    task.workspace.0.join("downloads")
-}
-
-/// Hands the downloaded SSTables of a saved member to Cassandra.
-pub(super) async fn load_batch(task: &Task<'_>, plan: &RestorePlan, host: &str, batch: &[Sstable<'_>]) -> Result<()> {
-    // Members use the same file names.
-    let downloads = downloads(task).join(host);
-    let mut attempt = Attempt::new(task.workspace);
-    let mut calls = Vec::new();
-    for sstables in batch.chunk_by(|one, other| one.table == other.table) {
-        let keyspace = plan.keyspace_of(sstables[0].table)?;
-        let table = schema::split(sstables[0].table).1;
-        let files = || sstables.iter().flat_map(|sstable| &sstable.files);
-        let paths: Vec<PathBuf> = files().map(|file| downloads.join(&file.path)).collect();
-        calls.push(if keyspace.placement == Placement::Streamed {
-            let data = files().filter(|file| file.path.ends_with("-Data.db"));
-            let least_bytes = data.map(|file| file.size.saturating_sub(UNSTREAMED_BYTES) * keyspace.replicas).sum();
-            Call::Stream { folder: attempt.link(&keyspace.staging, table, &paths)?, least_bytes }
-        } else {
-            let folder = attempt.link_for_import(&keyspace.staging, table, &paths)?;
-            Call::Import { keyspace: &keyspace.staging, table, folder, verify: true }
-        });
-    }
-    match jmx::run(task, &calls).await {
-        Ok(()) => attempt.finish(),
-        // Only a rejection is permanent.
-        Err(error) if error.permanent => Err(bad_data(error)),
-        Err(error) => Err(error),
-    }
-}
-
 /// Waits until this member has merged the copies that were streamed to it, so that they do not pile up.
 async fn await_compactions(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
     if plan.keyspaces.values().all(|keyspace| keyspace.placement != Placement::Streamed) {
@@ -138,7 +81,7 @@ async fn await_compactions(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
     let mut quiet_polls = 0;
     while quiet_polls < 2 {
         tokio::time::sleep(Duration::from_millis(200)).await;
-        let is_busy = session.busy_keyspaces().await?.iter().any(|keyspace| staging::is_staging(keyspace));
+        let is_busy = session.busy_keyspaces().await?.iter().any(|keyspace| schema::is_staging(keyspace));
         quiet_polls = if is_busy { 0 } else { quiet_polls + 1 };
     }
     Ok(())

@@ -1,7 +1,6 @@
 //! Whether a backup fits the live schema, and which live objects a restore keeps.
 
-use super::gate;
-use crate::backup::{cql, schema};
+use crate::backup::{cql, gate, schema};
 use driver_core::backup::format::{Schema, SchemaObject, Table};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

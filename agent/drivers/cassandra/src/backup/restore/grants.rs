@@ -4,7 +4,7 @@ use super::fit::Mode;
 use super::plan::RestorePlan;
 use crate::backup::roles::{self, Rows, parsed};
 use crate::backup::session::Session;
-use crate::roles::{literal, name as quoted};
+use crate::quote::{literal, name as quoted};
 use driver_core::backup::Result;
 use driver_core::backup::format::Schema;
 use protocol::backup::Failure;

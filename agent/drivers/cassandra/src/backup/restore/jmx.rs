@@ -1,9 +1,10 @@
 //! Runs `Calls.java` beside the database, for the calls that only JMX offers.
 
-use crate::backup::Task;
 use crate::backup::session::TOOL_TIMEOUT;
+use crate::backup::task::Task;
+use crate::calls;
+use crate::job::server::output;
 use crate::settings::text;
-use crate::{calls, job};
 use driver_core::backup::{Result, io_failure};
 use protocol::backup::Failure;
 use std::path::PathBuf;
@@ -61,7 +62,7 @@ pub(super) async fn run(task: &Task<'_>, calls: &[Call<'_>]) -> Result<()> {
         let is_rejected = outcome.code == Some(REJECTED) || (streams && outcome.stderr.contains(CORRUPT));
         // A Cassandra that is shutting down rejects every import.
         let permanent = is_rejected && task.server.session().await.is_ok();
-        job::output(outcome)
+        output(outcome)
             .map_err(|why| Failure { permanent, ..Failure::permanent(format!("{why}: see the database's log")) })?;
     }
     Ok(())

@@ -3,18 +3,20 @@
 //! Members stage their shares independently, and two of them could each skip one copy of the same rows. So a member that
 //! skips a copy marks it with a type in the staging keyspace, and counts all members' marks before it seals its files.
 
-use super::fetch::{downloads, load_batch};
+use super::agreement;
+use super::batch::{downloads, load_batch};
 use super::plan::RestorePlan;
 use super::share::Sstable;
 use super::sstable::{self, Verdict};
 use crate::backup::losses::{is_damage, partial_note};
-use crate::backup::{Task, datacenters, digests, excluded, schema};
-use driver_core::backup::Result;
+use crate::backup::task::Task;
+use crate::backup::{datacenters, digests, excluded, schema};
 use driver_core::backup::download::Reader;
-use driver_core::backup::extensions::Integrity;
 use driver_core::backup::format::Schema;
+use driver_core::backup::{Integrity, Result};
 use driver_core::volume::Volume;
 use protocol::backup::Failure;
+use protocol::backup::findings::Note;
 use protocol::cause::{Damage, bad_data, bad_object};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -26,7 +28,7 @@ const SALVAGED: &str = "salvaged";
 const PARTIAL: &str = "partial";
 
 /// The tables of which this member has skipped files, each with the first damage that was found.
-type Salvaged = BTreeMap<String, String>;
+type Salvaged = BTreeMap<String, Note>;
 
 /// Names the saved member whose files a failure is about.
 pub(in crate::backup) fn in_part(reader: Reader<'_>, error: Failure) -> Failure {
@@ -143,7 +145,7 @@ async fn skip(task: &Task<'_>, plan: &RestorePlan, reader: Reader<'_>, table: &s
     let damage = in_part(reader, damage);
     tracing::warn!(table, %damage, "an SSTable of the backup is damaged");
     let mut salvaged: Salvaged = task.workspace.load(SALVAGED)?.unwrap_or_default();
-    salvaged.entry(table.to_owned()).or_insert(damage.message);
+    salvaged.entry(table.to_owned()).or_insert(damage.message.into());
     task.workspace.save(SALVAGED, &salvaged)?;
     let name = format!("{}.{}", plan.keyspace_of(table)?.staging, mark(table, reader.host));
     task.server.admin_session().await?.run(&format!("CREATE TYPE IF NOT EXISTS {name} (unused int)")).await?;
@@ -157,7 +159,7 @@ pub(super) async fn check(task: &Task<'_>, plan: &RestorePlan) -> Result<Option<
     let mut partial = Salvaged::new();
     let backup = task.backup(&task.repository()?).await?;
     let session = &mut task.server.admin_session().await?;
-    schema::await_agreement(task, session).await?;
+    agreement::await_agreement(task, session).await?;
     for (name, table) in &plan.schema.tables {
         let Some(damage) = salvaged.get(name) else { continue };
         let staging = &plan.keyspace_of(name)?.staging;
@@ -183,7 +185,7 @@ pub(super) fn spare_live_tables(task: &Task<'_>, live: &Schema) -> Result<()> {
             let message = format!(
                 "too few replicas of {name} are intact, so leave it out with --only, or restore it with --as: {damage}"
             );
-            let is_bad_data = Damage::of_note(damage) == Some(Damage::Data);
+            let is_bad_data = damage.damage() == Some(Damage::Data);
             Err(if is_bad_data { bad_data(message) } else { bad_object(message) })
         }
         None => Ok(()),
@@ -191,12 +193,12 @@ pub(super) fn spare_live_tables(task: &Task<'_>, live: &Schema) -> Result<()> {
 }
 
 /// What this member has skipped. The damage in these notes makes the coordinator mark the backup.
-pub(super) fn notes(task: &Task<'_>) -> Result<Vec<String>> {
+pub(super) fn notes(task: &Task<'_>) -> Result<Vec<Note>> {
     let salvaged: Salvaged = task.workspace.load(SALVAGED)?.unwrap_or_default();
     let text = "warning: other replicas stand in for damaged SSTables, so rows written below QUORUM may be missing, and \
                 rows deleted over gc_grace_seconds before the backup may come back in";
     let partial: Salvaged = task.workspace.load(PARTIAL)?.unwrap_or_default();
     let whole: Vec<&String> = salvaged.keys().filter(|name| !partial.contains_key(*name)).collect();
     let warning = datacenters::listing(text, &whole);
-    Ok(warning.into_iter().chain(salvaged.into_values()).collect())
+    Ok(warning.map(Note::from).into_iter().chain(salvaged.into_values()).collect())
 }

@@ -1,6 +1,5 @@
 //! Turns a backup's schema into the schema that a restore is to produce.
 
-use super::staging;
 use crate::backup::{cql, schema};
 use driver_core::backup::format::Schema;
 use driver_core::backup::name_matches;
@@ -53,7 +52,7 @@ fn check_name(name: &str) -> Result<&str, SelectionError> {
 
 fn check_keyspace(name: &str) -> Result<&str, SelectionError> {
     let lower = name.to_ascii_lowercase();
-    if lower == "system" || lower.starts_with("system_") || staging::is_staging(&lower) || is_lock_keyspace(&lower) {
+    if lower == "system" || lower.starts_with("system_") || schema::is_staging(&lower) || is_lock_keyspace(&lower) {
         return Err(SelectionError::Reserved(name.to_owned()));
     }
     check_name(name)

@@ -2,7 +2,7 @@
 
 use super::plan::{Placement, RestorePlan};
 use crate::backup::schema;
-use driver_core::backup::extensions::Integrity;
+use driver_core::backup::Integrity;
 use driver_core::backup::format::{File, Manifest};
 use std::collections::BTreeMap;
 
@@ -60,7 +60,7 @@ impl Division {
                 Some(Placement::Counterpart(counterpart)) => counterpart == host,
                 Some(Placement::Streamed) | None => self.assign(sstable.bytes()) == self.rank,
             };
-            // Unusable ones are assigned too, so that the division is the same as an older pilot's.
+            // Unusable ones are assigned too, as in 0.4.0, because all members must make the same division.
             let is_corrupt = sstable.files.iter().any(|file| Integrity::of(file) == Integrity::Corrupt);
             if !is_corrupt && !plan.losses.is_replaced(&plan.schema.tables[table].folder, host) {
                 sstables.push(sstable);

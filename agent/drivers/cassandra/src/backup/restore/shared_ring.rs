@@ -1,14 +1,16 @@
 //! A restore into a ring that has other datacenters. It drops nothing, stages in this datacenter alone, and repairs the others
 //! from here before it opens new tables to clients.
 
-use super::fetch::{REPAIR_BYTES, REPAIR_TABLES, Sealed};
-use super::plan::RestorePlan;
+use super::plan::{REPAIR_BYTES, REPAIR_TABLES, RestorePlan};
+use super::sealed::Sealed;
 use crate::backup::datacenters::Replication;
+use crate::backup::schema;
 use crate::backup::session::{ForeignNode, Session, TOOL_TIMEOUT};
-use crate::backup::{Task, schema};
+use crate::backup::task::Task;
+use crate::job::error::JobError;
 use crate::job::ranges::{self, RangeRepair};
+use crate::job::server::Server;
 use crate::job::topology::{Topology, has_replicas_in, is_per_datacenter};
-use crate::job::{JobError, Server};
 use driver_core::backup::Result;
 use protocol::backup::Failure;
 use std::collections::BTreeSet;

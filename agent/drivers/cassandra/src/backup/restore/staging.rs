@@ -1,23 +1,23 @@
 //! Creates and removes the staging keyspaces. The member with the lowest host ID changes the schema, and the others wait for it.
 
 use super::plan::{Placement, RestorePlan};
-use super::{fit, select, shared_ring};
+use super::{agreement, fit, select, shared_ring};
 use crate::backup::datacenters::{Replication, map_literal};
+use crate::backup::schema::is_staging;
 use crate::backup::session::{Server, Session};
-use crate::backup::{Task, cql, schema};
-use crate::roles::name as quoted;
+use crate::backup::task::Task;
+use crate::backup::{cql, schema};
+use crate::quote::name as quoted;
 use driver_core::backup::format::{Schema, SchemaObject};
 use driver_core::backup::{Result, io_failure};
 use driver_core::volume::Volume;
 use protocol::backup::Failure;
+use protocol::coverage::STAGING_PREFIX;
 use protocol::id::OperationId;
-use protocol::restore::task_name;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-/// Starts the name of every staging keyspace.
-const PREFIX: &str = protocol::coverage::STAGING_PREFIX;
 /// The workspace entry with the folder of each staging table, which holds its ID.
 const TABLES: &str = "staging-tables";
 /// The type that is created last, in the first staging keyspace.
@@ -26,16 +26,12 @@ const READY: &str = "pilotmesh_staging_is_ready";
 const KEEP_FOR: u64 = 30 * 86_400;
 const POLL_EVERY: Duration = Duration::from_millis(200);
 
-pub(in crate::backup) fn is_staging(keyspace: &str) -> bool {
-    keyspace.starts_with(PREFIX)
-}
-
 /// A name that no other task uses, so that a member that cleans up late drops nothing of the next.
 ///
 /// Tasks of two datacenters can have the same name, so `scope` is this datacenter if the ring has others, and otherwise empty.
 pub(super) fn name(task: &OperationId, scope: &str, number: usize) -> String {
-    let digest = ring::digest::digest(&ring::digest::SHA256, format!("{scope}{}", task_name(task)).as_bytes());
-    format!("{PREFIX}{}_{number}", hex::encode(&digest.as_ref()[..4]))
+    let digest = ring::digest::digest(&ring::digest::SHA256, format!("{scope}{task}").as_bytes());
+    format!("{STAGING_PREFIX}{}_{number}", hex::encode(&digest.as_ref()[..4]))
 }
 
 /// The plan's schema under the staging names.
@@ -118,11 +114,11 @@ async fn create_or_await(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
         // No member has loaded anything yet, so an interrupted attempt starts over.
         let leftovers = leftovers(session, plan).await?;
         drop_all(session, leftovers).await?;
-        schema::await_agreement(task, session).await?;
+        agreement::await_agreement(task, session).await?;
         create_objects(task, plan, session).await?;
         session.run(&format!("CREATE TYPE {first}.{ready} (unused int)")).await?;
     }
-    schema::await_agreement(task, session).await
+    agreement::await_agreement(task, session).await
 }
 
 /// The name differs if the members' plans do, as when a changed factor has not reached every pod yet.
@@ -225,7 +221,7 @@ pub(super) async fn remove(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
             tokio::time::sleep(POLL_EVERY).await;
         }
     }
-    schema::await_agreement(task, session).await?;
+    agreement::await_agreement(task, session).await?;
     remove_snapshots(task.server, plan, &existing(session).await?)
 }
 

@@ -1,15 +1,16 @@
 //! Changes the live data, from the sealed files alone.
 
-use super::fetch::{SEALED, Sealed, sealed_folder};
 use super::folders::Attempt;
 use super::jmx::{self, Call};
 use super::plan::{self, RestorePlan};
+use super::sealed::{SEALED, Sealed, sealed_folder};
 use super::share::is_index_file;
-use super::{declared_users, fit, gate, grants, salvage, shared_ring};
+use super::{agreement, declared_users, fit, grants, salvage, shared_ring};
 use crate::backup::session::Session;
-use crate::backup::{Task, roles, schema};
-use crate::datacenters::locked;
-use crate::roles::name as quoted;
+use crate::backup::task::Task;
+use crate::backup::{gate, roles, schema};
+use crate::mutex::locked;
+use crate::quote::name as quoted;
 use driver_core::backup::Result;
 use driver_core::backup::format::{Schema, SchemaObject};
 use protocol::backup::Failure;
@@ -45,7 +46,7 @@ pub(super) async fn recheck(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
     if plan::ring(task, session).await? != plan.ring {
         return Err(Failure::permanent("token ranges have moved since the data was staged: run the restore again"));
     }
-    schema::await_agreement(task, session).await?;
+    agreement::await_agreement(task, session).await?;
     let live = schema::read(session).await?;
     plan.fit(&live)?;
     salvage::spare_live_tables(task, &live)?;
@@ -64,7 +65,7 @@ pub(super) async fn prepare(task: &Task<'_>, mut plan: RestorePlan) -> Result<()
     let surviving: Schema = workspace.once("surviving", async { plan.fit(&schema::read(session).await?) }).await?;
     workspace.once("dropped", drop_replaced(session, plan)).await?;
     // A member that sees a table's drop and creation at once could take them for a change of the same table.
-    schema::await_agreement(task, session).await?;
+    agreement::await_agreement(task, session).await?;
     // An index would keep a repeated attempt from dropping and adding a column again.
     workspace.once("created", create_tables(session, plan, &surviving)).await?;
     let is_early = |index: &&SchemaObject| {
@@ -77,7 +78,7 @@ pub(super) async fn prepare(task: &Task<'_>, mut plan: RestorePlan) -> Result<()
         create(session, index).await?;
     }
     grants::restore(session, plan, &surviving, &live_roles).await?;
-    schema::await_agreement(task, session).await
+    agreement::await_agreement(task, session).await
 }
 
 async fn drop_replaced(session: &mut Session, plan: &RestorePlan) -> Result<()> {
@@ -181,5 +182,5 @@ pub(super) async fn finish(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
             session.run(&open).await?;
         }
     }
-    schema::await_agreement(task, session).await
+    agreement::await_agreement(task, session).await
 }

@@ -5,14 +5,8 @@ use crate::backup::session::Server;
 use driver_core::backup::{Result, Workspace};
 use std::collections::BTreeMap;
 
-/// The workspace entry of its plan.
-const PLAN: &str = "plan";
 /// The workspace entry with each table's own and raised `gc_grace_seconds`.
 const RAISED: &str = "gc-grace";
-
-pub(super) fn is_running(workspace: Workspace<'_>) -> Result<bool> {
-    Ok(workspace.load::<serde::de::IgnoredAny>(PLAN)?.is_some())
-}
 
 /// Sets `gc_grace_seconds` back, if this member has raised it. A value that the user has set meanwhile stays.
 pub(super) async fn release_tombstones(server: Server<'_>, workspace: Workspace<'_>) -> Result<()> {

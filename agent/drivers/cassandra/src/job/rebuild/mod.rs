@@ -4,84 +4,22 @@
 
 mod ledger;
 mod resume;
+pub(crate) mod state;
 mod stream;
 
-use super::JobError;
-use crate::replication::{self, Replication};
-use crate::rows::Keyspace;
+use super::error::JobError;
 use crate::{Cassandra, volume};
 use driver_core::{StartContext, StartKind};
 use ledger::{Ledger, Placement};
-use protocol::coverage::STAGING_PREFIX;
 use protocol::database::VolumeState;
-use protocol::datacenter::{DatacenterReport, KeyspaceSet, MOST_DATACENTERS, RingDetails, is_lock_keyspace};
+use protocol::datacenter::{DatacenterReport, KeyspaceSet, MOST_DATACENTERS, RingDetails};
 use protocol::job::{Job, Piece};
 use protocol::rebuild::{RebuildStage, Target};
+use state::{placements, target};
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
-use tokio::sync::{Mutex as AsyncMutex, Notify};
+use std::sync::atomic::Ordering;
 
-pub(super) use stream::{RANGES, STALLED_AFTER_HOURS, run};
-
-/// The ledger in memory, and its copy on the volume.
-pub(crate) struct Rebuilds {
-    volume: PathBuf,
-    ledger: Mutex<Ledger>,
-    saved: AsyncMutex<Ledger>,
-    /// Whether the last write beside a probe has failed.
-    is_failing: AtomicBool,
-    cancelled: Notify,
-}
-
-impl Rebuilds {
-    /// An unreadable note counts as none. The peers and the cluster state then restore the stage.
-    pub(crate) fn load(volume: &Path) -> Self {
-        let ledger = Ledger::read(volume).unwrap_or_else(|error| {
-            tracing::warn!(%error, "cannot read which keyspaces this member has rebuilt");
-            Ledger::default()
-        });
-        Self {
-            volume: volume.to_owned(),
-            ledger: Mutex::new(ledger.clone()),
-            saved: AsyncMutex::new(ledger),
-            is_failing: AtomicBool::new(false),
-            cancelled: Notify::new(),
-        }
-    }
-
-    fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(super) fn stage(&self) -> Option<RebuildStage> {
-        self.ledger().stage
-    }
-
-    /// The next probe writes it to the volume.
-    pub(super) fn raise(&self, stage: RebuildStage) {
-        let mut ledger = self.ledger();
-        ledger.stage = ledger.stage.max(Some(stage));
-    }
-
-    /// Stops waiting for the running stream, which Cassandra cannot abort. The member is then free for another job.
-    pub(super) fn cancel(&self) {
-        self.cancelled.notify_waiters();
-    }
-
-    async fn save(&self) -> Result<(), JobError> {
-        let mut saved = self.saved.lock().await;
-        let ledger = self.ledger().clone();
-        if ledger == *saved {
-            return Ok(());
-        }
-        let volume = self.volume.clone();
-        let written = tokio::task::spawn_blocking(move || ledger.write(&volume).map(|()| ledger)).await?;
-        *saved = written.map_err(JobError::Ledger)?;
-        Ok(())
-    }
-}
+pub(super) use stream::run;
 
 impl Cassandra {
     /// Starts a new ledger for new data. The first member of a datacenter that joins a ring is the first to await the rebuild.
@@ -141,35 +79,6 @@ impl Cassandra {
     }
 }
 
-/// Those of these keyspaces that the member with this volume replicates and has yet to rebuild.
-pub(crate) fn noted_unbuilt(volume: &Path, keyspaces: &[Keyspace], own: &str) -> BTreeSet<String> {
-    let rebuilds = Rebuilds::load(volume);
-    let ledger = rebuilds.ledger();
-    let mut unbuilt = placements(keyspaces, own);
-    unbuilt.retain(|placement| ledger.is_unbuilt(placement));
-    unbuilt.into_iter().map(|placement| placement.keyspace).collect()
-}
-
-/// The user keyspaces that are replicated by datacenter.
-fn placements(keyspaces: &[Keyspace], own: &str) -> Vec<Placement> {
-    let mut placements = Vec::new();
-    for keyspace in keyspaces {
-        let name = &keyspace.name;
-        if replication::is_system(name) || is_lock_keyspace(name) || name.starts_with(STAGING_PREFIX) {
-            continue;
-        }
-        if let Replication::PerDatacenter(mut factors) = Replication::of(keyspace) {
-            let replicas = factors.remove(own).unwrap_or(0);
-            placements.push(Placement { keyspace: name.clone(), replicas, elsewhere: factors.into_keys().collect() });
-        }
-    }
-    placements
-}
-
-fn target(job: &Job) -> Result<Target, JobError> {
-    Target::of_scope(job.repair.scope.as_deref()).ok_or_else(|| JobError::NoSource(job.id.clone()))
-}
-
 pub(super) fn plan(cassandra: &Cassandra, job: &Job) -> Result<Vec<Piece>, JobError> {
     let view = cassandra.view().ok_or(JobError::NoView)?;
     pieces(&placements(&view.keyspaces, &view.own), &target(job)?, &cassandra.rebuilds.ledger())
@@ -200,6 +109,7 @@ fn pieces(placements: &[Placement], target: &Target, ledger: &Ledger) -> Result<
 mod tests {
     use super::ledger::tests::placed;
     use super::*;
+    use crate::rows::Keyspace;
 
     fn keys(placements: &[Placement], scope: &str, stage: RebuildStage) -> Result<Vec<String>, JobError> {
         let target = Target::of_scope(Some(scope)).expect("a target");

@@ -5,12 +5,13 @@
 //! call. A truncation would not do: it reaches every node of the ring.
 
 use super::resume::{Attempt, Part, Stream};
-use super::{placements, target};
+use super::state::{placements, target};
 use crate::job::error::{JobError, ToolFailure};
-use crate::job::{QUERY_TIMEOUT, Server, words};
-use crate::roles::literal;
-use crate::wire::{Access, Connection, CqlError};
-use crate::{Cassandra, access, cql};
+use crate::job::limits::{QUERY_TIMEOUT, STALLED_AFTER_HOURS};
+use crate::job::server::{Server, words};
+use crate::quote::literal;
+use crate::wire::{Access, Connection, CqlError, access};
+use crate::{Cassandra, cql};
 use driver_core::JobContext;
 use driver_core::server_text::withhold;
 use protocol::job::{Job, Piece};
@@ -24,14 +25,11 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3_600);
 const POLL_EVERY: Duration = Duration::from_secs(3);
 /// Between two checks for a stalled stream during a call.
 const WATCH_EVERY: Duration = Duration::from_secs(600);
-/// A stream without progress for this many hours is reported. Cassandra counts a whole SSTable only when it has arrived, and
-/// nothing while it builds indexes.
-pub(in crate::job) const STALLED_AFTER_HOURS: i64 = 3;
 
 const STREAMS: &str = "SELECT operation, follower, status, toUnixTimestamp(id), toUnixTimestamp(last_updated_at) \
      FROM system_views.streaming";
 const PARTITIONER: &str = "SELECT partitioner FROM system.local WHERE key = 'local'";
-pub(in crate::job) const RANGES: &str = "system.available_ranges_v2";
+const RANGES: &str = "system.available_ranges_v2";
 
 type StreamRow = (Option<String>, Option<bool>, Option<String>, Option<i64>, Option<i64>);
 

@@ -1,6 +1,6 @@
 //! Decompresses `Data.db`, whose chunks `CompressionInfo.db` lists.
 
-use super::{bytes, require, short_bytes};
+use super::input::{bytes, require, short_bytes};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 

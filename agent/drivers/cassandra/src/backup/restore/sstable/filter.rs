@@ -1,7 +1,8 @@
 //! `Filter.db`, the Bloom filter. A read by key skips an SSTable whose filter lacks one of that key's bits.
 
 use super::index::Entries;
-use super::{bytes, murmur, require};
+use super::input::{bytes, require};
+use super::murmur;
 use std::fs::File;
 use std::io::{self, Read};
 

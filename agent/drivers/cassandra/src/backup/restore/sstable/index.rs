@@ -1,6 +1,6 @@
 //! `Index.db`, which has each partition's key, its position in the data, and the index of its rows.
 
-use super::{bytes, require, short_bytes, skip};
+use super::input::{bytes, require, short_bytes, skip};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Seek};
 

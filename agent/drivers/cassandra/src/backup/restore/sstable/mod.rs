@@ -6,6 +6,7 @@
 mod data;
 mod filter;
 mod index;
+mod input;
 mod murmur;
 mod summary;
 
@@ -13,7 +14,7 @@ use driver_core::backup::{Result, io_failure};
 use driver_core::volume::{Volume, if_found};
 use protocol::backup::Failure;
 use std::fs::File;
-use std::io::{self, ErrorKind, Read};
+use std::io::{self, ErrorKind};
 use std::path::Path;
 
 /// The versions of the `big` format whose layout is known.
@@ -108,35 +109,6 @@ impl Components {
 
 fn is_damage(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof)
-}
-
-fn require(holds: bool, damage: &'static str) -> io::Result<()> {
-    if holds { Ok(()) } else { Err(io::Error::new(ErrorKind::InvalidData, damage)) }
-}
-
-fn bytes<const N: usize>(input: &mut impl Read) -> io::Result<[u8; N]> {
-    let mut bytes = [0; N];
-    input.read_exact(&mut bytes)?;
-    Ok(bytes)
-}
-
-/// Reads a key or a text that follows its length of two bytes.
-fn short_bytes(input: &mut impl Read) -> io::Result<Vec<u8>> {
-    let mut value = vec![0; u16::from_be_bytes(bytes(input)?).into()];
-    input.read_exact(&mut value)?;
-    Ok(value)
-}
-
-fn skip(input: &mut impl io::BufRead, mut count: u64) -> io::Result<()> {
-    while count > 0 {
-        let length = count.min(input.fill_buf()?.len() as u64);
-        if length == 0 {
-            return Err(ErrorKind::UnexpectedEof.into());
-        }
-        input.consume(length as usize);
-        count -= length;
-    }
-    Ok(())
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! `Summary.db`, which has a sample of the keys with their offsets in the index, and then the first and the last key.
 
 use super::index::Entries;
-use super::{bytes, require};
+use super::input::{bytes, require};
 use std::fs::File;
 use std::io::{self, Read, Seek};
 use std::os::unix::fs::FileExt;

@@ -4,13 +4,13 @@
 //! `IF NOT EXISTS` finds no row. So a table is created with another name for a key column, which no client's statement uses.
 //! SSTables do not store that name, and renaming it back opens the table.
 
-use crate::backup::cql;
-use crate::roles::name as quoted;
+use super::cql;
+use crate::quote::name as quoted;
 use driver_core::backup::format::{SchemaObject, Table};
 
 const COLUMN: &str = "pilotmesh_restoring";
 
-pub(in crate::backup) fn is_closed(table: &Table) -> bool {
+pub(super) fn is_closed(table: &Table) -> bool {
     table.key.iter().any(|column| column.starts_with(&format!("{COLUMN} partition_key ")))
 }
 

@@ -2,8 +2,8 @@
 //!
 //! A later raise would leave replicas empty just as the clients start again, and could reset counters.
 
-use crate::backup::cql;
-use crate::backup::datacenters::map_literal;
+use super::cql;
+use super::datacenters::map_literal;
 use driver_core::backup::format::Schema;
 use std::collections::BTreeMap;
 
@@ -12,8 +12,6 @@ use std::collections::BTreeMap;
 pub(crate) struct DeclaredFactors {
     /// By keyspace.
     pub(crate) factors: BTreeMap<String, u32>,
-    /// The number of pilots that would use them, or 0 if any would not. All members must stage a keyspace alike.
-    pub(crate) able_pilots: usize,
 }
 
 impl DeclaredFactors {
@@ -27,7 +25,7 @@ impl DeclaredFactors {
     ) -> BTreeMap<String, u32> {
         let mut changed = BTreeMap::new();
         for (name, &wanted) in &self.factors {
-            let fits = (1..=members).contains(&(wanted as usize)) && self.able_pilots >= members;
+            let fits = (1..=members).contains(&(wanted as usize));
             let Some(replication) = saved.replication.get_mut(name) else { continue };
             // The pilots change only a plain factor of this one datacenter. The other option is the class.
             let present = replication.get(datacenter).and_then(|factor| factor.parse::<u32>().ok());
@@ -56,9 +54,9 @@ mod tests {
     }
 
     /// The factor with which three members restore `shop`, which had one replica.
-    fn restored(option: &str, wanted: u32, able_pilots: usize, surviving: &Schema) -> String {
+    fn restored(option: &str, wanted: u32, surviving: &Schema) -> String {
         let mut saved = shop(option);
-        let declared = DeclaredFactors { factors: BTreeMap::from([("shop".to_owned(), wanted)]), able_pilots };
+        let declared = DeclaredFactors { factors: BTreeMap::from([("shop".to_owned(), wanted)]) };
         declared.apply(&mut saved, surviving, "dc1", 3);
         saved.replication["shop"][option].clone()
     }
@@ -66,11 +64,10 @@ mod tests {
     #[test]
     fn only_a_new_keyspace_gets_a_factor_that_all_members_can_stage() {
         let none = Schema::default();
-        assert_eq!(restored("dc1", 3, 3, &none), "3");
-        assert_eq!(restored("dc1", 4, 3, &none), "1");
-        assert_eq!(restored("dc1", 0, 3, &none), "1");
-        assert_eq!(restored("dc1", 3, 2, &none), "1");
-        assert_eq!(restored("dc1", 3, 3, &shop("dc1")), "1");
-        assert_eq!(restored("replication_factor", 3, 3, &none), "1");
+        assert_eq!(restored("dc1", 3, &none), "3");
+        assert_eq!(restored("dc1", 4, &none), "1");
+        assert_eq!(restored("dc1", 0, &none), "1");
+        assert_eq!(restored("dc1", 3, &shop("dc1")), "1");
+        assert_eq!(restored("replication_factor", 3, &none), "1");
     }
 }
