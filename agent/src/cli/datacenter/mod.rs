@@ -57,9 +57,9 @@ pub(super) struct ViewArgs {
     #[command(flatten)]
     kube: KubeArgs,
     #[command(flatten)]
-    ask: AskArgs,
-    #[command(flatten)]
     fallback: Fallback,
+    #[command(flatten)]
+    ask: AskArgs,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
     output: Output,

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
-/// Adds no flag. It goes beside `--url`, whose field cannot tell a typed URL from the default.
+/// Adds no flag, but tells a typed `--url` from the default. Declare it before that flag, whose field takes it out of the matches.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::cli) struct Fallback {
     has_default_url: bool,
@@ -58,18 +58,19 @@ impl Args for Fallback {
 
 #[cfg(test)]
 mod tests {
-    use crate::cli::command::Command;
     use crate::cli::grammar::parse;
 
     #[test]
     fn typed_url_prevents_the_fallback() {
-        for (line, expected) in [
-            ("pilot status", true),
-            ("pilot status --url http://127.0.0.1:7300", false),
-            ("pilot --url http://127.0.0.1:7300 status", false),
-        ] {
-            let Command::Status(args) = parse(line.split(' ')).unwrap() else { panic!("{line}") };
-            assert_eq!(args.fallback.has_default_url, expected, "{line}");
+        for command in ["status", "why", "datacenter list"] {
+            for (line, expected) in [
+                (format!("pilot {command}"), true),
+                (format!("pilot {command} --url http://127.0.0.1:7300"), false),
+                (format!("pilot --url http://127.0.0.1:7300 {command}"), false),
+            ] {
+                let parsed = format!("{:?}", parse(line.split(' ')).unwrap());
+                assert!(parsed.contains(&format!("has_default_url: {expected}")), "{line}: {parsed}");
+            }
         }
     }
 }

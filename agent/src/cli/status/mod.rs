@@ -55,11 +55,11 @@ pub(super) struct StatusArgs {
     /// Where the cluster is.
     #[command(flatten)]
     pub(super) kube: KubeArgs,
+    #[command(flatten)]
+    fallback: Fallback,
     /// Which pilot.
     #[command(flatten)]
     pub(super) ask: AskArgs,
-    #[command(flatten)]
-    pub(super) fallback: Fallback,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
     pub(super) output: Output,

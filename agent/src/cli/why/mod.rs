@@ -44,11 +44,11 @@ pub(super) struct WhyArgs {
     /// Where the cluster is.
     #[command(flatten)]
     pub(super) kube: KubeArgs,
+    #[command(flatten)]
+    fallback: Fallback,
     /// Which pilot; the coordinator remembers most.
     #[command(flatten)]
     pub(super) ask: AskArgs,
-    #[command(flatten)]
-    pub(super) fallback: Fallback,
     /// The maximum number of decisions to show (text output only).
     #[arg(long, default_value_t = 10)]
     pub(super) last: usize,
