@@ -13,10 +13,12 @@ use protocol::database::DatabasePhase;
 use protocol::view::Liveness;
 use released::{RELEASES, Release};
 use serde_json::json;
+use simulation::database::model;
 use simulation::kubernetes::{PatchKind, Request};
-use simulation::sandbox::client::{Protocol, RowWriter, WriterSettings};
-use simulation::sandbox::engine::{Database, Options, Sandbox};
-use simulation::sandbox::home::{Home, Kind, Wish};
+use simulation::sandbox::client::{RowWriter, WriterSettings};
+use simulation::sandbox::distribution::Progress;
+use simulation::sandbox::engine::{Options, Sandbox};
+use simulation::sandbox::home::{Home, Wish};
 use simulation::sandbox::manifests::NAMESPACE;
 use simulation::sandbox::multicall;
 use std::collections::{BTreeMap, BTreeSet};
@@ -83,14 +85,14 @@ fn trial(release: Release, database: &str, test: impl AsyncFnOnce(&Build, &Build
 async fn upgrade_and_rollback(old: &Build, new: &Build) {
     // It is removed only after a success, because it holds the logs.
     let directory = tempfile::tempdir().expect("a directory").keep();
-    let wish = Wish { database: Some(Kind::Model), ..Wish::default() };
+    let wish = Wish { database: Some(&model::ENTRY), ..Wish::default() };
     let home = Home::take(&directory.join("s"), wish).expect("a sandbox directory");
     let script = directory.join("pilot");
     select(&script, old);
     let options = Options {
         layout: home.layout.clone(),
         replicas: 3,
-        database: Database::Model,
+        database: model::ENTRY.server(Progress::Shown).expect("a built-in server"),
         policy: POLICY.to_owned(),
         stock_timing: false,
         grace: 60,
@@ -101,8 +103,7 @@ async fn upgrade_and_rollback(old: &Build, new: &Build) {
     };
     let sandbox = Sandbox::start(options).await.expect("a sandbox");
     let formed = settle(&sandbox, 3, old).await;
-    let settings = WriterSettings { protocol: Protocol::Model, ..WriterSettings::sparing() };
-    let mut writer = RowWriter::start(sandbox.contacts(), settings);
+    let mut writer = RowWriter::start(&model::ENTRY, sandbox.contacts(), WriterSettings::sparing());
 
     set_image(&sandbox, &script, new);
     assert_eq!(settle(&sandbox, 3, new).await, formed, "the upgrade restarted a database");

@@ -133,7 +133,7 @@ def test_demoted_site_unfences_and_releases_the_source(source: Server, installs:
     values = spec.read_text()
     with installs.unopened_copy():
         assert refusal(writer.write)
-        note("demoting as older pilots do, which know no claim")
+        note("demoting without the claim")
         spec.write_text(json.dumps({"database": installs.name, "cluster": installs.name}))
         eventually("the end of the claim", lambda: not installs.claim())
         request = json.dumps({"cluster": installs.state()["cluster"], "serial": 0, "change": {"demote": None}})

@@ -124,7 +124,7 @@ async fn compare(mesh: &Mesh, peer: &Peer, fault: Fault) -> Result<(f64, f64), B
 async fn start_writer(mesh: &Mesh, contacts: watch::Receiver<Vec<SocketAddr>>) -> Result<RowWriter, BenchError> {
     let user = admin(mesh)?.named(&format!("grey_{:08x}", rand::random::<u32>()));
     let settings = WriterSettings { rows_per_second: 10, ..user };
-    let writer = RowWriter::start_for(mesh.sandbox.database().entry(), contacts, settings);
+    let writer = RowWriter::start(mesh.sandbox.database().entry(), contacts, settings);
     await_first(&writer, WITHIN).await?;
     Ok(writer)
 }

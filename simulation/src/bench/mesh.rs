@@ -3,11 +3,10 @@
 use super::bucket::Bucket;
 use super::family::Selection;
 use super::figures::{Figure, Load, Subject};
-use crate::database::Server;
 use crate::sandbox::backups;
 use crate::sandbox::disk::{DiskError, Machines, enter_namespace};
 use crate::sandbox::distribution::Progress;
-use crate::sandbox::engine::{DATABASE_SETTINGS, Database, Options, Pace, PodView, Sandbox, SandboxError};
+use crate::sandbox::engine::{DATABASE_SETTINGS, Options, Pace, PodView, Sandbox, SandboxError};
 use crate::sandbox::home::{Home, HomeError, Wish, processes_of};
 use crate::sandbox::manifests::{CLAIM, NAMESPACE, set_name};
 use crate::sandbox::process::{self, Signal};
@@ -20,7 +19,7 @@ use protocol::epoch::Epoch;
 use protocol::id::PilotId;
 use protocol::view::Liveness;
 use std::path::PathBuf;
-use std::sync::{Arc, PoisonError};
+use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 /// A mesh comes to rest within this, and so much more for each pilot, which join one after the other; or the measurement
@@ -101,9 +100,10 @@ fn new_folder() -> Result<tempfile::TempDir, BenchError> {
 }
 
 /// Starts all databases at once, as members of a cluster that the pilots then adopt.
-async fn start_adopting(mut options: Options, database: Arc<dyn Server>) -> Result<Sandbox, BenchError> {
+async fn start_adopting(mut options: Options) -> Result<Sandbox, BenchError> {
     // Hundreds of pilots that start together leave a coordinator too little CPU to keep a Lease of the default duration.
     options.policy.push_str("  election: { lease: 60s, step: 10s }\n");
+    let database = &options.database;
     let name = database.entry().name;
     let set = set_name(name);
     let first_pod = [127, options.octet, 0, 2].into();
@@ -118,7 +118,7 @@ async fn start_adopting(mut options: Options, database: Arc<dyn Server>) -> Resu
             args.push(bootstrap::pod::ADOPT.into());
         }
     };
-    Ok(Sandbox::start_with_template(options, database, add_flag).await?)
+    Ok(Sandbox::start_with_template(options, add_flag).await?)
 }
 
 impl Mesh {
@@ -132,12 +132,12 @@ impl Mesh {
     ) -> Result<Self, BenchError> {
         let entry = selection.database;
         let folder = new_folder()?;
-        let home = Home::take_for(folder.path(), Some(entry), Wish::default())?;
+        let home = Home::take(folder.path(), Wish { database: Some(entry), ..Wish::default() })?;
         let database = entry.fetch(Progress::Shown).await?;
         let mut options = Options {
             layout: home.layout.clone(),
             replicas: u32::try_from(size).unwrap_or(u32::MAX),
-            database: Database::of(database.as_ref()),
+            database,
             policy: format!(
                 "{POLICY}  gossip: {{ interval: {gossip_ms}ms, priorInterval: {}ms, maxInterval: {}ms }}\n",
                 gossip_ms * 2,
@@ -159,11 +159,11 @@ impl Mesh {
         }
         let mut machines = None;
         let sandbox = if adopt {
-            start_adopting(options, database).await?
+            start_adopting(options).await?
         } else if selection.needs_disks() {
             options.policy.push_str("  health: { cooldown: 10s }\n");
             machines = Some(Machines::create(enter_namespace()?, &home.layout, set_name(entry.name), size)?);
-            Sandbox::start_with_pace(options, database, Pace::FAULTS, |_| {}).await?
+            Sandbox::start_with_pace(options, Pace::FAULTS, |_| {}).await?
         } else {
             let settings = benchmark.and_then(|benchmark| benchmark.database_settings());
             let configure = |pod: &mut serde_json::Value| {
@@ -171,7 +171,7 @@ impl Mesh {
                     env.extend(settings.map(|value| serde_json::json!({ "name": DATABASE_SETTINGS, "value": value })));
                 }
             };
-            Sandbox::start_with_template(options, database, configure).await?
+            Sandbox::start_with_template(options, configure).await?
         };
         Ok(Self { sandbox, size, machines, bucket, home, folder })
     }
@@ -179,13 +179,13 @@ impl Mesh {
     /// A second sandbox with the same database, pilot and policy. It has no pods until it is scaled to the same size.
     pub(crate) async fn start_empty_twin(&self) -> Result<Self, BenchError> {
         let folder = new_folder()?;
-        let database = self.sandbox.shared_database();
-        let home = Home::take_for(folder.path(), Some(database.entry()), Wish::default())?;
+        let database = self.sandbox.database().entry();
+        let home = Home::take(folder.path(), Wish { database: Some(database), ..Wish::default() })?;
         let mut options = self.sandbox.options().clone();
         options.layout = home.layout.clone();
         options.octet = home.made.octet;
         options.replicas = 0;
-        let sandbox = Sandbox::start_with_server(options, database).await?;
+        let sandbox = Sandbox::start(options).await?;
         Ok(Self { sandbox, size: self.size, machines: None, bucket: None, home, folder })
     }
 

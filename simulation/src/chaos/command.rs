@@ -14,7 +14,7 @@ use crate::database::{self, Entry, Server};
 use crate::sandbox::cgroup::{Cgroup, Limit};
 use crate::sandbox::disk::{self, Machines};
 use crate::sandbox::distribution::Progress;
-use crate::sandbox::engine::{DATABASE_SETTINGS, Database, Options, Pace, Sandbox};
+use crate::sandbox::engine::{DATABASE_SETTINGS, Options, Pace, Sandbox};
 use crate::sandbox::home::{Home, Wish};
 use crate::sandbox::manifests::set_name;
 use crate::sandbox::running::{self, RunError};
@@ -383,8 +383,8 @@ fn new_home(database: &'static Entry, globals: &Globals) -> Result<(Home, Option
             (created.path().to_owned(), Some(created))
         }
     };
-    let wish = Wish { octet: globals.octet, ..Wish::default() };
-    let home = Home::take_for(&directory, Some(database), wish).map_err(RunError::from)?;
+    let wish = Wish { database: Some(database), fresh: false, octet: globals.octet };
+    let home = Home::take(&directory, wish).map_err(RunError::from)?;
     if home.returning {
         return Err(ChaosError::UsedDirectory(directory));
     }
@@ -414,7 +414,7 @@ async fn start_sandbox(
     let options = Options {
         layout: home.layout.clone(),
         replicas: MEMBERS as u32,
-        database: Database::of(server.as_ref()),
+        database: Arc::clone(server),
         policy,
         pilot,
         stock_timing: false,
@@ -423,7 +423,7 @@ async fn start_sandbox(
         streaming: None,
         images: Vec::new(),
     };
-    let sandbox = Sandbox::start_with_pace(options, Arc::clone(server), Pace::FAULTS, |pod| {
+    let sandbox = Sandbox::start_with_pace(options, Pace::FAULTS, |pod| {
         if let Some(settings) = workload.server_settings()
             && let Some(env) = pod["containers"][0]["env"].as_array_mut()
         {

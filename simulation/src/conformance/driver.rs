@@ -5,7 +5,7 @@
 //! that a report can show them.
 
 use crate::sandbox::direct::{DirectError, Member};
-use agent::driver::{BoxFuture, MovedAside, RenderError, StartContext, StartKind};
+use driver_core::{BoxFuture, MovedAside, RenderError, StartContext, StartKind};
 use protocol::database::{DatabasePhase, DatabaseState, RingStatus, VolumeState};
 use protocol::id::DatabaseIdentity;
 use rustix::process::Signal;

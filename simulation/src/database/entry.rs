@@ -39,10 +39,18 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// The server, which is downloaded on first use.
+    /// The server, which is downloaded on first use. Blocks.
     ///
     /// # Errors
     /// If the machine lacks a prerequisite, or the download fails.
+    pub fn server(&self, progress: Progress) -> Result<Arc<dyn Server>, FetchError> {
+        (self.find_server)(progress)
+    }
+
+    /// [`Self::server`] on a thread that may block.
+    ///
+    /// # Errors
+    /// As [`Self::server`].
     pub async fn fetch(&self, progress: Progress) -> Result<Arc<dyn Server>, RunError> {
         let find_server = self.find_server;
         match tokio::task::spawn_blocking(move || find_server(progress)).await {

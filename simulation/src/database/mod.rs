@@ -5,15 +5,14 @@
 
 pub mod cassandra;
 pub mod etcd;
-pub(crate) mod model;
+pub mod model;
 pub mod mongodb;
 pub mod mysql;
 pub mod postgresql;
-pub(crate) mod search;
+pub mod search;
 
 mod client;
 mod entry;
-pub(crate) mod released;
 mod server;
 
 pub use client::{Client, ClientError};

@@ -1,8 +1,8 @@
 //! The lists of a backup's files, which come from its destination.
 
 use super::{KIB, MIB, Outcome, Target};
-use driver_core::backup::extensions::{decode_manifest, decode_section};
 use driver_core::backup::format::{CHUNK_SIZE, File, Manifest, VERSION};
+use driver_core::backup::testing::{decode_manifest, decode_section};
 use serde_json::{Value, json};
 use std::path::{Component, Path};
 

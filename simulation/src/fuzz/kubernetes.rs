@@ -4,6 +4,7 @@ use super::input::Input;
 use super::keys::{cluster, life};
 use super::{KIB, Outcome, Target};
 use bootstrap::cluster;
+use bootstrap::database::cassandra::PROFILE;
 use bootstrap::owned::racks::RACK_OF;
 use bootstrap::owned::rendered;
 use bootstrap::pod::DEFAULT_RACK;
@@ -122,6 +123,7 @@ const OFFERED: &str = include_str!("../../../docs/examples/cassandra.yaml");
 pub(super) const KINDS: u8 = 16;
 
 /// Which kind a call is of.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the call says whether it writes")]
 pub(super) fn kind(call: &Call) -> u8 {
     match call {
         Call::GetLease => 0,
@@ -132,19 +134,6 @@ pub(super) fn kind(call: &Call) -> u8 {
         Call::GetOwnPod => 5,
         Call::GetOwnClaim => 6,
         Call::CreateLease(_) | Call::ReplaceLease { .. } => 7,
-        Call::CreateRecord(_)
-        | Call::ReplaceRecord(..)
-        | Call::StampSet(_)
-        | Call::Scale(..)
-        | Call::Make(..)
-        | Call::Correct(..)
-        | Call::MarkClaim(..)
-        | Call::StampPod(_)
-        | Call::EvictPod(_)
-        | Call::GiveImage { .. }
-        | Call::TellDocument(..)
-        | Call::TellPilot { .. }
-        | Call::PostEvent(_) => 8,
         Call::GetDocument(Kept::Object) => 9,
         Call::GetDocument(Kept::ConfigMap) => 10,
         Call::ListPilots => 11,
@@ -152,6 +141,8 @@ pub(super) fn kind(call: &Call) -> u8 {
         Call::GetRevision(_) => 13,
         Call::ListSets => 14,
         Call::GetOwned(_) => 15,
+        write if write.is_write() => 8,
+        read => panic!("{read:?} has no kind"),
     }
 }
 
@@ -182,26 +173,12 @@ fn told() -> DocumentStatus {
 fn record() -> ClusterState {
     let claim = |n: u32| Uid::new(format!("claim-{n}"));
     let member = |n: u32| MemberRecord { claim: claim(n), identity: DatabaseIdentity::new(format!("host-{n}")) };
+    let members = (0..3).map(|n| (life(n).name, member(n))).collect();
     ClusterState {
-        cluster: cluster(),
-        epoch: Epoch(1),
         roster: (0..3).map(|n| Voter { name: life(n).name, claim: claim(n) }).collect(),
         roster_revision: 1,
-        members: (0..3).map(|n| (life(n).name, member(n))).collect(),
-        retired: Default::default(),
-        given_up: Default::default(),
-        missed: Default::default(),
-        only_on: Default::default(),
-        abandoned: Default::default(),
-        intent: None,
         next_operation: 2,
-        behind: None,
-        defaults: Default::default(),
-        expansions: Default::default(),
-        size_declared_on: None,
-        conditions: vec![],
-        jobs: Default::default(),
-        later: Default::default(),
+        ..ClusterState::of_members(cluster(), Epoch(1), members)
     }
 }
 
@@ -256,6 +233,7 @@ pub(super) fn good(call: &Call) -> Vec<u8> {
 }
 
 /// The same after this was written.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the call says whether it writes")]
 pub(super) fn good_after(call: &Call, written: &Written) -> Vec<u8> {
     let stamp = || json!({ EPOCH: written.stamp.to_string() });
     let lease = |content: &LeaseContent| {
@@ -299,19 +277,6 @@ pub(super) fn good_after(call: &Call, written: &Written) -> Vec<u8> {
         Call::ListClaims => list((0..=3).map(|n| claim(n, stamp())).collect()),
         Call::GetOwnPod => pod(0, stamp()),
         Call::GetOwnClaim => claim(0, stamp()),
-        Call::CreateRecord(_)
-        | Call::ReplaceRecord(..)
-        | Call::StampSet(_)
-        | Call::Scale(..)
-        | Call::Make(..)
-        | Call::Correct(..)
-        | Call::MarkClaim(..)
-        | Call::StampPod(_)
-        | Call::EvictPod(_)
-        | Call::GiveImage { .. }
-        | Call::TellDocument(..)
-        | Call::TellPilot { .. }
-        | Call::PostEvent(_) => json!({ "kind": "Status", "status": "Success" }),
         Call::GetDocument(Kept::Object) => {
             let mut document = json!({ "metadata": meta("c", "document", json!({})), "spec": { "members": 4 } });
             document["status"] = json!(told());
@@ -335,6 +300,8 @@ pub(super) fn good_after(call: &Call, written: &Written) -> Vec<u8> {
             let data = json!({ cluster::TEXT: OFFERED, cluster::STATUS: json!(told()).to_string() });
             json!({ "metadata": meta("c-cluster", "document", json!({})), "data": data })
         }
+        write if write.is_write() => json!({ "kind": "Status", "status": "Success" }),
+        read => panic!("{read:?} has no answer"),
     };
     body.to_string().into_bytes()
 }
@@ -377,7 +344,7 @@ fn answer(bytes: &[u8]) -> Outcome {
         }
         Answer::Owned(Some(found)) => {
             if let Some(Drift::Changed { fields, .. }) =
-                rendered::drift(&found.0, &Owned::Service("c".to_owned()), Some(found))
+                rendered::drift(&PROFILE, &found.0, &Owned::Service("c".to_owned()), Some(found))
             {
                 assert!(fields.iter().all(|field| field.starts_with("spec")), "{fields:?}");
             }
@@ -401,7 +368,7 @@ fn answer(bytes: &[u8]) -> Outcome {
 
 /// What is read of what a call writes.
 fn written(write: &Call, get: &Call) -> Result<Answer, Failure> {
-    let http = translate::encode(&names(), write, "2026-01-01T00:00:00.000000Z")?;
+    let http = translate::encode(&PROFILE, &names(), write, "2026-01-01T00:00:00.000000Z")?;
     let body = http.body.map(|body| body.to_string()).unwrap_or_default();
     read(get, 200, body.as_bytes())
 }

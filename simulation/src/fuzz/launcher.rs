@@ -3,9 +3,6 @@
 use super::input::{Input, chunks};
 use super::stream::finish;
 use super::{KIB, MIB, Outcome, Target};
-use agent::launch::accounts::Accounts;
-use agent::launch::machine::{Client, Effect, End, Event, Machine, MachineSettings, Signal};
-use agent::launch::memory::{LeaveMemory, Memory};
 use agent::launch::wire::{Heard, hear, say};
 use agent::launch_client::next_line;
 use protocol::id::{DatabaseIdentity, OperationId, Uid};
@@ -17,6 +14,9 @@ use protocol::time::{Millis, Timestamp};
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 use std::time::Duration;
+use steps::launch::accounts::Accounts;
+use steps::launch::machine::{Client, Effect, End, Event, Machine, MachineSettings, Signal};
+use steps::launch::memory::{LeaveMemory, Memory};
 
 pub(super) const TARGETS: &[Target] = &[
     Target {
@@ -297,6 +297,7 @@ fn said() -> Vec<Vec<u8>> {
         open_files: Some(3),
         deadline_left: None,
         notices: vec!["a notice".to_owned()],
+        version: None,
     };
     let tool = ToolOutcome { code: Some(0), stdout: "out".to_owned(), stderr: String::new(), timed_out: false };
     [

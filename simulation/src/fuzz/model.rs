@@ -2,7 +2,7 @@
 
 use super::stream::finish;
 use super::{KIB, Outcome, Target};
-use agent::driver::model::wire::{Answer, Mode, Status, ToolReply, read_frame, write_frame};
+use driver_model::wire::{Answer, Mode, Status, ToolReply, read_frame, write_frame};
 use protocol::database::{Progress, RingMember, RingStatus};
 use protocol::id::DatabaseIdentity;
 

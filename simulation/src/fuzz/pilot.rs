@@ -5,16 +5,17 @@ use super::gossip::sample;
 use super::input::{Input, chunk, chunks};
 use super::keys::{cluster, life};
 use super::{MIB, Outcome, Target, kubernetes, messages};
-use policies::decide::Limits;
-use policies::policy::Policy;
+use policies::policy::{Limits, Policy};
 use policies::world::Kept;
+use protocol::admin::{AdminReport, AdminReports};
 use protocol::codec::{decode, encode};
+use protocol::command::CommandName;
 use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
 use protocol::epoch::Epoch;
+use protocol::health::{HealthReports, MemberHealth};
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, Uid};
 use protocol::launcher::{LauncherStatus, ProcessState};
 use protocol::message::Message;
-use protocol::order::OrderName;
 use protocol::promise::Promise;
 use protocol::report::Report;
 use protocol::time::{Millis, Timestamp};
@@ -23,11 +24,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
+use steps::durable::{Accepted, Durable};
 use steps::effect::Effect;
 use steps::event::Event;
 use steps::kubernetes::call::Call;
-use steps::pilot::durable::{Durable, Obeyed};
-use steps::pilot::{Pilot, Rules, Setup};
+use steps::pilot::{Pilot, Setup};
+use steps::rules::Rules;
 
 pub(super) const TARGETS: &[Target] = &[
     Target {
@@ -57,6 +59,21 @@ pub(super) const TARGETS: &[Target] = &[
         per_byte: 256,
         gate: 60,
     },
+    Target {
+        name: "pilot-reports",
+        reads: "the admin and health reports of the members, and decides by them",
+        run: observes,
+        seeds: || REPORTS.map(|text| text.as_bytes().to_vec()).into(),
+        base: 4 * MIB,
+        per_byte: 512,
+        gate: 60,
+    },
+];
+
+/// Pairs of an admin report and a health report.
+const REPORTS: [&str; 2] = [
+    r#"[{"term":3,"voter":true,"available":true,"notes":["a note"]},{"freeMib":900,"commitAgeSeconds":2}]"#,
+    r#"[{"voter":false,"available":false,"holdsNoData":true},{"nearlyFull":true,"loginError":"refused","serverCrashes":2}]"#,
 ];
 
 const ADDRESS: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 7301);
@@ -75,6 +92,8 @@ struct Story {
     answers: BTreeMap<u8, VecDeque<(u16, Vec<u8>)>>,
     /// It has begun an operation.
     begun: bool,
+    /// What every member reports beside its state.
+    reports: Option<(AdminReport, MemberHealth)>,
 }
 
 impl Story {
@@ -104,7 +123,12 @@ impl Story {
             jobs: Vec::new(),
             document: Some(Kept::Object),
             versions: None,
-            capabilities: Default::default(),
+            traits: &policies::database::cassandra::TRAITS,
+            profile: &bootstrap::database::cassandra::PROFILE,
+            seeds: Vec::new(),
+            rack: None,
+            has_backups: false,
+            restore_from: None,
         };
         let mut story = Self {
             pilot: Pilot::new(setup),
@@ -112,19 +136,26 @@ impl Story {
             answers: BTreeMap::new(),
             written: kubernetes::Written::default(),
             begun: false,
+            reports: None,
         };
-        let sees = DatabaseState {
+        story.tell(Event::Launcher(Some(Box::new(running()))));
+        story.probe();
+        story.tell(Event::Volume(VolumeState::Holds(DatabaseIdentity::new("host-0"))));
+        story.look();
+        story
+    }
+
+    /// Its own database serves.
+    fn probe(&mut self) {
+        let state = DatabaseState {
             identity: Some(DatabaseIdentity::new("host-0")),
             ring: sample(0).ring,
             schema_agreed: Some(true),
             replication: Some(3),
             ..DatabaseState::bare(DatabasePhase::Serving)
         };
-        story.tell(Event::Launcher(Some(Box::new(running()))));
-        story.tell(Event::Database(Box::new(sees)));
-        story.tell(Event::Volume(VolumeState::Holds(DatabaseIdentity::new("host-0"))));
-        story.look();
-        story
+        let admin = self.reports.as_ref().map(|(admin, _)| Box::new(admin.clone()));
+        self.tell(Event::Database { state: Box::new(state), admin });
     }
 
     /// All the others live; the last of them would like to join.
@@ -138,7 +169,15 @@ impl Story {
         };
         let peers = (1..=3).map(|n| (life(n).name, peer(n))).collect();
         let view = View { at: Timestamp::from_millis(self.now), peers, digest_bytes: 99, ..View::default() };
-        self.tell(Event::View(Box::new(view)));
+        let mut admin = AdminReports::new();
+        let mut health = HealthReports::new();
+        if let Some((admin_report, health_report)) = &self.reports {
+            for name in view.peers.keys() {
+                admin.insert(name.clone(), Arc::new(admin_report.clone()));
+                health.insert(name.clone(), health_report.clone());
+            }
+        }
+        self.tell(Event::View { view: Box::new(view), admin, health });
     }
 
     /// One event, and all that follows from it at this instant: disk, API and the own database answer at once.
@@ -160,7 +199,6 @@ impl Story {
                         events.push_back(Event::Api { id, result });
                     }
                     Effect::Local(id, _) => events.push_back(Event::Local { id, result: Ok(()) }),
-                    Effect::Repair(_) => {}
                     Effect::Backup(call) => panic!("{call:?} of a pilot without a backup destination"),
                     Effect::Job(call) => panic!("{call:?} of a pilot that runs no jobs"),
                     Effect::Send(to, message) => {
@@ -173,8 +211,8 @@ impl Story {
                             }));
                         }
                     }
-                    Effect::Publish(report) => drop(report.to_values()),
-                    Effect::Streams(_) | Effect::Decided(_) | Effect::Exit => {}
+                    Effect::Publish { report, .. } => drop(report.to_values()),
+                    Effect::Streams(_) | Effect::Decided(_) | Effect::KillDatabase { .. } | Effect::Exit => {}
                 }
             }
         }
@@ -192,6 +230,7 @@ impl Story {
         }
     }
 
+    #[expect(clippy::wildcard_enum_match_arm, reason = "other calls change nothing that is read here")]
     fn write(&mut self, call: &Call) {
         let changed = match call {
             Call::CreateRecord(record) | Call::ReplaceRecord(_, record) => {
@@ -204,29 +243,13 @@ impl Story {
                 Call::GetSet
             }
             Call::MarkClaim(..) => Call::ListClaims,
-            Call::StampPod(_) | Call::EvictPod(_) | Call::GiveImage { .. } => Call::ListPods,
+            Call::EvictPod(_) | Call::GiveImage { .. } => Call::ListPods,
+            write if write.stamped_pod().is_some() => Call::ListPods,
             Call::CreateLease(content) | Call::ReplaceLease { content, .. } => {
                 self.written.lease.clone_from(content);
                 Call::GetLease
             }
-            Call::GetLease
-            | Call::GetRecord
-            | Call::GetSet
-            | Call::ListSets
-            | Call::GetOwned(_)
-            | Call::Make(..)
-            | Call::Correct(..)
-            | Call::GetRevision(_)
-            | Call::ListPods
-            | Call::ListClaims
-            | Call::GetOwnPod
-            | Call::GetOwnClaim
-            | Call::GetDocument(_)
-            | Call::GetOutside(_)
-            | Call::TellDocument(..)
-            | Call::ListPilots
-            | Call::TellPilot { .. }
-            | Call::PostEvent(_) => return,
+            _ => return,
         };
         self.answers.remove(&kubernetes::kind(&changed));
     }
@@ -273,6 +296,7 @@ fn running() -> LauncherStatus {
         open_files: None,
         deadline_left: None,
         notices: vec![],
+        version: None,
     }
 }
 
@@ -286,9 +310,9 @@ fn member() -> Durable {
         cluster: Some(cluster()),
         identity: Some(DatabaseIdentity::new("host-0")),
         begun_under: Some(OperationId::new("1-join-c-0")),
-        obeyed: vec![Obeyed {
+        accepted: vec![Accepted {
             operation: OperationId::new("1-join-c-0"),
-            order: OrderName::Join,
+            command: CommandName::Join,
             pod: Uid::new("pod"),
             epoch: Epoch(2),
         }],
@@ -321,11 +345,12 @@ fn hears(bytes: &[u8]) -> Outcome {
 fn heard() -> Vec<Vec<u8>> {
     let all: Vec<Vec<u8>> = messages::all().iter().map(|message| encode(message).expect("short")).collect();
     let mut seeds: Vec<Vec<u8>> = all.iter().map(|message| said([message.as_slice()])).collect();
-    // An order, from its announcement to its end.
+    // A command, from its announcement to its end.
     for message in messages::all() {
-        if let Message::Deliver { valid_for, order, .. } = message {
-            let announce = encode(&Message::Announce { epoch: order.epoch, sequence: order.sequence }).expect("short");
-            let deliver = encode(&Message::Deliver { nonce: 2, valid_for, order }).expect("short");
+        if let Message::Deliver { valid_for, command, .. } = message {
+            let announce =
+                encode(&Message::Announce { epoch: command.epoch, sequence: command.sequence }).expect("short");
+            let deliver = encode(&Message::Deliver { nonce: 2, valid_for, command }).expect("short");
             seeds.push(said([announce.as_slice(), &deliver]));
         }
     }
@@ -384,6 +409,20 @@ fn remembers(bytes: &[u8]) -> Outcome {
     for message in messages::all() {
         story.pass();
         story.tell(Event::Message(life(1), message));
+    }
+    story.end();
+    Outcome::Read
+}
+
+fn observes(bytes: &[u8]) -> Outcome {
+    let Ok(reports) = serde_json::from_slice(bytes) else {
+        return Outcome::Refused;
+    };
+    let mut story = Story::new(member());
+    story.reports = Some(reports);
+    for _ in 0..PASSES {
+        story.probe();
+        story.pass();
     }
     story.end();
     Outcome::Read

@@ -1,7 +1,7 @@
 //! Volumes of a cluster that was formed without pilots, so that a large one can start without a join for each member.
 
 use super::disk::{Disk, Notes, Stage};
-use agent::driver::model::{DATA, ProcessConfig};
+use driver_model::{DATA, ProcessConfig};
 use std::net::IpAddr;
 use std::path::Path;
 use std::{fs, io};

@@ -1,7 +1,7 @@
 //! A client: numbered rows, written and read at quorum through any member.
 
 use super::message::{ClientAsk, ClientReply, Reply, Request};
-use agent::driver::model::wire::{read_frame, write_frame};
+use driver_model::wire::{read_frame, write_frame};
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;

@@ -1,7 +1,7 @@
 //! What survives a member's process: its identity, what it knows of the ring, and the log of its rows.
 
 use super::ring::Entry;
-use agent::driver::model::{DATA, IDENTITY};
+use driver_model::{DATA, IDENTITY};
 use protocol::id::DatabaseIdentity;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

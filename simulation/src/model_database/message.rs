@@ -3,13 +3,13 @@
 use super::disk::Row;
 use super::primary::Claim;
 use super::ring::Entry;
-use agent::driver::model::primary::{PrimaryReply, PrimaryRequest};
-use agent::driver::model::wire::{Answer, Operation};
+use driver_model::primary::{PrimaryReply, PrimaryRequest};
+use driver_model::wire::{Answer, Operation};
 use protocol::id::DatabaseIdentity;
 use serde::{Deserialize, Serialize};
 
 /// Everything that arrives on the port. The first form is that of the driver's
-/// [`ToolRequest`](agent::driver::model::wire::ToolRequest).
+/// [`ToolRequest`](driver_model::wire::ToolRequest).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Request {

@@ -37,8 +37,8 @@ mod tool;
 
 pub use client::Table;
 
-use agent::driver::model::ProcessConfig;
 use clap::{Parser, Subcommand};
+use driver_model::ProcessConfig;
 use node::Node;
 use start::StartError;
 use std::ffi::OsString;

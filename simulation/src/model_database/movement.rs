@@ -10,7 +10,7 @@ use super::node::{Node, unexpected};
 use super::ring::quorum;
 use super::serve::BATCH_BYTES;
 use super::start::StartError;
-use agent::driver::model::wire::Mode;
+use driver_model::wire::Mode;
 use protocol::database::Progress;
 use protocol::id::DatabaseIdentity;
 use std::collections::BTreeMap;

@@ -3,8 +3,8 @@
 
 use super::message::{PeerAsk, PeerReply};
 use super::node::Node;
-use agent::driver::model::primary::{PrimaryReply, PrimaryRequest, PrimaryStatus};
-use agent::driver::model::wire::Mode;
+use driver_model::primary::{PrimaryReply, PrimaryRequest, PrimaryStatus};
+use driver_model::wire::Mode;
 use protocol::id::DatabaseIdentity;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

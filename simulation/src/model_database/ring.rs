@@ -1,6 +1,6 @@
 //! Who is in the ring and who holds which row. Pure: time comes in as an argument.
 
-use agent::driver::model::wire::Mode;
+use driver_model::wire::Mode;
 use protocol::database::{RingMember, RingStatus};
 use protocol::id::DatabaseIdentity;
 use serde::{Deserialize, Serialize};

@@ -7,7 +7,7 @@ use super::movement;
 use super::node::Node;
 use super::primary;
 use super::ring::hash;
-use agent::driver::model::wire::{Answer, Mode, Operation, read_frame, write_frame};
+use driver_model::wire::{Answer, Mode, Operation, read_frame, write_frame};
 use std::io;
 use std::rc::Rc;
 use tokio::net::{TcpListener, TcpStream};

@@ -1,7 +1,7 @@
 //! The tools beside a running member.
 
-use agent::driver::model::ProcessConfig;
-use agent::driver::model::wire::{Answer, AskError, Mode, Operation, Status, ask};
+use driver_model::ProcessConfig;
+use driver_model::wire::{Answer, AskError, Mode, Operation, Status, ask};
 use std::net::IpAddr;
 use std::process::ExitCode;
 use std::time::Duration;

@@ -167,8 +167,8 @@ pub fn called() -> String {
 fn run(cli: Cli) -> Result<ExitCode, String> {
     let Some(command) = cli.command else {
         let database = cli.database.unwrap_or(database::SANDBOX_DEFAULT);
-        let options = tour::Settings { dir: cli.dir, keep: cli.keep, json: cli.json, database, octet: cli.octet };
-        return block(tour::run_with(options));
+        let options = tour::TourOptions { dir: cli.dir, keep: cli.keep, json: cli.json, database, octet: cli.octet };
+        return block(tour::run(options));
     };
     let flag = cli.dir.as_ref().map_or(String::new(), |dir| format!(" --dir {}", dir.display()));
     let dir = || match &cli.dir {
@@ -182,8 +182,8 @@ fn run(cli: Cli) -> Result<ExitCode, String> {
                 relocation::relocate(&usual, fresh).map_err(|e| format!("cannot prepare {}: {e}", usual.display()))?;
             }
             let (json, octet) = (cli.json, cli.octet);
-            let options = UpOptions { dir: dir()?, flag, replicas, database: None, policy, fresh, json, octet };
-            return block(up::run_with(database, options));
+            let options = UpOptions { dir: dir()?, flag, replicas, database, policy, fresh, json, octet };
+            return block(up::run(options));
         }
         Command::Chaos(arguments) => {
             let globals = chaos::Globals { dir: cli.dir, json: cli.json, octet: cli.octet };
@@ -195,7 +195,7 @@ fn run(cli: Cli) -> Result<ExitCode, String> {
         }
         Command::Ipv6 { database, members, fetch_only: false } => {
             ip_family::select_ipv6().map_err(|e| format!("cannot use the pods' addresses ({e}): run `.ci/ipv6`"))?;
-            let options = tour::Settings { dir: cli.dir, keep: false, json: cli.json, database, octet: cli.octet };
+            let options = tour::TourOptions { dir: cli.dir, keep: false, json: cli.json, database, octet: cli.octet };
             return block(tour::run_chapters(options, ipv6::CHAPTERS, members));
         }
         Command::Scale { replicas } => Order::Scale { replicas },

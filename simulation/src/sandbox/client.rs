@@ -5,7 +5,6 @@ mod gaps;
 mod tls;
 
 pub use crate::database::cassandra::tunnels::through;
-pub use crate::database::released::Protocol;
 pub use crate::database::search::client::Rest;
 pub use gaps::Gap;
 pub use tls::ClientTls;
@@ -23,8 +22,6 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 /// How a writer writes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WriterSettings {
-    /// How the database is spoken to.
-    pub protocol: Protocol,
     /// The keyspace it makes and uses.
     pub keyspace: String,
     /// Copies of each row; written and read at QUORUM of them.
@@ -41,15 +38,7 @@ pub struct WriterSettings {
 
 impl Default for WriterSettings {
     fn default() -> Self {
-        Self {
-            protocol: Protocol::DEFAULT,
-            keyspace: "tour".to_owned(),
-            replication: 3,
-            rows_per_second: 50,
-            row_bytes: 100,
-            role: None,
-            tls: None,
-        }
+        Self { keyspace: "tour".to_owned(), replication: 3, rows_per_second: 50, row_bytes: 100, role: None, tls: None }
     }
 }
 
@@ -141,12 +130,11 @@ pub struct ReadBackError {
 
 impl RowWriter {
     /// Begins to write through the addresses that `contacts` holds at the time; new ones are followed by themselves.
-    pub fn start(contacts: watch::Receiver<Vec<SocketAddr>>, settings: WriterSettings) -> Self {
-        Self::start_for(settings.protocol.entry(), contacts, settings)
-    }
-
-    /// As [`Self::start`], with the test client of any database of the registry. `settings.protocol` is not used.
-    pub fn start_for(database: &'static Entry, contacts: watch::Receiver<Vec<SocketAddr>>, settings: WriterSettings) -> Self {
+    pub fn start(
+        database: &'static Entry,
+        contacts: watch::Receiver<Vec<SocketAddr>>,
+        settings: WriterSettings,
+    ) -> Self {
         let log = Arc::new(Log {
             began: Instant::now(),
             stopped: AtomicBool::new(false),
@@ -247,11 +235,19 @@ impl Drop for RowWriter {
 ///
 /// # Errors
 /// If they cannot be read.
-pub async fn read_all(contacts: &[SocketAddr], settings: &WriterSettings) -> Result<BTreeSet<u64>, String> {
-    read_rows(settings.protocol.entry(), contacts, settings).await.map_err(|error| error.to_string())
+pub async fn read_all(
+    database: &Entry,
+    contacts: &[SocketAddr],
+    settings: &WriterSettings,
+) -> Result<BTreeSet<u64>, String> {
+    read_rows(database, contacts, settings).await.map_err(|error| error.to_string())
 }
 
-async fn read_rows(database: &Entry, contacts: &[SocketAddr], settings: &WriterSettings) -> Result<BTreeSet<u64>, ClientError> {
+async fn read_rows(
+    database: &Entry,
+    contacts: &[SocketAddr],
+    settings: &WriterSettings,
+) -> Result<BTreeSet<u64>, ClientError> {
     let client = (database.connect)(contacts, settings, REQUEST_TIMEOUT).await?;
     client.read_all().await
 }

@@ -1,6 +1,6 @@
 //! A database process run directly from what its driver renders: no launcher, no pilot. For conformance and benches.
 
-use agent::driver::{BoxFuture, Driver, Look, RenderError, StartContext, ToolError, ToolRunner};
+use driver_core::{BoxFuture, Driver, Look, RenderError, StartContext, ToolError, ToolRunner};
 use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::launcher::{DatabaseProgram, ProcessState, Program, ToolOutcome};
 use protocol::time::Millis;
@@ -145,7 +145,7 @@ impl Member {
     /// # Errors
     /// When the start must not be tried yet, in the driver's words.
     pub async fn prepare(&mut self) -> Result<(), String> {
-        self.context = self.driver.prepare_start(self.context.clone(), &self.tools).await?;
+        self.context = self.driver.prepare(self.context.clone(), &self.tools).await?;
         Ok(())
     }
 

@@ -9,7 +9,6 @@ use super::layout::Layout;
 use super::manifests::{self, NAMESPACE, PORTS, Template};
 use super::process::{self, Signal};
 use crate::database::Server;
-pub use crate::database::released::Database;
 use crate::kubernetes::kubelet::{ContainerRun, Kubelet, KubeletCommand, KubeletSettings, LoopbackPool};
 use crate::kubernetes::server::{self, ServerHandle};
 use crate::kubernetes::{ModelApi, ModelTime, Request, controllers};
@@ -53,8 +52,8 @@ pub struct Options {
     pub layout: Layout,
     /// Pods at first; a folder that was used before keeps its own number.
     pub replicas: u32,
-    /// The database, if [`Database`] has a variant for it: see [`Sandbox::database`].
-    pub database: Database,
+    /// The database.
+    pub database: Arc<dyn Server>,
     /// The text of the policy file.
     pub policy: String,
     /// Short test-only waits of the database, or its own.
@@ -176,17 +175,12 @@ struct Inner {
 /// A running sandbox. Dropping it without [`Sandbox::shutdown`] ends its processes the hard way.
 pub struct Sandbox {
     options: Arc<Options>,
-    database: Arc<dyn Server>,
     api: Arc<Mutex<ModelApi>>,
     inner: Arc<Mutex<Inner>>,
     server: Arc<ServerHandle>,
     task: tokio::task::JoinHandle<()>,
     contacts: watch::Sender<Vec<SocketAddr>>,
 }
-
-// The released type has these traits, which `dyn Server` lacks. A server only describes how its pods start.
-impl std::panic::UnwindSafe for Sandbox {}
-impl std::panic::RefUnwindSafe for Sandbox {}
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
@@ -207,21 +201,12 @@ impl Sandbox {
         Self::start_with_settings(options, None).await
     }
 
-    /// As [`Self::start`], for any database of the registry. `options.database` should be [`Database::of`] this server.
-    ///
-    /// # Errors
-    /// If the folder cannot be used.
-    pub async fn start_with_server(options: Options, database: Arc<dyn Server>) -> Result<Self, SandboxError> {
-        Self::start_with_template(options, database, |_| {}).await
-    }
-
     /// As [`Self::start`]. A new cluster gets these settings in its pod template, as [`DATABASE_SETTINGS`].
     ///
     /// # Errors
     /// If the folder cannot be used.
     pub async fn start_with_settings(options: Options, database_settings: Option<&str>) -> Result<Self, SandboxError> {
-        let database = options.database.server();
-        Self::start_with_template(options, database, |pod| {
+        Self::start_with_template(options, |pod| {
             if let Some(env) = pod["containers"][0]["env"].as_array_mut() {
                 env.extend(database_settings.map(|value| json!({ "name": DATABASE_SETTINGS, "value": value })));
             }
@@ -229,19 +214,17 @@ impl Sandbox {
         .await
     }
 
-    /// As [`Self::start_with_server`]. `edit` changes the pod spec of a new cluster.
+    /// As [`Self::start`]. `edit` changes the pod spec of a new cluster.
     pub(crate) async fn start_with_template(
         options: Options,
-        database: Arc<dyn Server>,
         edit: impl FnOnce(&mut Value),
     ) -> Result<Self, SandboxError> {
-        Self::start_with_pace(options, database, Pace::USUAL, edit).await
+        Self::start_with_pace(options, Pace::USUAL, edit).await
     }
 
     /// As [`Self::start_with_template`], with another timing.
     pub(crate) async fn start_with_pace(
         options: Options,
-        database: Arc<dyn Server>,
         pace: Pace,
         edit: impl FnOnce(&mut Value),
     ) -> Result<Self, SandboxError> {
@@ -267,7 +250,7 @@ impl Sandbox {
             std::fs::write(&key, bytes).map_err(io_error("write", &key))?;
         }
         std::fs::write(layout.policy(), &options.policy).map_err(io_error("write", layout.policy()))?;
-        database.prepare(layout).map_err(io_error("prepare", layout.root()))?;
+        options.database.prepare(layout).map_err(io_error("prepare", layout.root()))?;
         let mut api = ModelApi::new(rand::random());
         let restored = restore(&mut api, layout)?;
         let now = wall();
@@ -297,7 +280,7 @@ impl Sandbox {
         let (contacts, _) = watch::channel(Vec::new());
         let beating = beat(
             options.clone(),
-            database.clone(),
+            options.database.clone(),
             api.clone(),
             inner.clone(),
             server.clone(),
@@ -305,13 +288,13 @@ impl Sandbox {
             pace.beat,
         );
         let task = tokio::spawn(beating);
-        let sandbox = Self { options, database, api, inner, server, task, contacts };
+        let sandbox = Self { options, api, inner, server, task, contacts };
         let admin = sandbox.server.kubeconfig_for("admin");
         let path = sandbox.options.layout.kubeconfig("admin");
         std::fs::write(&path, admin).map_err(io_error("write", &path))?;
         if !restored.found {
             let template = Template {
-                database: sandbox.database.entry().name,
+                database: sandbox.options.database.entry().name,
                 replicas: sandbox.options.replicas,
                 grace: sandbox.options.grace,
                 json_logs: false,
@@ -322,8 +305,8 @@ impl Sandbox {
             sandbox.create("/apis/policy/v1/namespaces/default/poddisruptionbudgets", budget)?;
             let mut set = manifests::stateful_set(&template);
             edit(&mut set["spec"]["template"]["spec"]);
-            sandbox.database.adapt_stateful_set(&mut set);
-            for config_map in sandbox.database.config_maps() {
+            sandbox.options.database.adapt_stateful_set(&mut set);
+            for config_map in sandbox.options.database.config_maps() {
                 sandbox.create("/api/v1/namespaces/default/configmaps", config_map)?;
             }
             sandbox.create("/apis/apps/v1/namespaces/default/statefulsets", set)?;
@@ -385,22 +368,17 @@ impl Sandbox {
 
     /// The database that it runs.
     pub fn database(&self) -> &dyn Server {
-        self.database.as_ref()
-    }
-
-    /// The same, to start another sandbox with.
-    pub(crate) fn shared_database(&self) -> Arc<dyn Server> {
-        Arc::clone(&self.database)
+        self.options.database.as_ref()
     }
 
     /// The name of its first StatefulSet.
     pub fn set_name(&self) -> &'static str {
-        manifests::set_name(self.database.entry().name)
+        manifests::set_name(self.options.database.entry().name)
     }
 
     /// The database's data directory on a pod's volume.
     pub(crate) fn data_directory(&self, pod: &str) -> PathBuf {
-        self.options.layout.volume(&format!("{}-{pod}", manifests::CLAIM)).join(self.database.entry().name)
+        self.options.layout.volume(&format!("{}-{pod}", manifests::CLAIM)).join(self.options.database.entry().name)
     }
 
     /// The database's clients find it here: renewed whenever a pod changes.
@@ -467,7 +445,8 @@ impl Sandbox {
     /// When the API refuses.
     pub fn set_database_version(&self, version: &str) -> Result<(), SandboxError> {
         let path = self.set_path();
-        let containers = json!([{ "name": "database", "image": format!("{}:{version}", self.database.entry().name) }]);
+        let containers =
+            json!([{ "name": "database", "image": format!("{}:{version}", self.options.database.entry().name) }]);
         let body = json!({ "spec": { "template": { "spec": { "containers": containers } } } });
         self.ask(Request::patch("admin", &path, crate::kubernetes::PatchKind::Strategic, body)).map(|_| ())
     }
@@ -565,7 +544,7 @@ impl Sandbox {
             let socket = self.options.layout.launcher_socket(&pod.uid);
             drains.spawn(async move {
                 // With everybody ending nobody has to be asked whether to leave: this is what the answer would be.
-                let (client, mut events) = agent::launch_client::LauncherClient::connect(&socket);
+                let (client, mut events) = agent::launch_client::LauncherClient::connect(agent::machine::Host, &socket);
                 // The launcher answers as soon as it is connected; where it is gone there is nothing to drain.
                 let _ = tokio::time::timeout(Duration::from_secs(2), events.recv()).await;
                 tokio::spawn(async move { while events.recv().await.is_some() {} });

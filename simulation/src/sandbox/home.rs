@@ -1,7 +1,5 @@
 //! The folder of a sandbox: whose it is, who runs in it, and what it was made with.
 
-pub use crate::database::released::Kind;
-
 use super::engine::MARK;
 use super::layout::Layout;
 use super::process::marked;
@@ -22,23 +20,15 @@ const OCTETS: std::ops::Range<u8> = 64..76;
 /// Where a range's last address is held by who has the range.
 const TAKEN_PORT: u16 = 7302;
 
-/// What a folder says of itself.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// The content of `sandbox.json`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Made {
     /// The version that made it.
     pub version: String,
-    /// The database whose data lies here, if [`Kind`] has a variant for it: see [`Home::database`].
-    pub database: Kind,
+    /// The database whose data lies here.
+    pub database: &'static Entry,
     /// The second octet of its pods' addresses.
     pub octet: u8,
-}
-
-/// The content of `sandbox.json`: [`Made`] for any database of the registry.
-#[derive(Serialize, Deserialize)]
-struct Marker {
-    version: String,
-    database: &'static Entry,
-    octet: u8,
 }
 
 /// Why a folder cannot be used.
@@ -79,14 +69,14 @@ pub enum HomeError {
     },
     /// Another database's data lies here.
     #[error("{dir} contains a {found} sandbox, but --database is {asked}: omit the flag, add --fresh to start over, or \
-         choose another directory with --dir", dir = dir.display(), found = found.word(), asked = asked.word())]
+         choose another directory with --dir", dir = dir.display())]
     OtherDatabase {
         /// The folder.
         dir: PathBuf,
         /// What lies there.
-        found: Kind,
+        found: &'static str,
         /// What was asked for.
-        asked: Kind,
+        asked: &'static str,
     },
     /// Processes of a sandbox that was killed.
     #[error("processes of a killed sandbox still run in {dir}:{list}\nstop them with `kill {pids}`, or with `kill -9` if \
@@ -156,7 +146,6 @@ pub struct Home {
     pub made: Made,
     /// It held a sandbox before.
     pub returning: bool,
-    database: &'static Entry,
     _lock: Lock,
     _addresses: UdpSocket,
 }
@@ -165,7 +154,7 @@ pub struct Home {
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Wish {
     /// The database; `None` takes what lies there, Cassandra in a new one.
-    pub database: Option<Kind>,
+    pub database: Option<&'static Entry>,
     /// Forget what lies there.
     pub fresh: bool,
     /// The second octet of addresses; `None` takes what was used before, or one that is free.
@@ -178,19 +167,6 @@ impl Home {
     /// # Errors
     /// When somebody else has it, or it is no sandbox's.
     pub fn take(dir: &Path, wish: Wish) -> Result<Self, HomeError> {
-        Self::take_for(dir, wish.database.map(Kind::entry), wish)
-    }
-
-    /// The database whose data is in the folder.
-    pub fn database(&self) -> &'static Entry {
-        self.database
-    }
-
-    /// As [`Self::take`], for any database of the registry. `asked` replaces `wish.database`.
-    ///
-    /// # Errors
-    /// As [`Self::take`].
-    pub fn take_for(dir: &Path, asked: Option<&'static Entry>, wish: Wish) -> Result<Self, HomeError> {
         // Children are told this path and do not start where we do.
         let dir = std::path::absolute(dir).map_err(failed("find", dir))?;
         let layout = Layout::new(&dir);
@@ -209,37 +185,24 @@ impl Home {
             forget(&layout)?;
         }
         let found = read_marker(&marker)?;
-        if let (Some(found), Some(asked)) = (&found, asked)
+        if let (Some(found), Some(asked)) = (&found, wish.database)
             && found.database.name != asked.name
         {
-            return Err(other_database(dir, found.database, asked));
+            return Err(HomeError::OtherDatabase { dir, found: found.database.name, asked: asked.name });
         }
         let returning = found.is_some() && layout.objects().exists();
         let preferred = wish.octet.or(found.as_ref().map(|f| f.octet));
         let (octet, addresses) = take_addresses(preferred, wish.octet.is_some())?;
-        let database = asked.or(found.map(|f| f.database)).unwrap_or(database::SANDBOX_DEFAULT);
+        let database = wish.database.or(found.map(|f| f.database)).unwrap_or(database::SANDBOX_DEFAULT);
         let version = env!("CARGO_PKG_VERSION").to_owned();
-        let made = Made { version: version.clone(), database: Kind::or_placeholder(database), octet };
-        let text = serde_json::to_vec_pretty(&Marker { version, database, octet }).unwrap_or_default();
+        let made = Made { version, database, octet };
+        let text = serde_json::to_vec_pretty(&made).unwrap_or_default();
         fs::write(&marker, text).map_err(failed("write", &marker))?;
-        Ok(Self { layout, made, returning, database, _lock: lock, _addresses: addresses })
+        Ok(Self { layout, made, returning, _lock: lock, _addresses: addresses })
     }
 }
 
-fn other_database(dir: PathBuf, found: &Entry, asked: &Entry) -> HomeError {
-    if let (Some(found), Some(asked)) = (Kind::of(found), Kind::of(asked)) {
-        return HomeError::OtherDatabase { dir, found, asked };
-    }
-    // That variant can only hold a `Kind`.
-    let why = format!(
-        "it contains a {} sandbox, but --database is {}: omit the flag, add --fresh to start over, or choose another \
-         directory with --dir",
-        found.name, asked.name
-    );
-    failed("use", &dir)(io::Error::other(why))
-}
-
-fn read_marker(marker: &Path) -> Result<Option<Marker>, HomeError> {
+fn read_marker(marker: &Path) -> Result<Option<Made>, HomeError> {
     match fs::read(marker) {
         Ok(bytes) => serde_json::from_slice(&bytes)
             .map(Some)
@@ -387,7 +350,7 @@ mod tests {
     use super::*;
 
     fn wish() -> Wish {
-        Wish { database: Some(Kind::Model), ..Wish::default() }
+        Wish { database: Some(&database::model::ENTRY), ..Wish::default() }
     }
 
     #[test]
@@ -424,26 +387,26 @@ mod tests {
         let folder = tempfile::tempdir().expect("folder");
         drop(Home::take(folder.path(), wish()).expect("taken"));
         fs::create_dir(folder.path().join("volumes")).expect("volumes");
-        let other = Wish { database: Some(Kind::Cassandra), ..Wish::default() };
+        let other = Wish { database: Some(database::SANDBOX_DEFAULT), ..Wish::default() };
         let error = Home::take(folder.path(), other).expect_err("refused");
         assert!(matches!(error, HomeError::OtherDatabase { .. }), "{error}");
         let kept = Home::take(folder.path(), Wish::default()).expect("taken");
-        assert_eq!(kept.made.database, Kind::Model, "what lies there is taken without being named");
+        assert_eq!(kept.made.database.name, "model", "what lies there is taken without being named");
         drop(kept);
         drop(Home::take(folder.path(), Wish { fresh: true, ..other }).expect("taken"));
         assert!(!folder.path().join("volumes").exists());
     }
 
     #[test]
-    fn a_database_without_a_kind_is_stored_by_name_and_is_not_taken_for_the_placeholder() {
+    fn database_is_stored_by_name_and_the_refusal_names_both() {
         static NEW: Entry = Entry { name: "new", benchmarks: None, ..database::model::ENTRY };
         let folder = tempfile::tempdir().expect("folder");
-        let home = Home::take_for(folder.path(), Some(&NEW), Wish::default()).expect("taken");
-        assert_eq!(home.database().name, "new");
+        let home = Home::take(folder.path(), Wish { database: Some(&NEW), ..Wish::default() }).expect("taken");
+        assert_eq!(home.made.database.name, "new");
         assert!(fs::read_to_string(home.layout.marker()).expect("marker").contains(r#""database": "new""#));
         drop(home);
         drop(Home::take(folder.path(), Wish { fresh: true, ..wish() }).expect("taken"));
-        let error = Home::take_for(folder.path(), Some(&NEW), Wish::default()).expect_err("refused");
+        let error = Home::take(folder.path(), Wish { database: Some(&NEW), ..Wish::default() }).expect_err("refused");
         assert!(error.to_string().contains("contains a model sandbox, but --database is new"), "{error}");
     }
 

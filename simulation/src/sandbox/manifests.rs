@@ -1,7 +1,6 @@
 //! The objects of a sandbox: those that `bootstrap` renders, changed to run local processes instead of images.
 
-pub use crate::database::released::SET;
-
+use bootstrap::database::DEFAULT;
 use bootstrap::manifest::tree::Map;
 use bootstrap::names;
 use bootstrap::owned::rendered;
@@ -35,7 +34,7 @@ pub struct Template {
 
 /// The name of the StatefulSet in a sandbox with this database.
 pub fn set_name(database: &'static str) -> &'static str {
-    bootstrap::database::named(database).map_or(SET, |profile| profile.name)
+    bootstrap::database::named(database).unwrap_or(DEFAULT).name
 }
 
 /// Tells the agents of this StatefulSet the database's port.
@@ -60,7 +59,7 @@ pub fn stateful_set(template: &Template) -> Value {
     let (name, parts) = (set_name(template.database), parts(template));
     let labels = json!({ "app.kubernetes.io/name": name, "app.kubernetes.io/managed-by": "sandbox" });
     let mut mounts = vec![json!({ "name": CLAIM, "mountPath": DATA_AT })];
-    mounts.extend(parts.launch_mounts().iter().map(|mount| json!(mount)));
+    mounts.extend(parts.launch_mounts(DEFAULT).iter().map(|mount| json!(mount)));
     let database = json!({
         "name": "database",
         "image": format!("{}:local", template.database),
@@ -79,7 +78,7 @@ pub fn stateful_set(template: &Template) -> Value {
             "terminationGracePeriodSeconds": template.grace,
             "initContainers": [agent(&parts, template)],
             "containers": [database],
-            "volumes": parts.volumes(),
+            "volumes": parts.volumes(DEFAULT),
         },
     });
     spec["volumeClaimTemplates"] = json!([{
@@ -90,14 +89,9 @@ pub fn stateful_set(template: &Template) -> Value {
     json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": spec })
 }
 
-/// The headless Service of the StatefulSet.
-pub fn service() -> Value {
-    service_of(SET)
-}
-
 /// The headless Service of the StatefulSet with this name.
 pub fn service_of(name: &str) -> Value {
-    let [(_, headless), ..] = rendered::objects(name, None);
+    let [(_, headless), ..] = rendered::objects(DEFAULT, name, None);
     let mut service = json!(headless);
     service["metadata"] = json!({ "name": name, "namespace": NAMESPACE });
     service["spec"]["selector"] = selector(name);
@@ -106,7 +100,7 @@ pub fn service_of(name: &str) -> Value {
 
 /// The PodDisruptionBudget of the StatefulSet with this name.
 pub(crate) fn budget_of(name: &str) -> Value {
-    let [.., (_, rendered)] = rendered::objects(name, None);
+    let [.., (_, rendered)] = rendered::objects(DEFAULT, name, None);
     let mut budget = json!(rendered);
     budget["metadata"] = json!({ "name": name, "namespace": NAMESPACE });
     budget["spec"]["selector"] = json!({ "matchLabels": selector(name) });
@@ -153,7 +147,7 @@ fn parts(template: &Template) -> PilotParts {
 
 /// The sidecar. All pods share the machine's network and have no DNS or ServiceAccount token.
 fn agent(parts: &PilotParts, template: &Template) -> Value {
-    let mut container = parts.agent();
+    let mut container = parts.agent(DEFAULT);
     // Scenarios and `sandbox pause` freeze agents on purpose, and these probes would restart them.
     container.remove("startupProbe");
     container.remove("livenessProbe");

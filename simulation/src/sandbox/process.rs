@@ -147,7 +147,7 @@ pub fn signal(pid: u32, signal: Signal) {
     }
 }
 
-/// The agent in a pilot's container. That is the first process itself while its watchdog has no child, or in an older build.
+/// The agent in a pilot's container. That is the first process itself while its watchdog has no child.
 pub(crate) fn agent_in(container: u32) -> u32 {
     children(container).first().copied().unwrap_or(container)
 }

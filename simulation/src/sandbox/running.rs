@@ -2,7 +2,7 @@
 
 use super::client::RowCount;
 use super::distribution::{FetchError, Progress};
-use super::engine::{Database, Options, Sandbox, SandboxError};
+use super::engine::{Options, Sandbox, SandboxError};
 use super::home::{Home, HomeError, processes_of};
 use super::process::{self, Signal};
 use super::show::tale::Tale;
@@ -108,11 +108,6 @@ pub(crate) fn log_to(path: &Path, muted: &[&str]) -> Result<(), RunError> {
     begun.map_err(|error| RunError::System { doing: "write logs", source: std::io::Error::other(error) })
 }
 
-/// What people call a database.
-pub fn title(database: &Database) -> String {
-    database.server().title()
-}
-
 impl Running {
     /// Starts everything.
     ///
@@ -121,7 +116,7 @@ impl Running {
     pub async fn start(plan: Plan, form: Form, tale: Tale, footer: String, stop: Stop) -> Result<Self, RunError> {
         let Plan { home, replicas, policy, grace, streaming } = plan;
         let progress = if form == Form::Json { Progress::Silent } else { Progress::Shown };
-        let database = home.database().fetch(progress).await?;
+        let database = home.made.database.fetch(progress).await?;
         log_to(&home.layout.own_log(), database.muted_log_targets())?;
         let kept = std::fs::read_to_string(home.layout.policy()).ok();
         let policy = policy.or(kept).unwrap_or_else(|| POLICY.to_owned());
@@ -129,7 +124,7 @@ impl Running {
         let options = Options {
             layout: home.layout.clone(),
             replicas,
-            database: Database::of(database.as_ref()),
+            database,
             policy,
             pilot: std::env::var_os("PILOT_STORIES_BINARY").map(Into::into),
             stock_timing: false,
@@ -138,7 +133,7 @@ impl Running {
             streaming,
             images: Vec::new(),
         };
-        let stage = Stage::new(Sandbox::start_with_server(options, database).await?);
+        let stage = Stage::new(Sandbox::start(options).await?);
         let (rows, rows_seen) = watch::channel(None);
         let (tale, tale_seen) = watch::channel(tale);
         let sources = Sources {

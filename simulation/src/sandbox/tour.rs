@@ -2,7 +2,7 @@
 
 use super::chapters::{Chapter, Tour};
 use super::cli::called;
-use super::home::{Home, Kind, Wish};
+use super::home::{Home, Wish};
 use super::running::{Plan, RunError, Running};
 use super::show::events;
 use super::show::tale::Tale;
@@ -28,18 +28,9 @@ pub struct TourOptions {
     /// For programs.
     pub json: bool,
     /// The database.
-    pub database: Kind,
+    pub database: &'static Entry,
     /// The second octet of addresses.
     pub octet: Option<u8>,
-}
-
-/// [`TourOptions`] for any database of the registry.
-pub(super) struct Settings {
-    pub(super) dir: Option<PathBuf>,
-    pub(super) keep: bool,
-    pub(super) json: bool,
-    pub(super) database: &'static Entry,
-    pub(super) octet: Option<u8>,
 }
 
 /// Runs the tour to its end.
@@ -47,18 +38,13 @@ pub(super) struct Settings {
 /// # Errors
 /// When it cannot begin.
 pub async fn run(options: TourOptions) -> Result<ExitCode, RunError> {
-    let TourOptions { dir, keep, json, database, octet } = options;
-    run_with(Settings { dir, keep, json, database: database.entry(), octet }).await
-}
-
-pub(super) async fn run_with(options: Settings) -> Result<ExitCode, RunError> {
     let chapters = options.database.tour.chapters;
     run_chapters(options, chapters, 3).await
 }
 
 /// Runs these chapters on a new cluster of this size.
 pub(super) async fn run_chapters(
-    options: Settings,
+    options: TourOptions,
     chapters: &'static [Chapter],
     replicas: u32,
 ) -> Result<ExitCode, RunError> {
@@ -79,7 +65,7 @@ pub(super) async fn run_chapters(
             path
         }
     };
-    let home = Home::take_for(&dir, Some(options.database), Wish { octet: options.octet, ..Wish::default() })?;
+    let home = Home::take(&dir, Wish { database: Some(options.database), fresh: false, octet: options.octet })?;
     if home.returning {
         return Err(RunError::System {
             doing: "start the tour",

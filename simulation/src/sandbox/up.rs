@@ -2,7 +2,7 @@
 
 use super::cli::called;
 use super::control::{self, Answer, Asked, Order};
-use super::home::{Home, Kind, Wish};
+use super::home::{Home, Wish};
 use super::layout::Layout;
 use super::manifests::set_name;
 use super::process::{self, Signal};
@@ -32,7 +32,7 @@ pub struct UpOptions {
     /// Members of a new sandbox; one that returns keeps its size.
     pub replicas: Option<u32>,
     /// The database.
-    pub database: Option<Kind>,
+    pub database: Option<&'static Entry>,
     /// The policy file.
     pub policy: Option<PathBuf>,
     /// Forget what lies there.
@@ -48,18 +48,13 @@ pub struct UpOptions {
 /// # Errors
 /// When it cannot begin.
 pub async fn run(options: UpOptions) -> Result<ExitCode, RunError> {
-    run_with(options.database.map(Kind::entry), options).await
-}
-
-/// As [`run`], for any database of the registry. `database` replaces `options.database`.
-pub(super) async fn run_with(database: Option<&'static Entry>, options: UpOptions) -> Result<ExitCode, RunError> {
     let stop = Stop::listen().map_err(|source| RunError::System { doing: "install signal handlers", source })?;
     let form = Form::choose(options.json);
     let policy = options.policy.as_deref().map(read_policy).transpose()?;
-    let wish = Wish { database: None, fresh: options.fresh, octet: options.octet };
+    let wish = Wish { database: options.database, fresh: options.fresh, octet: options.octet };
     let dir = options.dir.clone();
     // Waits for what a killed one left.
-    let home = tokio::task::spawn_blocking(move || Home::take_for(&dir, database, wish))
+    let home = tokio::task::spawn_blocking(move || Home::take(&dir, wish))
         .await
         .map_err(|error| RunError::System { doing: "lock the directory", source: std::io::Error::other(error) })??;
     let layout = home.layout.clone();
@@ -211,8 +206,8 @@ fn introduction(home: &Home, options: &UpOptions) -> Vec<String> {
     let layout: &Layout = &home.layout;
     let flag = &options.flag;
     let mut lines = vec![match home.returning {
-        true => format!("Resuming the {} sandbox in {}.", home.database().name, layout.root().display()),
-        false => format!("Starting a new {} sandbox in {}.", home.database().name, layout.root().display()),
+        true => format!("Resuming the {} sandbox in {}.", home.made.database.name, layout.root().display()),
+        false => format!("Starting a new {} sandbox in {}.", home.made.database.name, layout.root().display()),
     }];
     if let (true, Some(asked)) = (home.returning, options.replicas) {
         lines.push(format!(
@@ -225,7 +220,7 @@ fn introduction(home: &Home, options: &UpOptions) -> Vec<String> {
         String::new(),
         format!("  export KUBECONFIG={}", layout.kubeconfig("admin").display()),
         "  kubectl get pods,pvc,lease,configmap".to_owned(),
-        format!("  kubectl scale statefulset {} --replicas=4", set_name(home.database().name)),
+        format!("  kubectl scale statefulset {} --replicas=4", set_name(home.made.database.name)),
         format!("  {} status{flag}", called()),
         format!("  {} --help     # also: scale, kill, pause, cut, heal, api", called()),
         "  curl -s http://ADDRESS:7300/state     # an address from the status".to_owned(),

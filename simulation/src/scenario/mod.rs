@@ -3,7 +3,6 @@
 //! [`steps`] and [`rows`] work on any [`Target`] (the sandbox or a real Kubernetes cluster) and any [`Database`]. [`runner`]
 //! runs a list of scenarios on one cluster. [`sandbox`] adds the scenarios that need the sandbox's audit log or fault injection.
 
-mod database;
 pub mod evidence;
 pub mod observer;
 pub mod rows;
@@ -11,14 +10,14 @@ pub mod runner;
 pub mod sandbox;
 pub mod steps;
 
-pub use database::Database;
 pub use observer::Snapshot;
 
+use crate::database::Entry;
 use crate::sandbox::engine::SandboxError;
+use ::steps::pilot::state::StateDocument;
 use protocol::database::DatabasePhase;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
-use steps::pilot::state::StateDocument;
 use tokio::sync::watch;
 
 /// A running cluster that scenarios can observe and act on.
@@ -30,7 +29,7 @@ pub trait Target {
     const TIMEOUT: Duration;
 
     /// The database that the cluster runs.
-    fn database(&self) -> Database;
+    fn database(&self) -> &'static Entry;
 
     /// The latest observation, and every later one.
     fn views(&self) -> watch::Receiver<Self::View>;

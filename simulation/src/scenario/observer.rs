@@ -292,7 +292,7 @@ pub(crate) fn read_objects(api: &ModelApi, set: &str) -> (Option<ClusterState>, 
     let record = api
         .kind("", "configmaps")
         .and_then(|kind| api.get(kind, NAMESPACE, &format!("{set}-pilots")))
-        .and_then(|o| serde_json::from_str(o["data"]["record"].as_str()?).ok());
+        .and_then(|o| ClusterState::decode(o["data"][ClusterState::KEY].as_str()?).ok());
     let replicas = api
         .kind("apps", "statefulsets")
         .and_then(|kind| api.get(kind, NAMESPACE, set))

@@ -2,7 +2,6 @@
 
 use super::evidence::Evidence;
 use super::{ScenarioError, Target, must};
-use crate::database;
 use crate::sandbox::client::{Gap, RowWriter, WriterSettings};
 use std::time::{Duration, Instant};
 
@@ -13,9 +12,7 @@ const FIRST_ROWS: u64 = 20;
 
 /// Starts a client for the target's database.
 pub fn start_writer(target: &impl Target, settings: WriterSettings) -> RowWriter {
-    let described = target.database();
-    let database = database::named(described.name).unwrap_or(described.protocol.entry());
-    RowWriter::start_for(database, target.contacts(), settings)
+    RowWriter::start(target.database(), target.contacts(), settings)
 }
 
 /// Waits until the client's first rows are acknowledged.

@@ -6,7 +6,7 @@ use serde_json::Value;
 use simulation::database::Server;
 use simulation::database::{mysql, postgresql};
 use simulation::sandbox::distribution::Progress;
-use simulation::sandbox::engine::{Database, Options, Sandbox};
+use simulation::sandbox::engine::{Options, Sandbox};
 use simulation::sandbox::layout::Layout;
 use simulation::sandbox::process::Signal;
 use simulation::scenario::runner::{Needs, Scenario};
@@ -68,7 +68,7 @@ impl Case {
         let options = Options {
             layout: Layout::new(directory.join("s")),
             replicas: 3,
-            database: Database::Model,
+            database: Arc::clone(&self.server),
             policy: POLICY.to_owned(),
             stock_timing: false,
             grace: 60,
@@ -77,7 +77,7 @@ impl Case {
             images: Vec::new(),
             pilot: Some(caller_of(&script)),
         };
-        let sandbox = Sandbox::start_with_server(options, Arc::clone(&self.server)).await.expect("a sandbox");
+        let sandbox = Sandbox::start(options).await.expect("a sandbox");
         let mut owned = Stage::new(sandbox);
         let stage = &mut owned;
         self.play(stage, |(needs, ..)| *needs == Needs::Setup).await;

@@ -1,19 +1,16 @@
 //! What releases have stored, in `assets/released`, still opens whole.
 
 use agent::state_file::{DEFAULT_CAPACITY, Loaded, StateFile};
-use protocol::backup::{protection, retention};
-use protocol::job::replication;
-use protocol::record::{ClusterState, copies, entry, import_claim, rack_restart, spares};
-use protocol::{coverage, datacenter, handled, rebuild, recovery, regroup, removal, restore, standby, upgrade_pause};
+use protocol::record::ClusterState;
+use protocol::record::entry::{self, Preserved};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use steps::durable::Durable;
 use steps::launch::memory::Memory;
-use steps::pilot::durable::Durable;
 
 const ASSETS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/assets/released");
 
@@ -60,47 +57,14 @@ fn assert_round_trip<T: Serialize + DeserializeOwned>(name: &str, stored: &Value
     assert_keeps(name, stored, &json!(read));
 }
 
-/// The cluster state keeps these entries as untyped JSON, so its own round trip proves nothing about them.
-fn assert_entry_round_trip(key: &str, stored: &Value) {
-    let check: fn(&str, &Value) = match key {
-        "acceptedCopies" => assert_round_trip::<copies::AcceptedCopies>,
-        "backupDetails" => assert_round_trip::<restore::BackupDetails>,
-        "datacenterRemoval" => assert_round_trip::<removal::Removal>,
-        "gatedMembers" => assert_round_trip::<spares::GatedMembers>,
-        "handledRequests" => assert_round_trip::<BTreeMap<String, handled::Handled>>,
-        "importClaim" => assert_round_trip::<import_claim::ImportClaim>,
-        "protection" => assert_round_trip::<protection::Protection>,
-        "rackRestart" => assert_round_trip::<rack_restart::RackRestart>,
-        "rebuild" => assert_round_trip::<rebuild::RebuildRecord>,
-        "recoveryRepair" => assert_round_trip::<recovery::Recovery>,
-        "regroup" => assert_round_trip::<regroup::RegroupRecord>,
-        "repairLeftOut" => assert_round_trip::<coverage::LeftOut>,
-        "replicationChange" => assert_round_trip::<replication::ReplicationChange>,
-        "site" => assert_round_trip::<standby::Site>,
-        "siteSetback" => assert_round_trip::<String>,
-        "spares" => assert_round_trip::<spares::Spares>,
-        "stale" => assert_round_trip::<BTreeSet<protocol::id::DatabaseIdentity>>,
-        "topologyLock" => assert_round_trip::<datacenter::LockRecord>,
-        "upgradePause" => assert_round_trip::<upgrade_pause::UpgradePause>,
-        // Only a `Catalog` reads and writes it.
-        "retention" => return,
-        _ => panic!("no type reads the entry `{key}`: {stored}"),
-    };
-    check(key, stored);
-}
-
 #[test]
 fn cluster_states_are_read_whole_and_written_back() {
     for stored in recorded("cluster") {
-        let mut state: ClusterState = serde_json::from_value(stored.clone()).expect("a cluster state");
+        let state = ClusterState::decode(&stored.to_string()).expect("a cluster state");
         assert_eq!(entry::check(&state), Ok(()));
-        for (key, value) in state.later.iter().chain(&state.jobs.later) {
-            assert_entry_round_trip(key, value);
-        }
-        if let Some(catalog) = retention::Catalog::of(&state.jobs) {
-            state.jobs.later.remove("retention");
-            catalog.store(&mut state.jobs);
-        }
+        // An entry that its field does not reproduce is written back as it was, so its round trip would prove nothing.
+        assert_eq!(state.preserved, Preserved::default());
+        assert_eq!(state.jobs.preserved, Preserved::default());
         assert_keeps("cluster", &stored, &json!(state));
     }
 }

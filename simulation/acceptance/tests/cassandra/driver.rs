@@ -3,13 +3,14 @@
 mod interrupted;
 mod tls;
 
-use agent::driver::cassandra::{Cassandra, Ports, Run, Settings, Timing, Tls};
-use agent::driver::{BoxFuture, LocalStep, StartContext, StartKind, ToolRunner};
+use driver_cassandra::{Cassandra, Ports, Run, Settings, Timing, Tls};
+use driver_core::{BoxFuture, StartContext, StartKind, ToolRunner};
 use protocol::database::{DatabasePhase, DatabaseState, RingStatus, Versions};
 use rustix::process::Signal;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
 use simulation::conformance::driver::{Rig, every_driver};
+use simulation::database::cassandra::ENTRY;
 use simulation::sandbox::client::{RowWriter, WriterSettings};
 use simulation::sandbox::direct::{LocalTools, Member};
 use simulation::sandbox::distribution::{CassandraHome, Progress, ensure_cassandra, ensure_cassandra_before};
@@ -225,7 +226,7 @@ async fn acknowledged_rows_survive_a_death_a_move_and_a_leave_that_was_cut_off()
     let native = Ports::default().native;
     let at = |members: [&Member; 3]| members.map(|m| SocketAddr::new(m.context().address, native)).to_vec();
     let (tell, contacts) = watch::channel(at([&first, &second, &third]));
-    let mut writer = RowWriter::start(contacts, WriterSettings::default());
+    let mut writer = RowWriter::start(&ENTRY, contacts, WriterSettings::default());
     while writer.acknowledged() < 500 {
         assert!(writer.elapsed() < NEWS, "the first rows took too long");
         sleep(Duration::from_millis(100)).await;
@@ -260,11 +261,10 @@ async fn acknowledged_rows_survive_a_death_a_move_and_a_leave_that_was_cut_off()
         session.query_unpaged(statement, &[]).await.expect("altered");
     }
     drop(session);
-    let seeds = LocalStep::ReloadSeeds(first.context().clone());
-    let reload = first.driver().step(&seeds).expect("a program");
+    let reload = first.driver().reload_seeds(first.context()).expect("a program");
     let outcome = first.tool(&reload, NEWS).await.expect("run");
     assert_eq!(outcome.code, Some(0), "{outcome:?}");
-    let slow = second.driver().step(&LocalStep::LimitStreaming { mebibytes_per_second: Some(1) }).expect("a program");
+    let slow = second.driver().ring().expect("a ring").limit_streaming_command(Some(1));
     let outcome = second.tool(&slow, NEWS).await.expect("run");
     assert_eq!(outcome.code, Some(0), "{outcome:?}");
     said("seeds reloaded, streaming bounded");
@@ -350,11 +350,12 @@ async fn a_database_that_asks_for_a_password_is_looked_at_as_the_mounted_role() 
     mounted("pilot", "second");
     // A driver of a later life of the pilot, at the same database.
     let later = rig.member(1, StartKind::Return, &[first.context()]);
+    let ring = later.driver().ring().expect("a ring");
     let lost = founded.identity.expect("an identity");
     // Cassandra keeps what it knows of a role for two seconds.
     let changed = Instant::now();
     let known = loop {
-        match later.driver().last_address(&lost, &[second.context().address]).await {
+        match ring.find_address(&lost, &[second.context().address]).await {
             Ok(known) => break known,
             Err(why) => assert!(changed.elapsed() < NEWS, "{why}"),
         }
@@ -362,8 +363,8 @@ async fn a_database_that_asks_for_a_password_is_looked_at_as_the_mounted_role() 
     };
     assert_eq!(known, Some(first.context().address));
     mounted("pilot", "wrong");
-    let refused = later.driver().last_address(&lost, &[second.context().address]).await.expect_err("refused");
-    assert!(!refused.contains("wrong"), "{refused}");
+    let refused = ring.find_address(&lost, &[second.context().address]).await.expect_err("refused");
+    assert!(!refused.to_string().contains("wrong"), "{refused}");
     for member in [&mut first, &mut second] {
         member.end(Signal::TERM).await.expect("ends");
     }
@@ -557,9 +558,10 @@ async fn whoever_of_three_is_away_people_and_pilots_may_log_in() {
 /// What a start would run and what lies there, as a pilot sees it before the start, and what it makes of that.
 async fn judged(member: &Member) -> (Versions, Option<String>) {
     let tools: Arc<dyn ToolRunner> = Arc::new(LocalTools);
-    let program = member.driver().program_version(&tools).await.expect("the tool runs");
-    let versions = Versions { program, ..member.driver().data_versions() };
-    let refused = member.driver().version_rules().expect("there are rules").refuse(&versions);
+    let upgrades = member.driver().upgrades().expect("upgrades");
+    let program = upgrades.installed_version(&tools).await.expect("the tool runs");
+    let versions = Versions { program, ..upgrades.volume_versions() };
+    let refused = upgrades.rules().refuse(&versions);
     (versions, refused)
 }
 
@@ -586,7 +588,7 @@ async fn an_older_cassandra_starts_on_the_data_of_a_newer_one_until_that_has_wri
         member.start().expect("starts");
         let state = member.wait_for(DatabasePhase::Serving, BOOT).await.expect("serves");
         let version = state.version.expect("it says its version");
-        member.driver().note_version(&version).expect("noted");
+        member.driver().upgrades().expect("upgrades").record_version(&version).expect("noted");
         let session = log_in(member, "Ada", "wide").await.expect("a session");
         if rows == 0 {
             let keyspace =

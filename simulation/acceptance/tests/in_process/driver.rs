@@ -2,14 +2,12 @@
 
 use super::faults::{Adapter, Kind};
 use super::world::{Life, World};
-use agent::driver::{
-    BoxFuture, Driver, LocalStep, Look, MovedAside, RenderError, StartContext, StartKind, VolumeError,
-};
+use driver_core::{BoxFuture, Driver, Look, MovedAside, RenderError, StartContext, StartKind, VolumeError};
+use policies::database::{DatabaseTraits, cassandra};
 use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::{DatabaseProgram, Program};
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::time::sleep;
@@ -23,6 +21,10 @@ pub(crate) struct InProcess {
 impl Driver for InProcess {
     fn name(&self) -> &'static str {
         "model"
+    }
+
+    fn traits(&self) -> &'static DatabaseTraits {
+        &cassandra::TRAITS
     }
 
     fn program(&self, context: &StartContext) -> Result<DatabaseProgram, RenderError> {
@@ -84,17 +86,5 @@ impl Driver for InProcess {
             self.world.tell(format_args!("{}#{} sees {:?}", self.life.pod, self.life.number, seen.phase));
             seen
         })
-    }
-
-    fn last_address<'a>(
-        &'a self,
-        identity: &'a DatabaseIdentity,
-        _members: &'a [IpAddr],
-    ) -> BoxFuture<'a, Result<Option<IpAddr>, String>> {
-        Box::pin(async move { Err(format!("{identity} cannot be replaced here")) })
-    }
-
-    fn step(&self, _step: &LocalStep) -> Result<Program, RenderError> {
-        Err(RenderError::NoSuchStep { driver: "model", step: "any" })
     }
 }

@@ -3,22 +3,22 @@
 use super::launcher::{Door, Told};
 use super::world::Life;
 use agent::http::Board;
-use agent::launch::accounts::Accounts;
-use agent::launch::machine::{End, Event, Job};
-use agent::launch::memory::Memory;
 use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::epoch::Epoch;
 use protocol::id::{PilotName, Uid};
 use protocol::promise::Promise;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use serde_json::Value;
 use simulation::world::cluster::{Cluster, SET};
 use simulation::world::database::{Data, Databases, Seed, Stage, Start, Turn};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
+use steps::durable::Durable;
 use steps::kubernetes::translate::{EPOCH, HttpCall};
-use steps::pilot::durable::Durable;
+use steps::launch::accounts::Accounts;
+use steps::launch::machine::{End, Event, Job};
+use steps::launch::memory::Memory;
 
 /// What outlives pods.
 #[derive(Default)]
@@ -271,14 +271,15 @@ impl Kube {
                 if self.founders > 1 {
                     return Err(format!("{name} founds a second time"));
                 }
-                let named = |kind: &IntentKind| matches!(kind, IntentKind::Form { founder } if founder.name == *name);
+                let named = |kind: &OperationKind| matches!(kind, OperationKind::Initialize { founder, .. } if founder.name == *name);
                 match intent.is_some_and(|intent| named(&intent.kind)) {
                     true => Ok(()),
                     false => Err(format!("{name} founds without an intent that names it")),
                 }
             }
             (None, Start::Joiner(_) | Start::Added(..) | Start::Replacer(..)) => {
-                let named = |kind: &IntentKind| matches!(kind, IntentKind::Join { joiner, .. } if joiner.name == *name);
+                let named =
+                    |kind: &OperationKind| matches!(kind, OperationKind::Join { joiner, .. } if joiner.name == *name);
                 match intent.is_some_and(|intent| named(&intent.kind)) {
                     true => Ok(()),
                     false => Err(format!("{name} joins without an intent that names it")),

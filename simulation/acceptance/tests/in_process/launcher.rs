@@ -3,8 +3,6 @@
 use super::kube::ended;
 use super::network::Stream;
 use super::world::World;
-use agent::launch::default_care;
-use agent::launch::machine::{Client, Effect, Event, Machine, MachineSettings, Purpose, Signal};
 use agent::launch::wire::{Heard, hear, say};
 use protocol::id::{PilotName, Uid};
 use protocol::launcher::Line;
@@ -12,6 +10,8 @@ use protocol::time::Timestamp;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
+use steps::launch::default_care;
+use steps::launch::machine::{Client, Effect, Event, Machine, MachineSettings, Purpose, Signal};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
@@ -168,7 +168,7 @@ impl Launcher {
         }
     }
 
-    fn spawned(&mut self, job: agent::launch::machine::Job) -> Option<Event> {
+    fn spawned(&mut self, job: steps::launch::machine::Job) -> Option<Event> {
         self.pid += 1;
         Some(Event::Spawned { job, pid: self.pid })
     }

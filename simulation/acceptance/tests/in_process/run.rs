@@ -356,7 +356,7 @@ impl Run {
         let (world, ends) = (self.world.clone(), self.ends.clone());
         tokio::spawn(async move {
             // A task of its own, so that the end of it is told also where it panics.
-            let process = tokio::spawn(run_agent(machine, settings));
+            let process = tokio::spawn(run_agent(machine, settings, tokio::runtime::Handle::current()));
             *super::world::lock(&life.process) = Some(process.abort_handle());
             let ended = process.await;
             let asked_to = life.asked.load(Ordering::Relaxed);

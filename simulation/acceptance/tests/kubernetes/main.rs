@@ -38,8 +38,9 @@ mod voters;
 use cluster::kubectl;
 use harness::Harness;
 use libtest_mimic::Trial;
+use simulation::database::Entry;
+use simulation::scenario::ScenarioError;
 use simulation::scenario::runner::{self, Scenario, Summary};
-use simulation::scenario::{Database, ScenarioError};
 use site::Site;
 use std::process::ExitCode;
 use std::time::SystemTime;
@@ -49,7 +50,7 @@ type Part = Scenario<Site, Outcome>;
 
 /// Scenarios that share one cluster.
 struct Line {
-    database: Database,
+    database: &'static Entry,
     name: &'static str,
     /// Its first StatefulSet.
     set: &'static str,
@@ -114,7 +115,7 @@ fn main() -> ExitCode {
 
 /// The pilot's and the server's image, if the line's variable is set too. Without them, no cluster that merely happens to be
 /// configured is touched.
-fn images(database: Database, variable: Option<&str>) -> Result<[String; 2], String> {
+fn images(database: &'static Entry, variable: Option<&str>) -> Result<[String; 2], String> {
     let named = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty()).ok_or(format!("needs {name}"));
     named("KUBECONFIG")?;
     if let Some(name) = variable {
@@ -126,7 +127,7 @@ fn images(database: Database, variable: Option<&str>) -> Result<[String; 2], Str
 /// Runs these scenarios in a new namespace.
 fn run(
     name: &str,
-    (database, set, images): (Database, &'static str, [String; 2]),
+    (database, set, images): (&'static Entry, &'static str, [String; 2]),
     parts: &[Part],
     summary: &mut Summary,
 ) -> Result<(), String> {

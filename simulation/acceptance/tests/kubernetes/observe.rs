@@ -1,6 +1,7 @@
 //! Polls the pods of a namespace and their pilots.
 
 use crate::cluster::Cluster;
+use protocol::record::ClusterState;
 use serde_json::Value;
 use simulation::sandbox::engine::PodView;
 use simulation::scenario::Snapshot;
@@ -87,7 +88,7 @@ async fn observe(cluster: &Arc<Cluster>, set: &str) -> Option<View> {
     let mesh = Snapshot {
         pods: with_address.collect(),
         states: requests.join_all().await.into_iter().flatten().collect(),
-        record: record.and_then(|object| serde_json::from_str(object["data"]["record"].as_str()?).ok()),
+        record: record.and_then(|object| ClusterState::decode(object["data"][ClusterState::KEY].as_str()?).ok()),
         replicas: u32::try_from(pods.len()).ok()?,
         api: true,
         decisions: Vec::new(),

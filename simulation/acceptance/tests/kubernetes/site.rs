@@ -6,10 +6,11 @@ use crate::observe::{self, View};
 use crate::typed::{Shell, told};
 use http::Method;
 use serde_json::{Value, json};
+use simulation::database::Entry;
 use simulation::sandbox::client::{Rest, RowWriter, WriterSettings};
 use simulation::scenario::evidence::Evidence;
 use simulation::scenario::runner::{Fixture, Verdict};
-use simulation::scenario::{Database, ScenarioError, Target, must, rows, steps, wait_until};
+use simulation::scenario::{ScenarioError, Target, must, rows, steps, wait_until};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -21,7 +22,7 @@ pub(crate) const JVM_OPTIONS: [&str; 2] = ["-XX:TieredStopAtLevel=1", "-XX:-Alwa
 pub(crate) struct Site {
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) shell: Shell,
-    pub(crate) database: Database,
+    pub(crate) database: &'static Entry,
     pub(crate) pilot_image: String,
     pub(crate) image: String,
     /// How clients connect.
@@ -38,7 +39,7 @@ pub(crate) struct Site {
 impl Site {
     pub(crate) fn open(
         namespace: &str,
-        database: Database,
+        database: &'static Entry,
         set: &'static str,
         [pilot_image, image]: [String; 2],
     ) -> Result<Self, String> {
@@ -206,7 +207,7 @@ impl Target for Site {
 
     const TIMEOUT: Duration = Duration::from_secs(900);
 
-    fn database(&self) -> Database {
+    fn database(&self) -> &'static Entry {
         self.database
     }
 

@@ -3,7 +3,6 @@
 use super::{Line, SMOKE_LINE, Story};
 use simulation::database::etcd::{Setup, lines};
 use simulation::sandbox::distribution::Progress;
-use simulation::sandbox::engine::Database;
 
 /// A line that restores into a new cluster also uses the next octet.
 pub(super) const LINES: &[Line] = &[
@@ -15,15 +14,20 @@ pub(super) const LINES: &[Line] = &[
     line("etcd-upgrade", lines::UPGRADE, 134, || Setup::Upgrade.server(Progress::Shown)),
     line("etcd-adopt", lines::ADOPTION, 135, || Setup::Adoption.server(Progress::Shown)),
     line("etcd-security", lines::SECURITY, 136, || Setup::Secure.server(Progress::Shown)),
-    line("etcd-drill", lines::internal::DRILL, 98, || Setup::Plain.server(Progress::Shown)),
+    line("etcd-drill", lines::DRILL, 98, || Setup::Plain.server(Progress::Shown)),
     line("etcd-backup", lines::BACKUP, 138, || Setup::Plain.server(Progress::Shown)),
     line(API_SERVER, lines::API_SERVER, 140, || Setup::Plain.server(Progress::Shown)),
 ];
 
 const API_SERVER: &str = "etcd-apiserver";
 
-pub(super) const fn line(name: &'static str, stories: &'static [Story], octet: u8, server: super::FindServer) -> Line {
-    Line { name, stories, database: || Ok(Database::Model), configured_server: Some(server), octet, ..SMOKE_LINE }
+pub(super) const fn line(
+    name: &'static str,
+    stories: &'static [Story],
+    octet: u8,
+    database: super::FindServer,
+) -> Line {
+    Line { name, stories, database, octet, ..SMOKE_LINE }
 }
 
 /// Why the line with this name cannot run on this machine.

@@ -32,9 +32,9 @@ mod search;
 
 use harness::Harness;
 use libtest_mimic::Trial;
-use simulation::database::Server;
+use simulation::database::{Server, model};
 use simulation::sandbox::distribution::{FetchError, Progress, ensure_cassandra, ensure_cassandra_before};
-use simulation::sandbox::engine::{Database, Options, Sandbox};
+use simulation::sandbox::engine::{Options, Sandbox};
 use simulation::sandbox::layout::Layout;
 use simulation::scenario::ScenarioError;
 use simulation::scenario::runner::Needs::{Check, Members, Nothing, Previous, Setup};
@@ -57,11 +57,7 @@ struct Line {
     name: &'static str,
     stories: &'static [Story],
     /// Fetches the database that the cluster starts with.
-    database: fn() -> Result<Database, Box<dyn Error>>,
-    /// The name of a registered database to run instead.
-    server: Option<&'static str>,
-    /// A server with the line's own configuration to run instead.
-    configured_server: Option<FindServer>,
+    database: FindServer,
     /// Whether the cluster is later upgraded to the current Cassandra.
     upgrades: bool,
     /// The second octet of the pods' addresses, which differs so that lines can run side by side.
@@ -77,9 +73,7 @@ struct Line {
 const SMOKE_LINE: Line = Line {
     name: "smoke",
     stories: SMOKE,
-    database: || Ok(Database::Cassandra(ensure_cassandra(Progress::Shown)?)),
-    server: None,
-    configured_server: None,
+    database: || Ok(Arc::new(ensure_cassandra(Progress::Shown)?)),
     upgrades: false,
     octet: 55,
     grace: AMPLE,
@@ -88,12 +82,11 @@ const SMOKE_LINE: Line = Line {
 };
 
 const LINES: &[Line] = &[
-    Line { name: "model", stories: MODEL, database: || Ok(Database::Model), octet: 56, ..SMOKE_LINE },
+    Line { name: "model", stories: MODEL, database: || model::ENTRY.server(Progress::Shown), octet: 56, ..SMOKE_LINE },
     Line {
         name: "model-primary",
         stories: PRIMARY,
-        database: || Ok(Database::Model),
-        server: Some("model-primary"),
+        database: || model::WITH_PRIMARY.server(Progress::Shown),
         octet: 63,
         ..SMOKE_LINE
     },
@@ -104,7 +97,7 @@ const LINES: &[Line] = &[
     Line {
         name: "upgrade",
         stories: UPGRADE,
-        database: || Ok(Database::Cassandra(ensure_cassandra_before(Progress::Shown)?)),
+        database: || Ok(Arc::new(ensure_cassandra_before(Progress::Shown)?)),
         upgrades: true,
         octet: 53,
         grace: 90,
@@ -425,11 +418,7 @@ impl Line {
             octet: self.octet,
             streaming: self.streaming,
         };
-        let sandbox = match (self.configured_server, self.server.and_then(simulation::database::named)) {
-            (Some(find), _) => Sandbox::start_with_server(options, find()?).await?,
-            (None, Some(entry)) => Sandbox::start_with_server(options, entry.fetch(Progress::Shown).await?).await?,
-            (None, None) => Sandbox::start_with_settings(options, self.settings).await?,
-        };
+        let sandbox = Sandbox::start_with_settings(options, self.settings).await?;
         let mut stage = Stage::new(sandbox);
         let passed = runner::run(self.name, &mut stage, stories, summary).await;
         println!("\n{}", stage.evidence.render());

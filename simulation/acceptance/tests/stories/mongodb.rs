@@ -16,8 +16,8 @@ pub(super) const LINES: &[Line] = &[
     line("mongodb-upgrade", lines::UPGRADE, 146, || Setup::Upgrade.server(Progress::Shown)),
     line("mongodb-adopt", lines::ADOPTION, 147, || Setup::Adoption.server(Progress::Shown)),
     line("mongodb-security", lines::SECURITY, 148, || Setup::Secure.server(Progress::Shown)),
-    line("mongodb-drill", lines::internal::DRILL, 97, || Setup::Plain.server(Progress::Shown)),
+    line("mongodb-drill", lines::DRILL, 97, || Setup::Plain.server(Progress::Shown)),
     line("mongodb-backup", lines::BACKUP, 150, || Setup::Plain.server(Progress::Shown)),
-    line("mongodb-drops", lines::internal::DROPS, 78, || Setup::Plain.server(Progress::Shown)),
+    line("mongodb-drops", lines::DROPS, 78, || Setup::Plain.server(Progress::Shown)),
     line("mongodb-archive", lines::ARCHIVE, 152, || Setup::Plain.server(Progress::Shown)),
 ];

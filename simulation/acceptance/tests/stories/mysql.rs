@@ -2,14 +2,14 @@
 
 use super::Line;
 use super::etcd::line;
-use simulation::database::mysql::{Setup, internal, lines};
+use simulation::database::mysql::{DJANGO, Setup, lines};
 use simulation::sandbox::distribution::Progress;
 
 /// The octets are even, because a line that restores into a new cluster also uses the next one.
 pub(super) const LINES: &[Line] = &[
     line("mysql", lines::SMOKE, 160, || Setup::Plain.server(Progress::Shown)),
     line("mysql-9", lines::NEXT, 162, || Setup::Next.server(Progress::Shown)),
-    line("mysql-django", internal::DJANGO, 244, || Setup::Plain.server(Progress::Shown)),
+    line("mysql-django", DJANGO, 244, || Setup::Plain.server(Progress::Shown)),
     line("mysql-operations", lines::OPERATIONS, 164, || Setup::Plain.server(Progress::Shown)),
     line("mysql-scale", lines::SCALE, 166, || Setup::Plain.server(Progress::Shown)),
     line("mysql-large", lines::LARGE, 168, || Setup::Plain.server(Progress::Shown)),
@@ -22,10 +22,10 @@ pub(super) const LINES: &[Line] = &[
     line("mysql-upgrade", lines::UPGRADE, 180, || Setup::Upgrade.server(Progress::Shown)),
     line("mysql-adopt", lines::ADOPTION, 182, || Setup::Adoption.server(Progress::Shown)),
     line("mysql-security", lines::SECURITY, 184, || Setup::Secure.server(Progress::Shown)),
-    line("mysql-drill", lines::internal::DRILL, 96, || Setup::Plain.server(Progress::Shown)),
+    line("mysql-drill", lines::DRILL, 96, || Setup::Plain.server(Progress::Shown)),
     line("mysql-backup", lines::BACKUP, 186, || Setup::Plain.server(Progress::Shown)),
     line("mysql-restore", lines::RESTORE, 188, || Setup::Plain.server(Progress::Shown)),
-    line("mysql-drops", lines::internal::DROPS, 77, || Setup::Plain.server(Progress::Shown)),
+    line("mysql-drops", lines::DROPS, 77, || Setup::Plain.server(Progress::Shown)),
     line("mysql-archive", lines::ARCHIVE, 190, || Setup::Plain.server(Progress::Shown)),
     line("mysql-pitr", lines::POINT_IN_TIME, 192, || Setup::Plain.server(Progress::Shown)),
     line("mysql-sessions", lines::SESSIONS, 194, || Setup::Plain.server(Progress::Shown)),

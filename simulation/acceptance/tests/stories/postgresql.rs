@@ -2,7 +2,7 @@
 
 use super::Line;
 use super::etcd::line;
-use simulation::database::postgresql::{SCHEDULES, Setup, internal, lines};
+use simulation::database::postgresql::{self, DJANGO, SCHEDULES, Setup, lines};
 use simulation::sandbox::distribution::Progress;
 
 const DEBIAN: &str = "postgresql-debian";
@@ -13,8 +13,8 @@ pub(super) const LINES: &[Line] = &[
     line("postgresql-17", lines::SEVENTEEN, 202, || Setup::Seventeen.server(Progress::Shown)),
     line("postgresql-failover", lines::FAILOVER, 204, || Setup::Plain.server(Progress::Shown)),
     line("postgresql-outage", lines::OUTAGE, 206, || Setup::Plain.server(Progress::Shown)),
-    line("postgresql-django", internal::DJANGO, 246, || Setup::Plain.server(Progress::Shown)),
-    line(DEBIAN, internal::DEBIAN, 248, || Setup::Seventeen.server(Progress::Shown)),
+    line("postgresql-django", DJANGO, 246, || Setup::Plain.server(Progress::Shown)),
+    line(DEBIAN, postgresql::DEBIAN, 248, || Setup::Seventeen.server(Progress::Shown)),
     line("postgresql-operations", lines::OPERATIONS, 208, || Setup::Plain.server(Progress::Shown)),
     line("postgresql-settings", lines::SETTINGS, 210, || Setup::Plain.server(Progress::Shown)),
     line("postgresql-scale", lines::SCALE, 212, || Setup::Plain.server(Progress::Shown)),
@@ -22,10 +22,10 @@ pub(super) const LINES: &[Line] = &[
     line("postgresql-recovery", lines::RECOVERY, 214, || Setup::Plain.server(Progress::Shown)),
     line("postgresql-slots", lines::SLOTS, 216, || Setup::Plain.server(Progress::Shown)),
     line("postgresql-security", lines::SECURITY, 218, || Setup::Secure.server(Progress::Shown)),
-    line("postgresql-drill", lines::internal::DRILL, 95, || Setup::Plain.server(Progress::Shown)),
+    line("postgresql-drill", lines::DRILL, 95, || Setup::Plain.server(Progress::Shown)),
     line("postgresql-backup", lines::BACKUP, 220, || Setup::Plain.server(Progress::Shown)),
     line("postgresql-restore", lines::RESTORE, 222, || Setup::Plain.server(Progress::Shown)),
-    line("postgresql-drops", lines::internal::DROPS, 76, || Setup::Plain.server(Progress::Shown)),
+    line("postgresql-drops", lines::DROPS, 76, || Setup::Plain.server(Progress::Shown)),
     line("postgresql-archive", lines::ARCHIVE, 224, || Setup::Plain.server(Progress::Shown)),
     line("postgresql-pitr", lines::POINT_IN_TIME, 226, || Setup::Plain.server(Progress::Shown)),
     line("postgresql-minor-upgrade", lines::MINOR_UPGRADE, 228, || Setup::MinorUpgrade.server(Progress::Shown)),

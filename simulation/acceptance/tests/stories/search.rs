@@ -1,16 +1,17 @@
 //! The lines for OpenSearch and Elasticsearch. Both run the same scenarios, while a client indexes numbered documents.
 
 use super::{Line, SMOKE_LINE, Story};
+use simulation::database::Server;
+use simulation::sandbox::distribution::FetchError;
 use simulation::sandbox::distribution::Progress;
 use simulation::sandbox::distribution::search::{Release, ensure_search};
-use simulation::sandbox::engine::Database;
 use simulation::sandbox::search::Servers;
 use simulation::scenario::runner::Needs::{Check, Members, Nothing, Previous, Setup};
 use simulation::scenario::sandbox::search::{self, logging, pools, recovery, restarts, scaling, security, settings};
 use simulation::scenario::sandbox::{healthy, rows, spares, steps};
-use std::error::Error;
+use std::sync::Arc;
 
-type Fetched = Result<Database, Box<dyn Error>>;
+pub(super) type Fetched = Result<Arc<dyn Server>, FetchError>;
 
 const OPENSEARCH: [Release; 3] = [Release::OPENSEARCH_BEFORE, Release::OPENSEARCH, Release::OPENSEARCH_NEXT];
 const ELASTICSEARCH: [Release; 3] =
@@ -36,36 +37,32 @@ pub(super) const fn line(name: &'static str, stories: &'static [Story], octet: u
     Line { name, stories, database, octet, settings: Some("node.attr.rolled: never\n"), ..SMOKE_LINE }
 }
 
-pub(super) fn servers(release: Release) -> Result<Servers, Box<dyn Error>> {
+pub(super) fn servers(release: Release) -> Result<Servers, FetchError> {
     Ok(Servers::plain(ensure_search(release, Progress::Shown)?))
 }
 
 fn plain(release: Release) -> Fetched {
-    Ok(Database::Search(servers(release)?))
+    Ok(Arc::new(servers(release)?))
 }
 
 fn upgraded(releases: [Release; 3]) -> Fetched {
     let others =
         releases.into_iter().map(|release| ensure_search(release, Progress::Shown)).collect::<Result<_, _>>()?;
-    Ok(Database::Search(Servers { others, ..servers(releases[0])? }))
+    Ok(Arc::new(Servers { others, ..servers(releases[0])? }))
 }
 
 fn pooled(release: Release) -> Fetched {
-    Ok(Database::Search(Servers { pools: pools::layout(release.product, [3, 3, 0]), ..servers(release)? }))
+    Ok(Arc::new(Servers { pools: pools::layout(release.product, [3, 3, 0]), ..servers(release)? }))
 }
 
 fn logging_cluster() -> Fetched {
     let others = vec![ensure_search(Release::OPENSEARCH_FULL_NEXT, Progress::Shown)?];
-    Ok(Database::Search(Servers { others, pools: logging::layout(2), ..servers(Release::OPENSEARCH_SCHEDULER)? }))
+    Ok(Arc::new(Servers { others, pools: logging::layout(2), ..servers(Release::OPENSEARCH_SCHEDULER)? }))
 }
 
 /// The first member is a dedicated manager, which in OpenSearch cannot check a password until a data node has joined.
 fn secure(release: Release) -> Fetched {
-    Ok(Database::Search(Servers {
-        secure: true,
-        pools: pools::layout(release.product, [1, 2, 0]),
-        ..servers(release)?
-    }))
+    Ok(Arc::new(Servers { secure: true, pools: pools::layout(release.product, [1, 2, 0]), ..servers(release)? }))
 }
 
 const FORM: Story = (Setup, "three_members_form", |s| Box::pin(steps::form(s, 3)));
@@ -144,10 +141,8 @@ const SECURITY: &[Story] = &[
     WRITE,
     (Nothing, "only_the_administrator_reads_documents", |s| Box::pin(security::access_is_restricted(s))),
     (Nothing, "keystore_has_the_entry_of_the_secret", |s| Box::pin(security::keystore_is_filled(s))),
-    (Nothing, "certificate_changes_beside_a_dead_node", |s| {
-        Box::pin(security::internal::certificate_changes_degraded(s))
-    }),
-    (Nothing, "damaged_account_is_repaired", |s| Box::pin(security::internal::account_is_repaired(s))),
+    (Nothing, "certificate_changes_beside_a_dead_node", |s| Box::pin(security::certificate_changes_degraded(s))),
+    (Nothing, "damaged_account_is_repaired", |s| Box::pin(security::account_is_repaired(s))),
     (Nothing, "pilot_user_can_add_a_manager", |s| Box::pin(pools::resize(s, [2, 2, 0]))),
     (Previous, "pilot_user_can_remove_a_manager", |s| Box::pin(pools::resize(s, [1, 2, 0]))),
     READ,

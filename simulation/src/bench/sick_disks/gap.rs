@@ -68,7 +68,7 @@ pub(super) async fn start_writer(
 ) -> Result<RowWriter, BenchError> {
     let user = admin(mesh)?.named(&format!("disk_{:08x}", rand::random::<u32>()));
     let settings = WriterSettings { rows_per_second: ROWS_PER_SECOND, row_bytes: ROW_BYTES, ..user };
-    let writer = RowWriter::start_for(mesh.sandbox.database().entry(), contacts, settings);
+    let writer = RowWriter::start(mesh.sandbox.database().entry(), contacts, settings);
     await_first(&writer, WITHIN).await?;
     Ok(writer)
 }

@@ -26,7 +26,7 @@ pub(crate) async fn start_writer(
 ) -> Result<RowWriter, StoryError> {
     let keyspace = format!("gap-{:08x}", rand::random::<u32>());
     let settings = WriterSettings { keyspace, rows_per_second: WRITES_PER_SECOND, ..user };
-    let writer = RowWriter::start_for(database, contacts, settings);
+    let writer = RowWriter::start(database, contacts, settings);
     await_first(&writer, PATIENCE).await?;
     Ok(writer)
 }

@@ -6,11 +6,11 @@ use crate::sandbox::backups::open;
 use crate::scenario::sandbox::{StoryError, failed};
 use driver_core::backup::format::{Manifest, Member};
 use driver_core::backup::log::{Base, Point};
-use driver_core::backup::upload::Target;
-use driver_core::backup::{Meter, Repository};
-use protocol::archive::with_target_time;
-use protocol::backup::{Action, Assignment, LATEST, Step, Work};
+use driver_core::backup::{Meter, Repository, Target};
+use driver_core::volume::Volume;
+use protocol::backup::{Assignment, BackupTask, LATEST, Step};
 use protocol::id::{ClusterId, OperationId};
+use protocol::restore::RestoreTarget;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Instant;
@@ -41,16 +41,18 @@ async fn plan_last_day(days: u64) -> Result<f64, StoryError> {
     let destination = tempfile::tempdir().map_err(failed)?;
     let repository = open(destination.path()).map_err(failed)?;
     for day in 0..days {
-        back_up(&repository, day).await.map_err(failed)?;
+        back_up(&repository, Volume::new(destination.path()), day).await.map_err(failed)?;
         write_segments(&destination.path().join(HOME).join("log/segments/h"), day).map_err(failed)?;
     }
     let target = point(days * SEGMENTS_PER_DAY).time - 1;
-    let from = Some(with_target_time(None, target));
+    let mut work = BackupTask::restore(LATEST);
+    work.set_target(Some(RestoreTarget::time(target)));
     let task = Assignment {
         id: OperationId::new("restore"),
         cluster: ClusterId::new("1"),
-        work: Work { action: Action::Restore, backup: LATEST.to_owned(), from, only: Vec::new() },
+        work,
         step: Step::Check,
+        part: None,
         started: 0,
         member: None,
         members: 1,
@@ -66,13 +68,13 @@ fn point(position: u64) -> Point {
     Point::new(position, 1, position * SEGMENT_MILLISECONDS)
 }
 
-async fn back_up(repository: &Repository, day: u64) -> driver_core::backup::Result<()> {
+async fn back_up(repository: &Repository, volume: Volume<'_>, day: u64) -> driver_core::backup::Result<()> {
     let name = format!("day-{day:02}");
     repository.record_base(HOME, &name, &Base::new("h".to_owned(), point(day * SEGMENTS_PER_DAY))).await?;
     let manifest =
         Manifest { member: Member { pod: "orders-0".to_owned(), ..Member::default() }, ..Manifest::default() };
     let target = Target { home: HOME, name: &name, host: "host" };
-    repository.upload(target, manifest, &BTreeMap::new(), &Meter::new(None)).await?;
+    repository.upload(volume, target, manifest, &BTreeMap::new(), &Meter::new(None)).await?;
     repository.commit(HOME, "shop", &name, 0, 1).await.map(drop)
 }
 

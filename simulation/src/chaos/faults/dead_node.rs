@@ -9,7 +9,6 @@ use crate::scenario::Snapshot;
 use crate::scenario::sandbox::failed;
 use crate::scenario::sandbox::replacement::lose_volume;
 use crate::scenario::sandbox::spares::{allow_spares, is_replaced};
-use protocol::record::spares::GatedMembers;
 
 impl Injector<'_> {
     /// The node is silent until a spare stands in. Its pod then starts on a new volume, and the spare leaves.
@@ -20,7 +19,7 @@ impl Injector<'_> {
         allow_spares(stage)?;
         if self.cluster.workload.promises().replacement == Replacement::AfterRepair {
             let is_gated = |seen: &Snapshot| {
-                let mut gated = seen.record.iter().flat_map(|record| GatedMembers::of(record).0);
+                let mut gated = seen.record.iter().flat_map(|record| record.gated_members.0.clone());
                 gated.any(|member| member.as_str() == identity)
             };
             stage.until("the member's start gate", CONVERGE_WITHIN, is_gated).await?;

@@ -9,7 +9,6 @@ use crate::scenario::sandbox::failed;
 use crate::scenario::sandbox::voters::approve;
 use crate::scenario::{ScenarioError, Snapshot};
 use bootstrap::access::ACCESS_FILE;
-use protocol::job::replication::ReplicationChange;
 use std::fs;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -18,7 +17,7 @@ use tokio::time::sleep;
 const INTO_STEP: Duration = Duration::from_secs(20);
 
 fn is_changing(seen: &Snapshot) -> bool {
-    seen.record.as_ref().is_none_or(|record| ReplicationChange::of(&record.jobs).is_some())
+    seen.record.as_ref().is_none_or(|record| record.jobs.replication_change.is_some())
 }
 
 impl Injector<'_> {

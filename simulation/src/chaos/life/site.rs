@@ -4,7 +4,7 @@ use super::subject;
 use crate::chaos::command::{ChaosError, GRACE};
 use crate::database::Entry;
 use crate::sandbox::distribution::Progress;
-use crate::sandbox::engine::{Database, Options, Pace, Sandbox};
+use crate::sandbox::engine::{Options, Pace, Sandbox};
 use crate::sandbox::home::{Home, Wish};
 use crate::sandbox::running::{self, RunError};
 use std::path::PathBuf;
@@ -22,12 +22,13 @@ pub(crate) struct SiteArguments {
 /// Runs until it is killed. Unlike `sandbox up`, it does not observe the pilots, which would take CPU time from them.
 pub(crate) async fn run_site(arguments: SiteArguments, directory: PathBuf) -> Result<ExitCode, ChaosError> {
     let server = (subject(arguments.database)?.find)(Progress::Silent).map_err(RunError::from)?.server;
-    let home = Home::take_for(&directory, Some(arguments.database), Wish::default()).map_err(RunError::from)?;
+    let home = Home::take(&directory, Wish { database: Some(arguments.database), ..Wish::default() })
+        .map_err(RunError::from)?;
     running::log_to(&home.layout.own_log(), server.muted_log_targets())?;
     let options = Options {
         layout: home.layout.clone(),
         replicas: 0,
-        database: Database::of(server.as_ref()),
+        database: server,
         policy: running::read_policy(&arguments.policy)?,
         pilot: arguments.pilot,
         stock_timing: false,
@@ -36,6 +37,6 @@ pub(crate) async fn run_site(arguments: SiteArguments, directory: PathBuf) -> Re
         streaming: None,
         images: Vec::new(),
     };
-    let _sandbox = Sandbox::start_with_pace(options, server, Pace::FAULTS, |_| {}).await.map_err(RunError::from)?;
+    let _sandbox = Sandbox::start_with_pace(options, Pace::FAULTS, |_| {}).await.map_err(RunError::from)?;
     std::future::pending().await
 }

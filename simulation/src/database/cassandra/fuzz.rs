@@ -2,9 +2,9 @@
 
 use crate::fuzz::input::{Input, chunk};
 use crate::fuzz::{KIB, MIB, Outcome, Target};
-use agent::driver::cassandra::rows::{Gossip, Keyspace, Local, Peer, Rows, Stream};
-use agent::driver::cassandra::{Cassandra, Heartbeats, Run, Settings, mode, see};
-use agent::driver::{Driver, StartContext, StartKind};
+use driver_cassandra::rows::{Gossip, Keyspace, Local, Peer, Rows, Stream};
+use driver_cassandra::{Cassandra, Heartbeats, Run, Settings, mode, see};
+use driver_core::{Driver, StartContext, StartKind};
 use serde_json::{Map, Value};
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;

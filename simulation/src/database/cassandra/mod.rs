@@ -17,9 +17,9 @@ use crate::sandbox::ip_family;
 use crate::sandbox::layout::Layout;
 use crate::sandbox::process;
 use crate::sandbox::secrets::{ADMIN_USER, PILOT_USER, create_passwords, has_passwords, secret};
-use agent::driver::cassandra::{Ports, Run, Settings, Timing};
 use async_trait::async_trait;
 use distribution::{CassandraHome, ensure_cassandra};
+use driver_cassandra::{Ports, Run, Settings, Timing};
 use scylla::client::session_builder::SessionBuilder;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -27,7 +27,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
 
-pub(crate) static ENTRY: Entry = Entry {
+/// Its entry in the registry.
+pub static ENTRY: Entry = Entry {
     name: "cassandra",
     client_port: 9042,
     help: "Apache Cassandra, fetched on first use",

@@ -8,9 +8,9 @@ use crate::chaos::Workload;
 use crate::model_database::{Table, adoption};
 use crate::sandbox::chapters::{self, Tour};
 use crate::sandbox::client::WriterSettings;
-use agent::driver::model::wire::{self, Answer, Mode, Operation};
-use agent::driver::model::{Behaviour, Settings};
 use async_trait::async_trait;
+use driver_model::wire::{self, Answer, Mode, Operation};
+use driver_model::{Behaviour, Settings};
 use protocol::database::RingStatus;
 use std::collections::BTreeSet;
 use std::io;
@@ -19,7 +19,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(crate) static ENTRY: Entry = Entry {
+/// Its entry in the registry.
+pub static ENTRY: Entry = Entry {
     name: "model",
     client_port: 9042,
     help: "A small replicated store of our own: fifty pilots fit on two cores",
@@ -44,7 +45,8 @@ pub(crate) static ENTRY: Entry = Entry {
     benchmarks: None,
 };
 
-pub(crate) static WITH_PRIMARY: Entry = Entry {
+/// The same store with a primary.
+pub static WITH_PRIMARY: Entry = Entry {
     name: "model-primary",
     help: "The same store with a primary, to try `pilot switchover`",
     find_server: |_progress| Ok(Arc::new(primary::ServerWithPrimary)),

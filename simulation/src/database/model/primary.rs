@@ -11,7 +11,7 @@ use crate::scenario::sandbox::tune::url;
 use crate::scenario::sandbox::voters::writer::with_pause;
 use crate::scenario::sandbox::{PATIENCE, Stage, StoryError, must, roll, steps};
 use crate::scenario::steps::settled;
-use agent::driver::model::primary::ELECTIONS;
+use driver_model::primary::ELECTIONS;
 use protocol::admin::{AdminReports, MemberRole};
 use protocol::primary::{ROLE_LABEL, RoleLabel};
 use serde::Deserialize;

@@ -13,13 +13,9 @@ mod servers;
 mod tour;
 
 pub(crate) use life::LIFE;
+pub use scenario::django::DJANGO;
 pub use scenario::lines;
 pub use servers::Setup;
-
-/// Items that only pilotmesh's own tests use. **Unstable:** any release may change them.
-pub mod internal {
-    pub use super::scenario::django::DJANGO;
-}
 
 use super::Entry;
 use crate::sandbox::chapters::Tour;

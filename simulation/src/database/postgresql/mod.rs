@@ -13,15 +13,11 @@ mod sql;
 mod tour;
 
 pub(crate) use life::LIFE;
+pub use scenario::debian::DEBIAN;
+pub use scenario::django::DJANGO;
 pub use scenario::lines;
 pub use schedules::SCHEDULES;
 pub use servers::Setup;
-
-/// Items that only pilotmesh's own tests use. **Unstable:** any release may change them.
-pub mod internal {
-    pub use super::scenario::debian::DEBIAN;
-    pub use super::scenario::django::DJANGO;
-}
 
 use super::Entry;
 use crate::sandbox::chapters::Tour;

@@ -8,7 +8,7 @@ use crate::sandbox::distribution::pins::Pin;
 use crate::sandbox::distribution::{
     FetchError, LAST_LINES, Missing, Progress, failed, prerequisites, remove, unprivileged_cache_root,
 };
-use agent::driver::search::{Archive, Product};
+use driver_search::{Archive, Product};
 use std::fs::{self, OpenOptions, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};

@@ -16,10 +16,10 @@ use crate::sandbox::client::WriterSettings;
 use crate::sandbox::distribution::{FetchError, Progress};
 use crate::sandbox::engine::pilot_command;
 use crate::sandbox::layout::Layout;
-use agent::driver::search::Product;
 use async_trait::async_trait;
 use client::Rest;
 use distribution::{Release, ensure_search};
+use driver_search::Product;
 use http::Method;
 use serde_json::Value;
 use servers::{ADMIN_USER, Servers};
@@ -27,7 +27,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-pub(crate) static OPENSEARCH: Entry = Entry {
+/// OpenSearch's entry in the registry.
+pub static OPENSEARCH: Entry = Entry {
     name: "opensearch",
     client_port: 9200,
     help: "OpenSearch, fetched on first use",
@@ -39,7 +40,8 @@ pub(crate) static OPENSEARCH: Entry = Entry {
     benchmarks: Some(bench::cli::BENCHMARKS),
 };
 
-pub(crate) static ELASTICSEARCH: Entry = Entry {
+/// Elasticsearch's entry in the registry.
+pub static ELASTICSEARCH: Entry = Entry {
     name: "elasticsearch",
     help: "Elasticsearch, fetched on first use",
     find_server: |progress| find_server(Release::ELASTICSEARCH, progress),

@@ -3,7 +3,7 @@
 use super::distribution::{Release, SearchHome, ensure_search, run};
 use super::servers::Servers;
 use crate::sandbox::distribution::{FetchError, Progress, failed, remove};
-use agent::driver::search::Product;
+use driver_search::Product;
 use std::fs;
 use std::process::Command;
 

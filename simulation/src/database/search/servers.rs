@@ -4,13 +4,15 @@ pub use crate::sandbox::secrets::{ADMIN_USER, PILOT_USER, secret};
 
 use super::distribution::SearchHome;
 use crate::sandbox::certificates::{Authority, Secret};
-use crate::sandbox::client::{ClientTls, Protocol, WriterSettings};
+use crate::sandbox::client::{ClientTls, WriterSettings};
 use crate::sandbox::ip_family;
 use crate::sandbox::layout::Layout;
 use crate::sandbox::manifests::NAMESPACE;
-use agent::driver::search::{Certificate, Product, Settings, Tls};
 use bootstrap::database::Profile;
 use bootstrap::database::search::{ELASTICSEARCH, HTTP_PORT, OPENSEARCH};
+use driver_core::member::Certificate;
+use driver_core::settings::Tls;
+use driver_search::{Product, Settings};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::fs::{self, Permissions};
@@ -200,8 +202,7 @@ impl Servers {
     /// # Errors
     /// If the Secrets cannot be read.
     pub fn client(&self, layout: &Layout, user: &str) -> io::Result<WriterSettings> {
-        let (protocol, rows_per_second) = (Protocol::Search, 5);
-        let mut settings = WriterSettings { protocol, replication: 2, rows_per_second, ..WriterSettings::default() };
+        let mut settings = WriterSettings { replication: 2, rows_per_second: 5, ..WriterSettings::default() };
         if self.secure {
             settings.tls = Some(ClientTls { secret: certificate(layout, TLS_SECRET)?, server: SERVER_NAME.to_owned() });
             settings.role = Some((user.to_owned(), fs::read_to_string(secret(layout, user).join("password"))?));

@@ -3,7 +3,7 @@
 use super::{Stage, StoryError, must};
 use crate::kubernetes::{AuditEntry, Method, ModelTime};
 use crate::sandbox::engine::wall;
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use std::collections::BTreeMap;
 use std::sync::PoisonError;
 
@@ -81,8 +81,8 @@ pub fn join_opened<'a>(writes: &'a [RecordWrite], pod: &str) -> Option<&'a Recor
 /// Whether the record carries the intent of this pod's join.
 pub fn opens_join(record: &ClusterState, pod: &str) -> bool {
     record.intent.as_ref().is_some_and(|i| match &i.kind {
-        IntentKind::Join { joiner, .. } | IntentKind::Replace { joiner, .. } => joiner.name.as_str() == pod,
-        IntentKind::Form { .. } | IntentKind::Leave { .. } | IntentKind::Restart { .. } => false,
+        OperationKind::Join { joiner, .. } | OperationKind::Replace { joiner, .. } => joiner.name.as_str() == pod,
+        OperationKind::Initialize { .. } | OperationKind::Decommission { .. } | OperationKind::Restart { .. } => false,
     })
 }
 
@@ -99,13 +99,13 @@ fn is_retired(record: &ClusterState, identity: &str) -> bool {
 pub fn leaves_opened(writes: &[RecordWrite], identity: &str) -> usize {
     count_changes(writes, |record| {
         record.intent.as_ref().and_then(|i| match &i.kind {
-            IntentKind::Leave { identity: leaver, .. } => {
+            OperationKind::Decommission { identity: leaver, .. } => {
                 (leaver.as_str() == identity).then(|| i.operation.to_string())
             }
-            IntentKind::Form { .. }
-            | IntentKind::Join { .. }
-            | IntentKind::Restart { .. }
-            | IntentKind::Replace { .. } => None,
+            OperationKind::Initialize { .. }
+            | OperationKind::Join { .. }
+            | OperationKind::Restart { .. }
+            | OperationKind::Replace { .. } => None,
         })
     })
 }

@@ -3,7 +3,6 @@
 use super::{PATIENCE, Stage, StoryError, failed, must};
 use crate::sandbox::engine::{Options, pilot_command};
 use crate::scenario::{Snapshot, rows};
-use protocol::backup::protection::Protection;
 use serde_json::Value;
 use std::time::Instant;
 
@@ -42,7 +41,7 @@ pub async fn backup(stage: &Stage, command: &str) -> Result<Value, StoryError> {
 
 /// Whether the pilots have yet to back up a new, restored or recovered cluster.
 pub(crate) fn is_due(seen: &Snapshot) -> bool {
-    seen.record.as_ref().is_some_and(|record| Protection::of(&record.jobs).due.is_some())
+    seen.record.as_ref().is_some_and(|record| record.jobs.protection.due.is_some())
 }
 
 /// Waits for that backup, so that it does not run beside the next scenario.

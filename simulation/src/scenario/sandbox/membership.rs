@@ -5,7 +5,7 @@ use super::{PATIENCE, Snapshot, Stage, StoryError, audit, must, steps};
 use crate::kubernetes::Request;
 use crate::sandbox::manifests::NAMESPACE;
 use crate::sandbox::process::Signal;
-use policies::decide::SIZE_REFUSED;
+use policies::plan::record::SIZE_REFUSED;
 use protocol::database::DatabasePhase;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};

@@ -12,7 +12,7 @@ pub mod healthy;
 pub mod membership;
 pub mod outages;
 pub mod policy;
-pub(crate) mod released;
+pub mod released;
 pub mod replacement;
 pub mod returns;
 pub mod roll;
@@ -25,11 +25,6 @@ mod volumes;
 pub(crate) mod voters;
 pub(crate) mod withheld;
 
-/// Scenarios that only this workspace's tests use. **Unstable:** any release may change them.
-pub mod internal {
-    pub use super::released::released_backups_restore;
-}
-
 pub use super::{ScenarioError as StoryError, Snapshot, evidence, must, observer, own_phase};
 pub use crate::database::cassandra::scenario::{exclusions, maintenance, repair, tools as cassandra, upgrade};
 pub use crate::database::model::primary;
@@ -39,6 +34,8 @@ use super::wait_until;
 use crate::sandbox::client::{RowWriter, WriterSettings};
 use crate::sandbox::engine::{PodView, Sandbox};
 use crate::sandbox::process;
+use ::steps::decisions::Entry;
+use ::steps::pilot::state::DecisionsDocument;
 use evidence::Evidence;
 use observer::Observer;
 use policies::plan::Verdict;
@@ -46,8 +43,6 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::future::Future;
 use std::time::{Duration, Instant};
-use steps::pilot::decisions::Entry;
-use steps::pilot::state::DecisionsDocument;
 use tokio::sync::watch;
 
 /// A machine under load takes its time: nothing is judged by the clock, but nothing waits for ever.

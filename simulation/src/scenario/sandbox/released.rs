@@ -7,7 +7,6 @@ use super::voters::writer::Written;
 use super::voters::{admin, contacts, eventually, files};
 use super::{Stage, StoryError, failed, must};
 use crate::sandbox::backups::{folder, open};
-use driver_core::backup::extensions::archive_end;
 use protocol::backup::LATEST;
 use std::fs::{self, File};
 use std::io;
@@ -102,7 +101,7 @@ async fn record(stage: &Stage, archive: &Path) -> Result<(), StoryError> {
         }
         let written = UNIX_EPOCH.elapsed().map_err(failed)?.as_millis();
         eventually(async || {
-            let end = archive_end(&repository, &taken).await.map_err(failed)?;
+            let end = repository.archive_end(&taken).await.map_err(failed)?;
             must(end.is_some_and(|end| u128::from(end.time) > written), "the rows are not archived")
         })
         .await?;

@@ -4,7 +4,7 @@ use super::{Stage, StoryError, audit, must};
 use crate::kubernetes::Method;
 use crate::sandbox::engine::{Sandbox, SandboxError};
 use crate::scenario::steps as shared;
-use protocol::record::IntentKind;
+use protocol::record::OperationKind;
 use std::collections::BTreeSet;
 use std::time::Instant;
 
@@ -34,11 +34,11 @@ pub async fn roll_by(
     change(&stage.sandbox)?;
     shared::await_rollout(stage, &before, members).await?;
     let writes = audit::record_writes(stage, since)?;
-    let mut restarts: Vec<&IntentKind> = writes
+    let mut restarts: Vec<&OperationKind> = writes
         .iter()
         .filter_map(|w| w.record.intent.as_ref())
         .map(|i| &i.kind)
-        .filter(|kind| matches!(kind, IntentKind::Restart { .. }))
+        .filter(|kind| matches!(kind, OperationKind::Restart { .. }))
         .collect();
     // A postponed restart is opened again for the same pod. A second restart would name the new pod.
     restarts.dedup();

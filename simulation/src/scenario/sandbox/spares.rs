@@ -1,4 +1,4 @@
-//! Nodes that stay down: the operations beside them, and their spares. **Unstable:** any release may change these items.
+//! Nodes that stay down: the operations beside them, and their spares.
 
 use super::backup::backup;
 use super::voters::backup::{Saved, approve_restore};

@@ -1,9 +1,10 @@
 //! The sandbox as a target of the shared steps and as a fixture of the runner.
 
 use super::{PATIENCE, Stage, rows};
+use crate::database::Entry;
 use crate::sandbox::process::Signal;
 use crate::scenario::runner::{Fixture, Verdict};
-use crate::scenario::{Database, ScenarioError, Snapshot, Target, must, steps};
+use crate::scenario::{ScenarioError, Snapshot, Target, must, steps};
 use protocol::database::DatabasePhase;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -14,8 +15,8 @@ impl Target for Stage {
 
     const TIMEOUT: Duration = PATIENCE;
 
-    fn database(&self) -> Database {
-        Database::of(self.sandbox.database().entry())
+    fn database(&self) -> &'static Entry {
+        self.sandbox.database().entry()
     }
 
     fn views(&self) -> watch::Receiver<Snapshot> {

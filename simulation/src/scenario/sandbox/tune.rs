@@ -7,7 +7,7 @@ use crate::sandbox::client::WriterSettings;
 use crate::sandbox::manifests::NAMESPACE;
 use crate::scenario::rows::start_writer;
 use crate::scenario::steps::{await_rollout, settled};
-use protocol::record::{ClusterState, IntentKind};
+use protocol::record::{ClusterState, OperationKind};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
@@ -133,12 +133,12 @@ async fn compare(
     change(stage, &before).await?;
     let writes = audit::record_writes(stage, since)?;
     let records: Vec<&ClusterState> = before.record.iter().chain(writes.iter().map(|write| &write.record)).collect();
-    let mut steps: Vec<(String, Option<&IntentKind>)> = records
+    let mut steps: Vec<(String, Option<&OperationKind>)> = records
         .windows(2)
         .filter_map(|pair| Some((step(pair[0], pair[1])?, pair[1].intent.as_ref().map(|intent| &intent.kind))))
         .collect();
     // A postponed restart is opened again for the same pod. A second restart would name the new pod.
-    steps.dedup_by(|next, last| next == last && matches!(next.1, Some(IntentKind::Restart { .. })));
+    steps.dedup_by(|next, last| next == last && matches!(next.1, Some(OperationKind::Restart { .. })));
     let taken: Vec<String> = steps.into_iter().map(|(step, _)| step).collect();
     must(!taken.is_empty() && planned == taken, format!("planned {planned:?}, but the cluster did {taken:?}"))?;
     stage.evidence.step("pilot plan", took, None, format!("planned and done: {}", taken.join(", ")));
@@ -148,7 +148,8 @@ async fn compare(
 /// The operation that this write of the cluster state opens, or the cleanup that it finishes.
 fn step(old: &ClusterState, new: &ClusterState) -> Option<String> {
     if let Some(intent) = new.intent.as_ref().filter(|_| old.intent.is_none()) {
-        let action = if matches!(intent.kind, IntentKind::Leave { .. }) { "decommission" } else { intent.kind.word() };
+        let action =
+            if matches!(intent.kind, OperationKind::Decommission { .. }) { "decommission" } else { intent.kind.word() };
         return Some(format!("{action} {}", intent.kind.subject().name));
     }
     let (old_cleanup, new_cleanup) = (&old.jobs.cleanup.as_ref()?.members, &new.jobs.cleanup.as_ref()?.members);

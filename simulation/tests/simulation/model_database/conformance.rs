@@ -1,9 +1,9 @@
 //! The model's driver in the story that every driver must pass.
 
 use super::ring::{address, driver, quick};
-use agent::driver::model::Behaviour;
-use agent::driver::model::wire::{Answer, Operation, ask};
-use agent::driver::{BoxFuture, StartContext, StartKind};
+use driver_core::{BoxFuture, StartContext, StartKind};
+use driver_model::Behaviour;
+use driver_model::wire::{Answer, Operation, ask};
 use simulation::conformance::driver::{Rig, every_driver};
 use simulation::sandbox::direct::Member;
 use std::net::{IpAddr, SocketAddr};

@@ -3,11 +3,12 @@
 mod conformance;
 mod ring;
 
-use agent::driver::model::Behaviour;
-use agent::driver::{Driver, LocalStep, MovedAside, StartKind};
+use driver_core::{Driver, MovedAside, StartKind};
+use driver_model::Behaviour;
 use protocol::database::{DatabasePhase, RingStatus, VolumeState};
 use ring::{Member, Writer, address, agreed, missing, quick, ring, table, until};
-use simulation::sandbox::client::{Protocol, RowWriter, WriterSettings};
+use simulation::database::model;
+use simulation::sandbox::client::{RowWriter, WriterSettings};
 use std::net::SocketAddr;
 use std::process::Output;
 
@@ -172,7 +173,7 @@ async fn a_leave_cut_off_is_forgotten_and_once_done_the_data_starts_no_more_unti
     }
     let leave = leaver.begin_leave();
     until("it leaves again", async || leaver.look().await.phase == DatabasePhase::Leaving).await;
-    assert!(leaver.step(&LocalStep::LimitStreaming { mebibytes_per_second: None }).status.success());
+    assert!(leaver.limit_streaming(None).status.success());
     let left = leave.await.expect("joins");
     assert!(left.status.success(), "{}", said(&left));
     assert!(leaver.leave().await.status.success(), "a second leave has nothing to do");
@@ -294,8 +295,7 @@ async fn the_sandboxs_writer_counts_the_models_acknowledgements_too() {
     let members = ring(3, &quick()).await;
     let contacts = members.iter().map(|m| SocketAddr::from((m.address, 9042))).collect();
     let (_keep, contacts) = tokio::sync::watch::channel(contacts);
-    let settings = WriterSettings { protocol: Protocol::Model, ..WriterSettings::default() };
-    let mut writer = RowWriter::start(contacts, settings);
+    let mut writer = RowWriter::start(&model::ENTRY, contacts, WriterSettings::default());
     until("rows are acknowledged", async || writer.acknowledged() >= 200).await;
     writer.stop().await;
     let read = writer.read_back().await.expect("reads");

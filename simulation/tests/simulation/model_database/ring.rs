@@ -1,8 +1,8 @@
 //! Members as real processes, started as a launcher would start them: what the driver renders, nothing else.
 
-use agent::driver::model::wire::{Answer, Operation, ask};
-use agent::driver::model::{Behaviour, Model, Settings};
-use agent::driver::{Driver, Look, StartContext, StartKind, ToolError, ToolRunner};
+use driver_core::{Driver, Look, StartContext, StartKind, ToolError, ToolRunner};
+use driver_model::wire::{Answer, Operation, ask};
+use driver_model::{Behaviour, Model, Settings};
 use protocol::database::{DatabasePhase, DatabaseState, RingMember, RingStatus};
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::{DatabaseProgram, ProcessState, Program, ToolOutcome};
@@ -58,7 +58,7 @@ impl ToolRunner for NoTools {
         &'a self,
         program: &'a Program,
         _timeout: Duration,
-    ) -> agent::driver::BoxFuture<'a, Result<ToolOutcome, ToolError>> {
+    ) -> driver_core::BoxFuture<'a, Result<ToolOutcome, ToolError>> {
         panic!("the driver asked for {program:?}")
     }
 }
@@ -181,9 +181,10 @@ impl Member {
         tokio::task::spawn_blocking(move || drain.output().expect("runs")).await.expect("joins")
     }
 
-    /// Runs a local step.
-    pub(crate) fn step(&self, step: &agent::driver::LocalStep) -> Output {
-        command(&self.driver.step(step).expect("has it")).output().expect("runs")
+    /// Runs the command that limits streaming.
+    pub(crate) fn limit_streaming(&self, mebibytes_per_second: Option<u32>) -> Output {
+        let ring = self.driver.ring().expect("a ring");
+        command(&ring.limit_streaming_command(mebibytes_per_second)).output().expect("runs")
     }
 }
 

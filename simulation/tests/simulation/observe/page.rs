@@ -4,6 +4,7 @@ use super::browser::{Browser, ENTER, TAB};
 use super::{SANDBOX, has, model_cluster};
 use crate::sandbox::{Sandbox, eventually};
 use agent::http::{Board, Health, serve};
+use protocol::admin::AdminReports;
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -101,7 +102,12 @@ fn page_keeps_text_as_text_and_works_narrow_dark_and_by_keyboard() {
     let mut state: Value = state.expect("JSON");
     let newest = std::time::UNIX_EPOCH.elapsed().expect("a clock").as_secs() - 3 * 3600;
     state["backups"] = json!({ "revision": [7, 1], "newest": newest, "restoring": false });
-    board.set(serde_json::from_value(state).expect("a state"), decisions.expect("decisions"), health);
+    board.set(
+        serde_json::from_value(state).expect("a state"),
+        AdminReports::new(),
+        decisions.expect("decisions"),
+        health,
+    );
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let server = runtime.block_on(serve(([127, 0, 0, 1], 0).into(), board)).expect("a server");
     let browser = Browser::start();
@@ -152,7 +158,12 @@ fn page_of_200_members_streams_and_keeps_the_selection() {
     let publish = |state: &Value| {
         let decisions = serde_json::from_str(include_str!("../../../../agent/tests/golden/decisions.json"));
         let health = Health { alive: Ok(()), started: true, ready: Vec::new() };
-        board.set(serde_json::from_value(state.clone()).expect("a state"), decisions.expect("decisions"), health);
+        board.set(
+            serde_json::from_value(state.clone()).expect("a state"),
+            AdminReports::new(),
+            decisions.expect("decisions"),
+            health,
+        );
     };
     publish(&state);
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");

@@ -22,7 +22,7 @@ fn record() -> Value {
 async fn an_approval_is_given_once_and_only_for_what_waits_for_one() {
     let server = served().await;
     let client = client(&server, "ann").await;
-    assert_eq!(waiting(&client, "default").await.expect("read"), []);
+    assert_eq!(waiting(&client, "default", None).await.expect("read"), []);
 
     let labels = json!({ "app.kubernetes.io/managed-by": "pilotmesh" });
     let map = json!({
@@ -36,15 +36,15 @@ async fn an_approval_is_given_once_and_only_for_what_waits_for_one() {
     });
     post(&client, CLAIMS, &claim).await;
 
-    let found = waiting(&client, "default").await.expect("read");
+    let found = waiting(&client, "default", None).await.expect("read");
     let told: Vec<(&str, &str, bool)> =
         found.iter().map(|a| (a.operation.as_str(), a.claim.as_str(), a.approved)).collect();
     assert_eq!(told, [("7-replace-orders-2", "data-orders-2", false)]);
 
     let refused = approve(&client, "default", "8-replace-orders-2").await.expect_err("nobody asked for that");
-    assert!(refused.contains("pending: 7-replace-orders-2"), "{refused}");
+    assert!(format!("{refused:#}").contains("pending: 7-replace-orders-2"), "{refused:#}");
     for _ in 0..2 {
         approve(&client, "default", "7-replace-orders-2").await.expect("given");
-        assert!(waiting(&client, "default").await.expect("read")[0].approved);
+        assert!(waiting(&client, "default", None).await.expect("read")[0].approved);
     }
 }

@@ -2,7 +2,7 @@
 
 use super::served::{client, post, served};
 use super::support::stateful_set;
-use agent::cli::first_size::give;
+use agent::cli::hooks::first_size::give;
 use serde_json::{Value, json};
 
 const SETS: &str = "/apis/apps/v1/namespaces/default/statefulsets";
@@ -17,7 +17,7 @@ async fn a_set_made_without_a_size_gets_its_first_one_once() {
     let server = served().await;
     let client = client(&server, "user").await;
     let said = give(&client, "default", "s", 3, 1, false).await.expect_err("there is none");
-    assert!(said.contains("StatefulSet s does not exist in namespace default"), "{said}");
+    assert!(format!("{said:#}").contains("StatefulSet s does not exist in namespace default"), "{said:#}");
 
     let made = stateful_set("s", 1, |set| {
         set["spec"].as_object_mut().expect("a mapping").remove("replicas");
@@ -45,6 +45,6 @@ async fn a_document_gets_the_first_size_as_well_and_keeps_one_that_it_has() {
     let client = client(&server, "user").await;
     post(&client, SETS, &stateful_set("s", 1, |_| {})).await;
     let said = give(&client, "default", "s", 3, 1, true).await.expect_err("there is none");
-    assert!(said.contains("CassandraCluster s does not exist"), "{said}");
+    assert!(format!("{said:#}").contains("CassandraCluster s does not exist"), "{said:#}");
     assert_eq!(set(&client).await["spec"]["replicas"], 1, "nothing is given by halves");
 }

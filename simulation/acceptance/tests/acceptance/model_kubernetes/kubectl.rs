@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::{Command as Program, Output, Stdio};
 use std::time::Duration;
 
-use agent::cli::{Cli, Command, deploy};
+use agent::cli::deploy::{self, InjectArgs};
 use clap::Parser;
 use serde_json::{Value, json};
 use simulation::kubernetes::controllers;
@@ -120,11 +120,9 @@ fn kustomize_makes_with_the_component_what_inject_makes() {
     let Some(program) = program_for("the component for kustomize") else { return };
     let manifest = format!("{ORDERS}---\n{OWN_POLICY}");
     let inject = |more: &[&str]| {
-        let words = ["pilot", "inject", "-f", "orders.yaml", "--image", "registry.example/pilot:0.5.0"];
+        let words = ["inject", "-f", "orders.yaml", "--image", "registry.example/pilot:0.5.0"];
         let choices = ["--follow-members", "--secure=false"];
-        let Command::Inject(arguments) = Cli::parse_from(words.iter().chain(&choices).chain(more)).command else {
-            panic!("it is the command to inject");
-        };
+        let arguments = InjectArgs::parse_from(words.iter().chain(&choices).chain(more));
         deploy::inject(&arguments, &manifest, "orders.yaml").expect("injected").out
     };
     for more in [&[][..], &["--adopt"], &["--plain-container"]] {

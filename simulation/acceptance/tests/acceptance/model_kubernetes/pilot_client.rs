@@ -53,7 +53,12 @@ impl Server {
             claim_template: "data".to_owned(),
             pod: PilotName::parse("orders-0").expect("a name"),
         };
-        let client = Api::new(kube::Client::new(server.clone(), "default"), names, Arc::new(server.clone()));
+        let client = Api::new(
+            kube::Client::new(server.clone(), "default"),
+            names,
+            bootstrap::database::DEFAULT,
+            Arc::new(server.clone()),
+        );
         (server, client)
     }
 
@@ -146,7 +151,7 @@ async fn expired_snapshot_fails_the_whole_list() {
         create_pvc(api, "other");
         api.compact(api.store().revision());
     };
-    let result = client.send(&Call::ListClaims, TIMEOUT).await;
+    let result = client.send(&Call::ListClaims, TIMEOUT).await.map_err(|failed| failed.failure);
     assert!(matches!(&result, Err(Failure::Ambiguous(why)) if why.contains("410")), "{result:?}");
 }
 
@@ -195,7 +200,7 @@ async fn retry_after_is_passed_on_unless_a_pdb_sent_it() {
         (&evict, 429, by_pdb, None),
     ] {
         server.state().overloaded = Some((status, body));
-        let failed = client.send_with_retry_after(call, TIMEOUT).await.expect_err("a failure");
+        let failed = client.send(call, TIMEOUT).await.expect_err("a failure");
         assert_eq!(failed.retry_after, seconds.map(Duration::from_secs), "{call:?}");
     }
 }

@@ -94,6 +94,7 @@ fn is_shared(path: &str) -> bool {
     }
     let is_own = |family: &&str| {
         path.contains(&format!("/database/{family}/"))
+            || path.ends_with(&format!("/database/{family}.rs"))
             || path.contains(&format!("/drivers/{family}/"))
             || path == format!("{TEMPLATES}/_{family}.tpl")
     };
@@ -169,7 +170,7 @@ fn shared_code_names_no_database() {
     let problems = exceptions::compare(&findings, &allowed);
     assert!(
         problems.is_empty(),
-        "{}\nAsk for a capability, or move the code to the family's folder. Released API and stored formats go in {EXCEPTIONS}.",
+        "{}\nAsk for a capability, or move the code to the family's folder. Stored formats and names that users see go in {EXCEPTIONS}.",
         problems.concat()
     );
 }
@@ -186,6 +187,7 @@ fn every_profile_is_among_the_names() {
 fn only_a_family_and_a_registry_are_exempt() {
     for path in [
         "policies/src/database/search/order.rs",
+        "agent/src/cli/adopt/database/mysql.rs",
         "agent/drivers/cassandra/src/lib.rs",
         "bootstrap/chart/templates/_search.tpl",
         "simulation/src/database/mod.rs",

@@ -1,7 +1,7 @@
 //! What `commitlog_sync: batch` costs. The figures are printed, not asserted: run it with `--nocapture`.
 
 use super::pod::{Pod, create_table, row, setting};
-use agent::driver::StartKind;
+use driver_core::StartKind;
 use rustix::process::Signal;
 use scylla::client::session::Session;
 use std::ops::Range;

@@ -1,8 +1,8 @@
 //! Every database metric, compared with what `nodetool` prints.
 
 use super::pod::{PATIENCE, Pod, create_table, execute};
-use agent::driver::cassandra::Cassandra;
-use agent::driver::{Driver, Figure, Look, StartKind, ToolRunner};
+use driver_cassandra::Cassandra;
+use driver_core::{Driver, Figure, Look, StartKind, ToolRunner};
 use protocol::launcher::ProcessState;
 use protocol::time::Millis;
 use simulation::sandbox::direct::LocalTools;

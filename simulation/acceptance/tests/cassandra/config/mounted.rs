@@ -1,8 +1,8 @@
 //! A `cassandra.yaml` that the user has mounted into the image.
 
 use super::pod::{PATIENCE, Pod, create_table, execute, row, setting};
-use agent::driver::cassandra::ClientTls;
-use agent::driver::{LocalStep, StartKind};
+use driver_cassandra::ClientTls;
+use driver_core::StartKind;
 use rustix::process::Signal;
 use serde_json::Value;
 use simulation::sandbox::certificates::Authority;
@@ -48,7 +48,7 @@ async fn mounted_file_with_passwords_refuses_anonymous_clients() {
     assert_eq!(setting(&session, "storage_compatibility_mode").await.as_deref(), Some("NONE"));
     assert_eq!(rendered(pod.joiner()).await["num_tokens"], 4);
 
-    let reload = member.driver().step(&LocalStep::ReloadSeeds(pod.joiner().context().clone())).expect("renders");
+    let reload = member.driver().reload_seeds(pod.joiner().context()).expect("renders");
     let outcome = member.tool(&reload, PATIENCE).await.expect("runs");
     assert_eq!(outcome.code, Some(0), "{outcome:?}");
     assert!(fs::read_to_string(pod.path("run/conf/cassandra.yaml")).expect("is there").contains("TrieMemtable"));

@@ -1,7 +1,7 @@
 //! A folder laid out like the official image, with the real jars behind its `cassandra` and `nodetool`.
 
-use agent::driver::cassandra::{Cassandra, Ports, Run, Settings, Timing};
-use agent::driver::{Driver, StartContext, StartKind};
+use driver_cassandra::{Cassandra, Ports, Run, Settings, Timing};
+use driver_core::{Driver, StartContext, StartKind};
 use protocol::database::DatabasePhase;
 use protocol::launcher::Program;
 use scylla::client::session::Session;

@@ -1,8 +1,8 @@
 //! Decommissions and bootstraps of real Cassandra that are interrupted and retried.
 
 use super::{BOOT, ONE_CLUSTER, folder, grow, rig};
-use agent::driver::cassandra::Ports;
-use agent::driver::{LocalStep, StartKind};
+use driver_cassandra::Ports;
+use driver_core::StartKind;
 use protocol::database::{DatabasePhase, DatabaseState};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -12,6 +12,7 @@ use scylla::client::session_builder::SessionBuilder;
 use scylla::policies::host_filter::AllowListHostFilter;
 use scylla::statement::{Consistency, Statement};
 use simulation::conformance::driver::Rig;
+use simulation::database::cassandra::ENTRY;
 use simulation::sandbox::client::{RowWriter, WriterSettings};
 use simulation::sandbox::direct::Member;
 use std::collections::BTreeSet;
@@ -69,7 +70,7 @@ async fn write_large_partition(session: &Session, table: &str, rows: i32) {
 
 /// Runs `nodetool` and returns its output.
 async fn nodetool(member: &Member, arguments: &[&str]) -> String {
-    let mut program = member.driver().step(&LocalStep::Status).expect("a program");
+    let mut program = member.driver().ring().expect("a ring").status_command();
     program.argv.pop();
     program.argv.extend(arguments.iter().map(|&argument| argument.to_owned()));
     let outcome = member.tool(&program, BOOT).await.expect("runs");
@@ -165,7 +166,7 @@ async fn resumed_decommission_keeps_acknowledged_writes() {
     let (_contacts, contacts) = watch::channel(members.iter().map(native).collect());
     let role = Some((SUPERUSER.to_owned(), SUPERUSER.to_owned()));
     let settings = WriterSettings { replication: 1, rows_per_second: 20, role, ..WriterSettings::default() };
-    let mut writer = RowWriter::start(contacts, settings);
+    let mut writer = RowWriter::start(&ENTRY, contacts, settings);
     wait_for_more_rows(&writer, 50).await;
     write_large_partition(&connect(&members[0]).await, "shop.large", 300).await;
     let owner = nodetool(&members[0], &["getendpoints", "shop", "large", "1"]).await;
@@ -254,9 +255,9 @@ async fn interrupted_bootstrap_is_retried_without_its_partial_data() {
     let mut joiner = rig.member(1, StartKind::Join, &[source.context()]);
     let volume = folder.path().join("c-1/volume");
     let discard = |joiner: &Member| {
-        assert!(sstables(&volume) > 0 && joiner.driver().holds_unfinished_join());
-        assert!(joiner.driver().discard_unfinished_join().expect("deleted"));
-        assert_eq!((sstables(&volume), joiner.driver().holds_unfinished_join()), (0, false));
+        assert!(sstables(&volume) > 0 && joiner.driver().ring().expect("a ring").has_partial_data());
+        assert!(joiner.driver().ring().expect("a ring").discard_partial_data().expect("deleted"));
+        assert_eq!((sstables(&volume), joiner.driver().ring().expect("a ring").has_partial_data()), (0, false));
     };
 
     joiner.start().expect("starts");
@@ -268,7 +269,7 @@ async fn interrupted_bootstrap_is_retried_without_its_partial_data() {
     wait_for_sstables(&mut joiner, &volume).await;
     source.end(Signal::KILL).await.expect("killed");
     joiner.wait_for(DatabasePhase::JoinFailed, BOOT).await.expect("reports the failure");
-    assert!(joiner.driver().holds_unfinished_join(), "the check also works while the process runs");
+    assert!(joiner.driver().ring().expect("a ring").has_partial_data(), "the check also works while the process runs");
     joiner.end(Signal::TERM).await.expect("stops");
     discard(&joiner);
 
@@ -278,8 +279,8 @@ async fn interrupted_bootstrap_is_retried_without_its_partial_data() {
     joiner.wait_for(DatabasePhase::Serving, BOOT).await.expect("joins");
     joiner.end(Signal::KILL).await.expect("killed");
     assert!(sstables(&volume) >= TABLES);
-    assert!(!joiner.driver().holds_unfinished_join());
-    assert!(!joiner.driver().discard_unfinished_join().expect("no error"));
+    assert!(!joiner.driver().ring().expect("a ring").has_partial_data());
+    assert!(!joiner.driver().ring().expect("a ring").discard_partial_data().expect("no error"));
 
     // Read with the source down, so that only the joiner can answer.
     restart(&mut joiner).await;

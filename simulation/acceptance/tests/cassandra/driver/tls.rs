@@ -1,8 +1,8 @@
 //! The driver and a real Cassandra that speaks TLS.
 
 use super::{BOOT, NEWS, ONE_CLUSTER, folder, rig};
-use agent::driver::cassandra::{ClientTls, InternodeTls, PlainText, Ports, SILENCE_ALLOWED, Tls};
-use agent::driver::{LocalStep, StartKind};
+use driver_cassandra::{ClientTls, InternodeTls, PlainText, Ports, SILENCE_ALLOWED, Tls};
+use driver_core::StartKind;
 use protocol::database::{DatabasePhase, DatabaseState, RingStatus};
 use rcgen::{KeyPair, PKCS_RSA_SHA256};
 use rustix::process::Signal;
@@ -11,6 +11,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
 use scylla::client::session_builder::SessionBuilder;
 use simulation::conformance::driver::Rig;
+use simulation::database::cassandra::ENTRY;
 use simulation::sandbox::certificates::{Authority, Secret};
 use simulation::sandbox::client::{ClientTls as WriterTls, RowWriter, WriterSettings};
 use simulation::sandbox::direct::Member;
@@ -88,7 +89,7 @@ async fn a_database_that_demands_certificates_is_looked_at_and_takes_up_renewed_
     member.start().expect("starts");
     let founded = member.wait_for(DatabasePhase::Serving, BOOT).await.expect("founds");
     assert_eq!(founded.ring.as_deref().map(<[_]>::len), Some(1), "{founded:?}");
-    let status = member.driver().step(&LocalStep::Status).expect("a program");
+    let status = member.driver().ring().expect("a ring").status_command();
     let status = member.tool(&status, NEWS).await.expect("run");
     assert!(status.stdout.contains("\nUN "), "{status:?}");
 
@@ -106,14 +107,16 @@ async fn a_database_that_demands_certificates_is_looked_at_and_takes_up_renewed_
         stranger.mount(&other).expect("mounted");
         rig.tls = client_only(&other);
         let pilot = rig.member(1, StartKind::Return, &[]);
-        told.push(pilot.driver().last_address(&identity, &[address]).await.expect_err("refused"));
+        let ring = pilot.driver().ring().expect("a ring");
+        told.push(ring.find_address(&identity, &[address]).await.expect_err("refused").to_string());
     }
     for entry in ["tls.crt", "tls.key"] {
         std::fs::remove_file(other.join(entry)).expect("removed");
     }
     std::fs::write(other.join("ca.crt"), &first_secret.authority).expect("written");
     let pilot = rig.member(1, StartKind::Return, &[]);
-    told.push(pilot.driver().last_address(&identity, &[address]).await.expect_err("refused"));
+    let ring = pilot.driver().ring().expect("a ring");
+    told.push(ring.find_address(&identity, &[address]).await.expect_err("refused").to_string());
     println!("{told:#?}");
     assert!(told[0].contains("UnknownIssuer") || told[0].contains("BadSignature"), "{told:?}");
     assert!(told[1].contains("[orders.shop.svc]") && told[1].contains("[billing.shop.svc]"), "{told:?}");
@@ -186,7 +189,8 @@ async fn a_cluster_that_speaks_nothing_but_tls_is_founded_and_joined() {
     let native = |member: &Member| SocketAddr::new(member.context().address, Ports::default().native);
     let (_tell, contacts) = watch::channel(members.iter().map(native).collect());
     let tls = Some(WriterTls { secret: issued, server: NAME.to_owned() });
-    let mut writer = RowWriter::start(contacts, WriterSettings { tls, replication: 2, ..WriterSettings::default() });
+    let mut writer =
+        RowWriter::start(&ENTRY, contacts, WriterSettings { tls, replication: 2, ..WriterSettings::default() });
     while writer.acknowledged() < 100 {
         assert!(writer.elapsed() < NEWS, "the first rows took too long");
         sleep(Duration::from_millis(100)).await;
@@ -228,7 +232,7 @@ async fn a_running_cluster_changes_over_to_tls_member_by_member_and_no_acknowled
     said("three members, plain text");
     let native = |member: &Member| SocketAddr::new(member.context().address, Ports::default().native);
     let (_tell, contacts) = watch::channel(members.iter().map(native).collect());
-    let mut writer = RowWriter::start(contacts.clone(), WriterSettings::default());
+    let mut writer = RowWriter::start(&ENTRY, contacts.clone(), WriterSettings::default());
 
     let with = |plain_text: PlainText| Tls {
         folder: None,
@@ -264,7 +268,7 @@ async fn a_running_cluster_changes_over_to_tls_member_by_member_and_no_acknowled
             );
             let tls = Some(WriterTls { secret: issued.clone(), server: NAME.to_owned() });
             let settings = WriterSettings { tls, keyspace: "encrypted".to_owned(), ..WriterSettings::default() };
-            writer = RowWriter::start(contacts.clone(), settings);
+            writer = RowWriter::start(&ENTRY, contacts.clone(), settings);
             while writer.acknowledged() < 100 {
                 assert!(writer.elapsed() < NEWS, "the first rows took too long");
                 sleep(Duration::from_millis(100)).await;

@@ -242,7 +242,7 @@ fn is_ready(seen: &Seen) -> bool {
 }
 
 fn removal(seen: &Seen) -> Option<Removal> {
-    seen.mesh.record.as_ref()?.jobs.removal()
+    seen.mesh.record.as_ref()?.jobs.removal.clone()
 }
 
 /// The operation that waits for `pilot approve`.

@@ -3,7 +3,7 @@
 use super::story::{Outcome, PATIENCE, Story, Told, answered, is_retired, must, uid};
 use super::watch::{SET, Seen};
 use protocol::database::DatabasePhase;
-use protocol::record::IntentKind;
+use protocol::record::OperationKind;
 use serde_json::Value;
 use simulation::scenario::steps;
 use std::time::Instant;
@@ -39,7 +39,7 @@ impl Story {
         let restarts = |seen: &Seen, pod: &str| seen.container(pod, "pilot").map_or(0, |container| container.restarts);
         let leaves = |seen: &Seen| {
             let intent = seen.mesh.record.as_ref().and_then(|record| record.intent.as_ref());
-            intent.is_some_and(|intent| matches!(intent.kind, IntentKind::Leave { .. }))
+            intent.is_some_and(|intent| matches!(intent.kind, OperationKind::Decommission { .. }))
         };
         // The pod that ends keeps its pilot: its kubelet would start none anew.
         self.cluster.kubectl(&["scale", "statefulset", SET, "--replicas=3"])?;

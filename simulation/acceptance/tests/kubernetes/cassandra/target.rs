@@ -5,8 +5,9 @@ use super::watch::{SET, Seen, node_of};
 use crate::cluster::{kubectl, run_hook};
 use protocol::database::DatabasePhase::{Serving, Unknown};
 use serde_json::Value;
+use simulation::database::{Entry, cassandra};
 use simulation::scenario::runner::{Fixture, Verdict};
-use simulation::scenario::{Database, ScenarioError, Snapshot, Target, steps};
+use simulation::scenario::{ScenarioError, Snapshot, Target, steps};
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -14,7 +15,7 @@ use tokio::sync::watch;
 /// The command that cuts and restores a node's power.
 pub(crate) const NODE_POWER: &str = "PILOT_E2E_NODE_POWER";
 /// The database that the documented manifests run.
-pub(crate) const DATABASE: Database = Database::CASSANDRA;
+pub(crate) static DATABASE: &Entry = &cassandra::ENTRY;
 
 impl AsRef<Snapshot> for Seen {
     fn as_ref(&self) -> &Snapshot {
@@ -27,7 +28,7 @@ impl Target for Story {
 
     const TIMEOUT: Duration = PATIENCE;
 
-    fn database(&self) -> Database {
+    fn database(&self) -> &'static Entry {
         DATABASE
     }
 

@@ -4,6 +4,7 @@ use super::story::must;
 use super::target::DATABASE;
 use crate::cluster::Cluster;
 use protocol::epoch::Epoch;
+use protocol::record::ClusterState;
 use serde_json::Value;
 use simulation::sandbox::engine::PodView;
 use simulation::scenario::{Snapshot, wait_until};
@@ -202,7 +203,7 @@ async fn look(cluster: &Arc<Cluster>, leaders: &mut BTreeMap<Epoch, BTreeSet<Str
     let mesh = Snapshot {
         pods: views.collect(),
         states,
-        record: record.and_then(|o| serde_json::from_str(o["data"]["record"].as_str()?).ok()),
+        record: record.and_then(|o| ClusterState::decode(o["data"][ClusterState::KEY].as_str()?).ok()),
         replicas: set.and_then(|o| u32::try_from(o["spec"]["replicas"].as_u64()?).ok()).unwrap_or(0),
         api,
         decisions: Vec::new(),

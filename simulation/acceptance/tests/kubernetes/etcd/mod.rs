@@ -7,7 +7,6 @@ mod install;
 use crate::voters::{PERMITTED, READ, SET, WRITE, backup, operations, power};
 use crate::{Line, Part};
 use etcdctl::Etcdctl;
-use simulation::scenario::Database;
 use simulation::scenario::runner::Needs::{Members, Nothing, Previous, Setup};
 
 const INSTALL: Part = (Setup, "helm_installs_three_members", |s| Box::pin(install::with_helm(s)));
@@ -71,7 +70,7 @@ const ADOPT: &[Part] = &[
 ];
 
 pub(crate) fn lines() -> Vec<Line> {
-    let database = Database::of(simulation::database::named("etcd").expect("etcd is registered"));
+    let database = simulation::database::named("etcd").expect("etcd is registered");
     let line = |name, parts, variable| Line { database, name, set: SET, parts, variable };
     vec![
         line("render", RENDER, None),

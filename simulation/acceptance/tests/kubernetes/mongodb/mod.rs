@@ -7,7 +7,6 @@ mod pymongo;
 use crate::voters::{PERMITTED, READ, SET, WRITE, backup, operations, power};
 use crate::{Line, Part};
 use pymongo::Pymongo;
-use simulation::scenario::Database;
 use simulation::scenario::runner::Needs::{Check, Members, Nothing, Setup};
 
 const INSTALL: Part = (Setup, "helm_installs_three_members", |s| Box::pin(install::with_helm(s)));
@@ -71,7 +70,7 @@ const BITNAMI: &[Part] = &[
 ];
 
 pub(crate) fn lines() -> Vec<Line> {
-    let database = Database::of(simulation::database::named("mongodb").expect("MongoDB is registered"));
+    let database = simulation::database::named("mongodb").expect("MongoDB is registered");
     let line = |name, parts, variable| Line { database, name, set: SET, parts, variable };
     vec![
         line("helm", HELM, None),

@@ -9,7 +9,6 @@ mod tables;
 use crate::voters::{PERMITTED, READ, SET, WRITE, backup, operations, power};
 use crate::{Line, Part};
 use client::MySql;
-use simulation::scenario::Database;
 use simulation::scenario::runner::Needs::{Check, Members, Nothing, Setup};
 
 const INSTALL: Part = (Setup, "helm_installs_three_members", |s| Box::pin(install::with_helm(s)));
@@ -61,7 +60,7 @@ const POWER: &[Part] = &[
 ];
 
 pub(crate) fn lines() -> [Line; 5] {
-    let database = Database::of(simulation::database::named("mysql").expect("MySQL is registered"));
+    let database = simulation::database::named("mysql").expect("MySQL is registered");
     [
         ("helm", HELM, None),
         ("backup", BACKUP, None),

@@ -9,7 +9,6 @@ mod upgrade;
 use crate::voters::{PERMITTED, READ, SET, WRITE, backup, operations, power};
 use crate::{Line, Part};
 use client::Postgres;
-use simulation::scenario::Database;
 use simulation::scenario::runner::Needs::{Check, Members, Nothing, Setup};
 
 const INSTALL: Part = (Setup, "helm_installs_a_primary_and_two_standbys", |s| Box::pin(install::with_helm(s)));
@@ -82,7 +81,7 @@ const UPGRADE: &[Part] = &[
 ];
 
 pub(crate) fn lines() -> [Line; 7] {
-    let database = Database::of(simulation::database::named("postgresql").expect("PostgreSQL is registered"));
+    let database = simulation::database::named("postgresql").expect("PostgreSQL is registered");
     let line = |name, parts, variable| Line { database, name, set: SET, parts, variable };
     [
         line("helm", HELM, None),

@@ -5,10 +5,11 @@ use crate::site::{JVM_OPTIONS, Site};
 use crate::{Outcome, Part};
 use http::Method;
 use serde_json::{Value, json};
+use simulation::database::search;
 use simulation::sandbox::certificates::{Authority, Secret};
 use simulation::sandbox::client::ClientTls;
 use simulation::scenario::runner::Needs::{Check, Members, Setup};
-use simulation::scenario::{Database, ScenarioError, Target, must};
+use simulation::scenario::{ScenarioError, Target, must};
 
 pub(crate) const SET: &str = "orders-master";
 pub(crate) const PARTS: &[Part] = &[
@@ -38,7 +39,7 @@ const ALL_ROLES: Release =
 
 impl Site {
     pub(crate) async fn install_without_pilots(&mut self, releases: &[Release]) -> Outcome {
-        let is_elastic = self.database == Database::ELASTICSEARCH;
+        let is_elastic = self.database.name == search::ELASTICSEARCH.name;
         let user = if is_elastic { "elastic" } else { "admin" };
         self.create_secret("credentials", json!({ "username": user, "password": PASSWORD }))?;
         self.client.role = Some((user.to_owned(), PASSWORD.to_owned()));

@@ -4,7 +4,7 @@ use super::adopt::Release;
 use crate::observe::View;
 use crate::site::Site;
 use crate::{Outcome, Part};
-use policies::decide::SIZE_REFUSED;
+use policies::plan::record::SIZE_REFUSED;
 use simulation::scenario::runner::Needs::{Check, Nothing, Previous, Setup};
 use simulation::scenario::{Target, must, steps};
 

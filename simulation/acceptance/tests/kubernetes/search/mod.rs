@@ -6,7 +6,7 @@ mod pools;
 mod single;
 
 use crate::{Line, Part};
-use simulation::scenario::Database;
+use simulation::database::search;
 
 /// The name of each line, its first StatefulSet, and its scenarios.
 const LINES: [(&str, &str, &[Part]); 4] = [
@@ -18,7 +18,7 @@ const LINES: [(&str, &str, &[Part]); 4] = [
 
 pub(crate) fn lines() -> Vec<Line> {
     let mut lines = Vec::new();
-    for database in [Database::OPENSEARCH, Database::ELASTICSEARCH] {
+    for database in [&search::OPENSEARCH, &search::ELASTICSEARCH] {
         lines.extend(LINES.map(|(name, set, parts)| Line { database, name, set, parts, variable: None }));
     }
     lines

@@ -5,10 +5,11 @@ use crate::site::Site;
 use crate::{Outcome, Part};
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
+use simulation::database::search;
 use simulation::sandbox::certificates::Authority;
 use simulation::sandbox::client::{ClientTls, WriterSettings};
 use simulation::scenario::runner::Needs::{Check, Members, Nothing, Previous, Setup};
-use simulation::scenario::{Database, Target, must, steps};
+use simulation::scenario::{Target, must, steps};
 
 pub(crate) const PARTS: &[Part] = &[
     (Setup, "helm_install_forms_two_pools", |s| Box::pin(s.install())),
@@ -32,12 +33,12 @@ const VALUES: &str = "docs/examples/opensearch-values.yaml";
 
 impl Site {
     fn manager_role(&self) -> &'static str {
-        if self.database == Database::OPENSEARCH { "cluster_manager" } else { "master" }
+        if self.database.name == search::OPENSEARCH.name { "cluster_manager" } else { "master" }
     }
 
     /// A secure setting that the server knows without further plugins, and that changes nothing here.
     fn secure_setting(&self) -> &'static str {
-        if self.database == Database::OPENSEARCH {
+        if self.database.name == search::OPENSEARCH.name {
             "plugins.security.ssl.http.truststore_password_secure"
         } else {
             "bootstrap.password"

@@ -11,14 +11,13 @@ mod search_faults;
 mod spares;
 
 use super::{Line, SMOKE_LINE};
-use protocol::backup::protection::Protection;
 use protocol::backup::{BackupsRecord, Step};
-use protocol::restore::{BackupDetails, Restore, RestoreStep};
+use protocol::restore::{Restore, RestoreStep};
 use simulation::sandbox::backups::variables_file;
 use simulation::sandbox::client::{WriterSettings, read_all};
 use simulation::sandbox::distribution::search::Release;
 use simulation::sandbox::distribution::{Progress, ensure_cassandra_before};
-use simulation::sandbox::engine::{Database, Options, Sandbox};
+use simulation::sandbox::engine::{Options, Sandbox};
 use simulation::sandbox::layout::Layout;
 use simulation::sandbox::process::Signal;
 use simulation::scenario::runner::Needs::Check;
@@ -29,6 +28,7 @@ use simulation::scenario::{ScenarioError, Snapshot, must};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 pub(super) const LINES: &[Line] = &[
@@ -39,7 +39,7 @@ pub(super) const LINES: &[Line] = &[
     Line {
         name: "cassandra-4-accidents",
         stories: accidents::STORIES,
-        database: || Ok(Database::Cassandra(ensure_cassandra_before(Progress::Shown)?)),
+        database: || Ok(Arc::new(ensure_cassandra_before(Progress::Shown)?)),
         octet: 120,
         ..SMOKE_LINE
     },
@@ -51,7 +51,7 @@ pub(super) const LINES: &[Line] = &[
             (Check, "rows_are_read_back", |s| Box::pin(rows::all_rows(s))),
             super::RESTORE,
         ],
-        database: || Ok(Database::Cassandra(ensure_cassandra_before(Progress::Shown)?)),
+        database: || Ok(Arc::new(ensure_cassandra_before(Progress::Shown)?)),
         octet: 109,
         ..SMOKE_LINE
     },
@@ -131,7 +131,7 @@ fn state(seen: &Snapshot) -> Option<&BackupsRecord> {
 async fn await_due_backup(stage: &Stage) -> Outcome {
     let is_done = |seen: &Snapshot| {
         let is_idle = state(seen).is_some_and(|state| state.task.is_none());
-        is_idle && seen.record.as_ref().is_some_and(|record| Protection::of(&record.jobs).due.is_none())
+        is_idle && seen.record.as_ref().is_some_and(|record| record.jobs.protection.due.is_none())
     };
     Ok(stage.until("the automatic backup", PATIENCE, is_done).await.map(drop)?)
 }
@@ -143,7 +143,7 @@ async fn await_step(stage: &Stage, step: Step) -> Outcome {
 }
 
 fn restore(seen: &Snapshot) -> Option<Restore> {
-    BackupDetails::of(&seen.record.as_ref()?.jobs).restore
+    seen.record.as_ref()?.jobs.backup_details.restore.clone()
 }
 
 /// Waits until the running restore has come to this step, or further.
@@ -193,7 +193,8 @@ fn note_acknowledged(stage: &Stage) {
 
 async fn check_acknowledged(stage: &mut Stage, client: &WriterSettings, label: &str) -> Outcome {
     let contacts = stage.sandbox.contacts().borrow().clone();
-    let (expected, found) = (ACKNOWLEDGED.with_borrow(Clone::clone), read_all(&contacts, client).await?);
+    let (expected, found) =
+        (ACKNOWLEDGED.with_borrow(Clone::clone), read_all(stage.sandbox.database().entry(), &contacts, client).await?);
     let seen =
         format!("{} acknowledged before the backup, {} missing", expected.len(), expected.difference(&found).count());
     let is_whole = !expected.is_empty() && expected.is_subset(&found);

@@ -5,7 +5,7 @@ use http::Method;
 use serde_json::{Value, json};
 use simulation::sandbox::backups::folder;
 use simulation::sandbox::client::Rest;
-use simulation::sandbox::engine::Database;
+use simulation::sandbox::manifests::set_name;
 use simulation::sandbox::search::Servers;
 use simulation::scenario::sandbox::search::{admin, write};
 use simulation::scenario::sandbox::{rows, steps};
@@ -13,6 +13,7 @@ use std::cell::Cell;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::sync::Arc;
 
 pub(super) const STORIES: &[crate::Story] = stories![
     Setup cluster_has_data,
@@ -36,8 +37,8 @@ pub(super) const STORIES: &[crate::Story] = stories![
 
 const DOCUMENTS: u64 = 40;
 
-pub(super) fn secure(release: Release) -> Outcome<Database> {
-    Ok(Database::Search(Servers { secure: true, ..crate::search::servers(release)? }))
+pub(super) fn secure(release: Release) -> crate::search::Fetched {
+    Ok(Arc::new(Servers { secure: true, ..crate::search::servers(release)? }))
 }
 
 pub(super) async fn ask(stage: &Stage, method: Method, path: &str, body: Value) -> Outcome<Value> {
@@ -96,7 +97,7 @@ async fn await_no_leftovers(stage: &Stage) -> Outcome {
 pub(super) fn stored_indices(stage: &Stage) -> PathBuf {
     let options = stage.sandbox.options();
     let id = stage.seen().record.as_ref().map(|record| record.cluster.to_string()).unwrap_or_default();
-    folder(&options.layout).join(options.database.set()).join(id).join("indices")
+    folder(&options.layout).join(set_name(options.database.entry().name)).join(id).join("indices")
 }
 
 /// Inverts a byte in the middle of every data file. A second call undoes that.
@@ -279,7 +280,7 @@ async fn switch_needs_no_destination_and_outruns_a_writer(stage: &mut Stage) -> 
     };
     let (switched, (), ()) = tokio::join!(switch, writer("items"), writer("shop"));
     // The backup that follows must not be cut in two. Without the earlier files it may fail.
-    let has_ended = |state: &BackupsRecord| state.outcomes.last().is_some_and(|last| !last.work.action.restores());
+    let has_ended = |state: &BackupsRecord| state.outcomes.last().is_some_and(|last| !last.work.restores());
     stage
         .until("the backup after the restore", PATIENCE, |seen| switched.is_err() || state(seen).is_some_and(has_ended))
         .await?;
@@ -367,7 +368,7 @@ async fn retention_deletes_old_snapshots(stage: &mut Stage) -> Outcome {
 
 async fn destroyed_cluster_is_restored_at_another_size(stage: &mut Stage) -> Outcome {
     let options = stage.sandbox.options();
-    let (folder, name) = (folder(&options.layout), options.database.set());
+    let (folder, name) = (folder(&options.layout), set_name(options.database.entry().name));
     recreate(
         stage,
         2,

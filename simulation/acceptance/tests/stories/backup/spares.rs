@@ -2,7 +2,6 @@
 
 use super::cql::{admin, client, run, start_with_store_and_tokens};
 use super::*;
-use protocol::record::spares::GatedMembers;
 use simulation::scenario::sandbox::{spares, steps};
 
 pub(super) const STORIES: &[crate::Story] = stories![
@@ -14,8 +13,7 @@ pub(super) const STORIES: &[crate::Story] = stories![
 ];
 
 async fn await_gates(stage: &Stage) -> Outcome {
-    let are_recorded =
-        |seen: &Snapshot| seen.record.as_ref().is_some_and(|record| GatedMembers::of(record).0.len() == 3);
+    let are_recorded = |seen: &Snapshot| seen.record.as_ref().is_some_and(|record| record.gated_members.0.len() == 3);
     Ok(stage.until("three start gates", PATIENCE, are_recorded).await.map(drop)?)
 }
 
@@ -39,7 +37,7 @@ async fn backup_runs_and_two_nodes_die_in_a_row(stage: &mut Stage) -> Outcome {
     };
     spares::two_nodes_die_around(stage, back_up).await?;
     let record = stage.seen().record.ok_or("there is no cluster state")?;
-    let warnings = format!("{:?}", BackupDetails::of(&record.jobs).warnings);
+    let warnings = format!("{:?}", record.jobs.backup_details.warnings);
     ensure(warnings.contains("it has 2 of 3 members"), format!("the backup's warnings are {warnings}"))
 }
 
@@ -61,7 +59,8 @@ async fn degraded_backup_is_restored(stage: &mut Stage) -> Outcome {
     stage.writer = None;
     run(&admin(stage).await?, "TRUNCATE tour.rows").await?;
     let pending = backup(stage, "restore latest --replace").await?;
-    let notes = restore(&stage.seen()).map(|restore| restore.notes.join("; ")).unwrap_or_default();
+    let notes = restore(&stage.seen()).map(|restore| restore.notes).unwrap_or_default();
+    let notes = notes.iter().map(|note| note.as_str()).collect::<Vec<_>>().join("; ");
     ensure(notes.contains("members were down"), format!("the restore's notes are {notes}"))?;
     approve(stage, &pending).await?;
     backup(stage, "wait").await?;

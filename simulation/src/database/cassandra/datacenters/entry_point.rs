@@ -5,8 +5,8 @@ use super::plain::start_context;
 use super::site::{Site, shell_words, write_configuration, write_script};
 use crate::database::Pod;
 use crate::database::cassandra::scenario::tools::nodetool_for;
-use agent::driver::cassandra::Cassandra;
-use agent::driver::{Driver, StartKind};
+use driver_cassandra::Cassandra;
+use driver_core::{Driver, StartKind};
 use serde_json::{Value, json};
 use std::net::IpAddr;
 

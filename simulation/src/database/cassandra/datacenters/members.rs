@@ -7,7 +7,7 @@ use crate::database::{Entry, Pod, Server};
 use crate::sandbox::layout::Layout;
 use crate::sandbox::secrets::{ADMIN_USER, PILOT_USER, secret};
 use crate::sandbox::{backups, manifests};
-use agent::driver::cassandra::Run;
+use driver_cassandra::Run;
 use serde_json::Value;
 use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};

@@ -6,7 +6,7 @@ use super::site::Site;
 use super::wait::{BRIEFLY, Deadline, PATIENCE, retry};
 use super::writer::Contacts;
 use super::{Outcome, ensure};
-use crate::sandbox::engine::{Database, Options, Sandbox, get, pilot_command};
+use crate::sandbox::engine::{Options, Sandbox, get, pilot_command};
 use crate::sandbox::layout::Layout;
 use crate::sandbox::manifests::NAMESPACE;
 use crate::scenario::Snapshot;
@@ -45,10 +45,13 @@ pub(super) struct Piloted {
 impl Piloted {
     /// Creates the StatefulSet, and does not wait for its pods.
     pub(super) async fn install(site: Site, installation: Installation) -> Outcome<Self> {
+        let replicas = installation.members;
+        let members = Arc::new(Members::new(site, installation));
+        let site = &members.site;
         let mut options = Options {
             layout: Layout::new(&site.root),
-            replicas: installation.members,
-            database: Database::Cassandra(site.home.clone()),
+            replicas,
+            database: members.clone(),
             policy: POLICY.to_owned(),
             stock_timing: false,
             grace: 180,
@@ -60,8 +63,7 @@ impl Piloted {
         if site.has_group {
             options.pilot = Some(site.wrap("pilot", &pilot_command(&options)?)?);
         }
-        let members = Arc::new(Members::new(site, installation));
-        let sandbox = Sandbox::start_with_server(options, members.clone()).await?;
+        let sandbox = Sandbox::start(options).await?;
         Ok(Self { stage: Stage::new(sandbox), members })
     }
 

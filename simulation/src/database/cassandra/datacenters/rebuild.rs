@@ -13,7 +13,7 @@ const STREAMED_BYTES: u64 = 1_000_000;
 
 impl Piloted {
     pub(super) fn rebuild_state(&self) -> RebuildRecord {
-        self.record().map(|record| record.jobs.rebuild()).unwrap_or_default()
+        self.record().map(|record| record.jobs.rebuild).unwrap_or_default()
     }
 
     /// Requests the rebuild. It is refused until the pilots have seen the last `ALTER KEYSPACE`.
@@ -64,7 +64,7 @@ impl Piloted {
         let is_repaired = |_: &Snapshot| {
             self.record().is_some_and(|record| {
                 let has_finished = record.jobs.repair.as_ref().is_some_and(|run| run.state == RunState::Finished);
-                has_finished && !record.jobs.rebuild().repair_due
+                has_finished && !record.jobs.rebuild.repair_due
             })
         };
         self.until("the repair after the rebuild", PATIENCE, is_repaired).await

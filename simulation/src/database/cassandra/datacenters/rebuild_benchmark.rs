@@ -39,7 +39,7 @@ pub(in super::super) async fn measure(
 
     let folder = tempfile::tempdir()?;
     // This reserves a range of addresses.
-    let home = Home::take_for(folder.path(), Some(&ENTRY), Wish::default())?;
+    let home = Home::take(folder.path(), Wish { database: Some(&ENTRY), ..Wish::default() })?;
     let mut site = Site::new(JOINED, home.made.octet, folder.path(), ensure_cassandra(Progress::Shown)?);
     site.overrides = "auto_snapshot: false\n";
     let seeds: Vec<String> = contacts.iter().map(|contact| contact.ip().to_string()).collect();

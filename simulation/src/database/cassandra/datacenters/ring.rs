@@ -11,7 +11,7 @@ use crate::database::cassandra::distribution::CassandraHome;
 use crate::scenario::evidence::Evidence;
 use crate::scenario::runner::{Fixture, Verdict};
 use crate::scenario::sandbox::rows::print_logs;
-use agent::driver::cassandra::Ports;
+use driver_cassandra::Ports;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 

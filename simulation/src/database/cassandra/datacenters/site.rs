@@ -5,7 +5,7 @@ use crate::database::cassandra::distribution::CassandraHome;
 use crate::database::cassandra::small_settings;
 use crate::sandbox::certificates::Authority;
 use crate::sandbox::secrets::SERVER_NAME;
-use agent::driver::cassandra::{InternodeTls, PlainText, Settings, Timing};
+use driver_cassandra::{InternodeTls, PlainText, Settings, Timing};
 use protocol::launcher::DatabaseProgram;
 use std::net::IpAddr;
 use std::os::unix::fs::PermissionsExt;

@@ -33,7 +33,7 @@ impl Writer {
     pub(super) async fn start(keyspace: &str, role: Option<Login>, datacenter: Contacts) -> Outcome<Self> {
         let settings = WriterSettings { role, ..WriterSettings::sparing().named(keyspace) };
         let (contacts, receiver) = watch::channel(datacenter.borrow().clone());
-        let rows = RowWriter::start_for(&LOCAL_QUORUM, receiver, settings.clone());
+        let rows = RowWriter::start(&LOCAL_QUORUM, receiver, settings.clone());
         let following = tokio::spawn(follow(datacenter, contacts.clone()));
         let writer = Self { rows, settings, contacts, following, is_stopped: false };
         writer.await_progress().await?;

@@ -1,6 +1,7 @@
 //! Enough data to make a decommission slow.
 
 use super::{PATIENCE, Stage, StoryError};
+use crate::database::cassandra::ENTRY;
 use crate::sandbox::client::{RowWriter, WriterSettings};
 use crate::scenario::sandbox::rows::write;
 
@@ -18,7 +19,7 @@ pub async fn write_much(stage: &mut Stage) -> Result<(), StoryError> {
         rows_per_second: 250,
         ..WriterSettings::default()
     };
-    let mut bulk = RowWriter::start(stage.sandbox.contacts(), settings);
+    let mut bulk = RowWriter::start(&ENTRY, stage.sandbox.contacts(), settings);
     let written = bulk.count();
     stage.until_true("the first large rows", PATIENCE, || async { written.acknowledged() > 0 }).await?;
     keep_as_large_as_it_is(stage, BULK).await?;

@@ -28,7 +28,7 @@ pub(super) async fn adopt(stage: &mut Stage) -> Result<(), StoryError> {
     let list = gateway.ask("/v3/cluster/member/list", &json!({}), PATIENT).await.map_err(failed)?;
     let before: BTreeSet<u64> = super::items(&list["members"]).iter().map(|member| number(&member["ID"])).collect();
     let (_contacts, receiver) = watch::channel(plain.contacts.clone());
-    let mut writer = RowWriter::start_for(&ENTRY, receiver, settings);
+    let mut writer = RowWriter::start(&ENTRY, receiver, settings);
     await_first(&writer, WITHIN).await?;
     writer.stop().await;
     plain.stop().await?;

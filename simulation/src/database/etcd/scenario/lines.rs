@@ -167,7 +167,7 @@ pub const ADOPTION: &[Story] = &[
     READ,
 ];
 
-/// Nodes that stay down. Unstable: any release may change this item.
+/// Nodes that stay down.
 pub const SPARES: &[Story] = &[
     FORM,
     WRITE,
@@ -180,7 +180,7 @@ pub const SPARES: &[Story] = &[
 ];
 
 /// Drills that pass, and drills that must fail.
-const DRILL: &[Story] = &[
+pub const DRILL: &[Story] = &[
     FORM,
     (Setup, "backup_is_taken", |s| Box::pin(back_up::<Etcd>(s))),
     (Members(3), "queries_read_the_copy", |s| Box::pin(drill::queries_read_the_copy(s))),
@@ -189,9 +189,3 @@ const DRILL: &[Story] = &[
     (Members(3), "corrupt_page_fails", |s| Box::pin(drill::corrupt_page_fails(s))),
     (Members(3), "replaced_key_is_reported", |s| Box::pin(replaced_key_is_reported::<Etcd>(s))),
 ];
-
-/// Lists that only pilotmesh's own tests use. **Unstable:** any release may change them.
-pub mod internal {
-    /// Restore drills.
-    pub const DRILL: &[super::Story] = super::DRILL;
-}

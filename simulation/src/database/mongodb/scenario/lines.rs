@@ -170,7 +170,7 @@ pub const ADOPTION: &[Story] = &[
     READ,
 ];
 
-/// Nodes that stay down. Unstable: any release may change this item.
+/// Nodes that stay down.
 pub const SPARES: &[Story] = &[
     FORM,
     WRITE,
@@ -181,7 +181,7 @@ pub const SPARES: &[Story] = &[
 ];
 
 /// Drills that pass, and drills that must fail.
-const DRILL: &[Story] = &[
+pub const DRILL: &[Story] = &[
     FORM,
     (Setup, "backup_is_taken", |s| Box::pin(back_up::<Mongo>(s))),
     (Members(3), "queries_read_the_replayed_copy", |s| Box::pin(drill::queries_read_the_replayed_copy(s))),
@@ -193,13 +193,5 @@ const DRILL: &[Story] = &[
 ];
 
 /// Drops and truncations are listed, and restores stop just before them.
-const DROPS: &[Story] =
+pub const DROPS: &[Story] =
     &[FORM, (Members(3), "drops_are_listed_and_undone", |s| Box::pin(drops::are_listed_and_undone(s)))];
-
-/// Lists that only pilotmesh's own tests use. **Unstable:** any release may change them.
-pub mod internal {
-    /// Restore drills.
-    pub const DRILL: &[super::Story] = super::DRILL;
-    /// Finding and undoing drops.
-    pub const DROPS: &[super::Story] = super::DROPS;
-}

@@ -64,7 +64,7 @@ pub const OPERATIONS: &[Story] = &[
     READ,
 ];
 
-/// Changes of the primary beside real sessions, and torn files. Unstable: any release may change this item.
+/// Changes of the primary beside real sessions, and torn files.
 pub const SESSIONS: &[Story] = &[
     FORM,
     (Members(3), "switchover_ends_a_long_statement", |s| Box::pin(sessions::long_statement_is_ended(s))),
@@ -244,7 +244,7 @@ pub const ADOPTION: &[Story] = &[
     READ,
 ];
 
-/// Nodes that stay down. Unstable: any release may change this item.
+/// Nodes that stay down.
 pub const SPARES: &[Story] = &[
     FORM,
     WRITE,
@@ -256,7 +256,7 @@ pub const SPARES: &[Story] = &[
 ];
 
 /// Drills that pass, and drills that must fail.
-const DRILL: &[Story] = &[
+pub const DRILL: &[Story] = &[
     FORM,
     (Setup, "backup_is_taken", |s| Box::pin(back_up::<MySql>(s))),
     (Members(3), "queries_read_the_replayed_copy", |s| Box::pin(drill::queries_read_the_replayed_copy(s))),
@@ -269,13 +269,5 @@ const DRILL: &[Story] = &[
 ];
 
 /// Drops and truncations are listed, and restores stop just before them.
-const DROPS: &[Story] =
+pub const DROPS: &[Story] =
     &[FORM, (Members(3), "drops_are_listed_and_undone", |s| Box::pin(drops::are_listed_and_undone(s)))];
-
-/// Lists that only pilotmesh's own tests use. **Unstable:** any release may change them.
-pub mod internal {
-    /// Restore drills.
-    pub const DRILL: &[super::Story] = super::DRILL;
-    /// Finding and undoing drops.
-    pub const DROPS: &[super::Story] = super::DROPS;
-}

@@ -10,7 +10,7 @@ use crate::sandbox::process_tree::Frozen;
 use crate::scenario::sandbox::spares::allow_spares_in;
 use crate::scenario::sandbox::{StoryError, failed};
 use protocol::record::ClusterState;
-use protocol::record::spares::{Spares, vacancies};
+use protocol::record::spares::vacancies;
 use std::time::{Duration, Instant};
 
 const RATIO_AIM: f64 = 1.2;
@@ -81,7 +81,7 @@ async fn replace_standby(mesh: &Mesh) -> Result<(f64, f64), BenchError> {
     let replace = async {
         mesh.sandbox.hold_pod(&standby.name);
         silent = Some(Frozen::new(standby.processes.values().copied()));
-        await_state(mesh, |record| !Spares::of(record).0.is_empty()).await;
+        await_state(mesh, |record| !record.spares.0.is_empty()).await;
         let begun = Instant::now();
         await_state(mesh, |record| !vacancies(record).is_empty() && record.members.len() == MEMBERS).await;
         await_standbys(&primary).await?;

@@ -3,9 +3,9 @@
 use super::Outcome;
 use super::rig::{A, B, C, MEBIBYTE, Rig, THREE, throughout, until};
 use crate::scenario::sandbox::{failed, must};
-use driver_postgresql::harness::Work;
 use election::command::{Order, Role};
 use std::fs;
+use steps::database::postgresql::observation::Work;
 
 /// More than the list of a data directory's files, and less than one WAL segment.
 const PART_OF_A_COPY: u64 = 4 * MEBIBYTE;

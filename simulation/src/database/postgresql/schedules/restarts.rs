@@ -6,7 +6,6 @@ use super::torn::tear_at_segment_end;
 use crate::sandbox::process::Signal;
 use crate::scenario::sandbox::must;
 use driver_postgresql::harness::Error;
-use driver_postgresql::harness::requests::election_due;
 use election::VoterId;
 use election::command::Order;
 
@@ -205,7 +204,7 @@ pub(super) async fn stopped_members_replay_before_the_election(rig: &mut Rig) ->
         rig.restart_cleanly(id).await?;
         rig.seal(3, &[id]).await?;
         must(!rig[id].has_server(), format!("{} has started without need", rig[id]))?;
-        election_due(rig[id].link()?);
+        rig[id].link()?.election_due();
         rig[id].await_value(MARKS, "x").await?;
         rig[id].must_refuse_clients().await?;
         starts.push((id, rig[id].query(STARTED).await?));

@@ -3,9 +3,9 @@
 use super::Outcome;
 use super::rig::{A, B, C, MARKS, MEBIBYTE, Member, Rig, SEGMENT, THREE, segment_name, until};
 use crate::scenario::sandbox::{failed, must};
-use driver_postgresql::harness::Work;
 use election::{Lsn, Term};
 use std::fs;
+use steps::database::postgresql::observation::Work;
 
 const THIRD_HISTORY: &str = "00000003.history";
 

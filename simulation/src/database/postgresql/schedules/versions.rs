@@ -4,9 +4,9 @@ use super::Outcome;
 use super::rig::{A, B, C, Rig, THREE, until};
 use crate::scenario::sandbox::{failed, must};
 use bootstrap::access::declared::AccessLevel;
-use driver_postgresql::harness::Work;
 use policies::database::postgresql::{LOGICAL_SLOT_UNPROTECTED, SETTINGS_REJECTED};
 use std::fs;
+use steps::database::postgresql::observation::Work;
 
 const CHECKPOINT_TIMELINE: &str = "SELECT timeline_id FROM pg_control_checkpoint()";
 const LOGICAL_SLOTS: &str = "SELECT count(*) FROM pg_replication_slots WHERE slot_type = 'logical'";

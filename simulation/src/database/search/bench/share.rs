@@ -109,7 +109,7 @@ async fn is_any_server_working(step: Step, pods: &[PodView], clients: &mut BTree
 }
 
 fn record(mesh: &Mesh) -> Option<ClusterState> {
-    let set = mesh.sandbox.options().database.set();
+    let set = mesh.sandbox.set_name();
     read_objects(&mesh.sandbox.api().lock().unwrap_or_else(PoisonError::into_inner), set).0
 }
 

@@ -6,7 +6,7 @@ use crate::sandbox::search::Pool;
 use crate::scenario::sandbox::backup::backup;
 use crate::scenario::sandbox::{PATIENCE, Snapshot, Stage, StoryError, must};
 use http::Method;
-use policies::decide::SIZE_REFUSED;
+use policies::plan::record::SIZE_REFUSED;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -9,13 +9,13 @@ pub mod security;
 pub mod settings;
 
 use crate::sandbox::client::{Rest, WriterSettings};
-use crate::sandbox::engine::Database;
 use crate::sandbox::search::{ADMIN_USER, Servers};
 use crate::scenario::sandbox::{PATIENCE, Snapshot, Stage, StoryError, must, steps};
 use crate::scenario::steps as shared;
 use http::Method;
 use protocol::search::SearchReport;
 use serde_json::{Value, json};
+use std::any::Any;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
@@ -120,10 +120,8 @@ fn client(stage: &Stage, user: &str) -> Result<WriterSettings, StoryError> {
 }
 
 fn servers(stage: &Stage) -> Result<&Servers, StoryError> {
-    let Database::Search(servers) = &stage.sandbox.options().database else {
-        return Err(StoryError::Wrong("this scenario needs OpenSearch or Elasticsearch".to_owned()));
-    };
-    Ok(servers)
+    let server: &dyn Any = stage.sandbox.database();
+    server.downcast_ref().ok_or_else(|| StoryError::Wrong("this scenario needs OpenSearch or Elasticsearch".to_owned()))
 }
 
 /// Waits for a condition whose message contains `text`, and returns the message.

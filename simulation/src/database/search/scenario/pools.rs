@@ -5,7 +5,7 @@ use crate::kubernetes::{PatchKind, Request};
 use crate::sandbox::manifests::NAMESPACE;
 use crate::sandbox::search::Pool;
 use crate::scenario::sandbox::{PATIENCE, Snapshot, Stage, StoryError, must};
-use agent::driver::search::Product;
+use driver_search::Product;
 use serde_json::json;
 use std::time::Instant;
 

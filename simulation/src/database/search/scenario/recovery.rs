@@ -77,7 +77,7 @@ pub async fn foreign_volume(stage: &mut Stage) -> Result<(), StoryError> {
     let before = stage.seen();
     let pod = last_pod(&before);
     let options = stage.sandbox.options();
-    let volume = options.layout.volume(&format!("data-{pod}")).join(options.database.describe().name);
+    let volume = options.layout.volume(&format!("data-{pod}")).join(options.database.entry().name);
     let note = volume.join("search-cluster-uuid");
     let own = std::fs::read_to_string(&note).map_err(|error| error.to_string())?;
     std::fs::write(&note, FOREIGN).map_err(|error| error.to_string())?;

@@ -5,8 +5,8 @@ use crate::scenario::sandbox::{PATIENCE, Snapshot, Stage, StoryError, audit, mus
 use crate::scenario::steps as shared;
 use http::Method;
 use policies::database::search::conditions::DRAIN_BLOCKED;
-use policies::decide::SIZE_REFUSED;
-use protocol::record::IntentKind;
+use policies::plan::record::SIZE_REFUSED;
+use protocol::record::OperationKind;
 use serde_json::json;
 use std::time::{Duration, Instant};
 
@@ -102,7 +102,10 @@ async fn blocked_drain(stage: &mut Stage) -> Result<(Snapshot, String), StoryErr
     must(!message.contains("index.routing"), format!("the condition quotes the server: {message}"))?;
     let is_ungranted = |seen: &Snapshot| {
         let intent = seen.record.as_ref().and_then(|record| record.intent.as_ref());
-        must(matches!(intent.map(|i| &i.kind), Some(IntentKind::Leave { granted: false, .. })), format!("{intent:?}"))
+        must(
+            matches!(intent.map(|i| &i.kind), Some(OperationKind::Decommission { granted: false, .. })),
+            format!("{intent:?}"),
+        )
     };
     stage.watch_for(Duration::from_secs(2), is_ungranted).await?;
     Ok((before, message))

@@ -7,7 +7,7 @@ use crate::sandbox::search::{ADMIN_USER, KEYSTORE_VALUE, PILOT_USER, renew_certi
 use crate::scenario::sandbox::accounts::{self, Accounts};
 use crate::scenario::sandbox::voters::{contacts, faults, writer};
 use crate::scenario::sandbox::{PATIENCE, Stage, StoryError, failed, must};
-use agent::driver::search::Product;
+use driver_search::Product;
 use http::{Method, StatusCode};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -85,7 +85,8 @@ async fn await_served(stage: &Stage, members: &[SocketAddr], secret: &Secret) ->
     Ok(())
 }
 
-async fn certificate_changes_degraded(stage: &mut Stage) -> Result<(), StoryError> {
+/// The certificate is renewed while a data node is down, and no other member restarts.
+pub async fn certificate_changes_degraded(stage: &mut Stage) -> Result<(), StoryError> {
     await_clean(stage).await?;
     let layout = stage.sandbox.options().layout.clone();
     // Only the pool of the data nodes has a second pod.
@@ -168,24 +169,10 @@ impl Accounts for SecurityIndex {
     }
 }
 
-async fn account_is_repaired(stage: &mut Stage) -> Result<(), StoryError> {
+/// The pilots' user and role are damaged, and work again.
+pub async fn account_is_repaired(stage: &mut Stage) -> Result<(), StoryError> {
     if servers(stage)?.product() != Product::OpenSearch {
         return Ok(());
     }
     accounts::repair_themselves::<SecurityIndex>(stage).await
-}
-
-/// Scenarios that only pilotmesh's own tests use. **Unstable:** any release may change them.
-pub mod internal {
-    use super::{Stage, StoryError};
-
-    /// The certificate is renewed while a data node is down, and no other member restarts.
-    pub async fn certificate_changes_degraded(stage: &mut Stage) -> Result<(), StoryError> {
-        super::certificate_changes_degraded(stage).await
-    }
-
-    /// The pilots' user and role are damaged, and work again.
-    pub async fn account_is_repaired(stage: &mut Stage) -> Result<(), StoryError> {
-        super::account_is_repaired(stage).await
-    }
 }

@@ -208,8 +208,7 @@ pub(crate) async fn install_cluster_from(
     let variables = format!("{destination}\nPILOT_RESTORE_FROM={}{suffix}", stage.sandbox.set_name());
     fs::create_dir_all(layout.root()).map_err(failed)?;
     fs::write(variables_file(&layout), variables).map_err(failed)?;
-    let server = stage.sandbox.shared_database();
-    let sandbox = Sandbox::start_with_server(Options { layout, octet: old.octet ^ 1, ..old }, server).await?;
+    let sandbox = Sandbox::start(Options { layout, octet: old.octet ^ 1, ..old }).await?;
     let former = std::mem::replace(stage, Stage::new(sandbox));
     stage.evidence = former.evidence;
     former.sandbox.shutdown().await;

@@ -7,7 +7,7 @@ use crate::sandbox::engine::{pilot_command, wall};
 use crate::scenario::sandbox::backup::{await_due, backup};
 use crate::scenario::sandbox::{Stage, StoryError, failed, must};
 use policies::job::backup::time;
-use protocol::restore::target::LEFT_OUT;
+use protocol::backup::findings::LEFT_OUT;
 use std::fs;
 use std::path::PathBuf;
 use tokio::process::Command;

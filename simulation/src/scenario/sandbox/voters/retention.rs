@@ -10,7 +10,7 @@ use crate::scenario::sandbox::backup::{await_due, backup, pilot};
 use crate::scenario::sandbox::policy::with_backup;
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must};
 use policies::job::backup::time;
-use protocol::backup::retention::Catalog;
+use protocol::job::JobsRecord;
 use serde_json::json;
 use std::fs;
 use std::time::Instant;
@@ -22,14 +22,21 @@ fn set_retention(stage: &Stage, settings: &str) -> Result<(), StoryError> {
     fs::write(options.layout.policy(), with_backup(&options.policy, settings)).map_err(failed)
 }
 
-/// The backups, unless a task runs.
-fn catalog(seen: &Snapshot) -> Option<Catalog> {
-    Catalog::of(&seen.record.as_ref()?.jobs).filter(|catalog| catalog.state.task.is_none())
+/// The jobs of a cluster with backups, unless a task runs.
+fn idle_jobs(seen: &Snapshot) -> Option<&JobsRecord> {
+    let jobs = &seen.record.as_ref()?.jobs;
+    jobs.backups.as_ref()?.task.is_none().then_some(jobs)
 }
 
 async fn await_exactly(stage: &Stage, names: &[&String]) -> Result<(), StoryError> {
-    let is_listed = |catalog: Catalog| catalog.state.complete.iter().map(|it| &it.name).eq(names.iter().copied());
-    stage.until(&format!("the backups {names:?}"), WITHIN, |seen| catalog(seen).is_some_and(is_listed)).await.map(drop)
+    let is_listed = |jobs: &JobsRecord| {
+        let complete = jobs.backups.iter().flat_map(|backups| &backups.complete);
+        complete.map(|it| &it.name).eq(names.iter().copied())
+    };
+    stage
+        .until(&format!("the backups {names:?}"), WITHIN, |seen| idle_jobs(seen).is_some_and(is_listed))
+        .await
+        .map(drop)
 }
 
 /// Stores a marker, and returns the name of a backup that has it.
@@ -60,9 +67,9 @@ pub(crate) async fn held_backups_are_restored<D: Inspector>(stage: &mut Stage) -
     let yearly = back_up_marker::<D>(stage, "in-yearly").await?;
     await_exactly(stage, &[&yearly]).await?;
     set_retention(stage, "keep: 1, keepYearly: 2")?;
-    let is_held = |seen: &Snapshot| catalog(seen).is_some_and(|it| it.retention.holds.contains_key(&yearly));
+    let is_held = |seen: &Snapshot| idle_jobs(seen).is_some_and(|it| it.retention.holds.contains_key(&yearly));
     stage.until("the yearly backup", WITHIN, is_held).await?;
-    let has_log = catalog(&stage.seen()).is_some_and(|catalog| catalog.details.archives_log);
+    let has_log = idle_jobs(&stage.seen()).is_some_and(|jobs| jobs.backup_details.archives_log);
     let early_segment = if has_log { Some(drill::extend_archive::<D>(stage).await?) } else { None };
     let in_hole = wall().0;
 

@@ -181,5 +181,5 @@ async fn restore_with_fault(
     tokio::try_join!(inject, follow)?;
     set_store_readable(stage, true)?;
     stage.until("both members", PATIENCE, |seen| seen.is_settled(2)).await?;
-    Ok(outcome(&stage.seen()).ok_or("no outcome")?.error)
+    Ok(outcome(&stage.seen()).ok_or("no outcome")?.error.map(|error| error.to_string()))
 }

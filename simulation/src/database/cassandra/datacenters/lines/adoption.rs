@@ -8,7 +8,7 @@ use super::super::{Outcome, ensure};
 use super::{PILOTED, Scenario};
 use crate::scenario::Snapshot;
 use crate::scenario::steps::check_same_members;
-use agent::driver::StartKind;
+use driver_core::StartKind;
 use protocol::database::DatabasePhase;
 use serde_json::json;
 use std::collections::BTreeSet;

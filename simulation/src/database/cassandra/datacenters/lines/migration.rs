@@ -12,7 +12,7 @@ use super::super::{Login, Outcome, ensure};
 use super::{PILOTED, Scenario};
 use crate::sandbox::certificates::Authority;
 use crate::sandbox::process::Signal;
-use agent::driver::StartKind;
+use driver_core::StartKind;
 use policies::plan::condition::REBUILD_NEEDED;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

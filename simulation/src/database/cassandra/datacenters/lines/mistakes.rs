@@ -160,7 +160,7 @@ async fn request_blocked_removal(west: &Piloted) -> Outcome {
     west.pilot("datacenter remove").await?;
     await_condition(west, DATACENTER_REMOVAL.name, "1 keyspace(s) may have no copy elsewhere").await?;
     let record = west.record().ok_or("west has no cluster state")?;
-    let repair = record.jobs.removal().map(|removal| removal.repair);
+    let repair = record.jobs.removal.as_ref().map(|removal| removal.repair);
     ensure(repair == Some(RemovalRepair::Due), format!("the repair is {repair:?} although `drafts` has no copy"))?;
     let is_offered = record.awaited().next().is_some();
     ensure(!is_offered, "the removal can be approved although `drafts` has no copy")
@@ -174,7 +174,7 @@ async fn cancelled_removal_leaves_the_datacenter_serving(ring: &mut Ring) -> Out
     request_blocked_removal(west).await?;
     west.pilot("datacenter remove --cancel").await?;
     west.until("the end of DatacenterRemoval", BRIEFLY, |_| west.condition(DATACENTER_REMOVAL.name).is_none()).await?;
-    ensure(west.record().is_some_and(|record| record.jobs.removal().is_none()), "the removal is still recorded")?;
+    ensure(west.record().is_some_and(|record| record.jobs.removal.is_none()), "the removal is still recorded")?;
     west.await_members(1).await?;
     west.await_ready().await?;
     cql.check_blobs("drafts", SMALL).await?;

@@ -26,7 +26,7 @@ use crate::database::ClientError;
 use crate::database::cassandra::distribution::{CassandraHome, ensure_cassandra, ensure_cassandra_before};
 use crate::sandbox::distribution::{FetchError, Progress};
 use crate::scenario::runner::{self, Needs, Summary};
-use agent::driver::StartKind;
+use driver_core::StartKind;
 use serde_json::json;
 use std::path::Path;
 use std::time::Duration;

@@ -135,7 +135,7 @@ async fn second_datacenter_joins_with_passwords_and_rebuilds(ring: &mut Ring) ->
 
 pub(super) async fn await_repair_before_removal(west: &Piloted) -> Outcome {
     let is_repaired = |seen: &Snapshot| {
-        let removal = seen.record.as_ref().and_then(|record| record.jobs.removal());
+        let removal = seen.record.as_ref().and_then(|record| record.jobs.removal.as_ref());
         removal.is_some_and(|removal| removal.repair == RemovalRepair::Over && !removal.unrepaired)
     };
     west.until("the repair before the removal", PATIENCE, is_repaired).await

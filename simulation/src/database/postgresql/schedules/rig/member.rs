@@ -11,7 +11,7 @@ use crate::sandbox::secrets::{PILOT_USER, secret};
 use crate::sandbox::{addresses, process_tree, unprivileged};
 use crate::scenario::sandbox::{failed, must};
 use driver_postgresql::Settings;
-use driver_postgresql::harness::{Link, Pod, Reports, Work};
+use driver_postgresql::harness::{Link, Pod, Reports};
 use election::command::{Command, Order, Role};
 use election::{Term, VoterId};
 use std::fmt;
@@ -20,6 +20,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
+use steps::database::postgresql::observation::Work;
 use tokio::process::Child;
 
 /// The `max_connections` that every member has at first.

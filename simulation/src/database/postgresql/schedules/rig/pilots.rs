@@ -46,7 +46,6 @@ impl Pilots {
                     Effect::Send(message) => events.push_back((message.to, Event::Message(message))),
                     Effect::Command(command) => rig[id].link()?.command(command),
                     Effect::Probe(stamp) => rig[id].link()?.probe(stamp),
-                    _ => return Err(failed("a pilot has an effect that the rig does not know")),
                 }
             }
         }
