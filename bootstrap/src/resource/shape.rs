@@ -20,8 +20,9 @@ const SPEC_ORDER: &str = "members pools version image imagePullPolicy imagePullS
 
 /// Checks a value against the schema of its field. `root` has the definitions.
 pub(crate) fn check(reader: &mut Reader, found: &Found<'_>, field: &Value, root: &Value) {
-    let check = field.get(CHECK).and_then(|check| Check::deserialize(check).ok());
-    value(reader, found, resolved(root, field), check, root);
+    let check = field.get(CHECK).map(Check::deserialize).transpose();
+    debug_assert!(check.is_ok(), "a malformed `{CHECK}` in {field}");
+    value(reader, found, resolved(root, field), check.ok().flatten(), root);
 }
 
 /// The schema that a field refers to, also if the field is optional.
