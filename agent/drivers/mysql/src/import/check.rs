@@ -219,7 +219,7 @@ async fn definitions(call: &Call, catalog: &Catalog, source: &mut Connection, su
     }
     survey.blockers.extend(labels::blockers(call, source).await?);
     for table in schema::definitions(source, catalog.of_kind(Kind::Table)).await? {
-        let options = table.statement.rsplit_once("\n)").map_or("", |(_, options)| options);
+        let options = table.text().rsplit_once("\n)").map_or("", |(_, options)| options);
         let has_tablespace = options.contains("TABLESPACE `") && !options.contains("TABLESPACE `innodb_");
         if has_tablespace || options.contains("DATA DIRECTORY") {
             survey

@@ -242,6 +242,6 @@ async fn shown(session: &mut Connection, item: &Item) -> Outcome<Option<Vec<Stri
         result => result?,
     };
     let Some(definition) = definition else { return Ok(None) };
-    let words = definition.statement.split(' ').filter(|word| !word.starts_with("AUTO_INCREMENT="));
+    let words = definition.text().split(' ').filter(|word| !word.starts_with("AUTO_INCREMENT="));
     Ok(Some(words.map(|word| word.replace("utf8mb3", "utf8")).collect()))
 }

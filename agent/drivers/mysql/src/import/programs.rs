@@ -30,7 +30,7 @@ pub(super) fn cannot_create(item: &Item, error: &SqlError) -> String {
 /// The definition with which nothing runs by itself.
 pub(super) fn inert(mut definition: Definition) -> Definition {
     if definition.item.kind == Kind::Event {
-        definition.statement = text::disabled(&definition.statement);
+        definition.edit(text::disabled);
     }
     definition
 }
@@ -120,7 +120,7 @@ pub(super) async fn start_events(call: &Call, target: &mut Connection, events: &
 
 async fn start_event(target: &mut Connection, event: &Definition) -> Result<(), SqlError> {
     let item = &event.item;
-    if Definition::read(target, item).await?.map(inert) == Some(inert(event.clone())) {
+    if Definition::read(target, item).await?.is_some_and(|current| inert(event.clone()).matches(&inert(current))) {
         let definer = item.definer.as_deref().unwrap_or_default();
         if set_status(target, &item.at.quoted(), definer, item.status.as_deref() == Some(ENABLED)).await? {
             return Ok(());

@@ -103,7 +103,7 @@ async fn create(sides: &mut Sides<'_>, item: &Item, staged: &Staged, accounts: &
     let trial = |mut definition: Definition| {
         // A view on a view needs that one's definer, which arrives only with the copy.
         if item.kind == Kind::View && accounts.source_has_definer(item) {
-            definition.statement = text::without_definer(&definition.statement).unwrap_or(definition.statement);
+            definition.edit(|statement| text::without_definer(statement).unwrap_or_else(|| statement.to_owned()));
         }
         inert(definition)
     };
@@ -114,7 +114,7 @@ async fn create(sides: &mut Sides<'_>, item: &Item, staged: &Staged, accounts: &
     }
     // The view may name its databases. From elsewhere, the server writes all of them.
     source.execute("USE information_schema").await?;
-    let Some(mut view) = Definition::show(source, item).await? else { return Ok(()) };
-    view.statement = staged.rewrite(item, &view.statement);
-    trial(view).create_in(target, &database).await
+    let Some(view) = Definition::show(source, item).await? else { return Ok(()) };
+    let statement = staged.rewrite(item, view.text());
+    trial(view.with_text(statement)).create_in(target, &database).await
 }

@@ -98,9 +98,13 @@ impl Connection {
     /// # Errors
     /// If the server refuses it, or does not answer.
     pub(crate) async fn rows(&mut self, statement: &str) -> Result<Vec<Row>, SqlError> {
+        self.send(statement.as_bytes()).await
+    }
+
+    async fn send(&mut self, statement: &[u8]) -> Result<Vec<Row>, SqlError> {
         let closed = || SqlError::Unreachable("the connection is closed".to_owned());
         let mut session = self.session.take().ok_or_else(closed)?;
-        let query = session.query::<mysql_async::Row, _>(statement.to_owned());
+        let query = session.query::<mysql_async::Row, _>(statement.to_vec());
         let result = within(self.deadline, async { query.await.map_err(SqlError::from) }).await;
         if !matches!(result, Err(SqlError::Unreachable(_) | SqlError::TimedOut)) {
             self.session = Some(session);
@@ -111,6 +115,11 @@ impl Connection {
     /// Runs one statement.
     pub(crate) async fn execute(&mut self, statement: &str) -> Result<(), SqlError> {
         self.rows(statement).await.map(drop)
+    }
+
+    /// Runs one statement that need not be UTF-8.
+    pub(crate) async fn execute_bytes(&mut self, statement: &[u8]) -> Result<(), SqlError> {
+        self.send(statement).await.map(drop)
     }
 
     /// The first row of a query.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 /// A row, as the text that the server has sent.
 ///
 /// The server converts names to UTF-8, but not binary values, nor all bytes in messages and statements. Those are shown as
-/// `\xNN`, so that they fail no probe. Check [`Self::is_escaped`] before a server gets such a value.
+/// `\xNN`, so that they fail no probe. Use [`Self::bytes`] if a server gets such a value.
 #[derive(Debug, Clone)]
 pub(crate) struct Row {
     columns: Arc<[Column]>,
@@ -17,14 +17,15 @@ pub(crate) struct Row {
 #[derive(Debug, Clone)]
 struct Field {
     text: String,
-    is_escaped: bool,
+    /// What the server has sent, if that is not UTF-8.
+    bytes: Option<Vec<u8>>,
 }
 
 impl Field {
     /// The text protocol has only bytes and NULL.
     fn of(value: &Value) -> Option<Self> {
         let Value::Bytes(bytes) = value else { return None };
-        Some(Self { text: escaped(bytes), is_escaped: str::from_utf8(bytes).is_err() })
+        Some(Self { text: escaped(bytes), bytes: str::from_utf8(bytes).is_err().then(|| bytes.clone()) })
     }
 }
 
@@ -59,9 +60,10 @@ impl Row {
         Some(&self.field(name)?.text)
     }
 
-    /// Whether the value of the column with this name has bytes that are not UTF-8.
-    pub(crate) fn is_escaped(&self, name: &str) -> bool {
-        self.field(name).is_some_and(|field| field.is_escaped)
+    /// As [`Self::named`], without escapes.
+    pub(crate) fn bytes(&self, name: &str) -> Option<&[u8]> {
+        let field = self.field(name)?;
+        Some(field.bytes.as_deref().unwrap_or(field.text.as_bytes()))
     }
 
     fn field(&self, name: &str) -> Option<&Field> {
@@ -81,10 +83,10 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_not_utf8_are_escaped_and_marked() {
+    fn bytes_that_are_not_utf8_are_escaped_and_kept() {
         let row = view(b"SELECT _binary'caf\xe9'");
         assert_eq!(row.text(0), r"SELECT _binary'caf\xe9'");
-        assert!(row.is_escaped("Create view"));
-        assert!(!view("SELECT 'café\u{fffd}'".as_bytes()).is_escaped("Create View"));
+        assert_eq!(row.bytes("Create view").unwrap(), b"SELECT _binary'caf\xe9'");
+        assert_eq!(view("'café'".as_bytes()).bytes("Create View").unwrap(), "'café'".as_bytes());
     }
 }

@@ -30,6 +30,21 @@ const INTACT: &str = "SELECT COUNT(*) FROM store.items JOIN store.orders ON orde
     WHERE weight = -1.0529028555036128e-186 AND HEX(label) = '31F09F93A6' AND details->'$.price' = 12.5";
 const KEYS: &str = "SELECT COUNT(*) FROM information_schema.REFERENTIAL_CONSTRAINTS \
     WHERE CONSTRAINT_SCHEMA = 'store' AND UNIQUE_CONSTRAINT_SCHEMA = 'store' AND DELETE_RULE = 'CASCADE'";
+/// Literals that a conversion to UTF-8 changes. The test client sends `é` as C3 A9, also as a latin1 client.
+const LEGACY: &str = "CREATE DATABASE legacy; CREATE TABLE legacy.marks (id INT PRIMARY KEY, mark BLOB); \
+    CREATE VIEW legacy.`größe` AS SELECT _binary X'E9' AS mark; \
+    SET NAMES latin1; \
+    CREATE VIEW legacy.marked AS SELECT _latin1'é' AS mark; \
+    CREATE FUNCTION legacy.get_mark () RETURNS BLOB DETERMINISTIC RETURN _binary'é'; \
+    CREATE PROCEDURE legacy.put_mark (OUT mark BLOB) SET mark = _binary'é'; \
+    CREATE TRIGGER legacy.marking BEFORE INSERT ON legacy.marks FOR EACH ROW SET NEW.mark = _binary'é'; \
+    CREATE EVENT legacy.daily ON SCHEDULE EVERY 1 DAY DISABLE DO SET @mark = _binary'é'; \
+    SET NAMES utf8mb4";
+/// What the objects of [`LEGACY`] return, and the event's character set.
+const MARKS: &str = "INSERT INTO legacy.marks (id) VALUES (1); CALL legacy.put_mark(@mark); \
+    SELECT CONCAT_WS(' ', HEX(a.mark), HEX(b.mark), HEX(legacy.get_mark()), HEX(@mark), HEX(c.mark), \
+        (SELECT CHARACTER_SET_CLIENT FROM information_schema.EVENTS WHERE EVENT_SCHEMA = 'legacy')) \
+    FROM legacy.`größe` a, legacy.marked b, legacy.marks c";
 
 pub(super) async fn is_incremental(stage: &mut Stage) -> Result<(), StoryError> {
     fill(stage, 32).await?;
@@ -59,6 +74,7 @@ pub(super) async fn part_is_restored_under_another_name(stage: &mut Stage) -> Re
 /// A dropped child, parent and database come back with their foreign key, but never with a row that lacks its parent.
 pub(super) async fn dropped_tables_return_exactly(stage: &mut Stage) -> Result<(), StoryError> {
     primary(stage)?.execute(STORE).await?;
+    primary(stage)?.execute(LEGACY).await?;
     Saved::take::<MySql>(stage).await?;
     primary(stage)?.execute("ALTER DATABASE store READ ONLY = 0").await?;
     let begun = Instant::now();
@@ -76,6 +92,10 @@ pub(super) async fn dropped_tables_return_exactly(stage: &mut Stage) -> Result<(
     primary(stage)?.execute("INSERT INTO store.orders VALUES (2, NULL)").await?;
     backup(stage, "restore latest --only store.items").await?;
     must(primary(stage)?.value(INTACT).await? == 1, "a value differs after the refused restore was repeated")?;
+    primary(stage)?.execute("DROP DATABASE legacy").await?;
+    backup(stage, "restore latest --only legacy").await?;
+    let marks = primary(stage)?.text(MARKS).await?;
+    must(marks == "E9 C3A9 C3A9 C3A9 C3A9 latin1", format!("a literal of a view or program has changed: {marks}"))?;
     stage.evidence.step("restore dropped tables", begun.elapsed(), None, "exact values and the foreign key");
     writer::write(stage).await
 }

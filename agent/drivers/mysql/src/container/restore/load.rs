@@ -134,7 +134,7 @@ async fn read_definitions(saved: &mut Connection, selected: &Selected) -> Result
         let definition = Definition::read(saved, item).await?;
         let definition = definition.ok_or_else(|| refused(format!("the backup has no definition of the {item}")))?;
         // The switch would notice only after it has dropped the live object.
-        definition.require_exact().map_err(|error| explain(error, "this part cannot be restored", NEW_CLUSTER))?;
+        definition.encode(saved).await.map_err(|error| explain(error, "this part cannot be restored", NEW_CLUSTER))?;
         definitions.push(definition);
     }
     Ok(definitions)
@@ -150,7 +150,7 @@ async fn side_effects(live: &mut Connection, catalog: &Catalog, switch: &Switch)
     for definition in switch.definitions.iter().filter(|one| is_routine(&one.item)) {
         let item = &definition.item;
         if catalog.databases.contains_key(&item.at.database)
-            && Definition::read(live, item).await?.is_some_and(|current| current != *definition)
+            && Definition::read(live, item).await?.is_some_and(|current| !definition.matches(&current))
         {
             replaced.push(&item.at);
         }

@@ -1,5 +1,6 @@
 //! The tasks of a restore. Each works on the backup in a private server, or on the live group as the superuser.
 
+mod client_charset;
 mod declared_users;
 mod drill;
 mod events;

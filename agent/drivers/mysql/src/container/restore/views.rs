@@ -127,9 +127,9 @@ pub(super) async fn trials(saved: &mut Connection, switch: &Switch) -> Result<Ve
     saved.execute("USE mysql").await?;
     let mut trials = Vec::new();
     for view in views {
-        let Some(mut trial) = Definition::show(saved, view).await? else { continue };
-        trial.statement = staged.rewrite(view, &trial.statement);
-        trials.push(trial);
+        let Some(trial) = Definition::show(saved, view).await? else { continue };
+        let statement = staged.rewrite(view, trial.text());
+        trials.push(trial.with_text(statement));
     }
     Ok(trials)
 }
