@@ -1,7 +1,7 @@
 //! The time source of the adapters.
 
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// What time it is.
 pub trait Clock: Send + Sync {
@@ -14,3 +14,8 @@ pub trait Clock: Send + Sync {
 
 /// A clock that all tasks of a pilot read.
 pub type SharedClock = Arc<dyn Clock>;
+
+/// The wall clock in Unix seconds.
+pub(crate) fn unix_now() -> u64 {
+    UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
+}

@@ -4,7 +4,7 @@ use super::cluster::KubeArgs;
 use super::cluster::member::Member;
 use super::cluster::source::http_port;
 use super::operands::narrow_to_member;
-use super::output::{Done, Output, Reply, document, say};
+use super::output::{Done, Output, Reply, say};
 use anyhow::Context;
 use clap::Args;
 use serde_json::json;
@@ -60,7 +60,7 @@ pub(super) async fn run(mut args: DashboardArgs) -> Done {
 async fn forward(args: &DashboardArgs, member: &Member) -> Done {
     let pod = member.kubectl();
     let port = http_port(&member.pod);
-    let opened = pod.forward_from(args.port, port).await;
+    let opened = pod.forward(args.port, port).await;
     let mut tunnel = opened.with_context(|| format!("cannot forward a port to {}", pod.name))?;
     let address = tunnel.address;
     announce(args, member, address)?;
@@ -70,7 +70,7 @@ async fn forward(args: &DashboardArgs, member: &Member) -> Done {
         eprintln!("lost the connection to {}: reconnecting", pod.name);
         tunnel = loop {
             tokio::time::sleep(RETRY_EVERY).await;
-            match pod.forward_from(Some(address.port()), port).await {
+            match pod.forward(Some(address.port()), port).await {
                 Ok(tunnel) => break tunnel,
                 Err(error) => eprintln!("retrying: {error:#}"),
             }
@@ -80,10 +80,8 @@ async fn forward(args: &DashboardArgs, member: &Member) -> Done {
 
 fn announce(args: &DashboardArgs, member: &Member, address: SocketAddr) -> anyhow::Result<()> {
     let url = format!("http://{address}/");
-    let text = match args.output {
-        Output::Text | Output::Wide => format!("the status page of {} is at {url}\n", member.name()),
-        Output::Json | Output::Yaml => document(&json!({ "pod": member.name(), "url": url }), args.output)?,
-    };
+    let text = || format!("the status page of {} is at {url}\n", member.name());
+    let reply = args.output.reply(&json!({ "pod": member.name(), "url": url }), text)?;
     if !args.no_browser && std::io::stdout().is_terminal() {
         let mut opener = Command::new(if cfg!(target_os = "macos") { "open" } else { "xdg-open" });
         // In its own group, the browser survives Ctrl-C.
@@ -92,5 +90,5 @@ fn announce(args: &DashboardArgs, member: &Member, address: SocketAddr) -> anyho
             eprintln!("found no browser: open the address yourself");
         }
     }
-    say(&text)
+    say(&reply.out)
 }

@@ -11,7 +11,7 @@ use anyhow::{Context, Error, anyhow, bail};
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
 use clap::error::ErrorKind;
 use clap::{Arg, Args, Command, Subcommand};
-use policies::job::{JOB_FAILING, cleanup, outcome};
+use policies::job::{JOB_FAILING, cleanup};
 use policies::plan::condition::{PAUSED, REBUILD_NEEDED, REPAIR_AFTER_REBUILD, REPAIR_DELEGATED, REPAIR_OVERDUE};
 use policies::policy::schedule::rfc3339;
 use protocol::coverage::is_scheduled;
@@ -204,14 +204,10 @@ async fn send(target: &JobTarget, request: JobRequest, from: Option<String>, out
     let cancel = request.cancel;
     let value = annotation(kind, request, from)?;
     let requests = target.request.connect().await?;
-    let is_handled = |record: &ClusterState| outcome(&record.jobs, kind, &value).is_some();
-    let Some(record) = requests.send(kind, Some(&value), is_handled).await? else {
-        return requests.report().reply(output, "requested\n");
-    };
-    let text = match outcome(&record.jobs, kind, &value).and_then(Result::err) {
-        Some(why) => bail!(quiet(&why)),
-        None if cancel => format!("{kind} cancelled\n"),
-        None => format!("{kind} accepted: `pilot status` shows its progress, or what it waits for\n"),
+    let text = match requests.submit(kind, &value).await? {
+        None => "requested\n".to_owned(),
+        Some(_) if cancel => format!("{kind} cancelled\n"),
+        Some(_) => format!("{kind} accepted: `pilot status` shows its progress, or what it waits for\n"),
     };
     requests.report().reply(output, &text)
 }

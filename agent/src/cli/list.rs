@@ -6,7 +6,7 @@ use super::cluster::{Cluster, KubeArgs};
 use super::output::paint::{Paint, Tone};
 use super::output::table::{self, Cell};
 use super::output::text::{quiet, since_unix};
-use super::output::{Done, Output, Reply, document};
+use super::output::{Done, Output, Reply};
 use crate::http::summary::{Level, Summary};
 use clap::Args;
 use futures_util::{StreamExt, stream};
@@ -53,19 +53,16 @@ pub(super) async fn run(args: ListArgs) -> Done {
     let clusters = Cluster::all(&args.kube, args.all_namespaces).await?;
     let rows: Vec<Row> =
         stream::iter(&clusters).map(|cluster| row(cluster, args.timeout)).buffered(PARALLEL).collect().await;
-    match args.output {
-        Output::Json | Output::Yaml => Ok(Reply::text(document(&rows, args.output)?)),
-        Output::Text | Output::Wide if rows.is_empty() => {
-            eprintln!("No cluster found. Choose a namespace with -n, or all with -A.");
-            Ok(Reply::default())
-        }
-        Output::Text | Output::Wide => {
-            let heading = ["NAMESPACE", "NAME", "DATABASE", "HEALTH", "READY", "PRIMARY", "LAST BACKUP", "SUMMARY"];
-            let columns = if args.output == Output::Wide { heading.len() } else { heading.len() - 1 };
-            let cells: Vec<Vec<Cell>> = rows.iter().map(|row| cells(row)[..columns].to_vec()).collect();
-            Ok(Reply::text(table::render(Paint::for_stdout(), &heading[..columns], &cells)))
-        }
+    if args.output.is_text() && rows.is_empty() {
+        eprintln!("No cluster found. Choose a namespace with -n, or all with -A.");
+        return Ok(Reply::default());
     }
+    args.output.reply(&rows, || {
+        let heading = ["NAMESPACE", "NAME", "DATABASE", "HEALTH", "READY", "PRIMARY", "LAST BACKUP", "SUMMARY"];
+        let columns = if args.output == Output::Wide { heading.len() } else { heading.len() - 1 };
+        let cells: Vec<Vec<Cell>> = rows.iter().map(|row| cells(row)[..columns].to_vec()).collect();
+        table::render(Paint::for_stdout(), &heading[..columns], &cells)
+    })
 }
 
 async fn row(cluster: &Cluster, timeout: Duration) -> Row {

@@ -42,8 +42,7 @@ fn reason(text: &str) -> anyhow::Result<String> {
 
 /// The annotation that takes a user's pause. It fails while omitted values hold the cluster, which only other values end.
 async fn annotation(cluster: &Cluster) -> anyhow::Result<&'static str> {
-    let path = format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", cluster.namespace, cluster.name);
-    let set = objects::read(&cluster.client, &path).await?.unwrap_or_default();
+    let set = objects::read(&cluster.client, &cluster.set_path()).await?.unwrap_or_default();
     let value_of = |name: &str| set["metadata"]["annotations"][format!("{PREFIX}{name}")].as_str();
     if let Some(omitted) = value_of(OMITTED)
         && let Some(record) = cluster.unchecked_record().await?

@@ -4,15 +4,12 @@ use super::cluster::fetch::AskArgs;
 use super::cluster::request::Requests;
 use super::cluster::source::Source;
 use super::cluster::{Cluster, KubeArgs, admission};
-use super::output::text::quiet;
 use super::output::{Done, Output};
-use anyhow::{anyhow, bail};
+use anyhow::anyhow;
 use clap::Args;
 use policies::assess::activity::Activity;
-use policies::job::outcome;
 use protocol::id::PilotName;
 use protocol::primary::SwitchoverRequest;
-use protocol::record::ClusterState;
 use protocol::request::SWITCHOVER;
 use std::time::{Duration, SystemTime};
 
@@ -65,13 +62,8 @@ pub(super) async fn run(mut args: SwitchoverArgs) -> Done {
     };
     let admitted = admission::require_beside_import(cluster, Activity::Switchover).await;
     admitted.map_err(|conflict| anyhow!("the switchover is refused, because {conflict}"))?;
-    let value = request.to_string();
-    let is_handled = |record: &ClusterState| outcome(&record.jobs, SWITCHOVER, &value).is_some();
-    let Some(record) = requests.send(SWITCHOVER, Some(&value), is_handled).await? else {
+    if requests.submit(SWITCHOVER, &request.to_string()).await?.is_none() {
         return requests.report().reply(args.output, "switchover requested\n");
-    };
-    if let Some(Err(why)) = outcome(&record.jobs, SWITCHOVER, &value) {
-        bail!(quiet(&why));
     }
     let primary = match request.to {
         Some(to) => Some(to),

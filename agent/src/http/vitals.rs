@@ -2,6 +2,7 @@
 
 use super::marks::Marks;
 use super::summary::writes::Writes;
+use crate::clock::unix_now;
 use crate::signs::cgroup::{self, Usage};
 use crate::signs::diagnosis;
 use crate::signs::facts::{self, FactHistory};
@@ -15,7 +16,7 @@ use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
 use protocol::health::bottleneck::{Bottleneck, BottleneckCause};
 use protocol::scaling::Readings;
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 use steps::pilot::state::StateDocument;
 
 /// Every driver reads its counters more often. If they have not changed for longer, the server is idle.
@@ -81,7 +82,7 @@ impl VitalSigns {
         if let Some(disk) = database.and_then(|database| database.disk) {
             signs.extend([(Sign::Disk, disk.used as f64), (Sign::DiskLimit, disk.total as f64)]);
         }
-        self.history.record(unix_seconds(), &signs);
+        self.history.record(unix_now(), &signs);
 
         if let Some(forecast) = self.history.disk_forecast {
             let help = "The time until the volume is full, while it fills steadily.";
@@ -108,17 +109,13 @@ impl VitalSigns {
         let readings = facts::readings(&self.history, traits, is_primary, self.undisturbed);
         let own = state.members.iter().find(|member| member.name == state.me.name);
         if let Some(database) = own.and_then(|member| member.database.as_ref()) {
-            self.facts.record(unix_seconds(), &MemberSample::of(state.me.name.clone(), database, admin, &readings));
+            self.facts.record(unix_now(), &MemberSample::of(state.me.name.clone(), database, admin, &readings));
         }
         readings
     }
 
     /// Marks what has happened in the cluster since the last call.
     pub(super) fn mark_events(&mut self, state: &StateDocument, writes: &Writes) {
-        self.marks.update(&mut self.history, state, writes, unix_seconds());
+        self.marks.update(&mut self.history, state, writes, unix_now());
     }
-}
-
-fn unix_seconds() -> u64 {
-    UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
 }

@@ -4,8 +4,8 @@
 
 use super::settings::AgentSettings;
 use crate::caught::caught;
+use crate::clock::unix_now;
 use crate::http::Board;
-use crate::http::summary::rules::unix_now;
 use crate::signs::ledger::Ledger;
 use driver_core::health::scan_pace::ScanPace;
 use driver_core::top::totals::Totals;

@@ -12,9 +12,10 @@
 //! cluster.
 
 use super::frame::{self, Kind, Wire};
+use crate::gossip::seal::{decode_address, encode_address};
 use crate::keyring::{Fingerprint, KeyRing, Purpose};
 use protocol::id::{ClusterId, Generation, PilotId, PilotName};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 const PATTERN: &str = "Noise_NNpsk0_25519_ChaChaPoly_BLAKE2s";
@@ -33,41 +34,20 @@ pub(super) struct Hello {
 impl Hello {
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut out = self.id.generation.0.to_be_bytes().to_vec();
-        match self.address.ip() {
-            IpAddr::V4(ip) => {
-                out.push(4);
-                out.extend(ip.octets());
-            }
-            IpAddr::V6(ip) => {
-                out.push(6);
-                out.extend(ip.octets());
-            }
-        }
-        out.extend(self.address.port().to_be_bytes());
+        out.extend(encode_address(self.address));
         out.extend(self.id.name.as_str().bytes());
         out
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         let (generation, rest) = bytes.split_first_chunk::<8>()?;
-        let (ip, rest): (IpAddr, &[u8]) = match rest.split_first()? {
-            (4, rest) => {
-                let (ip, rest) = rest.split_first_chunk::<4>()?;
-                ((*ip).into(), rest)
-            }
-            (6, rest) => {
-                let (ip, rest) = rest.split_first_chunk::<16>()?;
-                ((*ip).into(), rest)
-            }
-            _ => return None,
-        };
-        let (port, name) = rest.split_first_chunk::<2>()?;
+        let (address, name) = decode_address(rest)?;
         Some(Self {
             id: PilotId {
                 name: PilotName::parse(std::str::from_utf8(name).ok()?).ok()?,
                 generation: Generation(u64::from_be_bytes(*generation)),
             },
-            address: SocketAddr::new(ip, u16::from_be_bytes(*port)),
+            address,
         })
     }
 }

@@ -158,10 +158,8 @@ pub(super) async fn run(args: AdoptArgs) -> Done {
         eprintln!("A file shows neither the data nor your permissions: run this without --file to have them checked.");
         return Ok(Reply::default());
     }
-    let connection =
-        crate::runtime::api::client_of_a_person(args.kube.kubeconfig.as_deref(), args.kube.context.as_deref());
-    let (client, default) = connection.await?;
-    let api = Api { client, namespace: namespace.map_or(default, str::to_owned) };
+    let (client, namespace) = args.kube.client().await?;
+    let api = Api { client, namespace };
     if args.values {
         return values::run(&api, &args).await;
     }

@@ -43,7 +43,10 @@ pub(super) fn plan(workload: &Value, seen: &Objects, request: &Request) -> Resul
     }
     let mut converted = convert::convert(workload, survey, seen, request)?;
     // Its remedy is a restart, so the injection must first have found the data on the PVC.
-    check_tag(text(&container(workload, &converted.survey.container)["image"]))?;
+    let image = text(&container(workload, &converted.survey.container)["image"]);
+    if is_floating_image(image) {
+        return Err(Refusal::FloatingTag(image.to_owned()));
+    }
     let journal = journal(workload, &converted, seen);
     if workload["kind"] == DEPLOYMENT
         && let Some(single) = &journal.single
@@ -61,13 +64,6 @@ fn plain_claim<'a>(workload: &'a Value, survey: &Survey) -> Option<&'a str> {
         return None;
     }
     named(&template(workload)["spec"]["volumes"], &survey.claim)["persistentVolumeClaim"]["claimName"].as_str()
-}
-
-fn check_tag(image: &str) -> Result<(), Refusal> {
-    if is_floating_image(image) {
-        return Err(Refusal::FloatingTag(image.to_owned()));
-    }
-    Ok(())
 }
 
 fn journal(workload: &Value, converted: &Converted, seen: &Objects) -> Journal {

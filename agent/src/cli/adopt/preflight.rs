@@ -100,7 +100,7 @@ pub(super) async fn inspect_server(
 async fn run_check(check: Check, pod: &Pod<'_>, plan: &Plan, seen: &Objects) -> anyhow::Result<Vec<String>> {
     match check {
         Check::Client { port, problems } => {
-            let tunnel = pod.forward(port).await?;
+            let tunnel = pod.forward(None, port).await?;
             Ok(problems(tunnel.address, plan, seen).await)
         }
         Check::Script { functions, entry, program } => {

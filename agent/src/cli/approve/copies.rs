@@ -5,13 +5,14 @@ use crate::cli::cluster::objects::{change, text};
 use crate::cli::cluster::source::Source;
 use crate::cli::cluster::{self, Cluster};
 use crate::cli::output::text::quiet;
+use crate::clock::unix_now;
 use anyhow::{Context, Error, anyhow, bail};
 use policies::assess::copies::{self, GUIDE, RECOGNIZED, describe};
 use protocol::id::{PilotName, Uid};
 use protocol::record::ClusterState;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 const STATE_WITHIN: Duration = Duration::from_secs(10);
 
@@ -37,7 +38,7 @@ pub(super) async fn approve(cluster: &Cluster) -> anyhow::Result<Awaited> {
             return Ok(found.awaited(cluster, true));
         }
         found.check(cluster).await.with_context(refused)?;
-        let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+        let now = unix_now();
         let copy = copies::accept(&found.record, &found.claims, now).map_err(Error::msg).with_context(refused)?;
         let patch = json!({ "data": { "record": copy.encode()? } });
         if change(&cluster.client, &cluster.path(&resource), "approve", &found.object, patch).await? {

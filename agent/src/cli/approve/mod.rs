@@ -5,12 +5,11 @@
 
 mod copies;
 
-use super::cluster::objects::{change, read, text};
+use super::cluster::objects::{change, list, read, text};
 use super::cluster::{Cluster, KubeArgs};
 use super::output::text::quiet;
-use super::output::{Done, Output, Reply, document};
+use super::output::{Done, Output, Reply};
 use crate::machine::kube_client::ApiError;
-use crate::runtime::api;
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use policies::assess::approval::{APPROVE, with_repairs_done, without_isolation};
@@ -78,8 +77,7 @@ pub struct Awaited {
 
 pub(super) async fn run(mut args: ApproveArgs) -> Done {
     args.resolve().await;
-    let found = api::client_of_a_person(args.kube.kubeconfig.as_deref(), args.kube.context.as_deref()).await;
-    let (client, own) = found.map_err(|error| match error {
+    let (client, namespace) = args.kube.client().await.map_err(|error| match error {
         ApiError::Proxy => anyhow!(
             "{error}. Or approve with kubectl, as the `ReplaceByApproval` Event describes: `kubectl annotate \
              --overwrite pvc CLAIM {APPROVE}=OPERATION`"
@@ -88,7 +86,6 @@ pub(super) async fn run(mut args: ApproveArgs) -> Done {
             error.into()
         }
     })?;
-    let namespace = args.kube.namespace.clone().unwrap_or(own);
     let kube = KubeArgs { namespace: Some(namespace.clone()), ..args.kube };
     let only = match args.cluster {
         Some(name) => Some(Cluster::connect(&kube, Some(&name)).await?.name),
@@ -117,14 +114,11 @@ pub(super) async fn run(mut args: ApproveArgs) -> Done {
 
 async fn approve_copies(cluster: &Cluster, output: Output) -> Done {
     let given = copies::approve(cluster).await?;
-    let out = match output {
-        Output::Text | Output::Wide => format!(
-            "approved {}: follow the start with `pilot status -n {} {} --watch`\n",
-            given.operation, cluster.namespace, cluster.name
-        ),
-        Output::Json | Output::Yaml => document(&given, output)?,
+    let Cluster { namespace, name, .. } = cluster;
+    let text = || {
+        format!("approved {}: follow the start with `pilot status -n {namespace} {name} --watch`\n", given.operation)
     };
-    Ok(Reply { remarks: copies::helm_warning(cluster).into_iter().collect(), ..Reply::text(out) })
+    Ok(Reply { remarks: copies::helm_warning(cluster).into_iter().collect(), ..output.reply(&given, text)? })
 }
 
 /// Approves an operation, with a warning if the pilots will not repair before it.
@@ -137,14 +131,9 @@ async fn approve_and_report(
 ) -> Done {
     let pending = waiting(client, namespace, cluster).await?;
     let given = approve_among(client, namespace, operation, &pending).await?;
-    let out = match output {
-        Output::Text | Output::Wide => format!("approved {} on PVC {}\n", given.operation, quiet(&given.claim)),
-        Output::Json | Output::Yaml => document(&given, output)?,
-    };
-    Ok(Reply {
-        remarks: repair_warning(&given.operation, &pending, namespace).into_iter().collect(),
-        ..Reply::text(out)
-    })
+    let text = || format!("approved {} on PVC {}\n", given.operation, quiet(&given.claim));
+    let remarks = repair_warning(&given.operation, &pending, namespace).into_iter().collect();
+    Ok(Reply { remarks, ..output.reply(&given, text)? })
 }
 
 /// The warning for a replacement that was approved in its short form, `N-replace-…`.
@@ -193,9 +182,9 @@ fn render(waiting: &[Awaited], namespace: &str) -> String {
 pub async fn waiting(client: &kube::Client, namespace: &str, cluster: Option<&str>) -> anyhow::Result<Vec<Awaited>> {
     let path =
         format!("/api/v1/namespaces/{namespace}/configmaps?labelSelector=app.kubernetes.io/managed-by%3Dpilotmesh");
-    let list = read(client, &path).await?.unwrap_or_default();
+    let listed = list(client, &path).await?;
     let mut found = Vec::new();
-    for object in list["items"].as_array().into_iter().flatten() {
+    for object in &listed {
         let Ok(record) = text(object, "/data/record") else { continue };
         let name = text(object, "/metadata/name")?;
         if cluster.is_some() && name.strip_suffix("-pilots") != cluster {

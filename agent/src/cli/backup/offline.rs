@@ -19,7 +19,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// A failure may quote the destination, whose text must not control the terminal.
-fn message(failure: Failure) -> Error {
+pub(super) fn message(failure: Failure) -> Error {
     anyhow!(quiet(&failure.message))
 }
 

@@ -56,13 +56,9 @@ pub(super) fn listed<'a>(state: &'a BackupsRecord, name: &str) -> anyhow::Result
     found.with_context(|| format!("the cluster has no complete backup `{}`: run `pilot backup list`", quiet(name)))
 }
 
-fn set_path(cluster: &Cluster) -> String {
-    format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", cluster.namespace, cluster.name)
-}
-
 /// The StatefulSet, the state, and whether a request has yet to be taken up.
 async fn read(cluster: &Cluster) -> anyhow::Result<(Value, State, bool)> {
-    let set = objects::read(&cluster.client, &set_path(cluster)).await?.context("the StatefulSet no longer exists")?;
+    let set = objects::read(&cluster.client, &cluster.set_path()).await?.context("the StatefulSet no longer exists")?;
     let state = state(cluster).await?;
     let pending =
         set["metadata"]["annotations"][ANNOTATION].as_str().is_some_and(|text| is_pending(&state.record, text));
@@ -76,7 +72,7 @@ async fn annotate(cluster: &Cluster, name: &str, value: Option<&str>) -> anyhow:
             bail!("an earlier request has not started yet: run `pilot backup wait` or `pilot backup cancel`");
         }
         let change = json!({ "metadata": { "annotations": { name: value } } });
-        if objects::change(&cluster.client, &set_path(cluster), "backup", &set, change).await? {
+        if objects::change(&cluster.client, &cluster.set_path(), "backup", &set, change).await? {
             return Ok(());
         }
     }

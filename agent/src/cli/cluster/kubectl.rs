@@ -40,12 +40,8 @@ impl Pod<'_> {
         Ok(child.wait_with_output().await?)
     }
 
-    pub(in crate::cli) async fn forward(&self, port: u16) -> anyhow::Result<Tunnel> {
-        self.forward_from(None, port).await
-    }
-
     /// Without a local port, kubectl chooses a free one.
-    pub(in crate::cli) async fn forward_from(&self, local: Option<u16>, port: u16) -> anyhow::Result<Tunnel> {
+    pub(in crate::cli) async fn forward(&self, local: Option<u16>, port: u16) -> anyhow::Result<Tunnel> {
         let local = local.map(|local| local.to_string()).unwrap_or_default();
         let mut child = self.spawn("port-forward", &["--address=127.0.0.1", &format!("{local}:{port}")])?;
         let mut line = String::new();
@@ -88,7 +84,7 @@ impl Forwarding {
     /// Opens a tunnel to the pilot in this pod.
     pub(in crate::cli) async fn open(&self, namespace: &str, name: &str, port: u16) -> Option<Tunnel> {
         let pod = Pod { kube: &self.kube, namespace, name };
-        pod.forward(port).await.ok()
+        pod.forward(None, port).await.ok()
     }
 
     /// Reads an endpoint of the pilot in this pod.

@@ -16,6 +16,7 @@ pub(super) mod state;
 
 use super::output::text::quiet;
 use crate::access::secrets::{IfMissing, Secrets};
+use crate::machine::kube_client::ApiError;
 use crate::runtime::api;
 use anyhow::{Context, Error, anyhow, bail};
 use bootstrap::access::{ACCESS_FILE, ACCESS_VARIABLE, AccessSpec};
@@ -45,6 +46,12 @@ pub(super) struct KubeArgs {
 }
 
 impl KubeArgs {
+    /// The user's client, and the chosen namespace or else that of the context.
+    pub(super) async fn client(&self) -> Result<(kube::Client, String), ApiError> {
+        let (client, default) = api::client_of_a_person(self.kubeconfig.as_deref(), self.context.as_deref()).await?;
+        Ok((client, self.namespace.clone().unwrap_or(default)))
+    }
+
     /// Whether the user passed any of these flags.
     pub(super) fn is_given(&self) -> bool {
         self.namespace.is_some() || self.kubeconfig.is_some() || self.context.is_some()
@@ -66,14 +73,13 @@ pub(super) struct Cluster {
 impl Cluster {
     /// Finds the cluster that `wanted` names or has as a StatefulSet or pod. Without a name, the namespace must hold only one.
     pub(super) async fn connect(args: &KubeArgs, wanted: Option<&str>) -> anyhow::Result<Self> {
-        let Self { client, namespace, forwarding, .. } = Self::expected(args, "").await?;
-        Ok(Self { forwarding, ..Self::find(client, namespace, wanted).await? })
+        let (client, namespace) = args.client().await?;
+        Ok(Self { forwarding: Some(Forwarding::new(args)), ..Self::find(client, namespace, wanted).await? })
     }
 
     /// A cluster that need not exist yet. Its StatefulSets are not read.
     pub(super) async fn expected(args: &KubeArgs, name: &str) -> anyhow::Result<Self> {
-        let (client, default) = api::client_of_a_person(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
-        let namespace = args.namespace.clone().unwrap_or(default);
+        let (client, namespace) = args.client().await?;
         let forwarding = Some(Forwarding::new(args));
         Ok(Self { client, namespace, name: name.to_owned(), sets: Vec::new(), forwarding })
     }
@@ -87,12 +93,8 @@ impl Cluster {
 
     /// The clusters of one namespace, or of all.
     pub(super) async fn all(args: &KubeArgs, everywhere: bool) -> anyhow::Result<Vec<Self>> {
-        let (client, default) = api::client_of_a_person(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
-        let path = if everywhere {
-            "/apis/apps/v1/statefulsets".to_owned()
-        } else {
-            sets_in(args.namespace.as_ref().unwrap_or(&default))?
-        };
+        let (client, namespace) = args.client().await?;
+        let path = if everywhere { "/apis/apps/v1/statefulsets".to_owned() } else { sets_in(&namespace)? };
         let mut namespaces: BTreeMap<String, Vec<Value>> = BTreeMap::new();
         for set in objects::list(&client, &path).await? {
             namespaces.entry(objects::text(&set, "/metadata/namespace")?).or_default().push(set);
@@ -139,6 +141,11 @@ impl Cluster {
     /// The API path of a core resource in the cluster's namespace, such as `pods/orders-0`.
     pub(super) fn path(&self, resource: &str) -> String {
         format!("/api/v1/namespaces/{}/{resource}", self.namespace)
+    }
+
+    /// The path of the first StatefulSet, which holds the requests.
+    pub(super) fn set_path(&self) -> String {
+        format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", self.namespace, self.name)
     }
 
     /// Reads a core object of the namespace, if it exists.

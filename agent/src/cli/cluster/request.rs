@@ -2,8 +2,10 @@
 
 use super::{Cluster, KubeArgs, objects};
 use crate::cli::output::report::Report;
+use crate::cli::output::text::quiet;
 use anyhow::{Context, bail};
 use clap::Args;
+use policies::job::outcome;
 use protocol::record::ClusterState;
 use protocol::request::PREFIX;
 use serde_json::{Value, json};
@@ -43,6 +45,15 @@ impl Requests {
         Report::of(&self.cluster).with("confirmed", !self.timeout.is_zero())
     }
 
+    /// Sends a request whose outcome the coordinator records, and fails if that is a refusal.
+    pub(in crate::cli) async fn submit(&self, name: &str, value: &str) -> anyhow::Result<Option<ClusterState>> {
+        let record = self.send(name, Some(value), |record| outcome(&record.jobs, name, value).is_some()).await?;
+        match record.as_ref().and_then(|record| outcome(&record.jobs, name, value)) {
+            Some(Err(why)) => bail!(quiet(&why)),
+            Some(Ok(())) | None => Ok(record),
+        }
+    }
+
     /// Sets or removes an annotation. Returns the first cluster state that confirms it, or `None` without a timeout.
     pub(in crate::cli) async fn send(
         &self,
@@ -51,7 +62,7 @@ impl Requests {
         is_confirmed: impl Fn(&ClusterState) -> bool,
     ) -> anyhow::Result<Option<ClusterState>> {
         let cluster = &self.cluster;
-        let path = format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", cluster.namespace, cluster.name);
+        let path = cluster.set_path();
         merge(&cluster.client, &path, &json!({ "metadata": { "annotations": { format!("{PREFIX}{name}"): value } } }))
             .await?;
         if self.timeout.is_zero() {

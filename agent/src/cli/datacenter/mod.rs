@@ -13,13 +13,11 @@ use super::output::paint::Paint;
 use super::output::text::quiet;
 use super::output::{Done, FAILED, Output, Reply};
 use crate::http::summary::overview;
-use anyhow::{anyhow, bail};
+use anyhow::anyhow;
 use check::{Check, Conditions};
 use clap::{Args, Subcommand};
-use policies::job::outcome;
 use policies::plan::condition::DATACENTER_REMOVED;
 use protocol::datacenter::RingDetails;
-use protocol::record::ClusterState;
 use protocol::removal::REQUEST;
 use protocol::request::JobRequest;
 use std::time::SystemTime;
@@ -112,15 +110,11 @@ async fn check(mut datacenter: String, mut view: ViewArgs) -> Done {
 async fn remove(args: RemoveArgs) -> Done {
     let id = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
     let value = JobRequest { id, cancel: args.cancel, now: args.now, scope: None }.to_string();
-    let is_handled = |record: &ClusterState| outcome(&record.jobs, REQUEST, &value).is_some();
     let requests = args.request.connect().await?;
     let reply = |text: &str| requests.report().reply(args.output, text);
-    let Some(record) = requests.send(REQUEST, Some(&value), is_handled).await? else {
+    let Some(record) = requests.submit(REQUEST, &value).await? else {
         return reply(if args.cancel { "cancellation requested\n" } else { "removal requested\n" });
     };
-    if let Some(Err(why)) = outcome(&record.jobs, REQUEST, &value) {
-        bail!(quiet(&why));
-    }
     match &record.jobs.removal {
         Some(removal) => reply(&format!(
             "the removal of datacenter {} is requested: `pilot status` shows each step, and no member leaves before \

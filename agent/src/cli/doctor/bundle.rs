@@ -5,12 +5,13 @@
 use crate::cli::cluster::objects::{self, items, name_of};
 use crate::cli::cluster::source::Source;
 use crate::cli::cluster::{self, Cluster};
+use crate::clock::unix_now;
 use serde_json::{Value, json};
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 const REDACTED: &str = "(redacted)";
 /// The fields of Kubernetes objects that hold free text from the user.
@@ -28,7 +29,7 @@ impl Bundle {
         let mut header = tar::Header::new_gnu();
         header.set_size(content.len() as u64);
         header.set_mode(0o644);
-        header.set_mtime(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs());
+        header.set_mtime(unix_now());
         self.0.append_data(&mut header, format!("support/{name}{suffix}"), content.as_bytes())
     }
 

@@ -19,7 +19,7 @@ use super::cluster::{self, Cluster, KubeArgs};
 use super::output::paint::{Paint, Tone};
 use super::output::table::{self, Cell};
 use super::output::text::{quiet, since_unix};
-use super::output::{Done, FAILED, Output, Reply, document, say};
+use super::output::{Done, FAILED, Output, Reply, say};
 use crate::http::summary::writes::Writes;
 use crate::http::summary::{Finding, Level, Summary, protection, site};
 use anyhow::{Context, Error, anyhow};
@@ -91,10 +91,7 @@ impl<'a> Template<'a> {
 pub(super) async fn run(args: DoctorArgs) -> Done {
     let cluster = super::cluster::obstacles::connect(&args.kube, args.cluster.as_deref()).await?;
     let checks = examine(&cluster, args.timeout).await?;
-    say(&match args.output {
-        Output::Text | Output::Wide => render(&checks, Paint::for_stdout()),
-        Output::Json | Output::Yaml => document(&checks, args.output)?,
-    })?;
+    say(&args.output.reply(&checks, || render(&checks, Paint::for_stdout()))?.out)?;
     if let Some(path) = &args.bundle {
         let written = bundle::write(path, &cluster, render(&checks, Paint::Plain), args.timeout).await;
         written.map_err(|error| anyhow!("cannot write {}: {error}; choose another file", path.display()))?;

@@ -12,7 +12,6 @@ use super::operands::{cluster_name, missing};
 use super::output::report::Report;
 use super::output::text::quiet;
 use super::output::{Done, Output};
-use crate::runtime::api;
 use anyhow::{Context, anyhow, bail, ensure};
 use bootstrap::cluster::Quantity;
 use bootstrap::owned::racks::RACK_OF;
@@ -88,14 +87,8 @@ struct Target {
 pub(super) async fn run(args: ExpandArgs) -> Done {
     let (set, size) = args.operands()?;
     let set = cluster_name(&args.kube, set).await?;
-    let (client, default) =
-        api::client_of_a_person(args.kube.kubeconfig.as_deref(), args.kube.context.as_deref()).await?;
-    let target = Target {
-        client,
-        namespace: name(&args.kube.namespace.unwrap_or(default))?,
-        name: set,
-        is_rollback: args.rollback,
-    };
+    let (client, namespace) = args.kube.client().await?;
+    let target = Target { client, namespace: name(&namespace)?, name: set, is_rollback: args.rollback };
     let name = &target.name;
     target.resize(&size).await?;
     stale_jobs::delete(&target.client, &target.namespace).await?;

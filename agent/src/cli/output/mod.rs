@@ -63,12 +63,14 @@ pub(super) enum Output {
 }
 
 impl Output {
+    /// Whether it is for people.
+    pub(super) fn is_text(self) -> bool {
+        matches!(self, Self::Text | Self::Wide)
+    }
+
     /// The reply that has the text for people, or the value for programs.
     pub(super) fn reply(self, value: &impl Serialize, text: impl FnOnce() -> String) -> Done {
-        Ok(Reply::text(match self {
-            Self::Text | Self::Wide => text(),
-            Self::Json | Self::Yaml => document(value, self)?,
-        }))
+        Ok(Reply::text(if self.is_text() { text() } else { document(value, self)? }))
     }
 
     /// Prints a text that comes before the reply. Beside a document, it goes to standard error.

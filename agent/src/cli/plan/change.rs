@@ -86,7 +86,7 @@ impl Snapshot {
         set["spec"] = merged_spec(&live, wanted);
         // Only the API server knows the defaults and admission webhooks that decide whether the template differs.
         set["metadata"]["resourceVersion"] = Value::Null;
-        let path = format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", cluster.namespace, cluster.name);
+        let path = cluster.set_path();
         json_patch::merge(&mut set, &json!({ "apiVersion": "apps/v1", "kind": "StatefulSet" }));
         let checked = objects::dry_run_update(&cluster.client, &path, &set).await;
         set = live.clone();

@@ -14,6 +14,7 @@ use super::output::table::{self, Cell};
 use super::output::text::{ago, duration, quiet};
 use super::output::{Done, Output, Reply, document, say};
 use super::status;
+use crate::clock::unix_now;
 use crate::http::summary::admin::AdminView;
 use crate::http::summary::rules::{self, RuleLine};
 use crate::http::summary::timeline::{self, Event, mentions};
@@ -148,7 +149,7 @@ pub(super) fn render(state: &PilotState, decisions: &DecisionsDocument, args: &W
         parts.push(format!("{}{change} ({age})\n", paint.tone(Tone::Busy, "primary   ")));
     }
 
-    let lines = rules::lines(&admin.writes.rules, rules::unix_now());
+    let lines = rules::lines(&admin.writes.rules, unix_now());
     parts.extend(lines.iter().filter(|line| concerns(&line.name)).map(|line| of_rule(line, paint)));
 
     let mut events = timeline::decisions(decisions);

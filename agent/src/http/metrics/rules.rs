@@ -1,7 +1,7 @@
 //! The metrics of the policy's rules.
 
 use super::families::Metrics;
-use crate::http::summary::rules::unix_now;
+use crate::clock::unix_now;
 use protocol::scaling::{RuleState, RuleStatus};
 
 pub(super) fn render(metrics: &mut Metrics, rules: &[RuleStatus]) {

@@ -1,5 +1,6 @@
 //! `/page.json`: what the status page draws. Much smaller than `/state`, which has every member's view of the ring.
 
+use crate::clock::unix_now;
 use crate::http::board::Board;
 use crate::http::summary::admin::AdminView;
 use crate::http::summary::{self, Summary, peers, rules, timeline};
@@ -26,7 +27,7 @@ pub(crate) fn data(board: &Board, state: &StateDocument, admin: &AdminView, time
         "coordinator": state.coordinator,
         "members": state.members.iter().map(|one| member(state, admin, one)).collect::<Vec<_>>(),
         "events": events,
-        "rules": rules::lines(&admin.writes.rules, rules::unix_now()),
+        "rules": rules::lines(&admin.writes.rules, unix_now()),
         "policy": { "hash": state.policy.hash, "differing": peers::with_other_policy(state) },
         "settings": board.policy().iter().flat_map(|policy| settings(policy)).collect::<Vec<_>>(),
     });

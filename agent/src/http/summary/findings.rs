@@ -4,6 +4,7 @@ use super::admin::AdminView;
 use super::site::FencedSite;
 use super::{Level, cluster_name, disk_percent, is_datacenter_removed, is_rebuilding, overview, phase, phase_name};
 use super::{coordinator, headline, hold, protection, rules, writes};
+use crate::clock::unix_now;
 use policies::database::Terms;
 use policies::job::backup::LOG_ARCHIVE_GAP;
 use policies::plan::Rule;
@@ -111,7 +112,7 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
     findings.extend(admin.writes.crashing_pilots());
     findings.extend(unlisted_crashes(state, admin, &findings, &namespace));
     findings.extend(admin.writes.gossip_over_tcp());
-    findings.extend(rules::findings(&admin.writes.rules, rules::unix_now()));
+    findings.extend(rules::findings(&admin.writes.rules, unix_now()));
     // An isolated pilot knows nothing about the others, and must not suggest replacing them.
     let is_isolated = is_isolated(state);
     if !is_isolated {

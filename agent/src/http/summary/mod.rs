@@ -26,6 +26,7 @@ pub(crate) mod writes;
 
 pub(crate) use findings::Finding;
 
+use crate::clock::unix_now;
 use admin::AdminView;
 use backups::ProtectionSummary;
 use policies::plan::condition::DATACENTER_REMOVED;
@@ -141,7 +142,7 @@ impl Summary {
             findings,
             tasks,
             writes: write_lines::lines(state, admin),
-            maintenance: backups::lines(state, admin, &protected, rules::unix_now()),
+            maintenance: backups::lines(state, admin, &protected, unix_now()),
             protection: protected,
         }
     }

@@ -5,7 +5,7 @@ use humantime::format_duration;
 use policies::policy::schedule::rfc3339;
 use protocol::scaling::{RuleState, RuleStatus};
 use serde::Serialize;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 /// Facts are missing for a moment after every restart, and a burst on the primary is ordinary.
 const NOTABLE_AFTER_SECONDS: u64 = 60;
@@ -24,10 +24,6 @@ pub(crate) struct RuleLine {
     pub(crate) progress: String,
     /// When it last acted, and why. Empty if the coordinator knows of no action.
     pub(crate) last_action: String,
-}
-
-pub(crate) fn unix_now() -> u64 {
-    UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
 }
 
 pub(crate) fn lines(rules: &[RuleStatus], now: u64) -> Vec<RuleLine> {

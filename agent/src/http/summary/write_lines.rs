@@ -1,11 +1,11 @@
 //! The lines about the primary and the last commit.
 
 use super::admin::AdminView;
-use super::rules::unix_now;
 use super::site::FencedSite;
 use super::words::{ago, duration};
 use super::writes::{Writes, silent_primary};
 use super::{Level, Line, site_lines};
+use crate::clock::unix_now;
 use protocol::id::PilotName;
 use std::time::Duration;
 use steps::pilot::state::StateDocument;

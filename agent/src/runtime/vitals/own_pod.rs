@@ -1,5 +1,6 @@
 //! What only the pod's object says about the database's container: its CPU request, and why it was killed.
 
+use crate::clock::unix_now;
 use crate::signs::cgroup::Usage;
 use bootstrap::resource::cpu_request::{cpu_request, database_status};
 use k8s_openapi::api::core::v1::Pod;
@@ -44,7 +45,7 @@ impl OwnPod {
 
     /// When the kernel last killed the database or its whole container for lack of memory, if that was recently.
     pub(super) fn recent_oom_kill(&self) -> Option<u64> {
-        self.oom_killed_at.filter(|at| unix_seconds().saturating_sub(*at) < KILL_REPORTED_FOR)
+        self.oom_killed_at.filter(|at| unix_now().saturating_sub(*at) < KILL_REPORTED_FOR)
     }
 
     /// Reads the pod at this interval, and with every sample for a while after the container has changed or restarted.
@@ -56,7 +57,7 @@ impl OwnPod {
         {
             has_changed |= weight != usage.cpu_weight;
             if usage.oom_kills.zip(kills).is_some_and(|(now, before)| now > before) {
-                self.oom_killed_at = Some(unix_seconds());
+                self.oom_killed_at = Some(unix_now());
             }
         }
         // A sandbox has no container.
@@ -94,10 +95,6 @@ fn oom_kill(pod: &Value) -> Option<u64> {
     let exit = exits.into_iter().find(|exit| exit["reason"] == "OOMKilled")?;
     let at = humantime::parse_rfc3339(exit["finishedAt"].as_str()?).ok()?;
     Some(at.duration_since(UNIX_EPOCH).ok()?.as_secs())
-}
-
-fn unix_seconds() -> u64 {
-    UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
 }
 
 #[cfg(test)]

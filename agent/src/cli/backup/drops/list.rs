@@ -55,10 +55,6 @@ impl List {
         }
     }
 
-    fn is_text(&self) -> bool {
-        matches!(self.output, Output::Text | Output::Wide)
-    }
-
     pub(super) fn add(&mut self, message: Message) -> Result<(), Failure> {
         let text = match message {
             Message::Progress { done, total } => {
@@ -93,7 +89,7 @@ impl List {
     }
 
     fn warn(&mut self, warning: String) -> String {
-        let text = if self.is_text() { format!("warning: {}\n", quiet(&warning)) } else { String::new() };
+        let text = if self.output.is_text() { format!("warning: {}\n", quiet(&warning)) } else { String::new() };
         self.warnings.push(warning);
         text
     }
@@ -120,7 +116,7 @@ impl List {
         let command =
             format!("pilot backup restore {} --before {mark} {}", self.cluster, flags(loss.recovery.as_ref()));
         let command = backup.map(|_| command);
-        if self.is_text() {
+        if self.output.is_text() {
             return describe(loss, command.as_deref());
         }
         let entry = json!({
@@ -151,7 +147,7 @@ impl List {
             bail!(quiet(&format!("none of the log could be scanned: {}", self.warnings.join("; "))));
         }
         let (from, to) = (time::format(from), time::format(to));
-        if self.is_text() {
+        if self.output.is_text() {
             let except = if self.warnings.is_empty() { "" } else { ", apart from what the warnings say" };
             return Ok(Reply::text(format!("drops and truncations from {from} to {to}{except}: {}\n", self.count)));
         }

@@ -8,7 +8,7 @@ use super::target::TargetArgs;
 use crate::cli::output::text::{bytes, quiet};
 use crate::cli::output::{Done, Output, Reply};
 use crate::driver::registry;
-use anyhow::{anyhow, bail};
+use anyhow::bail;
 use clap::Args;
 use driver_core::backup::drops::{Finding, Scan};
 use driver_core::backup::{Backup, Meter, StorageArgs};
@@ -96,7 +96,7 @@ pub(super) async fn run(args: DropsArgs) -> Done {
         return Ok(Reply::default());
     }
     let mut list = List::new(output, times, format!("{} --from {home}", home.split('/').next().unwrap_or_default()));
-    send(&scan, |message| list.add(message)).await.map_err(|failure| anyhow!(quiet(&failure.message)))?;
+    send(&scan, |message| list.add(message)).await.map_err(offline::message)?;
     list.finish()
 }
 

@@ -149,9 +149,8 @@ impl SiteHandle {
     }
 
     async fn annotate(&self, value: Option<String>) -> anyhow::Result<()> {
-        let path = format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", self.cluster.namespace, self.cluster.name);
-        request::merge(&self.cluster.client, &path, &json!({ "metadata": { "annotations": { ANNOTATION: value } } }))
-            .await
+        let patch = json!({ "metadata": { "annotations": { ANNOTATION: value } } });
+        request::merge(&self.cluster.client, &self.cluster.set_path(), &patch).await
     }
 
     /// Returns once the coordinator has made the change.

@@ -3,10 +3,10 @@
 use super::{Members, SiteHandle};
 use crate::cli::output::text::{bytes, duration, quiet};
 use crate::cli::output::{Done, Output, Reply, document};
+use crate::clock::unix_now;
 use policies::job::backup::time;
 use protocol::standby::{CopyReport, SiteRole, StandbyReport};
 use serde_json::json;
-use std::time::UNIX_EPOCH;
 
 /// The newest copy, as the coordinator would choose it.
 pub(super) fn best(members: &Members) -> Option<&CopyReport> {
@@ -19,7 +19,7 @@ fn copies(members: &Members) -> impl Iterator<Item = &CopyReport> {
 
 /// The seconds since a time of the source.
 pub(super) fn age(time: u64) -> u64 {
-    UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().saturating_sub(time / 1000)
+    unix_now().saturating_sub(time / 1000)
 }
 
 pub(super) fn dated(commit: u64) -> String {
@@ -50,7 +50,7 @@ pub(in crate::cli) async fn show(handle: &SiteHandle, output: Output) -> Done {
         members.iter().find_map(|(name, report)| Some(format!("{name}: {}", report.copy.as_ref()?.problem.as_ref()?)));
     let problem = handle.fence_problem(&members).or(of_copy).or_else(|| condition("StandbyBlocked"));
     let setback = handle.record.jobs.site_setback.as_deref();
-    if matches!(output, Output::Json | Output::Yaml) {
+    if !output.is_text() {
         let report = json!({
             "role": site.role,
             "source": site.source,
