@@ -1,5 +1,6 @@
 //! How well a member is protected, for databases whose drivers keep no note of their own steps.
 
+use crate::settings::Tls;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
@@ -52,7 +53,9 @@ impl Protection {
 
     /// That of a database without steps, from the paths of its Secrets. New settings reach a pilot before its pod has their Secrets,
     /// so only mounted ones count.
-    pub fn of_secrets(login: Option<&Path>, client_tls: Option<&Path>, member_tls: Option<&Path>) -> Self {
+    pub fn of_secrets(login: Option<&Path>, tls: &Tls) -> Self {
+        let client_tls = tls.client.as_ref().map(|certificate| certificate.secret.as_path());
+        let member_tls = tls.internode.as_ref().map(|certificate| certificate.secret.as_path());
         let level = |secret: Option<&Path>| Level::required_if(secret.is_some_and(Path::exists));
         Self { passwords: level(login), client_tls: level(client_tls), member_tls: level(member_tls) }
     }

@@ -2,7 +2,10 @@
 
 #![allow(clippy::unwrap_used, clippy::new_without_default, reason = "only tests use this module")]
 
+use crate::health::crashes::{CrashSigns, Diagnosis};
 use crate::{StartContext, StartKind};
+use protocol::launcher::ProcessEnd;
+use protocol::time::Millis;
 use rustix::fs::Mode;
 use std::collections::BTreeSet;
 use std::fs;
@@ -71,4 +74,10 @@ impl Pod {
         assert_eq!(fs::read_dir(&private).unwrap().count(), 1);
         assert_eq!(fs::read_to_string(private.join("token")).unwrap(), MARKER);
     }
+}
+
+/// The diagnosis of an exit with an error code after this output.
+pub fn diagnose_exit(signs: &CrashSigns, output: &str) -> Diagnosis {
+    let ran = Millis(0);
+    signs.diagnose(&ProcessEnd { code: Some(1), signal: None, unintended: true, out_of_memory: false, ran }, output)
 }

@@ -195,10 +195,7 @@ impl Driver for Etcd {
     }
 
     fn protection(&self) -> Option<Protection> {
-        let Settings { credentials, tls, .. } = &self.settings;
-        let client = tls.client.as_ref().map(|certificate| certificate.secret.as_path());
-        let internode = tls.internode.as_ref().map(|certificate| certificate.secret.as_path());
-        Some(Protection::of_secrets(credentials.as_deref(), client, internode))
+        Some(Protection::of_secrets(self.settings.credentials.as_deref(), &self.settings.tls))
     }
 
     fn volume(&self, known: Option<&DatabaseIdentity>) -> VolumeState {

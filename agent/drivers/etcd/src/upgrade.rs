@@ -33,8 +33,8 @@ impl UpgradeDriver for Etcd {
     }
 
     fn volume_versions(&self) -> Versions {
-        let last = self.files.version_note(VERSION);
-        Versions { program: None, last, readable_from: self.files.version_note(CLUSTER_VERSION) }
+        let last = notes::version(&self.files.root, VERSION);
+        Versions { program: None, last, readable_from: notes::version(&self.files.root, CLUSTER_VERSION) }
     }
 
     fn record_version(&self, version: &str) -> Result<(), VolumeError> {
@@ -53,7 +53,8 @@ impl UpgradeDriver for Etcd {
         Box::pin(async move {
             let Some(installed) = self.shared().installed.clone() else { return Ok(()) };
             let files = self.files.clone();
-            let last = tokio::task::spawn_blocking(move || files.version_note(VERSION)).await.unwrap_or_default();
+            let last =
+                tokio::task::spawn_blocking(move || notes::version(&files.root, VERSION)).await.unwrap_or_default();
             match last.as_deref().and_then(Version::parse).and_then(|last| missed_gate(&installed, &last)) {
                 Some(why) => Err(UpgradeError::NotPrepared(why)),
                 None => Ok(()),

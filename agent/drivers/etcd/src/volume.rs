@@ -9,8 +9,8 @@
 
 use crate::members::identity;
 use driver_core::layout::{self, Layout};
+use driver_core::staging;
 use driver_core::volume::Volume;
-use driver_core::{notes, staging};
 use protocol::database::{Disk, VolumeState};
 use protocol::id::DatabaseIdentity;
 use serde::{Deserialize, Serialize};
@@ -66,11 +66,6 @@ impl Files {
     /// The copy of the database file that this version left.
     pub(crate) fn copy_before_upgrade(&self, version: &str) -> PathBuf {
         self.root.join(BEFORE_UPGRADE).join(format!("{version}.db"))
-    }
-
-    /// A note that holds a version.
-    pub(crate) fn version_note(&self, note: &str) -> Option<String> {
-        notes::version(&self.root, note)
     }
 
     pub(crate) fn disk(&self) -> Option<Disk> {

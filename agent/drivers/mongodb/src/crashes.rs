@@ -34,7 +34,7 @@ pub(crate) const SIGNS: CrashSigns = CrashSigns {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use driver_core::health::crashes::diagnose_exit;
+    use driver_core::testing::diagnose_exit;
 
     #[test]
     fn servers_errors_get_their_remedies() {

@@ -64,7 +64,11 @@ fn versions(files: &Files) -> Versions {
     if files.has_data().is_ok_and(|has_data| !has_data) {
         return Versions::default();
     }
-    Versions { program: None, last: files.version_note(VERSION), readable_from: files.version_note(COMPATIBILITY) }
+    Versions {
+        program: None,
+        last: notes::version(&files.root, VERSION),
+        readable_from: notes::version(&files.root, COMPATIBILITY),
+    }
 }
 
 fn refusal(installed: &str, compatibility: Option<&str>) -> Option<String> {

@@ -108,11 +108,6 @@ impl Files {
         notes::remove(&self.root, note)
     }
 
-    /// A note that holds a version.
-    pub(crate) fn version_note(&self, note: &str) -> Option<String> {
-        notes::version(&self.root, note)
-    }
-
     /// The `_id` in the note. It names a member only while there is data.
     pub(crate) fn member(&self) -> io::Result<Option<u32>> {
         let Some(text) = self.note(MEMBER)? else { return Ok(None) };

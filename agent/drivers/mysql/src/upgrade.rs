@@ -74,7 +74,7 @@ fn versions(files: &Files) -> Versions {
     if matches!(files.has_data(), Ok(false)) {
         return Versions::default();
     }
-    let noted = files.version_note(VERSION).and_then(|text| Version::parse(&text));
+    let noted = notes::version(&files.root, VERSION).and_then(|text| Version::parse(&text));
     let opened = last_opened_by(files);
     // The note lags if the server died in its first start after an upgrade.
     let is_later_series = series(opened.as_ref()) > series(noted.as_ref());

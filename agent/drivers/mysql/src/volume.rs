@@ -132,10 +132,6 @@ impl Files {
         notes::remove(&self.root, note)
     }
 
-    pub(crate) fn version_note(&self, note: &str) -> Option<String> {
-        notes::version(&self.root, note)
-    }
-
     /// Whether the server would find its data.
     pub(crate) fn has_data(&self) -> io::Result<bool> {
         self.volume().exists(&self.data_dir.join(DICTIONARY))

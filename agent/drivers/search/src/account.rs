@@ -108,7 +108,7 @@ async fn find(client: &mut Client, kind: &str, name: &str) -> Result<Option<Valu
     }
 }
 
-fn contains(list: &Value, item: &str) -> bool {
+pub(crate) fn contains(list: &Value, item: &str) -> bool {
     list.as_array().is_some_and(|items| items.iter().any(|own| own == item))
 }
 

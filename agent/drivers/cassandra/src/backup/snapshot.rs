@@ -137,7 +137,7 @@ pub(super) async fn upload(task: &Task<'_>) -> Result<Vec<String>> {
     // A snapshot keeps the files that compaction has replaced.
     let dropped = "the data volume is more than 95% full and filling, so the snapshot was dropped: expand the volume";
     let corrupt = tokio::select! {
-        result = repository.upload_checked(volume, target, manifest, &files, task.meter, digests) => result?,
+        result = repository.upload_checked(volume, target, manifest, &files, task.meter, Some(digests)) => result?,
         Err(error) = watch_disk(&task.server.settings.volume, dropped) => return Err(error),
     };
     if corrupt.is_empty() {

@@ -39,13 +39,6 @@ pub(crate) struct Datacenters {
 }
 
 impl Cassandra {
-    /// Makes the cluster one datacenter of a larger ring, if there are settings for that.
-    #[must_use]
-    pub fn with_ring(self, ring: Option<Ring>) -> Self {
-        *locked(&self.datacenters.source) = Source::fixed(ring);
-        self
-    }
-
     /// Follows the `ring` section of the first of these files that has one.
     pub(crate) fn with_ring_from(self, files: Vec<PathBuf>) -> Self {
         *locked(&self.datacenters.source) = Source::files(files);

@@ -45,7 +45,7 @@ pub(super) struct Section {
 /// The section, and the files that it comes from.
 #[derive(Default)]
 pub(super) struct Source {
-    /// The first file with a `ring` section counts. Without files, the section is fixed.
+    /// The first file with a `ring` section counts.
     files: Vec<PathBuf>,
     read_at: Option<Instant>,
     /// As it was last read without an error.
@@ -54,10 +54,6 @@ pub(super) struct Source {
 }
 
 impl Source {
-    pub(super) fn fixed(ring: Option<Ring>) -> Self {
-        Self { section: Section { ring, superuser: None }, ..Self::default() }
-    }
-
     pub(super) fn files(files: Vec<PathBuf>) -> Self {
         Self { files, ..Self::default() }
     }

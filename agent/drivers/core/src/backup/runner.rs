@@ -3,7 +3,7 @@
 //! A restore stages those files beside the live data. The switch to a whole backup is the coordinator's reseed, and that to a
 //! part is a task in the database's container.
 
-use super::drill::{self, Drills};
+use super::drill::{self, Drills, NOTE};
 use super::log::LogSource;
 use super::single::{self, Snapshots, Task};
 use super::{Backup, BackupSettings, Meter, Repository, Result, Workspace};
@@ -17,8 +17,6 @@ use std::net::IpAddr;
 use std::time::Instant;
 use steps::backup::StepRun;
 
-/// Starts a line that a task prints for the user.
-pub const NOTE: &str = "note: ";
 /// For the plan of a restore that has no target in the log.
 pub const NO_REPLAY_NOTE: &str = "writes after the backup are not replayed: to get them, restore to a time";
 

@@ -28,7 +28,7 @@ impl Repository {
         sources: &BTreeMap<String, PathBuf>,
         meter: &Meter,
     ) -> Result<()> {
-        self.upload_with(volume, target, manifest, sources, meter, None).await.map(drop)
+        self.upload_checked(volume, target, manifest, sources, meter, None).await.map(drop)
     }
 
     /// Uploads files that have checksums of their own. Returns the paths of those that `check` finds corrupt.
@@ -36,18 +36,6 @@ impl Repository {
     /// # Errors
     /// As [`Self::upload`].
     pub async fn upload_checked(
-        &self,
-        volume: Volume<'_>,
-        target: Target<'_>,
-        manifest: Manifest,
-        sources: &BTreeMap<String, PathBuf>,
-        meter: &Meter,
-        check: Arc<dyn FileCheck>,
-    ) -> Result<Vec<String>> {
-        self.upload_with(volume, target, manifest, sources, meter, Some(check)).await
-    }
-
-    async fn upload_with(
         &self,
         volume: Volume<'_>,
         target: Target<'_>,

@@ -168,16 +168,10 @@ fn quote(error: &str) -> String {
     quote
 }
 
-/// For a family's tests: the diagnosis of an exit with an error code after this output.
-#[cfg(any(test, feature = "testing"))]
-pub fn diagnose_exit(signs: &CrashSigns, output: &str) -> Diagnosis {
-    let ran = protocol::time::Millis(0);
-    signs.diagnose(&ProcessEnd { code: Some(1), signal: None, unintended: true, out_of_memory: false, ran }, output)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::testing::diagnose_exit;
     use protocol::time::Millis;
 
     const SIGNS: CrashSigns = CrashSigns {

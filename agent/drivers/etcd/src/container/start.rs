@@ -9,6 +9,7 @@ use crate::volume::VERSION;
 use bootstrap::database::Protection;
 use bootstrap::database::etcd::{PROFILE, is_owned};
 use driver_core::memory::memory_limit;
+use driver_core::notes;
 use driver_core::requests::{self, Given};
 use policies::database::etcd::VERSION_RULES;
 use policies::world::version::Version;
@@ -125,7 +126,7 @@ fn check_requests(launch: &Launch, inherited: &[(String, String)], initializes: 
 /// Keeps the database file before a new release line opens it for the first time.
 fn copy_before_upgrade(launch: &Launch, version: &Version) -> Result<(), TaskError> {
     let files = &launch.files;
-    let Some(last) = files.version_note(VERSION) else { return Ok(()) };
+    let Some(last) = notes::version(&files.root, VERSION) else { return Ok(()) };
     let copy = files.copy_before_upgrade(&last);
     if VERSION_RULES.line_of(&version.to_string()) <= VERSION_RULES.line_of(&last) || copy.exists() {
         return Ok(());

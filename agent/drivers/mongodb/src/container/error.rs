@@ -30,3 +30,7 @@ pub(super) fn failed(doing: &'static str, path: &Path) -> impl FnOnce(io::Error)
     let path = path.to_owned();
     move |source| TaskError::Io { doing, path, source }
 }
+
+pub(super) fn refused(error: impl ToString) -> TaskError {
+    TaskError::Refused(error.to_string())
+}

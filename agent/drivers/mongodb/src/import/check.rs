@@ -3,6 +3,7 @@
 use super::marks::MARK;
 use super::{fence, oplog, privileges, rehearsal, settings, sides, verdict};
 use crate::backup::catalog::{self, INTERNAL};
+use crate::probe::binary_version;
 use crate::wire::{Client, WireError, code, documents, integer};
 use bson::{Bson, Document, doc};
 use driver_core::import::container::Call;
@@ -41,10 +42,6 @@ pub(super) async fn size(call: &Call, source: &mut Client) -> Result<[i64; 2], W
     Ok(size)
 }
 
-async fn version(client: &mut Client) -> Result<String, WireError> {
-    Ok(client.admin(doc! { "buildInfo": 1 }).await?.get_str("version")?.to_owned())
-}
-
 /// A shard looks like a replica set, but has only a part of each sharded collection.
 async fn sharding_blocker(source: &mut Client, hello: &Document) -> Result<Option<&'static str>, WireError> {
     if hello.get_str("msg").is_ok_and(|kind| kind == "isdbgrid") || hello.contains_key("configsvr") {
@@ -63,10 +60,13 @@ async fn sharding_blocker(source: &mut Client, hello: &Document) -> Result<Optio
 
 pub(super) async fn run(call: &Call, source: &mut Client, target: &mut Client) -> Outcome<Survey> {
     let hello = source.admin(doc! { "isMaster": 1 }).await?;
-    let mut survey =
-        Survey { identity: sides::identity(&hello).to_owned(), version: version(source).await?, ..Survey::default() };
+    let mut survey = Survey {
+        identity: sides::identity(&hello).to_owned(),
+        version: binary_version(source).await?,
+        ..Survey::default()
+    };
     let major = |version: &str| version.split('.').next()?.parse::<u32>().ok();
-    if major(&survey.version) > major(&version(target).await?) {
+    if major(&survey.version) > major(&binary_version(target).await?) {
         survey.blockers.push("the source's version is newer than this cluster's: use a newer image".to_owned());
     }
     survey.blockers.extend(sharding_blocker(source, &hello).await?.map(str::to_owned));

@@ -8,8 +8,6 @@ pub mod code {
     pub const UNAUTHORIZED: i32 = 13;
     /// The user or the password is wrong.
     pub const AUTHENTICATION_FAILED: i32 = 18;
-    /// The replica set has a configuration already.
-    pub const ALREADY_INITIALIZED: i32 = 23;
     /// The collection does not exist.
     pub const NAMESPACE_NOT_FOUND: i32 = 26;
     /// The member's configuration does not list it.

@@ -46,3 +46,7 @@ pub(crate) fn failed(doing: &'static str, path: &Path) -> impl FnOnce(io::Error)
     let path = path.to_path_buf();
     move |source| TaskError::Io { doing, path, source }
 }
+
+pub(crate) fn refused(error: impl ToString) -> TaskError {
+    TaskError::Refused(error.to_string())
+}

@@ -38,7 +38,7 @@ mod upstream;
 mod waiting;
 mod waiting_commits;
 
-use crate::container::{TaskError, failed};
+use crate::container::{TaskError, failed, refused};
 use crate::launch::Launch;
 use crate::link::Request;
 use action::Running;
@@ -51,7 +51,6 @@ use failures::Failures;
 use policies::database::postgresql::wraparound::TRANSACTION_IDS_EXHAUSTED;
 use rewind_mark::RewindMark;
 use server::Server;
-use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -382,8 +381,4 @@ async fn persist(server: &Server, memory: Memory) -> Result<(), TaskError> {
     let files = server.launch.files.clone();
     let write = move || files.write_gate_memory(&memory).map_err(failed("store the gate's state in", &files.root));
     tokio::task::spawn_blocking(write).await.map_err(refused)?
-}
-
-fn refused(problem: impl Display) -> TaskError {
-    TaskError::Refused(problem.to_string())
 }

@@ -2,6 +2,7 @@
 
 use super::{Session, roles};
 use crate::Product;
+use crate::account::contains;
 use crate::client::{ApiError, Client, Endpoint};
 use driver_core::accounts::{AccountError, Grant, OpenAccount, Refusal, unknown_password};
 use driver_core::credentials::Credentials;
@@ -157,8 +158,4 @@ fn with_role(api: &Api, found: &Value, role: &str) -> Value {
         }
     }
     body
-}
-
-fn contains(list: &Value, item: &str) -> bool {
-    list.as_array().is_some_and(|items| items.iter().any(|own| own == item))
 }

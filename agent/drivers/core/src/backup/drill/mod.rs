@@ -20,5 +20,5 @@ pub const KIND: &str = "drill";
 const AWAITED: &str = "awaited";
 /// The entry with the user's queries.
 const QUERIES: &str = "queries";
-/// Starts a line that the task prints for the user.
-const NOTE: &str = "note: ";
+/// Starts a line that a task prints for the user.
+pub const NOTE: &str = "note: ";

@@ -1,10 +1,10 @@
 //! Copies the live server's files to a staging directory.
 
 use crate::backup::files::{self, Moment, RESERVE};
-use crate::backup::lock::{Lock, LockError};
+use crate::backup::lock::Lock;
 use crate::backup::server;
 use crate::backup::staging::{BACKUP, Staging};
-use crate::container::error::{TaskError, failed};
+use crate::container::error::{TaskError, failed, refused};
 use crate::launch::Launch;
 use crate::volume::Files;
 use crate::wire::within;
@@ -35,10 +35,6 @@ pub(super) async fn under_lock(launch: &Launch, staging: &Staging<'_>, pause: Du
     let moment = moment?;
     released.map_err(refused)?;
     Ok(moment)
-}
-
-fn refused(error: LockError) -> TaskError {
-    TaskError::Refused(error.to_string())
 }
 
 async fn copy_locked(

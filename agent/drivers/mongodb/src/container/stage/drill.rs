@@ -5,7 +5,7 @@ use crate::backup::catalog::{self, Namespace, VIEW};
 use crate::backup::handover::{ORDER, Order};
 use crate::backup::query::Search;
 use crate::backup::staging::Staging;
-use crate::container::error::{TaskError, failed};
+use crate::container::error::{TaskError, failed, refused};
 use crate::launch::Launch;
 use crate::volume::new_member_id;
 use crate::wire::{Client, WireError};
@@ -77,8 +77,4 @@ async fn validate(client: &mut Client, at: &Namespace) -> Result<(), TaskError> 
         fault.map_or_else(|| "`validate` gives no reason".to_owned(), withhold)
     ))
     .into())
-}
-
-fn refused(error: impl ToString) -> TaskError {
-    TaskError::Refused(error.to_string())
 }

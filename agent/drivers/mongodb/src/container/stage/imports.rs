@@ -3,7 +3,7 @@
 use super::switch::{self, durable};
 use crate::backup::catalog;
 use crate::backup::selection::{Move, Part};
-use crate::container::error::TaskError;
+use crate::container::error::{TaskError, refused};
 use crate::import::marks::{self, MARK};
 use crate::launch::Launch;
 use crate::wire::Client;
@@ -33,7 +33,7 @@ pub(super) async fn leave_out(launch: &Launch, saved: &mut Client) -> Result<Opt
 /// What a part takes from the backup, without the marks, and the note if that includes a copy.
 pub(super) async fn select(saved: &mut Client, part: &Part) -> Result<(Vec<Move>, Option<String>), TaskError> {
     let items = catalog::user_items(saved).await?;
-    let mut moves = part.moves(&items).map_err(switch::refused)?;
+    let mut moves = part.moves(&items).map_err(refused)?;
     let selected = moves.iter().map(|one| (one.from.at.database.as_str(), one.from.at != one.to));
     let note = marks::databases(&items).allow_part(selected)?;
     moves.retain(|one| one.from.at.name != MARK);

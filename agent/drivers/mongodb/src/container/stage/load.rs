@@ -1,12 +1,12 @@
 //! Copies collections from a private server into the live replica set, under temporary names.
 
-use super::switch::{self, durable, refused};
+use super::switch::{self, durable};
 use super::{create, imports};
 use crate::backup::catalog::{self, Namespace, STAGED, VIEW};
 use crate::backup::files::{self, RESERVE};
 use crate::backup::handover::{Loaded, Proof, Source};
 use crate::backup::selection::{Move, Part, SelectionError};
-use crate::container::error::TaskError;
+use crate::container::error::{TaskError, refused};
 use crate::launch::Launch;
 use crate::wire::{Client, WireError, integer, join};
 use bson::{Document, RawDocument, RawDocumentBuf, doc, rawdoc};

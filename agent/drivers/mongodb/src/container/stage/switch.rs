@@ -4,10 +4,10 @@
 
 use crate::backup::catalog::{self, Namespace, STAGED, VIEW};
 use crate::backup::handover::{Loaded, ORDER, Order, PROOF, Proof, Source};
-use crate::backup::selection::{Part, SelectionError};
+use crate::backup::selection::Part;
 use crate::backup::server;
 use crate::backup::staging::Staging;
-use crate::container::error::{TaskError, failed};
+use crate::container::error::{TaskError, failed, refused};
 use crate::launch::Launch;
 use crate::wire::{Client, WireError, code, join, within};
 use bson::{Document, RawDocument, RawDocumentBuf, doc, rawdoc};
@@ -40,10 +40,6 @@ impl Session {
 pub(super) async fn primary(launch: &Launch) -> Result<Client, WireError> {
     let endpoint = within(CONNECT_WITHIN, server::primary(&launch.access, launch.address)).await?;
     within(CONNECT_WITHIN, launch.access.connect_as_member(&endpoint)).await
-}
-
-pub(super) fn refused(error: SelectionError) -> TaskError {
-    TaskError::Refused(error.to_string())
 }
 
 /// The command with a write concern that no failover undoes.

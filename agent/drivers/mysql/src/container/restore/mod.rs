@@ -24,7 +24,7 @@ use crate::backup::{notes, server};
 use crate::launch::Launch;
 use crate::sql::{Connection, SqlError, identifier};
 use crate::volume::{Staged, new_member_id};
-use driver_core::backup::runner::NOTE;
+use driver_core::backup::drill::NOTE;
 use driver_core::backup::staging::{OPENED, PROOF, Staging};
 use driver_core::headroom::disk_shortage;
 use driver_core::standby::container::conclude;

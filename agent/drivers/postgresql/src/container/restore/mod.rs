@@ -14,12 +14,12 @@ mod survivor;
 mod switch;
 pub(crate) mod whole;
 
-use super::{TaskError, failed};
+use super::{TaskError, failed, refused};
 use crate::backup::files::RESERVE;
 use crate::backup::handover::{ORDER, Order, Proof, staging};
 use crate::launch::Launch;
 use crate::sql::SqlError;
-use driver_core::backup::runner::NOTE;
+use driver_core::backup::drill::NOTE;
 use driver_core::backup::staging::{OPENED, PROOF, Staging};
 use driver_core::headroom::{disk_shortage, memory_shortage};
 use driver_core::standby::container::conclude;
@@ -124,10 +124,6 @@ impl BackupTask {
 fn may_pass(error: &TaskError) -> bool {
     let TaskError::Sql(error) = error else { return false };
     error.code().is_none_or(|code| PASSING.contains(&code))
-}
-
-fn refused(error: impl ToString) -> TaskError {
-    TaskError::Refused(error.to_string())
 }
 
 /// Adds a statement's purpose to its error, and a remedy if the server refuses it.
