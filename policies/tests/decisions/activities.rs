@@ -7,7 +7,7 @@ use policies::policy::reference::REGENERATE;
 const INTRODUCTION: &str = "\
 # What can run at the same time
 
-BackupTask that *waits* starts by itself later. BackupTask that is *refused* changes nothing: the message names the remedy, and you
+Work that *waits* starts by itself later. Work that is *refused* changes nothing: the message names the remedy, and you
 request it again. Any pair that the table does not list can run at the same time.
 
 - An *operation* is a formation, join, decommission, restart, replacement or recovery. Most backups, verifications and

@@ -315,6 +315,8 @@ async fn voters(due: &[Maintenance]) -> Snapshot {
         report.voter = true;
         report.maintenance = due.to_vec();
         snapshot.world.admin.insert(name(ordinal), report.into());
+        let pilot = snapshot.world.pilots.get_mut(&name(ordinal)).unwrap();
+        std::sync::Arc::make_mut(&mut pilot.report).database.dispensable = Some(true);
     }
     snapshot
 }

@@ -3,6 +3,7 @@ use super::{Level, Summary, timeline};
 use crate::http::sample::{decisions, entry, healthy, overview};
 use protocol::database::{DatabasePhase, Disk};
 use protocol::id::OperationId;
+use protocol::job::JobKind;
 use protocol::overview::Notice;
 use protocol::report::{DatabaseReport, OperationReport};
 use protocol::view::Liveness;
@@ -197,17 +198,17 @@ fn failing_job_needs_the_user_but_a_refused_request_does_not() {
 
 #[test]
 fn missing_rebuild_needs_the_user_only_until_it_runs() {
-    let with_job = |job: &str, is_paused: bool| {
+    let with_job = |kind: JobKind, is_paused: bool| {
         summary(|state| {
             state.jobs = crate::http::sample::state().jobs;
-            state.jobs[0].job = OperationId::new(job);
+            state.jobs[0].kind = kind;
             state.jobs[0].member = if is_paused { None } else { Some(state.me.name.clone()) };
             overview(state).notices.push(Notice { condition: Some("RebuildNeeded".into()), ..Notice::default() });
         })
     };
-    assert_eq!(with_job("cleanup-3", false).level, Level::Attention);
-    assert_eq!(with_job("rebuild-3", true).level, Level::Attention);
-    assert_eq!(with_job("rebuild-3", false).headline, "orders is working: rebuild, 1 of 3 members done");
+    assert_eq!(with_job(JobKind::Cleanup, false).level, Level::Attention);
+    assert_eq!(with_job(JobKind::Rebuild, true).level, Level::Attention);
+    assert_eq!(with_job(JobKind::Rebuild, false).headline, "orders is working: rebuild, 1 of 3 members done");
 }
 
 #[test]
