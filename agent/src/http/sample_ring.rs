@@ -15,29 +15,32 @@ pub(crate) const STATEMENT: &str =
 
 /// `shop` has no replicas here.
 pub(crate) fn details() -> RingDetails {
-    let mut details = RingDetails::default();
-    details.cluster_name = "Shop".to_owned();
-    details.datacenter = "dc2".to_owned();
-    details.keyspaces = Some(Vec::new());
-    details.missing = vec![Statement::new("shop", STATEMENT)];
-    details
+    RingDetails {
+        cluster_name: "Shop".to_owned(),
+        datacenter: "dc2".to_owned(),
+        keyspaces: Some(Vec::new()),
+        missing: vec![Statement::new("shop", STATEMENT)],
+        ..RingDetails::default()
+    }
 }
 
 /// The reports of three members that see these nodes in `dc1`, which claims the lock.
 pub(crate) fn reports(nodes: NodeCounts) -> AdminReports {
-    let mut lock = LockReport::default();
-    lock.rival = Some(Claim::new(ClaimId::new("first", 1), "dc1"));
-    let mut keyspaces = KeyspaceSummary::default();
-    keyspaces.missing = KeyspaceSet::of(["shop"]);
-    keyspaces.dependent = KeyspaceSet::of(["carts", "stock"]);
-    let mut datacenters = DatacenterReport::default();
-    datacenters.own = "dc2".to_owned();
-    datacenters.others = vec![OtherDatacenter::new("dc1", true, nodes)];
-    datacenters.schema_agreed = Some(true);
-    datacenters.lock = Some(lock);
-    datacenters.keyspaces = Some(keyspaces);
-    let mut report = AdminReport::default();
-    report.datacenters = Some(datacenters);
+    let lock = LockReport { rival: Some(Claim::new(ClaimId::new("first", 1), "dc1")), ..LockReport::default() };
+    let keyspaces = KeyspaceSummary {
+        missing: KeyspaceSet::of(["shop"]),
+        dependent: KeyspaceSet::of(["carts", "stock"]),
+        ..KeyspaceSummary::default()
+    };
+    let datacenters = DatacenterReport {
+        own: "dc2".to_owned(),
+        others: vec![OtherDatacenter::new("dc1", true, nodes)],
+        schema_agreed: Some(true),
+        lock: Some(lock),
+        keyspaces: Some(keyspaces),
+        ..DatacenterReport::default()
+    };
+    let report = AdminReport { datacenters: Some(datacenters), ..AdminReport::default() };
     (0..3).map(|ordinal| (name(ordinal), Arc::new(report.clone()))).collect()
 }
 

@@ -31,7 +31,7 @@ pub fn further_evictions(world: &ObservedState) -> usize {
     let is_held_up = || {
         world.is_paused()
             || !world.policy.rollout.is_by_rack()
-            || has_failed(world, record, &rack)
+            || has_failed(world, record, rack)
             || away(world, record, None).keys().any(|name| !rack.includes(record, name))
     };
     if is_evicting && !is_held_up() { rack.pods.len() } else { 0 }

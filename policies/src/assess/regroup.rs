@@ -102,14 +102,14 @@ pub(crate) fn attendance<'a>(world: &'a ObservedState, record: &'a ClusterState)
             missing.push(without_report(world, record, name));
             continue;
         };
-        match obstacle(world, &state, member) {
+        match obstacle(world, state, member) {
             Some(obstacle) => missing.push(obstacle),
             None => present.push(member),
         }
     }
     if !present.is_empty() {
         let new = joiner(record).and_then(|name| participant(world, record, name));
-        present.extend(new.filter(|member| obstacle(world, &state, *member).is_none()));
+        present.extend(new.filter(|member| obstacle(world, state, *member).is_none()));
     }
     Attendance { present, missing }
 }

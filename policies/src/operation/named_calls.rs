@@ -32,7 +32,6 @@ fn remove_retired(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
     command(cx, plan, leader, &NamedCall::RemoveMember(identity.clone()), Rule::RetiredStaysOut, &fact)
 }
 
-#[expect(clippy::wildcard_enum_match_arm, reason = "`MaintenanceScope` is non-exhaustive")]
 fn maintain(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
     let Context { world, record, .. } = *cx;
     let mut due: Vec<(&PilotName, &Maintenance)> = Vec::new();
@@ -55,7 +54,7 @@ fn maintain(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
         MaintenanceScope::Unanimous if all_report(cx, maintenance) => start(cx, plan, name, maintenance),
         MaintenanceScope::Blocking => start_blocking(cx, plan, name, maintenance),
         MaintenanceScope::Irreversible if may_finalize(cx, name, maintenance) => start(cx, plan, name, maintenance),
-        _ => None,
+        MaintenanceScope::Unanimous | MaintenanceScope::Irreversible | MaintenanceScope::Unknown => None,
     })
 }
 

@@ -104,9 +104,11 @@ impl DatabaseTraits {
             && let Some(admin) = admin
         {
             // A forecast does not know the group, so it assumes one that no promise rules out.
-            let mut report = GroupReport::default();
-            report.standing = Standing::Active;
-            report.last = Some(Group { generation: u32::MAX, lineage: 0 });
+            let report = GroupReport {
+                standing: Standing::Active,
+                last: Some(Group { generation: u32::MAX, lineage: 0 }),
+                ..GroupReport::default()
+            };
             admin.group = Some(report);
         }
     }

@@ -49,11 +49,13 @@ impl Cluster {
         world.traits = traits;
         world.clock = Some(MONDAY);
         for ordinal in ordinals {
-            let mut admin = AdminReport::default();
-            admin.role = Some(if ordinal == 0 { MemberRole::Primary } else { MemberRole::Secondary });
-            admin.voter = true;
-            admin.available = Some(true);
-            admin.lag = (ordinal > 0).then(|| Lag::new(0, true));
+            let admin = AdminReport {
+                role: Some(if ordinal == 0 { MemberRole::Primary } else { MemberRole::Secondary }),
+                voter: true,
+                available: Some(true),
+                lag: (ordinal > 0).then(|| Lag::new(0, true)),
+                ..AdminReport::default()
+            };
             world.admin.insert(name(ordinal), Arc::new(admin));
             pilot(&mut world, ordinal).database.disk = Some(Disk { used: 6 << 30, total: 10 << 30 });
         }

@@ -33,12 +33,13 @@ impl Ring {
     }
 
     fn plan(&self) -> Plan {
-        let mut report = DatacenterReport::default();
-        report.own = "b".to_owned();
-        report.others = vec![self.other.clone()];
-        report.lock = Some(self.lock.clone());
-        let mut admin = AdminReport::default();
-        admin.datacenters = Some(report);
+        let report = DatacenterReport {
+            own: "b".to_owned(),
+            others: vec![self.other.clone()],
+            lock: Some(self.lock.clone()),
+            ..DatacenterReport::default()
+        };
+        let admin = AdminReport { datacenters: Some(report), ..AdminReport::default() };
         let mut world = self.world.clone();
         world.admin = self.world.pilots.keys().map(|name| (name.clone(), Arc::new(admin.clone()))).collect();
         plan(&world)

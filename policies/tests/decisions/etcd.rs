@@ -81,8 +81,7 @@ impl Cluster {
         };
         let mut restore = Restore::new(id, None, false);
         restore.step = Some(step);
-        let mut details = BackupDetails::default();
-        details.restore = Some(restore);
+        let details = BackupDetails { restore: Some(restore), ..BackupDetails::default() };
 
         cluster.world.clock = Some(NOW);
         let report = BackupReport { own: Some(status), ..BackupReport::default() };

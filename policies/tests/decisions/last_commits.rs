@@ -40,8 +40,7 @@ fn before_switch() -> Cluster {
     });
     let mut restore = Restore::new(id, None, false);
     restore.step = Some(step);
-    let mut details = BackupDetails::default();
-    details.restore = Some(restore);
+    let details = BackupDetails { restore: Some(restore), ..BackupDetails::default() };
     cluster.record().jobs.backup_details = details;
     surveys(&mut cluster, false).complete_until = Some(CLOSED_AT - 2_000);
     cluster.admin(0).standby = Some(Box::default());

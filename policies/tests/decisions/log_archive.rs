@@ -32,10 +32,12 @@ pub(crate) fn backups(cluster: &mut Cluster) -> &mut BackupsRecord {
 
 /// The primary has listed the destination after the last task.
 pub(crate) fn surveys(cluster: &mut Cluster, needs_backup: bool) -> &mut ArchiveStatus {
-    let mut status = ArchiveStatus::default();
-    status.history = "h".to_owned();
-    status.surveyed = Some(backups(cluster).sequence);
-    status.needs_backup = needs_backup;
+    let status = ArchiveStatus {
+        history: "h".to_owned(),
+        surveyed: Some(backups(cluster).sequence),
+        needs_backup,
+        ..ArchiveStatus::default()
+    };
     cluster.admin(0).archive.insert(status)
 }
 

@@ -43,11 +43,13 @@ impl Cluster {
     }
 
     fn reports(&mut self, member: u32, role: MemberRole, term: u64) {
-        let mut report = AdminReport::default();
-        report.role = Some(role);
-        report.term = Some(term);
-        report.voter = true;
-        report.lag = (role == MemberRole::Secondary).then(|| Lag::new(0, true));
+        let report = AdminReport {
+            role: Some(role),
+            term: Some(term),
+            voter: true,
+            lag: (role == MemberRole::Secondary).then(|| Lag::new(0, true)),
+            ..AdminReport::default()
+        };
         self.world.admin.insert(name(member), Arc::new(report));
     }
 

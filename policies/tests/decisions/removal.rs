@@ -30,13 +30,14 @@ impl Datacenter {
     fn new(members: u32) -> Self {
         let mut world = healthy(&(0..members).collect::<Vec<_>>(), members);
         world.clock = Some(1_000);
-        let mut ring = DatacenterReport::default();
-        ring.own = "old".to_owned();
-        ring.others = vec![OtherDatacenter::new("new", true, NodeCounts::new(3, 0))];
-        ring.schema_agreed = Some(true);
-        ring.lock = Some(LockReport::default());
-        let mut admin = AdminReport::default();
-        admin.datacenters = Some(ring);
+        let ring = DatacenterReport {
+            own: "old".to_owned(),
+            others: vec![OtherDatacenter::new("new", true, NodeCounts::new(3, 0))],
+            schema_agreed: Some(true),
+            lock: Some(LockReport::default()),
+            ..DatacenterReport::default()
+        };
+        let admin = AdminReport { datacenters: Some(ring), ..AdminReport::default() };
         let mut datacenter = Self { world, admin, left: Vec::new() };
         datacenter.replicates(&["shop"]);
         datacenter
@@ -61,8 +62,8 @@ impl Datacenter {
     }
 
     fn replicates(&mut self, keyspaces: &[&str]) {
-        let mut summary = KeyspaceSummary::default();
-        summary.dependent = KeyspaceSet::of(keyspaces.iter().copied());
+        let summary =
+            KeyspaceSummary { dependent: KeyspaceSet::of(keyspaces.iter().copied()), ..KeyspaceSummary::default() };
         self.ring().keyspaces = Some(summary);
     }
 
@@ -282,8 +283,7 @@ fn last_member_in_a_new_pod_is_retired_by_what_its_data_says() {
         report.database.phase = phase;
         report.database.leave = None;
         report.mesh.obeyed = None;
-        let mut removal = RemovalReport::default();
-        removal.left = true;
+        let removal = RemovalReport { left: true, ..RemovalReport::default() };
         datacenter.admin = AdminReport::default();
         datacenter.admin.removal = Some(removal);
         datacenter.settle();

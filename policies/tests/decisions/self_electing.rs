@@ -45,10 +45,12 @@ impl Cluster {
                 continue;
             }
             report.dispensable = Some(true);
-            let mut admin = AdminReport::default();
-            admin.role = Some(if *member == name(0) { MemberRole::Primary } else { MemberRole::Secondary });
-            admin.voter = true;
-            admin.available = Some(true);
+            let admin = AdminReport {
+                role: Some(if *member == name(0) { MemberRole::Primary } else { MemberRole::Secondary }),
+                voter: true,
+                available: Some(true),
+                ..AdminReport::default()
+            };
             world.admin.insert(member.clone(), Arc::new(admin));
         }
         Self { world, limits: LIMITS }

@@ -22,4 +22,3 @@ fn join_waits_for_schema_only_if_the_database_needs_it() {
     change_traits(&mut world, |traits| traits.needs_schema_agreement = false);
     assert!(matches!(intent_of(&plan(&world)), Some(OperationKind::Join { .. })));
 }
-

@@ -102,11 +102,12 @@ impl Cluster {
 }
 
 pub(crate) fn serving(is_leader: bool) -> AdminReport {
-    let mut report = AdminReport::default();
-    report.role = Some(if is_leader { MemberRole::Primary } else { MemberRole::Secondary });
-    report.lag = (!is_leader).then(|| Lag::new(0, true));
-    report.term = Some(1);
-    report.voter = true;
-    report.available = Some(true);
-    report
+    AdminReport {
+        role: Some(if is_leader { MemberRole::Primary } else { MemberRole::Secondary }),
+        lag: (!is_leader).then(|| Lag::new(0, true)),
+        term: Some(1),
+        voter: true,
+        available: Some(true),
+        ..AdminReport::default()
+    }
 }

@@ -198,8 +198,7 @@ impl<'a> Sight<'a> {
     }
 
     fn report(&self) -> RemovalReport {
-        let mut report = RemovalReport::default();
-        report.obstacle = self.obstacle();
+        let mut report = RemovalReport { obstacle: self.obstacle(), ..RemovalReport::default() };
         if report.obstacle.is_some() {
             return report;
         }
@@ -249,8 +248,10 @@ impl Cassandra {
     /// Without a process, only the data can say that the last member has left. Cassandra refuses to start on it.
     pub(super) fn follow_departure(&self) {
         let note = notes::read(&self.settings.volume, notes::REMOVAL).ok().flatten();
-        let mut report = RemovalReport::default();
-        report.left = note.is_some() && unfinished_join::was_decommissioned(&self.settings);
+        let report = RemovalReport {
+            left: note.is_some() && unfinished_join::was_decommissioned(&self.settings),
+            ..RemovalReport::default()
+        };
         *self.removal.lock().unwrap_or_else(PoisonError::into_inner) = Some(report).filter(|report| report.left);
     }
 

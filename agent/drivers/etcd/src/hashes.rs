@@ -88,7 +88,6 @@ impl Reached<'_> {
 }
 
 /// What a user should know about a comparison, unless the members agree.
-#[expect(clippy::wildcard_enum_match_arm, reason = "`Comparison` is non-exhaustive")]
 pub(crate) fn describe(comparison: &Comparison) -> Option<String> {
     match comparison {
         Comparison::Minority(names) => Some(format!(
@@ -100,6 +99,6 @@ pub(crate) fn describe(comparison: &Comparison) -> Option<String> {
              or restore a backup"
                 .to_owned(),
         ),
-        _ => None,
+        Comparison::Equal | Comparison::Incomplete => None,
     }
 }

@@ -98,7 +98,6 @@ impl Voter {
     }
 
     /// Makes the call that is next, if there is one. Returns whether there was.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "`Next` is non-exhaustive")]
     pub(crate) async fn follow(&mut self, next: Next) -> Result<bool, ApiError> {
         let (path, body) = match next {
             Next::Done => return Ok(false),

@@ -161,9 +161,11 @@ mod tests {
 
     #[test]
     fn ranges_are_printed_as_times_that_a_restore_accepts() {
-        let mut status = ArchiveStatus::default();
-        status.surveyed = Some(1);
-        status.restorable = vec![TimeRange { from: 1_001, to: 62_250 }];
+        let status = ArchiveStatus {
+            surveyed: Some(1),
+            restorable: vec![TimeRange { from: 1_001, to: 62_250 }],
+            ..ArchiveStatus::default()
+        };
         let restorable = Restorable::of_status(status);
         assert_eq!(restorable.lines(None), ["restorable: 1970-01-01T00:00:01.001Z to 1970-01-01T00:01:02.250Z"]);
         assert_eq!(restorable.json()[0]["to"].as_str().map(time::parse), Some(Ok(62_250)));

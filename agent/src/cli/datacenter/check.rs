@@ -204,11 +204,12 @@ mod tests {
     use protocol::datacenter::OtherDatacenter;
 
     fn keyspace(name: &str, datacenters: &[&str]) -> KeyspaceDetails {
-        let mut keyspace = KeyspaceDetails::default();
-        keyspace.name = name.to_owned();
-        keyspace.system = name.starts_with("system");
-        keyspace.replicas = datacenters.iter().map(|datacenter| ((*datacenter).to_owned(), 3)).collect();
-        keyspace
+        KeyspaceDetails {
+            name: name.to_owned(),
+            system: name.starts_with("system"),
+            replicas: datacenters.iter().map(|datacenter| ((*datacenter).to_owned(), 3)).collect(),
+            ..KeyspaceDetails::default()
+        }
     }
 
     /// The view from `new`, beside the datacenter `old`.
@@ -217,14 +218,15 @@ mod tests {
         all.push(keyspace("system_auth", &["new", "old"]));
         let in_old = all.iter().filter(|one| one.replicas.contains_key("old"));
         let statements = in_old.map(|one| Statement::new(&one.name, format!("ALTER {};", one.name))).collect();
-        let mut details = RingDetails::default();
-        details.datacenter = "new".to_owned();
-        details.nodes = NodeCounts::new(3, 0);
-        details.others = vec![OtherDatacenter::new("old", true, NodeCounts::new(3, 0))];
-        details.schema_agreed = Some(true);
-        details.removal = BTreeMap::from([("old".to_owned(), statements)]);
-        details.keyspaces = Some(all);
-        details
+        RingDetails {
+            datacenter: "new".to_owned(),
+            nodes: NodeCounts::new(3, 0),
+            others: vec![OtherDatacenter::new("old", true, NodeCounts::new(3, 0))],
+            schema_agreed: Some(true),
+            removal: BTreeMap::from([("old".to_owned(), statements)]),
+            keyspaces: Some(all),
+            ..RingDetails::default()
+        }
     }
 
     fn check(name: &str, details: &RingDetails) -> Check {

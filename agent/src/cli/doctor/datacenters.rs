@@ -131,8 +131,10 @@ mod tests {
     use protocol::datacenter::{NodeCounts, OtherDatacenter};
 
     fn outcome(listed: bool, up: u32, down: u32) -> Outcome {
-        let mut report = DatacenterReport::default();
-        report.others = vec![OtherDatacenter::new("dc1", listed, NodeCounts::new(up, down))];
+        let report = DatacenterReport {
+            others: vec![OtherDatacenter::new("dc1", listed, NodeCounts::new(up, down))],
+            ..DatacenterReport::default()
+        };
         others(&report)
     }
 
@@ -152,8 +154,7 @@ mod tests {
 
     #[test]
     fn one_rebuilt_member_does_not_speak_for_the_others() {
-        let mut details = RingDetails::default();
-        details.keyspaces = Some(Vec::new());
+        let details = RingDetails { keyspaces: Some(Vec::new()), ..RingDetails::default() };
         let check = replicas(details, Some(&PilotName::parse("orders-2").expect("a name")));
         assert!(matches!(check.outcome, Outcome::Warning(text) if text.starts_with("orders-2 has yet to copy")));
     }

@@ -288,10 +288,7 @@ async fn file_of_another_cluster_is_refused() {
 async fn database_without_rules_of_its_own_is_drained_before_its_decommission() {
     static LEDGER: DatabaseTraits = DatabaseTraits::neutral("ledger");
     let (_, mut snapshot) = cluster(4, Some(Kept::Object)).await;
-    let mut report = AdminReport::default();
-    report.due = vec![Goal::Drain];
-    report.available = Some(true);
-    report.voter = true;
+    let report = AdminReport { due: vec![Goal::Drain], available: Some(true), voter: true, ..AdminReport::default() };
     snapshot.world.traits = &LEDGER;
     snapshot.world.admin = snapshot.world.pilots.keys().map(|name| (name.clone(), report.clone().into())).collect();
     snapshot.scale(2).unwrap();
@@ -307,13 +304,15 @@ async fn voters(due: &[Maintenance]) -> Snapshot {
     let (_, mut snapshot) = cluster(3, Some(Kept::Object)).await;
     snapshot.world.traits = &policies::database::etcd::TRAITS;
     for ordinal in 0..3 {
-        let mut report = AdminReport::default();
-        report.role = Some(if ordinal == 0 { MemberRole::Primary } else { MemberRole::Secondary });
-        report.lag = (ordinal > 0).then(|| Lag::new(0, true));
-        report.term = Some(1);
-        report.available = Some(true);
-        report.voter = true;
-        report.maintenance = due.to_vec();
+        let report = AdminReport {
+            role: Some(if ordinal == 0 { MemberRole::Primary } else { MemberRole::Secondary }),
+            lag: (ordinal > 0).then(|| Lag::new(0, true)),
+            term: Some(1),
+            available: Some(true),
+            voter: true,
+            maintenance: due.to_vec(),
+            ..AdminReport::default()
+        };
         snapshot.world.admin.insert(name(ordinal), report.into());
         let pilot = snapshot.world.pilots.get_mut(&name(ordinal)).unwrap();
         std::sync::Arc::make_mut(&mut pilot.report).database.dispensable = Some(true);

@@ -119,10 +119,11 @@ fn nothing_is_deleted_if_the_volume_is_already_new_or_empty() {
 #[test]
 fn other_datacenter_can_stop_a_deletion_or_add_a_warning() {
     let beside = |listed: bool, nodes: NodeCounts| {
-        let mut report = DatacenterReport::default();
-        report.others = vec![OtherDatacenter::new("dc1", listed, nodes)];
-        let mut admin = AdminReport::default();
-        admin.datacenters = Some(report);
+        let report = DatacenterReport {
+            others: vec![OtherDatacenter::new("dc1", listed, nodes)],
+            ..DatacenterReport::default()
+        };
+        let admin = AdminReport { datacenters: Some(report), ..AdminReport::default() };
         let mut observed = dead_node();
         observed.admin.insert(name(0), Arc::new(admin));
         let planned = plan(&observed).map_err(|error| format!("{error:#}"));

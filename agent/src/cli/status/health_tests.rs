@@ -106,8 +106,7 @@ async fn primary_and_commits_are_unknown_while_its_pilot_is_unreachable() {
     cluster.primary.name = None;
     cluster.member(1).commit_age_seconds = Some(26);
     let mut state = cluster.served().await;
-    let mut report = AdminReport::default();
-    report.role = Some(MemberRole::Primary);
+    let report = AdminReport { role: Some(MemberRole::Primary), ..AdminReport::default() };
     state.admin.insert(name(0), report.into());
     assert_eq!(list::primary(&state), Some(&name(0)));
     state.document.members[0].liveness = Liveness::Silent;
@@ -174,9 +173,11 @@ async fn former_primary_that_is_stalled_is_no_outage_while_the_primary_commits()
 async fn lag_of_a_replica_that_reaches_no_primary_is_unknown() {
     let mut state = Cluster::new().served().await;
     for (level, shown) in [(HealthLevel::Healthy, "0 ms"), (HealthLevel::Unavailable, "unknown")] {
-        let mut report = AdminReport::default();
-        report.lag = Some(serde_json::from_str(r#"{"behind": 0, "millis": 0, "caughtUp": true}"#).unwrap());
-        report.health = Some(ClusterHealth::new(level, "", ""));
+        let report = AdminReport {
+            lag: Some(serde_json::from_str(r#"{"behind": 0, "millis": 0, "caughtUp": true}"#).unwrap()),
+            health: Some(ClusterHealth::new(level, "", "")),
+            ..AdminReport::default()
+        };
         state.admin.insert(name(2), report.into());
         assert_eq!(state.admin_view().cell(&name(2), "LAG"), Some(shown));
     }
@@ -325,8 +326,7 @@ async fn role_of_an_unreachable_member_is_marked_as_old() {
     let mut state = Cluster::new().served().await;
     state.document.members[2].liveness = Liveness::Silent;
     for ordinal in [0, 2] {
-        let mut report = AdminReport::default();
-        report.role = Some(MemberRole::Primary);
+        let report = AdminReport { role: Some(MemberRole::Primary), ..AdminReport::default() };
         state.admin.insert(name(ordinal), report.into());
     }
     let role = |ordinal: usize| state.admin_view().shown_cell(&state.document.members[ordinal], "ROLE").unwrap();
@@ -355,8 +355,7 @@ async fn broken_link_is_no_outage_while_the_primary_commits() {
     let headline = async |cluster: &Cluster| {
         let mut state = cluster.served().await;
         for ordinal in 0..3 {
-            let mut report = AdminReport::default();
-            report.available = Some(ordinal != 2);
+            let report = AdminReport { available: Some(ordinal != 2), ..AdminReport::default() };
             state.admin.insert(name(ordinal), report.into());
         }
         status::render(&state, None, Paint::Plain, false).lines().next().unwrap().to_owned()

@@ -29,11 +29,17 @@ async fn get(path: &str, role: SiteRole, copy: CopyReport) -> String {
         let condition = if site.follows() { "Standby" } else { "Demoted" };
         overview(&mut state).notices.push(Notice { condition: Some(condition.into()), ..Notice::default() });
     }
-    let mut report = AdminReport::default();
-    report.role = Some(MemberRole::Primary);
-    report.available = Some(true);
-    report.standby =
-        Some(Box::new(StandbyReport { fenced: site.is_fenced(), site, copy: Some(copy), ..StandbyReport::default() }));
+    let report = AdminReport {
+        role: Some(MemberRole::Primary),
+        available: Some(true),
+        standby: Some(Box::new(StandbyReport {
+            fenced: site.is_fenced(),
+            site,
+            copy: Some(copy),
+            ..StandbyReport::default()
+        })),
+        ..AdminReport::default()
+    };
     let admin = (0..3).map(|ordinal| (name(ordinal), Arc::new(report.clone()))).collect();
     let board = Board::new();
     board.set_member_health([(name(0), MemberHealth { commits: CommitState::Ok, ..MemberHealth::default() })].into());

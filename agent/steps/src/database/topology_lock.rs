@@ -39,11 +39,12 @@ pub struct Sight<'a> {
 
 /// The state of the lock. The caller adds any obstacle.
 pub fn report(sight: &Sight<'_>) -> LockReport {
-    let mut report = LockReport::default();
-    report.own = own_claims(sight).take(MOST_OWN).cloned().collect();
-    report.rival = rival(sight).cloned();
-    report.held = held(sight);
-    report
+    LockReport {
+        own: own_claims(sight).take(MOST_OWN).cloned().collect(),
+        rival: rival(sight).cloned(),
+        held: held(sight),
+        ..LockReport::default()
+    }
 }
 
 /// Whether no other datacenter can hold the lock until the claim that this member made is released.

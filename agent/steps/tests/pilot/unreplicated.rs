@@ -18,9 +18,7 @@ fn report(scan: TableScan, is_same_release: bool) -> AdminReport {
         }
     });
     story.sees_peers([coordinator]);
-    let mut of_driver = AdminReport::default();
-    of_driver.role = Some(MemberRole::Secondary);
-    of_driver.unreplicated = scan;
+    let of_driver = AdminReport { role: Some(MemberRole::Secondary), unreplicated: scan, ..AdminReport::default() };
     let state = DatabaseState::bare(DatabasePhase::Serving);
     story.pilot.handle(at(story.now), Event::Database { state: Box::new(state), admin: Some(Box::new(of_driver)) });
     (*story.pilot.admin_reports(at(story.now))[&name(0)]).clone()

@@ -41,7 +41,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Next {
     }
     let state = &record.regroup;
     if let Some(group) = regroup::running_group(world, record) {
-        return finish(cx, plan, &state, group);
+        return finish(cx, plan, state, group);
     }
     let attendance = regroup::attendance(world, record);
     let Some(open) = &state.open else { return begin(cx, plan, &attendance) };
@@ -57,7 +57,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Next {
     }
     match &open.first {
         Some(first) => Ok(start(cx, plan, generation, first)),
-        None => compare(cx, plan, &state, open, &attendance),
+        None => compare(cx, plan, state, open, &attendance),
     }
 }
 
@@ -135,8 +135,10 @@ fn begin_if_approved(cx: &Context<'_>, plan: &mut Plan, attendance: &Attendance<
     if let Err(blocked) = guard::old_commands_expired(cx) {
         return Ok(Some(blocked.explain(plan.clone(), &world.set.object.name)));
     }
-    let mut regroup = Regroup::default();
-    regroup.without = attendance.missing.iter().map(|member| member.name.clone()).collect();
+    let regroup = Regroup {
+        without: attendance.missing.iter().map(|member| member.name.clone()).collect(),
+        ..Regroup::default()
+    };
     // Their votes may be gone with their volumes, and the others must be a majority from now on. A stale member still has its data.
     let stale = &record.stale;
     let lost: Vec<Lost<'_>> =

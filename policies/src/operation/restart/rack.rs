@@ -141,7 +141,7 @@ pub(super) fn advance(cx: &Context<'_>, plan: &mut Plan, stage: &Stage<'_>) -> R
     if !is_complete && !stage.is_under_way() {
         return Ok(None);
     }
-    if let Some(plan) = evict_next(cx, plan, &rack)? {
+    if let Some(plan) = evict_next(cx, plan, rack)? {
         return Ok(Some(plan));
     }
     let evicted = rack
@@ -154,11 +154,11 @@ pub(super) fn advance(cx: &Context<'_>, plan: &mut Plan, stage: &Stage<'_>) -> R
         if stage.is_under_way() {
             unfinished = unfinished.or(Some(name));
         } else if !matches!(stage, Stage::Complete) {
-            return turn_to(cx, plan, &rack, name).map(Some);
+            return turn_to(cx, plan, rack, name).map(Some);
         }
     }
     if is_complete && let Some(name) = unfinished {
-        return turn_to(cx, plan, &rack, name).map(Some);
+        return turn_to(cx, plan, rack, name).map(Some);
     }
     Ok(None)
 }

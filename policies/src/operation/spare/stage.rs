@@ -53,7 +53,7 @@ pub(super) fn all<'a>(cx: &Context<'a>) -> Vec<(&'a PilotName, Stage)> {
     // A member of a token ring cannot be decommissioned while it is down. Its spare is, after the takeover.
     let needs_takeover = |name: &PilotName| assess::take_over(world) && record.members.contains_key(name);
     names.retain(|name| world.set_of(name).is_some() && (needs_takeover(name) || !wanted.exclude(world, name)));
-    names.into_iter().map(|name| (name, stage(cx, &spares, name))).collect()
+    names.into_iter().map(|name| (name, stage(cx, spares, name))).collect()
 }
 
 fn stage(cx: &Context<'_>, spares: &Spares, name: &PilotName) -> Stage {

@@ -13,11 +13,12 @@ use std::sync::Arc;
 /// Adds the reports of members in these datacenters, who all see one node in `vms`.
 fn reporting(mut world: ObservedState, own: [&str; 3], listed: bool) -> ObservedState {
     for (ordinal, own) in (0..).zip(own) {
-        let mut report = DatacenterReport::default();
-        report.own = own.to_owned();
-        report.others = vec![OtherDatacenter::new("vms", listed, NodeCounts::new(1, 0))];
-        let mut admin = AdminReport::default();
-        admin.datacenters = Some(report);
+        let report = DatacenterReport {
+            own: own.to_owned(),
+            others: vec![OtherDatacenter::new("vms", listed, NodeCounts::new(1, 0))],
+            ..DatacenterReport::default()
+        };
+        let admin = AdminReport { datacenters: Some(report), ..AdminReport::default() };
         world.admin.insert(name(ordinal), Arc::new(admin));
     }
     world

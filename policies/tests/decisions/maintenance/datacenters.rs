@@ -9,8 +9,7 @@ use protocol::datacenter::{DatacenterReport, NodeCounts, OtherDatacenter};
 fn beside(world: &ObservedState, nodes: NodeCounts) -> AdminReports {
     let mut report = DatacenterReport::default();
     report.others.push(OtherDatacenter::new("old", true, nodes));
-    let mut admin = AdminReport::default();
-    admin.datacenters = Some(report);
+    let admin = AdminReport { datacenters: Some(report), ..AdminReport::default() };
     world.pilots.keys().map(|name| (name.clone(), Arc::new(admin.clone()))).collect()
 }
 

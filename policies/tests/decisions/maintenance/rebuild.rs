@@ -16,20 +16,21 @@ struct Joined {
 
 impl Joined {
     fn new(stage: RebuildStage) -> Self {
-        let mut report = DatacenterReport::default();
-        report.own = "b".to_owned();
-        report.others = vec![OtherDatacenter::new("a", true, NodeCounts::new(3, 0))];
-        report.schema_agreed = Some(true);
-        report.keyspaces = Some(KeyspaceSummary::default());
+        let report = DatacenterReport {
+            own: "b".to_owned(),
+            others: vec![OtherDatacenter::new("a", true, NodeCounts::new(3, 0))],
+            schema_agreed: Some(true),
+            keyspaces: Some(KeyspaceSummary::default()),
+            ..DatacenterReport::default()
+        };
         let mut joined = Self { world: cluster(3, ""), report, stage };
         joined.settle();
         joined
     }
 
     fn observed(&self) -> ObservedState {
-        let mut admin = AdminReport::default();
-        admin.datacenters = Some(self.report.clone());
-        admin.rebuild = Some(self.stage);
+        let admin =
+            AdminReport { datacenters: Some(self.report.clone()), rebuild: Some(self.stage), ..AdminReport::default() };
         let mut world = self.world.clone();
         for name in self.world.pilots.keys() {
             world.admin.insert(name.clone(), Arc::new(admin.clone()));

@@ -109,9 +109,11 @@ impl Server for Servers {
             .ok_or_else(|| io::Error::other(format!("{} has no peer address: use at most nine members", pod.name)))?;
         let has_next_tag = pod.image.rsplit(':').next() == Some(self.next.version.as_str());
         let Installation { bin, version } = if has_next_tag { &self.next } else { &self.first };
-        let mut settings = Settings::default();
-        settings.bin = Some(own_address::wrap(layout, bin, version, address)?);
-        settings.peer_address = Some(address);
+        let mut settings = Settings {
+            bin: Some(own_address::wrap(layout, bin, version, address)?),
+            peer_address: Some(address),
+            ..Settings::default()
+        };
         // MySQL cannot clone from an IPv6 address, so `.ci/ipv6` gives the members names.
         settings.domain = address.is_ipv6().then(|| "members.test".to_owned());
         settings.pilot = pilot_command(pod.options)?;

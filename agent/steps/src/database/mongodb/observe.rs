@@ -100,9 +100,8 @@ impl Observation {
 
     /// The member's role, lag, health and due calls.
     pub fn report(&self) -> AdminReport {
-        let mut report = AdminReport::default();
-        report.columns = self.columns();
-        report.partial_copy = self.lacks_indexes;
+        let mut report =
+            AdminReport { columns: self.columns(), partial_copy: self.lacks_indexes, ..AdminReport::default() };
         let phase = self.phase();
         if phase == DatabasePhase::Joining {
             report.role = Some(MemberRole::Learner);

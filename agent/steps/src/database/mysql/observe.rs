@@ -145,9 +145,8 @@ impl Observation {
 
     /// The member's role, lag and health.
     pub fn report(&self) -> AdminReport {
-        let mut report = AdminReport::default();
-        report.columns = self.columns();
-        report.group = Some(self.group_report());
+        let mut report =
+            AdminReport { columns: self.columns(), group: Some(self.group_report()), ..AdminReport::default() };
         let phase = self.phase();
         if phase == DatabasePhase::Serving {
             self.add_service(&mut report);
@@ -158,12 +157,14 @@ impl Observation {
     }
 
     fn group_report(&self) -> GroupReport {
-        let mut report = GroupReport::default();
-        report.standing = self.standing();
-        report.promised = self.ledger.promised;
-        report.last = self.ledger.last;
-        report.holdings = self.holdings.clone();
-        report.failure = self.failure.clone();
+        let mut report = GroupReport {
+            standing: self.standing(),
+            promised: self.ledger.promised,
+            last: self.ledger.last,
+            holdings: self.holdings.clone(),
+            failure: self.failure.clone(),
+            ..GroupReport::default()
+        };
         if report.standing == Standing::Active {
             report.last = self.view.group.map(GroupName::group);
         }

@@ -170,9 +170,7 @@ mod tests {
         CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.t";
 
     fn selected(only: &str, rename: Option<&str>) -> Result<Vec<String>, SelectionError> {
-        let mut selection = Selection::default();
-        selection.only = vec![only.to_owned()];
-        selection.rename = rename.map(str::to_owned);
+        let selection = Selection { only: vec![only.to_owned()], rename: rename.map(str::to_owned) };
         let schema = select(schema(SAVED), &selection)?;
         Ok(schema.objects.iter().map(|object| format!("{}.{}", object.keyspace, object.name)).collect())
     }

@@ -36,4 +36,3 @@ impl Repository {
         Ok(Some(ArchiveEnd { time, beyond_gap: route.beyond_gap }))
     }
 }
-

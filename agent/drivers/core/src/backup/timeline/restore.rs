@@ -148,4 +148,3 @@ impl Repository {
         Ok(self.timeline(home).await?.unrecorded.map(|past| past.until))
     }
 }
-

@@ -25,13 +25,14 @@ pub(super) struct Files {
 impl Files {
     /// The figures of this member's file.
     pub(super) fn storage(&self, identity: &DatabaseIdentity, revision: u64) -> Storage {
-        let mut storage = Storage::default();
-        storage.size = if self.fragmented.contains(identity) { 4 * IN_USE } else { IN_USE };
-        storage.in_use = IN_USE;
-        storage.revision = revision;
-        storage.may_defragment = true;
-        storage.defragment_above = IN_USE;
-        storage
+        Storage {
+            size: if self.fragmented.contains(identity) { 4 * IN_USE } else { IN_USE },
+            in_use: IN_USE,
+            revision,
+            may_defragment: true,
+            defragment_above: IN_USE,
+            ..Storage::default()
+        }
     }
 }
 

@@ -81,9 +81,7 @@ impl DatabaseModel for WithPrimary {
 
     fn admin_report(&self, _world: &World, pod: &PilotName) -> Option<AdminReport> {
         let (primary, term) = PRIMARY.get();
-        let mut report = AdminReport::default();
-        report.voter = true;
-        report.term = Some(term);
+        let mut report = AdminReport { voter: true, term: Some(term), ..AdminReport::default() };
         if pod.ordinal() == Some(primary) {
             report.role = Some(MemberRole::Primary);
         } else {

@@ -192,11 +192,13 @@ impl State {
     }
 
     fn observe(&self, now: u64, own: &Supervisor) -> Observation {
-        let mut seen = Observation::default();
-        seen.version = Some(VERSION.to_owned());
-        seen.activity = own.running.as_ref().map(|running| running.activity(now));
-        seen.admitted = own.admits_clients(now);
-        seen.receiver = own.receiver;
+        let mut seen = Observation {
+            version: Some(VERSION.to_owned()),
+            activity: own.running.as_ref().map(|running| running.activity(now)),
+            admitted: own.admits_clients(now),
+            receiver: own.receiver,
+            ..Observation::default()
+        };
         if own.has_failed {
             seen.failure = Some("an action has failed".to_owned());
         }

@@ -60,14 +60,16 @@ impl Member {
     pub(super) fn new(sandbox: &Sandbox, scenario: &str, directory: PathBuf, id: VoterId) -> Outcome<Self> {
         let options = sandbox.options();
         let address = addresses::spare(options.octet, u8::try_from(id.0).map_err(failed)?);
-        let mut settings = Settings::default();
-        settings.volume = directory.join("volume");
-        settings.config = directory.join("config");
-        settings.bin = Some(servers(sandbox)?.first.bin.clone());
-        settings.pilot = unprivileged::pilot(options).map_err(failed)?;
-        settings.peer_address = Some(address);
-        settings.credentials = Some(secret(&options.layout, PILOT_USER));
-        settings.superuser = Some(secret(&options.layout, SUPERUSER));
+        let settings = Settings {
+            volume: directory.join("volume"),
+            config: directory.join("config"),
+            bin: Some(servers(sandbox)?.first.bin.clone()),
+            pilot: unprivileged::pilot(options).map_err(failed)?,
+            peer_address: Some(address),
+            credentials: Some(secret(&options.layout, PILOT_USER)),
+            superuser: Some(secret(&options.layout, SUPERUSER)),
+            ..Settings::default()
+        };
         let log = options.layout.log(scenario, &format!("{:X}", id.0));
         for created in [&settings.volume, &settings.config, &log.with_file_name("")] {
             fs::create_dir_all(created).map_err(failed)?;

@@ -300,8 +300,7 @@ fn survivor_whose_clone_keeps_failing_reports_what_it_has() {
         let now = Timestamp::from_millis(0);
         let memory = Memory::joiner(id(0));
         let mut voter = Voter::new(now, memory, None, Address::default(), Duration::from_secs(4));
-        let mut cloning = Status::default();
-        cloning.role = role;
+        let cloning = Status { role, ..Status::default() };
         let copying = Observation { activity: Some(Activity::new(Work::Clone)), ..Observation::default() };
         let failed = Observation { failure: Some("refused".to_owned()), ..Observation::default() };
         for input in [

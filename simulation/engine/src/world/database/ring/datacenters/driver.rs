@@ -171,9 +171,8 @@ impl World {
         datacenters.schema_agreed = Some(view.peers.iter().all(|peer| view.agrees(peer)));
         datacenters.lock = Some(view.lock(pod.agent?));
         datacenters.keyspaces = Some(view.keyspaces(notes));
-        let mut report = AdminReport::default();
-        report.datacenters = Some(datacenters);
-        report.rebuild = notes.rebuild;
+        let mut report =
+            AdminReport { datacenters: Some(datacenters), rebuild: notes.rebuild, ..AdminReport::default() };
         if notes.removal {
             report.removal = Some(view.removal());
         }

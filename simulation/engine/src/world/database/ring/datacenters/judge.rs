@@ -186,8 +186,7 @@ mod tests {
     #[test]
     fn start_after_a_removal_is_a_violation() {
         let mut world = world();
-        let mut removal = Removal::default();
-        removal.finished = true;
+        let removal = Removal { finished: true, ..Removal::default() };
         write_record(&mut world, |record| record.jobs.removal = Some(removal));
         assert_eq!(verdict(world), Some(Rule::Reuse));
     }
