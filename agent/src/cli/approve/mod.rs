@@ -175,7 +175,7 @@ fn render(waiting: &[Awaited], namespace: &str) -> String {
     waiting.iter().map(one).collect::<Vec<_>>().join("\n")
 }
 
-/// What waits for a person's word in this namespace, or in one cluster of it, in order of the clusters' names.
+/// The operations that await approval in this namespace, or in one cluster of it, in order of the clusters' names.
 ///
 /// # Errors
 /// When the API refuses, or a record cannot be read.

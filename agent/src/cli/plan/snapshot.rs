@@ -60,7 +60,7 @@ impl Snapshot {
                 calls.extend(revisions.into_iter().map(Call::GetRevision));
             }
         }
-        // A plan cannot predict when the kubelet finds a pod ready, and it gives each pod its label anew.
+        // A plan cannot predict when the kubelet finds a pod ready, and it derives each pod's role label itself.
         for pod in snapshot.world.pods.values_mut() {
             pod.ready = None;
             pod.role = None;

@@ -18,7 +18,7 @@ use protocol::scaling::Readings;
 use protocol::time::{Millis, Timestamp};
 use protocol::tolerance::Tolerance;
 
-/// The newest backup format that this release reads. A peer of 0.4.0 writes an older one unless it is told.
+/// The newest backup format that this release reads. A peer of 0.4.0 writes an older one unless this pilot reports it.
 const BACKUP_FORMAT: u32 = 3;
 
 /// Something that the pilot's probes have measured.
