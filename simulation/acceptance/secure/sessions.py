@@ -1,8 +1,8 @@
 """Connections that stay open, from this machine through a Service. None of them retries a request."""
 
-import functools
 import os
 import re
+import select
 import subprocess
 from typing import Protocol
 
@@ -38,17 +38,13 @@ class Session(Protocol):
     def close(self) -> None: ...
 
 
-@functools.cache
-def psql() -> str:
-    return f"{installed_at('postgresql')}/psql"
+class SqlSession:
+    """A database's own client, which reads statements from a pipe, and exits at the first error."""
 
-
-class PostgresqlSession:
-    def __init__(self, service: Service) -> None:
-        options = f"host={service.address} user=app dbname=app sslmode=require connect_timeout={TIMEOUT}"
+    def __init__(self, command: list[str], **variables: str) -> None:
         self.process = subprocess.Popen(
-            [psql(), "-XqAtw", "--set=ON_ERROR_STOP=1", f"{options} tcp_user_timeout={TIMEOUT}000"],
-            env={**os.environ, "PGPASSWORD": service.password, "PGOPTIONS": f"-c statement_timeout={TIMEOUT}s"},
+            command,
+            env={**os.environ, **variables},
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
@@ -60,9 +56,30 @@ class PostgresqlSession:
         assert self.process.stdin and self.process.stdout and self.process.stderr
         try:
             self.process.stdin.write(f"{statements};\n".encode())
+            self.await_answer()
             return int(self.process.stdout.readline())
         except (BrokenPipeError, ValueError) as error:
             raise Failed(self.process.stderr.read().decode()) from error
+
+    def await_answer(self) -> None:
+        """A client with timeouts of its own needs no other."""
+
+    def count_orders(self) -> int:
+        return self.number("SELECT count(*) FROM orders")
+
+    def close(self) -> None:
+        self.process.communicate()
+
+
+class PostgresqlSession(SqlSession):
+    def __init__(self, service: Service) -> None:
+        psql = f"{installed_at('postgresql')}/psql"
+        options = f"host={service.address} user=app dbname=app sslmode=require connect_timeout={TIMEOUT}"
+        super().__init__(
+            [psql, "-XqAtw", "--set=ON_ERROR_STOP=1", f"{options} tcp_user_timeout={TIMEOUT}000"],
+            PGPASSWORD=service.password,
+            PGOPTIONS=f"-c statement_timeout={TIMEOUT}s",
+        )
 
     def create_items(self) -> None:
         items = f"CREATE TABLE items AS SELECT generate_series(0, {ITEMS - 1})::text AS name"
@@ -74,11 +91,31 @@ class PostgresqlSession:
     def add_order(self) -> None:
         self.number("INSERT INTO orders DEFAULT VALUES RETURNING id")
 
-    def count_orders(self) -> int:
-        return self.number("SELECT count(*) FROM orders")
 
-    def close(self) -> None:
-        self.process.communicate()
+class MysqlSession(SqlSession):
+    def __init__(self, service: Service) -> None:
+        mysql = f"{installed_at('mysql')}/mysql"
+        output = ["--batch", "--skip-column-names", "--unbuffered"]
+        login = [f"--host={service.address}", "--user=app", "--database=app", "--ssl-mode=REQUIRED"]
+        super().__init__([mysql, "--no-defaults", "--skip-reconnect", *output, *login], MYSQL_PWD=service.password)
+
+    def await_answer(self) -> None:
+        """The client has no timeout for a statement."""
+        if not select.select([self.process.stdout], [], [], TIMEOUT)[0]:
+            self.process.kill()
+            raise Failed(f"no answer within {TIMEOUT} s")
+
+    def create_items(self) -> None:
+        rows = ",".join(f"({number},'{number}')" for number in range(ITEMS))
+        self.number("CREATE TABLE orders (id serial PRIMARY KEY); SELECT 1")
+        self.number("CREATE TABLE items (id int PRIMARY KEY, name varchar(10)); SELECT 1")
+        self.number(f"INSERT INTO items VALUES {rows}; SELECT 1")
+
+    def count_matches(self) -> int:
+        return self.number(f"SELECT count(*) FROM items WHERE name REGEXP '{PATTERN}'")
+
+    def add_order(self) -> None:
+        self.number("INSERT INTO orders VALUES (); SELECT last_insert_id()")
 
 
 class MongodbSession:
@@ -128,4 +165,4 @@ class MongodbSession:
         self.client.close()
 
 
-SESSIONS: dict[str, type[Session]] = {"postgresql": PostgresqlSession, "mongodb": MongodbSession}
+SESSIONS: dict[str, type[Session]] = {"postgresql": PostgresqlSession, "mysql": MysqlSession, "mongodb": MongodbSession}

@@ -1,5 +1,6 @@
-"""The autoscaling benchmark: a day's reads under a CPU target, and a volume that fills while a member is down."""
+"""The autoscaling benchmark: a day's reads with backups at night, and a volume that fills while a member is down."""
 
+import json
 import os
 import time
 from collections.abc import Callable, Iterator
@@ -7,13 +8,14 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from support.commands import note, repeating
+from support.commands import Failed, note, refusal, repeating
 from support.kubernetes import eventually
 
+from secure.bucket import bucket
 from secure.cluster import Cluster
 from secure.load import clients, read, write
 from secure.sessions import SESSIONS, PostgresqlSession, Service, Session
-from secure.timeline import recording
+from secure.timeline import Timeline, recording
 from secure.volumes import expandable_volumes
 
 pytestmark = [pytest.mark.databases(*SESSIONS), pytest.mark.mode("autoscale")]
@@ -22,6 +24,8 @@ pytestmark = [pytest.mark.databases(*SESSIONS), pytest.mark.mode("autoscale")]
 DAY = [25, 18, 14, 12, 12, 15, 25, 42, 60, 72, 78, 80, 80, 78, 76, 75, 76, 80, 88, 96, 100, 90, 65, 40]
 # Without warning, the load doubles between these hours.
 SPIKE = (12, 14)
+# The first scale-in after this hour gets the backups.
+NIGHT = 21
 REQUEST = 0.15
 TARGET = 60
 ADD_AFTER = 20
@@ -31,6 +35,8 @@ GOAL = {
     "target": {"cpuPercent": TARGET, "addAfter": f"{ADD_AFTER}s", "removeAfter": "60s"},
     "cooldowns": {"out": f"{COOLDOWN}s", "in": f"{COOLDOWN}s"},
 }
+# They would follow the real clock, and not the test's.
+NO_SCHEDULES = {"schedule": "never", "drillSchedule": "never"}
 READERS = 18
 WRITES_PER_SECOND = 5
 
@@ -46,6 +52,20 @@ def fresh(kubernetes: None, database: str, directory: Path, cleans_up: bool) -> 
     print(cluster.run("pilot why -n shop orders || true"))
     if cleans_up:
         cluster.delete_namespace()
+
+
+@pytest.fixture
+def backed_up(fresh: Cluster) -> Iterator[Cluster]:
+    with bucket(fresh) as endpoint:
+        fresh.values["backup"] = {
+            "destination": "s3://backups/shop",
+            "endpoint": endpoint,
+            "region": "us-east-1",
+            "credentialsSecret": "orders-s3",
+            "encryptionSecret": "orders-backup-keys",
+        }
+        fresh.values["policy"]["backup"] = NO_SCHEDULES
+        yield fresh
 
 
 def share_of_spike(hour: float) -> float:
@@ -80,53 +100,122 @@ def rate_of_spike(cluster: Cluster, connect: Callable[[], Session]) -> float:
     return 6 * (REQUEST * TARGET / 100 - idle) / cost
 
 
-def test_day_of_reads(fresh: Cluster, pytestconfig: pytest.Config) -> None:
+class Diary:
+    """Logs what explains a cluster's size: the load, the kernel's count of each member's CPU, and the rules' view."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+        # The time and the CPU seconds of each pod's last reading, by its UID.
+        self.readings: dict[str, tuple[float, float]] = {}
+
+    def cpu(self, name: str, uid: str) -> str:
+        try:
+            used = cpu_seconds(self.cluster, [name])
+        except Failed, ValueError:
+            return "not running"
+        now = time.monotonic()
+        earlier = self.readings.get(uid)
+        self.readings[uid] = (now, used)
+        return f"{100 * (used - earlier[1]) / (now - earlier[0]) / REQUEST:.0f}%" if earlier else "new"
+
+    def write(self, hour: float, rate: float) -> None:
+        pods = [pod["metadata"] for pod in self.cluster.pods()]
+        members = [
+            f"{pod['name']} ({pod['labels'].get('pilotmesh.io/role', 'no role')}) {self.cpu(pod['name'], pod['uid'])}"
+            for pod in pods
+        ]
+        note(f"hour {hour:.1f}, {rate:.0f} reads a second, load average {os.getloadavg()[0]:.1f}")
+        note(f"CPU of the request: {', '.join(members)}")
+        print(self.cluster.run("pilot why -n shop orders 2>&1 || true"))
+
+
+def back_up(cluster: Cluster) -> str:
+    """The error, if the backup fails."""
+    note("a backup is requested")
+    error = refusal(cluster.run, "pilot backup create -n shop orders")
+    note(f"the backup failed: {error}" if error else "the backup is complete")
+    return error
+
+
+def back_up_around_scale_in(cluster: Cluster, timeline: Timeline) -> list[str]:
+    """Either can come first, so one backup starts as the rule becomes due, and one after it has acted."""
+    decided = len(timeline.decisions)
+
+    def has_acted() -> bool:
+        return any(not decision.is_out for decision in timeline.decisions[decided:])
+
+    eventually("the night's scale-in", lambda: timeline.is_due_within("target-in", 3) or has_acted(), pause=1)
+    first = back_up(cluster)
+    eventually("the night's scale-in", has_acted, pause=1)
+    second = back_up(cluster)
+    return [error for error in (first, second) if error]
+
+
+def test_day_of_reads(backed_up: Cluster, pytestconfig: pytest.Config) -> None:
+    cluster = backed_up
     seconds = 60 * pytestconfig.getoption("autoscale")
-    fresh.helm(resources={"requests": {"cpu": REQUEST}, "limits": {"cpu": "500m", "memory": "1Gi"}})
-    session = SESSIONS[fresh.name]
-    primary, replicas = Service(fresh, "orders"), Service(fresh, "orders-read")
+    cluster.helm(resources={"requests": {"cpu": REQUEST}, "limits": {"cpu": "500m", "memory": "1Gi"}})
+    session = SESSIONS[cluster.name]
+    primary, replicas = Service(cluster, "orders"), Service(cluster, "orders-read")
     with closing(session(primary)) as setup:
         setup.create_items()
-    fresh.await_healthy()
+    # It would count as a replica's idle use.
+    eventually("the first backup", lambda: "-first" in cluster.run("pilot backup list -n shop orders"))
+    cluster.await_healthy()
     with clients(1, lambda: session(primary), write, lambda: WRITES_PER_SECOND) as first_writes:
-        spike_rate = rate_of_spike(fresh, lambda: session(replicas))
+        spike_rate = rate_of_spike(cluster, lambda: session(replicas))
     note(f"the spike has {spike_rate:.0f} reads a second")
-    fresh.helm(policy={"scale": {"settle": "1s", **GOAL}})
-    eventually("the rules", lambda: "target-out" in fresh.run("pilot why -n shop orders"))
+    cluster.helm(policy={"scale": {"settle": "1s", **GOAL}, "backup": NO_SCHEDULES})
+    eventually("the rules", lambda: "target-out" in cluster.run("pilot why -n shop orders"))
 
     start = time.time()
+    end = start + seconds
+    diary = Diary(cluster)
 
     def hour() -> float:
         return 24 * (time.time() - start) / seconds % 24
 
-    with (
-        recording(fresh) as timeline,
-        clients(READERS, lambda: session(replicas), read, lambda: spike_rate * share_of_spike(hour())) as reads,
-        clients(1, lambda: session(primary), write, lambda: WRITES_PER_SECOND) as writes,
-        repeating(lambda: note(f"hour {hour():.0f}, load average {os.getloadavg()[0]:.1f}"), seconds / 24),
-    ):
-        time.sleep(seconds)
-        end = time.time()
-        # The load goes on into the next night, because the last scale-in must cost the clients nothing either.
-        eventually("the night's size", lambda: timeline.size(timeline.pods) == fresh.members)
+    def rate() -> float:
+        return spike_rate * share_of_spike(hour())
 
-    note(f"reads: {reads}")
-    note(f"writes: {writes}")
+    with (
+        recording(cluster) as timeline,
+        clients(READERS, lambda: session(replicas), read, rate) as reads,
+        clients(1, lambda: session(primary), write, lambda: WRITES_PER_SECOND) as writes,
+        repeating(lambda: diary.write(hour(), rate()), seconds / 24),
+    ):
+        try:
+            time.sleep(seconds * NIGHT / 24)
+            failed_backups = back_up_around_scale_in(cluster, timeline)
+            time.sleep(max(0, end - time.time()))
+            # The load goes on into the next night, because the last scale-in must cost the clients nothing either.
+            eventually("the night's size", lambda: timeline.size(timeline.pods) == cluster.members)
+        finally:
+            note(f"reads: {reads}")
+            note(f"writes: {writes}")
+            used, fixed = timeline.member_minutes(start, end), timeline.peak() * seconds / 60
+            note(f"{used:.1f} member-minutes are {used / fixed:.3f} of the {fixed:.0f} of a fixed cluster")
+
+    with closing(session(primary)) as check:
+        orders = check.count_orders()
+    acknowledged = len(first_writes.latencies) + len(writes.latencies)
+    note(f"{orders} orders are stored, and {acknowledged} were acknowledged")
+    tasks = json.loads(cluster.run("pilot backup list -n shop orders -o json"))["finished"]
+    note(f"backup tasks: {tasks}")
     reactions = [timeline.reaction(decision, ADD_AFTER) for decision in timeline.decisions if decision.is_out]
     for reaction in reactions:
         note(f"a first pod came {reaction.after_for:.1f} s after `for`, and {reaction.after_due:.1f} s after `dueAt`")
     assert timeline.peak() == 7, "the spike needs seven members"
     reversal = min(timeline.reversals())
     note(f"the size reversed after {reversal:.0f} s at the earliest, with a cooldown of {COOLDOWN} s")
-    used, fixed = timeline.member_minutes(start, end), timeline.peak() * (end - start) / 60
-    note(f"{used:.0f} member-minutes are {used / fixed:.2f} of the {fixed:.0f} of a fixed cluster")
 
     assert not reads.failures and not writes.failures
-    with closing(session(primary)) as check:
-        assert check.count_orders() == len(first_writes.latencies) + len(writes.latencies)
+    assert orders == acknowledged
+    assert not failed_backups and not any(task.get("error") for task in tasks)
+    cluster.run("pilot backup verify -n shop orders")
     assert reversal >= COOLDOWN
     assert max(reaction.after_due for reaction in reactions) <= 15
-    assert used / fixed <= 0.75
+    assert used / fixed <= 0.65
 
 
 def add_megabyte(session: Session) -> None:

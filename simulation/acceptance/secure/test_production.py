@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from support.commands import note, run_line
 from support.kubernetes import eventually
-from support.storage import Minio, address_for_pods
 
+from secure.bucket import bucket
 from secure.cluster import Cluster
 from secure.databases import DATABASES
 
@@ -24,19 +24,11 @@ JAVA = ["cassandra", *SEARCH]
 @pytest.fixture
 def destination(uninstalled: Cluster) -> Iterator[dict[str, Any]]:
     """The values that lead the backups to this machine."""
-    yield from shared_volume(uninstalled) if uninstalled.name in SEARCH else bucket(uninstalled)
-
-
-def bucket(cluster: Cluster) -> Iterator[dict[str, Any]]:
-    minio = Minio(cluster.directory / "minio", ["backups"], address_for_pods())
-    try:
-        cluster.run(f"kubectl create secret generic orders-s3 --from-file={minio.credentials}")
-        cluster.run(
-            'kubectl create secret generic orders-backup-keys --from-literal=key-01="$(openssl rand -base64 32)"'
-        )
-        yield {"backup": {"endpoint": f"http://{minio.host}:{minio.port}"}}
-    finally:
-        minio.stop()
+    if uninstalled.name in SEARCH:
+        yield from shared_volume(uninstalled)
+    else:
+        with bucket(uninstalled) as endpoint:
+            yield {"backup": {"endpoint": endpoint}}
 
 
 def shared_volume(cluster: Cluster) -> Iterator[dict[str, Any]]:

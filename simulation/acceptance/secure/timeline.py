@@ -1,6 +1,7 @@
 """Records when rules change a cluster's size, and when its pods come and go. All times are Unix seconds."""
 
 import json
+import re
 import subprocess
 import threading
 import time
@@ -43,6 +44,9 @@ class Timeline:
         self.pods: list[Change] = []
         # What /state said about the rule `target-out`, and when.
         self.statuses: list[tuple[float, Any]] = []
+        # What it said last about each rule, by name.
+        self.rules: dict[str, Any] = {}
+        self.verdict = ""
 
     def size(self, changes: list[Change]) -> int:
         return changes[-1].after if changes else self.members
@@ -64,8 +68,22 @@ class Timeline:
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
             f"http://{address}:7300/state", timeout=30
         ) as response:
-            rules = json.load(response).get("rules", [])
+            state = json.load(response)
+        rules = state.get("rules", [])
         self.statuses.extend((time.time(), rule) for rule in rules if rule["name"] == "target-out")
+        for rule in rules:
+            if rule["state"] != self.rules.get(rule["name"], {}).get("state"):
+                note(f"rule {rule['name']} is {rule['state']}: {rule['facts']} {rule.get('reason') or ''}")
+        self.rules = {rule["name"]: rule for rule in rules}
+        verdict = state.get("verdict", {}).get("headline", "")
+        # Times and progress change with each reading.
+        if re.sub(r"[ (]\d+", "", verdict) != re.sub(r"[ (]\d+", "", self.verdict):
+            note(verdict)
+        self.verdict = verdict
+
+    def is_due_within(self, rule: str, seconds: float) -> bool:
+        due = self.rules.get(rule, {}).get("dueAt")
+        return due is not None and due <= time.time() + seconds
 
     def peak(self) -> int:
         return max((change.after for change in self.pods), default=self.members)

@@ -343,6 +343,11 @@ fn kubernetes() -> Vec<Suite> {
             .run(Mongodb.python_on_kubernetes("secure", "--autoscale 20"))
             .tier(Tier::Soak)
             .minutes(26),
+        Suite::kubernetes(&[Mysql], "autoscale-mysql", "a day's read load in 20 minutes, under a CPU target")
+            .reads(REAL)
+            .run(Mysql.python_on_kubernetes("secure", "--autoscale 20"))
+            .tier(Tier::Soak)
+            .minutes(26),
         Suite::kubernetes(
             &[Postgresql],
             "autoscale-postgresql",
