@@ -10,6 +10,7 @@ mod command;
 mod entries;
 mod held_backups;
 mod job;
+mod load_history;
 mod note;
 mod operation;
 mod state;

@@ -22,6 +22,7 @@ pub mod id;
 pub mod job;
 pub mod keys;
 pub mod launcher;
+pub mod load_history;
 pub mod maintenance;
 pub mod message;
 pub mod named_call;

@@ -11,6 +11,7 @@ use crate::epoch::Epoch;
 use crate::factors::RecordedFactors;
 use crate::id::{ClusterId, DatabaseIdentity, OperationId, PilotName, Uid, Voter};
 use crate::job::JobsRecord;
+use crate::load_history::LoadHistory;
 use crate::record::copies::AcceptedCopies;
 use crate::record::entry::Preserved;
 use crate::record::import_claim::ImportClaim;
@@ -84,6 +85,8 @@ pub struct ClusterState {
     pub import_claim: Option<ImportClaim>,
     /// True while a scale-out that is stuck waits for a rolling restart.
     pub scale_out_postponed: bool,
+    /// What `scale.target.learn` has learned. One that cannot be read is learned again.
+    pub load_history: LoadHistory,
     /// What only a newer pilot understands, kept across a rollback.
     pub preserved: Preserved,
 }
@@ -315,6 +318,7 @@ impl ClusterState {
             rack_restart: None,
             import_claim: None,
             scale_out_postponed: false,
+            load_history: LoadHistory::default(),
             preserved: Preserved::default(),
         }
     }

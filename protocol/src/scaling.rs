@@ -73,6 +73,26 @@ pub struct RuleStatus {
     /// What it did last. Absent if it has not acted since the coordinator's pilot started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_action: Option<RuleAction>,
+    /// What the coordinator has learned. Only the rule of `scale.target.learn` has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub forecast: Option<Forecast>,
+}
+
+/// The sizes that the coordinator expects the targets to need.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Forecast {
+    /// The hours of the last three weeks whose load it knows.
+    pub learned_hours: u32,
+    /// How long the last join took. Absent until it has timed one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub join_seconds: Option<u64>,
+    /// The start of the present hour, in Unix seconds.
+    pub from: u64,
+    /// The policy's `scale.timeZone`.
+    pub time_zone: String,
+    /// The size for each of the 24 hours from then on, within the bounds. Null for an hour with too little history.
+    pub members: Vec<Option<u32>>,
 }
 
 /// A change that a rule has made.

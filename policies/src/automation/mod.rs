@@ -4,6 +4,7 @@
 
 mod conditions;
 mod cpu;
+mod forecast;
 mod scale;
 pub mod sizes;
 mod status;
@@ -57,7 +58,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
             Err(blocked) => *plan = blocked.explain(std::mem::take(plan), &subject),
         }
     }
-    Ok(None)
+    forecast::write_history(cx, plan)
 }
 
 /// What this rule changes now. `None` if it is not due, or nothing is left to do.
@@ -72,6 +73,7 @@ fn change<'a>(cx: &Context<'a>, rule: &ScaleRule) -> Result<Option<Change<'a>>, 
     let change = match rule.step {
         Step::Add(members) => Some(scale::add(cx, rule, members)?),
         Step::AtLeast(members) => scale::raise(cx, rule, members)?,
+        Step::Forecast => scale::raise(cx, rule, world.rules.forecast.add_up_to)?,
         Step::Remove(members) => scale::remove(cx, rule, members)?,
         Step::Grow(growth) => volumes::grow(cx, rule, growth)?,
         Step::AddCpu(step) => cpu::add(cx, rule, step)?,
@@ -86,6 +88,9 @@ fn change<'a>(cx: &Context<'a>, rule: &ScaleRule) -> Result<Option<Change<'a>>, 
 
 /// The end of a decision's message: the rule's expression, and the values that made it true.
 fn because(world: &ObservedState, rule: &ScaleRule) -> String {
+    if rule.step == Step::Forecast {
+        return ", because the last weeks' load needs them soon".to_owned();
+    }
     let mut text = format!(", because {}", rule.when);
     if !rule.hold.is_zero() {
         text.push_str(&format!(" for {}", format_duration(rule.hold)));

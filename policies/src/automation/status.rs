@@ -38,9 +38,10 @@ impl Tracker {
                 },
                 reason,
                 last_action: None,
+                forecast: None,
             }
         };
-        self.timers.all().iter().map(status).collect()
+        self.timers.all().iter().map(status).map(|status| self.learner.describe(status)).collect()
     }
 }
 

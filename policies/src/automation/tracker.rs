@@ -1,5 +1,6 @@
 //! What a coordinator remembers about rules between reconcile passes.
 
+use super::forecast::Learner;
 use super::{sample, scale, volumes};
 use crate::policy::automation::{RuleTimers, Truth};
 use crate::world::{ObservedState, RuleFacts};
@@ -19,6 +20,7 @@ pub struct Tracker {
     members_settled: Option<Timestamp>,
     /// The last pass that saw a PVC being expanded.
     expansion_seen: Option<Timestamp>,
+    pub(super) learner: Learner,
 }
 
 impl Tracker {
@@ -29,7 +31,8 @@ impl Tracker {
             return RuleFacts::default();
         };
         let sample = sample(world);
-        let outcomes = self.timers.update(now, &world.policy.all_rules(), &sample);
+        let mut outcomes = self.timers.update(now, &world.policy.all_rules(), &sample);
+        let forecast = self.learner.update(now, world, &facts.record, &sample, &mut outcomes);
         self.note_starts(now, world.clock);
 
         // A rule that became due under the load of a restore or an import must not act the moment that it ends.
@@ -46,6 +49,7 @@ impl Tracker {
             outcomes,
             members_settled_for: now.since(self.members_settled.unwrap_or(now)),
             volumes_settled_for: since_seen.min(world.since_annotated(|set| set.grown_at)),
+            forecast,
         };
         self.next_due = self.next_due(now, world, &rules);
         rules

@@ -16,6 +16,7 @@ pub(super) const ALL: &[JsonSetting] = &[
     scaling::SCHEDULE,
     name_lists::DISPOSABLE_TABLES,
     name_lists::ACCEPTED_RISKS,
+    scaling::LEARN,
 ];
 
 /// The declaration of a list or flag.

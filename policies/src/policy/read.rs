@@ -176,6 +176,16 @@ impl Reader {
         }
     }
 
+    /// Reads a flag. Anything else is a fault, and counts as false.
+    fn flag(&mut self, node: &Node, path: &str) -> bool {
+        if let Written::Flag(value) = node.value {
+            return value;
+        }
+        let (rule, remedy) = ("be true or false".into(), "write one of them, without quotes".into());
+        self.push(node.at, path, FaultKind::WrongType, node.value.describe(), rule, remedy);
+        false
+    }
+
     /// Judges the rules between settings, but not by a setting that has a fault of its own already.
     fn rules(&mut self) {
         for rule in RULES {

@@ -2,6 +2,7 @@
 
 use super::{ObservedState, PoolSize, SetFacts};
 use crate::policy::automation::{Members, Outcome, Step};
+use protocol::load_history::LoadHistory;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
@@ -22,6 +23,19 @@ pub struct RuleFacts {
     pub members_settled_for: Duration,
     /// How long no PVC has been expanded.
     pub volumes_settled_for: Duration,
+    /// What follows from the learned load.
+    pub forecast: ForecastFacts,
+}
+
+/// What `scale.target.learn` asks for. The default asks for nothing.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ForecastFacts {
+    /// The size whose joins must start now.
+    pub add_up_to: u32,
+    /// The size below which no rule removes members, because they are needed now or soon.
+    pub keep: u32,
+    /// The history with what the coordinator has learned, if the cluster state lacks some of that.
+    pub history: Option<LoadHistory>,
 }
 
 impl RuleFacts {
@@ -30,7 +44,9 @@ impl RuleFacts {
         match step {
             Step::AddCpu(_) | Step::RemoveCpu(_) => world.since_annotated(|set| set.cpu_changed_at),
             Step::Grow(_) => self.volumes_settled_for,
-            Step::Add(_) | Step::AtLeast(_) | Step::Remove(_) | Step::Condition(_) => self.members_settled_for,
+            Step::Add(_) | Step::AtLeast(_) | Step::Forecast | Step::Remove(_) | Step::Condition(_) => {
+                self.members_settled_for
+            }
         }
     }
 }

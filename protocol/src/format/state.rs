@@ -6,6 +6,7 @@ use crate::backup::BackupsRecord;
 use crate::epoch::Epoch;
 use crate::id::{ClusterId, DatabaseIdentity, OperationId, PilotName, Uid, Voter};
 use crate::job::{CleanupRecord, JobsRecord};
+use crate::load_history::LoadHistory;
 use crate::maintenance::{HandledRequest, RepairHistory, RunRecord, UpgradeRecord};
 use crate::record::entry::{Entry, Preserved};
 use crate::record::import_claim::{ImportClaim, ImportStage};
@@ -51,6 +52,7 @@ fn transfer_state(state: &mut ClusterState, entries: &mut impl Transfer) {
     let holds_everything = ImportClaim::holding(u64::MAX, Some(ImportStage::CutOver));
     entries.lenient_entry(Entry("importClaim"), &mut state.import_claim, Some(holds_everything));
     entries.lenient_entry(Entry("scaleOutPostponed"), &mut state.scale_out_postponed, true);
+    entries.lenient_entry(Entry("loadHistory"), &mut state.load_history, LoadHistory::default());
 }
 
 fn transfer_jobs(jobs: &mut JobsRecord, retention: &mut StoredRetention, entries: &mut impl Transfer) {

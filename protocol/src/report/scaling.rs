@@ -66,6 +66,7 @@ mod tests {
             due_at: None,
             reason: Some("x".repeat(reason_bytes)),
             last_action: None,
+            forecast: None,
         };
         MemberHealth {
             facts: Readings::from([("cpu.cores".to_owned(), Reading::rounded(1.5).expect("finite"))]),

@@ -117,6 +117,7 @@ mod tests {
             due_at: (state == RuleState::Held).then_some(1_100),
             reason: Some(reason.to_owned()),
             last_action: Some(RuleAction { time: 60, message: "scaling orders from 3 to 4 members".to_owned() }),
+            forecast: None,
         }
     }
 

@@ -64,6 +64,7 @@ mod tests {
             due_at: None,
             reason: None,
             last_action: None,
+            forecast: None,
         }];
         for (now, clock) in [(11_000, 500), (11_900, 501)] {
             actions.add_to(&mut rules, Timestamp::from_millis(now), Some(clock));

@@ -37,6 +37,8 @@ pub enum Step {
     Remove(u32),
     /// Scales out to this size, and lets no rule scale below it.
     AtLeast(u32),
+    /// The same for the size that the learned load is about to need.
+    Forecast,
     /// Expands the data volumes.
     Grow(Growth),
     /// Raises the CPU of every member.
@@ -164,6 +166,7 @@ impl ScaleRule {
             Step::Add(members) => rule["add"] = json!(members),
             Step::Remove(members) => rule["remove"] = json!(members),
             Step::AtLeast(members) => rule["atLeast"] = json!(members),
+            Step::Forecast => rule["forecast"] = json!(true),
             Step::Grow(growth) => rule["growVolumes"] = growth.to_json(),
             Step::AddCpu(step) => rule["addCpu"] = step.to_json("max"),
             Step::RemoveCpu(step) => rule["removeCpu"] = step.to_json("min"),
@@ -216,6 +219,8 @@ impl fmt::Display for ScaleRule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The family decides how many members a step of a short form has.
         match self.step {
+            // Its expression is always true, because the history decides when it acts.
+            Step::Forecast => return self.step.fmt(f),
             Step::Add(_) if self.is_short_form => f.write_str("add members")?,
             Step::Remove(_) if self.is_short_form => f.write_str("remove members")?,
             Step::Add(_)
@@ -238,6 +243,7 @@ impl fmt::Display for Step {
             Self::Add(count) => write!(f, "add {count} {}", noun(*count)),
             Self::Remove(count) => write!(f, "remove {count} {}", noun(*count)),
             Self::AtLeast(count) => write!(f, "keep the size at {count} or more"),
+            Self::Forecast => f.write_str("add members before the load that it has learned"),
             Self::Condition(message) => write!(f, "report {message:?}"),
             Self::AddCpu(step) => write!(f, "add {}% of CPU up to {}", step.percent, step.bound_text()),
             Self::RemoveCpu(step) => write!(f, "remove {}% of CPU down to {}", step.percent, step.bound_text()),

@@ -10,6 +10,8 @@ use std::time::Duration;
 
 /// The rule that returns to `scale.bounds.min` outside the periods of `scale.schedule`.
 pub(crate) const SCHEDULE_END: &str = "schedule-end";
+/// The rule of `scale.target.learn`.
+pub(crate) const FORECAST: &str = "forecast";
 /// Members are removed only if the others would then stay below this share of the target, so that they are not added again.
 const SCALE_IN_PERCENT: u64 = 90;
 /// A volume that is about to fill up grows early, unless it is emptier than this.
@@ -60,6 +62,10 @@ pub(crate) fn expand(policy: &Policy) -> Vec<ScaleRule> {
     if scale.has_size_goal() && policy.has_written_minimum() {
         let when = format!("cluster.members < {}", policy.scale.bounds.min);
         rules.extend(rule("minimum", &when, Duration::ZERO, Step::Add(1)));
+    }
+    // It comes first, because it goes to the whole size in one step.
+    if scale.target.learn {
+        rules.extend(rule(FORECAST, "true", Duration::ZERO, Step::Forecast));
     }
     rules.extend(of_target);
     rules

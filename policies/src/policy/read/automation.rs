@@ -7,7 +7,7 @@ use crate::policy::automation::{
 };
 use crate::policy::fault::{FaultKind, Position, quoted};
 use crate::policy::file::{Node, Written, path_of};
-use crate::policy::scaling::{Cpu, Millicores, SCHEDULE, Volumes};
+use crate::policy::scaling::{Cpu, LEARN, Millicores, SCHEDULE, Volumes};
 use crate::policy::{CPU_MAX, MAX_NAME_CHARS, MINIMUM, SCALE_MAX, VOLUMES_MAX};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -72,6 +72,7 @@ impl Reader {
             );
         }
         self.check_cpu();
+        self.check_learn();
         for rule in expand(&self.policy) {
             if let Step::AtLeast(members) = rule.step
                 && members <= least
@@ -104,6 +105,20 @@ impl Reader {
             if rule.name == SCHEDULE_END && !self.policy.has_written_minimum() {
                 self.missing(schedule_at, MINIMUM, "set it to the size outside the periods of the schedule".into());
             }
+        }
+    }
+
+    pub(in crate::policy) fn learn(&mut self, node: &Node) {
+        self.policy.scale.target.learn = self.flag(node, LEARN.path);
+    }
+
+    fn check_learn(&mut self) {
+        let target = &self.policy.scale.target;
+        let Some(at) = self.set.get(LEARN.path).copied() else { return };
+        if target.learn && target.goals().is_empty() {
+            let must = "have a target to learn the load for".into();
+            let remedy = "add a line such as \"cpuPercent: 60\" beside it".into();
+            self.push(at, LEARN.path, FaultKind::Conflict, "true".into(), must, remedy);
         }
     }
 

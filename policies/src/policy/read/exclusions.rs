@@ -72,12 +72,7 @@ impl Reader {
     }
 
     fn time_window_tables(&mut self, node: &Node) {
-        if let Written::Flag(include) = node.value {
-            self.policy.repair.include_time_window_tables = include;
-        } else {
-            let (rule, remedy) = ("be true or false".into(), "write one of them, without quotes".into());
-            self.push(node.at, TIME_WINDOW, FaultKind::WrongType, node.value.describe(), rule, remedy);
-        }
+        self.policy.repair.include_time_window_tables = self.flag(node, TIME_WINDOW);
     }
 }
 

@@ -1,9 +1,11 @@
 //! The parts of the `scale` section that state a goal: a target, a schedule, and limits for the CPU and the volumes.
 
 mod cpu;
+mod learn;
 mod period;
 
 pub use cpu::{Cpu, Millicores};
+pub(crate) use learn::LEARN;
 pub use period::Period;
 pub(crate) use period::{Days, MAX_PERIODS, SCHEDULE, TimeOfDay};
 
@@ -29,7 +31,7 @@ const SHORTEST_COOLDOWN: Duration = Duration::from_secs(10);
 
 section! {
     /// The load that a replica should have. The coordinator adds and removes members within `scale.bounds` to meet every target that is set. In a database without a primary, every member that holds data is a replica.
-    Target at "spec.scale.target" in (p => p.scale.target), with {}
+    Target at "spec.scale.target" in (p => p.scale.target), with { learn: bool }
 
     /// The mean CPU of the replicas, as a percentage of `resources.requests.cpu`. 0 sets no target.
     ///
@@ -117,7 +119,9 @@ impl Scale {
     /// The time that must pass before a rule takes this step, and the setting that changes it.
     pub fn cooldown_of(&self, step: &Step) -> (Duration, &'static str) {
         let (own, setting, has_short_form) = match step {
-            Step::Add(_) | Step::AtLeast(_) => (self.cooldowns.out, "scale.cooldowns.out", self.has_size_goal()),
+            Step::Add(_) | Step::AtLeast(_) | Step::Forecast => {
+                (self.cooldowns.out, "scale.cooldowns.out", self.has_size_goal())
+            }
             Step::Remove(_) => (self.cooldowns.inward, "scale.cooldowns.in", false),
             Step::Grow(_) => (self.cooldowns.volumes, "scale.cooldowns.volumes", self.volumes.max.is_some()),
             Step::AddCpu(_) | Step::RemoveCpu(_) => {

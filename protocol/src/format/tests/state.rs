@@ -37,6 +37,24 @@ fn entries_are_written_in_the_order_of_their_keys() {
 }
 
 #[test]
+fn load_history_has_one_text_for_each_day_and_measure() {
+    let mut state = state();
+    state.load_history.note(49, "connections.open", 40);
+    state.load_history.join_seconds = Some(1_200);
+    let peaks = format!("- 40{}", " -".repeat(22));
+    let entry = format!(r#","loadHistory":{{"days":{{"2":{{"connections.open":"{peaks}"}}}},"joinSeconds":1200}}"#);
+    assert_eq!(round_trip::<ClusterState>(&stored(&entry)), state);
+}
+
+#[test]
+fn unreadable_load_history_holds_nothing_up_and_is_replaced() {
+    let mut state: ClusterState = round_trip(&stored(r#","loadHistory":"newer""#));
+    assert_eq!(entry::check(&state), Ok(()));
+    state.load_history.join_seconds = Some(9);
+    assert_eq!(serde_json::to_string(&state).unwrap(), stored(r#","loadHistory":{"days":{},"joinSeconds":9}"#));
+}
+
+#[test]
 fn deleted_entry_leaves_nothing() {
     let mut jobs: JobsRecord = round_trip(r#"{"datacenterRemoval":{"datacenter":"dc2"}}"#);
     assert_eq!(jobs.removal.take(), Some(Removal { datacenter: "dc2".to_owned(), ..Removal::default() }));
