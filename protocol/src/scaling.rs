@@ -116,6 +116,8 @@ pub enum RuleState {
     Pending,
     /// Only the primary has the load, so more replicas would not help.
     PrimaryOnly,
+    /// A target is exceeded by load that more members would not take, such as that of one hot shard.
+    Unshared,
     /// It is true, and nothing is left to do.
     Met,
     /// It is false.
@@ -127,8 +129,16 @@ pub enum RuleState {
 
 impl RuleState {
     /// Every state.
-    pub const ALL: [Self; 7] =
-        [Self::Due, Self::Held, Self::Pending, Self::PrimaryOnly, Self::Met, Self::False, Self::Unknown];
+    pub const ALL: [Self; 8] = [
+        Self::Due,
+        Self::Held,
+        Self::Pending,
+        Self::PrimaryOnly,
+        Self::Unshared,
+        Self::Met,
+        Self::False,
+        Self::Unknown,
+    ];
 
     /// The name in JSON and metrics.
     pub fn as_str(self) -> &'static str {
@@ -137,6 +147,7 @@ impl RuleState {
             Self::Held => "held",
             Self::Pending => "pending",
             Self::PrimaryOnly => "primary-only",
+            Self::Unshared => "unshared",
             Self::Met => "met",
             Self::False => "false",
             Self::Unknown => "unknown",

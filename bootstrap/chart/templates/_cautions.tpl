@@ -172,7 +172,7 @@ The pooler can open {{ $wanted }} connections (replicas x poolSize x databases),
 {{- $readsCpu := false }}
 {{- range $rule := $rules }}
   {{- $when := toString $rule.when }}
-  {{- $readsCpu = or $readsCpu (contains "cpu.usedPercent." $when) }}
+  {{- $readsCpu = or $readsCpu (contains "cpu.usedPercent." $when) (contains "cpu.sharedPercent." $when) }}
   {{- $lacking := list }}
   {{- range $db.lackingFacts }}{{ if contains (printf "%s." .) $when }}{{ $lacking = append $lacking . }}{{ end }}{{ end }}
   {{- $isFutile := false }}

@@ -58,6 +58,7 @@ fn explain(cx: &Context<'_>, sample: &Sample, timer: &Timer, hold_left: Duration
             let why = format!("only the primary {name} has this load, so more replicas would not help");
             (RuleState::PrimaryOnly, Some(why))
         }
+        Truth::Unshared => (RuleState::Unshared, rule.why_unshared(sample)),
         Truth::True if cooldown_left(cx.world, rule) > hold_left && !hold_left.is_zero() => {
             (RuleState::Pending, cooled_down(cx.world, rule).err().map(|blocked| blocked.why))
         }

@@ -80,9 +80,10 @@ fn evaluate(when: Expression, world: &ObservedState) -> Option<bool> {
         stateful_set: None,
         step,
         is_short_form: false,
+        goals: Vec::new(),
     };
     match rule.evaluate(&Sample::of(&world.member_reports(), &world.admin, &world.health)) {
-        Truth::True | Truth::PrimaryOnly => Some(true),
+        Truth::True | Truth::PrimaryOnly | Truth::Unshared => Some(true),
         Truth::False => Some(false),
         Truth::Unknown => None,
     }

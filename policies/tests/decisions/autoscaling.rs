@@ -6,6 +6,7 @@ use policies::database::{DatabaseTraits, etcd, mongodb, postgresql};
 use policies::plan::{Action, Plan, Rule};
 use policies::policy::Limits;
 use policies::policy::Policy;
+use policies::policy::automation::Sample;
 use policies::policy::schedule::{Cron, rfc3339};
 use policies::world::automation::GROWN_AT;
 use policies::world::{ClaimSize, GROWN_BY_RULE, ObservedState, SCALED_BY_RULE, Scaled};
@@ -18,6 +19,8 @@ use std::sync::Arc;
 
 const TARGET: &str = "bounds: {min: 3, max: 7}, target: {cpuPercent: 60}";
 const CPU: &str = "cpu.usedPercent";
+const SHARED_CPU: &str = "cpu.sharedPercent";
+const REQUESTS: &str = "requests.perSecond";
 const IDLE: &str = "{name: idle, when: 'true', remove: 1}";
 /// Monday 1970-01-05, 00:00 UTC.
 const MONDAY: u64 = 4 * 86_400;
@@ -136,8 +139,8 @@ fn short_forms_expand_to_ordinary_rules() {
         "volumes: grow the volumes by 20% or to last 6h up to 500Gi when disk.usedPercent.max > 80 || \
          (disk.usedPercent.max > 50 && disk.hoursUntilFull.min < 1) for 30s",
         "minimum: add members when cluster.members < 3 for 0s",
-        "target-out: add members when replicas.cpu.usedPercent.mean > 60 for 2m",
-        "target-in: remove members when replicas.cpu.usedPercent.sum < 54 * (replicas.count - cluster.step) for 15m",
+        "target-out: add members when replicas.cpu.sharedPercent.mean > 60 for 2m",
+        "target-in: remove members when replicas.cpu.sharedPercent.sum < 54 * (replicas.count - cluster.step) for 15m",
     ];
     assert_eq!(rules, expected);
 }
@@ -209,7 +212,11 @@ fn target_adds_two_replicas_after_its_time_and_cooldown() {
     assert_eq!(held.statuses[1].due_at, Some(MONDAY + 300));
     let due = cluster.after(5);
     assert_eq!(due.size(), Some(5));
-    assert!(due.plan.reasons.last().unwrap().fact.ends_with("(replicas.cpu.usedPercent.mean is 75)"), "{:?}", due.plan);
+    assert!(
+        due.plan.reasons.last().unwrap().fact.ends_with("(replicas.cpu.sharedPercent.mean is 75)"),
+        "{:?}",
+        due.plan
+    );
 }
 
 #[test]
@@ -237,6 +244,64 @@ fn load_of_the_primary_adds_no_replicas_and_keeps_none() {
         assert_eq!(Cluster::postgresql(3, scale).with(CPU, &[95.0, 70.0, 70.0]).after(30).size(), Some(5));
     }
     assert_eq!(Cluster::postgresql(5, TARGET).with(CPU, &[95.0, 5.0, 5.0, 5.0, 5.0]).after(30).size(), Some(3));
+}
+
+#[test]
+fn cpu_that_each_member_uses_by_itself_adds_no_members_and_keeps_none() {
+    let of_size = |size| Cluster::postgresql(size, TARGET).with(CPU, &[70.0; 5]).with(SHARED_CPU, &[2.0; 5]).after(30);
+    assert_eq!([of_size(3).size(), of_size(5).size()], [None, Some(3)]);
+    of_size(3).assert_rule("target-out", RuleState::Unshared, "is 70, but other members could take only 2");
+}
+
+#[test]
+fn member_that_reports_no_shared_part_counts_with_its_whole_load() {
+    let pass = Cluster::postgresql(3, TARGET).with(CPU, &[10.0, 90.0, 70.0]).with(SHARED_CPU, &[0.0, 55.0]).after(30);
+    assert_eq!(pass.size(), Some(5));
+    let wanted = parse(TARGET).unwrap().wanted_measures();
+    assert!(wanted.iter().any(|measure| measure.name() == CPU), "a coordinator of the previous release reads it");
+}
+
+#[test]
+fn connections_to_every_member_add_none_and_do_not_hold_another_target() {
+    let scale = "bounds: {min: 3, max: 7}, target: {connections: 38, cpuPercent: 60}";
+    let cluster = Cluster::of(&mongodb::TRAITS, 3, scale)
+        .with("connections.open", &[48.0; 3])
+        .with("connections.shared", &[0.0; 3]);
+    let idle = cluster.clone().with(CPU, &[5.0; 3]).after(30);
+    assert_eq!(idle.size(), None);
+    idle.assert_rule("target-out", RuleState::Unshared, "clients that connect to every member");
+    assert_eq!(cluster.with(CPU, &[5.0, 80.0, 80.0]).after(30).size(), Some(5));
+}
+
+#[test]
+fn load_that_leaves_half_of_the_replicas_unused_adds_none() {
+    let with_load = |loads: &[f64]| Cluster::postgresql(5, TARGET).with(CPU, loads);
+    for loads in [[5.0, 200.0, 200.0, 0.0, 3.0], [5.0, 200.0, 0.0, 0.0, 3.0]] {
+        let pass = with_load(&loads).after(30);
+        assert_eq!(pass.size(), None);
+        pass.assert_rule("target-out", RuleState::Unshared, "but 0 on c-");
+    }
+    assert_eq!(with_load(&[5.0, 100.0, 100.0, 100.0, 0.0]).after(30).size(), Some(7));
+    let lagging = with_load(&[5.0, 200.0, 200.0, 0.0, 0.0]).with("lag.millis", &[0.0, 0.0, 0.0, 0.0, 60_000.0]);
+    assert_eq!(lagging.after(30).size(), Some(7));
+}
+
+#[test]
+fn hot_shard_adds_no_members_and_is_no_demand_for_more() {
+    let scale = "bounds: {min: 3, max: 7}, target: {requestsPerSecond: 15}";
+    let with_shares = |shares: &[f64]| {
+        Cluster::postgresql(3, scale).with(REQUESTS, &[0.0, 40.0, 40.0]).with("requests.hotShardPercent", shares)
+    };
+    let replicas = |Cluster { world }: &Cluster| {
+        let sample = Sample::of(&world.member_reports(), &world.admin, &world.health);
+        let demand = world.policy.scale.target.demands(&sample)[0];
+        demand.replicas_for(demand.shared)
+    };
+    let hot = with_shares(&[0.0, 100.0, 95.0]);
+    hot.after(30).assert_rule("target-out", RuleState::Unshared, "one shard has that load");
+    assert_eq!((hot.after(30).size(), replicas(&hot)), (None, 2));
+    let divisible = with_shares(&[0.0, 100.0, 50.0]);
+    assert_eq!((divisible.after(30).size(), replicas(&divisible)), (Some(5), 6));
 }
 
 #[test]
@@ -342,6 +407,6 @@ fn forecast_sizes_the_step_and_at_most_doubles_the_volumes() {
 #[test]
 fn status_serializes_without_empty_fields() {
     let pass = Cluster::postgresql(3, TARGET).with(CPU, &[1.0, 2.0, 4.0]).after(0);
-    let expected = r#"{"name":"target-out","state":"false","facts":{"replicas.cpu.usedPercent.mean":3.0}}"#;
+    let expected = r#"{"name":"target-out","state":"false","facts":{"replicas.cpu.sharedPercent.mean":3.0}}"#;
     assert_eq!(serde_json::json!(pass.statuses[1]), expected.parse::<Value>().unwrap());
 }

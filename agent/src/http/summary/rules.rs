@@ -60,6 +60,7 @@ fn progress(status: &RuleStatus, now: u64) -> String {
         RuleState::False => return String::new(),
         RuleState::Unknown => "unknown",
         RuleState::PrimaryOnly => "true of the primary",
+        RuleState::Unshared => "exceeded",
         RuleState::Due | RuleState::Held | RuleState::Pending | RuleState::Met => "true",
     };
     let mut parts = Vec::new();
@@ -90,6 +91,9 @@ pub(super) fn findings(rules: &[RuleStatus], now: u64) -> Vec<Finding> {
                 format!("rule {name} adds no members: {reason}"),
                 "send reads to the read Service, or raise `resources`",
             ),
+            RuleState::Unshared => {
+                (format!("rule {name} adds no members: {reason}"), "if the members are too busy, raise `resources`")
+            }
             RuleState::Unknown
             | RuleState::Due
             | RuleState::Held

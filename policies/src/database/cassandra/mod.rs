@@ -48,6 +48,7 @@ impl DatabaseRules for CassandraRules {
     fn measures(&self) -> &'static [Measure] {
         &[
             Measure::Connections,
+            Measure::SharedConnections,
             Measure::RequestLatency,
             Measure::Queued,
             Measure::ReadLatency,

@@ -67,6 +67,7 @@ impl DatabaseRules for MongoRules {
     fn measures(&self) -> &'static [Measure] {
         &[
             Measure::Connections,
+            Measure::SharedConnections,
             Measure::ConnectionsPercent,
             Measure::RequestLatency,
             Measure::LockWaits,

@@ -69,6 +69,7 @@ impl DatabaseRules for MysqlRules {
     fn measures(&self) -> &'static [Measure] {
         &[
             Measure::Connections,
+            Measure::SharedConnections,
             Measure::ConnectionsPercent,
             Measure::RequestLatency,
             Measure::LockWaits,

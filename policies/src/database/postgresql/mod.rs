@@ -82,6 +82,7 @@ impl DatabaseRules for PostgresqlRules {
     fn measures(&self) -> &'static [Measure] {
         &[
             Measure::Connections,
+            Measure::SharedConnections,
             Measure::ConnectionsPercent,
             Measure::RequestLatency,
             Measure::LockWaits,

@@ -31,6 +31,8 @@ impl DatabaseRules for SearchRules {
         &[
             Measure::HeapPercent,
             Measure::Connections,
+            Measure::SharedConnections,
+            Measure::HotShard,
             Measure::RequestLatency,
             Measure::Queued,
             Measure::Rejections,

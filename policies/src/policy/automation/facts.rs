@@ -95,8 +95,7 @@ impl Fact {
             Self::Weekday => sample.time.map_or(Range::ANY, |time| Range::exactly(time.weekday.into())),
             Self::Measured { measure, aggregate, .. } => {
                 let members = self.members(sample);
-                let values: Vec<f64> =
-                    members.iter().filter_map(|member| member.values.get(&measure).copied()).collect();
+                let values: Vec<f64> = members.iter().filter_map(|member| member.value(measure)).collect();
                 let total = if missing == Missing::LeftOut { values.len() } else { members.len() };
                 aggregate.range(&values, total)
             }
@@ -123,13 +122,13 @@ impl Fact {
         if members.is_empty() {
             return Some(format!("the cluster has no replica that could report `{}`", measure.name()));
         }
-        let silent: Vec<_> = members.iter().filter(|member| !member.values.contains_key(&measure)).collect();
+        let silent: Vec<_> = members.iter().filter(|member| member.value(measure).is_none()).collect();
         let first = silent.first()?;
         let mut why = match silent.len() - 1 {
             0 => format!("{} does not report `{}`", first.name, measure.name()),
             others => format!("{} and {others} more do not report `{}`", first.name, measure.name()),
         };
-        if first.is_serving && measure == Measure::CpuPercent {
+        if first.is_serving && matches!(measure, Measure::CpuPercent | Measure::SharedCpu) {
             why.push_str(" yet, or `resources.requests.cpu` is not set");
         }
         if first.is_serving && measure == Measure::MemoryPercent {

@@ -44,13 +44,16 @@ macro_rules! measures {
 measures! {
     CpuPercent "cpu.usedPercent" Load "The CPU of the database's container, as a percentage of its request. It can exceed 100.",
     CpuCores "cpu.cores" Load "The same in cores.",
+    SharedCpu "cpu.sharedPercent" Load "The part of `cpu.usedPercent` that [another member could take](autoscaling.md#what-a-target-counts).",
     CpuThrottled "cpu.throttledPercent" Load "The share of scheduling periods in which the container reached its CPU limit.",
     MemoryPercent "memory.usedPercent" State "The container's memory without the page cache, as a percentage of its limit.",
     MemoryGib "memory.usedGiB" State "The same in GiB.",
     HeapPercent "heap.usedPercent" Load "How full the JVM's heap is.",
     Connections "connections.open" Load "Open connections, including those of the pilots.",
     ConnectionsPercent "connections.usedPercent" Load "The same as a percentage of the server's limit.",
-    Requests "requests.perSecond" Load "Transactions, statements or operations, as the server counts them. The pilot's probes may add a few.",
+    SharedConnections "connections.shared" Load "The connections that another member could take.",
+    Requests "requests.perSecond" Load "The clients' transactions, statements or operations.",
+    HotShard "requests.hotShardPercent" State "The share of them that goes to one shard, and that a new member would get no copy for.",
     RequestLatency "requests.latencyMillis" Load "Their mean duration, or the 99th percentile if the server has no mean. 0 without requests.",
     Queued "requests.queued" Load "Requests in the server's queues.",
     Rejections "requests.rejectedPerSecond" Load "Requests that full queues or circuit breakers reject.",
@@ -77,11 +80,16 @@ measures! {
 /// The value of [`Measure::HoursUntilFull`] for a volume that does not fill.
 pub const NOT_FILLING_HOURS: f64 = 8760.0;
 
+/// The measures that include load which no other member could take, each with the rest.
+const SHARED_PARTS: [(Measure, Measure); 2] =
+    [(Measure::CpuPercent, Measure::SharedCpu), (Measure::Connections, Measure::SharedConnections)];
+
 impl Measure {
     /// Those that every database has, because they come from its container and its volume, or every server counts them.
     pub(crate) const COMMON: &[Self] = &[
         Self::CpuPercent,
         Self::CpuCores,
+        Self::SharedCpu,
         Self::CpuThrottled,
         Self::MemoryPercent,
         Self::MemoryGib,
@@ -97,6 +105,16 @@ impl Measure {
     /// The measure with this name.
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|measure| measure.name() == name)
+    }
+
+    /// The part of it that another member could take.
+    pub(super) fn shared_part(self) -> Self {
+        SHARED_PARTS.iter().find(|(whole, _)| *whole == self).map_or(self, |(_, part)| *part)
+    }
+
+    /// The measure whose shared part it is.
+    pub(super) fn whole(self) -> Option<Self> {
+        SHARED_PARTS.iter().find(|(_, part)| *part == self).map(|(whole, _)| *whole)
     }
 
     pub(crate) fn is_load(self) -> bool {

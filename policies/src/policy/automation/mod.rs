@@ -1,5 +1,6 @@
 //! The rules in `scale.rules`: a CEL expression over facts, how long it must be true, and an action.
 
+pub mod demand;
 mod expression;
 mod facts;
 pub mod measure;

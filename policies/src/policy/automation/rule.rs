@@ -1,5 +1,6 @@
 //! A rule, and its evaluation.
 
+use super::demand::{Goal, Spread};
 use super::facts::Missing;
 use super::measure::Measure;
 use super::sample::Sample;
@@ -26,6 +27,8 @@ pub struct ScaleRule {
     pub step: Step,
     /// Whether a short form, such as `scale.target`, has produced it.
     pub is_short_form: bool,
+    /// The targets for which it adds members. Empty for every other rule.
+    pub goals: Vec<Goal>,
 }
 
 /// What a rule does.
@@ -82,6 +85,8 @@ pub enum Truth {
     Unknown,
     /// The rule would add members for load that only the primary has.
     PrimaryOnly,
+    /// A target is exceeded by load that more members would not take.
+    Unshared,
 }
 
 impl ScaleRule {
@@ -104,6 +109,11 @@ impl ScaleRule {
     /// The measures that its expression and its action read.
     pub fn measures(&self) -> Vec<Measure> {
         let mut measures = self.when.measures();
+        // The whole stands in for a part that is unknown, and explains one that is small.
+        measures.extend(self.when.measures().into_iter().filter_map(Measure::whole));
+        if !self.goals.is_empty() {
+            measures.push(Measure::HotShard);
+        }
         if matches!(self.step, Step::Grow(Growth { to_last: Some(_), .. })) {
             measures.push(Measure::HoursUntilFull);
         }
@@ -135,10 +145,20 @@ impl ScaleRule {
             }
             (Some(true), Step::Add(_)) if self.is_true_by_primary(sample) => Truth::PrimaryOnly,
             (Some(false), Step::Add(_)) if self.is_short_form && self.is_true_of_primary(sample) => Truth::PrimaryOnly,
+            (Some(_), Step::Add(_)) if self.why_unshared(sample).is_some() => Truth::Unshared,
             (Some(true), _) => Truth::True,
             (Some(false), _) => Truth::False,
             (None, _) => Truth::Unknown,
         }
+    }
+
+    /// Why more members would not help with any of its targets that are exceeded.
+    pub(crate) fn why_unshared(&self, sample: &Sample) -> Option<String> {
+        let spreads: Vec<Spread<'_>> = self.goals.iter().map(|goal| Spread::of(*goal, sample)).collect();
+        if spreads.iter().any(Spread::needs_members) {
+            return None;
+        }
+        spreads.iter().find_map(Spread::why_unshared)
     }
 
     /// Whether the primary's load alone makes the expression true, and the replicas' load does not.
@@ -151,7 +171,7 @@ impl ScaleRule {
     /// Whether the primary exceeds a target that is about the replicas.
     fn is_true_of_primary(&self, sample: &Sample) -> bool {
         let Some(primary) = sample.primary() else { return false };
-        let like_primary = sample.with_replica_load(|measure| primary.values.get(&measure).copied());
+        let like_primary = sample.with_replica_load(|measure| primary.value(measure));
         self.when.truth(&like_primary, Missing::Unknown) == Some(true)
     }
 

@@ -68,6 +68,11 @@ impl MemberSample {
             values,
         }
     }
+
+    /// If a member cannot tell which part of a load is shared, all of it counts.
+    pub(super) fn value(&self, measure: Measure) -> Option<f64> {
+        self.values.get(&measure).or_else(|| self.values.get(&measure.whole()?)).copied()
+    }
 }
 
 /// The measures that are part of a member's reports, which pilots of every release send.
@@ -173,7 +178,7 @@ impl Sample {
     pub(super) fn with_primary_as_replica(&self) -> Self {
         let mean = |measure: Measure| {
             let replicas = self.members.iter().filter(|member| self.is_replica(member));
-            let values: Vec<f64> = replicas.filter_map(|member| member.values.get(&measure).copied()).collect();
+            let values: Vec<f64> = replicas.filter_map(|member| member.value(measure)).collect();
             (!values.is_empty()).then(|| values.iter().sum::<f64>() / values.len() as f64)
         };
         let mut sample = self.clone();

@@ -1,5 +1,6 @@
 //! Expands `scale.target`, `scale.schedule`, `scale.cpu` and `scale.volumes` to ordinary rules.
 
+use super::demand::Goal;
 use super::measure::Measure;
 use super::rule::{CpuStep, Growth, ScaleRule, Step};
 use super::{Expression, MAX_STEP};
@@ -74,8 +75,8 @@ pub(crate) fn expand(policy: &Policy) -> Vec<ScaleRule> {
 fn of_target(target: &Target) -> Vec<ScaleRule> {
     let mut above = Vec::new();
     let mut below = Vec::new();
-    for (measure, value) in target.goals() {
-        let name = measure.name();
+    for Goal { measure, value } in target.goals() {
+        let name = measure.shared_part().name();
         let lower = (u64::from(value) * SCALE_IN_PERCENT) as f64 / 100.0;
         above.push(format!("replicas.{name}.mean > {value}"));
         below.push(format!("replicas.{name}.sum < {lower} * (replicas.count - cluster.step)"));
@@ -84,6 +85,7 @@ fn of_target(target: &Target) -> Vec<ScaleRule> {
         return Vec::new();
     }
     let out = rule("target-out", &above.join(" || "), target.add_after, Step::Add(1));
+    let out = out.map(|rule| ScaleRule { goals: target.goals(), ..rule });
     let inward = rule("target-in", &below.join(" && "), target.remove_after, Step::Remove(1));
     out.into_iter().chain(inward).collect()
 }
@@ -144,5 +146,13 @@ fn on_days(ranges: &[(u8, u8)], condition: &str) -> String {
 /// A test compiles the longest expression of each short form.
 fn rule(name: &str, when: &str, hold: Duration, step: Step) -> Option<ScaleRule> {
     let when = Expression::compile(when).ok()?;
-    Some(ScaleRule { name: name.to_owned(), when, hold, stateful_set: None, step, is_short_form: true })
+    Some(ScaleRule {
+        name: name.to_owned(),
+        when,
+        hold,
+        stateful_set: None,
+        step,
+        is_short_form: true,
+        goals: Vec::new(),
+    })
 }

@@ -33,7 +33,7 @@ impl Timer {
     fn outcome(&self, now: Timestamp) -> Outcome {
         match self.truth {
             Truth::Unknown => Outcome::Unknown,
-            Truth::False | Truth::PrimaryOnly => Outcome::False,
+            Truth::False | Truth::PrimaryOnly | Truth::Unshared => Outcome::False,
             Truth::True if now.since(self.since) >= self.rule.hold => Outcome::Due,
             Truth::True => Outcome::Pending,
         }

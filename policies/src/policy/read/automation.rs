@@ -165,7 +165,7 @@ impl Reader {
             self.push(node.at, path, FaultKind::Conflict, found, "have one".into(), remedy);
         }
         let step = actions.into_iter().flatten().next()?;
-        Some(ScaleRule { name: name?, when: when?, hold, stateful_set, step, is_short_form: false })
+        Some(ScaleRule { name: name?, when: when?, hold, stateful_set, step, is_short_form: false, goals: Vec::new() })
     }
 
     fn expression(&mut self, fields: &Fields<'_>) -> Option<Expression> {

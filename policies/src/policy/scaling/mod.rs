@@ -10,6 +10,7 @@ pub use period::Period;
 pub(crate) use period::{Days, MAX_PERIODS, SCHEDULE, TimeOfDay};
 
 use super::Scale;
+use super::automation::demand::Goal;
 use super::automation::sample::LocalTime;
 use super::automation::{MAX_STEP, Measure, Step, format_size, parse_size};
 use super::setting::{Bounds, Field, Kind, Section, Setting, section};
@@ -33,18 +34,18 @@ section! {
     /// The load that a replica should have. The coordinator adds and removes members within `scale.bounds` to meet every target that is set. In a database without a primary, every member that holds data is a replica.
     Target at "spec.scale.target" in (p => p.scale.target), with { learn: bool }
 
-    /// The mean CPU of the replicas, as a percentage of `resources.requests.cpu`. 0 sets no target.
+    /// The mean CPU that a replica spends on its clients, as a percentage of `resources.requests.cpu`. 0 sets no target.
     ///
     /// Raising it saves members, and leaves less room for a spike.
     ///
-    /// Source: it has the same meaning as the `averageUtilization` of a HorizontalPodAutoscaler.
+    /// Source: the fact `cpu.sharedPercent`.
     "cpuPercent" cpu_percent: Count = CPU_PERCENT,
 
-    /// The mean number of open connections of a replica. 0 sets no target.
+    /// The mean number of a replica's client connections. 0 sets no target. MongoDB and Cassandra cannot meet one.
     ///
     /// Raising it saves members. Keep it below the server's limit.
     ///
-    /// Source: the fact `connections.open`.
+    /// Source: the fact `connections.shared`.
     "connections" connections: Count = CONNECTIONS,
 
     /// The mean request rate of a replica. 0 sets no target.
@@ -71,13 +72,13 @@ section! {
 
 impl Target {
     /// The targets that are set.
-    pub(crate) fn goals(&self) -> Vec<(Measure, u32)> {
+    pub(crate) fn goals(&self) -> Vec<Goal> {
         let all = [
             (Measure::CpuPercent, self.cpu_percent),
             (Measure::Connections, self.connections),
             (Measure::Requests, self.requests_per_second),
         ];
-        all.into_iter().filter(|(_, value)| *value > 0).collect()
+        all.into_iter().filter(|(_, value)| *value > 0).map(|(measure, value)| Goal { measure, value }).collect()
     }
 }
 
