@@ -1,5 +1,6 @@
 //! The hourly load of the last weeks, from which the coordinator forecasts the size.
 
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The hours of a day in UTC.
@@ -17,8 +18,17 @@ pub type Peaks = [Option<u32>; HOURS_PER_DAY as usize];
 pub struct LoadHistory {
     /// The peaks by day, and by the name of their measure.
     pub days: BTreeMap<u64, BTreeMap<String, Peaks>>,
-    /// How long the last join took.
-    pub join_seconds: Option<u64>,
+    /// The last join that a coordinator saw from start to end.
+    pub last_join: Option<TimedJoin>,
+}
+
+/// How long a join took.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TimedJoin {
+    /// The hour in which it ended.
+    pub hour: u64,
+    /// Its duration.
+    pub seconds: u64,
 }
 
 impl LoadHistory {
@@ -48,7 +58,7 @@ impl LoadHistory {
         for (hour, measure, load) in later.peaks() {
             self.note(hour, measure, load);
         }
-        self.join_seconds = later.join_seconds.or(self.join_seconds);
+        self.last_join = later.last_join.or(self.last_join);
     }
 
     /// Keeps the days that are nearest to this hour. A limit on their age would let one wrong clock erase them all.
@@ -90,13 +100,14 @@ mod tests {
 
     #[test]
     fn hour_that_two_coordinators_watched_keeps_the_higher_peak() {
-        let mut first = LoadHistory { join_seconds: Some(60), ..LoadHistory::default() };
+        let last_join = Some(TimedJoin { hour: 29, seconds: 60 });
+        let mut first = LoadHistory { last_join, ..LoadHistory::default() };
         first.note(30, "load", 9);
         let mut second = LoadHistory::default();
         second.note(30, "load", 4);
         second.note(31, "load", 5);
         first.merge(&second);
         assert_eq!(first.peaks(), [(30, "load", 9), (31, "load", 5)]);
-        assert_eq!(first.join_seconds, Some(60));
+        assert_eq!(first.last_join, last_join);
     }
 }

@@ -89,6 +89,17 @@ impl Zone {
         Some(self.0.to_datetime(timestamp(unix)?).date())
     }
 
+    /// The hours since 1970 that a clock in this zone shows at these Unix seconds.
+    pub(crate) fn local_hour(&self, unix: u64) -> Option<u64> {
+        let offset = self.0.to_offset(timestamp(unix)?).seconds();
+        Some(unix.checked_add_signed(offset.into())? / 3_600)
+    }
+
+    /// The time of day that these Unix seconds have in this zone, such as `08:30`.
+    pub fn time_of_day(&self, unix: u64) -> Option<String> {
+        Some(self.0.to_datetime(timestamp(unix)?).strftime("%H:%M").to_string())
+    }
+
     /// The day and time that these Unix seconds have in this zone.
     pub(crate) fn local_time(&self, unix: u64) -> Option<LocalTime> {
         let time = self.0.to_datetime(timestamp(unix)?);

@@ -1,7 +1,7 @@
 //! The entry `loadHistory`. A day's peaks are one text, such as `- - 40 310 …` with `-` for an unknown hour, because the cluster
 //! state gives each number of a list a line of its own.
 
-use crate::load_history::{LoadHistory, Peaks};
+use crate::load_history::{LoadHistory, Peaks, TimedJoin};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -12,20 +12,20 @@ const UNKNOWN: &str = "-";
 struct StoredHistory {
     days: BTreeMap<u64, BTreeMap<String, String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    join_seconds: Option<u64>,
+    last_join: Option<TimedJoin>,
 }
 
 super::stored_as!(LoadHistory, StoredHistory);
 
 impl From<LoadHistory> for StoredHistory {
     fn from(history: LoadHistory) -> Self {
-        Self { days: convert(history.days, write_peaks), join_seconds: history.join_seconds }
+        Self { days: convert(history.days, write_peaks), last_join: history.last_join }
     }
 }
 
 impl From<StoredHistory> for LoadHistory {
     fn from(stored: StoredHistory) -> Self {
-        Self { days: convert(stored.days, |text| read_peaks(&text)), join_seconds: stored.join_seconds }
+        Self { days: convert(stored.days, |text| read_peaks(&text)), last_join: stored.last_join }
     }
 }
 

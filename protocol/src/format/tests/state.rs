@@ -2,6 +2,7 @@ use super::{round_trip, state};
 use crate::backup::retention::Hold;
 use crate::id::PilotName;
 use crate::job::JobsRecord;
+use crate::load_history::TimedJoin;
 use crate::record::ClusterState;
 use crate::record::entry::{self, Entry, Preserved};
 use crate::record::import_claim::ImportStage;
@@ -40,9 +41,11 @@ fn entries_are_written_in_the_order_of_their_keys() {
 fn load_history_has_one_text_for_each_day_and_measure() {
     let mut state = state();
     state.load_history.note(49, "connections.open", 40);
-    state.load_history.join_seconds = Some(1_200);
+    state.load_history.last_join = Some(TimedJoin { hour: 50, seconds: 1_200 });
     let peaks = format!("- 40{}", " -".repeat(22));
-    let entry = format!(r#","loadHistory":{{"days":{{"2":{{"connections.open":"{peaks}"}}}},"joinSeconds":1200}}"#);
+    let history =
+        json!({ "days": { "2": { "connections.open": peaks } }, "lastJoin": { "hour": 50, "seconds": 1_200 } });
+    let entry = format!(r#","loadHistory":{history}"#);
     assert_eq!(round_trip::<ClusterState>(&stored(&entry)), state);
 }
 
@@ -50,8 +53,8 @@ fn load_history_has_one_text_for_each_day_and_measure() {
 fn unreadable_load_history_holds_nothing_up_and_is_replaced() {
     let mut state: ClusterState = round_trip(&stored(r#","loadHistory":"newer""#));
     assert_eq!(entry::check(&state), Ok(()));
-    state.load_history.join_seconds = Some(9);
-    assert_eq!(serde_json::to_string(&state).unwrap(), stored(r#","loadHistory":{"days":{},"joinSeconds":9}"#));
+    state.load_history.note(49, "connections.open", 40);
+    assert_eq!(ClusterState::decode(&state.encode().unwrap()).unwrap().load_history, state.load_history);
 }
 
 #[test]
