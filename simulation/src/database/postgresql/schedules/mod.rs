@@ -78,6 +78,7 @@ pub const SCHEDULES: &[Scenario<Stage, Result<(), ScenarioError>>] = schedules![
     versions::alter_system_changes_nothing on 2,
     versions::own_rules_find_their_lists_of_names on 1,
     versions::typo_in_an_included_file_locks_nobody_out on 1,
+    versions::lost_list_of_names_changes_no_access on 1,
     versions::logical_slot_without_failover_is_reported on 3,
     versions::declared_users_get_their_access on 1,
     versions::event_trigger_blocks_no_repair on 1,

@@ -87,7 +87,7 @@ pub(super) async fn typo_in_an_included_file_locks_nobody_out(rig: &mut Rig) -> 
     fs::write(data.join(name), "host all all all scram-sha256\n").map_err(failed)?;
     until("the rule's condition", async || {
         let message = rig[A].reports()?.observation.conditions.remove(SETTINGS_REJECTED).unwrap_or_default();
-        must(message.contains("line 1 of") && message.contains("the earlier rules apply"), message)
+        must(message.contains("line 1 of") && message.contains("the last accepted rules apply"), message)
     })
     .await?;
 
@@ -97,6 +97,44 @@ pub(super) async fn typo_in_an_included_file_locks_nobody_out(rig: &mut Rig) -> 
     rig.open(&lead, &[A]).await?;
     rig[A].client().await?;
     Ok("a term began with a faulty rule".to_owned())
+}
+
+/// The first rule rejects the names in a list, and only the second admits anybody.
+pub(super) async fn lost_list_of_names_changes_no_access(rig: &mut Rig) -> Outcome<String> {
+    let data = rig[A].pod.data();
+    let list = data.join("barred");
+    fs::write(&list, "eve\n").map_err(failed)?;
+    fs::write(data.join("pg_hba.conf"), "# Ours\nhost all @barred all reject\nhost all all all scram-sha-256\n")
+        .map_err(failed)?;
+    rig.found(&[A], &[A]).await?;
+    let volume = data.parent().unwrap_or(&data);
+    until("the accepted rules", async || {
+        let stored = fs::read_to_string(volume.join("postgresql-accepted")).unwrap_or_default();
+        must(stored.contains("\"data_hba\":["), stored)
+    })
+    .await?;
+    fs::remove_file(&list).map_err(failed)?;
+
+    rig.restart(A).await?;
+    rig.seal(3, &[A]).await?;
+    let lead = rig.promote(3, A, &[A]).await?;
+    rig.open(&lead, &[A]).await?;
+    until("the rule's condition", async || {
+        let message = rig[A].reports()?.observation.conditions.remove(SETTINGS_REJECTED).unwrap_or_default();
+        must(message.contains("line 2 of") && message.contains("the last accepted rules apply"), message)
+    })
+    .await?;
+    rig[A].client().await?;
+    let rejects = "SELECT count(*) FROM pg_hba_file_rules WHERE user_name = '{eve}' AND auth_method = 'reject'";
+    rig[A].must_return(rejects, "1").await?;
+
+    fs::write(&list, "eve, mallory\n").map_err(failed)?;
+    until("the end of the condition", async || {
+        let message = rig[A].reports()?.observation.conditions.remove(SETTINGS_REJECTED);
+        must(message.is_none(), message.unwrap_or_default())
+    })
+    .await?;
+    Ok("a term began without a list that a rule names".to_owned())
 }
 
 /// The remedy must exist in the server's version. A standby of 15 must not keep the slot for a later promotion.

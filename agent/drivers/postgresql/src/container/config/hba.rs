@@ -27,7 +27,7 @@ pub(super) const FILE: &str = "pg_hba.conf";
 pub(super) struct Rules {
     /// The user's `hba`, which comes first.
     pub(super) users: String,
-    /// The data directory's file, with those that it includes. Names may have any encoding.
+    /// The data directory's file, with those that it includes and the names in its lists. Names may have any encoding.
     pub(super) data: Vec<u8>,
 }
 

@@ -3,7 +3,9 @@
 
 use std::path::Path;
 
-const INCLUDES: [&str; 3] = ["include", "include_if_exists", "include_dir"];
+pub(super) const INCLUDES: [&str; 3] = ["include", "include_if_exists", "include_dir"];
+/// The server's `CONF_FILE_MAX_DEPTH`.
+pub(super) const DEEPEST: usize = 10;
 
 /// These rules of the data directory, for a file elsewhere. Each keeps its line.
 pub(super) fn copy(rules: &[u8], data: &Path) -> Vec<u8> {
@@ -57,7 +59,7 @@ fn file_names(line: &[u8]) -> Vec<usize> {
 }
 
 /// Where the fields and list items before any comment begin.
-pub(super) fn word_starts(line: &[u8]) -> Vec<usize> {
+fn word_starts(line: &[u8]) -> Vec<usize> {
     let mut starts = Vec::new();
     let mut is_quoted = false;
     let mut is_in_word = false;

@@ -3,17 +3,16 @@
 //! It follows `tokenize_auth_file` in `hba.c`. An include that it cannot follow stays as a line, for the server to judge.
 
 use super::hba::FILE;
-use super::hba_copy::{anchored, lines, word_starts};
+use super::hba_copy::{DEEPEST, anchored, lines};
+use super::hba_names::with_names;
+use super::hba_tokens::fields;
 use driver_core::volume::if_found;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-/// The server's `CONF_FILE_MAX_DEPTH`.
-const DEEPEST: usize = 10;
-
-/// The rules, with the lines of each included file in the place of its include.
+/// The rules, with the lines of each included file in the place of its include, and the names of each list in its place.
 #[derive(Debug, Default)]
 pub(super) struct Expanded {
     pub(super) rules: Vec<u8>,
@@ -33,10 +32,11 @@ pub(super) fn read(data: &Path, major: u32) -> io::Result<Expanded> {
     let file = data.join(FILE);
     let text = if_found(fs::read(&file))?.unwrap_or_default();
     if major < 16 {
-        return Ok(Expanded { rules: text, origins: Vec::new() });
+        return Ok(Expanded { rules: with_names(&text, data), origins: Vec::new() });
     }
     let mut expanded = Expanded::default();
     expanded.add(&file, &text, &[]);
+    expanded.rules = with_names(&expanded.rules, data);
     Ok(expanded)
 }
 
@@ -79,9 +79,11 @@ impl Expanded {
 
 /// The files that this line includes, with their texts. `None` if it is no include, or one that cannot be followed.
 fn included(line: &[u8], directory: &Path, open: &[&Path]) -> Option<Vec<(PathBuf, Vec<u8>)>> {
-    let [first, second] = word_starts(line)[..] else { return None };
-    let path = directory.join(OsStr::from_bytes(&unquoted(&line[second..])?));
-    let paths = match line[first..second].trim_ascii_end() {
+    let fields = fields(line.trim_ascii_end());
+    let [first, second] = &fields[..] else { return None };
+    let name = second.first().filter(|name| !name.text.is_empty())?;
+    let path = directory.join(OsStr::from_bytes(&name.text));
+    let paths = match first.first()?.text.as_slice() {
         b"include_if_exists" if !path.try_exists().ok()? => Vec::new(),
         b"include" | b"include_if_exists" => vec![path],
         b"include_dir" => files_in(&path).ok()?,
@@ -96,25 +98,6 @@ fn included(line: &[u8], directory: &Path, open: &[&Path]) -> Option<Vec<(PathBu
         files.push((path, text));
     }
     Some(files)
-}
-
-/// The first word. `None` if it is empty, or a quote in it needs the server's own parser.
-fn unquoted(text: &[u8]) -> Option<Vec<u8>> {
-    let mut word = Vec::new();
-    let mut is_quoted = false;
-    for (at, &byte) in text.iter().enumerate() {
-        if text[at..].starts_with(b"\"\"") {
-            return None;
-        }
-        if byte == b'"' {
-            is_quoted = !is_quoted;
-        } else if !is_quoted && (byte == b'#' || byte == b',' || byte.is_ascii_whitespace()) {
-            break;
-        } else {
-            word.push(byte);
-        }
-    }
-    (!is_quoted && !word.is_empty()).then_some(word)
 }
 
 /// The files of `include_dir`, in the server's order.
@@ -163,6 +146,18 @@ mod tests {
         let (rules, origins) = expand(16, &files);
         assert_eq!(rules, "first\n# inner\nhost @\"DATA/rules/\"names\nopen \\\n\nlast\n");
         assert_eq!(origins, ["pg_hba.conf:1", "inner:1", "2.conf:1", "a b:1", "a b:2", "pg_hba.conf:5"]);
+    }
+
+    #[test]
+    fn list_is_read_beside_the_file_that_names_it() {
+        let files = [
+            (FILE, "local @names\ninclude rules/more\n"),
+            ("names", "a"),
+            ("rules/more", "host @names\n"),
+            ("rules/names", "b"),
+        ];
+        assert_eq!(expand(16, &files).0, "local a\nhost b\n");
+        assert_eq!(expand(15, &files).0, "local a\ninclude rules/more\n");
     }
 
     #[test]

@@ -6,6 +6,8 @@ pub(super) mod extensions;
 pub(crate) mod hba;
 mod hba_copy;
 mod hba_includes;
+mod hba_names;
+mod hba_tokens;
 pub(super) mod limits;
 pub(super) mod raw;
 mod secrets;

@@ -93,11 +93,10 @@ impl Verdicts {
         let state = self.state();
         let wanted = state.wanted.as_ref().filter(|wanted| wanted.users == users)?;
         let (_, Fault { error, rule, .. }) = state.refused.iter().find(|(refused, _)| refused == wanted)?;
-        let effect = match state.closest(wanted) {
-            Some(_) => "the earlier rules apply",
-            None => "no client is admitted after an election or restart",
-        };
-        Some(format!("the server refuses {rule} ({error}), so {effect}: correct the rule"))
+        let effect = state.effect(wanted, rule);
+        Some(format!(
+            "the server refuses {rule} ({error}), so {effect}: correct the rule, or restore a file that it names"
+        ))
     }
 
     /// Notes which rules the file has now, and has the server check them if that is due.
@@ -149,12 +148,32 @@ impl State {
         None
     }
 
+    /// What applies in place of the wanted rules, of which the server has refused `rule`.
+    fn effect(&self, wanted: &Rules, rule: &str) -> String {
+        let Some(closest) = self.closest(wanted) else {
+            return "no client is admitted after an election or restart".to_owned();
+        };
+        let is_whole = closest.data == wanted.data || self.accepted_data.as_ref() == Some(&closest.data);
+        match self.fault_in(&wanted.data).filter(|_| !is_whole) {
+            None => "the last accepted rules apply".to_owned(),
+            Some(fault) => {
+                let place = if fault.rule == rule { "it" } else { &fault.rule };
+                format!("only the rules before {place} apply, and clients that need a later one are refused")
+            }
+        }
+    }
+
+    /// The first faulty line of these rules of the data directory.
+    fn fault_in(&self, data: &[u8]) -> Option<&Fault> {
+        let of_data = self.refused.iter().filter(|(refused, _)| refused.data == data);
+        of_data.map(|(_, fault)| fault).find(|fault| fault.data_line.is_some())
+    }
+
     /// The lines before the faulty one, for a member that was cloned with it.
     ///
     /// The first match decides, so they admit no client that the whole file would reject. The lines after it might.
     fn before_fault(&self, data: &[u8]) -> Option<Vec<u8>> {
-        let mut faults = self.refused.iter().filter(|(refused, _)| refused.data == data);
-        let line = faults.find_map(|(_, fault)| fault.data_line)?;
+        let line = self.fault_in(data)?.data_line?;
         let lines = data.split_inclusive(|byte| *byte == b'\n');
         Some(lines.take(line.saturating_sub(1)).flatten().copied().collect())
     }
@@ -166,7 +185,10 @@ impl State {
                 self.refused.retain(|(refused, _)| *refused != rules);
                 self.check_at = refers_to_files(&rules.data).then_some(later);
                 self.accepted_users = Some(rules.users);
-                self.accepted_data = Some(rules.data);
+                // The lines before a fault must not pass for rules that the user has written.
+                if self.wanted.as_ref().is_some_and(|wanted| wanted.data == rules.data) {
+                    self.accepted_data = Some(rules.data);
+                }
             }
             Ok(Some(fault)) => {
                 self.check_at = Some(later);
@@ -252,7 +274,7 @@ mod tests {
         assert_eq!(settled(&verdicts, &rules("good", "a\n")), rules("good", "a\n"));
         assert_eq!(verdicts.problem("good"), None);
         assert_eq!(settled(&verdicts, &rules("bad", "b\n")), rules("good", "b\n"));
-        assert!(verdicts.problem("bad").unwrap().contains("the earlier rules apply"));
+        assert!(verdicts.problem("bad").unwrap().contains("the last accepted rules apply"));
     }
 
     #[test]
@@ -269,6 +291,12 @@ mod tests {
     fn clone_with_a_typo_gets_only_the_lines_before_it() {
         let verdicts = Verdicts::default();
         assert_eq!(settled(&verdicts, &rules("", "a\nbad\nb\n")), rules("", "a\n"));
-        assert!(verdicts.problem("").is_some());
+        let problem = verdicts.problem("").unwrap();
+        assert!(problem.contains("line 2 of") && problem.contains("only the rules before it apply"), "{problem}");
+        assert_eq!(verdicts.accepted_data(), None);
+
+        assert_eq!(settled(&verdicts, &rules("bad", "a\nbad\nb\n")), rules("", "a\n"));
+        let problem = verdicts.problem("bad").unwrap();
+        assert!(problem.contains("only the rules before line 2 of the data directory's"), "{problem}");
     }
 }
