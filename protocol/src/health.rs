@@ -57,6 +57,9 @@ pub struct MemberHealth {
     /// When this pilot saw the current primary take over in a failover, in Unix seconds. Absent if it was cut off then.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failover_at: Option<u64>,
+    /// The last failovers that this pilot has seen or heard of, oldest first. A pilot that has restarted learns them from its peers.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failovers: Vec<Failover>,
     /// Why a new client cannot use this member, although it serves, with the remedy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub login_error: Option<String>,
@@ -138,6 +141,17 @@ pub struct MemberHealth {
     /// What the pilot itself works around, if anything.
     #[serde(skip_serializing_if = "PilotProblems::is_empty")]
     pub pilot: PilotProblems,
+}
+
+/// A failover, as the pilot that saw it has dated and described it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Failover {
+    /// When the new primary took over, in Unix seconds.
+    pub time: u64,
+    /// The new primary.
+    pub to: PilotName,
+    /// The former primary, the duration and the cause, in words.
+    pub message: String,
 }
 
 /// A container's memory limit can change while its server runs.

@@ -24,6 +24,21 @@ pub struct Tolerance {
     /// The highest replication factor in this datacenter of the data that clients need. Only a token ring reports it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub needed_replicas: Option<u32>,
+    /// Whether the server runs with the declared settings. Absent until they are compared, and if the driver does not compare them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub settings: Option<SettingsCheck>,
+}
+
+/// The result of comparing the declared settings with those of the running server. It has no values, which may be secret.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SettingsCheck {
+    /// The names of the settings that have another value in the server. A long list is cut.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub differing: Vec<String>,
+    /// How a user applies them. Empty if none differs.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub remedy: String,
 }
 
 /// A keyspace or index that cannot spare a member, in a database whose users choose the replication.
@@ -81,6 +96,9 @@ impl Tolerance {
     pub fn without(mut self, accepted: &[String]) -> Self {
         let is_accepted = |name: &str| accepted.iter().any(|accepted| accepted.eq_ignore_ascii_case(name));
         self.weak_settings.retain(|setting| !is_accepted(&setting.name));
+        if let Some(settings) = &mut self.settings {
+            settings.differing.retain(|name| !is_accepted(name));
+        }
         if is_accepted(VOTES) {
             self.electorate = None;
         }
@@ -102,10 +120,17 @@ mod tests {
             electorate: Some(Electorate::default()),
             weak_settings: vec![first, second.clone()],
             underreplicated: Some(Underreplicated::default()),
-            needed_replicas: None,
+            ..Tolerance::default()
         };
         assert_eq!(all.clone().without(&[]), all);
         let accepted = ["FIRST".to_owned(), VOTES.to_owned(), REPLICAS.to_owned()];
         assert_eq!(all.without(&accepted), Tolerance::with_settings(vec![second]));
+    }
+
+    #[test]
+    fn accepted_difference_leaves_a_passed_check() {
+        let check = SettingsCheck { differing: vec!["first".to_owned()], ..SettingsCheck::default() };
+        let tolerance = Tolerance { settings: Some(check), ..Tolerance::default() };
+        assert_eq!(tolerance.without(&["first".to_owned()]).settings, Some(SettingsCheck::default()));
     }
 }

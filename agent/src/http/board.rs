@@ -169,6 +169,8 @@ struct Rest {
     rules: Vec<ScaleRule>,
     /// Newest first.
     transitions: VecDeque<Event>,
+    /// The time of the first state.
+    watching_since: Option<Timestamp>,
     gossip: Option<GossipCounters>,
     streams: Option<StreamCounters>,
     figures: Vec<Figure>,
@@ -216,6 +218,7 @@ impl Board {
                 policy: None,
                 rules: Vec::new(),
                 transitions: VecDeque::new(),
+                watching_since: None,
                 health: Health::unsaid(),
                 gossip: None,
                 streams: None,
@@ -254,7 +257,8 @@ impl Board {
             }
             if previous.is_none() {
                 let me = &published.document.me;
-                let message = "its pilot started, and knows little of what happened before".to_owned();
+                rest.watching_since = Some(me.now);
+                let message = "its pilot started".to_owned();
                 rest.transitions.push_front(Event::observed(me.now, me.name.to_string(), message));
             }
             for event in previous.iter().flat_map(|previous| timeline::changes(&previous.document, &published.document))
@@ -328,6 +332,11 @@ impl Board {
 
     pub(super) fn transitions(&self) -> VecDeque<Event> {
         lock(&self.0.rest).transitions.clone()
+    }
+
+    /// Since when this pilot has seen events itself.
+    pub(super) fn watching_since(&self) -> Option<Timestamp> {
+        lock(&self.0.rest).watching_since
     }
 
     /// Says what the gossip layer counted.

@@ -1,6 +1,6 @@
 //! The admin report in gossip.
 
-use super::budget::{halve, put_shortened};
+use super::budget::{halve, put_shortened, shorten_list};
 use super::{Identities, Report, ReportError, datacenters, parse, scaling};
 use crate::admin::{AdminReport, Drain};
 use crate::health::{self, MemberHealth};
@@ -70,6 +70,16 @@ fn shorten_standby(report: &mut StandbyReport) -> bool {
 }
 
 fn shorten_health(health: &mut MemberHealth) -> bool {
+    // They are only history, and other pilots report them too.
+    if shorten_list(&mut health.failovers) {
+        return true;
+    }
+    if let Some(settings) = health.tolerance.as_mut().and_then(|tolerance| tolerance.settings.as_mut())
+        && settings.differing.len() > 1
+    {
+        settings.differing.pop();
+        return true;
+    }
     // The others are reported once the worst is put right.
     if let Some(tolerance) = &mut health.tolerance
         && tolerance.weak_settings.len() > 1

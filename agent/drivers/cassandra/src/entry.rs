@@ -38,7 +38,8 @@ impl DriverEntry for Entry {
     fn build(&self, args: DriverArgs) -> Result<Arc<dyn Driver>, BuildError> {
         let settings = args.read_settings()?.unwrap_or_else(|| official_image(&args));
         let ring_files = args.settings_file.iter().chain(&args.ring_file).cloned().collect();
-        Ok(Arc::new(Cassandra::new(settings).with_ring_from(ring_files).with_backups(args.backups)))
+        let driver = Cassandra { settings_file: args.settings_file, ..Cassandra::new(settings) };
+        Ok(Arc::new(driver.with_ring_from(ring_files).with_backups(args.backups)))
     }
 
     fn offline_backups(&self) -> Option<&dyn OfflineBackups> {

@@ -4,6 +4,7 @@
 //! clients are locked out (starting, joining, drained, left) only Java's management interface answers; `nodetool` is
 //! run for it, beside the looks, and seldom ([`MODE_EVERY`]). Acts (drain, leave) go through `nodetool` too.
 
+mod applied;
 mod as_before;
 mod backup;
 mod base;
@@ -97,7 +98,7 @@ use protocol::maintenance::StorageMode;
 use roles::Roles;
 use rows::{Local, Peer};
 use std::net::{IpAddr, SocketAddr};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::Mutex as AsyncMutex;
@@ -107,6 +108,8 @@ use wire::{CqlError, access};
 /// The driver of one member's Cassandra.
 pub struct Cassandra {
     settings: Settings,
+    /// Where `settings` came from. It may have changed since.
+    settings_file: Option<PathBuf>,
     backups: Option<backup::Backups>,
     /// Clock of this driver: only differences of it are used.
     began: Instant,
@@ -219,6 +222,7 @@ impl Cassandra {
         Self {
             rebuilds: Rebuilds::load(&settings.volume),
             settings,
+            settings_file: None,
             backups: None,
             began: Instant::now(),
             memory: AsyncMutex::new(Memory::new()),

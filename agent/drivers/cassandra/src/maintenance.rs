@@ -1,19 +1,23 @@
-//! Reads what maintenance depends on. It has a session of its own, so that a failure here never makes a member look unhealthy.
+//! Reads what maintenance depends on, and checks the settings. It has a session of its own, so that a failure here never makes a member look unhealthy.
 
 use super::cql::{has_other_datacenters, keyspaces, rows};
 use super::job::topology::Topology;
 use super::settings::Settings;
 use super::upgrade;
 use super::wire::{Connection, CqlError};
+use crate::applied;
 use crate::error_text::shown;
+use crate::mutex::locked;
 use crate::replication::needs_repair;
 use crate::wire::access;
 use anyhow::{Error, anyhow};
 use protocol::coverage::TableFacts;
 use protocol::maintenance::{MaintenanceFacts, StorageMode, Tables};
+use protocol::tolerance::SettingsCheck;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::path::Path;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
@@ -36,38 +40,58 @@ const TABLES: &str = "SELECT keyspace_name, table_name, gc_grace_seconds, compac
 #[derive(Default)]
 pub(super) struct Watch {
     latest: Arc<Mutex<Option<(MaintenanceFacts, Tables)>>>,
+    settings_check: Arc<Mutex<Option<SettingsCheck>>>,
     started: Option<Instant>,
 }
 
 impl Watch {
-    /// Returns the last reading, and starts the next if it is due.
-    pub(super) fn latest(&mut self, settings: &Settings, address: SocketAddr) -> Option<(MaintenanceFacts, Tables)> {
-        let latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    /// Returns the last reading, and starts the next if it is due. `file` is where the settings came from.
+    pub(super) fn latest(
+        &mut self,
+        settings: &Settings,
+        file: Option<&Path>,
+        address: SocketAddr,
+    ) -> Option<(MaintenanceFacts, Tables)> {
+        let latest = locked(&self.latest).clone();
         let pause = if latest.is_some() { READ_EVERY } else { READ_WITHIN };
         if self.started.is_none_or(|at| at.elapsed() >= pause) {
             self.started = Some(Instant::now());
-            let (slot, settings) = (Arc::clone(&self.latest), settings.clone());
+            let slot = Arc::clone(&self.latest);
+            let check_slot = Arc::clone(&self.settings_check);
+            let declared = applied::latest(settings, file);
+            let settings = settings.clone();
+            let reading = async move {
+                let connection = &mut Connection::open(address, access(&settings, true)).await.map_err(Error::msg)?;
+                let reading = read(connection, settings).await?;
+                *locked(&slot) = Some(reading);
+                // It comes last, because maintenance does not depend on it.
+                let check = applied::check(connection, &declared).await.map_err(Error::msg)?;
+                *locked(&check_slot) = check;
+                anyhow::Ok(())
+            };
             tokio::spawn(async move {
-                let reading = timeout(READ_WITHIN, read(settings, address)).await;
-                match reading.unwrap_or_else(|_| Err(anyhow!("timed out"))) {
-                    Ok(reading) => *slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(reading),
-                    Err(error) => tracing::warn!(error = %shown(error), "cannot read Cassandra's tables and settings"),
+                if let Err(error) = timeout(READ_WITHIN, reading).await.unwrap_or_else(|_| Err(anyhow!("timed out"))) {
+                    tracing::warn!(error = %shown(error), "cannot read Cassandra's tables and settings");
                 }
             });
         }
         latest
     }
+
+    /// The last comparison of the declared settings with this process's.
+    pub(super) fn settings_check(&self) -> Option<SettingsCheck> {
+        locked(&self.settings_check).clone()
+    }
 }
 
-async fn read(settings: Settings, address: SocketAddr) -> anyhow::Result<(MaintenanceFacts, Tables)> {
-    let (facts, tables) = query(&settings, address).await.map_err(Error::msg)?;
+async fn read(connection: &mut Connection, settings: Settings) -> anyhow::Result<(MaintenanceFacts, Tables)> {
+    let (facts, tables) = query(connection).await.map_err(Error::msg)?;
     let pinned = tokio::task::spawn_blocking(move || upgrade::pinned_mode(&settings.volume));
     let pinned_mode = pinned.await??;
     Ok((MaintenanceFacts { pinned_mode, ..facts }, tables))
 }
 
-async fn query(settings: &Settings, address: SocketAddr) -> Result<(MaintenanceFacts, Tables), CqlError> {
-    let connection = &mut Connection::open(address, access(settings, true)).await?;
+async fn query(connection: &mut Connection) -> Result<(MaintenanceFacts, Tables), CqlError> {
     let mut auto_repair = true;
     // Versions without the setting lack the second table.
     for statement in AUTO_REPAIR {

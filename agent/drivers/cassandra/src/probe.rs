@@ -62,6 +62,7 @@ impl Cassandra {
             tolerance.underreplicated =
                 memory.underreplicated.find(&split, &declared, has_passwords, self.began.elapsed());
             tolerance.needed_replicas = Some(crate::underreplicated::needed_replicas(&split));
+            tolerance.settings = memory.maintenance.settings_check();
             self.known_health().tolerance = Some(tolerance);
             view = Some(Arc::new(split));
         }
@@ -131,7 +132,7 @@ impl Cassandra {
         }
         if state.phase == DatabasePhase::Serving {
             state.factors = rows.as_ref().and_then(|rows| replication::factors(rows, has_passwords));
-            state.maintenance = memory.maintenance.latest(&self.settings, address);
+            state.maintenance = memory.maintenance.latest(&self.settings, self.settings_file.as_deref(), address);
             state.traffic =
                 memory.meter.lock().unwrap_or_else(PoisonError::into_inner).traffic(tokio::time::Instant::now());
         }

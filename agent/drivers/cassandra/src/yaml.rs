@@ -135,7 +135,7 @@ fn inherited_tls(settings: &Settings, side: &str, base: &Value, overrides: Optio
     Some(Value::Object(options))
 }
 
-fn effective_overrides(settings: &Settings) -> Result<Map<String, Value>, RenderError> {
+pub(super) fn effective_overrides(settings: &Settings) -> Result<Map<String, Value>, RenderError> {
     let mut overrides = user_settings(settings)?;
     overrides.retain(|key, value| !is_left_out(settings, key, value));
     Ok(overrides)
@@ -206,7 +206,7 @@ pub(super) fn client_listener(settings: &Settings, address: IpAddr) -> IpAddr {
     }
 }
 
-fn is_tls(setting: &str) -> bool {
+pub(super) fn is_tls(setting: &str) -> bool {
     [CLIENT, INTERNODE].contains(&setting)
 }
 

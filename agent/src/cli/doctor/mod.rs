@@ -183,6 +183,11 @@ fn write_checks(writes: &Writes, namespace: &str, is_fenced: bool) -> Vec<Check>
     if !crashes.is_empty() {
         checks.push(Check::new("crashes", Outcome::Warning(crashes.join("; "))));
     }
+    if let Some(finding) = writes.differing_settings() {
+        checks.push(Check::new("settings", Outcome::Warning(describe(&finding))));
+    } else if writes.settings_checks().next().is_some() {
+        checks.push(Check::new("settings", Outcome::Ok("no member differs from the declared settings".to_owned())));
+    }
     if let Some(finding) = writes.stalled_commits() {
         checks.push(Check::new("commits", Outcome::Failed(describe(&finding))));
     } else if is_fenced {

@@ -22,6 +22,7 @@ use crate::http::summary::{Finding, Level, Summary};
 use clap::Args;
 use policies::plan::Rule;
 use serde_json::{Value, json};
+use std::time::Duration;
 use steps::pilot::state::{DecisionsDocument, StateDocument};
 
 /// `pilot why`.
@@ -153,7 +154,7 @@ pub(super) fn render(state: &PilotState, decisions: &DecisionsDocument, args: &W
     parts.extend(lines.iter().filter(|line| concerns(&line.name)).map(|line| of_rule(line, paint)));
 
     let mut events = timeline::decisions(decisions);
-    timeline::add_primary_changes(&mut events, admin.writes.changes());
+    timeline::add_primary_changes(&mut events, admin.writes.primary.as_ref(), state.me.now, unix_now());
     events.retain(|event| (concerns(&event.subject) || concerns(&event.message)) && (args.all || !event.is_internal()));
     if !args.all {
         events = timeline::fold(events);
@@ -209,7 +210,7 @@ fn of_rule(rule: &RuleLine, paint: Paint) -> String {
 }
 
 fn row(state: &StateDocument, event: &Event) -> Vec<Cell> {
-    let Event { at, earlier, verdict, rule, count, .. } = event;
+    let Event { at, time, earlier, verdict, rule, count, .. } = event;
     let tone = match verdict.as_str() {
         "acts" => Tone::Good,
         "waits" => Tone::Busy,
@@ -218,7 +219,9 @@ fn row(state: &StateDocument, event: &Event) -> Vec<Cell> {
     };
     let repeats = if *count > 1 { format!(" ({count} times)") } else { String::new() };
     let bound = if *earlier { "over " } else { "" };
-    let when = at.map(|at| format!("{bound}{}", ago(state.me.now.since(at))));
+    let reported_age = time.map(|time| Duration::from_secs(unix_now().saturating_sub(time)));
+    let age = at.map(|at| state.me.now.since(at)).or(reported_age);
+    let when = age.map(|age| format!("{bound}{}", ago(age)));
     vec![
         Cell::new(Tone::Dim, when.unwrap_or_else(|| "unknown".to_owned())),
         Cell::plain(quiet(rule)),

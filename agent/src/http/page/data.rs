@@ -18,7 +18,7 @@ pub(crate) fn data(board: &Board, state: &StateDocument, admin: &AdminView, time
     events.extend(board.transitions());
     events.sort_by_key(|event| std::cmp::Reverse(event.at));
     let mut events = timeline::fold(events);
-    timeline::add_primary_changes(&mut events, admin.writes.changes());
+    timeline::add_primary_changes(&mut events, admin.writes.primary.as_ref(), state.me.now, time);
     events.truncate(EVENTS);
     let mut data = json!({
         "summary": Summary::of(state, admin, std::env::var("POD_NAMESPACE").ok().as_deref()),
@@ -27,6 +27,7 @@ pub(crate) fn data(board: &Board, state: &StateDocument, admin: &AdminView, time
         "coordinator": state.coordinator,
         "members": state.members.iter().map(|one| member(state, admin, one)).collect::<Vec<_>>(),
         "events": events,
+        "watchingSince": board.watching_since(),
         "rules": rules::lines(&admin.writes.rules, unix_now()),
         "policy": { "hash": state.policy.hash, "differing": peers::with_other_policy(state) },
         "settings": board.policy().iter().flat_map(|policy| settings(policy)).collect::<Vec<_>>(),

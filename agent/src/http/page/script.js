@@ -179,10 +179,10 @@ function showTasks() {
 const isCause = ({ rule, verdict }) => rule === "Failover" || (rule === "PolicyRule" && verdict === "acts");
 
 function drawEvent(event) {
-  const { at, earlier, verdict, subject, rule, message, count } = event;
-  const time = at == null ? null : `${earlier ? "before " : ""}${clock(clockOrigin + at)}`;
-  return keyed(`${at} ${subject} ${rule}`, html("li", "",
-    html("span", "dim", time),
+  const { at, time, earlier, verdict, subject, rule, message, count } = event;
+  const millis = at == null ? time && time * 1000 : clockOrigin + at;
+  return keyed(`${at ?? time} ${subject} ${rule}`, html("li", "",
+    html("span", "dim", millis == null ? null : `${earlier ? "before " : ""}${clock(millis)}`),
     html("p", isCause(event) ? "working" : { refuses: "attention", waits: "dim" }[verdict] ?? "",
       html("b", "", verdict === "refuses" ? "Refused: " : "", message.startsWith(subject) ? "" : `${subject}: `), ...withCode(message),
       html("span", "dim", rule && ` · ${rule}`, count > 1 ? ` · ${count} times` : ""))));
@@ -196,6 +196,8 @@ function showTimeline() {
   byId("all-events").hidden = !selected;
   fill("timeline", selected ? `Timeline of ${selected}` : "Timeline");
   fill("events", ...(events.length ? events : [html("li", "dim", "None among the events that this pilot has kept.")]));
+  fill("watching", `This pilot has been watching since ${clock(clockOrigin + data.watchingSince)}. `,
+    "Of earlier events, it lists only the few that other pilots still report.");
 }
 
 function showTables() {
@@ -234,7 +236,7 @@ function showTables() {
 }
 
 function showRules() {
-  const tones = { due: "working", pending: "working", held: "working", unknown: "attention", "primary-only": "attention" };
+  const tones = { due: "working", pending: "working", held: "working", unknown: "attention", "primary-only": "attention", unshared: "attention" };
   const lines = (first, ...rest) => html("td", "", html("p", "", ...first), html("p", "dim", ...rest));
   byId("rules").hidden = data.rules.length === 0;
   fill("rule-rows", ...data.rules.map(({ name, state, rule, values, progress, lastAction }) => html("tr", "",

@@ -112,6 +112,7 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
     findings.extend(admin.writes.crashing_pilots());
     findings.extend(unlisted_crashes(state, admin, &findings, &namespace));
     findings.extend(admin.writes.gossip_over_tcp());
+    findings.extend(admin.writes.differing_settings());
     findings.extend(rules::findings(&admin.writes.rules, unix_now()));
     // An isolated pilot knows nothing about the others, and must not suggest replacing them.
     let is_isolated = is_isolated(state);

@@ -2,11 +2,15 @@ use super::admin::AdminView;
 use super::{Level, Summary, timeline};
 use crate::http::sample::{decisions, entry, healthy, overview};
 use protocol::database::{DatabasePhase, Disk};
-use protocol::id::OperationId;
+use protocol::health::{Failover, MemberHealth};
+use protocol::id::{OperationId, PilotName};
 use protocol::job::JobKind;
 use protocol::overview::Notice;
 use protocol::report::{DatabaseReport, OperationReport};
+use protocol::time::Timestamp;
+use protocol::tolerance::{SettingsCheck, Tolerance};
 use protocol::view::Liveness;
+use steps::pilot::primary::status::{ChangeCause, PrimaryChange, PrimaryStatus};
 use steps::pilot::state::StateDocument;
 
 fn summary(change: impl FnOnce(&mut StateDocument)) -> Summary {
@@ -275,4 +279,51 @@ fn decision_names_its_subject_once() {
     );
     assert_eq!(sentence("orders", "orders-3 has joined"), "orders-3 has joined");
     assert_eq!(sentence("", "an unknown summary"), "an unknown summary");
+}
+
+#[test]
+fn missed_failover_keeps_its_time_and_is_listed_once() {
+    let name = |pod: &str| PilotName::parse(pod).expect("a name");
+    let late = PrimaryChange {
+        at: Timestamp::from_millis(590_000),
+        from: name("orders-0"),
+        to: name("orders-1"),
+        cause: ChangeCause::Unreachable,
+        volume: None,
+        oom_killed: false,
+        seconds: None,
+    };
+    // The node has been up for 600 s, at the Unix time 10,000.
+    let listed = |missed: &[(u64, &str)]| {
+        let missed = missed.iter().map(|(time, to)| Failover { time: *time, to: name(to), message: String::new() });
+        let primary = PrimaryStatus {
+            watching_since: Some(Timestamp::from_millis(100_000)),
+            changes: vec![late.clone()],
+            missed: missed.collect(),
+            ..PrimaryStatus::default()
+        };
+        let mut events = vec![timeline::Event::observed(Timestamp::from_millis(100_000), String::new(), String::new())];
+        timeline::add_primary_changes(&mut events, Some(&primary), Timestamp::from_millis(600_000), 10_000);
+        events.iter().map(|event| (event.at.map(Timestamp::as_millis), event.time, event.earlier)).collect::<Vec<_>>()
+    };
+    let start = (Some(100_000), None, false);
+    assert_eq!(listed(&[]), [(Some(590_000), None, true), start]);
+    let before_the_node = (None, Some(2_000), false);
+    assert_eq!(listed(&[(2_000, "orders-1")]), [(Some(590_000), None, true), start, before_the_node]);
+    let missed = [(2_000, "orders-0"), (9_700, "orders-1")];
+    assert_eq!(listed(&missed), [(None, Some(9_700), false), start, before_the_node]);
+}
+
+#[test]
+fn differing_setting_is_a_note_that_names_its_member() {
+    let state = healthy();
+    let check = SettingsCheck { differing: vec!["concurrent_reads".to_owned()], remedy: "restart it".to_owned() };
+    let tolerance = Tolerance { settings: Some(check), ..Tolerance::default() };
+    let mut admin = AdminView::of(&state, &Default::default());
+    let health = MemberHealth { tolerance: Some(tolerance), ..MemberHealth::default() };
+    admin.writes.members.insert(state.members[0].name.clone(), health);
+    let summary = Summary::of(&state, &admin, Some("shop"));
+    let [finding] = &summary.findings[..] else { panic!("{:?}", summary.findings) };
+    assert_eq!(finding.message, "orders-0 does not run with the declared value of `concurrent_reads`");
+    assert_eq!((finding.level, finding.action.as_str()), (Level::Healthy, "restart it"));
 }

@@ -3,17 +3,22 @@
 use super::{phase, phase_name};
 use policies::plan::{Rule, Verdict};
 use protocol::database::DatabasePhase;
+use protocol::health::Failover;
 use protocol::time::Timestamp;
 use protocol::view::Liveness;
 use serde::Serialize;
-use steps::pilot::primary::status::PrimaryChange;
+use std::time::Duration;
+use steps::pilot::primary::status::{FAILOVER, PrimaryStatus};
 use steps::pilot::state::{DecisionsDocument, MemberState, StateDocument};
 
 /// One line of the timeline.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct Event {
     /// On the reporting pilot's clock. Pilots of the first release do not report when a summary arrived.
     pub(crate) at: Option<Timestamp>,
+    /// In Unix seconds, in place of `at`, if another pilot has dated it. It may be older than this pilot's clock.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) time: Option<u64>,
     /// True if it happened at an unknown time before `at`.
     pub(crate) earlier: bool,
     /// A verdict such as `waits`, or empty for a change that the pilot observed.
@@ -27,7 +32,12 @@ pub(crate) struct Event {
 impl Event {
     /// A change that the pilot has observed itself.
     pub(crate) fn observed(at: Timestamp, subject: String, message: String) -> Self {
-        Self { at: Some(at), earlier: false, verdict: String::new(), subject, rule: String::new(), message, count: 1 }
+        Self { at: Some(at), subject, message, count: 1, ..Self::default() }
+    }
+
+    /// A change of the primary, without its time.
+    fn of_primary(rule: &str, message: String) -> Self {
+        Self { verdict: Verdict::Done.word().to_owned(), rule: rule.to_owned(), message, count: 1, ..Self::default() }
     }
 
     /// The message, after its subject unless it names that itself before it says "it".
@@ -61,6 +71,7 @@ pub(crate) fn mentions(text: &str, name: &str) -> bool {
 pub(crate) fn decisions(decisions: &DecisionsDocument) -> Vec<Event> {
     let event = |at, verdict: &str, subject: &str, rule: &str, message: &str| Event {
         at,
+        time: None,
         earlier: false,
         verdict: verdict.to_owned(),
         // A pilot's process is named `POD/GENERATION`.
@@ -91,20 +102,27 @@ pub(crate) fn decisions(decisions: &DecisionsDocument) -> Vec<Event> {
     events.into_iter().map(|(_, event)| event).collect()
 }
 
-/// Adds the failovers and switchovers to a list that has the newest event first.
-pub(crate) fn add_primary_changes(events: &mut Vec<Event>, changes: &[PrimaryChange]) {
-    for change in changes {
-        let event = Event {
-            at: Some(change.at),
-            earlier: false,
-            verdict: Verdict::Done.word().to_owned(),
-            subject: String::new(),
-            rule: change.reason().to_owned(),
-            message: change.to_string(),
-            count: 1,
-        };
-        let newer = events.iter().take_while(|other| other.at >= event.at).count();
+/// Adds the failovers and switchovers to a list that has the newest event first. `unix` is the Unix time of `now`.
+pub(crate) fn add_primary_changes(events: &mut Vec<Event>, primary: Option<&PrimaryStatus>, now: Timestamp, unix: u64) {
+    let Some(primary) = primary else { return };
+    let on_own_clock = |failover: &Failover| now.minus(Duration::from_secs(unix.saturating_sub(failover.time)));
+    let mut insert = |at: Timestamp, event: Event| {
+        let newer = events.iter().take_while(|other| other.at >= Some(at)).count();
         events.insert(newer, event);
+    };
+    let mut previous = primary.watching_since;
+    for change in &primary.changes {
+        // A pilot that was cut off has seen it late, and another may know when it happened.
+        let is_same = |failover: &Failover| failover.to == change.to && Some(on_own_clock(failover)) > previous;
+        if change.is_timely() || !primary.missed.iter().any(is_same) {
+            let event = Event::of_primary(change.reason(), change.to_string());
+            insert(change.at, Event { at: Some(change.at), earlier: !change.is_timely(), ..event });
+        }
+        previous = Some(change.at);
+    }
+    for failover in &primary.missed {
+        let event = Event::of_primary(FAILOVER, failover.message.clone());
+        insert(on_own_clock(failover), Event { time: Some(failover.time), ..event });
     }
 }
 

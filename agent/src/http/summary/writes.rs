@@ -9,6 +9,7 @@ use protocol::health::{CommitState, HealthReports, MemberHealth, VolumeCondition
 use protocol::id::PilotName;
 use protocol::overview::Notice;
 use protocol::scaling::RuleStatus;
+use protocol::tolerance::SettingsCheck;
 use protocol::view::Liveness;
 use std::time::Duration;
 use steps::pilot::primary::status::{PrimaryChange, PrimaryStatus};
@@ -18,6 +19,8 @@ use steps::pilot::state::StateDocument;
 const RECENT_COMMIT_SECONDS: u64 = 10;
 /// An election that takes longer than this needs the user.
 const ELECTION_TIME: Duration = Duration::from_secs(30);
+/// The most settings that one message names.
+const NAMED_SETTINGS: usize = 5;
 
 /// The parts of `/state` that show whether clients can write.
 #[derive(Debug, Clone, Default)]
@@ -137,6 +140,27 @@ impl Writes {
         let action =
             "open port 7302/UDP between the nodes when you can: over TCP, packet loss can make a pilot seem down";
         Some(Finding::new(Level::Healthy, message, action))
+    }
+
+    /// The members that have compared their servers' settings with the declared ones.
+    pub(crate) fn settings_checks(&self) -> impl Iterator<Item = (&PilotName, &SettingsCheck)> {
+        self.members.iter().filter_map(|(name, health)| Some((name, health.tolerance.as_ref()?.settings.as_ref()?)))
+    }
+
+    /// One note for all members that do not run with the declared settings. A rollout or an operator's tuning is no fault.
+    pub(crate) fn differing_settings(&self) -> Option<Finding> {
+        let mut differing = self.settings_checks().filter(|(_, check)| !check.differing.is_empty());
+        let (name, check) = differing.next()?;
+        let names: Vec<String> = check.differing.iter().take(NAMED_SETTINGS).map(|name| format!("`{name}`")).collect();
+        let mut message = format!("{name} does not run with the declared value of {}", names.join(", "));
+        if check.differing.len() > NAMED_SETTINGS {
+            message.push_str(" and others");
+        }
+        let others = differing.count();
+        if others > 0 {
+            message.push_str(&format!(", and the settings differ on {others} more"));
+        }
+        Some(Finding::new(Level::Healthy, message, check.remedy.clone()))
     }
 
     /// One finding for all members whose commits are stalled.

@@ -230,6 +230,7 @@ impl Pilot {
             commit_error: commits.stall(now).map(str::to_owned),
             locked_for_backup: self.health.locked_for_backup && self.runs(),
             failover_at: self.primary.witnessed_failover(),
+            failovers: self.primary.known_failovers(),
             login_error: self.health.logins.error().map(str::to_owned),
             tolerance: tolerance.map(|tolerance| tolerance.without(&self.setup.rules.policy.health.accepted_risks)),
             bottlenecks: self.health.bottlenecks.clone(),

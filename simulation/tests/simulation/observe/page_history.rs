@@ -94,6 +94,16 @@ fn restart_a_pilot(sandbox: &Sandbox, browser: &Browser, primary: &str) {
     browser.shows("h1", HEALTHY);
     browser.shows("#events", "its pilot started");
     let settled = killed - QUIET.as_secs() / 2;
+    browser.shows("#watching", "This pilot has been watching since ");
+    let since = browser.evaluate("Math.round((clockOrigin + data.watchingSince) / 1000)");
+    assert!(since.as_u64() > Some(settled), "watching since {since}, but restarted at {killed}");
+
+    // The peers still know the failover, and when it happened.
+    browser.shows("#events", &format!(" to {primary} in about "));
+    let failovers = browser.evaluate("data.events.filter(event => event.rule == 'Failover').map(event => event.time)");
+    let times: Vec<_> = items(&failovers).map(Value::as_u64).collect();
+    assert!(matches!(times[..], [Some(time)] if time < settled), "{failovers}, restarted at {killed}");
+
     let is_old = |event: &Value| event["earlier"] == true || event["time"].as_u64() < Some(settled);
     let shown = eventually("the page has decisions from before the restart", || {
         let shown = decisions(browser);
@@ -117,7 +127,7 @@ fn restart_a_pilot(sandbox: &Sandbox, browser: &Browser, primary: &str) {
 /// The coordinator's decisions in the timeline, newest first, with their times in Unix seconds.
 fn decisions(browser: &Browser) -> Value {
     browser.evaluate(
-        "data.events.filter(event => event.verdict)
+        "data.events.filter(event => event.verdict && event.at != null)
             .map(event => ({ ...event, time: Math.round((clockOrigin + event.at) / 1000) }))",
     )
 }

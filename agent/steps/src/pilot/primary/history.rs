@@ -17,7 +17,7 @@ const OVERDUE_AFTER: Duration = Duration::from_secs(15);
 const OVERDUE_FOR: Duration = Duration::from_mins(2);
 /// A running pilot observes at least this often.
 const LONGEST_TICK: Duration = Duration::from_secs(3);
-const CHANGES_KEPT: usize = 20;
+pub(super) const CHANGES_KEPT: usize = 20;
 
 /// The cluster at one moment.
 pub(super) struct Cluster {
@@ -163,6 +163,7 @@ impl History {
         cluster: &Cluster,
         member: impl Fn(&PilotName) -> Member,
     ) -> Option<PrimaryChange> {
+        self.status.watching_since.get_or_insert(now);
         self.status.name.clone_from(&cluster.primary);
         self.status.absent_since = match cluster.primary {
             Some(_) => None,
@@ -177,6 +178,11 @@ impl History {
             self.follow_current(now, cluster, &member);
         }
         finished
+    }
+
+    /// Whether the cause of the last change can no longer be corrected.
+    pub(super) fn is_cause_final(&self) -> bool {
+        self.former.is_none()
     }
 
     /// The first primary of a restored cluster succeeds no other.

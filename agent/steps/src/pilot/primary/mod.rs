@@ -3,6 +3,7 @@
 //! Every pilot keeps its own history, and the new primary's pilot posts the Event, because the coordinator may be the
 //! member that has failed.
 
+mod failovers;
 mod history;
 pub mod status;
 #[cfg(test)]
@@ -10,10 +11,11 @@ mod tests;
 
 use super::{Pilot, Purpose};
 use crate::kubernetes::call::{Answer, Call, EventContent, Failure};
+use failovers::Sightings;
 use history::{Cluster, History, Member};
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
-use protocol::health::{CommitState, MemberHealth, VolumeCondition};
+use protocol::health::{CommitState, Failover, MemberHealth, VolumeCondition};
 use protocol::id::PilotName;
 use protocol::primary::HandOverStatus;
 use protocol::report::{OperationReport, Report};
@@ -27,18 +29,18 @@ pub(super) struct Watch {
     history: History,
     /// The changes whose Events wait for the UID of the StatefulSet.
     unposted: Vec<PrimaryChange>,
-    /// When the last change was seen, in Unix seconds.
-    changed_at: Option<u64>,
+    sightings: Sightings,
 }
 
 impl Watch {
     /// When this pilot saw a failover to the current primary, for the peers that have restarted or were cut off.
     pub(super) fn witnessed_failover(&self) -> Option<u64> {
-        let status = &self.history.status;
-        let change = status.changes.last()?;
-        let is_current = status.name.as_ref() == Some(&change.to);
-        let was_seen_in_time = change.seconds.is_some();
-        if change.is_failover() && is_current && was_seen_in_time { self.changed_at } else { None }
+        self.sightings.failover_to(self.history.status.name.as_ref()?)
+    }
+
+    /// The last failovers that this pilot has seen or heard of, for the same peers.
+    pub(super) fn known_failovers(&self) -> Vec<Failover> {
+        self.sightings.report(&self.history.status.missed)
     }
 }
 
@@ -63,9 +65,13 @@ impl Pilot {
             history.forget_primary();
         }
         let finished = history.observe(now, &cluster, |name| self.examine_primary(now, name, health.get(name)));
-        if history.status.changes.last().is_some_and(|change| change.at == now) {
-            self.primary.changed_at = self.clock.unix;
+        if let (Some(change), Some(unix)) = (history.status.changes.last(), self.clock.unix) {
+            let time = unix.saturating_sub(now.since(change.at).as_secs());
+            self.primary.sightings.note(time, change, history.is_cause_final());
         }
+        let of_peers = health.iter().filter(|(name, _)| *name != self.own());
+        let reported = of_peers.flat_map(|(_, health)| &health.failovers);
+        self.primary.sightings.update_missed(&mut history.status.missed, reported);
         self.primary.history = history;
         if let Some(change) = finished.filter(|change| change.to == *self.own()) {
             self.primary.unposted.push(change);

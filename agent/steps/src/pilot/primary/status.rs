@@ -1,12 +1,15 @@
 //! The primary and its recent changes, as `/state` serves them.
 
-use protocol::health::VolumeCondition;
+use protocol::health::{Failover, VolumeCondition};
 use protocol::id::PilotName;
 use protocol::time::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
+
+/// The reason of a failover's Kubernetes Event.
+pub const FAILOVER: &str = "Failover";
 
 /// What one pilot has seen of the primary role since it started.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -16,8 +19,13 @@ pub struct PrimaryStatus {
     pub name: Option<PilotName>,
     /// Since when no reachable member is the primary, on this pilot's clock. Null if one is.
     pub absent_since: Option<Timestamp>,
+    /// Since when this pilot has been watching, on its own clock.
+    pub watching_since: Option<Timestamp>,
     /// The last 20 failovers and hand-overs, oldest first.
     pub changes: Vec<PrimaryChange>,
+    /// The last three failovers that only other pilots saw in time, as while this one was down or cut off. Oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub missed: Vec<Failover>,
     /// The number of changes, by cause. A change is counted once its cause is final.
     pub counts: BTreeMap<ChangeCause, u64>,
     /// The current primary's last failed hand-over. Null after 10 minutes.
@@ -98,9 +106,14 @@ impl PrimaryChange {
         self.cause != ChangeCause::HandOver
     }
 
+    /// Whether this pilot saw it when it happened. One that was cut off learns of it later.
+    pub fn is_timely(&self) -> bool {
+        self.seconds.is_some()
+    }
+
     /// The reason of its Kubernetes Event.
     pub fn reason(&self) -> &'static str {
-        if self.is_failover() { "Failover" } else { "HandOver" }
+        if self.is_failover() { FAILOVER } else { "HandOver" }
     }
 }
 
