@@ -3,7 +3,7 @@
 use super::automation::sample::LocalTime;
 use super::text::SyntaxError;
 use croner::parser::{CronParser, FixedTimeRule, Seconds, Year};
-use jiff::tz::{TimeZone, TimeZoneDatabase};
+use jiff::tz::{AmbiguousOffset, TimeZone, TimeZoneDatabase};
 use jiff::{Timestamp, ZonedDateTime};
 use std::fmt;
 
@@ -100,14 +100,35 @@ impl Zone {
         Some(self.0.to_datetime(timestamp(unix)?).strftime("%H:%M").to_string())
     }
 
-    /// The day and time that these Unix seconds have in this zone.
+    /// The day and time that these Unix seconds have in this zone. It stands still while the clocks repeat an hour, so that
+    /// no period begins or ends twice.
     pub(crate) fn local_time(&self, unix: u64) -> Option<LocalTime> {
-        let time = self.0.to_datetime(timestamp(unix)?);
-        Some(LocalTime {
-            weekday: time.weekday().to_monday_one_offset().try_into().ok()?,
-            minutes: u16::try_from(time.hour()).ok()? * 60 + u16::try_from(time.minute()).ok()?,
-        })
+        let now = timestamp(unix)?;
+        let shown = self.0.to_datetime(now);
+        let before_change = self.before_last_change(now).map(|before| self.0.to_datetime(before));
+        minute_of_week(before_change.map_or(shown, |before| before.max(shown)))
     }
+
+    /// The time that the clocks would show if they had not just gone forward, as long as that is a time that they skipped.
+    pub(crate) fn skipped_time(&self, unix: u64) -> Option<LocalTime> {
+        let now = timestamp(unix)?;
+        let unchanged = self.0.to_offset(self.before_last_change(now)?).to_datetime(now);
+        let is_skipped = matches!(self.0.to_ambiguous_timestamp(unchanged).offset(), AmbiguousOffset::Gap { .. });
+        if is_skipped { minute_of_week(unchanged) } else { None }
+    }
+
+    /// The last second before the latest change of the clocks.
+    fn before_last_change(&self, now: Timestamp) -> Option<Timestamp> {
+        let change = self.0.preceding(Timestamp::from_second(now.as_second() + 1).ok()?).next()?;
+        Timestamp::from_second(change.timestamp().as_second() - 1).ok()
+    }
+}
+
+fn minute_of_week(time: jiff::civil::DateTime) -> Option<LocalTime> {
+    Some(LocalTime {
+        weekday: time.weekday().to_monday_one_offset().try_into().ok()?,
+        minutes: u16::try_from(time.hour()).ok()? * 60 + u16::try_from(time.minute()).ok()?,
+    })
 }
 
 impl Default for Zone {

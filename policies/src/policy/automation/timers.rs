@@ -1,7 +1,7 @@
 //! Tracks how long each rule's expression has been true. The coordinator and `pilot policy test` share this.
 
-use super::rule::{ScaleRule, Truth};
-use super::sample::Sample;
+use super::rule::{ScaleRule, Step, Truth};
+use super::sample::{LocalTime, Sample};
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
 
@@ -42,19 +42,25 @@ impl Timer {
 
 impl RuleTimers {
     /// Evaluates the rules, and returns their outcomes by name.
-    pub fn update(&mut self, now: Timestamp, rules: &[ScaleRule], sample: &Sample) -> BTreeMap<String, Outcome> {
+    ///
+    /// `skipped` is the time that the clocks have just skipped. A least size for that time applies now instead.
+    pub fn update(
+        &mut self,
+        now: Timestamp,
+        rules: &[ScaleRule],
+        sample: &Sample,
+        skipped: Option<LocalTime>,
+    ) -> BTreeMap<String, Outcome> {
+        let skipped = skipped.map(|time| Sample { time: Some(time), ..sample.clone() });
         let before = std::mem::take(&mut self.0);
         for rule in rules {
-            let truth = rule.evaluate(sample);
+            let is_made_up = matches!(rule.step, Step::AtLeast(_))
+                && skipped.as_ref().is_some_and(|skipped| rule.evaluate(skipped) == Truth::True);
+            let truth = if is_made_up { Truth::True } else { rule.evaluate(sample) };
             let running = before.iter().find(|timer| timer.rule == *rule && timer.truth == truth);
             self.0.push(Timer { rule: rule.clone(), truth, since: running.map_or(now, |timer| timer.since) });
         }
         self.0.iter().map(|timer| (timer.rule.name.clone(), timer.outcome(now))).collect()
-    }
-
-    /// Since when this rule has been true, if it was at the last update.
-    pub fn true_since(&self, rule: &ScaleRule) -> Option<Timestamp> {
-        self.0.iter().find(|timer| timer.rule == *rule && timer.truth == Truth::True).map(|timer| timer.since)
     }
 
     pub(crate) fn all(&self) -> &[Timer] {
