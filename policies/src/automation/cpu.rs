@@ -72,7 +72,7 @@ fn first_change<'a>(
         match request_of(set).and_then(|request| Ok((request, choose(request)?))) {
             Ok((request, to)) if to == request.present => {}
             Ok((request, to)) => {
-                cooled_down(world, rule)?;
+                cooled_down(world, &rule.step)?;
                 return Ok(Some(change(world, request, to)));
             }
             Err(blocked) => result = Err(blocked),

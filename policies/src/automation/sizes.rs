@@ -15,7 +15,7 @@ pub(super) fn moves_data(world: &ObservedState) -> bool {
 }
 
 /// Whether this many voters would tolerate no more failures than one fewer.
-fn is_wasteful(world: &ObservedState, size: u32) -> bool {
+pub(super) fn is_wasteful(world: &ObservedState, size: u32) -> bool {
     let all_vote = size <= count(world.database_rules().most_voters());
     world.traits.quorum == Quorum::Voters && all_vote && size.is_multiple_of(2)
 }

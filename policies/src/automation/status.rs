@@ -1,8 +1,8 @@
 //! Explains each rule: its value, its timer, and what holds it.
 
-use super::{Tracker, change, cooldown_left, cooled_down, sample};
+use super::{Tracker, change, cooldown_left, cooled_down, sample, scale, volumes};
 use crate::policy::Limits;
-use crate::policy::automation::{Sample, Timer, Truth};
+use crate::policy::automation::{Sample, Step, Timer, Truth};
 use crate::world::{Context, ObservedState};
 use protocol::scaling::{Reading, RuleState, RuleStatus};
 use protocol::time::Timestamp;
@@ -21,8 +21,11 @@ impl Tracker {
             let rule = &timer.rule;
             let hold_left = rule.hold.saturating_sub(now.since(timer.since));
             let (state, reason) = explain(cx, &sample, timer, hold_left);
-            let wait = hold_left.max(cooldown_left(world, rule));
-            let is_waiting = matches!(state, RuleState::Pending | RuleState::Held) && !wait.is_zero();
+            let wait = hold_left.max(cooldown_left(world, &rule.step));
+            // Only a timer has a known end.
+            let is_held_by_cooldown =
+                state == RuleState::Held && cooled_down(world, &rule.step).is_err_and(|held| Some(held.why) == reason);
+            let is_waiting = is_held_by_cooldown || state == RuleState::Pending && self.cooldown_runs(cx, &rule.step);
             let since = self.started.get(&rule.name).map(|(_, unix)| *unix);
             let facts = rule.facts(&sample).into_iter();
             RuleStatus {
@@ -43,6 +46,15 @@ impl Tracker {
         };
         self.timers.all().iter().map(status).map(|status| self.learner.describe(status)).collect()
     }
+
+    /// Whether the cooldown of this step has begun. It does when the last change is complete.
+    fn cooldown_runs(&self, cx: &Context<'_>, step: &Step) -> bool {
+        match step {
+            Step::Add(_) | Step::AtLeast(_) | Step::Forecast | Step::Remove(_) => self.members_settled.is_some(),
+            Step::Grow(_) => volumes::unsettled(cx.world, cx.record).is_none(),
+            Step::AddCpu(_) | Step::RemoveCpu(_) | Step::Condition(_) => true,
+        }
+    }
 }
 
 fn explain(cx: &Context<'_>, sample: &Sample, timer: &Timer, hold_left: Duration) -> (RuleState, Option<String>) {
@@ -59,13 +71,13 @@ fn explain(cx: &Context<'_>, sample: &Sample, timer: &Timer, hold_left: Duration
             (RuleState::PrimaryOnly, Some(why))
         }
         Truth::Unshared => (RuleState::Unshared, rule.why_unshared(sample)),
-        Truth::True if cooldown_left(cx.world, rule) > hold_left && !hold_left.is_zero() => {
-            (RuleState::Pending, cooled_down(cx.world, rule).err().map(|blocked| blocked.why))
+        Truth::True if cooldown_left(cx.world, &rule.step) > hold_left && !hold_left.is_zero() => {
+            (RuleState::Pending, cooled_down(cx.world, &rule.step).err().map(|blocked| blocked.why))
         }
         Truth::True if !hold_left.is_zero() => (RuleState::Pending, None),
         Truth::True => match change(cx, rule) {
             Ok(Some(_)) => (RuleState::Due, None),
-            Ok(None) => (RuleState::Met, None),
+            Ok(None) => (RuleState::Met, scale::why_all_stay(cx, rule)),
             Err(blocked) => (RuleState::Held, Some(blocked.why)),
         },
     }

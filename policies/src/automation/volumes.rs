@@ -66,7 +66,7 @@ fn grow_set<'a>(
 ) -> Result<Option<Change<'a>>, Blocked> {
     let Context { world, record, .. } = *cx;
     wait(unsettled(world, record))?;
-    cooled_down(world, rule)?;
+    cooled_down(world, &rule.step)?;
     let sample = &without_failed(cx, rule, sample)?;
     let members = growable(world, record).filter(|name| sample.members.iter().any(|member| member.name == **name));
     let smallest = members.filter_map(|name| Some(world.claims.get(name)?.size?.capacity)).min();

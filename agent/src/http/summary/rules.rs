@@ -67,7 +67,7 @@ fn progress(status: &RuleStatus, now: u64) -> String {
     parts.extend(status.since.map(|since| format!("{value} for {}", time(now.saturating_sub(since)))));
     parts.extend(status.reason.clone());
     parts.extend(status.due_at.map(|due| format!("may act in {}", time(due.saturating_sub(now)))));
-    if status.state == RuleState::Met {
+    if status.state == RuleState::Met && status.reason.is_none() {
         parts.push("nothing is left to do".to_owned());
     }
     parts.join("; ")
@@ -131,6 +131,12 @@ mod tests {
         assert_eq!(line.values, "cpu.cores.max is 1.5, time.hour is unknown");
         assert_eq!(line.progress, "true for 1m 30s; waiting for the cooldown; may act in 10s");
         assert_eq!(line.last_action, "at 1970-01-01T00:01:00Z: scaling orders from 3 to 4 members");
+    }
+
+    #[test]
+    fn rule_that_can_remove_no_member_says_why() {
+        let line = lines(&[status(RuleState::Met, "the replication factor is 3")], 1_090).remove(0);
+        assert_eq!(line.progress, "true for 1m 30s; the replication factor is 3");
     }
 
     #[test]
