@@ -2,7 +2,7 @@
 
 use super::Snapshot;
 use policies::database::Predicted;
-use policies::world::version::skips_gate;
+use policies::world::version::refuse_start;
 use policies::world::{ClaimFacts, ObjectRead, ObservedState, PilotFacts, PodFacts, ResourceVersion};
 use protocol::admin::{AdminReport, Drain};
 use protocol::database::{DatabasePhase, RingMember, RingStatus, Versions, VolumeState};
@@ -84,7 +84,7 @@ impl Snapshot {
         report.mesh.obeyed = None;
         report.database.terminating = false;
         report.database.versions.program = self.version.clone().or(report.database.versions.program);
-        let may_start = version_fits(seen, &report.database.versions);
+        let may_start = version_fits(seen, name, &report.database.versions);
         report.database.phase = DatabasePhase::Held;
         if let (Some(facts), Some(mode)) = (&mut report.jobs.facts, seen.next_storage_mode()) {
             facts.storage_mode = Some(mode);
@@ -201,10 +201,11 @@ fn serving(world: &ObservedState) -> Option<(&PilotName, &Report)> {
         .find(|(_, report)| report.database.phase == DatabasePhase::Serving)
 }
 
-/// The check that a pilot makes before it starts its database.
-fn version_fits(world: &ObservedState, versions: &Versions) -> bool {
-    let others =
-        || world.pods.keys().filter_map(|name| Some((name, world.live_report(name)?.database.version.as_deref()?)));
-    world.versions.and_then(|rules| rules.refuse_beside(versions, others())).is_none()
-        && skips_gate(world.traits.upgrade_gates, versions, others()).is_none()
+/// Whether the pilot of this member would start its database.
+fn version_fits(world: &ObservedState, member: &PilotName, versions: &Versions) -> bool {
+    let Some(rules) = world.versions else { return true };
+    let others = world.pods.keys().filter(|name| *name != member);
+    let others: Vec<_> = others.filter_map(|name| Some((name, &world.live_report(name)?.database))).collect();
+    let record = world.record.as_ref().map(|facts| &facts.record);
+    refuse_start(rules, world.traits.upgrade_gates, record, versions, &others).is_none()
 }

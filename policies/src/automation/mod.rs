@@ -5,6 +5,7 @@
 mod conditions;
 mod cpu;
 mod forecast;
+pub mod preview;
 mod scale;
 pub mod sizes;
 mod status;

@@ -24,6 +24,11 @@ pub struct Tracker {
 }
 
 impl Tracker {
+    /// That of a coordinator that has seen no change of the members since this time.
+    pub fn settled_since(since: Timestamp) -> Self {
+        Self { members_settled: Some(since), ..Self::default() }
+    }
+
     /// Evaluates the rules on this pass's reports.
     pub fn update(&mut self, now: Timestamp, world: &ObservedState) -> RuleFacts {
         let Some(facts) = world.record.as_ref().filter(|_| world.policy.has_rules()) else {

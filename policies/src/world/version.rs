@@ -46,6 +46,18 @@ pub fn to_keep_up_with<'a>(
     counts.then(|| database.runs_or_ran()).flatten()
 }
 
+/// Why a member's program must not start on its data, beside the `others` that are reachable. What is not known refuses nothing.
+pub fn refuse_start(
+    rules: VersionRules,
+    gates: &[UpgradeGate],
+    record: Option<&ClusterState>,
+    versions: &Versions,
+    others: &[(&PilotName, &DatabaseReport)],
+) -> Option<String> {
+    let running = || others.iter().filter_map(|&(name, report)| Some((name, to_keep_up_with(record, name, report)?)));
+    rules.refuse_beside(versions, running()).or_else(|| skips_gate(gates, versions, running()))
+}
+
 /// A version that all members must have reached before any starts a certain later one. Both are a major and a minor number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct UpgradeGate {

@@ -2,7 +2,7 @@
 
 use crate::durable::Accepted;
 use crate::pilot::{CALL, Pilot};
-use policies::world::version::{skips_gate, to_keep_up_with};
+use policies::world::version::refuse_start;
 use protocol::command::CommandName;
 use protocol::database::VolumeState;
 use protocol::id::{DatabaseIdentity, PilotName};
@@ -155,13 +155,8 @@ impl Pilot {
             return None;
         }
         let record = self.learning.record.as_ref().and_then(|facts| Some(&facts.as_ref()?.record));
-        let others = || {
-            self.view
-                .live()
-                .filter_map(|(name, _, report)| Some((name, to_keep_up_with(record, name, &report.database)?)))
-        };
-        let refused = self.setup.versions?.refuse_beside(&self.member.versions, others());
-        refused.or_else(|| skips_gate(self.setup.traits.upgrade_gates, &self.member.versions, others()))
+        let others: Vec<_> = self.view.live().map(|(name, _, report)| (name, &report.database)).collect();
+        refuse_start(self.setup.versions?, self.setup.traits.upgrade_gates, record, &self.member.versions, &others)
     }
 
     /// Why it does not go on to the next major version: what runs elsewhere is not heard of all, and the record says that one is
