@@ -6,8 +6,6 @@
 
 # The number of members, by default 3. To scale, change it and deploy (docs/tasks/scale.md).
 # members: 3
-# The same under its Kubernetes name.
-# replicas: 3
 # With false, `members` applies only at the installation, and `kubectl scale` or an autoscaler owns the size.
 # followMembers: true
 
@@ -78,8 +76,7 @@ resources: {}
 # dataCenter: datacenter1
 # rack: rack1
 
-# Alternatively, one StatefulSet per rack, with the members spread evenly (docs/databases/cassandra/racks.md). Requires `document:
-# true`.
+# Alternatively, one StatefulSet per rack, with the members spread evenly (docs/databases/cassandra/racks.md). Install the CRDs first.
 # racks:
 #   - { name: a, zone: eu-west-1a }
 #   - { name: b, zone: eu-west-1b }
@@ -95,7 +92,7 @@ resources: {}
 #   excludedKeyspaces: [scratch]    # deliberately not replicated here
 #   seedTls: false                  # whether the seeds' CQL port uses TLS; by default as this cluster's
 
-# For OpenSearch and Elasticsearch only (docs/databases/search/configure.md). Pools replace `members`, and require `document: true`.
+# For OpenSearch and Elasticsearch only (docs/databases/search/configure.md). Pools replace `members`, and need the CRDs.
 # pools:
 #   - { name: managers, members: 3, roles: [cluster_manager], resources: { limits: { memory: 2Gi } } }
 #   - { name: data, members: 5, roles: [data, ingest], heap: 3G, nodeSelector: { disk: ssd }, settings: { node.attr.tier: hot } }
@@ -115,7 +112,7 @@ resources: {}
 #   racks: one
 
 # What the pilots may do automatically, as the `spec` of a policy (docs/reference/policy.md). Changes apply without a
-# restart. Validate a policy with `pilot policy check`.
+# restart. `pilot policy check` and `pilot policy test` take this file.
 # policy:
 #   scale: { bounds: { min: 3, max: 12 } }
 
@@ -201,8 +198,9 @@ resources: {}
 # name: orders
 
 # Whether to create the cluster resource (docs/tasks/install.md). It then holds the member count, and `kubectl
-# get postgresqlclusters,pilots` shows the status. Install the CRDs first with `pilot crd | kubectl apply -f -`.
-document: false
+# get postgresqlclusters,pilots` shows the status. Install the CRDs first with `pilot crd | kubectl apply -f -`. Racks and
+# pools imply it.
+# document: true
 
 # How long Helm waits until the database serves with these values. Helm's --timeout must be longer.
 # wait: 4m

@@ -164,7 +164,7 @@ another version of the chart writes there besides is no reason to restart a data
 {{- if .Values.ring }}{{ include "pilotmesh.cassandra.checkRing" .Values }}{{ end -}}
 {{- with .Values.racks -}}
 {{- if not $.Values.document -}}
-{{- fail "racks needs a CassandraCluster resource, from which the pilots create the StatefulSets: set document to true" -}}
+{{- fail "racks needs a CassandraCluster resource, from which the pilots create the StatefulSets: remove `document: false`" -}}
 {{- end -}}
 {{- if or $.Values.rack ($.Values.spread).racks (hasKey (($.Values.pod).nodeSelector | default dict) "topology.kubernetes.io/zone") -}}
 {{- fail "racks cannot be combined with rack, spread.racks or a zone in pod.nodeSelector: remove one of the two" -}}

@@ -46,6 +46,9 @@
 {{- define "pilotmesh.settingsWarnings" -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml }}
 {{- include "pilotmesh.intentWarnings" . }}
+{{- with .Values.monitoring }}{{ if and .alerts (not (or .runbookBaseUrl .runbookUrl)) }}
+Each alert's runbook_url is a path in the repository, and no link: set monitoring.runbookBaseUrl to the URL of your copy of docs/troubleshooting/alerts.
+{{- end }}{{ end }}
 {{- with include "pilotmesh.numbersAbove" (list "settings" .Values.settings 9007199254740991.0) }}
 Helm may have rounded {{ trim . }}: put a number this large in quotes.
 {{- end }}

@@ -8,6 +8,10 @@ that cluster as it is, and the `error` if the field is required.
 {{- define "pilotmesh.defaults" -}}
 {{- $values := .root.Values -}}
 {{- $omitted := list -}}
+{{- if not (kindIs "bool" $values.document) -}}
+  {{- /* The pilots read racks and pools from the stored resource. */ -}}
+  {{- $_ := set $values "document" (or $values.racks $values.pools | empty | not) -}}
+{{- end -}}
 {{- if not $values.database -}}
   {{- $names := list -}}
   {{- range $path, $_ := .root.Files.Glob "profiles/*.yaml" }}{{ $names = append $names (base $path | trimSuffix ".yaml") }}{{ end -}}

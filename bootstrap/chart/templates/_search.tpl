@@ -95,7 +95,7 @@ cluster_settings: |
 {{- $name := include "pilotmesh.name" . -}}
 {{- $manager := first $db.roles -}}
 {{- if not .Values.document }}
-pools requires document: true, because the pilots read the pools from the {{ $db.kind }}: set it, and install the CRDs with `pilot crd`
+pools must not come with document: false, because the pilots read the pools from the {{ $db.kind }}: remove document, and install the CRDs with `pilot crd`
 {{- end }}
 {{- if hasKey ((.Values.pod).nodeSelector | default dict) "topology.kubernetes.io/zone" }}
 pod.nodeSelector must not select a zone if pools is set: set each pool's zone instead

@@ -8,6 +8,7 @@ use crate::resource::foreign_fields;
 use policies::policy::fault::{Fault, FaultKind, Position};
 use policies::policy::file::{Entry, Node, path_of};
 use schemars::generate::SchemaSettings;
+use std::cell::LazyCell;
 
 const MISSPELLED: &str = "did you mean";
 const NOT_FOUND: &str = "look for its equivalent";
@@ -19,7 +20,10 @@ pub(crate) fn is_guess(remedy: &str) -> bool {
 
 /// Improves the remedy of each error about an unknown field of `spec`. `selector` is the field that chooses the database.
 pub(crate) fn advise(profile: &Profile, root: &Node, selector: &str, faults: &mut [Fault]) {
-    let mut fields = None;
+    // Building a schema takes far longer than anything else here.
+    let fields = LazyCell::new(|| fields_of(profile));
+    let of_databases =
+        LazyCell::new(|| database::ALL.iter().map(|other| (other.title, fields_of(other))).collect::<Vec<_>>());
     for fault in faults.iter_mut().filter(|fault| fault.kind == FaultKind::Unknown) {
         let Some(path) = fault.path.strip_prefix("spec.") else { continue };
         let Some(value) = value_of_key(root, &fault.path, fault.at) else { continue };
@@ -27,12 +31,11 @@ pub(crate) fn advise(profile: &Profile, root: &Node, selector: &str, faults: &mu
         if path.rsplit('.').skip(1).any(|parent| matches("settings|clusterSettings", parent)) {
             continue;
         }
-        let fields = fields.get_or_insert_with(|| fields_of(profile));
         let path = without_indexes(path);
         let is_misspelled = fault.remedy.starts_with(MISSPELLED);
-        let advice = place(fields, &path)
-            .or_else(|| other_databases(profile, &path, selector))
-            .or_else(|| places_below(fields, &path, value).filter(|_| !is_misspelled));
+        let advice = place(&fields, &path)
+            .or_else(|| other_databases(profile, &of_databases, &path, selector))
+            .or_else(|| places_below(&fields, &path, value).filter(|_| !is_misspelled));
         if let Some(advice) = advice {
             fault.remedy = advice;
         } else if fault.remedy == "remove it" {
@@ -87,13 +90,10 @@ fn places_below(fields: &Fields, path: &str, section: &Node) -> Option<String> {
     (!all.is_empty()).then(|| all.join("; "))
 }
 
-fn other_databases(profile: &Profile, path: &str, selector: &str) -> Option<String> {
-    if fields_of(profile).has(path) {
-        return None;
-    }
-    let others = database::ALL.iter().filter(|other| fields_of(other).has(path));
-    let titles: Vec<&str> = others.map(|other| other.title).collect();
-    if titles.is_empty() {
+/// `all` has the title and the fields of each database.
+fn other_databases(profile: &Profile, all: &[(&str, Fields)], path: &str, selector: &str) -> Option<String> {
+    let titles: Vec<&str> = all.iter().filter(|(_, fields)| fields.has(path)).map(|(title, _)| *title).collect();
+    if titles.is_empty() || titles.contains(&profile.title) {
         return None;
     }
     Some(format!(

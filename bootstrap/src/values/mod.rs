@@ -1,7 +1,13 @@
 //! Checks a file of Helm values: the chart's own by its schema, and the others as the `spec` of a cluster resource.
 
+mod checked;
 mod combinations;
+pub(crate) mod injected;
+mod policy;
 mod schema;
+
+pub use checked::CheckedValues;
+pub use policy::DeclaredPolicy;
 
 use crate::api::API_VERSION;
 use crate::chart::{SchemaFault, values_schema};
@@ -10,7 +16,7 @@ use crate::database::input::Input;
 use crate::database::{self, Profile, misplaced};
 use crate::manifest::node::NodeExt;
 use crate::manifest::read;
-use crate::names::{MAX_SET_CHARS, is_service};
+use crate::names::{MAX_SET_CHARS, is_label, is_service};
 use crate::resource::defaults::Omitted;
 use crate::resource::reader::{Found, Reader};
 use policies::policy::fault::{Fault, FaultKind, Faults, Position};
@@ -30,21 +36,23 @@ pub struct ChartValues {
     source: String,
 }
 
-/// The result for valid values.
-#[derive(Debug)]
-pub struct CheckedValues {
-    /// The database that they select.
-    pub profile: &'static Profile,
-    /// What is ignored, or may not work as the user expects.
-    pub warnings: Vec<String>,
-}
-
 /// Why values did not pass.
 #[derive(Debug, thiserror::Error)]
 pub enum ValuesError {
     /// Every error in the file.
     #[error(transparent)]
     Invalid(#[from] Faults),
+    /// The name for the cluster is none that Kubernetes takes.
+    #[error(
+        "the cluster's name is {0:?} but must be 1 to {MAX_SET_CHARS} lower-case letters, digits and dashes, starting with a \
+         letter and not ending with a dash"
+    )]
+    Name(String),
+    /// The same for its namespace.
+    #[error(
+        "the namespace is {0:?} but must be 1 to 63 lower-case letters, digits and dashes, with no dash at either end"
+    )]
+    Namespace(String),
     /// A bug.
     #[error(transparent)]
     Schema(#[from] SchemaFault),
@@ -59,11 +67,31 @@ impl ChartValues {
         (!is_object && nodes.next().is_none()).then(|| Self { root, source: source.to_owned() })
     }
 
+    /// The value `name`, which takes the place of the release's.
+    pub fn name(&self) -> Option<String> {
+        self.root.scalar_at("name")
+    }
+
     /// Makes the checks that need no cluster.
     ///
     /// # Errors
     /// With every validation error, each with its position, the rule and the remedy.
-    pub fn check(mut self) -> Result<CheckedValues, ValuesError> {
+    pub fn check(self) -> Result<CheckedValues, ValuesError> {
+        self.check_release(RELEASE, RELEASE)
+    }
+
+    /// Makes the same checks for a release with this name and namespace.
+    ///
+    /// # Errors
+    /// As [`Self::check`], and if Kubernetes would not take one of the two.
+    pub fn check_release(mut self, name: &str, namespace: &str) -> Result<CheckedValues, ValuesError> {
+        let is_named = self.name().is_some();
+        if !is_named && (!is_service(name) || name.len() > MAX_SET_CHARS) {
+            return Err(ValuesError::Name(name.to_owned()));
+        }
+        if !is_label(namespace) {
+            return Err(ValuesError::Namespace(namespace.to_owned()));
+        }
         let written = self.root.clone();
         as_the_chart_reads(&mut self.root);
         let (profile, mut faults) = self.database()?;
@@ -72,23 +100,31 @@ impl ChartValues {
         let own = chart_only(profile, &schema);
         faults.extend(self.check_chart_only(profile, &schema, &own));
 
-        let mut warnings = Vec::new();
-        let mut input = Input::of(profile, self.resource(profile, &own), &self.source);
+        let mut resource = self.resource(profile, &own);
+        if !is_named {
+            set_text(&mut resource, "metadata.name", name);
+        }
+        set_text(&mut resource, "metadata.namespace", namespace);
+        let mut input = Input::of(profile, resource, &self.source);
         if let (Ok(input), None) = (&mut input, self.root.find("database")) {
             input.omitted.fields.insert(0, Omitted::Database(profile.name));
         }
-        let mut omitted = 0;
-        match input.and_then(|input| input.load(&self.source, "database")) {
-            Ok(loaded) => warnings.extend(loaded.warnings.iter().map(|warning| without_spec(warning))),
-            Err(all) => {
-                omitted = all.omitted;
-                faults.extend(all.faults.into_iter().map(|fault| for_values(fault, &own)));
+        let loaded = match input.and_then(|input| input.load(&self.source, "database")) {
+            Ok(loaded) => loaded,
+            Err(of_spec) => {
+                faults.extend(of_spec.faults.iter().map(|fault| for_values(fault.clone(), &own)));
+                let omitted = of_spec.omitted;
+                let all =
+                    Faults::collect(&self.source, faults).map(|all| Faults { omitted: all.omitted + omitted, ..all });
+                return Err(all.unwrap_or(of_spec).into());
             }
+        };
+        if let Some(all) = Faults::collect(&self.source, faults) {
+            return Err(all.into());
         }
-        match Faults::collect(&self.source, faults) {
-            Some(all) => Err(Faults { omitted: all.omitted + omitted, ..all }.into()),
-            None => Ok(CheckedValues { profile, warnings }),
-        }
+        let mut warnings: Vec<String> = loaded.warnings.iter().map(|warning| without_spec(warning)).collect();
+        warnings.extend(combinations::unlinked_alerts(&self.root));
+        Ok(CheckedValues { profile, warnings, loaded, root: self.root })
     }
 
     /// A misspelled database is an error, but the other values are still checked for the one that was meant.
@@ -127,6 +163,12 @@ impl ChartValues {
             entry("spec", spec.value),
         ];
         Node { at: Position::START, value: Written::Map(fields) }
+    }
+}
+
+fn set_text(root: &mut Node, path: &str, text: &str) {
+    if let Some(node) = root.find_mut(path) {
+        node.value = Written::Text(text.to_owned());
     }
 }
 

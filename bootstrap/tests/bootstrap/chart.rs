@@ -445,7 +445,7 @@ fn what_is_misspelt_or_out_of_bounds_is_refused_by_name() {
         (format!("{least}policy: {{scale: {{bound: {{min: 3}}}}}}\n"), "bound"),
         (format!("{least}policy: {{replace: {{afer: 15m}}}}\n"), "afer"),
         (format!("{least}settings: {{storage_port: 1}}\n"), "storage_port"),
-        (format!("{least}{RACKS}\n"), "set document to true"),
+        (format!("{least}{RACKS}\ndocument: false\n"), "remove `document: false`"),
         (format!("{least}{RACKS}\ndocument: true\nrack: a\n"), "racks cannot be combined with rack"),
         (format!("{least}{RACKS}\ndocument: true\n"), "racks has 2 entries but must not have more than members (1)"),
         (format!("{least}racks: [{{name: a}}]\ndocument: true\n"), "zone"),

@@ -34,7 +34,7 @@ pub(super) struct Spec {
     pub(super) members: Option<u32>,
     /// One StatefulSet per pool, at most 16. The first has the cluster's name, must be eligible as the manager, and cannot
     /// be removed. The pilots create the others as `NAME-POOL`, and decommission the members of a pool that you remove.
-    /// The resource must be stored in Kubernetes (`pilot render --document`, or `document: true` in the chart).
+    /// The resource is then stored in Kubernetes, so install the CRDs with `pilot crd`.
     #[schemars(length(min = 1, max = 16))]
     #[schemars(extend("x-check" = POOLS))]
     pub(super) pools: Option<Vec<Pool>>,

@@ -60,7 +60,7 @@ pub fn policy_warnings(file: &str) -> Vec<String> {
 }
 
 /// Other operators write months as `m`, and some users write minutes as `M`. `prefix` leads from `spec` to the policy.
-fn mistaken_units(spec: &Node, prefix: &str) -> Vec<String> {
+pub(crate) fn mistaken_units(spec: &Node, prefix: &str) -> Vec<String> {
     const SHORT: &str = "[0-9]{1,2} ?[ms]";
     const TOO_SHORT: &str = "and `m` means minutes and `s` seconds: for three months, write 90d";
     let mistakes = [

@@ -112,8 +112,8 @@ fn invalid_values_are_rejected_by_name() {
     for (extra, errors) in [
         ("pools: [{name: hot}]", &["/pools/0", "members"][..]),
         (
-            "pools: [{name: a, members: 1, roles: [ingest]}, {name: a, members: 1, roles: [master], resources: {}}]",
-            &["document: true", "listed twice", "must be one of", "limits.memory", "initializes", "stores shards"],
+            "document: false\npools: [{name: a, members: 1, roles: [ingest]}, {name: a, members: 1, roles: [master], resources: {}}]",
+            &["document: false", "listed twice", "must be one of", "limits.memory", "initializes", "stores shards"],
         ),
         (
             "document: true\nheap: 512M\npools: [{name: a, members: 1, resources: {limits: {memory: 600Mi}}}]",

@@ -4,7 +4,7 @@ use super::spec::{accepted, resource};
 use super::{helm, notes_of, root, template};
 use bootstrap::cluster::Cluster;
 use bootstrap::database::{self, postgresql};
-use bootstrap::values::ChartValues;
+use bootstrap::values::{ChartValues, DeclaredPolicy};
 
 fn values(database: &str, fields: &str) -> String {
     format!("database: {database}\nsecure: true\npilot: {{image: p}}\n{fields}\n")
@@ -69,7 +69,8 @@ fn check_and_helm_agree() {
         ("postgresql", "egress: {apiServer: []}", false),
         ("mysql", "egress: {apiServer: [10.0.0.1/32]}\nfollow: {server: {secret: a, databases: [a]}}", false),
         ("oracle", "", false),
-        ("opensearch", pools, false),
+        ("opensearch", pools, true),
+        ("opensearch", &format!("{pools}\ndocument: false"), false),
         ("opensearch", &format!("{pools}\ndocument: true"), true),
     ] {
         let text = values(database, fields);
@@ -192,4 +193,48 @@ fn goal_that_cannot_be_met_gets_a_warning() {
         futile.replace("members: 1", "members: 3").replace("max: 10Gi", "max: 1Ti").replace("2Gi", "2Gi, cpu: 1");
     assert_warnings(&values("opensearch", &sound), &[], &warnings);
     assert_warnings(&values("etcd", &sound), &["rule target-out adds no members"], &warnings[1..]);
+}
+
+#[test]
+fn alerts_without_the_manuals_url_get_a_warning() {
+    let warning = ["runbook_url is a path in the repository"];
+    assert_warnings(&values("etcd", "monitoring: {alerts: true}"), &warning, &[]);
+    assert_warnings(
+        &values("etcd", "monitoring: {alerts: true, runbookBaseUrl: 'https://a.example/b'}"),
+        &[],
+        &warning,
+    );
+    assert_warnings(&values("etcd", "monitoring: {podMonitor: true}"), &[], &warning);
+}
+
+#[test]
+fn racks_imply_the_cluster_resource() {
+    let Some(helm) = helm() else { return };
+    let text = values("cassandra", "racks: [{name: a, zone: z1}, {name: b, zone: z2}]");
+    let manifest = template(helm, "orders", &text).unwrap();
+    assert!(manifest.contains("\nkind: CassandraCluster\n") && manifest.contains("--document=object"), "{manifest}");
+}
+
+#[test]
+fn values_resource_and_policy_file_give_the_same_policy() {
+    let spec = "{scale: {bounds: {max: 7}, target: {cpuPercent: 60}}}";
+    let file =
+        format!("{{apiVersion: pilotmesh.io/v1alpha1, kind: ClusterPolicy, metadata: {{name: a}}, spec: {spec}}}");
+    let hash = |text: &str| DeclaredPolicy::read(text, "test").unwrap().policy.hash();
+    let field = format!("policy: {spec}");
+    for text in [values("postgresql", &field), resource(&postgresql::PROFILE, &field), field] {
+        assert_eq!(hash(&text), hash(&file), "{text}");
+    }
+    let sized =
+        DeclaredPolicy::read(&values("mysql", "members: 5\nresources: {requests: {cpu: 0.5}}"), "test").unwrap();
+    assert_eq!((sized.members, sized.cpu_request), (Some(5), Some(500)));
+    assert_eq!(sized.warnings, ["policy is not set, so every setting has its default"]);
+}
+
+#[test]
+fn error_in_the_policy_of_values_has_its_line() {
+    let error = |text: &str| DeclaredPolicy::read(text, "values.yaml").unwrap_err().to_string();
+    let errors = error(&values("postgresql", "policy: {rollout: {settle: 2}}"));
+    assert!(errors.contains("values.yaml:4:") && errors.contains(" policy.rollout.settle is 2"), "{errors}");
+    assert!(error("scale: {bounds: {max: 7}}").contains("apiVersion"), "a bare spec is no file of values");
 }
