@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A member's requests between its last two measurements, about 15 seconds apart. Cassandra counts the client requests that the
-/// member coordinates. OpenSearch and Elasticsearch count the queries and indexed documents of its shards.
+/// member coordinates. OpenSearch and Elasticsearch count the queries, gets and indexed documents of its shards.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Traffic {

@@ -8,6 +8,7 @@ use crate::signs::diagnosis;
 use crate::signs::facts::{self, FactHistory};
 use crate::signs::history::History;
 use crate::signs::meter::Meter;
+use crate::signs::shared_cpu::SharedCpu;
 use driver_core::Figure;
 use driver_core::health::signs::{Sign, Sources, gauge};
 use policies::database::DatabaseTraits;
@@ -16,6 +17,7 @@ use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
 use protocol::health::bottleneck::{Bottleneck, BottleneckCause};
 use protocol::scaling::Readings;
+use protocol::traffic::Traffic;
 use std::time::{Duration, Instant};
 use steps::pilot::state::StateDocument;
 
@@ -34,7 +36,16 @@ pub(super) struct VitalSigns {
     counted_at: Duration,
     database: Meter,
     container: Meter,
+    shared_cpu: SharedCpu,
     marks: Marks,
+}
+
+/// The traffic of the members that serve, if there are any and all of them report it.
+fn traffic(state: &StateDocument) -> Option<Vec<Traffic>> {
+    let reports = state.members.iter().filter_map(|member| member.database.as_ref());
+    let serving = reports.filter(|database| database.phase == DatabasePhase::Serving);
+    let traffic: Vec<Traffic> = serving.map(|database| database.traffic).collect::<Option<_>>()?;
+    (!traffic.is_empty()).then_some(traffic)
 }
 
 impl VitalSigns {
@@ -48,6 +59,7 @@ impl VitalSigns {
             counted_at: Duration::ZERO,
             database: Meter::default(),
             container: Meter::default(),
+            shared_cpu: SharedCpu::default(),
             marks: Marks::default(),
         }
     }
@@ -79,6 +91,8 @@ impl VitalSigns {
         let mut signs = self.database.measure(read_at, figures, sources);
         self.figures = usage.figures();
         signs.extend(self.container.measure(now, &self.figures, cgroup::SIGNS));
+        let shared = self.shared_cpu.measure(&signs, traffic(state).as_deref());
+        signs.extend(shared.map(|cores| (Sign::SharedCpu, cores)));
         if let Some(disk) = database.and_then(|database| database.disk) {
             signs.extend([(Sign::Disk, disk.used as f64), (Sign::DiskLimit, disk.total as f64)]);
         }

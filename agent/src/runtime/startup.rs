@@ -157,7 +157,7 @@ pub(super) async fn start<M: Machine>(
         vitals.watch_old_data(settings.driver.as_ref());
         vitals.watch_backup_keys(settings.driver.as_ref(), settings.address);
         super::top::start(settings, &executor.driver_runtime, executor.board.clone());
-        vitals.watch_signs(settings.driver.as_ref(), executor.board.clone(), executor.launcher.socket(), own_pod);
+        vitals.watch_signs(&settings.driver, executor.board.clone(), executor.launcher.socket(), own_pod);
     }
     vitals.watch_commits(&settings.driver, &executor.driver_runtime, settings.address, probe_target.subscribe());
     tracing::info!(pilot = %cx.id, policy = %policy.hash(), "pilot started");

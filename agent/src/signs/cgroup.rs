@@ -7,6 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 const CPU: &str = "database_cpu_seconds";
+const OWN_CPU: &str = "database_own_cpu_seconds";
 const CPU_LIMIT: &str = "database_cpu_limit_cores";
 const CPU_REQUEST: &str = "database_cpu_request_cores";
 const PERIODS: &str = "database_cpu_periods";
@@ -16,6 +17,7 @@ const MEMORY_LIMIT: &str = "database_memory_limit_bytes";
 
 pub(crate) const SIGNS: Sources = &[
     (Sign::Cpu, Source::Rate(&[CPU])),
+    (Sign::OwnCpu, Source::Rate(&[OWN_CPU])),
     (Sign::CpuRequest, Source::Sum(&[CPU_REQUEST])),
     (Sign::CpuLimit, Source::Sum(&[CPU_LIMIT])),
     (Sign::Throttled, Source::Ratio(THROTTLED, &[PERIODS])),
@@ -34,6 +36,9 @@ const UNRECLAIMABLE_V2: [&str; 5] = ["anon", "shmem", "kernel_stack", "pagetable
 #[serde(default)]
 pub(crate) struct Usage {
     pub(crate) cpu_seconds: Option<f64>,
+    /// The part that has served no client. The agent adds it up from the threads.
+    #[serde(skip)]
+    pub(crate) own_cpu_seconds: Option<f64>,
     cpu_limit: Option<f64>,
     /// The agent takes this from the pod, because a cgroup's weight does not tell it.
     #[serde(skip)]
@@ -51,16 +56,10 @@ pub(crate) struct Usage {
 }
 
 impl Usage {
-    /// The usage of this process's cgroup. One that it shares with a process outside its pod is no container, and is left out.
+    /// The usage of this process's cgroup.
     pub(crate) fn of_own_container() -> Self {
-        let own = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-        let parent = fs::read_to_string(format!("/proc/{}/cgroup", ancestor_outside_pod()));
-        let parent = parent.unwrap_or_default();
-        let groups: Vec<&str> = own.lines().filter(|line| !parent.lines().any(|shared| shared == *line)).collect();
-        Self::parse(|file| {
-            let controller = file.split('.').next()?;
-            groups.iter().find_map(|group| fs::read_to_string(directory(group, controller)?.join(file)).ok())
-        })
+        let groups = own_groups();
+        Self::parse(|file| read(&groups, file.split('.').next()?, file))
     }
 
     /// Reads the files of either version.
@@ -77,6 +76,7 @@ impl Usage {
                 None => number("cpuacct.usage", 0).map(|nanos| nanos / 1e9),
             },
             cpu_limit: quota.zip(period).map(|(quota, period)| quota / period),
+            own_cpu_seconds: None,
             cpu_request: None,
             periods: sum(&cpu, &["nr_periods"]),
             throttled_periods: sum(&cpu, &["nr_throttled"]),
@@ -95,6 +95,7 @@ impl Usage {
     pub(crate) fn figures(&self) -> Vec<Figure> {
         let figures = [
             self.cpu_seconds.map(|value| counter(CPU, "The CPU time of the database's container.", value)),
+            self.own_cpu_seconds.map(|value| counter(OWN_CPU, "The CPU time that has served no client.", value)),
             self.cpu_limit.map(|value| gauge(CPU_LIMIT, "The CPU limit of the database's container.", value)),
             self.cpu_request.map(|value| gauge(CPU_REQUEST, "The CPU request of the database's container.", value)),
             self.periods.map(|value| counter(PERIODS, "Scheduling periods under the CPU limit.", value)),
@@ -104,6 +105,23 @@ impl Usage {
         ];
         figures.into_iter().flatten().collect()
     }
+}
+
+/// The processes whose CPU time [`Usage`] has.
+pub(super) fn processes() -> Vec<u32> {
+    let list = read(&own_groups(), "cpuacct", "cgroup.procs").unwrap_or_default();
+    list.lines().filter_map(|pid| pid.parse().ok()).collect()
+}
+
+/// This process's cgroups. One that it shares with a process outside its pod is no container, and is left out.
+fn own_groups() -> Vec<String> {
+    let own = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    let parent = fs::read_to_string(format!("/proc/{}/cgroup", ancestor_outside_pod())).unwrap_or_default();
+    own.lines().filter(|line| !parent.lines().any(|shared| shared == *line)).map(str::to_owned).collect()
+}
+
+fn read(groups: &[String], controller: &str, file: &str) -> Option<String> {
+    groups.iter().find_map(|group| fs::read_to_string(directory(group, controller)?.join(file)).ok())
 }
 
 /// The nearest ancestor that is no wrapper such as `tini`. The kubelet gives a wrapper the pod's variables. 0 if there is none.

@@ -21,8 +21,8 @@ enum Formula {
     Scaled(Sign, f64),
     /// The first sign as a percentage of the second.
     Percent(Sign, Sign),
-    /// The first sign without the second, which is missing if it is zero.
-    Rest(Sign, Sign),
+    /// The first sign without the others, which may be missing.
+    Rest(Sign, &'static [Sign]),
     /// Zero, if this other sign shows that the member is being measured. A mean over no requests is missing, for example.
     ZeroBeside(Sign),
 }
@@ -32,6 +32,8 @@ const FORMULAS: &[(Measure, Formula)] = &[
     (Measure::CpuPercent, Formula::Percent(Sign::Cpu, Sign::CpuRequest)),
     // Kubernetes takes the limit as the request if there is none.
     (Measure::CpuPercent, Formula::Percent(Sign::Cpu, Sign::CpuLimit)),
+    (Measure::SharedCpu, Formula::Percent(Sign::SharedCpu, Sign::CpuRequest)),
+    (Measure::SharedCpu, Formula::Percent(Sign::SharedCpu, Sign::CpuLimit)),
     (Measure::CpuCores, Formula::Scaled(Sign::Cpu, 1.0)),
     (Measure::CpuThrottled, Formula::Scaled(Sign::Throttled, 100.0)),
     (Measure::CpuThrottled, Formula::ZeroBeside(Sign::Cpu)),
@@ -40,14 +42,16 @@ const FORMULAS: &[(Measure, Formula)] = &[
     (Measure::HeapPercent, Formula::Percent(Sign::Heap, Sign::HeapLimit)),
     (Measure::Connections, Formula::Scaled(Sign::Connections, 1.0)),
     (Measure::ConnectionsPercent, Formula::Percent(Sign::Connections, Sign::ConnectionLimit)),
-    (Measure::Requests, Formula::Scaled(Sign::Requests, 1.0)),
+    (Measure::SharedConnections, Formula::Scaled(Sign::SharedConnections, 1.0)),
+    (Measure::Requests, Formula::Rest(Sign::Requests, &[Sign::OwnRequests])),
+    (Measure::HotShard, Formula::Scaled(Sign::HotShard, 1.0)),
     (Measure::RequestLatency, Formula::Scaled(Sign::Latency, 1000.0)),
     (Measure::RequestLatency, Formula::Scaled(Sign::LatencyP99, 1000.0)),
     (Measure::RequestLatency, Formula::ZeroBeside(Sign::Requests)),
     (Measure::Queued, Formula::Scaled(Sign::Queued, 1.0)),
     (Measure::Rejections, Formula::Scaled(Sign::Rejections, 1.0)),
-    (Measure::Reads, Formula::Scaled(Sign::Reads, 1.0)),
-    (Measure::Reads, Formula::Rest(Sign::Requests, Sign::Writes)),
+    (Measure::Reads, Formula::Rest(Sign::Reads, &[Sign::OwnReads])),
+    (Measure::Reads, Formula::Rest(Sign::Requests, &[Sign::Writes, Sign::OwnRequests])),
     (Measure::Writes, Formula::Scaled(Sign::Writes, 1.0)),
     (Measure::Writes, Formula::ZeroBeside(Sign::Requests)),
     (Measure::ReadLatency, Formula::Scaled(Sign::ReadLatency, 1000.0)),
@@ -74,7 +78,10 @@ impl Formula {
         match self {
             Self::Scaled(one, factor) => Some(sign(one)? * factor),
             Self::Percent(part, whole) => Some((100.0 * sign(part)? / sign(whole)?).round()),
-            Self::Rest(all, part) => Some((sign(all)? - sign(part).unwrap_or(0.0)).max(0.0)),
+            Self::Rest(all, parts) => {
+                let others: f64 = parts.iter().filter_map(|part| sign(*part)).sum();
+                Some(sign(all)? - others).map(|rest| if rest > 0.0 { rest } else { 0.0 })
+            }
             Self::ZeroBeside(other) => sign(other).map(|_| 0.0),
         }
     }
@@ -194,6 +201,17 @@ mod tests {
     }
 
     #[test]
+    fn requests_of_pilots_and_members_are_left_out() {
+        let counted = |signs: &[(Sign, f64)]| {
+            let facts = facts(signs, &TRAITS, true);
+            (facts["requests.perSecond"], facts["reads.perSecond"])
+        };
+        let writing = [(Sign::Requests, 180.0), (Sign::OwnRequests, 30.0), (Sign::Writes, 13.0)];
+        assert_eq!(counted(&writing), (150.0, 137.0));
+        assert_eq!(counted(&[&writing[..], &[(Sign::Reads, 24.0), (Sign::OwnReads, 24.5)]].concat()), (150.0, 0.0));
+    }
+
+    #[test]
     fn forecast_leaves_out_the_samples_of_a_join() {
         let mut history = History::default();
         for sample in 0..100 {
@@ -229,7 +247,8 @@ mod tests {
             let driver = registry::named(profile.name).unwrap().build(DriverArgs::default()).unwrap();
             let traits = driver.traits();
             let sources = driver.health().unwrap().vital_signs().iter().chain(crate::signs::cgroup::SIGNS);
-            let signs: Vec<_> = sources.map(|(sign, _)| (*sign, 5.0)).chain([(Sign::Disk, 5.0)]).collect();
+            let signs: Vec<_> =
+                sources.map(|(sign, _)| (*sign, 5.0)).chain([(Sign::Disk, 5.0), (Sign::SharedCpu, 5.0)]).collect();
             let found = facts(&signs, traits, true);
             for measure in Measure::ALL.iter().copied().filter(|measure| traits.has_measure(*measure)) {
                 let is_reported = reported.contains(&measure) || (!traits.has_primary && OF_TRAFFIC.contains(&measure));

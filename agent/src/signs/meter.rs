@@ -29,7 +29,8 @@ impl Meter {
             Source::Highest(name) => parts(figures, name)?.iter().map(|(_, value)| *value).reduce(f64::max),
             Source::Parts(name, wanted) => {
                 let selected = parts(figures, name)?.iter().filter(|(part, _)| wanted.contains(part));
-                Some(selected.map(|(_, value)| value).sum())
+                // `sum` of no parts would be -0.
+                Some(selected.fold(0.0, |sum, (_, value)| sum + value))
             }
             Source::Rate(names) => Some(growth(names)? / (read_at - earlier?.0).as_secs_f64()),
             Source::PartRate(name, wanted) => {

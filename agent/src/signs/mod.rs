@@ -7,9 +7,11 @@ pub(crate) mod history;
 pub(crate) mod ledger;
 pub(crate) mod meter;
 pub(crate) mod recent;
+pub(crate) mod shared_cpu;
 mod slowdown;
 #[cfg(test)]
 mod slowdown_tests;
 pub(crate) mod succession;
 #[cfg(test)]
 mod tests;
+pub(crate) mod threads;

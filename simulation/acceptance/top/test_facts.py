@@ -3,6 +3,8 @@
 import json
 import re
 import socket
+import statistics
+import time
 import urllib.request
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
@@ -18,7 +20,7 @@ from support.commands import Failed, eventually, note, repeating, run
 from top.cgroup import BALLAST_GIB, contained
 from top.cluster import Cluster
 from top.loads import REQUESTS, Requests, steady
-from top.test_others import CQL_STARTUP, cql
+from top.test_others import CQL_STARTUP, cql, post
 from top.test_sql import connect
 
 pytestmark = pytest.mark.databases(*REQUESTS)
@@ -27,6 +29,9 @@ type Facts = dict[str, float]
 
 ZONE = "Asia/Kathmandu"
 OF_CONTAINER = ("cpu.", "memory.")
+WITH_PRIMARY = ["postgresql", "mysql", "mongodb"]
+# The requests a second that a member without clients stays below.
+PROBES = 3
 
 
 def table(page: str, heading: str) -> list[list[str]]:
@@ -112,11 +117,11 @@ def requests(cluster: Cluster) -> Iterator[Requests]:
 
 @pytest.fixture(scope="module")
 def idle(rules: Rules, requests: Requests) -> Facts:
-    """The facts without clients. The pilots' probes are requests too, and a switchover adds many."""
+    """The facts without clients. The pilots' probes count as next to no requests."""
     names = [name for name in rules.names if not name.startswith(OF_CONTAINER)]
     return rules.until(
         "the idle facts",
-        lambda facts: are_known(names, facts) and facts["requests.perSecond.sum"] < 30 * facts["cluster.members"],
+        lambda facts: are_known(names, facts) and facts["requests.perSecond.sum"] < PROBES * facts["cluster.members"],
     )
 
 
@@ -161,7 +166,12 @@ def test_facts_count_connections(cluster: Cluster, rules: Rules, idle: Facts, st
             # Each server allows 50 connections, and may reserve some of them.
             if not 35 < 100 * facts["connections.open.sum"] / facts["connections.usedPercent.sum"] < 55:
                 return False
-        return abs(facts["connections.open.sum"] - idle["connections.open.sum"] - added) <= 5
+        # The drivers of these two connect to every member.
+        shared = 0 if cluster.name in ["mongodb", "cassandra"] else added
+        return (
+            abs(facts["connections.open.sum"] - idle["connections.open.sum"] - added) <= 5
+            and abs(facts["connections.shared.sum"] - shared) <= 5 * facts["cluster.members"]
+        )
 
     rules.until("the connections", follows)
 
@@ -196,3 +206,67 @@ def test_facts_measure_the_container(cluster: Cluster, rules: Rules, requests: R
     with repeating(requests.write, 0.01):
         rules.until("the CPU and the memory", follows)
         rules.until("all facts", lambda facts: are_known(rules.names, facts))
+
+
+def recent_facts(pilot: Any) -> Facts:
+    """The means of a member's last three samples."""
+    url = pilot["stateUrl"].removesuffix("state") + "facts"
+    history = json.load(urllib.request.urlopen(url, timeout=30))["facts"]
+    return {name: statistics.mean(series[-3:]) for name, series in history.items() if None not in series[-3:]}
+
+
+def await_facts(what: str, pilot: Any, holds: Callable[[Facts], bool]) -> Facts:
+    def check() -> Facts:
+        facts = recent_facts(pilot)
+        if "cpu.sharedPercent" not in facts or "requests.perSecond" not in facts or not holds(facts):
+            raise Failed(f"{pilot['name']}: {facts}")
+        return facts
+
+    facts = eventually(what, check, 120, 3)
+    shown = ["cpu.usedPercent", "cpu.sharedPercent", "requests.perSecond", "reads.perSecond", "writes.perSecond"]
+    note(f"{what}, {pilot['name']}: { ({name: round(facts[name], 1) for name in shown}) }")
+    return facts
+
+
+@pytest.mark.databases(*(name for name in REQUESTS if name != "etcd"))
+def test_shared_load_is_that_of_the_clients(cluster: Cluster, requests: Requests, stack: ExitStack) -> None:
+    """With `--members 3`, it also checks the replicas under the primary's writes."""
+    for pilot in cluster.pilots():
+        stack.enter_context(contained(pilot["databasePid"], 0.5, 2 << 30))
+
+    def is_about_none(facts: Facts) -> bool:
+        return facts["cpu.sharedPercent"] <= max(1, facts["cpu.usedPercent"] / 4) and facts["requests.perSecond"] < PROBES
+
+    for pilot in cluster.pilots():
+        await_facts("no clients", pilot, is_about_none)
+    own = recent_facts(cluster.pilot())["cpu.usedPercent"]
+
+    if cluster.name in WITH_PRIMARY:
+        with steady(requests.write):
+            # Only then do three samples cover nothing but writes.
+            time.sleep(10)
+            await_facts("only writes", cluster.pilot(), lambda facts: facts["reads.perSecond"] < PROBES)
+            for replica in cluster.replicas():
+                await_facts("only writes", replica, is_about_none)
+
+    def counts_reads(facts: Facts) -> bool:
+        added = facts["cpu.usedPercent"] - own
+        return facts["reads.perSecond"] > 50 and facts["cpu.sharedPercent"] > 0.7 * added > 2 and facts["writes.perSecond"] < PROBES
+
+    with repeating(requests.read, 0.001):
+        await_facts("only reads", cluster.pilot(), counts_reads)
+
+
+@pytest.mark.databases("opensearch", "elasticsearch")
+def test_gets_count_and_show_a_hot_shard(cluster: Cluster, rules: Rules, stack: ExitStack) -> None:
+    post(cluster, "/hot.shard", {"settings": {"number_of_shards": 1, "number_of_replicas": 0}}, "PUT")
+    stack.callback(post, cluster, "/hot.shard", None, "DELETE")
+    post(cluster, "/hot.shard/_doc/1", {"note": "x"}, "PUT")
+
+    def are_counted(facts: Facts) -> bool:
+        return all(0.7 < facts[f"{name}.perSecond.sum"] / rate() < 1.3 for name in ["requests", "reads"])
+
+    with steady(lambda: post(cluster, "/hot.shard/_doc/1", None, "GET")) as rate:
+        rules.until("one shard", lambda facts: are_counted(facts) and facts["requests.hotShardPercent.sum"] >= 90)
+        post(cluster, "/hot.shard/_settings", {"auto_expand_replicas": "0-all"}, "PUT")
+        rules.until("a copy for each member", lambda facts: are_counted(facts) and not facts["requests.hotShardPercent.sum"])

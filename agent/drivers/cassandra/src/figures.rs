@@ -4,7 +4,7 @@ use super::connections;
 use super::cql::rows;
 use super::settings::Settings;
 use super::wire::{Connection, CqlError};
-use driver_core::health::signs::{Sign, Source, Sources, gauge};
+use driver_core::health::signs::{self, Sign, Source, Sources, gauge};
 use driver_core::volume::Volume;
 use driver_core::{Figure, FigureKind, traffic};
 use std::net::SocketAddr;
@@ -12,8 +12,11 @@ use std::time::Duration;
 
 pub(super) const SIGNS: Sources = &[
     (Sign::Requests, Source::Rate(&["cassandra_requests"])),
+    (Sign::ReplicaRequests, Source::Rate(&["cassandra_replica_requests"])),
     (Sign::LatencyP99, Source::Highest("cassandra_request_slow_seconds")),
     (Sign::Connections, Source::Sum(&["cassandra_client_connections"])),
+    // Drivers connect to every member, so a new one takes no connection from this one.
+    (Sign::SharedConnections, Source::Parts("cassandra_client_connections", &[])),
     (
         Sign::Queued,
         Source::Parts("cassandra_pool_pending_tasks", &["Native-Transport-Requests", "ReadStage", "MutationStage"]),
@@ -40,6 +43,11 @@ const REQUESTS: [(&str, &str); 3] = [
     ("read", "SELECT keyspace_name, count, p99th_ms FROM system_views.coordinator_read_latency"),
     ("range", "SELECT keyspace_name, count, p99th_ms FROM system_views.coordinator_scan_latency"),
     ("write", "SELECT keyspace_name, count, p99th_ms FROM system_views.coordinator_write_latency"),
+];
+/// The same for what it answers as a replica, also for the clients of another datacenter.
+const REPLICA_REQUESTS: [&str; 2] = [
+    "SELECT keyspace_name, count FROM system_views.local_read_latency",
+    "SELECT keyspace_name, count FROM system_views.local_write_latency",
 ];
 /// Cassandra's own keyspaces. Most requests to them are the pilot's probes, several each second.
 pub(super) const SYSTEM: [&str; 5] = ["system", "system_auth", "system_distributed", "system_schema", "system_traces"];
@@ -105,11 +113,23 @@ pub(super) async fn look(
         counted.requests.push((kind, tables.into_iter().map(|(_, count, slow)| (count, slow)).collect()));
     }
     let mut all = figures(&counted);
+    all.push(of_replica(connection).await?);
     match of_storage(connection, settings).await {
         Ok(figures) => all.extend(figures),
         Err(error) => tracing::debug!(%error, "cannot read the hints, tombstones and partition sizes"),
     }
     Ok((all, [counter(&counted, &["read", "range"]), counter(&counted, &["write"])]))
+}
+
+async fn of_replica(connection: &mut Connection) -> Result<Figure, CqlError> {
+    let mut total = 0;
+    for statement in REPLICA_REQUESTS {
+        let mut tables = rows::<(String, Option<i64>)>(connection, statement).await?;
+        tables.retain(|(keyspace, _)| !SYSTEM.contains(&keyspace.as_str()));
+        total += tables.iter().filter_map(|(_, count)| *count).sum::<i64>();
+    }
+    let help = "Reads and writes of this member's replicas, without those to system keyspaces.";
+    Ok(signs::counter("cassandra_replica_requests", help, number(total)))
 }
 
 /// The pending hints, and the worst of the users' tables.

@@ -4,6 +4,7 @@ pub mod crashes;
 pub mod scan_pace;
 pub mod signs;
 pub mod sizes;
+pub mod threads;
 pub mod waits;
 
 use crate::health::crashes::CrashSigns;
@@ -83,6 +84,11 @@ pub trait HealthDriver: Send + Sync {
     /// How the driver's figures give the member's vital signs.
     fn vital_signs(&self) -> crate::health::signs::Sources {
         &[]
+    }
+
+    /// The server's threads that work for no client, if it can tell them from the others. Must not block.
+    fn own_threads(&self) -> Option<threads::OwnThreads> {
+        None
     }
 
     /// The server's crashes, if a supervisor hides them from the launcher. Must not block.

@@ -50,6 +50,10 @@ impl HealthDriver for Mongo {
         crate::details::SIGNS
     }
 
+    fn own_threads(&self) -> Option<driver_core::health::threads::OwnThreads> {
+        self.shared().own_threads.clone()
+    }
+
     fn tolerance(&self) -> Option<Tolerance> {
         self.shared().tolerance.clone()
     }

@@ -1,11 +1,13 @@
 //! What is read less often than the state: the oplog's extent and the metrics.
 
+use crate::own_load;
 use crate::tolerance::Concerns;
 use crate::waits::{self, LONG_STATEMENTS, WAIT_SECONDS};
 use crate::wire::{Client, WireError, integer, within};
 use bson::{Document, doc};
 use driver_core::health::signs;
 use driver_core::health::signs::{Sign, Source, Sources};
+use driver_core::health::threads::OwnThreads;
 use driver_core::health::waits::{Sample, Wait};
 use driver_core::{Figure, FigureKind};
 use std::time::Duration;
@@ -16,12 +18,16 @@ pub(crate) const SIGNS: Sources = &[
     (Sign::Requests, Source::Rate(&["mongodb_operations"])),
     (Sign::Latency, Source::Ratio("mongodb_operation_seconds", &["mongodb_operations"])),
     (Sign::Reads, Source::Rate(&["mongodb_reads"])),
+    (Sign::OwnRequests, Source::Rate(&[OPLOG_READS])),
+    (Sign::OwnReads, Source::Rate(&[OPLOG_READS])),
     (Sign::Writes, Source::Rate(&["mongodb_writes"])),
     (Sign::ReadLatency, Source::Ratio("mongodb_read_seconds", &["mongodb_reads"])),
     (Sign::WriteLatency, Source::Ratio("mongodb_write_seconds", &["mongodb_writes"])),
     (Sign::ConnectionLimit, Source::Sum(&["mongodb_connections", "mongodb_connections_available"])),
     (Sign::LockWaits, Source::Sum(&["mongodb_blocked_operations"])),
     (Sign::Connections, Source::Sum(&["mongodb_connections"])),
+    // Drivers connect to every member, so a new one could take only the connections that are at work.
+    (Sign::SharedConnections, Source::Rate(&[WAIT_SECONDS])),
     (Sign::LongestLockWait, Source::Sum(&["mongodb_longest_lock_wait_seconds"])),
     (Sign::OldestTransaction, Source::Sum(&["mongodb_longest_transaction_seconds"])),
     (Sign::Lag, Source::Sum(&["mongodb_replication_lag_seconds"])),
@@ -40,6 +46,8 @@ pub(crate) const SIGNS: Sources = &[
     Wait::Client.sampled(WAIT_SECONDS),
     (Sign::LongRunning, Source::Sum(&[LONG_STATEMENTS])),
 ];
+
+const OPLOG_READS: &str = "mongodb_oplog_reads";
 
 /// These commands take locks, and must not hold up the probe.
 const READ_WITHIN: Duration = Duration::from_millis(1500);
@@ -116,6 +124,7 @@ pub(crate) struct Details {
     pub(crate) oplog: Option<Oplog>,
     pub(crate) sample: Option<Sample>,
     pub(crate) concerns: Option<Concerns>,
+    pub(crate) own_threads: Option<OwnThreads>,
     figures: Vec<Figure>,
 }
 
@@ -125,6 +134,7 @@ pub(crate) struct Oplog {
     window: Duration,
     used: i64,
     size: i64,
+    reads: Option<i64>,
 }
 
 impl Oplog {
@@ -149,6 +159,9 @@ impl Details {
         let status = client.admin(command).await?;
         self.figures = exported(&status);
         self.oplog = Some(read_oplog(client).await?);
+        let reads = self.oplog.and_then(|oplog| oplog.reads);
+        let help = "Reads of the oplog, as by other members and the pilot.";
+        self.figures.extend(reads.map(|count| signs::counter(OPLOG_READS, help, count as f64)));
         let (figures, mut sample) = current_operations(client).await?;
         self.figures.extend(figures);
         sample.disk_seconds = sum_at(&status, &DISK_MICROS).map(|micros| micros / 1e6);
@@ -156,6 +169,8 @@ impl Details {
             sum_at(&status, &["wiredTiger/log/log sync time duration (usecs)"]).map(|micros| micros / 1e6);
         self.sample = Some(sample);
         self.concerns = Some(Concerns::read(client).await?);
+        let connections = number_at(&status, "connections/current").unwrap_or(i64::MAX);
+        self.own_threads = Some(own_load::threads(client, connections, MAX_MILLIS).await?);
         Ok(())
     }
 
@@ -276,8 +291,8 @@ async fn read_oplog(client: &mut Client) -> Result<Oplog, WireError> {
     let stats = doc! {
         "aggregate": "oplog.rs",
         "pipeline": [
-            { "$collStats": { "storageStats": {} } },
-            { "$project": { "size": "$storageStats.size", "most": "$storageStats.maxSize" } },
+            { "$collStats": { "storageStats": {}, "latencyStats": {} } },
+            { "$project": { "size": "$storageStats.size", "most": "$storageStats.maxSize", "reads": "$latencyStats.reads.ops" } },
         ],
         "cursor": {},
         "maxTimeMS": MAX_MILLIS,
@@ -286,7 +301,12 @@ async fn read_oplog(client: &mut Client) -> Result<Oplog, WireError> {
     let (Some(used), Some(size)) = (integer(&stats, "size"), integer(&stats, "most")) else {
         return Err(WireError::Unreadable("the oplog has no size".to_owned()));
     };
-    Ok(Oplog { window: Duration::from_secs(last.saturating_sub(first).into()), used, size })
+    Ok(Oplog {
+        window: Duration::from_secs(last.saturating_sub(first).into()),
+        used,
+        size,
+        reads: integer(&stats, "reads"),
+    })
 }
 
 /// The seconds of the oplog's first entry, or with the direction -1 of its last.

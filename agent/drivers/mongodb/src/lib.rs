@@ -20,6 +20,7 @@ mod former;
 mod import;
 mod launch;
 mod own_entry;
+mod own_load;
 mod prepare;
 mod primary;
 mod probe;
@@ -99,6 +100,7 @@ struct Mongo {
 struct Shared {
     report: AdminReport,
     figures: Vec<Figure>,
+    own_threads: Option<driver_core::health::threads::OwnThreads>,
     early_probe: Option<Instant>,
     /// The last probe that showed the members. It is taken when the process ends.
     last_seen: Option<Observation>,

@@ -8,13 +8,18 @@ use driver_core::health::waits::{LONG_SECONDS, Sample, Wait};
 pub(crate) const WAIT_SECONDS: &str = "mongodb_wait_seconds";
 pub(crate) const LONG_STATEMENTS: &str = "mongodb_long_operations";
 
+/// The expression for an entry of `$currentOp` that is no client's. The pilots and the server's threads name no driver.
+pub(crate) fn is_internal() -> Document {
+    let driver = doc! { "$ifNull": ["$clientMetadata.driver.name", ""] };
+    doc! { "$regexMatch": { "input": driver, "regex": format!("^($|{})", MEMBER_DRIVERS.join("|")) } }
+}
+
 /// The stage after `$currentOp` that gives each operation of a client its class, in the field `wait`.
 pub(crate) fn classify() -> Document {
     let has = |field: &str| doc! { "$ne": [{ "$type": field }, "missing"] };
-    let driver = doc! { "$ifNull": ["$clientMetadata.driver.name", ""] };
-    // The pilots and the server's threads name no driver. Monitors and tailing cursors wait on purpose.
+    // Monitors and tailing cursors wait on purpose.
     let is_ignored = doc! { "$or": [
-        { "$regexMatch": { "input": driver, "regex": format!("^($|{})", MEMBER_DRIVERS.join("|")) } },
+        is_internal(),
         has("$command.maxAwaitTimeMS"),
         "$cursor.awaitData",
     ] };

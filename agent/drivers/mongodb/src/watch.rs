@@ -143,6 +143,7 @@ impl Mongo {
         shared.report = AdminReport::default();
         shared.tolerance = None;
         shared.figures.clear();
+        shared.own_threads = None;
         shared.early_probe = None;
     }
 
@@ -155,6 +156,7 @@ impl Mongo {
                 // A slow answer must not lift the hold on a restart.
                 details.oplog = details.oplog.or(watched.details.oplog);
                 details.concerns = details.concerns.or(watched.details.concerns);
+                details.own_threads = details.own_threads.or(watched.details.own_threads.take());
                 if let Some(sample) = details.sample {
                     watched.waits.add(sample);
                 }
@@ -181,6 +183,7 @@ impl Mongo {
         shared.report = report;
         shared.tolerance = tolerance::of(&seen, watched.details.concerns);
         shared.figures = watched.details.figures(&seen);
+        shared.own_threads.clone_from(&watched.details.own_threads);
         if watched.details.sample.is_some() {
             shared.figures.extend(watched.waits.figures(WAIT_SECONDS, LONG_STATEMENTS));
         }

@@ -23,6 +23,7 @@ mod figures;
 mod files;
 mod filters;
 mod history;
+mod hot_shard;
 mod launch;
 pub mod load;
 mod overrides;

@@ -1,5 +1,6 @@
 //! The node's load, and the cluster's room for shards, as metrics.
 
+use super::hot_shard::HOT_SHARD;
 use driver_core::Figure;
 use driver_core::health::signs::{DeclaredLimit, Sign, Source, Sources, counter, gauge};
 use protocol::health::bottleneck::{Bottleneck, BottleneckCause};
@@ -9,6 +10,9 @@ pub(crate) const SIGNS: Sources = &[
     (Sign::Requests, Source::Rate(&["search_requests"])),
     (Sign::Latency, Source::Ratio("search_request_seconds", &["search_requests"])),
     (Sign::Connections, Source::Sum(&["search_http_connections"])),
+    (Sign::SharedConnections, Source::Sum(&["search_http_connections"])),
+    (Sign::Running, Source::Sum(&["search_running_queries"])),
+    (Sign::HotShard, Source::Sum(&[HOT_SHARD])),
     (Sign::Queued, Source::Sum(&["search_pool_queued_tasks"])),
     (Sign::Rejections, Source::Rate(&["search_rejections", "search_breaker_trips"])),
     (Sign::Heap, Source::Sum(&["search_heap_used_bytes"])),
@@ -31,7 +35,7 @@ pub const SHARD_LIMIT: DeclaredLimit = DeclaredLimit {
 };
 
 /// The request for all that [`of_node`] reads.
-pub(crate) const STATS: &str = "/_nodes/_local/stats/indices,jvm,thread_pool,breaker,http,indexing_pressure/store,search,indexing\
+pub(crate) const STATS: &str = "/_nodes/_local/stats/indices,jvm,thread_pool,breaker,http,indexing_pressure/store,search,get,indexing\
     ?filter_path=nodes.*.indices,nodes.*.jvm.mem.heap_*,nodes.*.thread_pool.search,nodes.*.thread_pool.write,\
     nodes.*.thread_pool.get,nodes.*.breakers.*.tripped,nodes.*.http.current_open,nodes.*.indexing_pressure.memory.total";
 /// Closed indices do not count against the limit.
@@ -42,9 +46,16 @@ pub(crate) const SETTINGS: &str = "*.cluster.max_shards_per_node,*.cluster.routi
 /// Each part of a figure, with the statistics that add up to it.
 type Parts = &'static [(&'static str, &'static [&'static str])];
 
-const REQUESTS: Parts = &[("query", &["/indices/search/query_total"]), ("index", &["/indices/indexing/index_total"])];
-const MILLIS: Parts =
-    &[("query", &["/indices/search/query_time_in_millis"]), ("index", &["/indices/indexing/index_time_in_millis"])];
+const REQUESTS: Parts = &[
+    ("query", &["/indices/search/query_total"]),
+    ("get", &["/indices/get/total"]),
+    ("index", &["/indices/indexing/index_total"]),
+];
+const MILLIS: Parts = &[
+    ("query", &["/indices/search/query_time_in_millis"]),
+    ("get", &["/indices/get/time_in_millis"]),
+    ("index", &["/indices/indexing/index_time_in_millis"]),
+];
 const QUEUED: Parts = &[
     ("search", &["/thread_pool/search/queue"]),
     ("write", &["/thread_pool/write/queue"]),
@@ -70,6 +81,45 @@ const TRIPPED: Parts = &[
     ("inflight_requests", &["/breakers/inflight_requests/tripped", "/breakers/in_flight_requests/tripped"]),
 ];
 
+/// What a node or a shard has counted of its requests.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub(crate) struct Work {
+    pub(crate) reads: f64,
+    pub(crate) read_millis: f64,
+    pub(crate) writes: f64,
+    pub(crate) write_millis: f64,
+}
+
+impl Work {
+    pub(crate) fn requests(&self) -> f64 {
+        self.reads + self.writes
+    }
+
+    pub(crate) fn millis(&self) -> f64 {
+        self.read_millis + self.write_millis
+    }
+
+    pub(crate) fn without(self, earlier: Self) -> Self {
+        Self {
+            reads: self.reads - earlier.reads,
+            read_millis: self.read_millis - earlier.read_millis,
+            writes: self.writes - earlier.writes,
+            write_millis: self.write_millis - earlier.write_millis,
+        }
+    }
+}
+
+/// The work in the statistics of a shard, or of all indices of a node.
+pub(crate) fn work(stats: &Value) -> Work {
+    let number = |group: &str, name: &str| stats[group][name].as_f64().unwrap_or_default();
+    Work {
+        reads: number("search", "query_total") + number("get", "total"),
+        read_millis: number("search", "query_time_in_millis") + number("get", "time_in_millis"),
+        writes: number("indexing", "index_total"),
+        write_millis: number("indexing", "index_time_in_millis"),
+    }
+}
+
 pub(crate) fn of_node(node: &Value) -> Vec<Figure> {
     let number = |path: &str| node.pointer(path)?.as_f64();
     let by = |label, parts: Parts, figure: Figure| {
@@ -77,12 +127,13 @@ pub(crate) fn of_node(node: &Value) -> Vec<Figure> {
         let parts = parts.iter().filter_map(|(part, paths)| Some((*part, sum(paths)?))).collect();
         Figure { label, parts, ..figure }
     };
-    let mut time = by("request", MILLIS, counter("search_request_seconds", "The time of queries and indexing.", 0.0));
+    let mut time =
+        by("request", MILLIS, counter("search_request_seconds", "The time of queries, gets and indexing.", 0.0));
     for (_, value) in &mut time.parts {
         *value /= 1000.0;
     }
     let mut figures = vec![
-        by("request", REQUESTS, counter("search_requests", "Shard queries and indexed documents.", 0.0)),
+        by("request", REQUESTS, counter("search_requests", "Shard queries, gets and indexed documents.", 0.0)),
         time,
         by("pool", QUEUED, gauge("search_pool_queued_tasks", "Tasks that wait for a thread.", 0.0)),
         by("by", REJECTED, counter("search_rejections", "Requests that found a queue or buffer full.", 0.0)),
@@ -92,6 +143,7 @@ pub(crate) fn of_node(node: &Value) -> Vec<Figure> {
     for (path, name, help) in [
         ("/jvm/mem/heap_used_in_bytes", "search_heap_used_bytes", "The used part of the heap."),
         ("/jvm/mem/heap_max_in_bytes", "search_heap_size_bytes", "The largest size of the heap."),
+        ("/indices/search/query_current", "search_running_queries", "Shard queries that run now."),
         ("/http/current_open", "search_http_connections", "Open HTTP connections, including the pilot's."),
     ] {
         figures.extend(number(path).map(|value| gauge(name, help, value)));

@@ -5,6 +5,7 @@
 use super::client::{ApiError, Client, Endpoint};
 use super::cluster::{Reader, Snapshot};
 use super::history::History;
+use super::hot_shard::{HotShard, Place};
 use super::{Product, explain, load, overrides, watermark};
 use driver_core::Figure;
 use driver_core::traffic::{Counter, Latency, Meter};
@@ -38,6 +39,7 @@ pub(super) struct Prober {
     usage_read: Option<Instant>,
     load: Option<u64>,
     meter: Meter,
+    hot_shard: HotShard,
     /// The metrics of the node's load, and when they were read.
     figures: Option<(Instant, Vec<Figure>)>,
     /// The health of the open indices, and the UUID of the cluster state that it belongs to.
@@ -62,9 +64,8 @@ pub(super) enum Contact {
     Silent,
 }
 
-fn counter(stats: &Value, operation: &str) -> Option<Counter> {
-    let millis = stats[format!("{operation}_time_in_millis")].as_f64()?;
-    Some(Counter { requests: stats[format!("{operation}_total")].as_f64()?, latency: Latency::Total(millis / 1000.0) })
+fn counter(requests: f64, millis: f64) -> Counter {
+    Counter { requests, latency: Latency::Total(millis / 1000.0) }
 }
 
 impl Prober {
@@ -81,6 +82,7 @@ impl Prober {
             usage_read: None,
             load: None,
             meter: Meter::default(),
+            hot_shard: HotShard::default(),
             figures: None,
             open_shards: Default::default(),
             low_watermark: None,
@@ -160,14 +162,19 @@ impl Prober {
             let (_, figures) = self.figures.insert((Instant::now(), figures));
             let stats = &stats["nodes"][reader.node.as_str()]["indices"];
             self.load = stats["store"]["size_in_bytes"].as_u64();
-            if let Some((reads, writes)) = counter(&stats["search"], "query").zip(counter(&stats["indexing"], "index"))
-            {
-                self.meter.record(Instant::now(), reads, writes);
+            let work = load::work(stats);
+            if stats.is_object() {
+                let reads = counter(work.reads, work.read_millis);
+                self.meter.record(Instant::now(), reads, counter(work.writes, work.write_millis));
             }
             if self.open_shards.0 != snapshot.head.state_uuid {
                 self.open_shards = (snapshot.head.state_uuid.clone(), self.client.get(load::OPEN_SHARDS).await?);
             }
             figures.extend(load::of_shards(&self.open_shards.1, &settings).into_iter().flatten());
+            let data_nodes = self.open_shards.1["number_of_data_nodes"].as_u64().unwrap_or_default();
+            let source = reader.source();
+            let place = Place { node: reader.node.as_str(), source: &source, data_nodes };
+            figures.push(self.hot_shard.read(&mut self.client, place, work).await?);
         }
         Ok(())
     }

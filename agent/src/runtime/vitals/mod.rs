@@ -98,11 +98,9 @@ impl Vitals {
     }
 
     /// Starts sampling the vital signs. `launcher` is the launcher's socket.
-    pub(super) fn watch_signs(&self, driver: &dyn Driver, board: Board, launcher: &Path, pod: OwnPod) {
-        let sources = driver.health().map(|driver| driver.vital_signs()).unwrap_or_default();
+    pub(super) fn watch_signs(&self, driver: &Arc<dyn Driver>, board: Board, launcher: &Path, pod: OwnPod) {
         let limits = self.memory_limits.clone();
-        let sampler =
-            signs::Sampler { board, sources, traits: driver.traits(), launcher: launcher.to_owned(), pod, limits };
+        let sampler = signs::Sampler { board, driver: Arc::clone(driver), launcher: launcher.to_owned(), pod, limits };
         tokio::spawn(signs::sample(sampler, self.recorder.clone()));
     }
 

@@ -6,9 +6,10 @@ use super::own_pod::OwnPod;
 use crate::http::Board;
 use crate::launch::usage_socket;
 use crate::signs::history::SAMPLE_EVERY;
-use driver_core::health::signs::Sources;
-use policies::database::DatabaseTraits;
+use crate::signs::shared_cpu::OwnClock;
+use driver_core::Driver;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 use steps::pilot::Measurement;
 use tokio::sync::watch;
@@ -21,8 +22,7 @@ const REREAD_OTHERWISE: Duration = Duration::from_mins(30);
 /// What the samples are taken from.
 pub(super) struct Sampler {
     pub(super) board: Board,
-    pub(super) sources: Sources,
-    pub(super) traits: &'static DatabaseTraits,
+    pub(super) driver: Arc<dyn Driver>,
     /// The launcher's socket.
     pub(super) launcher: PathBuf,
     pub(super) pod: OwnPod,
@@ -31,7 +31,9 @@ pub(super) struct Sampler {
 
 /// Runs until the pilot stops.
 pub(super) async fn sample(sampler: Sampler, recorder: Recorder) {
-    let Sampler { board, sources, traits, launcher, mut pod, limits } = sampler;
+    let Sampler { board, driver, launcher, mut pod, limits } = sampler;
+    let sources = driver.health().map(|driver| driver.vital_signs()).unwrap_or_default();
+    let mut own_clock = OwnClock::default();
     let mut ticks = interval(SAMPLE_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -40,7 +42,14 @@ pub(super) async fn sample(sampler: Sampler, recorder: Recorder) {
         let usage = usage.inspect_err(|error| tracing::debug!(%error, "cannot read the container's usage"));
         let mut usage = usage.unwrap_or_default();
         usage.cpu_request = pod.cpu_request;
-        let (bottlenecks, facts) = board.sample_signs(sources, traits, &usage);
+        let own_threads = driver.health().and_then(|driver| driver.own_threads());
+        if let Some(own) = own_threads.filter(|_| usage.has_cpu()) {
+            match usage_socket::read_threads(&launcher).await {
+                Ok(threads) => usage.own_cpu_seconds = own_clock.add(&threads, &own),
+                Err(error) => tracing::debug!(%error, "cannot read the CPU time of the container's threads"),
+            }
+        }
+        let (bottlenecks, facts) = board.sample_signs(sources, driver.traits(), &usage);
         if !recorder.record(Measurement::Bottlenecks(bottlenecks)) || !recorder.record(Measurement::Facts(facts)) {
             return;
         }

@@ -41,7 +41,7 @@ section! {
     /// Source: the fact `cpu.sharedPercent`.
     "cpuPercent" cpu_percent: Count = CPU_PERCENT,
 
-    /// The mean number of a replica's client connections. 0 sets no target. MongoDB and Cassandra cannot meet one.
+    /// The mean number of a replica's client connections. On MongoDB only busy ones count, and on Cassandra none. 0 sets no target.
     ///
     /// Raising it saves members. Keep it below the server's limit.
     ///

@@ -10,13 +10,23 @@ use serde::{Deserialize, Serialize};
 pub enum Sign {
     /// Requests or transactions a second.
     Requests,
-    /// Their mean duration.
+    /// Those of them that come from pilots and other members.
+    OwnRequests,
+    /// The mean duration of all.
     Latency,
     /// The 99th percentile of their duration.
     LatencyP99,
     /// The requests a second that only read, if they are not simply the rest.
     Reads,
-    /// Those that write.
+    /// Those of them that come from pilots and other members.
+    OwnReads,
+    /// The requests a second that the member answers as a replica, whichever member has taken them.
+    ReplicaRequests,
+    /// The requests that run now, if the server counts the time of a request only at its end.
+    Running,
+    /// The percentage of requests that go to one shard, and that a new member would get no copy for.
+    HotShard,
+    /// The requests a second that write.
     Writes,
     /// The mean duration of a read.
     ReadLatency,
@@ -26,6 +36,8 @@ pub enum Sign {
     LogSync,
     /// Open connections.
     Connections,
+    /// Those that another member could take.
+    SharedConnections,
     /// The number at which clients are refused.
     ConnectionLimit,
     /// Sessions that wait for a lock.
@@ -92,6 +104,10 @@ pub enum Sign {
     HeapLimit,
     /// The cores that the container uses.
     Cpu,
+    /// Those of its threads that work for no client.
+    OwnCpu,
+    /// Those whose work another member could take.
+    SharedCpu,
     /// The cores that it has requested.
     CpuRequest,
     /// The cores that it may use.

@@ -7,7 +7,9 @@ use super::process::{Duty, Process};
 use super::repair::Repair;
 use super::schema::Findings;
 use super::standing::{self, Fitness};
-use super::{LiveError, Task, channels, figures, local_account, majority_timeout, marks, other_engines, read, waits};
+use super::{
+    LiveError, Task, channels, figures, local_account, majority_timeout, marks, other_engines, own_load, read, waits,
+};
 use crate::Mysql;
 use crate::sql::{Connection, SqlError};
 use driver_core::health::scan_pace::ScanPace;
@@ -113,6 +115,13 @@ async fn keep_up(mysql: &Mysql, process: &Process, connection: &mut Connection) 
             Err(error) if connection.is_broken() => return Err(error),
             figures => figures.unwrap_or_default(),
         };
+        match own_load::read(connection).await {
+            Ok((counted, threads)) => {
+                figures.extend(counted);
+                process.facts().own_threads = Some(threads);
+            }
+            Err(error) => tracing::debug!(%error, "cannot tell the pilots' load from the clients'"),
+        }
         match waits::read(connection, &mut clock).await {
             Ok(sampled) => figures.extend(sampled),
             Err(error) => tracing::debug!(%error, "cannot sample the waits"),

@@ -130,6 +130,11 @@ impl HealthDriver for Mysql {
         super::figures::SIGNS
     }
 
+    fn own_threads(&self) -> Option<driver_core::health::threads::OwnThreads> {
+        let process = self.live.shared().process.clone()?;
+        process.facts().own_threads.clone()
+    }
+
     fn tolerance(&self) -> Option<Tolerance> {
         let process = self.live.shared().process.clone()?;
         process.facts().tolerance.clone()

@@ -1,5 +1,6 @@
 //! The server's metrics, and the size of its data.
 
+use super::own_load::{CLIENT_CONNECTIONS, OWN_QUERIES, OWN_SELECTS, SELECTS};
 use super::waits::{LONG_STATEMENTS, WAIT_SECONDS};
 use crate::sql::{Connection, SqlError};
 use crate::volume::{BINARY_LOG, Files};
@@ -15,10 +16,14 @@ use steps::database::mysql::observe::Observation;
 pub(super) const SIGNS: Sources = &[
     (Sign::Requests, Source::Rate(&["mysql_queries"])),
     (Sign::Latency, Source::Ratio("mysql_statement_seconds", &["mysql_queries"])),
+    (Sign::OwnRequests, Source::Rate(&[OWN_QUERIES])),
+    (Sign::Reads, Source::Rate(&[SELECTS])),
+    (Sign::OwnReads, Source::Rate(&[OWN_SELECTS])),
     (Sign::Writes, Source::Rate(&["mysql_proposed_transactions"])),
     (Sign::ConnectionLimit, Source::Sum(&["mysql_max_connections"])),
     (Sign::LockWaits, Source::Sum(&["mysql_lock_waits"])),
     (Sign::Connections, Source::Sum(&["mysql_connections"])),
+    (Sign::SharedConnections, Source::Sum(&[CLIENT_CONNECTIONS])),
     (Sign::LongestLockWait, Source::Sum(&["mysql_longest_lock_wait_seconds"])),
     (Sign::OldestTransaction, Source::Sum(&["mysql_longest_transaction_seconds"])),
     (Sign::Lag, Source::Sum(&["mysql_replication_lag_seconds"])),

@@ -29,6 +29,7 @@ mod membership;
 mod memory;
 mod notes;
 pub(crate) mod other_engines;
+mod own_load;
 mod password;
 pub(crate) mod peers;
 mod probe;

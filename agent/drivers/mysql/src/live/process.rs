@@ -61,6 +61,7 @@ pub(super) struct Facts {
     /// The problems with Secrets, events and channels, by the name of their check in `pilot doctor`.
     pub(super) problems: BTreeMap<&'static str, String>,
     pub(super) figures: Vec<Figure>,
+    pub(super) own_threads: Option<driver_core::health::threads::OwnThreads>,
     pub(super) database_sizes: Option<Figure>,
     pub(super) data_size: Option<u64>,
     pub(super) tolerance: Option<protocol::tolerance::Tolerance>,

@@ -1,8 +1,7 @@
 //! Samples what the clients' sessions wait for. It needs none of the costly wait instruments.
 
-use super::local_account::LOCAL_USER;
-use crate::access::REPLICATION_USER;
-use crate::sql::{Connection, Row, SqlError, literal};
+use super::own_load::own_users;
+use crate::sql::{Connection, Row, SqlError};
 use driver_core::Figure;
 use driver_core::health::signs::gauge;
 use driver_core::health::waits::{LONG_SECONDS, Sample, Wait, WaitClock};
@@ -25,9 +24,8 @@ pub(super) async fn read(connection: &mut Connection, clock: &mut WaitClock) -> 
          FROM performance_schema.threads LEFT JOIN information_schema.INNODB_TRX ON trx_mysql_thread_id = PROCESSLIST_ID \
          WHERE (CONNECTION_TYPE IN ('TCP/IP', 'SSL/TLS', 'Socket') OR NAME = 'thread/sql/event_worker') \
          AND PROCESSLIST_COMMAND NOT LIKE 'Binlog%' AND (PROCESSLIST_COMMAND <> 'Sleep' OR trx_id IS NOT NULL) \
-         AND PROCESSLIST_USER NOT IN (SUBSTRING_INDEX(CURRENT_USER(), '@', 1), {}, {}) GROUP BY 1",
-        literal(REPLICATION_USER),
-        literal(LOCAL_USER)
+         AND PROCESSLIST_USER NOT IN {} GROUP BY 1",
+        own_users()
     );
     let mut sample = Sample::default();
     let mut idle: f64 = 0.0;

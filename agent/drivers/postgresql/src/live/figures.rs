@@ -1,5 +1,6 @@
 //! The server's metrics.
 
+use super::own_load::{CLIENT_CONNECTIONS, OWN_TRANSACTIONS};
 use super::waits::{LONG_STATEMENTS, WAIT_SECONDS};
 use crate::access::Access;
 use crate::sql::{Connection, SqlError, UNLIMITED};
@@ -15,10 +16,12 @@ use steps::database::postgresql::voter::Voter;
 pub(super) const SIGNS: Sources = &[
     (Sign::Requests, Source::Rate(&["postgresql_commits", "postgresql_rollbacks"])),
     (Sign::Latency, Source::Ratio("postgresql_active_seconds", &["postgresql_commits", "postgresql_rollbacks"])),
+    (Sign::OwnRequests, Source::Rate(&[OWN_TRANSACTIONS])),
     (Sign::Writes, Source::Rate(&["postgresql_transaction_ids"])),
     (Sign::ConnectionLimit, Source::Sum(&["postgresql_max_connections"])),
     (Sign::LockWaits, Source::Sum(&["postgresql_lock_waits"])),
     (Sign::Connections, Source::Sum(&["postgresql_connections"])),
+    (Sign::SharedConnections, Source::Sum(&[CLIENT_CONNECTIONS])),
     (Sign::LongestLockWait, Source::Sum(&["postgresql_longest_lock_wait_seconds"])),
     (Sign::OldestTransaction, Source::Sum(&["postgresql_longest_transaction_seconds"])),
     (Sign::UnreadLog, Source::Sum(&["postgresql_unread_slot_bytes"])),

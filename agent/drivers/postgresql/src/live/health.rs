@@ -25,6 +25,10 @@ impl HealthDriver for Postgresql {
         super::figures::SIGNS
     }
 
+    fn own_threads(&self) -> Option<driver_core::health::threads::OwnThreads> {
+        self.live.shared().statistics.own_threads.clone()
+    }
+
     fn tolerance(&self) -> Option<Tolerance> {
         self.live.shared().statistics.tolerance.clone()
     }

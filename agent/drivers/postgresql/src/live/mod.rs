@@ -17,6 +17,7 @@ mod init_forks;
 mod link_client;
 mod locked_users;
 mod login;
+mod own_load;
 mod probe;
 mod recall;
 mod recovery;

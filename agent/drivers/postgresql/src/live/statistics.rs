@@ -1,12 +1,14 @@
 //! Reads what is only displayed, apart from the probes, so that a slow query or volume delays no report of a new primary.
 
 use super::function_repair::FunctionRepair;
+use super::own_load::OwnLoad;
 use super::subscriptions::Subscriptions;
 use super::{checks, durability, figures, waits};
 use crate::sql::{Connection, SqlError};
 use crate::{Postgresql, dialect};
 use driver_core::Figure;
 use driver_core::health::scan_pace::ScanPace;
+use driver_core::health::threads::OwnThreads;
 use driver_core::health::waits::WaitClock;
 use protocol::database::Disk;
 use protocol::tolerance::Tolerance;
@@ -28,6 +30,7 @@ const FAILOVER_SLOTS: &str = "SELECT slot_name FROM pg_replication_slots s, to_j
 pub(super) struct Statistics {
     pub(super) disk: Option<Disk>,
     pub(super) figures: Vec<Figure>,
+    pub(super) own_threads: Option<OwnThreads>,
     pub(super) sizes: Option<Figure>,
     /// The usable logical failover slots, which a supervisor before 0.4.0 may not report.
     pub(super) failover_slots: Option<BTreeSet<String>>,
@@ -44,6 +47,7 @@ struct Session {
     subscriptions: Subscriptions,
     major: u32,
     waits: WaitClock,
+    own_load: OwnLoad,
     repair: FunctionRepair,
 }
 
@@ -111,11 +115,19 @@ async fn read(driver: &Postgresql, session: Option<Session>) -> Result<Session, 
                 subscriptions: Subscriptions::default(),
                 major: dialect::noted_major(&driver.access.socket()),
                 waits: WaitClock::default(),
+                own_load: OwnLoad::default(),
                 repair: FunctionRepair::default(),
             }
         }
     };
     let mut figures = figures::read(&session.connection).await?;
+    match session.own_load.read(&session.connection).await {
+        Ok((counted, threads)) => {
+            figures.extend(counted);
+            driver.live.shared().statistics.own_threads = Some(threads);
+        }
+        Err(error) => tracing::debug!(%error, "cannot tell the pilots' load from the clients'"),
+    }
     match waits::read(&session.connection, session.major, &mut session.waits).await {
         Ok(sampled) => figures.extend(sampled),
         Err(error) => tracing::debug!(%error, "cannot sample the waits"),
