@@ -19,6 +19,7 @@ mod formation;
 mod import_claims;
 mod joins;
 mod last_commits;
+mod learning;
 mod leaves;
 mod log_archive;
 mod losses;
