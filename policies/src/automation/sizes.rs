@@ -45,7 +45,11 @@ pub fn least_voters(policy: &Policy, size: u32) -> u32 {
 
 /// The size below which this rule does not go, besides `scale.bounds.min` and what the database needs.
 pub(super) fn floor(world: &ObservedState, rule: &ScaleRule, set: &SetFacts, size: u32) -> u32 {
-    let mut floor = world.rules.forecast.keep.max(1);
+    let mut floor = 1;
+    // The forecast counts the members that hold data, and says nothing about another pool.
+    if world.racks.fixed_total().is_none() || world.database_rules().holds_data(world, &set.object.name) {
+        floor = floor.max(world.rules.forecast.keep);
+    }
     for other in world.policy.all_rules() {
         let may_apply = world.rules.outcomes.get(&other.name) != Some(&Outcome::False);
         if let Step::AtLeast(members) = other.step

@@ -9,6 +9,7 @@ mod clients;
 mod coordinator;
 mod copies;
 mod findings;
+mod forecast;
 mod headline;
 mod hold;
 pub(crate) mod peers;

@@ -1,6 +1,6 @@
 //! The policy's rules, for `pilot why` and the status page.
 
-use super::{Finding, Level};
+use super::{Finding, Level, forecast};
 use humantime::format_duration;
 use policies::policy::schedule::rfc3339;
 use protocol::scaling::{RuleState, RuleStatus};
@@ -18,9 +18,9 @@ pub(crate) struct RuleLine {
     pub(crate) state: RuleState,
     /// What it does and when.
     pub(crate) rule: String,
-    /// Its facts with their values.
+    /// Its facts with their values, or what it has learned.
     pub(crate) values: String,
-    /// Its timer, and what holds it. Empty for a rule that is false.
+    /// Its timer, and what holds it. Empty for a rule that is false without a reason.
     pub(crate) progress: String,
     /// When it last acted, and why. Empty if the coordinator knows of no action.
     pub(crate) last_action: String,
@@ -51,13 +51,14 @@ fn values(status: &RuleStatus) -> String {
             None => format!("{name} is unknown"),
         });
     }
+    values.extend(status.forecast.as_ref().map(forecast::describe));
     values.join(", ")
 }
 
 fn progress(status: &RuleStatus, now: u64) -> String {
     let time = |seconds| format_duration(Duration::from_secs(seconds));
     let value = match status.state {
-        RuleState::False => return String::new(),
+        RuleState::False => return status.reason.clone().unwrap_or_default(),
         RuleState::Unknown => "unknown",
         RuleState::PrimaryOnly => "true of the primary",
         RuleState::Unshared => "exceeded",
