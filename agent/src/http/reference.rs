@@ -61,6 +61,7 @@ const DESCRIBED: &[&str] = &[
     "RuleStatus",
     "RuleState",
     "RuleAction",
+    "Forecast",
     "ProtectionSummary",
     "AtRisk",
     "DecisionsDocument",

@@ -262,7 +262,7 @@ section! {
     /// Source: the default termination grace period of a pod.
     "drainTimeout" drain_timeout: Duration = DRAIN_TIMEOUT,
 
-    /// The time zone of `scale.schedule`, and of the facts `time.hour` and `time.weekday`.
+    /// The time zone of `scale.schedule` and `scale.target.learn`, and of the facts `time.hour` and `time.weekday`.
     "timeZone" time_zone: Text[Zone],
 }
 
