@@ -4,9 +4,9 @@
 //! people and autoscalers did. So a chart leaves the size out; Kubernetes then makes the set with one pod, and this rule
 //! says, once for each set, how many it shall have. Pure.
 
+use derive_more::Display;
 use policies::world::share;
 use protocol::record::ClusterState;
-use std::fmt;
 
 /// The annotation of a set that tells its first size: the rule has been applied.
 pub const FIRST_SIZE: &str = "pilotmesh.io/first-size";
@@ -54,24 +54,17 @@ pub enum FirstSize {
 }
 
 /// Where a first size comes from.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Display)]
 pub enum Why {
     /// No cluster was here before.
+    #[display("this is a new cluster, so the requested member count applies")]
     Asked,
     /// The cluster was here before: its members come back.
+    #[display("the cluster existed before, so the member count comes from its state ConfigMap")]
     Recorded,
     /// Somebody has asked for as many already, or more.
+    #[display("it already had at least that many replicas")]
     Already,
-}
-
-impl fmt::Display for Why {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Asked => "this is a new cluster, so the requested member count applies",
-            Self::Recorded => "the cluster existed before, so the member count comes from its state ConfigMap",
-            Self::Already => "it already had at least that many replicas",
-        })
-    }
 }
 
 /// How many members a cluster shall have whose first set has just been made, and how many pods that set, of so many racks.

@@ -4,13 +4,13 @@
 //! `manifest.json` beside it for those that read only that. Equal programs and names give equal bytes. Pure.
 
 use crate::names::is_label;
+use derive_more::Display;
 use elf::abi::{EM_AARCH64, EM_X86_64, PT_INTERP};
 use elf::endian::LittleEndian;
 use elf::file::Class;
 use elf::{ElfBytes, ParseError};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
-use std::fmt;
 
 /// Where the program lies in the image, and its entry point.
 pub const ENTRY: &str = "/pilot";
@@ -40,7 +40,8 @@ pub enum ImageFault {
 }
 
 /// A name with registry and tag.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Display)]
+#[display("{whole}")]
 pub struct Name {
     whole: String,
     tag: usize,
@@ -74,12 +75,6 @@ impl Name {
 
     fn tag(&self) -> &str {
         &self.whole[self.tag..]
-    }
-}
-
-impl fmt::Display for Name {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.whole)
     }
 }
 

@@ -2,9 +2,24 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use strum::{IntoStaticStr, VariantArray};
 
 /// The rule behind a decision. Events and conditions use the same names in PascalCase as their reason.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    IntoStaticStr,
+    VariantArray,
+)]
 #[serde(rename_all = "kebab-case")]
 pub enum Rule {
     /// A cluster is initialized once, and only if every pod reports an empty volume and no PVC carries a host ID.
@@ -117,113 +132,11 @@ pub enum Rule {
 
 impl Rule {
     /// All of them.
-    pub const ALL: [Self; 50] = [
-        Self::FoundOnce,
-        Self::AdoptWhole,
-        Self::OneAtATime,
-        Self::AllServing,
-        Self::SchemaAgreed,
-        Self::ReplicasKeepHomes,
-        Self::Bounds,
-        Self::Settle,
-        Self::RollInBudget,
-        Self::RollStops,
-        Self::LeaveByGrant,
-        Self::ReturnOnClaim,
-        Self::UnfinishedLeave,
-        Self::JoinByGrant,
-        Self::RetiredStaysOut,
-        Self::UnknownDataStays,
-        Self::PeersDecide,
-        Self::OneOldLease,
-        Self::StampFirst,
-        Self::UnknownHolds,
-        Self::ReplaceByApproval,
-        Self::TombstonesGone,
-        Self::VersionFits,
-        Self::OneVersion,
-        Self::PilotsInPlace,
-        Self::DocumentSize,
-        Self::PodReplaced,
-        Self::OneSetPerRack,
-        Self::RacksBalanced,
-        Self::DriftCorrected,
-        Self::CleanupFirst,
-        Self::Backup,
-        Self::Restore,
-        Self::RepairInTime,
-        Self::JobRequested,
-        Self::MaintenanceWindow,
-        Self::UpgradeInSteps,
-        Self::Paused,
-        Self::Stopped,
-        Self::VolumesGrow,
-        Self::PeerDiscovery,
-        Self::DrainFirst,
-        Self::AllocationHeld,
-        Self::ExclusionsCleared,
-        Self::ClusterHealth,
-        Self::RolesKept,
-        Self::ReplaceFromCopies,
-        Self::SettingsApplied,
-        Self::PolicyRule,
-        Self::DefaultsKept,
-    ];
+    pub const ALL: [Self; Self::VARIANTS.len()] = *Self::VARIANTS.as_array().expect("the same length");
 
     /// The reason word of conditions and events, in PascalCase.
     pub fn word(self) -> &'static str {
-        match self {
-            Self::FoundOnce => "FoundOnce",
-            Self::AdoptWhole => "AdoptWhole",
-            Self::OneAtATime => "OneAtATime",
-            Self::AllServing => "AllServing",
-            Self::SchemaAgreed => "SchemaAgreed",
-            Self::ReplicasKeepHomes => "ReplicasKeepHomes",
-            Self::Bounds => "Bounds",
-            Self::Settle => "Settle",
-            Self::RollInBudget => "RollInBudget",
-            Self::RollStops => "RollStops",
-            Self::LeaveByGrant => "LeaveByGrant",
-            Self::ReturnOnClaim => "ReturnOnClaim",
-            Self::UnfinishedLeave => "UnfinishedLeave",
-            Self::JoinByGrant => "JoinByGrant",
-            Self::RetiredStaysOut => "RetiredStaysOut",
-            Self::UnknownDataStays => "UnknownDataStays",
-            Self::PeersDecide => "PeersDecide",
-            Self::OneOldLease => "OneOldLease",
-            Self::StampFirst => "StampFirst",
-            Self::UnknownHolds => "UnknownHolds",
-            Self::ReplaceByApproval => "ReplaceByApproval",
-            Self::TombstonesGone => "TombstonesGone",
-            Self::VersionFits => "VersionFits",
-            Self::OneVersion => "OneVersion",
-            Self::PilotsInPlace => "PilotsInPlace",
-            Self::DocumentSize => "DocumentSize",
-            Self::PodReplaced => "PodReplaced",
-            Self::OneSetPerRack => "OneSetPerRack",
-            Self::RacksBalanced => "RacksBalanced",
-            Self::DriftCorrected => "DriftCorrected",
-            Self::CleanupFirst => "CleanupFirst",
-            Self::Backup => "Backup",
-            Self::Restore => "Restore",
-            Self::RepairInTime => "RepairInTime",
-            Self::JobRequested => "JobRequested",
-            Self::MaintenanceWindow => "MaintenanceWindow",
-            Self::UpgradeInSteps => "UpgradeInSteps",
-            Self::Paused => "Paused",
-            Self::Stopped => "Stopped",
-            Self::VolumesGrow => "VolumesGrow",
-            Self::PeerDiscovery => "PeerDiscovery",
-            Self::DrainFirst => "DrainFirst",
-            Self::AllocationHeld => "AllocationHeld",
-            Self::ExclusionsCleared => "ExclusionsCleared",
-            Self::ClusterHealth => "ClusterHealth",
-            Self::RolesKept => "RolesKept",
-            Self::ReplaceFromCopies => "ReplaceFromCopies",
-            Self::SettingsApplied => "SettingsApplied",
-            Self::PolicyRule => "PolicyRule",
-            Self::DefaultsKept => "DefaultsKept",
-        }
+        self.into()
     }
 }
 

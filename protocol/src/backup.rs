@@ -19,6 +19,7 @@ use crate::cause::{Cause, Damage, Ending};
 use crate::epoch::Epoch;
 use crate::id::{ClusterId, DatabaseIdentity, OperationId, PilotName};
 use crate::restore::{RestoreFrom, RestoreStep, StepPart};
+use derive_more::Display;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -28,9 +29,10 @@ use std::fmt;
 pub const LATEST: &str = "latest";
 
 /// The word for a [`BackupTask`] in a request and in JSON output.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Display)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "BackupAction", description = "What a backup task does.")]
+#[display("{}", self.noun())]
 pub enum Action {
     /// Takes a backup.
     #[default]
@@ -65,67 +67,54 @@ impl Action {
     }
 }
 
-impl fmt::Display for Action {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.noun())
-    }
-}
-
 /// A step of a backup task.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, Display)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "BackupStep")]
 pub enum Step {
     /// Waiting for the members to be ready.
+    #[display("queued")]
     Queued,
     /// Taking snapshots.
+    #[display("taking snapshots")]
     Snapshot,
     /// Uploading them.
+    #[display("uploading")]
     Upload,
     /// Marking the backup as complete.
+    #[display("marking the backup complete")]
     Commit,
     /// Finding the backup, and checking that it is complete and usable.
+    #[display("checking the backup")]
     Check,
     /// Reading the backup back.
+    #[display("reading the backup back")]
     Verify,
     /// Deleting the backup, and the data that only it needs.
+    #[display("deleting")]
     Delete,
     /// Checking disk space, and downloading the data.
+    #[display("downloading")]
     Download,
     /// Waiting for approval. No data has changed yet.
+    #[display("waiting for approval")]
     Approval,
     /// Creating the schema, or closing the indices to replace.
+    #[display("preparing the database")]
     Prepare,
     /// Loading the data.
+    #[display("loading the data")]
     Load,
     /// Making the restored replicas consistent.
+    #[display("repairing")]
     Repair,
     /// Checking the result against the backup.
+    #[display("checking the result")]
     Confirm,
     /// A step of a newer pilot.
     #[serde(other)]
+    #[display("in a step that this pilot does not know")]
     Unknown,
-}
-
-impl fmt::Display for Step {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Queued => "queued",
-            Self::Snapshot => "taking snapshots",
-            Self::Upload => "uploading",
-            Self::Commit => "marking the backup complete",
-            Self::Check => "checking the backup",
-            Self::Verify => "reading the backup back",
-            Self::Delete => "deleting",
-            Self::Download => "downloading",
-            Self::Approval => "waiting for approval",
-            Self::Prepare => "preparing the database",
-            Self::Load => "loading the data",
-            Self::Repair => "repairing",
-            Self::Confirm => "checking the result",
-            Self::Unknown => "in a step that this pilot does not know",
-        })
-    }
 }
 
 /// The unfinished task, as recorded.

@@ -6,9 +6,9 @@ use crate::id::{ClusterId, DatabaseIdentity, OperationId, Uid};
 use crate::named_call::NamedCall;
 use crate::primary::Switchover;
 use crate::search::Goal;
+use derive_more::Display;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::fmt;
 
 /// One command to one pod. Repeating it is harmless: it is known by its operation and kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,41 +72,38 @@ pub enum CommandKind {
 }
 
 /// Data on a new member's volume that nobody needs any more. It is moved aside, never deleted.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Display)]
 #[serde(rename_all = "kebab-case")]
 pub enum OldData {
     /// That of an identity which is retired, or which no member ever saw.
+    #[display("{_0}")]
     Of(DatabaseIdentity),
     /// What a start under this join left behind, which was given up before the identity was heard.
+    #[display("begun-under-{_0}")]
     BegunUnder(OperationId),
 }
 
-impl std::fmt::Display for OldData {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Of(identity) => write!(f, "{identity}"),
-            Self::BegunUnder(operation) => write!(f, "begun-under-{operation}"),
-        }
-    }
-}
-
 /// The kind of a coordinator's command.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema, Display)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "OrderName")]
+#[display(rename_all = "kebab-case")]
 pub enum CommandName {
     /// Start as the first member of a new cluster.
     #[serde(rename = "found")]
+    #[display("found")]
     Initialize,
     /// Bootstrap as a new member, or as the replacement of a lost one.
     Join,
     /// Decommission.
     #[serde(rename = "leave")]
+    #[display("leave")]
     Decommission,
     /// Stop the database after its decommission.
     EndAfterLeave,
     /// Drain and stop the database for a restart.
     #[serde(rename = "end-and-return")]
+    #[display("end-and-return")]
     DrainForRestart,
     /// Make one admin call. This is never persisted or reported as the last accepted command.
     Administer,
@@ -123,19 +120,6 @@ impl CommandKind {
             Self::DrainForRestart => CommandName::DrainForRestart,
             Self::Administer { .. } | Self::Switchover(_) | Self::Call(_) | Self::Unknown => CommandName::Administer,
         }
-    }
-}
-
-impl fmt::Display for CommandName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Initialize => "found",
-            Self::Join => "join",
-            Self::Decommission => "leave",
-            Self::EndAfterLeave => "end-after-leave",
-            Self::DrainForRestart => "end-and-return",
-            Self::Administer => "administer",
-        })
     }
 }
 

@@ -3,10 +3,10 @@
 //! [`DatacenterReport`] travels by gossip, and its size does not depend on the number of nodes or keyspaces. [`RingDetails`] has
 //! the lists, and each pilot serves its own. Build all of these from `default()` or `new`.
 
+use derive_more::Display;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fmt;
 
 /// The most other datacenters that a cluster can list, and that a report describes.
 pub const MOST_DATACENTERS: usize = 8;
@@ -216,7 +216,7 @@ pub fn digest<'a>(texts: impl IntoIterator<Item = &'a str>) -> String {
 }
 
 /// The name of one claim on the topology lock: 1 to 32 lower-case letters, digits or `_`. It is never used twice.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, Display)]
 #[serde(try_from = "String")]
 pub struct ClaimId(String);
 
@@ -254,12 +254,6 @@ impl TryFrom<String> for ClaimId {
 
     fn try_from(text: String) -> Result<Self, String> {
         Self::parse(&text).ok_or_else(|| format!("`{text}` is not 1 to 32 lower-case letters, digits or `_`"))
-    }
-}
-
-impl fmt::Display for ClaimId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
     }
 }
 

@@ -14,10 +14,11 @@ use crate::report::scaling;
 use crate::restore::old_data::OldDataReport;
 use crate::scaling::{Readings, RuleStatus};
 use crate::tolerance::Tolerance;
+use derive_more::Display;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fmt;
+use strum::IntoStaticStr;
 
 /// The gossip key of [`MemberHealth`], as JSON.
 pub const KEY: &str = "health";
@@ -305,8 +306,10 @@ pub fn hand_over_to(successor: &PilotName) -> Switchover {
 }
 
 /// The state of a data volume, from a small write and flush.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, IntoStaticStr, Display)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
+#[display("{}", self.as_str())]
 pub enum VolumeCondition {
     /// Writes are flushed in time.
     Ok,
@@ -339,15 +342,7 @@ impl VolumeCondition {
 
     /// The name in JSON, metrics and messages.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Ok => "ok",
-            Self::Slow => "slow",
-            Self::Hung => "hung",
-            Self::Full => "full",
-            Self::ReadOnly => "read-only",
-            Self::Failing => "failing",
-            Self::Unknown => "unknown",
-        }
+        self.into()
     }
 
     /// What the user can do about a sick volume.
@@ -364,12 +359,6 @@ impl VolumeCondition {
                  if the disk is lost, use `pilot replace`",
             ),
         }
-    }
-}
-
-impl fmt::Display for VolumeCondition {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::reseed::Reseed;
 use crate::shared::Shared;
+use derive_more::Display;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -147,8 +148,9 @@ impl OperationPurpose {
 }
 
 /// The name of a pilot's pod, valid as a Kubernetes name (1 to 63 of `a-z 0-9 - .`).
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, JsonSchema, Display)]
 #[serde(transparent)]
+#[display("{}", &*self.0)]
 pub struct PilotName(Shared<str>);
 
 impl PilotName {
@@ -184,12 +186,6 @@ impl PilotName {
     }
 }
 
-impl fmt::Display for PilotName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
 impl<'de> Deserialize<'de> for PilotName {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
@@ -203,18 +199,13 @@ impl<'de> Deserialize<'de> for PilotName {
 pub struct Generation(pub u64);
 
 /// One process generation of one pod's pilot.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema, Display)]
+#[display("{name}/{}", self.generation.0)]
 pub struct PilotId {
     /// The pod's name.
     pub name: PilotName,
     /// The process generation.
     pub generation: Generation,
-}
-
-impl fmt::Display for PilotId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.name, self.generation.0)
-    }
 }
 
 impl PilotId {

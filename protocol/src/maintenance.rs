@@ -1,10 +1,10 @@
 //! Stored and gossiped state of repairs, SSTable upgrades and major upgrades.
 
 use crate::id::{DatabaseIdentity, OperationId};
+use derive_more::Display;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::sync::Arc;
 
 /// The tables that need repair, as `keyspace.table`, each with its packed
@@ -12,16 +12,19 @@ use std::sync::Arc;
 pub type Tables = Arc<BTreeMap<String, u64>>;
 
 /// Cassandra's `storage_compatibility_mode`, in the order of an upgrade.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, Display)]
 pub enum StorageMode {
     /// Files stay readable by the previous major version.
     #[serde(rename = "CASSANDRA_4")]
+    #[display("CASSANDRA_4")]
     Compatible,
     /// Files have the new format, and new features wait for all members.
     #[serde(rename = "UPGRADING")]
+    #[display("UPGRADING")]
     Upgrading,
     /// All formats and features of the running version are in use.
     #[serde(rename = "NONE")]
+    #[display("NONE")]
     Current,
 }
 
@@ -29,16 +32,6 @@ impl StorageMode {
     /// Reads the value of the setting.
     pub fn parse(text: &str) -> Option<Self> {
         [Self::Compatible, Self::Upgrading, Self::Current].into_iter().find(|mode| mode.to_string() == text)
-    }
-}
-
-impl fmt::Display for StorageMode {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Compatible => "CASSANDRA_4",
-            Self::Upgrading => "UPGRADING",
-            Self::Current => "NONE",
-        })
     }
 }
 

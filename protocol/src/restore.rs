@@ -10,56 +10,56 @@ use crate::backup::findings::{Finding, Note};
 use crate::backup::{BackupTask, Step, Summary};
 use crate::id::OperationId;
 use crate::restore::log_target::LogTarget;
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fmt;
+use strum::VariantArray;
 
 /// A step of a restore, in order. Each is safe to interrupt and to repeat.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Display, VariantArray)]
 #[serde(rename_all = "kebab-case")]
 pub enum RestoreStep {
     /// One member finds the backup, and returns it with [`StepResult::pinned`](crate::backup::StepResult::pinned).
+    #[display("finding the backup")]
     Pin,
     /// All members check that the restore can succeed, and change nothing. A dry run ends here.
+    #[display("checking the backup")]
     Plan,
     /// All members download the data, and let the server load it beside the live data.
+    #[display("downloading and staging")]
     Fetch,
     /// One member after another makes the staged replicas consistent. Skipped if there is only one.
+    #[display("repairing the staged data")]
     Reconcile,
     /// All members keep their staged data in the form that [`Self::Load`] needs.
+    #[display("keeping the staged data")]
     Seal,
     /// All members remove what only staging needed.
+    #[display("finishing the staging")]
     Unstage,
     /// A restore that replaces data waits for approval.
+    #[display("waiting for approval")]
     Approval,
     /// All members check the plan against the cluster as it is now. This is the last chance for a harmless refusal.
+    #[display("checking the cluster again")]
     Recheck,
     /// One member drops what is replaced, and creates what is missing.
+    #[display("preparing the database")]
     Prepare,
     /// All members load their staged data, without using the destination.
+    #[display("loading the data")]
     Load,
     /// One member creates what depends on the data, such as views.
+    #[display("finishing the switch")]
     Finish,
     /// All members compare the result with the backup.
+    #[display("checking the result")]
     Confirm,
 }
 
 impl RestoreStep {
     /// All steps, in order.
-    pub const ALL: [Self; 12] = [
-        Self::Pin,
-        Self::Plan,
-        Self::Fetch,
-        Self::Reconcile,
-        Self::Seal,
-        Self::Unstage,
-        Self::Approval,
-        Self::Recheck,
-        Self::Prepare,
-        Self::Load,
-        Self::Finish,
-        Self::Confirm,
-    ];
+    pub const ALL: [Self; Self::VARIANTS.len()] = *Self::VARIANTS.as_array().expect("the same length");
 
     /// The task's step that this belongs to.
     pub fn step(self) -> Step {
@@ -91,25 +91,6 @@ impl RestoreStep {
     /// Whether live data may have changed once this step has been assigned.
     pub fn changes_data(self) -> bool {
         self >= Self::Prepare
-    }
-}
-
-impl fmt::Display for RestoreStep {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Pin => "finding the backup",
-            Self::Plan => "checking the backup",
-            Self::Fetch => "downloading and staging",
-            Self::Reconcile => "repairing the staged data",
-            Self::Seal => "keeping the staged data",
-            Self::Unstage => "finishing the staging",
-            Self::Approval => "waiting for approval",
-            Self::Recheck => "checking the cluster again",
-            Self::Prepare => "preparing the database",
-            Self::Load => "loading the data",
-            Self::Finish => "finishing the switch",
-            Self::Confirm => "checking the result",
-        })
     }
 }
 

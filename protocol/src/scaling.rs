@@ -1,12 +1,13 @@
 //! What the policy's rules read from the members, and what the coordinator reports about each rule.
 
+use derive_more::Display;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fmt;
+use strum::IntoStaticStr;
 
 /// A measured number.
-#[derive(Debug, Clone, Copy, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, JsonSchema, Display)]
 #[serde(transparent)]
 pub struct Reading(f64);
 
@@ -37,12 +38,6 @@ impl PartialEq for Reading {
 }
 
 impl Eq for Reading {}
-
-impl fmt::Display for Reading {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
 
 /// A member's measurements, by the name that rules use, such as `cpu.usedPercent`.
 pub type Readings = BTreeMap<String, Reading>;
@@ -105,8 +100,9 @@ pub struct RuleAction {
 }
 
 /// How far a rule is from acting.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, IntoStaticStr)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
 pub enum RuleState {
     /// It acts now.
     Due,
@@ -142,16 +138,7 @@ impl RuleState {
 
     /// The name in JSON and metrics.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Due => "due",
-            Self::Held => "held",
-            Self::Pending => "pending",
-            Self::PrimaryOnly => "primary-only",
-            Self::Unshared => "unshared",
-            Self::Met => "met",
-            Self::False => "false",
-            Self::Unknown => "unknown",
-        }
+        self.into()
     }
 }
 

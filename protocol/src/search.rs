@@ -5,10 +5,10 @@
 
 mod admin;
 
+use derive_more::Display;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use std::fmt;
 
 /// A node's roles, under the server's names. An empty set means the server's default roles.
 pub type Roles = BTreeSet<String>;
@@ -30,8 +30,9 @@ pub fn disk_is_a_cache(roles: &Roles) -> bool {
 }
 
 /// What a series of admin calls achieves. Commands carry the variant's position, so no goal can be added or moved.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, Display)]
 #[serde(rename_all = "kebab-case")]
+#[display(rename_all = "kebab-case")]
 pub enum Goal {
     /// The node is a member, and may be allocated shards.
     Admit,
@@ -54,23 +55,6 @@ pub enum Goal {
     /// A goal of a newer pilot.
     #[serde(other)]
     Unknown,
-}
-
-impl fmt::Display for Goal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Admit => "admit",
-            Self::Drain => "drain",
-            Self::CancelDrain => "cancel-drain",
-            Self::Remove => "remove",
-            Self::PrepareRestart => "prepare-restart",
-            Self::FinishRestart => "finish-restart",
-            Self::Tidy => "tidy",
-            Self::Enrol => "enrol",
-            Self::Configure => "configure",
-            Self::Unknown => "unknown",
-        })
-    }
 }
 
 /// An OpenSearch or Elasticsearch cluster, as one of its nodes sees it.
@@ -139,8 +123,9 @@ pub struct Health {
 }
 
 /// A cluster's health status, from best to worst.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, Display)]
 #[serde(rename_all = "kebab-case")]
+#[display(rename_all = "kebab-case")]
 pub enum HealthStatus {
     /// All shard copies are active.
     Green,
@@ -148,16 +133,6 @@ pub enum HealthStatus {
     Yellow,
     /// Some primaries are not active.
     Red,
-}
-
-impl fmt::Display for HealthStatus {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Green => "green",
-            Self::Yellow => "yellow",
-            Self::Red => "red",
-        })
-    }
 }
 
 /// The worst health among these reports. A node's view may lag, so one green report does not make the cluster green.

@@ -2,24 +2,29 @@
 //!
 //! Typed objects of a client library would lose both, and every field that the library's version does not know.
 
+use derive_more::From;
 use policies::policy::file::{Node, Written};
 
 /// A value of a manifest.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, From)]
 pub enum Value {
     /// `null`.
     Nothing,
     /// `true` or `false`.
+    #[from]
     Flag(bool),
     /// A whole number.
+    #[from(i32, u16, u32, u64)]
     Whole(i128),
     /// A number with a fraction.
     Fraction(f64),
     /// A text.
+    #[from(&str, String, &String)]
     Text(String),
     /// A sequence.
     List(Vec<Value>),
     /// A mapping.
+    #[from]
     Map(Map),
 }
 
@@ -231,60 +236,6 @@ impl From<&Node> for Value {
                 Self::Map(map)
             }
         }
-    }
-}
-
-impl From<Map> for Value {
-    fn from(map: Map) -> Self {
-        Self::Map(map)
-    }
-}
-
-impl From<&str> for Value {
-    fn from(text: &str) -> Self {
-        Self::Text(text.to_owned())
-    }
-}
-
-impl From<String> for Value {
-    fn from(text: String) -> Self {
-        Self::Text(text)
-    }
-}
-
-impl From<&String> for Value {
-    fn from(text: &String) -> Self {
-        Self::Text(text.clone())
-    }
-}
-
-impl From<bool> for Value {
-    fn from(flag: bool) -> Self {
-        Self::Flag(flag)
-    }
-}
-
-impl From<i32> for Value {
-    fn from(number: i32) -> Self {
-        Self::Whole(number.into())
-    }
-}
-
-impl From<u16> for Value {
-    fn from(number: u16) -> Self {
-        Self::Whole(number.into())
-    }
-}
-
-impl From<u32> for Value {
-    fn from(number: u32) -> Self {
-        Self::Whole(number.into())
-    }
-}
-
-impl From<u64> for Value {
-    fn from(number: u64) -> Self {
-        Self::Whole(number.into())
     }
 }
 

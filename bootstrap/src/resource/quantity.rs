@@ -1,14 +1,15 @@
 //! Amounts as Kubernetes writes them: `10Gi`, `500m`.
 
 use crate::manifest::Value;
+use derive_more::Display;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use std::borrow::Cow;
-use std::fmt;
 
 /// An amount with its text kept: Kubernetes gets what was written.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Display)]
+#[display("{text}")]
 pub struct Quantity {
     text: String,
     thousandths: u128,
@@ -88,12 +89,6 @@ impl Quantity {
     /// It is nothing.
     pub fn is_zero(&self) -> bool {
         self.thousandths == 0
-    }
-}
-
-impl fmt::Display for Quantity {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text)
     }
 }
 

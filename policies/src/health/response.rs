@@ -4,9 +4,9 @@
 //! and the database survives both as it survives a crash. So a wrong decision costs availability, and never a durable commit.
 
 use crate::policy::health::{FailoverMode, HealthPolicy};
+use derive_more::Display;
 use protocol::health::{CommitState, MemberHealth, VolumeCondition};
 use protocol::id::PilotName;
-use std::fmt;
 use std::time::Duration;
 
 /// How long a hand-over gets on a full volume.
@@ -61,60 +61,46 @@ pub struct Peer<'a> {
 }
 
 /// What to do.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Display)]
 pub enum Response {
     /// Only report.
+    #[display("its pilot leaves the server running, because {_0}")]
     Report(Obstacle),
     /// Make this member the primary.
+    #[display("its pilot is handing the primary role to {_0}")]
     HandOver(PilotName),
     /// Kill the server, so that the others go on without it.
+    #[display("its pilot kills the server, so that the other members go on without it")]
     Stop,
 }
 
 /// Why a pilot only reports its sick volume.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Display)]
 pub enum Obstacle {
     /// The member is not the primary, and the others commit.
+    #[display("it does not hold up the other members")]
     NotInTheWay,
     /// The policy forbids acting.
+    #[display("the policy's `health.failover` is manual")]
     Manual,
     /// The load explains the slow flushes.
+    #[display("the disk is under heavy load, which would only move to another member")]
     Busy,
     /// The role has moved recently.
+    #[display("the pilots have already acted on an unhealthy volume within `health.cooldown`")]
     Cooldown,
     /// The others could not commit without this member, or would be no better.
+    #[display("the members that serve on better volumes are no majority")]
     NoHealthyMajority,
     /// No healthy member has the primary's recent writes.
+    #[display("no member on a better volume has caught up")]
     NoSuccessor,
     /// The member may have the only copy of some data.
+    #[display("the other members may not have all of its data")]
     Indispensable,
     /// The member has a role that no other has.
+    #[display("no other serving member has all of its roles")]
     SoleRole,
-}
-
-impl fmt::Display for Obstacle {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::NotInTheWay => "it does not hold up the other members",
-            Self::Manual => "the policy's `health.failover` is manual",
-            Self::Busy => "the disk is under heavy load, which would only move to another member",
-            Self::Cooldown => "the pilots have already acted on an unhealthy volume within `health.cooldown`",
-            Self::NoHealthyMajority => "the members that serve on better volumes are no majority",
-            Self::NoSuccessor => "no member on a better volume has caught up",
-            Self::Indispensable => "the other members may not have all of its data",
-            Self::SoleRole => "no other serving member has all of its roles",
-        })
-    }
-}
-
-impl fmt::Display for Response {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Report(obstacle) => write!(f, "its pilot leaves the server running, because {obstacle}"),
-            Self::HandOver(successor) => write!(f, "its pilot is handing the primary role to {successor}"),
-            Self::Stop => f.write_str("its pilot kills the server, so that the other members go on without it"),
-        }
-    }
 }
 
 /// Decides for a running member whose volume is sick. `peers` are all other members, reachable or not.

@@ -1,5 +1,6 @@
 //! What is wrong with a policy file: every fault at once, each with its place, what was found, the rule and the remedy.
 
+use derive_more::Display;
 use serde::Serialize;
 use std::fmt;
 
@@ -10,7 +11,8 @@ pub const MAX_FAULTS: usize = 100;
 const MAX_FOUND_CHARS: usize = 60;
 
 /// A place in a file. Lines and columns begin at 1; a column is a character, not a byte.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Display)]
+#[display("{line}:{column}")]
 pub struct Position {
     /// The line.
     pub line: u64,
@@ -21,12 +23,6 @@ pub struct Position {
 impl Position {
     /// The beginning of a file: where the fault lies in what the file does not have.
     pub const START: Self = Self { line: 1, column: 1 };
-}
-
-impl fmt::Display for Position {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.line, self.column)
-    }
 }
 
 /// What sort of rule a fault breaks; stable, for programs that read reports.

@@ -33,10 +33,10 @@ pub use sections::*;
 
 use crate::policy::fault::Faults;
 use crate::policy::setting::{Applies, SECTIONS, Value, all};
+use derive_more::Display;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeSet;
-use std::fmt;
 
 /// The `apiVersion` of a policy file.
 pub const API_VERSION: &str = "pilotmesh.io/v1alpha1";
@@ -158,14 +158,6 @@ impl Policy {
     /// With any fault the policy is not to be used. Faults are named from `spec` on, as in a file of its own.
     pub fn parse_spec(node: &crate::policy::file::Node) -> (Self, Vec<crate::policy::fault::Fault>) {
         read::spec(node)
-    }
-
-    /// What a changed file does to a policy in force: a new policy and what it changes, or faults, and then the old one
-    /// stays in force.
-    pub fn parse_reload(&self, text: &str, source: &str) -> Result<Reload, Faults> {
-        let policy = Self::parse(text, source)?;
-        let changes = self.diff(&policy);
-        Ok(Reload { policy, changes })
     }
 
     /// A short name for what the policy means: equal for files that differ in comments, order, notation or name only.
@@ -291,7 +283,7 @@ fn push_line(yaml: &mut String, depth: usize, name: &str, value: &str) {
 }
 
 /// Twelve hexadecimal digits that name what a policy means.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Display)]
 #[serde(transparent)]
 pub struct PolicyHash(String);
 
@@ -302,14 +294,9 @@ impl PolicyHash {
     }
 }
 
-impl fmt::Display for PolicyHash {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
 /// One setting that differs between two policies.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Display)]
+#[display("{path} from {from} to {to}, {applies}")]
 pub struct Change {
     /// Which setting.
     pub path: &'static str,
@@ -319,21 +306,6 @@ pub struct Change {
     pub to: Value,
     /// When.
     pub applies: Applies,
-}
-
-impl fmt::Display for Change {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} from {} to {}, {}", self.path, self.from, self.to, self.applies)
-    }
-}
-
-/// A policy that may take the place of the one in force.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Reload {
-    /// The new policy.
-    pub policy: Policy,
-    /// What it changes; nothing where the file only reads differently.
-    pub changes: Vec<Change>,
 }
 
 /// One setting as it is in force.

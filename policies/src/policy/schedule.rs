@@ -3,12 +3,13 @@
 use super::automation::sample::LocalTime;
 use super::text::SyntaxError;
 use croner::parser::{CronParser, FixedTimeRule, Seconds, Year};
+use derive_more::Display;
 use jiff::tz::{AmbiguousOffset, TimeZone, TimeZoneDatabase};
 use jiff::{Timestamp, ZonedDateTime};
-use std::fmt;
 
 /// A valid cron expression: five fields, or a nickname such as `@daily`.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Display)]
+#[display("{text}")]
 pub struct Cron {
     text: String,
     parsed: croner::Cron,
@@ -55,14 +56,9 @@ impl PartialEq for Cron {
 
 impl Eq for Cron {}
 
-impl fmt::Display for Cron {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text)
-    }
-}
-
 /// An IANA time zone. The default is UTC.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Display)]
+#[display("{}", self.0.iana_name().unwrap_or("UTC"))]
 pub struct Zone(TimeZone);
 
 impl Zone {
@@ -134,12 +130,6 @@ fn minute_of_week(time: jiff::civil::DateTime) -> Option<LocalTime> {
 impl Default for Zone {
     fn default() -> Self {
         Self(TimeZone::UTC)
-    }
-}
-
-impl fmt::Display for Zone {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.0.iana_name().unwrap_or("UTC"))
     }
 }
 

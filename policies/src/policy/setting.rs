@@ -5,6 +5,7 @@
 
 use crate::policy::text::{Text, TextField};
 use crate::policy::{self, Policy};
+use derive_more::Display;
 use serde::{Serialize, Serializer};
 use std::fmt;
 use std::time::Duration;
@@ -129,22 +130,15 @@ impl Setting {
 }
 
 /// When a changed setting takes effect.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Display)]
 #[serde(rename_all = "kebab-case")]
 pub enum Applies {
     /// With the next decision.
+    #[display("with the next decision")]
     AtOnce,
     /// When this pilot's gossip starts anew: the gossip library takes its settings at its start and never again.
+    #[display("when the pilot's gossip restarts")]
     GossipRestart,
-}
-
-impl fmt::Display for Applies {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::AtOnce => "with the next decision",
-            Self::GossipRestart => "when the pilot's gossip restarts",
-        })
-    }
 }
 
 /// The type of a setting.

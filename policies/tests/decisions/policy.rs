@@ -315,10 +315,10 @@ fn the_hash_of_the_defaults_is_pinned() {
 }
 
 #[test]
-fn a_reload_gives_the_changes_or_the_faults_and_never_half_a_policy() {
+fn diff_lists_each_changed_setting_and_when_it_applies() {
     let old = Policy::default();
-    let reload = old.parse_reload(&file("  election: { lease: 20s }\n  gossip: { phi: 12 }\n"), "policy.yaml").unwrap();
-    let told: Vec<String> = reload.changes.iter().map(ToString::to_string).collect();
+    let new = Policy::parse(&file("  election: { lease: 20s }\n  gossip: { phi: 12 }\n"), "policy.yaml").unwrap();
+    let told: Vec<String> = old.diff(&new).iter().map(ToString::to_string).collect();
     assert_eq!(
         told,
         [
@@ -326,9 +326,8 @@ fn a_reload_gives_the_changes_or_the_faults_and_never_half_a_policy() {
             "spec.election.lease from 10s to 20s, with the next decision",
         ]
     );
-    assert_eq!(reload.policy.election.lease, Duration::from_secs(20));
-    assert!(old.parse_reload(&file("  election: { lease: 20s, margin: 1h }\n"), "policy.yaml").is_err());
-    assert_eq!(old, Policy::default());
+    assert_eq!(new.election.lease, Duration::from_secs(20));
+    assert!(Policy::parse(&file("  election: { lease: 20s, margin: 1h }\n"), "policy.yaml").is_err());
 }
 
 #[test]

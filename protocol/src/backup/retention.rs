@@ -1,16 +1,17 @@
 //! What the cluster state holds about retention.
 
+use derive_more::Display;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 /// The `action` of a request to keep a backup.
 pub const KEEP: &str = "keep";
 
 /// A calendar period of which one backup is kept.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Display)]
 #[serde(rename_all = "camelCase")]
+#[display(rename_all = "kebab-case")]
 pub enum Tier {
     /// From Monday to Sunday.
     Weekly,
@@ -18,16 +19,6 @@ pub enum Tier {
     Monthly,
     /// A calendar year.
     Yearly,
-}
-
-impl fmt::Display for Tier {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Weekly => "weekly",
-            Self::Monthly => "monthly",
-            Self::Yearly => "yearly",
-        })
-    }
 }
 
 /// Why a backup stays beyond `keep` and `keepFor`.

@@ -2,6 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 /// A lasting problem in a member's vital signs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -15,13 +16,15 @@ pub struct Bottleneck {
 }
 
 /// The kinds of bottleneck. An earlier one often causes a later one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, IntoStaticStr)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
 pub enum BottleneckCause {
     /// Sessions wait long for a lock.
     Locks,
     /// The cluster has room for few or no more shards.
     #[serde(rename = "shard-limit")]
+    #[strum(serialize = "shard-limit")]
     ClusterLimit,
     /// The container's CPU limit throttles the server.
     CpuLimit,
@@ -71,31 +74,7 @@ pub enum BottleneckCause {
 impl BottleneckCause {
     /// The name in JSON and metrics.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Locks => "locks",
-            Self::ClusterLimit => "shard-limit",
-            Self::CpuLimit => "cpu-limit",
-            Self::Memory => "memory",
-            Self::Heap => "heap",
-            Self::Tombstones => "tombstones",
-            Self::Rejections => "rejections",
-            Self::Queue => "queue",
-            Self::Connections => "connections",
-            Self::Lag => "lag",
-            Self::UnreadSlot => "unread-slot",
-            Self::DiskFilling => "disk-filling",
-            Self::OldTransaction => "old-transaction",
-            Self::HeldCleanup => "held-cleanup",
-            Self::SlowReplicas => "slow-replicas",
-            Self::SlowLog => "slow-log",
-            Self::Contention => "contention",
-            Self::SlowClients => "slow-clients",
-            Self::Spills => "spills",
-            Self::SlowStatements => "slow-statements",
-            Self::ConnectionStorm => "connection-storm",
-            Self::LongSnapshot => "long-snapshot",
-            Self::Unknown => "unknown",
-        }
+        self.into()
     }
 
     /// Whether it follows from a comparison with the member's last hour.

@@ -1,6 +1,6 @@
 //! A place in the oplog.
 
-use std::fmt;
+use derive_more::Display;
 
 const TERM_BITS: u32 = 16;
 const SECONDS_BITS: u32 = 30;
@@ -9,7 +9,8 @@ const INCREMENT_BITS: u32 = 18;
 const FIRST_SECOND: u32 = 1_577_836_800;
 
 /// The term and timestamp of an oplog entry. The term counts first, because a deposed primary's last entries were never committed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Display)]
+#[display("Timestamp({seconds}, {increment}) of term {term}")]
 pub struct OpTime {
     /// The election term.
     pub term: u64,
@@ -39,12 +40,6 @@ impl OpTime {
         let part = |shift: u32, bits| u32::try_from((position >> shift) & largest(bits)).unwrap_or_default();
         let term = position >> (SECONDS_BITS + INCREMENT_BITS);
         Self::new(term, FIRST_SECOND + part(INCREMENT_BITS, SECONDS_BITS), part(0, INCREMENT_BITS))
-    }
-}
-
-impl fmt::Display for OpTime {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Timestamp({}, {}) of term {}", self.seconds, self.increment, self.term)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Joins, promotions and removals.
 
+use derive_more::Display;
 use protocol::id::DatabaseIdentity;
-use std::fmt;
 
 /// An entry of etcd's member list, as one member sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,24 +26,17 @@ impl Member {
 }
 
 /// A change of the member list.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Display)]
 pub enum Call {
     /// Add a learner with this peer URL.
+    #[display("add a learner at {_0}")]
     AddLearner(String),
     /// Make this learner a voter.
+    #[display("promote the learner {_0}")]
     Promote(DatabaseIdentity),
     /// Remove this member.
+    #[display("remove the member {_0}")]
     Remove(DatabaseIdentity),
-}
-
-impl fmt::Display for Call {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::AddLearner(url) => write!(f, "add a learner at {url}"),
-            Self::Promote(id) => write!(f, "promote the learner {id}"),
-            Self::Remove(id) => write!(f, "remove the member {id}"),
-        }
-    }
 }
 
 /// What a procedure does next.

@@ -3,6 +3,7 @@
 pub use policies::database::mongodb::OpTime;
 
 use protocol::id::DatabaseIdentity;
+use strum::IntoStaticStr;
 
 /// The name of the member tag that tells the pilots' members without a vote from those that a user has configured.
 pub const TAG: &str = "pilotmesh";
@@ -66,7 +67,8 @@ impl Standing {
 }
 
 /// A member's replication state.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "UPPERCASE")]
 pub enum State {
     /// `STARTUP`: it has no configuration yet.
     Startup,
@@ -109,18 +111,7 @@ impl State {
 
     /// MongoDB's name for it.
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Startup => "STARTUP",
-            Self::Primary => "PRIMARY",
-            Self::Secondary => "SECONDARY",
-            Self::Recovering => "RECOVERING",
-            Self::Startup2 => "STARTUP2",
-            Self::Unknown => "UNKNOWN",
-            Self::Arbiter => "ARBITER",
-            Self::Down => "DOWN",
-            Self::Rollback => "ROLLBACK",
-            Self::Removed => "REMOVED",
-        }
+        self.into()
     }
 
     /// Whether the member's data is consistent and can be read.

@@ -1,10 +1,11 @@
 //! The feature compatibility version (FCV), which decides which binaries can open the data.
 
 use super::member::Member;
-use std::fmt;
+use derive_more::Display;
 
 /// A release line or an FCV, such as `8.0`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Display)]
+#[display("{major}.{minor}")]
 pub struct Line {
     major: u32,
     minor: u32,
@@ -28,12 +29,6 @@ impl Line {
             return fcv == self || (is_previous_major && (fcv.minor == 0 || fcv.minor == LAST_MINOR));
         }
         fcv.major == self.major && [0, self.minor - 1, self.minor].contains(&fcv.minor)
-    }
-}
-
-impl fmt::Display for Line {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.major, self.minor)
     }
 }
 

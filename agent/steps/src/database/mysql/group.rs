@@ -2,10 +2,10 @@
 
 use super::gtid::{GtidSet, Source};
 use super::uuid::Uuid;
+use derive_more::Display;
 use protocol::regroup::Group;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use std::fmt;
 use std::str::FromStr;
 
 /// The middle of every name. It makes a UUID of version 8, which MySQL never generates.
@@ -17,7 +17,8 @@ const LARGEST_PART: u64 = (1 << PART_BITS) - 1;
 const VIEW_BITS: u32 = 24;
 
 /// A history in which no transaction was dropped. A formation, a restore and an approved loss each begin a new one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Display)]
+#[display("{_0:012x}")]
 pub struct Lineage(u64);
 
 impl Lineage {
@@ -28,16 +29,11 @@ impl Lineage {
     }
 }
 
-impl fmt::Display for Lineage {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:012x}", self.0)
-    }
-}
-
 /// A `group_replication_group_name` that the pilots chose: `LLLLLLLL-LLLL-8d5a-b10c-GGGGGGGGGGGG`, with the lineage and the
 /// generation. Names order by generation.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Display)]
 #[serde(try_from = "String", into = "String")]
+#[display("{}", self.uuid())]
 pub struct GroupName {
     generation: u64,
     lineage: Lineage,
@@ -109,12 +105,6 @@ impl GroupName {
     pub fn term(self, view: u64) -> u64 {
         let views = 1 << VIEW_BITS;
         self.generation.saturating_mul(views).saturating_add(view.min(views - 1))
-    }
-}
-
-impl fmt::Display for GroupName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.uuid())
     }
 }
 

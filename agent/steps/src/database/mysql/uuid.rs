@@ -1,5 +1,6 @@
 //! The UUIDs that name servers and groups.
 
+use derive_more::Display;
 use protocol::id::DatabaseIdentity;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -7,8 +8,9 @@ use std::str::FromStr;
 use uuid::fmt::Hyphenated;
 
 /// A `server_uuid` or a group name. It is displayed in lower case, with hyphens.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Display)]
 #[serde(try_from = "String", into = "String")]
+#[display("{}", self.0.hyphenated())]
 pub struct Uuid(uuid::Uuid);
 
 /// Text that is not a UUID.
@@ -42,12 +44,6 @@ impl FromStr for Uuid {
             Ok(parsed) => Ok(Self(parsed.into_uuid())),
             Err(_) => Err(UuidError(text.to_owned())),
         }
-    }
-}
-
-impl fmt::Display for Uuid {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.0.hyphenated())
     }
 }
 

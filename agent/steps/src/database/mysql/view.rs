@@ -5,9 +5,11 @@ use super::gtid::GtidSet;
 use super::uuid::Uuid;
 use policies::database::mysql::VERSION_RULES;
 use policies::world::version::Version;
+use strum::IntoStaticStr;
 
 /// A `MEMBER_STATE`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "UPPERCASE")]
 pub enum State {
     /// A full member.
     Online,
@@ -30,13 +32,7 @@ impl State {
 
     /// MySQL's name for it.
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Online => "ONLINE",
-            Self::Recovering => "RECOVERING",
-            Self::Unreachable => "UNREACHABLE",
-            Self::Error => "ERROR",
-            Self::Offline => "OFFLINE",
-        }
+        self.into()
     }
 
     /// Whether the member takes part in the group's consensus.

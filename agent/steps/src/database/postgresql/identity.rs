@@ -1,12 +1,13 @@
 //! The names of a member and of its cluster's history.
 
+use derive_more::Display;
 use election::VoterId;
 use protocol::id::DatabaseIdentity;
 use serde::{Deserialize, Serialize};
-use std::fmt;
 
 /// Drawn at each formation, adoption, restore and recovery. Terms and voter lists only compare within one lineage.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Display)]
+#[display("{_0:016x}")]
 pub struct Lineage(pub u64);
 
 impl Lineage {
@@ -21,12 +22,6 @@ impl Lineage {
     /// Whether the two are equal, or differ only through [`Self::restored`].
     pub fn is_related(self, other: Self) -> bool {
         self.0 >> 32 == other.0 >> 32
-    }
-}
-
-impl fmt::Display for Lineage {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:016x}", self.0)
     }
 }
 

@@ -1,11 +1,11 @@
 //! What a supervisor tells its pilot about the server. Either may be the older build, so every field has a default.
 
 use super::upgrade::Upgrade;
+use derive_more::Display;
 use election::gate::Action;
 use election::{Lsn, Position, VoterId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 /// One look at the server. It decides when an election is tried and what is reported, and never whether a commit is safe.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,27 +76,36 @@ impl Activity {
 }
 
 /// The kinds of actions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Display)]
 #[serde(rename_all = "kebab-case")]
 pub enum Work {
     /// Starting or disconnecting a standby, and replaying its WAL.
+    #[display("replaying WAL")]
     Seal,
     /// Becoming the primary.
+    #[display("promoting")]
     Promote,
     /// Changing the settings of a running server.
+    #[display("reloading settings")]
     Configure,
     /// Running `pg_rewind`.
+    #[display("rewinding")]
     Rewind,
     /// Replaying WAL after a rewind.
+    #[display("catching up after a rewind")]
     CatchUp,
     /// Copying or installing a base backup.
+    #[display("cloning the primary")]
     Clone,
     /// Shutting down for a switchover.
+    #[display("stopping for a switchover")]
     Stop,
     /// Running `pg_upgrade`.
+    #[display("running pg_upgrade")]
     Upgrade,
     /// Work that this build does not know.
     #[serde(other)]
+    #[display("working")]
     Unknown,
 }
 
@@ -111,22 +120,6 @@ impl From<&Action> for Work {
             Action::Clone { .. } | Action::Install => Self::Clone,
             Action::Stop => Self::Stop,
         }
-    }
-}
-
-impl fmt::Display for Work {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Seal => "replaying WAL",
-            Self::Promote => "promoting",
-            Self::Configure => "reloading settings",
-            Self::Rewind => "rewinding",
-            Self::CatchUp => "catching up after a rewind",
-            Self::Clone => "cloning the primary",
-            Self::Stop => "stopping for a switchover",
-            Self::Upgrade => "running pg_upgrade",
-            Self::Unknown => "working",
-        })
     }
 }
 

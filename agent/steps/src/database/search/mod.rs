@@ -14,73 +14,66 @@ pub use observe::{observe, ring_without_manager};
 pub use protocol::search::Goal;
 pub use view::{AdminView, DynamicSettings, Node, Shard};
 
+use derive_more::Display;
 use protocol::id::DatabaseIdentity;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::time::Duration;
 
 /// A voter that is not a member loses its vote after this absence. A shorter one may be the restart of a joining node.
 const ABANDONED_AFTER: Duration = Duration::from_secs(30);
 
 /// One change of the cluster state.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Display)]
 pub enum AdminCall {
     /// Writes the first list of members, from [`AdminView::members`]. Admitting the nodes of an adopted cluster one by one would
     /// start moving all shards to the first.
+    #[display("write the list of members")]
     Enrol,
     /// Adds the node to the members, in place of an absent member with the same name.
+    #[display("admit node {_0}")]
     Admit(DatabaseIdentity),
     /// Excludes the node from shard allocation.
+    #[display("exclude node {_0} from shard allocation")]
     Exclude(DatabaseIdentity),
     /// Lifts the allocation exclusion of a member that stays.
+    #[display("allow shards on node {_0} again")]
     CancelExclusion(DatabaseIdentity),
     /// Excludes the node from the voting configuration.
+    #[display("exclude node {_0} from voting")]
     ExcludeVote(DatabaseIdentity),
     /// Removes the node from the members.
+    #[display("remove node {_0} from the members")]
     Remove(DatabaseIdentity),
     /// Clears all voting exclusions.
+    #[display("clear the voting exclusions")]
     ClearVotes {
         /// Whether the server refuses while an excluded node is still in the cluster.
         wait_for_removal: bool,
     },
     /// Drops the allocation exclusion of a node that has left.
+    #[display("clear the allocation exclusion of node {_0}")]
     Forget(DatabaseIdentity),
     /// Rewrites the allocation filters from the list of members.
+    #[display("restore the allocation filters")]
     RestoreFilters,
     /// Retries allocations that have failed too often.
+    #[display("retry failed shard allocations")]
     RetryFailed,
     /// Allows only primaries to be allocated.
+    #[display("hold replica allocation")]
     HoldAllocation,
     /// Undoes [`Self::HoldAllocation`].
+    #[display("resume replica allocation")]
     ReleaseAllocation,
     /// Changes persistent cluster settings for the user.
+    #[display("apply the dynamic settings")]
     Configure {
         /// The new values. Null resets a setting.
         changes: BTreeMap<String, Value>,
         /// The new value of [`DynamicSettings::applied`].
         applied: BTreeSet<String>,
     },
-}
-
-impl fmt::Display for AdminCall {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Enrol => f.write_str("write the list of members"),
-            Self::Admit(node) => write!(f, "admit node {node}"),
-            Self::Exclude(node) => write!(f, "exclude node {node} from shard allocation"),
-            Self::CancelExclusion(node) => write!(f, "allow shards on node {node} again"),
-            Self::ExcludeVote(node) => write!(f, "exclude node {node} from voting"),
-            Self::Remove(node) => write!(f, "remove node {node} from the members"),
-            Self::ClearVotes { .. } => f.write_str("clear the voting exclusions"),
-            Self::Forget(node) => write!(f, "clear the allocation exclusion of node {node}"),
-            Self::RestoreFilters => f.write_str("restore the allocation filters"),
-            Self::RetryFailed => f.write_str("retry failed shard allocations"),
-            Self::HoldAllocation => f.write_str("hold replica allocation"),
-            Self::ReleaseAllocation => f.write_str("resume replica allocation"),
-            Self::Configure { .. } => f.write_str("apply the dynamic settings"),
-        }
-    }
 }
 
 /// The next step towards a goal.

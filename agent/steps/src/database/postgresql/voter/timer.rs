@@ -1,8 +1,8 @@
 //! How long the promised term has been silent, and how long it may be.
 
+use derive_more::Display;
 use election::{Lsn, Term};
 use protocol::time::Timestamp;
-use std::fmt;
 use std::time::Duration;
 
 /// Heartbeats are a second apart, so a shorter timeout would depose a working primary.
@@ -21,23 +21,16 @@ const LONG_OUTAGE: Duration = Duration::from_secs(15);
 const NEW_TERM: Duration = Duration::from_secs(2);
 
 /// A sign that the term has no primary, and will get none by waiting.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Display)]
 pub(super) enum Evidence {
+    #[display("this member was its primary, and its server has stopped")]
     Retired,
+    #[display("this member is the only voter, and is not the primary")]
     Alone,
+    #[display("its primary refuses connections")]
     Refused,
+    #[display("no WAL is streamed, and no reachable pilot leads it")]
     Unclaimed,
-}
-
-impl fmt::Display for Evidence {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Retired => "this member was its primary, and its server has stopped",
-            Self::Alone => "this member is the only voter, and is not the primary",
-            Self::Refused => "its primary refuses connections",
-            Self::Unclaimed => "no WAL is streamed, and no reachable pilot leads it",
-        })
-    }
 }
 
 #[derive(Debug, Clone)]
