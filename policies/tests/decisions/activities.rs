@@ -17,6 +17,7 @@ request it again. Any pair that the table does not list can run at the same time
 - An *online import* counts from the start of its copy. A *cut-over* counts from `pilot promote` until the data is proven equal.
 - A repair that you request does not wait for a datacenter's first rebuild to start. The removal of a datacenter waits for
   no rebuild or cleanup.
+- Cassandra's decommission also waits for a backup or verification in which its member takes part.
 - The data that a decommission has left on a volume is removed during the next join on that volume.
 
 Each kind of work also has preconditions, such as serving members, one database version or an approval. `pilot why` names
@@ -29,6 +30,8 @@ fn title(activity: Activity) -> &'static str {
         Activity::Join => "Join",
         Activity::Decommission => "Decommission",
         Activity::RingChange => "Cassandra's join or decommission",
+        Activity::ScaleOut => "Rule that adds members",
+        Activity::ScaleIn => "Rule that removes members",
         Activity::Restart => "Rolling restart",
         Activity::HealingRestart => "Restart of a member that is down",
         Activity::RackRestart => "Restart of a whole rack (instead of waiting, the rollout takes one member)",

@@ -25,6 +25,10 @@ pub enum Activity {
     Decommission,
     /// A join or decommission in a database whose members each back up their own share. It asks as both.
     RingChange,
+    /// A rule's request for more members. The joins follow.
+    ScaleOut,
+    /// A rule's request for fewer members. The decommissions follow.
+    ScaleIn,
     /// A rollout's restart of a member that may be serving.
     Restart,
     /// A rollout's restart of a member that is down. Once it is open, it is a [`Self::Restart`].
@@ -129,6 +133,8 @@ impl Activity {
         Self::Join,
         Self::Decommission,
         Self::RingChange,
+        Self::ScaleOut,
+        Self::ScaleIn,
         Self::Restart,
         Self::HealingRestart,
         Self::RackRestart,

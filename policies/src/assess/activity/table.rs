@@ -4,8 +4,8 @@ use super::Activity::{
     self, AdoptionUndo, Backup, Cancellation, Cleanup, CutOver, Decommission, Deletion, Demotion, Drill, Failover,
     Formation, HealingRestart, Import, Join, Maintenance, MajorUpgrade, OldDataRemoval, Pause, PilotUpdate, Promotion,
     RackRestart, Rebuild, RebuildAwaited, Recovery, Regroup, Repair, Replacement, ReplicationChange, Restart, Restore,
-    RingChange, Rotation, Schedule, SideRestore, Snapshot, Spare, Standby, Switchover, Takeover, TlsChange,
-    TopologyLock, UpgradePause, Verification,
+    RingChange, Rotation, ScaleIn, ScaleOut, Schedule, SideRestore, Snapshot, Spare, Standby, Switchover, Takeover,
+    TlsChange, TopologyLock, UpgradePause, Verification,
 };
 use super::RestorePhase::{Approval, Awaited, Incomplete, Queued, Staging, Switching};
 use super::wording::{Explanation, explain};
@@ -38,6 +38,8 @@ pub fn admit(wanted: Activity, running: Activity) -> Admission {
         Replacement => replacement(running),
         Decommission => decommission(running),
         RingChange => ring_change(running),
+        ScaleOut => scale_out(running),
+        ScaleIn => scale_in(running),
         Restart | MajorUpgrade | TlsChange => rollout(running),
         RackRestart => rack_restart(running),
         PilotUpdate => pilot_update(running),
@@ -75,8 +77,8 @@ fn unless_paused(running: Activity) -> Cell {
         | Recovery | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate | Switchover
         | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited | OldDataRemoval | Schedule
         | Backup | Snapshot | Verification | Deletion | Drill | Restore(_) | SideRestore | Standby | Demotion
-        | Promotion | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation
-        | ReplicationChange => Cell::Beside,
+        | Promotion | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ScaleOut
+        | ScaleIn | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -87,7 +89,7 @@ fn between_operations(running: Activity) -> Cell {
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Backup | Snapshot | Verification | Deletion | Drill | Restore(_)
         | SideRestore | Standby | Demotion | Promotion | Import | CutOver | AdoptionUndo | Failover | Regroup
-        | Rotation | Cancellation | ReplicationChange => Cell::Beside,
+        | Rotation | Cancellation | ScaleOut | ScaleIn | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -98,7 +100,7 @@ fn replacement(running: Activity) -> Cell {
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Backup | Snapshot | Verification | Deletion | Drill | Restore(_)
         | SideRestore | Standby | Demotion | Promotion | Import | CutOver | AdoptionUndo | Failover | Regroup
-        | Rotation | Cancellation | ReplicationChange => Cell::Beside,
+        | Rotation | Cancellation | ScaleOut | ScaleIn | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -110,7 +112,7 @@ fn decommission(running: Activity) -> Cell {
         RingChange | HealingRestart | RackRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Repair | OldDataRemoval | Schedule | Backup
         | Snapshot | Verification | Deletion | Drill | Restore(_) | SideRestore | Standby | Demotion | Promotion
-        | Import | AdoptionUndo | Failover | Regroup | Rotation | Cancellation => Cell::Beside,
+        | Import | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ScaleOut | ScaleIn => Cell::Beside,
     }
 }
 
@@ -123,7 +125,33 @@ fn ring_change(running: Activity) -> Cell {
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Backup | Verification | Deletion | Drill | Restore(Awaited) | Restore(Queued)
         | Restore(Incomplete) | SideRestore | Standby | Demotion | Promotion | Import | CutOver | AdoptionUndo
-        | Failover | Regroup | Rotation | Cancellation | ReplicationChange => Cell::Beside,
+        | Failover | Regroup | Rotation | Cancellation | ScaleOut | ScaleIn | ReplicationChange => Cell::Beside,
+    }
+}
+
+/// The load of a restore or an import says nothing about the clients. A backup may take hours, and no join disturbs it.
+fn scale_out(running: Activity) -> Cell {
+    match running {
+        Formation | Join | Decommission | Restart | Replacement | Recovery | Restore(_) | SideRestore | Promotion
+        | Import | CutOver | Pause => Cell::Waits,
+        RingChange | HealingRestart | RackRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange
+        | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
+        | OldDataRemoval | Schedule | Backup | Snapshot | Verification | Deletion | Drill | Standby | Demotion
+        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ScaleOut | ScaleIn | ReplicationChange => {
+            Cell::Beside
+        }
+    }
+}
+
+/// It is never urgent, and could remove the member that runs a backup task.
+fn scale_in(running: Activity) -> Cell {
+    match running {
+        Formation | Join | Decommission | Restart | Replacement | Recovery | Backup | Snapshot | Verification
+        | Deletion | Drill | Restore(_) | SideRestore | Promotion | Import | CutOver | Pause => Cell::Waits,
+        RingChange | HealingRestart | RackRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange
+        | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
+        | OldDataRemoval | Schedule | Standby | Demotion | AdoptionUndo | Failover | Regroup | Rotation
+        | Cancellation | ScaleOut | ScaleIn | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -135,7 +163,7 @@ fn rollout(running: Activity) -> Cell {
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Backup | Snapshot | Verification | Deletion | Drill | Restore(_)
         | SideRestore | Standby | Demotion | Promotion | Import | AdoptionUndo | Failover | Regroup | Rotation
-        | Cancellation | ReplicationChange => Cell::Beside,
+        | Cancellation | ScaleOut | ScaleIn | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -149,7 +177,7 @@ fn rack_restart(running: Activity) -> Cell {
         | PilotUpdate | Switchover | Maintenance | Cleanup | Repair | OldDataRemoval | Schedule | Backup
         | Verification | Deletion | Drill | Restore(Awaited) | Restore(Queued) | Restore(Staging)
         | Restore(Approval) | SideRestore | Standby | Demotion | Promotion | Import | AdoptionUndo | Failover
-        | Regroup | Rotation | Cancellation => Cell::Beside,
+        | Regroup | Rotation | Cancellation | ScaleOut | ScaleIn => Cell::Beside,
     }
 }
 
@@ -161,9 +189,8 @@ fn pilot_update(running: Activity) -> Cell {
         | Recovery | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate | Switchover
         | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited | OldDataRemoval | Schedule
         | Backup | Snapshot | Verification | Deletion | Drill | Restore(_) | SideRestore | Standby | Demotion
-        | Promotion | Import | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ReplicationChange => {
-            Cell::Beside
-        }
+        | Promotion | Import | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ScaleOut | ScaleIn
+        | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -175,7 +202,7 @@ fn switchover(running: Activity) -> Cell {
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Backup | Snapshot | Verification | Deletion | Drill | Restore(_)
         | SideRestore | Standby | Demotion | Promotion | Import | AdoptionUndo | Failover | Regroup | Rotation
-        | Cancellation | ReplicationChange => Cell::Beside,
+        | Cancellation | ScaleOut | ScaleIn | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -188,9 +215,8 @@ fn takeover(running: Activity) -> Cell {
         | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited | OldDataRemoval | Schedule
         | Backup | Snapshot | Verification | Deletion | Drill | Restore(Awaited) | Restore(Queued)
         | Restore(Staging) | Restore(Approval) | Restore(Incomplete) | SideRestore | Standby | Demotion | Promotion
-        | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ReplicationChange => {
-            Cell::Beside
-        }
+        | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ScaleOut | ScaleIn
+        | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -203,7 +229,7 @@ fn repair(running: Activity) -> Cell {
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Repair | OldDataRemoval | Schedule | Backup
         | Snapshot | Verification | Deletion | Drill | Restore(Awaited) | Restore(Queued) | Restore(Approval)
         | Restore(Incomplete) | SideRestore | Standby | Demotion | Promotion | Import | CutOver | AdoptionUndo
-        | Failover | Regroup | Rotation | Cancellation | ReplicationChange => Cell::Beside,
+        | Failover | Regroup | Rotation | Cancellation | ScaleOut | ScaleIn | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -215,7 +241,7 @@ fn replication_change(running: Activity) -> Cell {
         RingChange | HealingRestart | RackRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | ReplicationChange | OldDataRemoval | Schedule
         | Snapshot | Verification | Deletion | SideRestore | Standby | Demotion | Promotion | Import | CutOver
-        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation => Cell::Beside,
+        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ScaleOut | ScaleIn => Cell::Beside,
     }
 }
 
@@ -228,7 +254,9 @@ fn rebuild(running: Activity) -> Cell {
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Backup | Snapshot | Verification | Deletion | Drill | Restore(Awaited)
         | Restore(Queued) | Restore(Incomplete) | SideRestore | Standby | Demotion | Promotion | Import | CutOver
-        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ReplicationChange => Cell::Beside,
+        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ScaleOut | ScaleIn | ReplicationChange => {
+            Cell::Beside
+        }
     }
 }
 
@@ -240,7 +268,7 @@ fn old_data_removal(running: Activity) -> Cell {
         RingChange | HealingRestart | RackRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | OldDataRemoval | Schedule
         | Backup | Snapshot | Verification | Deletion | Drill | SideRestore | Standby | Demotion | Import | CutOver
-        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation => Cell::Beside,
+        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ScaleOut | ScaleIn => Cell::Beside,
     }
 }
 
@@ -252,8 +280,8 @@ fn schedule(running: Activity) -> Cell {
         Formation | Join | Decommission | RingChange | Restart | HealingRestart | RackRestart | Replacement
         | Recovery | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate | Switchover
         | Maintenance | Spare | Takeover | Cleanup | Repair | OldDataRemoval | Schedule | Snapshot | SideRestore
-        | Demotion | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation
-        | ReplicationChange => Cell::Beside,
+        | Demotion | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ScaleOut
+        | ScaleIn | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -266,7 +294,7 @@ fn backup(running: Activity) -> Cell {
         RingChange | HealingRestart | RackRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | OldDataRemoval | Schedule
         | Snapshot | SideRestore | Demotion | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation
-        | Cancellation | ReplicationChange => Cell::Beside,
+        | Cancellation | ScaleOut | ScaleIn | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -278,7 +306,7 @@ fn backup_check(running: Activity) -> Cell {
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Snapshot | Restore(Awaited) | Restore(Incomplete) | SideRestore | Standby
         | Demotion | Promotion | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation
-        | ReplicationChange => Cell::Beside,
+        | ScaleOut | ScaleIn | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -291,7 +319,9 @@ fn deletion(running: Activity) -> Cell {
         RingChange | HealingRestart | RackRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Snapshot | SideRestore | Standby | Demotion | Promotion | Import | CutOver
-        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ReplicationChange => Cell::Beside,
+        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ScaleOut | ScaleIn | ReplicationChange => {
+            Cell::Beside
+        }
     }
 }
 
@@ -305,7 +335,7 @@ fn restore(running: Activity) -> Cell {
         | Recovery | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate | Switchover
         | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited | OldDataRemoval | Schedule
         | Snapshot | Restore(Awaited) | Restore(Incomplete) | SideRestore | AdoptionUndo | Failover | Regroup
-        | Rotation | Cancellation | ReplicationChange => Cell::Beside,
+        | Rotation | Cancellation | ScaleOut | ScaleIn | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -319,7 +349,7 @@ fn side_restore(running: Activity) -> Cell {
         RingChange | HealingRestart | RackRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | OldDataRemoval | Schedule
         | Snapshot | Restore(Awaited) | Restore(Incomplete) | SideRestore | Import | AdoptionUndo | Failover
-        | Regroup | Rotation | Cancellation | ReplicationChange => Cell::Beside,
+        | Regroup | Rotation | Cancellation | ScaleOut | ScaleIn | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -331,7 +361,8 @@ fn restore_staging(running: Activity) -> Cell {
         RingChange | HealingRestart | RackRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | OldDataRemoval | Schedule
         | Backup | Snapshot | Verification | Deletion | Drill | Restore(_) | SideRestore | Standby | Demotion
-        | Promotion | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ReplicationChange => Cell::Beside,
+        | Promotion | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ScaleOut | ScaleIn
+        | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -342,7 +373,7 @@ fn restore_switch(running: Activity) -> Cell {
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Backup | Snapshot | Verification | Deletion | Drill | Restore(_)
         | SideRestore | Standby | Demotion | Promotion | AdoptionUndo | Failover | Regroup | Rotation
-        | Cancellation | ReplicationChange => Cell::Beside,
+        | Cancellation | ScaleOut | ScaleIn | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -355,9 +386,8 @@ fn fence(running: Activity) -> Cell {
         | Recovery | TopologyLock | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate | Switchover
         | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited | OldDataRemoval | Schedule
         | Backup | Snapshot | Verification | Deletion | Drill | Restore(Incomplete) | SideRestore | Standby
-        | Demotion | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ReplicationChange | Pause => {
-            Cell::Beside
-        }
+        | Demotion | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ScaleOut | ScaleIn
+        | ReplicationChange | Pause => Cell::Beside,
     }
 }
 
@@ -371,9 +401,8 @@ fn promotion(running: Activity) -> Cell {
         RingChange | HealingRestart | RackRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Snapshot | Restore(Incomplete) | SideRestore | Standby | Demotion | Promotion
-        | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ReplicationChange => {
-            Cell::Beside
-        }
+        | Import | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ScaleOut | ScaleIn
+        | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -385,7 +414,7 @@ fn import(running: Activity) -> Cell {
         | UpgradePause | MajorUpgrade | TlsChange | PilotUpdate | Switchover | Maintenance | Spare | Takeover
         | Cleanup | Repair | Rebuild | RebuildAwaited | OldDataRemoval | Schedule | Backup | Snapshot
         | Verification | Deletion | Drill | SideRestore | Import | CutOver | AdoptionUndo | Failover | Regroup
-        | Rotation | Cancellation | ReplicationChange => Cell::Beside,
+        | Rotation | Cancellation | ScaleOut | ScaleIn | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -397,7 +426,8 @@ fn cut_over(running: Activity) -> Cell {
         Join | RingChange | HealingRestart | RackRestart | Replacement | TopologyLock | UpgradePause | MajorUpgrade
         | TlsChange | PilotUpdate | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Backup | Snapshot | Verification | Deletion | Drill | SideRestore | Import
-        | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ReplicationChange => Cell::Beside,
+        | CutOver | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ScaleOut | ScaleIn
+        | ReplicationChange => Cell::Beside,
     }
 }
 
@@ -409,6 +439,6 @@ fn adoption_undo(running: Activity) -> Cell {
         RingChange | HealingRestart | RackRestart | TopologyLock | UpgradePause | MajorUpgrade | TlsChange
         | PilotUpdate | Switchover | Maintenance | Spare | Takeover | Cleanup | Repair | Rebuild | RebuildAwaited
         | OldDataRemoval | Schedule | Backup | Snapshot | Verification | Deletion | Drill | SideRestore
-        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | Pause => Cell::Beside,
+        | AdoptionUndo | Failover | Regroup | Rotation | Cancellation | ScaleOut | ScaleIn | Pause => Cell::Beside,
     }
 }

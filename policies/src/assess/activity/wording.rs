@@ -73,6 +73,8 @@ pub(super) fn explain(wanted: Activity, running: Activity) -> Explanation {
         | Activity::Join
         | Activity::Decommission
         | Activity::RingChange
+        | Activity::ScaleOut
+        | Activity::ScaleIn
         | Activity::Restart
         | Activity::HealingRestart
         | Activity::RackRestart

@@ -82,6 +82,8 @@ impl Doing {
             Activity::Maintenance => &[Self::Defragment],
             Activity::UpgradePause => &[Self::FinishUpgrade],
             Activity::Rebuild | Activity::RebuildAwaited => &[Self::Rebuild],
+            // These need a policy with rules: see `autoscaling` and `settling`.
+            Activity::ScaleOut | Activity::ScaleIn => &[],
             // The model ring has no declared keyspaces.
             Activity::ReplicationChange => &[],
             // These act on files and Secrets, which the simulator does not have.
