@@ -4,6 +4,7 @@ use crate::spares::{FOR_GOOD, REPLACE, condition, is_replaced, members, policy, 
 use crate::support::{at_rest, pass, seeds, size, until};
 use engine::world::World;
 use engine::world::chance::Chance;
+use engine::world::clock::WALL;
 use engine::world::database::Model;
 use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
@@ -175,6 +176,47 @@ fn random_load_and_faults_never_make_the_size_flap() {
             world.set_load(reads);
             reaches(&mut world, members);
         }
+        at_rest(&mut world, WITHIN);
+        check_resizes(&world, model);
+    }
+}
+
+/// The wall clocks jump over the rest of each day.
+#[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
+fn learned_load_brings_members_early_under_a_new_coordinator() {
+    const MINUTE: u64 = 60_000;
+    const HOUR: u64 = 60 * MINUTE;
+    const DAY: u64 = 24 * HOUR;
+    for model in sample(1, MODELS) {
+        let mut world = rested(model, 1, &TARGET.replace(" }", ", learn: true }"), "");
+        let busy_hour = WALL.next_multiple_of(DAY);
+        let mut jumped = 0;
+        let mut jump_to = |world: &mut World, wall: u64| {
+            let by = wall - (WALL + jumped + world.now());
+            jumped += by;
+            for ordinal in 0..LARGEST {
+                world.act(&Action::WallJump(ordinal, by.cast_signed()));
+            }
+        };
+        for day in 0..2 {
+            jump_to(&mut world, busy_hour + day * DAY);
+            world.set_load(BUSY);
+            reaches(&mut world, busy_size(model));
+            pass(&mut world, 6 * MINUTE);
+        }
+        world.set_load(QUIET);
+        jump_to(&mut world, busy_hour + DAY + 12 * HOUR);
+        reaches(&mut world, SMALLEST);
+        assert!(record(&world).load_history.last_join.is_some());
+
+        world.act(&Action::KillAgent(Whom::Coordinator));
+        jump_to(&mut world, busy_hour + 2 * DAY - 5 * MINUTE);
+        reaches(&mut world, busy_size(model));
+        pass(&mut world, 3 * COOLDOWN);
+        assert_eq!(chosen_sizes(&world), [busy_size(model), SMALLEST, busy_size(model)]);
+        jump_to(&mut world, busy_hour + 2 * DAY + 2 * HOUR);
+        reaches(&mut world, SMALLEST);
         at_rest(&mut world, WITHIN);
         check_resizes(&world, model);
     }
