@@ -54,8 +54,7 @@ const ALWAYS: &[Step] = &[
     |cx, plan| spare::follow(cx, plan),
     |cx, plan| spare::report(cx, plan),
     |cx, plan| stuck_scale_out::follow(cx, plan),
-    replicas::refuse,
-    replicas::give,
+    follow_size,
     |cx, plan| volumes::note(cx, plan),
     |cx, plan| diverged::await_approval(cx, plan),
     |cx, plan| stale::follow(cx, plan),
@@ -313,6 +312,14 @@ fn wait_for_resume(world: &ObservedState) -> Plan {
         return Plan::default().wait(&world.set.object.name, Rule::DefaultsKept, would_change.to_string());
     }
     Plan::default().wait(&world.set.object.name, Rule::Paused, "the cluster is paused: run `pilot resume`")
+}
+
+/// The replica count follows the requested size. One that a rule has requested is first revised, so that it is not refused.
+fn follow_size(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {
+    match automation::request::revision(cx) {
+        Some(revision) => automation::revise(cx, plan, revision),
+        None => run(cx, plan, &[replicas::refuse, replicas::give]),
+    }
 }
 
 fn report_pause(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {

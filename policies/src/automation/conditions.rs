@@ -1,5 +1,6 @@
-//! The conditions that rules set, and the one for a rule that cannot work on this database.
+//! The conditions that rules set, and the one for a rule that cannot work in this cluster.
 
+use super::scale;
 use crate::plan::condition::RULE_UNSUPPORTED;
 use crate::plan::{Plan, Rule};
 use crate::policy::automation::{Outcome, Step};
@@ -11,6 +12,7 @@ use protocol::record::Condition;
 pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let rules = cx.world.policy.all_rules();
     let unsupported = rules.iter().find_map(|rule| cx.world.traits.objection_to(rule));
+    let unsupported = unsupported.or_else(|| rules.iter().find_map(|rule| scale::owner_against(cx.world, rule)));
     if let Some(plan) = cx.update_condition(plan, RULE_UNSUPPORTED, unsupported, None)? {
         return Ok(Some(plan));
     }

@@ -3,9 +3,11 @@
 //! A rule only changes what is requested, in one write to a StatefulSet. The usual operations carry that out, with all their guards.
 
 mod conditions;
+mod corrections;
 mod cpu;
 mod forecast;
 pub mod preview;
+pub(crate) mod request;
 mod scale;
 pub mod sizes;
 mod status;
@@ -26,7 +28,7 @@ use serde_json::Value;
 use std::time::Duration;
 
 /// A merge patch of a StatefulSet.
-struct Change<'a> {
+pub(crate) struct Change<'a> {
     set: &'a SetFacts,
     patch: Value,
     description: String,
@@ -39,8 +41,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
     }
     let world = cx.world;
     let upkeep = [
-        scale::forget_superseded(world),
-        scale::withdraw_beyond_bounds(cx),
+        request::forget_superseded(cx),
         cpu::forget_superseded(world),
         cpu::align_racks(world),
         volumes::withdraw_infeasible(cx),
@@ -59,7 +60,31 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
             Err(blocked) => *plan = blocked.explain(std::mem::take(plan), &subject),
         }
     }
+    for correction in corrections::due(cx) {
+        let subject = &correction.set.object.name;
+        match correction.change(cx).and_then(|change| admitted(world, change)) {
+            Ok(None) => {}
+            Ok(Some(mut change)) => {
+                change.description += &format!(", because {}", correction.why);
+                return write(world, plan, subject, change).map(Some);
+            }
+            Err(mut blocked) => {
+                blocked.why = format!("the size is to change, because {}: {}", correction.why, blocked.why);
+                *plan = blocked.explain(std::mem::take(plan), subject);
+            }
+        }
+    }
     forecast::write_history(cx, plan)
+}
+
+/// Writes a [`request::revision`], or explains why it waits.
+pub(crate) fn revise(cx: &Context<'_>, plan: &mut Plan, revision: Change<'_>) -> Result<Option<Plan>, Outranked> {
+    let subject = &revision.set.object.name;
+    if let Err(blocked) = accepts_writes(cx.world, revision.set) {
+        *plan = blocked.explain(std::mem::take(plan), subject);
+        return Ok(None);
+    }
+    write(cx.world, plan, subject, revision).map(Some)
 }
 
 /// What this rule changes now. `None` if it is not due, or nothing is left to do.
@@ -81,6 +106,11 @@ fn change<'a>(cx: &Context<'a>, rule: &ScaleRule) -> Result<Option<Change<'a>>, 
         Step::RemoveCpu(step) => cpu::remove(cx, rule, step)?,
         Step::Condition(_) => None,
     };
+    admitted(world, change)
+}
+
+/// The change, if it may be written now.
+fn admitted<'a>(world: &ObservedState, change: Option<Change<'a>>) -> Result<Option<Change<'a>>, Blocked> {
     let Some(change) = change else { return Ok(None) };
     defer_if(Rule::MaintenanceWindow, window::not_paused(world).err().map(|closed| closed.to_string()))?;
     accepts_writes(world, change.set)?;
@@ -131,17 +161,17 @@ fn accepts_writes(world: &ObservedState, set: &SetFacts) -> Check {
     )
 }
 
-/// How much of this rule's cooldown is left.
-fn cooldown_left(world: &ObservedState, rule: &ScaleRule) -> Duration {
-    let (cooldown, _) = world.policy.scale.cooldown_of(&rule.step);
-    cooldown.saturating_sub(world.rules.settled_for(world, &rule.step))
+/// How much of this step's cooldown is left.
+fn cooldown_left(world: &ObservedState, step: &Step) -> Duration {
+    let (cooldown, _) = world.policy.scale.cooldown_of(step);
+    cooldown.saturating_sub(world.rules.settled_for(world, step))
 }
 
-fn cooled_down(world: &ObservedState, rule: &ScaleRule) -> Check {
-    if cooldown_left(world, rule).is_zero() {
+fn cooled_down(world: &ObservedState, step: &Step) -> Check {
+    if cooldown_left(world, step).is_zero() {
         return Ok(());
     }
-    let (cooldown, setting) = world.policy.scale.cooldown_of(&rule.step);
+    let (cooldown, setting) = world.policy.scale.cooldown_of(step);
     wait(Some(format!("waiting for `{setting}` ({})", format_duration(cooldown))))
 }
 

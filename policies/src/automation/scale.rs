@@ -1,16 +1,21 @@
 //! Rules that add or remove members.
 
+use super::request::resize;
 use super::{Change, cooled_down, refuse, set_names, sizes, wait};
 use crate::assess::activity::{Activity, Running};
 use crate::assess::availability::not_all_serving;
 use crate::assess::jobs::count;
-use crate::assess::{cleanup, rollout, size, window};
+use crate::assess::{cleanup, replicas, rollout, size, window};
 use crate::guard::{Blocked, Check, defer_if};
 use crate::plan::Rule;
 use crate::policy::automation::{Outcome, ScaleRule, Step};
-use crate::world::{Context, ObservedState, SCALED_BY_RULE, Scaled, SetFacts, Size, WANTED_SIZE};
+use crate::world::{Context, ObservedState, SCALED_BY_RULE, SetFacts, SizeOwner};
 use protocol::record::ClusterState;
-use serde_json::json;
+
+/// Whether this rule adds or removes members.
+pub(super) fn changes_members(rule: &ScaleRule) -> bool {
+    matches!(rule.step, Step::Add(_) | Step::AtLeast(_) | Step::Forecast | Step::Remove(_))
+}
 
 /// Why the facts do not show the effect of the last change yet.
 pub(super) fn unsettled(world: &ObservedState, record: &ClusterState) -> Option<String> {
@@ -49,14 +54,14 @@ fn scale_out<'a>(
     size: u32,
     wanted: u32,
 ) -> Result<Change<'a>, Blocked> {
-    let of_database = count(cx.world.database_rules().most_members());
-    let room = cx.limits.max.min(of_database).saturating_sub(total(cx.world));
-    if room > 0 {
-        may_scale(cx, rule, set)?;
-        return Ok(resize(set, size, wanted.min(size + room)));
+    let largest = largest_possible(cx, set);
+    if largest > size {
+        may_scale(cx, set, &rule.step)?;
+        return Ok(resize(cx, set, size, wanted.min(largest)));
     }
     // The size that was requested last may be enough.
     wait(unsettled(cx.world, cx.record))?;
+    let of_database = cx.world.traits.most_members();
     let why = if of_database < cx.limits.max {
         format!("cannot add a member: this database has at most {of_database}")
     } else {
@@ -66,22 +71,51 @@ fn scale_out<'a>(
     Err(if rule.is_short_form { Blocked::defer(Rule::PolicyRule, why) } else { refuse(why) })
 }
 
+/// The largest size that `scale.bounds.max` and the database allow, or else the present one.
+fn largest_possible(cx: &Context<'_>, set: &SetFacts) -> u32 {
+    let most = cx.limits.max.min(cx.world.traits.most_members());
+    size_of(cx.world, set) + most.saturating_sub(total(cx.world))
+}
+
 /// Removes as many of these members as the cluster can spare. It is normal for an idle cluster to have none to spare.
 pub(super) fn remove<'a>(cx: &Context<'a>, rule: &ScaleRule, members: u32) -> Result<Option<Change<'a>>, Blocked> {
     let world = cx.world;
     let (set, size) = target(world, rule)?;
     let smallest = sizes::smaller(world, size, members).max(sizes::floor(world, rule, set, size));
-    let Some(to) = (smallest..size).find(|to| can_spare(cx, set, size - to)) else { return Ok(None) };
+    let Some(to) = smallest_possible(cx, set, smallest) else { return Ok(None) };
     wait(opposing_rule(world, rule))?;
-    may_scale(cx, rule, set)?;
-    if sizes::moves_data(world) {
-        has_room(world, rule, size, to)?;
+    may_scale(cx, set, &rule.step)?;
+    has_room(world, rule.stateful_set.as_deref(), size, to)?;
+    Ok(Some(resize(cx, set, size, to)))
+}
+
+/// Why this rule, if it removes members, has none to remove.
+pub(super) fn why_all_stay(cx: &Context<'_>, rule: &ScaleRule) -> Option<String> {
+    let Step::Remove(_) = rule.step else { return None };
+    let (set, size) = target(cx.world, rule).ok()?;
+    let why = too_few(cx, set, size.saturating_sub(1));
+    let why = why.unwrap_or_else(|| format!("`members` or another rule keeps {size}"));
+    Some(format!("it removes no member, because {why}"))
+}
+
+/// Scales as near to this size as the cluster can get, with the guards of a rule.
+pub(super) fn towards<'a>(cx: &Context<'a>, set: &'a SetFacts, goal: u32) -> Result<Option<Change<'a>>, Blocked> {
+    let world = cx.world;
+    let size = size_of(world, set);
+    let larger = goal.min(largest_possible(cx, set));
+    if larger > size {
+        may_scale(cx, set, &Step::AtLeast(larger))?;
+        return Ok(Some(resize(cx, set, size, larger)));
     }
-    Ok(Some(resize(set, size, to)))
+    let Some(to) = smallest_possible(cx, set, goal) else { return Ok(None) };
+    may_scale(cx, set, &Step::Remove(size - to))?;
+    let pool = world.racks.fixed_total().map(|_| set.object.name.as_str());
+    has_room(world, pool, size, to)?;
+    Ok(Some(resize(cx, set, size, to)))
 }
 
 /// The rule that may want to add members, which wins. One that can never act on this database has no say.
-fn opposing_rule(world: &ObservedState, rule: &ScaleRule) -> Option<String> {
+pub(super) fn opposing_rule(world: &ObservedState, rule: &ScaleRule) -> Option<String> {
     let mut others = world.policy.all_rules();
     others.retain(|other| matches!(other.step, Step::Add(_)) && rule.overlaps(other));
     others.iter().find_map(|other| {
@@ -97,69 +131,13 @@ fn opposing_rule(world: &ObservedState, rule: &ScaleRule) -> Option<String> {
     })
 }
 
-/// Removes the annotation once the user has chosen another size, so that it cannot apply again later. If it still applies, it gets
-/// that size as its start, so that lowering the size again ends it.
-pub(super) fn forget_superseded(world: &ObservedState) -> Option<Change<'_>> {
-    let is_superseded = |set: &&SetFacts| match (set.automation.scaled, set.automation.declared) {
-        (None, _) => false,
-        (Some(scaled), Some(declared)) => declared != scaled.from && world.racks.refused.is_none(),
-        (Some(scaled), None) => !world.has_resource() && ![scaled.from, scaled.to].contains(&set.wanted()),
-    };
-    let set = world.sets().find(is_superseded)?;
-    let (name, automation) = (&set.object.name, &set.automation);
-    let (annotation, description) = match (automation.scaled, automation.declared) {
-        (Some(scaled), Some(declared)) if scaled.overrides(declared) => (
-            json!(Scaled { from: declared, ..scaled }.to_string()),
-            format!(
-                "the requested size was raised to {declared}: {name} keeps the {} members that a rule chose",
-                scaled.to
-            ),
-        ),
-        _ => (json!(null), format!("the requested size has changed: removing {SCALED_BY_RULE} from {name}")),
-    };
-    Some(Change { set, patch: json!({ "metadata": { "annotations": { SCALED_BY_RULE: annotation } } }), description })
-}
-
-/// Takes back the part of a scale-out that has not joined, if `scale.bounds.max` has been lowered since. The size would stay refused.
-pub(super) fn withdraw_beyond_bounds<'a>(cx: &Context<'a>) -> Option<Change<'a>> {
-    let Context { world, record, .. } = *cx;
-    // A member that is joining is not counted yet.
-    if record.intent.is_some() {
-        return None;
-    }
-    let most = cx.limits.max.max(size::of_members(world, record));
-    world.sets().find_map(|set| {
-        let scaled = set.automation.scaled?;
-        let room = match world.racks.fixed_total() {
-            Some(total) => {
-                let other_pools = total.saturating_sub(world.racks.desired_size(&set.object.name, 0));
-                most.saturating_sub(other_pools).max(size::held_by(record, set))
-            }
-            None => most,
-        };
-        let to = room.max(scaled.from);
-        if to >= scaled.to {
-            return None;
-        }
-        let annotation = (to > scaled.from).then(|| Scaled { to, ..scaled }.to_string());
-        let description = format!(
-            "`scale.bounds.max` is now {}: the scale-out of {} to {} members ends at {to}",
-            cx.limits.max, set.object.name, scaled.to
-        );
-        Some(Change {
-            set,
-            patch: json!({ "metadata": { "annotations": { SCALED_BY_RULE: annotation } } }),
-            description,
-        })
-    })
-}
-
-fn total(world: &ObservedState) -> u32 {
+/// The requested size of the cluster.
+pub(super) fn total(world: &ObservedState) -> u32 {
     world.requested_size().unwrap_or_else(|| world.wanted())
 }
 
 /// The StatefulSet that records the rule's change, and the size of the pool or cluster that it changes.
-fn target<'a>(world: &'a ObservedState, rule: &ScaleRule) -> Result<(&'a SetFacts, u32), Blocked> {
+pub(super) fn target<'a>(world: &'a ObservedState, rule: &ScaleRule) -> Result<(&'a SetFacts, u32), Blocked> {
     if world.racks.fixed_total().is_none() {
         return Ok((&world.set, total(world)));
     }
@@ -169,7 +147,7 @@ fn target<'a>(world: &'a ObservedState, rule: &ScaleRule) -> Result<(&'a SetFact
         pools.retain(|set| world.database_rules().holds_data(world, &set.object.name));
     }
     match pools[..] {
-        [set] => Ok((set, world.racks.desired_size(&set.object.name, 0))),
+        [set] => Ok((set, size_of(world, set))),
         _ if rule.is_short_form => Err(refuse(format!(
             "a target or schedule cannot choose among the pools {}: write rules with `statefulSet` instead",
             set_names(world)
@@ -178,15 +156,25 @@ fn target<'a>(world: &'a ObservedState, rule: &ScaleRule) -> Result<(&'a SetFact
     }
 }
 
-fn may_scale(cx: &Context<'_>, rule: &ScaleRule, set: &SetFacts) -> Check {
+/// The size of the pool or cluster whose changes this StatefulSet records.
+pub(super) fn size_of(world: &ObservedState, set: &SetFacts) -> u32 {
+    match world.racks.fixed_total() {
+        Some(_) => world.racks.desired_size(&set.object.name, 0),
+        None => total(world),
+    }
+}
+
+fn may_scale(cx: &Context<'_>, set: &SetFacts, step: &Step) -> Check {
     let Context { world, record, .. } = *cx;
     owns_size(world, set)?;
     wait(unsettled(world, record))?;
     wait(rollout::is_due(world, record).then(|| "waiting for the rolling restart".to_owned()))?;
+    wait(rollout::not_before_the_roll(world, record))?;
     wait(not_all_serving(world, record, None))?;
     wait(world.database_rules().autoscaling_objection(world))?;
-    wait(bulk_work(world, record))?;
-    cooled_down(world, rule)?;
+    let wanted = if matches!(step, Step::Remove(_)) { Activity::ScaleIn } else { Activity::ScaleOut };
+    wait(running_work(world, record, wanted))?;
+    cooled_down(world, step)?;
     // Streaming data loads every member. Elsewhere, a change of size has to follow the load to be of use.
     if sizes::moves_data(world) {
         defer_if(Rule::MaintenanceWindow, window::may_start(world).err().map(|closed| closed.to_string()))?;
@@ -194,30 +182,55 @@ fn may_scale(cx: &Context<'_>, rule: &ScaleRule, set: &SetFacts) -> Check {
     Ok(())
 }
 
+/// What a rule waits for in the table of running work. A pause holds every kind of rule, and restarts no cooldown.
+fn running_work(world: &ObservedState, record: &ClusterState, wanted: Activity) -> Option<String> {
+    let running = Running::observed(world, record).paused(false).without(Activity::OPERATIONS);
+    // The remedy would be to end that work, which no rule is worth.
+    running.delay(wanted).map(|conflict| format!("waiting, because {}", conflict.explanation.reason))
+}
+
 /// The work that makes the members' load say nothing about their clients.
 pub(super) fn bulk_work(world: &ObservedState, record: &ClusterState) -> Option<String> {
-    let running = Running::observed(world, record);
-    let has = |activity: Activity| running.activities().contains(&activity);
-    if running.has_restore() || has(Activity::SideRestore) || has(Activity::Promotion) {
-        return Some("waiting for the restore".to_owned());
+    running_work(world, record, Activity::ScaleOut)
+}
+
+/// Why this rule can never act, if something else sets the size that it would change.
+pub(super) fn owner_against(world: &ObservedState, rule: &ScaleRule) -> Option<String> {
+    if !changes_members(rule) {
+        return None;
     }
-    (has(Activity::Import) || has(Activity::CutOver)).then(|| "waiting for the import".to_owned())
+    let (set, _) = target(world, rule).ok()?;
+    other_owner(world, set)
+}
+
+/// What would set the size back, and how to give it to the pilots.
+fn other_owner(world: &ObservedState, set: &SetFacts) -> Option<String> {
+    let name = &set.object.name;
+    let autoscaler = world.document.as_ref().and_then(|document| document.autoscaler.clone());
+    let hand_over = "deploy with `followMembers: true`, or inject with `--follow-members`";
+    let (owner, remedy) = match autoscaler.map(SizeOwner::Autoscaler).or_else(|| set.automation.size_owner.clone())? {
+        SizeOwner::Autoscaler(owner) => (owner, "remove it, and then set the size once by hand".to_owned()),
+        SizeOwner::FieldManager(manager) => (format!("the field manager {manager:?}"), hand_over.to_owned()),
+        SizeOwner::AppliedManifest => (
+            "a manifest for `kubectl apply`".to_owned(),
+            format!(
+                "first delete `replicas` with `kubectl apply edit-last-applied statefulset/{name}`. Then {hand_over}"
+            ),
+        ),
+    };
+    Some(format!("rules do not scale, because {owner} sets the size of {name}: {remedy}"))
 }
 
 /// Nothing else would set the size back.
 fn owns_size(world: &ObservedState, set: &SetFacts) -> Check {
     let (name, automation) = (&set.object.name, &set.automation);
-    let autoscaler = world.document.as_ref().and_then(|document| document.autoscaler.as_ref());
-    if let Some(owner) = autoscaler.or(automation.size_owner.as_ref()) {
-        return Err(refuse(format!(
-            "it does not scale, because {owner} sets the size of {name}. Give the size one owner (docs/reference/autoscaling.md)"
-        )));
-    }
+    // A condition says so from the start, and the cluster is as its owner wants it.
+    wait(other_owner(world, set))?;
     if world.has_resource() || world.annotated_size().is_some() {
         let is_unusable = automation.declared.is_none() || world.racks.refused.is_some();
         return wait(is_unusable.then(|| "the cluster resource is missing or invalid".to_owned()));
     }
-    match automation.scaled.filter(|scaled| scaled.from == set.wanted()) {
+    match automation.scaled.filter(|scaled| scaled.from == set.wanted() && scaled.from != scaled.to) {
         Some(scaled) => Err(refuse(format!(
             "it does not scale, because the last change from {scaled} members was reverted. To resume, remove the annotation \
              {SCALED_BY_RULE} from StatefulSet {name}"
@@ -226,41 +239,53 @@ fn owns_size(world: &ObservedState, set: &SetFacts) -> Check {
     }
 }
 
-fn can_spare(cx: &Context<'_>, set: &SetFacts, members: u32) -> bool {
-    let Context { world, record, .. } = *cx;
-    let remaining = total(world).saturating_sub(members);
-    if size::least(cx).is_none_or(|(_, least)| remaining < least) {
-        return false;
-    }
-    if world.racks.fixed_total().is_none() {
-        return size::never(cx, remaining).is_none();
-    }
-    let of_pool = |name: &str| world.racks.desired_size(name, 0) - if name == set.object.name { members } else { 0 };
-    world.database_rules().shortfall(world, record, &of_pool).is_none()
+/// The smallest size from `smallest` on that is below the present one, and that the cluster can have.
+fn smallest_possible(cx: &Context<'_>, set: &SetFacts, smallest: u32) -> Option<u32> {
+    (smallest..size_of(cx.world, set)).find(|to| too_few(cx, set, *to).is_none())
 }
 
-/// The remaining members can take over the data, if it spreads evenly. A limit of 100 turns this check off.
-fn has_room(world: &ObservedState, rule: &ScaleRule, from: u32, to: u32) -> Check {
+/// Why the cluster cannot do with this size, whatever its load.
+pub(super) fn too_few(cx: &Context<'_>, set: &SetFacts, to: u32) -> Option<String> {
+    let Context { world, record, limits, .. } = *cx;
+    let remaining = total_with(world, set, to);
+    let Some((rule, least)) = size::least(cx) else {
+        return Some("no member has reported its replication factors".to_owned());
+    };
+    if remaining < least {
+        return Some(if rule == Rule::ReplicasKeepHomes {
+            format!("the replication factor is {least}{}", replicas::own_data_note(world.traits, least))
+        } else if least == limits.min {
+            format!("`scale.bounds.min` is {least}")
+        } else {
+            format!("it takes {least} members to survive a failure, unless you set `scale.bounds.min`")
+        });
+    }
+    if world.racks.fixed_total().is_none() {
+        return size::never(cx, remaining).map(|refused| refused.why);
+    }
+    let of_pool = |name: &str| if name == set.object.name { to } else { world.racks.desired_size(name, 0) };
+    world.database_rules().shortfall(world, record, &of_pool).map(|(_, why)| why)
+}
+
+/// The size of the cluster if this StatefulSet recorded that size.
+pub(super) fn total_with(world: &ObservedState, set: &SetFacts, size: u32) -> u32 {
+    total(world).saturating_sub(size_of(world, set)).saturating_add(size)
+}
+
+/// The remaining members of this pool, or of all, can take over the data if it spreads evenly. A limit of 100 turns this check off.
+fn has_room(world: &ObservedState, pool: Option<&str>, from: u32, to: u32) -> Check {
     let limit = world.policy.jobs.max_disk_percent;
+    if limit >= 100 || !sizes::moves_data(world) {
+        return Ok(());
+    }
     let members = world.member_reports();
-    let full = members.iter().filter(|(name, _)| rule.covers(name.set())).find(|(_, report)| {
+    let mut members = members.iter().filter(|(name, _)| pool.is_none_or(|pool| pool == name.set()));
+    let full = members.find(|(_, report)| {
         report.and_then(|report| report.disk).is_none_or(|disk| {
             u128::from(disk.used) * u128::from(from) * 100 > u128::from(disk.total) * u128::from(to) * u128::from(limit)
         })
     });
-    wait(full.filter(|_| limit < 100).map(|(name, _)| {
+    wait(full.map(|(name, _)| {
         format!("with {to} members, the volume of {name} could be over {limit}% full (`jobs.maxDiskPercent`)")
     }))
-}
-
-fn resize(set: &SetFacts, from: u32, to: u32) -> Change<'_> {
-    let scaled = Scaled { from: set.automation.declared.unwrap_or(from), to };
-    let mut patch = json!({ "metadata": { "annotations": { SCALED_BY_RULE: scaled.to_string() } } });
-    if set.automation.declared.is_none() {
-        // A member keeps its pod until it is decommissioned, so no grace period applies.
-        let size = Size { now: set.replicas.max(to), wanted: to };
-        patch["metadata"]["annotations"][WANTED_SIZE] = json!(size.annotation());
-        patch["spec"] = json!({ "replicas": size.now });
-    }
-    Change { set, patch, description: format!("scaling {} from {from} to {to} members", set.object.name) }
 }

@@ -31,12 +31,15 @@ impl Tracker {
 
     /// Evaluates the rules on this pass's reports.
     pub fn update(&mut self, now: Timestamp, world: &ObservedState) -> RuleFacts {
-        let Some(facts) = world.record.as_ref().filter(|_| world.policy.has_rules()) else {
+        // The size that a removed rule has left returns to `members` after a cooldown.
+        let is_needed = world.policy.has_rules() || world.sets().any(|set| set.automation.scaled_under.is_some());
+        let Some(facts) = world.record.as_ref().filter(|_| is_needed) else {
             *self = Self::default();
             return RuleFacts::default();
         };
         let sample = sample(world);
-        let mut outcomes = self.timers.update(now, &world.policy.all_rules(), &sample);
+        let skipped = world.clock.and_then(|unix| world.policy.scale.time_zone.skipped_time(unix));
+        let mut outcomes = self.timers.update(now, &world.policy.all_rules(), &sample, skipped);
         let forecast = self.learner.update(now, world, &facts.record, &sample, &mut outcomes);
         self.note_starts(now, world.clock);
 

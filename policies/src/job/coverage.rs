@@ -30,7 +30,7 @@ pub(super) fn reset(jobs: &mut JobsRecord) {
 }
 
 /// Why a scheduled repair waits: each member applies the exclusions of its own copy of the policy.
-pub(super) fn policies_differ(world: &ObservedState, record: &ClusterState) -> Option<String> {
+pub(crate) fn policies_differ(world: &ObservedState, record: &ClusterState) -> Option<String> {
     let mut policies = record.members.keys().filter_map(|name| Some((name, &world.live_report(name)?.about.policy)));
     let (first, policy) = policies.next()?;
     let (other, _) = policies.find(|(_, other)| *other != policy)?;

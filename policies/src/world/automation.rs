@@ -9,6 +9,8 @@ use std::time::Duration;
 
 /// The annotation of a StatefulSet that holds a [`Scaled`].
 pub const SCALED_BY_RULE: &str = "pilotmesh.io/scaled-by-rule";
+/// The annotation with a digest of the bounds and rules under which that size was chosen. 0.4.0 ignores it.
+pub const SCALED_UNDER: &str = "pilotmesh.io/scaled-under";
 /// The annotation of a StatefulSet with the size that a rule has grown its PVCs to.
 pub const GROWN_BY_RULE: &str = "pilotmesh.io/grown-by-rule";
 /// The annotation with the time of that growth, so that the cooldown outlasts a coordinator.
@@ -56,6 +58,8 @@ impl RuleFacts {
 pub struct SetAutomation {
     /// The annotation [`SCALED_BY_RULE`].
     pub scaled: Option<Scaled>,
+    /// The annotation [`SCALED_UNDER`].
+    pub scaled_under: Option<String>,
     /// The annotation [`GROWN_BY_RULE`], in bytes.
     pub grown: Option<u64>,
     /// The annotation [`GROWN_AT`], in Unix seconds.
@@ -65,9 +69,20 @@ pub struct SetAutomation {
     /// The annotation [`CPU_CHANGED_AT`](super::resize::CPU_CHANGED_AT), in Unix seconds.
     pub cpu_changed_at: Option<u64>,
     /// The autoscaler or deployment tool that sets its replica count, if one does.
-    pub size_owner: Option<String>,
+    pub size_owner: Option<SizeOwner>,
     /// The size in the cluster resource, before [`ObservedState::apply_rule_sizes`] replaced it.
     pub declared: Option<u32>,
+}
+
+/// What would set a size back that a rule has changed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SizeOwner {
+    /// This autoscaler.
+    Autoscaler(String),
+    /// The deployment tool with this name as a field manager.
+    FieldManager(String),
+    /// The manifest that `kubectl apply` got last.
+    AppliedManifest,
 }
 
 /// A rule's change of size, written `3 to 4`.

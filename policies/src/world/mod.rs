@@ -25,7 +25,7 @@ pub(crate) mod traits;
 pub mod version;
 pub(crate) mod wording;
 
-pub use automation::{GROWN_BY_RULE, RuleFacts, SCALED_BY_RULE, Scaled, SetAutomation};
+pub use automation::{GROWN_BY_RULE, RuleFacts, SCALED_BY_RULE, Scaled, SetAutomation, SizeOwner};
 pub(crate) use context::Context;
 pub use document::{DocumentStatus, Kept, SearchMemberStatus, SearchStatus, StatusCondition, Truth};
 pub use drift::{Drift, Owned};

@@ -6,7 +6,10 @@ use policies::plan::{Action, Plan, Rule};
 use policies::policy::Limits;
 use policies::policy::Policy;
 use policies::policy::automation::{Expression, Outcome, Sample, ScaleRule, Step, Truth};
-use policies::world::{ClaimSize, GROWN_BY_RULE, ObservedState, Pool, PoolSize, SCALED_BY_RULE, Scaled, WANTED_SIZE};
+use policies::world::automation::SCALED_UNDER;
+use policies::world::{
+    ClaimSize, GROWN_BY_RULE, ObservedState, Pool, PoolSize, SCALED_BY_RULE, Scaled, SizeOwner, WANTED_SIZE,
+};
 use proptest::prelude::*;
 use protocol::database::{DatabasePhase, Disk};
 use protocol::job::JobKind;
@@ -57,8 +60,13 @@ fn after(minutes: u64, world: &ObservedState) -> Plan {
     plan_under(Limits::from(&*world.policy), &world)
 }
 
+/// The patch that is due, without the policy's digest.
 fn patch(world: &ObservedState) -> Value {
-    if let Some(Action::Correct(_, _, patch)) = after(30, world).act { patch } else { Value::Null }
+    let Some(Action::Correct(_, _, mut patch)) = after(30, world).act else { return Value::Null };
+    if let Some(annotations) = patch.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut) {
+        annotations.remove(SCALED_UNDER);
+    }
+    patch
 }
 
 #[track_caller]
@@ -243,7 +251,9 @@ fn rule_waits_for_a_steady_cluster_and_yields_to_other_owners() {
     held_back("requested 5 members", |world| world.set.replicas = 5);
     held_back("waiting for the cleanup", |world| pilot(world, 0).jobs.supported = vec![JobKind::Cleanup]);
     held_back("pilot resume", |world| _ = world.set.requests.insert("pause".into(), "yes".into()));
-    held_back("Flux sets the size", |world| world.set.automation.size_owner = Some("Flux".into()));
+    held_back("\"Flux\" sets the size", |world| {
+        world.set.automation.size_owner = Some(SizeOwner::FieldManager("Flux".into()));
+    });
     held_back("was reverted", |world| world.set.automation.scaled = Some(Scaled { from: 4, to: 6 }));
     held_back("KEDA sets the size", |world| {
         asks(world, 4);
@@ -297,21 +307,8 @@ fn lower_maximum_takes_back_what_has_not_joined() {
         asks(&mut world, from);
         world.set.automation.scaled = Some(Scaled { from, to: 6 });
         Arc::make_mut(&mut world.policy).scale.bounds.max = most;
-        let Some(Action::WriteRecord(_, refused)) = after(30, &world).act else { panic!("the size is not refused") };
-        *record(&mut world) = *refused;
         assert_eq!(patch(&world), json!({ "metadata": { "annotations": { SCALED_BY_RULE: annotation } } }));
     }
-}
-
-#[test]
-fn refusal_does_not_blame_members_for_a_rules_size() {
-    let mut world = cluster(ADD);
-    world.set.requests.insert("members".to_owned(), "4".to_owned());
-    record(&mut world).size_declared_on = Some(world.set.object.uid.clone());
-    world.set.automation.scaled = Some(Scaled { from: 4, to: 6 });
-    Arc::make_mut(&mut world.policy).scale.bounds.max = 5;
-    let reasons = after(30, &world).reasons;
-    assert!(reasons.iter().any(|reason| reason.fact.starts_with("a rule has requested 6 members")), "{reasons:?}");
 }
 
 #[test]

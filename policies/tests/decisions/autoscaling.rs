@@ -7,7 +7,7 @@ use policies::plan::{Action, Plan, Rule};
 use policies::policy::Limits;
 use policies::policy::Policy;
 use policies::policy::automation::Sample;
-use policies::policy::schedule::{Cron, rfc3339};
+use policies::policy::schedule::{Cron, parse_rfc3339, rfc3339};
 use policies::world::automation::GROWN_AT;
 use policies::world::{ClaimSize, GROWN_BY_RULE, ObservedState, SCALED_BY_RULE, Scaled};
 use protocol::admin::{AdminReport, Lag, MemberRole};
@@ -365,6 +365,42 @@ fn schedule_raises_the_size_in_its_zone_and_lowers_it_afterwards() {
         [None, None, Some(7), Some(7), None]
     );
     assert_eq!([at(7, 24 + 6), at(7, 24 + 7)], [None, Some(3)]);
+}
+
+/// The half hours from midnight UTC on this day in which a period in Berlin asks for members.
+fn half_hours_in_period(day: &str, from: &str, to: &str) -> Vec<u64> {
+    let scale =
+        format!("bounds: {{min: 3}}, timeZone: Europe/Berlin, schedule: [{{min: 5, from: '{from}', to: '{to}'}}]");
+    let mut cluster = Cluster::postgresql(3, &scale);
+    let midnight = parse_rfc3339(&format!("{day}T00:00:00Z")).expect("a date");
+    let mut asks = |half_hours: &u64| {
+        cluster.world.clock = Some(midnight + half_hours * HOUR / 2);
+        cluster.after(30).size() == Some(5)
+    };
+    (0..7).filter(&mut asks).collect()
+}
+
+#[test]
+fn period_in_the_skipped_hour_applies_an_hour_later() {
+    assert_eq!(half_hours_in_period("2027-03-28", "02:00", "03:00"), [2, 3]);
+    assert_eq!(half_hours_in_period("2027-03-28", "03:00", "03:30"), [2]);
+    assert_eq!(half_hours_in_period("2027-03-29", "02:00", "03:00"), [0, 1]);
+}
+
+#[test]
+fn period_begins_and_ends_once_in_the_repeated_hour() {
+    assert_eq!(half_hours_in_period("2027-10-31", "02:30", "03:30"), [1, 2, 3, 4]);
+    assert_eq!(half_hours_in_period("2027-10-31", "01:00", "02:30"), [0]);
+}
+
+#[test]
+fn rule_has_no_due_time_until_its_cooldown_begins() {
+    let mut cluster = Cluster::postgresql(3, TARGET).with(CPU, &[10.0, 70.0, 80.0]);
+    cluster.world.set.replicas = 5;
+    for (minutes, state) in [(1, RuleState::Pending), (3, RuleState::Held)] {
+        let status = cluster.after(minutes).statuses.remove(1);
+        assert_eq!((status.state, status.due_at), (state, None));
+    }
 }
 
 #[test]

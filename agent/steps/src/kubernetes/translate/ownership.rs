@@ -1,6 +1,7 @@
 //! Finds the autoscaler or deployment tool that sets an object's size, from its field managers.
 
 use super::annotation;
+use policies::world::SizeOwner;
 use serde_json::Value;
 
 /// The annotation in which `kubectl apply` keeps the last manifest.
@@ -25,14 +26,18 @@ pub(super) fn autoscaler(object: &Value, field: &str) -> Option<String> {
 }
 
 /// What would set a StatefulSet's replica count back.
-pub(super) fn replicas_owner(set: &Value) -> Option<String> {
+pub(super) fn replicas_owner(set: &Value) -> Option<SizeOwner> {
+    if let Some(name) = autoscaler(set, "replicas") {
+        return Some(SizeOwner::Autoscaler(name));
+    }
     let tool = managers(set, "replicas").find(|(name, entry)| {
         entry["operation"] == "Apply" || DEPLOYMENT_TOOLS.iter().any(|tool| name.to_lowercase().contains(tool))
     });
-    autoscaler(set, "replicas").or_else(|| tool.map(|(name, _)| format!("the field manager {name:?}"))).or_else(|| {
-        let applied: Value = serde_json::from_str(annotation(set, LAST_APPLIED)?).ok()?;
-        applied["spec"]["replicas"].is_number().then(|| "a manifest for `kubectl apply`".to_owned())
-    })
+    if let Some((name, _)) = tool {
+        return Some(SizeOwner::FieldManager(name.to_owned()));
+    }
+    let applied: Value = serde_json::from_str(annotation(set, LAST_APPLIED)?).ok()?;
+    applied["spec"]["replicas"].is_number().then_some(SizeOwner::AppliedManifest)
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use bootstrap::names::{may_be_adopted_pool, rack_of};
 use bootstrap::owned::adopted::is_pool_of;
 use bootstrap::owned::racks::{RACK_OF, Sets};
 use policies::policy::schedule::parse_rfc3339;
-use policies::world::automation::GROWN_AT;
+use policies::world::automation::{GROWN_AT, SCALED_UNDER};
 use policies::world::digests::Digests;
 use policies::world::resize::{CPU_BY_RULE, CPU_CHANGED_AT};
 use policies::world::{GROWN_BY_RULE, SCALED_BY_RULE, Scaled, SetAutomation, SetFacts, Size};
@@ -55,6 +55,7 @@ pub fn set(body: &Value) -> Result<SetFacts, Failure> {
         requests: requests(body),
         automation: SetAutomation {
             scaled: scaled(body)?,
+            scaled_under: annotation(body, SCALED_UNDER).map(str::to_owned),
             grown: super::bytes(&body["metadata"]["annotations"][GROWN_BY_RULE]),
             size_owner: super::ownership::replicas_owner(body),
             declared: None,
