@@ -6,10 +6,11 @@ use crate::assess::activity::{Activity, Running};
 use crate::assess::planned_loss::{self, Step};
 use crate::assess::replicas::Replicas;
 use crate::assess::{cleanup, down, loss, primary, racks, removal, size, voters};
-use crate::database::Quorum;
+use crate::database::{BackupBy, Quorum};
 use crate::guard;
 use crate::plan::Rule;
 use crate::world::{Context, ObservedState};
+use protocol::backup::BackupTask;
 use protocol::factors::RecordedFactors;
 use protocol::id::Voter;
 use protocol::record::{ClusterState, OperationKind};
@@ -30,6 +31,7 @@ const BEFORE_GRANT: &[ClusterGuard] = &[
     cleanup_finished,
     replication_is_settled,
     rows_are_kept,
+    share_is_backed_up,
 ];
 
 /// Checked from the grant until the member begins to decommission.
@@ -153,6 +155,15 @@ fn rows_are_kept(cx: &Context<'_>) -> Check {
     let Some(loss) = planned_loss::of_step(cx, Step::Switchover) else { return Ok(()) };
     let leaver = size::next_leaver(cx).filter(|name| primary::current(cx) == Some(*name));
     defer_if(Rule::ClusterHealth, leaver.map(|name| format!("{name} is the primary, and a switchover {loss}")))
+}
+
+/// If each member backs up or verifies its own share, no other can take over.
+fn share_is_backed_up(cx: &Context<'_>) -> Check {
+    let task = cx.record.jobs.backups.as_ref().and_then(|backups| backups.task.as_ref());
+    let task = task.filter(|task| matches!(task.work, BackupTask::Create { .. } | BackupTask::Verify { .. }));
+    let Some(task) = task.filter(|_| cx.world.traits.backup == BackupBy::EveryMember) else { return Ok(()) };
+    let leaver = size::next_leaver(cx).filter(|name| task.members.contains_key(*name));
+    defer_if(Rule::Backup, leaver.map(|name| format!("{name} takes part in the running {}", task.work.noun())))
 }
 
 fn cleanup_finished(cx: &Context<'_>) -> Check {

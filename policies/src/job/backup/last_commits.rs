@@ -31,6 +31,7 @@ pub(super) fn stage(backups: &Backups<'_>, current: Current<'_>, stage: Stage) -
         | Stage::Interrupted(_)
         | Stage::Ready(_)
         | Stage::TakenOver(_)
+        | Stage::MemberChanged(_)
         | Stage::Reseeded(_)
         | Stage::MustClose
         | Stage::Blocked(_)

@@ -1,11 +1,13 @@
 //! The tasks that the pilots start by themselves: `restoreFrom`, the schedules and retention.
 
-use super::{Backups, Origin, archive, automatic, damage, defaults, destination, drills, keys, reports, retention};
+use super::{
+    Backups, Next, Origin, archive, automatic, damage, defaults, destination, drills, keys, reports, retention,
+};
 use crate::assess::activity::{Activity, Conflict, Running};
 use crate::assess::{removal, upgrade_pause};
 use crate::plan::{Decision, Plan, Rule, Verdict};
 use crate::policy::schedule::Schedule;
-use protocol::backup::{Action, BackupTask, LATEST};
+use protocol::backup::{Action, BackupTask, LATEST, Outcome, Task};
 use protocol::restore::RestoreFrom;
 use std::fmt::Display;
 
@@ -13,6 +15,8 @@ use std::fmt::Display;
 const RESTORE_RETRY: u64 = 30;
 /// The pause after a failed deletion, in seconds.
 const DELETE_RETRY: u64 = 3600;
+/// How often the backup of one scheduled time is repeated.
+const MOST_REPEATS: usize = 2;
 /// A recorded time that is further ahead than this many seconds came from a wrong clock.
 const CLOCK_SKEW: u64 = 300;
 
@@ -81,6 +85,25 @@ pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
     } else {
         Ok(plan)
     }
+}
+
+/// Makes the schedule due again, if this failed task is its backup and has attempts left. Returns whether it did.
+pub(super) fn repeat(backups: &Backups<'_>, next: &mut Next, task: &Task) -> bool {
+    // An automatic backup stays due by itself, and a user who has requested one gets the error.
+    if !task.work.is_backup() || task.request.is_some() || automatic::is_automatic(task.work.backup()) {
+        return false;
+    }
+    let Some(timetable) = defaults::for_backups(backups.cx.world, backups.defaults) else { return false };
+    let is_earlier_attempt = |outcome: &&Outcome| {
+        let has_failed = outcome.work.is_backup() && outcome.request.is_none() && outcome.error.is_some();
+        has_failed && !timetable.is_due(outcome.ended, backups.now)
+    };
+    if backups.state.outcomes.iter().filter(is_earlier_attempt).count() >= MOST_REPEATS {
+        return false;
+    }
+    // As if the schedule had started none yet, which a coordinator of 0.4.0 reads in the same way.
+    next.state.last_scheduled = 0;
+    true
 }
 
 /// What keeps the pilots from starting tasks by themselves.

@@ -1,11 +1,11 @@
 //! Chooses the secondary that takes a backup, for a database whose primary should not.
 
 use super::wait::TaskWait;
-use crate::assess::{down, primary};
+use crate::assess::{down, primary, size};
 use crate::world::Context;
 use protocol::id::PilotName;
 
-/// The secondary, or what the backup waits for. It is the primary only if no other member has all the data.
+/// The secondary, or what the backup waits for. It is the primary only if no other member that stays has all the data.
 pub(super) fn choose<'a>(cx: &Context<'a>) -> Result<&'a PilotName, TaskWait> {
     let leader = primary::current(cx).ok_or(TaskWait::NoPrimary)?;
     if let Some(last) = last_before_upgrade(cx) {
@@ -16,7 +16,10 @@ pub(super) fn choose<'a>(cx: &Context<'a>) -> Result<&'a PilotName, TaskWait> {
     }
     let is_partial = |name: &PilotName| cx.world.admin(name).is_some_and(|report| report.partial_copy);
     let down = down::members(cx.world, cx.record);
-    if cx.record.members.keys().all(|name| name == leader || is_partial(name) || down.contains(name)) {
+    let wanted = size::wanted(cx);
+    let stays = |name: &PilotName| !wanted.exclude(cx.world, name);
+    let is_ruled_out = |name: &PilotName| is_partial(name) || down.contains(name) || !stays(name);
+    if cx.record.members.keys().all(|name| name == leader || is_ruled_out(name)) {
         return Ok(leader);
     }
     let is_fit = |name: &PilotName| {
@@ -27,7 +30,8 @@ pub(super) fn choose<'a>(cx: &Context<'a>) -> Result<&'a PilotName, TaskWait> {
     let voters = cx.world.database_rules().voters(cx.world, cx.record);
     // Hand-overs prefer low ordinals. So the choice seldom changes, and the next backup reuses this member's chunks.
     let fit = cx.record.members.keys().filter(|name| is_fit(name) && !is_partial(name));
-    let chosen = fit.max_by_key(|name| (!voters.contains(name), name.ordinal())).ok_or(TaskWait::NoSecondary)?;
+    let chosen = fit.max_by_key(|name| (stays(name), !voters.contains(name), name.ordinal()));
+    let chosen = chosen.ok_or(TaskWait::NoSecondary)?;
     if !cx.world.database_rules().backup_stops_acknowledging() {
         return Ok(chosen);
     }

@@ -1,25 +1,29 @@
-//! What becomes of a task whose member is down: another member takes over a backup, and other tasks give way.
+//! What becomes of a task whose member is down or leaves: another member takes over a backup, and other tasks give way.
 //!
 //! The first member may be only frozen or cut off, and go on with its step. It cannot harm the second attempt. That has
 //! another name, only its own member's reports count, and the destination allows concurrent uploads. The task keeps its
 //! ID, so the CLI goes on following it, and the first member cleans up only after it has ended.
 
-use super::task::{self, Current, Members};
+use super::task::{self, Current, Members, Stage};
 use super::{Backups, automatic, intake, progress, schedule};
 use crate::assess::down;
 use crate::database::BackupBy;
 use crate::plan::{Decision, Plan};
+use crate::world::Context;
 use protocol::backup::{Action, Step, Task};
 use protocol::id::PilotName;
+use protocol::record::{ClusterState, OperationKind};
 
-/// The member that takes over this task, if it is a backup whose member has been down for longer than a restart takes.
-pub(super) fn successor(backups: &Backups<'_>, task: &Task) -> Option<Members> {
-    let world = backups.cx.world;
+/// The take-over of this task, if it is a backup whose member leaves, or has been down for longer than a restart takes.
+pub(super) fn stage(backups: &Backups<'_>, task: &Task) -> Option<Stage> {
+    let Context { world, record, .. } = *backups.cx;
     if !task.work.is_backup() || world.traits.backup != BackupBy::OneMember {
         return None;
     }
     let worker = task.members.keys().next()?;
-    down::downtime(world, worker)?;
+    if down::downtime(world, worker).is_none() && !leaves(record, worker) {
+        return None;
+    }
     // If the backup is what kills its member, it must not go through all of them.
     let has_started_over = !task.id.as_str().ends_with(task.work.backup());
     if has_started_over {
@@ -27,15 +31,30 @@ pub(super) fn successor(backups: &Backups<'_>, task: &Task) -> Option<Members> {
     }
     // It has left the queue once, so it does not wait for an operation again, such as the dead member's replacement.
     let overdue = task::queued(task.id.clone(), task.work.clone(), 0);
-    let members = task::participants(backups, &overdue).ok()?;
-    (!members.contains_key(worker)).then_some(members)
+    match task::participants(backups, &overdue) {
+        Ok(members) if members.contains_key(worker) => None,
+        Ok(members) => Some(Stage::TakenOver(members)),
+        // The others may need a moment to catch up after a hand-over.
+        Err(why) if leaves(record, worker) => Some(Stage::Blocked(format!("{worker} leaves the cluster, and {why}"))),
+        Err(_) => None,
+    }
 }
 
-/// Gives the backup to its [`successor`].
+/// Whether this member has left, or its decommission may have begun. Until then, it may still finish the backup.
+fn leaves(record: &ClusterState, name: &PilotName) -> bool {
+    let operation = record.intent.as_ref().map(|intent| &intent.kind);
+    let is_granted =
+        matches!(operation, Some(OperationKind::Decommission { leaver, granted: true, .. }) if leaver.name == *name);
+    is_granted || !record.members.contains_key(name)
+}
+
+/// Gives the backup to these members.
 pub(super) fn reassign(backups: &Backups<'_>, plan: Plan, task: &Task, members: Members) -> Decision {
     let names = |members: &Members| members.keys().map(PilotName::as_str).collect::<Vec<_>>().join(", ");
     let old_name = task.work.backup();
-    let fact = format!("{} takes over backup {old_name} from {}, which is down", names(&members), names(&task.members));
+    let is_down = task.members.keys().any(|name| down::downtime(backups.cx.world, name).is_some());
+    let why = if is_down { "is down" } else { "leaves the cluster" };
+    let fact = format!("{} takes over backup {old_name} from {}, which {why}", names(&members), names(&task.members));
     let now = backups.now;
     let mut next = backups.next();
     let mut task = Task { members, step_started: now, progress: String::new(), progress_at: now, ..task.clone() };

@@ -10,7 +10,7 @@ use crate::assess::activity::{Activity, RestorePhase, Running};
 use crate::assess::availability::not_all_serving;
 use crate::assess::peers::schema_unsettled;
 use crate::assess::restore::missing_members;
-use crate::assess::{datacenters, down, upgrade};
+use crate::assess::{datacenters, down, size, upgrade};
 use crate::database::BackupBy;
 use crate::plan::{self, Decision, Plan};
 use crate::policy::schedule::rfc3339;
@@ -49,8 +49,10 @@ pub(super) enum Stage {
     Interrupted(String),
     /// The task can leave the queue, with these members.
     Ready(Members),
-    /// Its member is down, and this one takes over.
+    /// Its member is down or leaves, and this one takes over.
     TakenOver(Members),
+    /// It has failed because this member came or went, which says nothing about the next attempt.
+    MemberChanged(PilotName),
     /// The cluster has started on the restored data, with these members.
     Reseeded(Members),
     /// The members must fence their clients before the switch.
@@ -124,6 +126,14 @@ pub(super) fn advance(backups: &Backups<'_>, plan: Plan, current: Current<'_>) -
             next_step(backups, plan, Current { task, ..current }, &[])
         }
         Stage::TakenOver(members) => take_over::reassign(backups, plan, task, members),
+        Stage::MemberChanged(name) => {
+            let mut next = backups.next();
+            let mut why = format!("{name} joined, left, returned or was replaced meanwhile");
+            if schedule::repeat(backups, &mut next, task) {
+                why.push_str(", so it is repeated");
+            }
+            outcome::end(backups, plan, next, current, Err(TaskError::Failed(Failure::transient(why))))
+        }
         Stage::Reseeded(members) => {
             let task = &Task { members, ..task.clone() };
             next_step(backups, plan, Current { task, ..current }, &[])
@@ -162,16 +172,13 @@ fn stage(backups: &Backups<'_>, current: Current<'_>) -> Stage {
     if let Some(stage) = drills::must_stop(backups, task) {
         return stage;
     }
-    if let Some(members) = take_over::successor(backups, task) {
-        return Stage::TakenOver(members);
-    }
-    if let Some(name) = changed_member(world, record, task) {
-        return Stage::Failed(Failure::transient(format!("{name} joined, left, returned or was replaced meanwhile")));
-    }
-    if let Some(name) = take_over::dead_worker(backups, current) {
-        return Stage::Failed(Failure::transient(format!("{name} went down meanwhile, and has not returned")));
-    }
-    let stage = if task.step == Step::Queued {
+    let stage = if let Some(stage) = take_over::stage(backups, task) {
+        stage
+    } else if let Some(name) = changed_member(world, record, task) {
+        Stage::MemberChanged(name.clone())
+    } else if let Some(name) = take_over::dead_worker(backups, current) {
+        Stage::Failed(Failure::transient(format!("{name} went down meanwhile, and has not returned")))
+    } else if task.step == Step::Queued {
         participants(backups, task).map_or_else(|why| give_way(backups, task, why.to_string()), Stage::Ready)
     } else if task.step == Step::Approval {
         approval(world, record, task)
@@ -244,7 +251,7 @@ pub(super) fn could_back_up(backups: &Backups<'_>, since: u64) -> bool {
 /// The members that will run the task, or what it waits for.
 pub(super) fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members, TaskWait> {
     let Context { world, record, .. } = *backups.cx;
-    let mut members = record.members.iter().map(|(name, member)| (name.clone(), member.identity.clone()));
+    let members = record.members.iter().map(|(name, member)| (name.clone(), member.identity.clone()));
     if let BackupTask::Drill { .. } = task.work {
         let chosen = drills::choose(backups.cx)?;
         return Ok(members.filter(|(name, _)| name == chosen).collect());
@@ -281,7 +288,9 @@ pub(super) fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members
         return Ok(members.filter(|(name, _)| name == chosen).collect());
     }
     if world.traits.backup == BackupBy::OneMember || task.work.action() == Action::Delete {
-        let chosen = members.find(|(name, _)| serves(name)).ok_or(TaskWait::NoServingMember)?;
+        let wanted = size::wanted(backups.cx);
+        let serving = members.filter(|(name, _)| serves(name));
+        let chosen = serving.min_by_key(|(name, _)| wanted.exclude(world, name)).ok_or(TaskWait::NoServingMember)?;
         return Ok(Members::from([chosen]));
     }
     if !task.work.restores()
