@@ -46,6 +46,7 @@ mod restarts;
 mod retention;
 mod search;
 mod self_electing;
+mod settling;
 mod standby;
 mod strangers;
 mod tolerance;

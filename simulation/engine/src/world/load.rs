@@ -6,6 +6,7 @@ use super::cluster::{claim_name, pod_name};
 use super::fault::volumes::claims_primary;
 use crate::kubernetes::KindId;
 use policies::policy::automation::measure::{Measure, NOT_FILLING_HOURS};
+use policies::policy::{Limits, Policy};
 use policies::world::{SCALED_BY_RULE, Scaled};
 use protocol::database::Disk;
 use protocol::id::PilotName;
@@ -46,6 +47,12 @@ impl World {
     pub fn set_load(&mut self, reads: u32) {
         self.tell(format!("clients send {reads} reads per second"));
         self.load.reads = Some(reads);
+    }
+
+    /// As [`Self::set_policy`], and the policy's bounds apply too.
+    pub fn set_policy_with_bounds(&mut self, policy: Policy) {
+        self.options.rules.limits = Limits::from(&policy);
+        self.set_policy(policy);
     }
 
     /// Each volume holds so many bytes from now on.
@@ -109,7 +116,14 @@ impl World {
     /// Records a patch of the StatefulSet, if a rule scales with it.
     pub(crate) fn note_resize(&mut self, record: &ClusterState, patch: &Value) {
         let annotation = patch["metadata"]["annotations"][SCALED_BY_RULE].as_str();
-        let Some(Scaled { from, to }) = annotation.and_then(Scaled::parse) else { return };
+        let Some(Scaled { from, to }) = annotation.and_then(Scaled::parse) else {
+            // A request that is taken back whole has changed nothing.
+            let removes_request = patch["metadata"]["annotations"].get(SCALED_BY_RULE).is_some();
+            if removes_request && patch["spec"]["replicas"].is_number() {
+                self.load.resizes.pop();
+            }
+            return;
+        };
         let is_beside_bulk_work = self.moves_data_in_bulk(record);
         self.load.resizes.push(Resize { at: self.now, from, to, is_beside_bulk_work });
     }

@@ -32,6 +32,7 @@ mod postgresql;
 mod rack_rollouts;
 mod racks;
 mod searching;
+mod settling;
 mod sick_volumes;
 mod slow_api;
 mod spares;

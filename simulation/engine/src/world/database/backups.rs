@@ -21,6 +21,8 @@ pub struct BackupModel {
     pub restore_from: Option<RestoreFrom>,
     /// A step that fails, and how.
     pub failing: Option<(Step, Failure)>,
+    /// How much longer than other calls an upload takes, in milliseconds.
+    pub upload_takes: u64,
     /// The complete backups, oldest first.
     pub complete: Vec<String>,
     /// The volumes that hold a snapshot or downloads.
@@ -112,8 +114,10 @@ impl World {
 
     pub(crate) fn call_backup(&mut self, life: Life, call: BackupCall) {
         if call != BackupCall::Abort {
+            let uploads = matches!(&call, BackupCall::Run(run) if run.task.step == Step::Upload);
+            let takes = CALL_TAKES + if uploads { self.backups.upload_takes } else { 0 };
             self.backups.calls.insert(life, call);
-            self.after(CALL_TAKES, Happening::BackupCallEnds(life));
+            self.after(takes, Happening::BackupCallEnds(life));
         } else if let Some(outstanding) = self.backups.calls.get_mut(&life) {
             *outstanding = call;
         }
