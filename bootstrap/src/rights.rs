@@ -7,14 +7,15 @@ use crate::api;
 use crate::names;
 use crate::profile::Profile;
 use policies::world::Kept;
+use strum::VariantArray;
 
 /// One thing a pilot does with the API.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, VariantArray)]
 pub enum Access {
-    /// Looks at all pods of the namespace.
-    ListPods,
     /// Looks at its own pod.
     GetPod,
+    /// Looks at all pods of the namespace.
+    ListPods,
     /// Writes the epoch on a pod before it is evicted, or gives its pilot another image.
     PatchPod,
     /// Asks for a pod's end.
@@ -25,24 +26,24 @@ pub enum Access {
     PatchSet,
     /// Reads from which template a pod was made.
     GetRevision,
-    /// Looks at all claims of the namespace.
-    ListClaims,
     /// Looks at its own claim.
     GetClaim,
+    /// Looks at all claims of the namespace.
+    ListClaims,
     /// Marks a claim with cluster and identity.
     PatchClaim,
     /// Reads the record.
     GetRecord,
-    /// Makes the record.
-    CreateRecord,
     /// Replaces the record.
     UpdateRecord,
+    /// Makes the record.
+    CreateRecord,
     /// Reads the Lease.
     GetLease,
-    /// Makes the Lease.
-    CreateLease,
     /// Takes, renews or releases the Lease.
     UpdateLease,
+    /// Makes the Lease.
+    CreateLease,
     /// Posts an Event.
     CreateEvent,
     /// Reads the cluster's document.
@@ -85,43 +86,7 @@ pub enum Access {
 
 impl Access {
     /// All of them, in the order of the Role.
-    pub const ALL: [Self; 35] = [
-        Self::GetPod,
-        Self::ListPods,
-        Self::PatchPod,
-        Self::EvictPod,
-        Self::GetSet,
-        Self::PatchSet,
-        Self::GetRevision,
-        Self::GetClaim,
-        Self::ListClaims,
-        Self::PatchClaim,
-        Self::GetRecord,
-        Self::UpdateRecord,
-        Self::CreateRecord,
-        Self::GetLease,
-        Self::UpdateLease,
-        Self::CreateLease,
-        Self::CreateEvent,
-        Self::GetDocument,
-        Self::TellDocument,
-        Self::ListPilots,
-        Self::CreatePilot,
-        Self::PatchPilot,
-        Self::GetDocumentMap,
-        Self::TellDocumentMap,
-        Self::GetService,
-        Self::PatchService,
-        Self::CreateService,
-        Self::GetBudget,
-        Self::PatchBudget,
-        Self::CreateBudget,
-        Self::ListSets,
-        Self::CreateRack,
-        Self::PatchRack,
-        Self::GetVolume,
-        Self::GetNode,
-    ];
+    pub const ALL: [Self; Self::VARIANTS.len()] = *Self::VARIANTS.as_array().expect("the same length");
 
     /// What it takes.
     pub fn right(self) -> Right {

@@ -2,9 +2,9 @@
 
 use super::{ObservedState, PoolSize, SetFacts};
 use crate::policy::automation::{Members, Outcome, Step};
+use derive_more::Display;
 use protocol::load_history::LoadHistory;
 use std::collections::BTreeMap;
-use std::fmt;
 use std::time::Duration;
 
 /// The annotation of a StatefulSet that holds a [`Scaled`].
@@ -90,7 +90,8 @@ pub enum SizeOwner {
 /// With a cluster resource, `from` is the size in its spec, and `to` takes its place as [`Scaled::overrides`] says. The spec
 /// is never written, so a GitOps tool sees no drift. Without a resource, `from` is the previous replica count: if it comes back, something
 /// has reverted the change.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Display)]
+#[display("{from} to {to}")]
 pub struct Scaled {
     /// The size before.
     pub from: u32,
@@ -109,12 +110,6 @@ impl Scaled {
     /// Raising the size in the spec must not remove members.
     pub fn overrides(self, declared: u32) -> bool {
         declared == self.from || (self.from..self.to).contains(&declared)
-    }
-}
-
-impl fmt::Display for Scaled {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} to {}", self.from, self.to)
     }
 }
 
