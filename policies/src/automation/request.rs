@@ -44,9 +44,10 @@ fn revise<'a>(cx: &Context<'a>, set: &'a SetFacts) -> Option<Change<'a>> {
         return is_outdated.then_some(Change { set, patch, description });
     }
     // Without a declared size, a `from` that equals the replica count would read as a revert.
-    let from = set.automation.declared.unwrap_or(if to == scaled.from { reached } else { scaled.from });
-    let is_undone = from == to && reached == to;
-    let patch = with_size(annotations(cx, set, (!is_undone).then_some(Scaled { from, to })), set, to);
+    let other_size = [scaled.from, held, reached].into_iter().find(|size| *size != to);
+    // If there is no other, the request is undone.
+    let rest = other_size.map(|from| Scaled { from: set.automation.declared.unwrap_or(from), to });
+    let patch = with_size(annotations(cx, set, rest), set, to);
     let description = format!("scaling {name} to {} members ends at {to}, because {reason}", scaled.to);
     Some(Change { set, patch, description })
 }
