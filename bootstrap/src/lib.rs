@@ -9,7 +9,7 @@
 //! | [`image`], [`first_size`] | The pilot image, and the size of a new cluster. |
 //! | [`access`] | Generated Secrets, declared users and clients, as data. |
 //! | [`profile`] | What shared code knows about a database, as data. |
-//! | [`pod`], [`backup`], [`ring`], `identity`, [`rights`], `permissions`, `setup`, `services`, `network` | Parts of the rendered objects. |
+//! | [`pod`], [`backup`], [`ring`], `identity`, [`rights`], `permissions`, `setup`, `services`, `network`, `monitoring` | Parts of the rendered objects. |
 //! | [`resource`] | Reading and rendering a cluster resource, and the traits `Resource` and `DatabaseSpec`. |
 //! | `injection` | Adding pilots to one StatefulSet, and the trait `Injection`. |
 //! | [`database`] | Each database's implementation of those traits, and their registry. |
@@ -30,6 +30,7 @@ mod injection;
 pub mod jvm;
 pub mod labels;
 pub mod manifest;
+mod monitoring;
 pub mod names;
 mod network;
 pub mod owned;

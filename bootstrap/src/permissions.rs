@@ -59,6 +59,12 @@ pub fn objects(profile: &Profile, subject: &Subject, labels: &Labels) -> Vec<Map
     objects
 }
 
+/// Adds the permission of `resizeInPlace` to the pilots' Role.
+pub(crate) fn allow_resize(role: &mut Map) {
+    let rule = map! { "apiGroups": list![""], "resources": list!["pods/resize"], "verbs": list!["patch"] };
+    role.append("rules", [rule.about("Change the CPU and memory of running pods.")]);
+}
+
 fn role(profile: &Profile, subject: &Subject) -> Vec<Map> {
     let rule = |(rule, verbs): (crate::rights::Rule, Vec<&'static str>)| {
         let mut objects = rule.objects(&subject.set);

@@ -239,7 +239,7 @@ impl PilotParts {
         map! { "name": name, "image": &self.image }.with("imagePullPolicy", self.pull_policy.as_ref())
     }
 
-    fn security(&self) -> Map {
+    pub(crate) fn security(&self) -> Map {
         let mut security = restricted();
         for entry in self.run_as.entries() {
             security.set(&entry.key, entry.value.clone());

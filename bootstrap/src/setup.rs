@@ -84,9 +84,11 @@ impl<'a> Setup<'a> {
     }
 
     /// The Service Binding Secret, and the objects that copy the credentials and the CA into it. `cluster` is the name
-    /// that the database itself has for the cluster, and `account` lists the entries to copy from `credentials`.
+    /// that the database itself has for the cluster, and `account` lists the entries to copy from `credentials`. The
+    /// Services are that for clients and the headless one.
     pub(crate) fn binding(
         &self,
+        (service, headless): (&str, &str),
         credentials: Option<&String>,
         account: &[&str],
         tls: Option<&String>,
@@ -94,7 +96,7 @@ impl<'a> Setup<'a> {
         cluster: &str,
     ) -> Vec<Map> {
         let (name, kind) = (format!("{}-binding", self.name), self.profile.name);
-        let host = names::service_host(self.name, self.namespace);
+        let host = names::service_host(service, self.namespace);
         let port = self.profile.client_port;
         let url = |host: &str| format!("http{}://{host}:{}", if tls.is_some() { "s" } else { "" }, port.number);
         let uri = url(&host);
@@ -108,7 +110,7 @@ impl<'a> Setup<'a> {
         let mut secret = self.object("v1", "Secret", &name);
         secret.set("type", format!("servicebinding.io/{kind}"));
         // Spring Cloud Bindings reads `uris` and `contact-points`.
-        let domain = names::service_host(&names::members(self.name), self.namespace);
+        let domain = names::service_host(headless, self.namespace);
         let hosts = (0..members).map(|ordinal| format!("{}-{ordinal}.{domain}", self.name));
         let entries = match (port.name, self.profile.rendering.cluster_parameter) {
             (_, Some(parameter)) => {

@@ -7,9 +7,10 @@ use std::path::Path;
 use std::process::Command;
 
 /// In this order, because later pages use files that earlier ones write.
-const PAGES: [&str; 5] = [
+const PAGES: [&str; 6] = [
     include_str!("../../../docs/tasks/install.md"),
     include_str!("../../../docs/tasks/inject.md"),
+    include_str!("../../../docs/reference/inject.md"),
     include_str!("../../../docs/databases/cassandra/adopt.md"),
     include_str!("../../../docs/tasks/uninstall.md"),
     include_str!("../../../docs/tasks/policy.md"),
@@ -88,20 +89,17 @@ fn every_command_of_the_page_is_run_and_does_what_the_page_says() {
 
     // The diff and the remarks, the rights named beforehand, and back again.
     let inject = "pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.5.0";
-    let diff = of(&ran, &format!("{inject} --all --follow-members --diff"));
-    assert!(
-        diff.out.contains("\n-    type: RollingUpdate\n") && diff.out.contains("\n+    type: OnDelete\n"),
-        "{}",
-        diff.out
-    );
+    let example = "pilot inject -f docs/examples/inject/statefulset.yaml --values docs/examples/inject/values.yaml";
+    let diff = of(&ran, &format!("{example} --diff"));
+    for line in ["-  replicas: 3", "+    type: OnDelete"] {
+        assert!(diff.out.contains(&format!("\n{line}\n")), "{}", diff.out);
+    }
+    for page in ["README.md", "docs/tasks/inject.md"] {
+        let shown = file(page);
+        assert!(diff.remarks.lines().all(|note| shown.contains(note)), "{page} lacks one of:\n{}", diff.remarks);
+    }
     let with = of(&ran, &format!("{inject} --follow-members=false --secure=false > "));
-    for what in [
-        "args of container cassandra",
-        "CASSANDRA_SEEDS has no effect",
-        "lifecycle",
-        "pilot rbac orders",
-        "orders-mesh-keys",
-    ] {
+    for what in ["CASSANDRA_NUM_TOKENS has no effect", "pilot rbac orders", "orders-mesh-keys"] {
         assert!(with.remarks.contains(what), "{what}: {}", with.remarks);
     }
     let component = &of(&ran, &format!("{inject} --component")).out;

@@ -49,6 +49,8 @@ pub struct Loaded {
     pub warnings: Vec<String>,
     /// The omitted fields whose defaults would change a cluster from 0.4.0.
     pub omitted: Omissions,
+    /// `document` with its positions, which decide how some settings are read.
+    pub(crate) root: Node,
 }
 
 /// A normalized resource that is not validated yet.
@@ -101,7 +103,7 @@ impl Input {
             return Err(Faults { omitted: all.omitted + omitted, ..all });
         }
         let document = Value::from(&root).map().cloned().unwrap_or_default();
-        Ok(Loaded { cluster: cluster?, document, warnings, omitted: omissions })
+        Ok(Loaded { cluster: cluster?, document, warnings, omitted: omissions, root })
     }
 
     pub(crate) fn of(profile: &'static Profile, mut root: Node, source: &str) -> Result<Self, Faults> {

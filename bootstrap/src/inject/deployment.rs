@@ -68,7 +68,7 @@ pub(super) fn obstacles(
         rule: "contain the database's StatefulSet (apps/v1)".to_owned(),
         remedy,
     }];
-    let mut further = inject(select, &set, others, place, options).err().unwrap_or_default();
+    let mut further = inject(select, &set, others, place, options, None).err().unwrap_or_default();
     // The first remedy covers the claim template.
     further.retain(|fault| fault.path != "spec.volumeClaimTemplates");
     faults.append(&mut further);

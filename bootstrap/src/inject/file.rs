@@ -6,11 +6,11 @@ use crate::database::input::other_operator;
 use crate::injection::companions::{identity, is_generated_for};
 use crate::injection::edit::Step;
 use crate::injection::pools::Group;
+use crate::injection::values::Values;
 use crate::injection::{self, INJECTED, Options, inject, remove, warnings};
 use crate::manifest::print::{self, PrintError};
 use crate::manifest::read::{self, Document, Tree};
 use crate::manifest::tree::{Map, Value};
-use crate::names;
 use policies::policy::fault::{Fault, FaultKind, Faults, Position};
 use policies::policy::file::{Node, Written};
 use policies::policy::yaml::Dialect;
@@ -37,7 +37,7 @@ pub struct Done {
 pub fn inject_file(text: &str, source: &str, options: &Options) -> Result<Done, Faults> {
     match Group::find(text, source, options.set.as_deref(), &options.pools)? {
         Some(group) => group.inject(text, source, options),
-        None => inject_one(text, source, options),
+        None => inject_one(text, source, options, None),
     }
 }
 
@@ -52,7 +52,7 @@ pub fn derives_settings(text: &str, source: &str, options: &Options) -> Result<b
     Ok(injection.translates_configuration())
 }
 
-pub(super) fn inject_one(text: &str, source: &str, options: &Options) -> Result<Done, Faults> {
+pub(super) fn inject_one(text: &str, source: &str, options: &Options, values: Option<&Values>) -> Result<Done, Faults> {
     let (mut documents, trees) = read_file(text, source)?;
     let chosen = choose(&documents, options.set.as_deref());
     let (mut number, object) = chosen.map_err(|fault| {
@@ -66,30 +66,28 @@ pub(super) fn inject_one(text: &str, source: &str, options: &Options) -> Result<
     let others = documents.iter().filter_map(|document| document.object.as_ref());
     let others: Vec<&Map> = others.filter(|other| shares_namespace(other, object)).collect();
     let root = trees[number].node.as_ref();
-    let done = inject(select, object, &others, &|at| place(root, at), options);
+    let done = inject(select, object, &others, &|at| place(root, at), options, values);
     let (mut done, companions) = done.map_err(|found| faults(source, found))?;
     root.into_iter().for_each(|root| warnings::repeated_keys(root, &mut done.notes));
+    warnings::put_worst_first(&mut done.notes);
     let before = whole(&documents, number, object);
+    if values.is_some() {
+        // An object goes with the value that asked for it.
+        let is_kept = |old: &Map| companions.iter().any(|new| is_same_object(old, new));
+        let is_stale = |old: &Map| belongs_to(old, &done.object) && !is_kept(old);
+        let stays = |document: &Document| !document.object.as_ref().is_some_and(is_stale);
+        number = documents[..number].iter().filter(|document| stays(document)).count();
+        documents.retain(stays);
+    }
     for companion in companions {
-        let (kind, name) = identity(&companion);
+        let (kind, _) = identity(&companion);
         let is_earlier = |old: &Map| {
             // A ConfigMap of the user's comes back with the `ring` section added, and a headless Service completed.
             let is_replaceable = belongs_to(old, &done.object)
                 || (["ConfigMap", "Service"].contains(&kind) && shares_namespace(old, &done.object));
-            is_replaceable && identity(old).0 == kind && lasting_name(old) == lasting_name(&companion)
+            is_replaceable && is_same_object(old, &companion)
         };
         let earlier = documents.iter().position(|document| document.object.as_ref().is_some_and(is_earlier));
-        match (earlier, kind) {
-            _ if options.is_applied => {}
-            (None, "Service") => done.notes.push(format!("Service {name} is added, {}", purpose(name, &done.object))),
-            (None, "ConfigMap") if companion.get("data").is_some_and(|data| data.at(&["driver.yaml"]).is_none()) => done.notes.push(format!(
-                "applying this sets ConfigMap {name} to the default policy: to keep your own, add it to the input or pass --policy-configmap"
-            )),
-            (None, "PodDisruptionBudget" | "NetworkPolicy") => {
-                done.notes.push(format!("{kind} {name} is added: if the pods have one of yours, add that to the input"));
-            }
-            (_, _) => {}
-        }
         let document = Document { line: 0, text: String::new(), object: Some(companion) };
         match earlier {
             Some(earlier) => documents[earlier] = document,
@@ -101,6 +99,10 @@ pub(super) fn inject_one(text: &str, source: &str, options: &Options) -> Result<
     }
     finish(before, &documents, number, done.object, done.notes)
         .map_err(|error| faults(source, vec![injection::unwritable(&error)]))
+}
+
+fn is_same_object(one: &Map, other: &Map) -> bool {
+    identity(one).0 == identity(other).0 && lasting_name(one) == lasting_name(other)
 }
 
 /// An object's name, without the end of a Job's, which changes with its content.
@@ -122,19 +124,8 @@ fn deployment_obstacles(documents: &[Document], trees: &[Tree], options: &Option
     Some(deployment::obstacles(object, &others, &|at| place(tree.node.as_ref(), at), options))
 }
 
-/// Why a Service is added to this StatefulSet.
-fn purpose(service: &str, set: &Map) -> &'static str {
-    if service == names::write_service(name(set)) {
-        "which leads clients to the primary"
-    } else if service == names::read_service(name(set)) {
-        "which leads clients to the secondaries"
-    } else {
-        "so that pilots find each other before any pod is ready"
-    }
-}
-
 /// Whether two objects can end up in the same namespace.
-fn shares_namespace(one: &Map, other: &Map) -> bool {
+pub(super) fn shares_namespace(one: &Map, other: &Map) -> bool {
     let [one, other] = [one, other].map(|object| object.get("metadata")?.text_at(&["namespace"]));
     one.zip(other).is_none_or(|(one, other)| one == other)
 }
@@ -244,7 +235,7 @@ pub(super) fn name(object: &Map) -> &str {
     object.get("metadata").and_then(Value::name).unwrap_or_default()
 }
 
-fn choose<'d>(documents: &'d [Document], wanted: Option<&str>) -> Result<(usize, &'d Map), Fault> {
+pub(super) fn choose<'d>(documents: &'d [Document], wanted: Option<&str>) -> Result<(usize, &'d Map), Fault> {
     let sets: Vec<(usize, &Map)> = (0..)
         .zip(documents)
         .filter_map(|(number, document)| Some((number, document.object.as_ref()?)))

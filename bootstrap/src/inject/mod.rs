@@ -9,12 +9,14 @@ mod file;
 pub mod kustomize;
 mod pools;
 pub mod survey;
+mod values;
 
 pub use crate::injection::{
     Admit, AdoptionNeeds, Companions, GRACE, INJECTED, Injected, Options, Removed, Safeguards, edit, remove,
 };
 pub use component::component;
 pub use file::{Done, derives_settings, inject_file, remove_file};
+pub use values::inject_with_values;
 
 use crate::database::{self, Profile};
 use crate::injection::Injection;

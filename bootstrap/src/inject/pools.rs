@@ -35,8 +35,9 @@ impl Group {
     pub(super) fn inject(&self, text: &str, source: &str, options: &Options) -> Result<Done, Faults> {
         self.check_namespaces(text, source)?;
         let options = Options { group: Some(self.clone()), ..options.clone() };
-        let inject =
-            |text: &str, set: &str| inject_one(text, source, &Options { set: Some(set.to_owned()), ..options.clone() });
+        let inject = |text: &str, set: &str| {
+            inject_one(text, source, &Options { set: Some(set.to_owned()), ..options.clone() }, None)
+        };
         // Each is checked in the unchanged text, so that errors have the user's line numbers.
         let errors = self.names().filter_map(|set| inject(text, set).err());
         let errors: Vec<Fault> = errors.flat_map(|errors| errors.faults).collect();

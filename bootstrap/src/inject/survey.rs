@@ -47,6 +47,7 @@ pub fn survey(set: &Map, others: &[&Map], options: &Options) -> Result<Survey, V
         profile,
         injection,
         options,
+        values: None,
         set: &set,
         others,
         place: &|_| Position::START,

@@ -12,7 +12,7 @@ const ANNOTATION: [&str; 5] = ["spec", "template", "metadata", "annotations", DI
 /// A warning if an earlier injection configured backups and this one does not.
 pub(super) fn dropped(set: &Map, options: &Options) -> Option<String> {
     set.get("spec")?.at(&ANNOTATION[1..]).filter(|_| options.backup.is_none())?;
-    Some("backups are no longer configured: repeat the --backup-* flags to keep them".to_owned())
+    Some("warning: backups are no longer configured: repeat the --backup-* flags to keep them".to_owned())
 }
 
 impl Judge<'_> {
@@ -61,7 +61,8 @@ impl Judge<'_> {
                 .and_then(|map| map.get("data")?.text_at(&["driver.yaml"]))
                 .is_some_and(|file| file.contains(plugin))
         };
-        if let Some(plugin) = plugin.filter(|plugin| !is_listed(plugin)) {
+        // The values' own check has looked at their `plugins`.
+        if let Some(plugin) = plugin.filter(|plugin| self.values.is_none() && !is_listed(plugin)) {
             let rule = format!("have the plugin {plugin} for --backup-destination");
             let remedy =
                 "use an image of your own that has it, or list it under `plugins` in a driver.yaml in the input";

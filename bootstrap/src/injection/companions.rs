@@ -1,7 +1,7 @@
 //! The objects that `pilot inject` prints beside the StatefulSet.
 
-use super::Options;
 use super::facts::{Facts, Judge};
+use crate::access::AccessSpec;
 use crate::api::API_VERSION;
 use crate::api::POOL_OF;
 use crate::manifest::merge::merge;
@@ -12,6 +12,7 @@ use crate::pod::PilotParts;
 use crate::profile::Profile;
 use crate::services::member_ports;
 use crate::setup::Setup;
+use protocol::defaults::Field;
 use protocol::primary::{ROLE_LABEL, RoleLabel};
 
 /// The annotation that names the StatefulSet for which an object was generated. The next injection replaces it.
@@ -70,7 +71,8 @@ pub(super) fn selector(set: &Value) -> Option<&Map> {
 }
 
 /// The objects for an injected StatefulSet, without those that the user has written.
-pub(super) fn objects(judge: &Judge<'_>, facts: &Facts, injected: &Map, options: &Options) -> Vec<Map> {
+pub(super) fn objects(judge: &Judge<'_>, facts: &Facts, injected: &Map, access: Option<&AccessSpec>) -> Vec<Map> {
+    let options = judge.options;
     let (profile, setup) = (judge.profile, Setup::of(judge.profile, injected));
     let mut objects = Vec::new();
     if judge.options.companions == Companions::All {
@@ -79,12 +81,11 @@ pub(super) fn objects(judge: &Judge<'_>, facts: &Facts, injected: &Map, options:
         let subject =
             Subject { set: facts.set.clone(), namespace, account: facts.account.clone(), document: None, racks };
         objects.extend(permissions::objects(profile, &subject, &profile.labels(&facts.set)));
-        // Unlike the other objects, a policy is meant to be edited, so even a generated one stays.
-        if options.policy.is_none() && judge.other("ConfigMap", &names::policy(&facts.set)).is_none() {
+        if sets_default_policy(judge, facts) {
             objects.push(policy(&setup, &facts.set));
         }
-        if let Some(access) = super::secure::access(judge, facts, options) {
-            objects.extend(setup.access(&access, &[]));
+        if let Some(access) = access {
+            objects.extend(setup.access(access, omitted(judge)));
         } else if options.keys.is_none() && judge.other("Secret", &names::keys(&facts.set)).is_none() {
             objects.extend(setup.keys());
         }
@@ -102,6 +103,18 @@ pub(super) fn objects(judge: &Judge<'_>, facts: &Facts, injected: &Map, options:
     });
     objects.iter_mut().for_each(|object| mark(object, &facts.set));
     objects
+}
+
+/// Whether the output has the default policy. A policy is meant to be edited, so even a generated one in the input stays.
+pub(super) fn sets_default_policy(judge: &Judge<'_>, facts: &Facts) -> bool {
+    let options = judge.options;
+    let is_given = options.policy.is_some() || judge.other("ConfigMap", &names::policy(&facts.set)).is_some();
+    options.companions == Companions::All && judge.values.is_none() && !is_given
+}
+
+/// The fields that the values omit, which the Jobs check against a cluster that runs.
+pub(super) fn omitted<'a>(judge: &Judge<'a>) -> &'a [Field] {
+    judge.values.map(|values| values.cluster.spec.omitted.as_slice()).unwrap_or_default()
 }
 
 pub(super) fn mark(object: &mut Map, set: &str) {
@@ -130,7 +143,6 @@ pub(super) fn driver_settings(
         ));
         return None;
     }
-    notes.push(format!("applying this sets ConfigMap {name}: to keep a driver.yaml of your own, add it to the input"));
     let data = map! { "driver.yaml": crate::manifest::print::document(&settings).ok()? };
     let mut object = Setup::of(judge.profile, injected).object("v1", "ConfigMap", name).with("data", Some(data));
     mark(&mut object, &parts.set);

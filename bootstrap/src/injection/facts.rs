@@ -4,6 +4,7 @@ use super::companions::{can_discover, identity, selector};
 use super::database::Data;
 use super::edit::{Step, find, keys, written};
 use super::translation::Translation;
+use super::values::Values;
 use super::{Companions, INJECTED, Injection, Options};
 use crate::manifest::tree::{Map, Value};
 use crate::names;
@@ -45,6 +46,8 @@ pub(crate) struct Judge<'a> {
     pub(crate) profile: &'static Profile,
     pub(crate) injection: &'static dyn Injection,
     pub(crate) options: &'a Options,
+    /// The values that the options stand for, if the user has given any.
+    pub(crate) values: Option<&'a Values>,
     pub(crate) set: &'a Value,
     /// The objects in the same file.
     pub(crate) others: &'a [&'a Map],

@@ -19,6 +19,7 @@ const RULE: &str = "select the pods and have clusterIP: None and publishNotReady
 /// A Service that `--all` has completed or added.
 pub(super) struct Repair {
     pub(super) service: Map,
+    /// What it means for a StatefulSet that runs.
     pub(super) note: String,
 }
 
@@ -111,21 +112,25 @@ pub(crate) fn check<'a>(judge: &mut Judge<'a>, options: &Options) -> Option<&'a 
     Some(name)
 }
 
-/// Which Services lead to the primary, and which of the user's do not.
+/// The user's Service for clients of a database without a primary. A headless one is the last choice.
+pub(super) fn for_clients<'a>(judge: &Judge<'a>) -> Option<&'a str> {
+    let services = judge.others.iter().copied().filter(|object| leads_clients_to_all_members(judge, object));
+    let is_headless =
+        |service: &&Map| service.get("spec").and_then(|spec| spec.text_at(&["clusterIP"])) == Some("None");
+    Some(identity(services.min_by_key(is_headless)?).1)
+}
+
+/// A warning for each of the user's Services that does not lead only to the primary.
 pub(crate) fn role_notes(judge: &Judge<'_>) -> Vec<String> {
-    let set = judge.own_name();
-    let condition = if judge.options.is_applied { "" } else { "With --all, " };
-    let mut notes = vec![format!(
-        "only the primary accepts writes. {condition}Service {} leads to it, and {} to the secondaries",
-        quiet(&names::write_service(set)),
-        quiet(&names::read_service(set))
-    )];
+    let mut notes = Vec::new();
     for service in judge.others.iter().copied().filter(|object| leads_clients_to_all_members(judge, object)) {
         let (_, name) = identity(service);
         let remedy = if service_name(judge.set) != Some(name) {
             format!("once the pods have pilots, add `{ROLE_LABEL}: primary` to its selector")
         } else if judge.injection.clients_discover_members() {
             continue;
+        } else if judge.options.companions == Companions::All {
+            format!("move its clients to Service {}", quiet(&names::write_service(judge.own_name())))
         } else {
             "move its clients to a Service for the primary".to_owned()
         };

@@ -21,14 +21,15 @@ pub(crate) mod pools;
 mod protection;
 mod requests;
 mod ring;
-mod safeguards;
-mod secure;
+pub(crate) mod safeguards;
+pub(crate) mod secure;
 pub(crate) mod shell;
-mod size;
+pub(crate) mod size;
 mod standby;
 pub(crate) mod start;
 mod traits;
 pub(crate) mod translation;
+pub(crate) mod values;
 pub(crate) mod voters;
 pub(crate) mod warnings;
 
@@ -44,6 +45,7 @@ use crate::manifest::tree::{Map, Value, map};
 use crate::names;
 use crate::pod::{self, PilotParts, Sidecar};
 use crate::profile::Profile;
+use crate::profile::rules::matches;
 use crate::ring::Ring;
 use companions::identity;
 use edit::{Change, Editor, Step, alike, find, keys, merged, record, recorded, undo};
@@ -51,6 +53,7 @@ use environment::Names;
 use facts::{Facts, Judge, in_container, in_pod};
 use policies::policy::fault::{Fault, FaultKind, Position};
 use serde::Serialize;
+use values::Values;
 
 /// The annotation of the set that keeps what was replaced.
 pub const INJECTED: &str = "pilotmesh.io/injected";
@@ -122,7 +125,7 @@ pub struct Options {
 pub struct Injected {
     /// The set.
     pub object: Map,
-    /// What of the user's own is no longer used, and what else to know.
+    /// What the user must act on.
     pub notes: Vec<String>,
 }
 
@@ -149,6 +152,7 @@ pub(crate) fn inject(
     others: &[&Map],
     place: &dyn Fn(&[Step]) -> Position,
     options: &Options,
+    values: Option<&Values>,
 ) -> Result<(Injected, Vec<Map>), Vec<Fault>> {
     let (had_pilots, adopted) = (annotation(object).is_some(), was_adopted(object));
     let earlier = earlier(object);
@@ -157,18 +161,22 @@ pub(crate) fn inject(
     let options = &Options { adopt: options.adopt || adopted, ..options.clone() };
     let dropped = backup::dropped(object, options);
     let before = Value::Map(object.clone());
-    let Removed { object: plain, mut notes } = remove(object, place)?;
+    let Removed { object: mut plain, mut notes } = remove(object, place)?;
     notes.extend(dropped);
+    if let Some(values) = values {
+        values.resize(&mut plain);
+    }
+    let may_run = options.adopt || had_pilots;
     let mut root = Value::Map(plain);
     let mut decided = safeguards::Input { given: object, plain: &root, others, options }.decide();
-    if decided.follows_members && size::wanted(object).is_none() {
-        notes.push(size::note(&root, options.adopt || had_pilots));
+    if may_run && decided.follows_members && size::wanted(object).is_none() {
+        notes.insert(0, size::warning(&root));
     }
     let options = &Options { secure: decided.secure, ..options.clone() };
     let (profile, injection) = select(&root, options);
     let options = &secure::with_defaults(injection, &root, options);
     let repair = member_service::repair((profile, injection), &mut root, others, options);
-    notes.extend(repair.as_ref().map(|repair| repair.note.clone()));
+    notes.extend(repair.as_ref().filter(|_| may_run).map(|repair| repair.note.clone()));
     let repaired = repair.map(|repair| repair.service);
     let is_repaired = |other: &Map| repaired.as_ref().is_some_and(|service| identity(service) == identity(other));
     let others: Vec<&Map> = others.iter().copied().filter(|other| !is_repaired(other)).chain(&repaired).collect();
@@ -177,6 +185,7 @@ pub(crate) fn inject(
         profile,
         injection,
         options,
+        values,
         notes: Vec::new(),
         set: &root,
         others: &others,
@@ -189,9 +198,17 @@ pub(crate) fn inject(
     if options.adopt && had_pilots && !adopted {
         judge.founded();
     }
-    let facts = judge.judge(options);
+    values::check_not_forgotten(&mut judge, &before);
+    let mut facts = judge.judge(options);
     let mut ring_settings = None;
+    let mut settings = None;
+    if let (Some(values), Some(facts)) = (values, &mut facts) {
+        values.check(&mut judge, facts);
+        values.add_certificates(facts);
+        settings = values.settings(&mut judge, facts);
+    }
     if let Some(facts) = &facts {
+        notes.extend(warnings::of_running_cluster(&judge, facts));
         judge.backup(facts, options);
         ring_settings = judge.ring_settings(facts, options);
         notes.extend(injection.review_configuration(&mut judge, &facts.container, options));
@@ -211,10 +228,14 @@ pub(crate) fn inject(
         earlier,
         access: secure::access(&judge, &facts, options),
     };
-    let parts = work.bring(&facts, options, had_pilots);
+    let parts = work.bring(&facts, options, values);
+    if let Some(settings) = &settings {
+        settings.annotate(&mut work.editor);
+    }
     decided.apply(&mut work.editor, options);
     notes.append(&mut judge.notes);
     notes.extend(work.notes);
+    notes.extend(values.iter().flat_map(|values| values.warnings.clone()));
     let (mut object, log) = work.editor.finish();
     if let Some(annotations) = object
         .get_mut("metadata")
@@ -224,7 +245,7 @@ pub(crate) fn inject(
     {
         annotations.set(INJECTED, json(&record(&log)).map_err(|error| vec![unwritable(&error)])?);
     }
-    notes.extend(warnings::of(&judge, &facts, &object));
+    notes.extend(warnings::of(&judge, &facts));
     if had_pilots {
         notes.extend(warnings::changed_user(&judge, &facts, &before));
     } else if options.adopt {
@@ -233,13 +254,24 @@ pub(crate) fn inject(
     if judge.is_additional_pool() {
         return Ok((Injected { object, notes }, pools::binding(&judge, &facts)));
     }
-    let mut companions = companions::objects(&judge, &facts, &object, options);
+    let access = values.map_or(work.access, |values| values.access(&judge, &facts, &parts, &object));
+    let mut companions = companions::objects(&judge, &facts, &object, access.as_ref());
     companions.extend(repaired.clone());
     companions.extend(protection::objects(&judge, &facts, &object, options, &decided, &mut notes));
     if options.companions == Companions::All {
-        companions.extend(size::first_size_job(profile, &object));
+        companions.extend(size::first_size_job(profile, &object, companions::omitted(&judge)));
     }
-    if facts.translation.is_none() {
+    if let (Some(values), Some(settings)) = (values, &settings) {
+        values.customize(&mut companions);
+        let added = values.objects(&mut judge, &facts, (&parts, settings), &object, access.as_ref());
+        companions.extend(added.map_err(|error| vec![unwritable(&error)])?);
+        if let Some(ring) = &values.cluster.spec.ring {
+            companions.extend(ring::network_policy(&judge, ring, &object, decided.clients, &mut notes));
+        }
+        if !judge.faults.is_empty() {
+            return Err(judge.faults);
+        }
+    } else if facts.translation.is_none() {
         companions.extend(companions::driver_settings(&judge, &parts, &object, &mut notes));
     }
     if let (Some(flags), Some(settings)) = (&options.ring, &ring_settings) {
@@ -361,11 +393,15 @@ pub(crate) struct Work {
 }
 
 impl Work {
-    fn bring(&mut self, facts: &Facts, options: &Options, had_pilots: bool) -> PilotParts {
+    fn bring(&mut self, facts: &Facts, options: &Options, values: Option<&Values>) -> PilotParts {
         let (profile, mut parts) = (self.profile, self.parts(facts, options));
         self.injection.configure(&mut parts);
         if let Some(translation) = &facts.translation {
             translation.configure(&mut parts);
+        }
+        if let Some(values) = values {
+            values.configure(facts, &mut parts);
+        } else if let Some(translation) = &facts.translation {
             self.annotate_with_driver_settings(translation, &parts);
         }
         // In an adopted cluster, the image's entry point still reads these variables.
@@ -373,16 +409,6 @@ impl Work {
         let names = Names::of(database.unwrap_or(&Value::Nothing), profile.name_variables);
         names.add_arguments(&mut parts);
         self.editor.make(&keys(&["metadata", "annotations"]), &Value::Map(Map::default()));
-        let manages = keys(&["spec", "podManagementPolicy"]);
-        if !options.adopt && !had_pilots && find(self.editor.root(), &manages).and_then(Value::text) != Some("Parallel")
-        {
-            self.notes.push(format!(
-                "spec.podManagementPolicy becomes Parallel, and the field is immutable. If StatefulSet {} exists, \
-                 run `{}` first. Its PVCs must be empty; to keep existing data, use --adopt",
-                facts.set,
-                facts::orphan_command(self.editor.root()),
-            ));
-        }
         for entry in PilotParts::set_rules().entries() {
             // Kubernetes changes the one in no set that is there, and by the other its pods get their pilots.
             if !options.adopt || !["podManagementPolicy", "updateStrategy"].contains(&entry.key.as_str()) {
@@ -426,9 +452,14 @@ impl Work {
         if let Some(archive) = &options.follow {
             self.bring_source_archive(archive, &mut agent);
         }
+        if let Some(values) = values {
+            values.bring(self, &mut agent);
+        }
         self.bring_container(list, agent);
         for volume in parts.volumes(profile) {
-            let translated = facts.translation.as_ref().and_then(|translation| translation.volume(&volume));
+            let is_config_map = values.is_some() && volume.get("name").and_then(Value::text) == Some(pod::SETTINGS);
+            let translation = facts.translation.as_ref().filter(|_| !is_config_map);
+            let translated = translation.and_then(|translation| translation.volume(&volume));
             self.bring_volume(translated.unwrap_or(volume));
         }
         parts
@@ -450,10 +481,6 @@ impl Work {
         };
         if before.is_none_or(had_them) {
             names.add_variables(agent);
-            self.notes.push(format!(
-                "the pilot container reads {variables} from the same sources as container {}",
-                self.container
-            ));
         } else {
             self.notes.push(format!(
                 "only plain values of {variables} have an effect, because the cluster must keep its names"
@@ -612,28 +639,26 @@ impl Work {
         let container = facts.container.as_str();
         for what in ["command", "args"] {
             let found = find(self.editor.root(), &in_container(container, &[what]));
-            if let Some(Value::List(words)) = found.filter(|_| !parts.adopt) {
+            if let Some(Value::List(words)) = found.filter(|_| !parts.adopt)
+                && let Some(instead) = self.injection.instead_of_command()
+            {
                 let words: Vec<&str> = words.iter().filter_map(Value::text).collect();
+                // A program's name and its switches hold no setting that could be lost.
+                if words.iter().all(|word| matches("[a-z]+|-[a-zA-Z]", word)) {
+                    continue;
+                }
                 let shown: String = words.join(" ").chars().take(80).filter(|c| !c.is_control()).collect();
-                self.notes.push(format!(
-                    "{what} of container {container} (`{shown}`) is not run: {}",
-                    self.injection.instead_of_command()
-                ));
+                self.notes.push(format!("{what} of container {container} (`{shown}`) is not run: {instead}"));
             }
         }
         self.editor.set(&in_container(container, &["command"]), parts.launch_command());
         self.editor.set(&in_container(container, &["args"]), parts.launch_args());
-        for (what, why) in [
-            ("startupProbe", "it would kill a member that is waiting or bootstrapping"),
-            ("livenessProbe", "the launcher restarts a crashed database, and a slow one must not be killed"),
-            ("readinessProbe", "the pilot's readiness probe reports whether the database is serving"),
-            ("lifecycle", "the launcher drains or decommissions the member when the pod terminates"),
-        ] {
+        // A probe would kill a member that waits or bootstraps, and the launcher does what a hook did.
+        for what in ["startupProbe", "livenessProbe", "readinessProbe", "lifecycle"] {
             let at = in_container(container, &[what]);
             if find(self.editor.root(), &at).is_some_and(|found| *found != Value::Nothing) {
                 // Of a set that `kubectl apply` has not made it takes out only what is said to be nothing.
                 self.editor.set(&at, Value::Nothing);
-                self.notes.push(format!("{what} of container {container} is removed: {why}"));
             }
         }
         let (profile, injection) = (self.profile, self.injection);

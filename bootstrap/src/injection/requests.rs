@@ -2,6 +2,7 @@
 
 use super::edit::{Step, find, keys};
 use super::facts::{Judge, in_container, in_env, in_pod};
+use super::values::Values;
 use super::{Companions, Options};
 use crate::manifest::Value;
 use crate::pod;
@@ -76,6 +77,9 @@ impl Judge<'_> {
         if self.injection.security_is_fixed() {
             return true;
         }
+        if let Some(values) = self.values {
+            return values.has_internode_tls();
+        }
         match self.driver_yaml(options) {
             Some(file) => file.at(&["tls", "internode"]).is_some(),
             None => self.had_pilots || self.options.companions != Companions::All,
@@ -83,7 +87,9 @@ impl Judge<'_> {
     }
 
     pub(super) fn driver_yaml(&self, options: &Options) -> Option<Value> {
-        self.yaml_in(options.settings.as_ref()?, "driver.yaml")
+        // With values, the input can have only the file that this injection replaces.
+        let name = options.settings.as_ref().filter(|_| self.values.is_none())?;
+        self.yaml_in(name, "driver.yaml")
     }
 
     /// A YAML file in a ConfigMap of the input.
@@ -118,7 +124,7 @@ impl Judge<'_> {
             }
         }
         let adds_tls = self.had_pilots && !options.adopt && options.tls.is_some() && !had(pod::CLIENT_TLS);
-        if adds_tls && self.injection.security_is_fixed() {
+        if adds_tls && self.injection.security_is_fixed() && !self.values.is_some_and(Values::offers_tls) {
             let rule =
                 "be omitted as in the earlier injection, because members with and without TLS cannot communicate";
             self.conflict(&keys(&[super::secure::tls_flag(self, options)]), "new", rule, MIGRATE);

@@ -246,7 +246,7 @@ fn anti_affinity_path() -> Vec<Step> {
 }
 
 /// Whether the manifest says how its pods share nodes.
-fn places_pods(set: &Value) -> bool {
+pub(crate) fn places_pods(set: &Value) -> bool {
     let pod = set.at(&["spec", "template", "spec"]).unwrap_or(&Value::Nothing);
     let mut constraints = pod.list_at(&["topologySpreadConstraints"]).iter();
     pod.at(&["affinity", "podAntiAffinity"]).and_then(Value::map).is_some_and(|rules| !rules.is_empty())

@@ -29,11 +29,13 @@ pub(super) fn tls_flag(judge: &Judge<'_>, options: &Options) -> &'static str {
     if is_generated { "--secure" } else { "--tls-secret" }
 }
 
-/// The certificate covers every Service of the input that leads to the pods.
-pub(super) fn access(judge: &Judge<'_>, facts: &Facts, options: &Options) -> Option<AccessSpec> {
-    if !judge.options.secure {
-        return None;
-    }
+/// Whether the user has named the certificate, and so must see to its names.
+pub(crate) fn has_own_certificate(judge: &Judge<'_>, options: &Options) -> bool {
+    tls_flag(judge, options) != "--secure"
+}
+
+/// The Services that the certificate covers: ours, and every one of the input that leads to the pods.
+pub(super) fn services(judge: &Judge<'_>, facts: &Facts) -> BTreeSet<String> {
     let name = &facts.set;
     let mut services = BTreeSet::from([name.clone(), names::write_service(name), names::read_service(name)]);
     for other in judge.others {
@@ -45,13 +47,22 @@ pub(super) fn access(judge: &Judge<'_>, facts: &Facts, options: &Options) -> Opt
             services.insert(service.to_owned());
         }
     }
+    services
+}
+
+/// What `--secure` generates.
+pub(super) fn access(judge: &Judge<'_>, facts: &Facts, options: &Options) -> Option<AccessSpec> {
+    if !judge.options.secure || judge.values.is_some() {
+        return None;
+    }
+    let name = &facts.set;
     let mounted = [&options.credentials, &judge.options.superuser, &options.tls];
     let mounted: Vec<&str> = mounted.into_iter().filter_map(Option::as_deref).collect();
     let has_keys = options.keys.is_some() || judge.other("Secret", &names::keys(name)).is_some();
     Some(AccessSpec {
         database: judge.profile.name.to_owned(),
         cluster: name.clone(),
-        services: services.into_iter().collect(),
+        services: services(judge, facts).into_iter().collect(),
         headless_service: judge.set.text_at(&["spec", "serviceName"]).unwrap_or(name).to_owned(),
         generated: Generated::among(name, &mounted),
         mesh_keys: (!has_keys).then(|| names::keys(name)),

@@ -6,16 +6,17 @@ use super::log_of;
 use crate::manifest::{Map, Value};
 use crate::profile::Profile;
 use crate::setup::Setup;
+use protocol::defaults::Field;
 
 const MEMBERS: &str = "request.pilotmesh.io/members";
 const RESTORE_MEMBERS: &str = "request.pilotmesh.io/restore-members";
 
-fn annotation(name: &str) -> Vec<Step> {
+pub(super) fn annotation(name: &str) -> Vec<Step> {
     keys(&["metadata", "annotations", name])
 }
 
 /// The count that the pilots follow, if an injection has handed it over. The user may have edited it since.
-pub(super) fn wanted(set: &Map) -> Option<u32> {
+pub(crate) fn wanted(set: &Map) -> Option<u32> {
     log_of(set)?.iter().find(|change| change.at == annotation(MEMBERS))?;
     set.get("metadata")?.text_at(&["annotations", MEMBERS])?.parse().ok()
 }
@@ -38,11 +39,11 @@ pub(super) fn hand_over(editor: &mut Editor, is_restored: bool) {
 /// The Job that sizes a StatefulSet which Kubernetes has created with one pod.
 ///
 /// Over the volumes of an earlier one, that pod has no majority, so no coordinator could add the others.
-pub(super) fn first_size_job(profile: &Profile, injected: &Map) -> Option<Map> {
+pub(super) fn first_size_job(profile: &Profile, injected: &Map, omitted: &[Field]) -> Option<Map> {
     let members = wanted(injected)?;
     let (_, set) = identity(injected);
     let arguments = vec!["first-size".to_owned(), set.to_owned(), format!("--members={members}")];
-    let mut job = Setup::of(profile, injected).first_size(arguments, &[]);
+    let mut job = Setup::of(profile, injected).first_size(arguments, omitted);
     mark(&mut job, set);
     Some(job)
 }
@@ -60,18 +61,11 @@ pub(super) fn take_back(set: &mut Map, members: u32) {
     }
 }
 
-/// What the user must know once the pilots own `replicas`.
-pub(super) fn note(set: &Value, may_run: bool) -> String {
+/// What the user must do before the pilots get the `replicas` of a StatefulSet that runs.
+pub(super) fn warning(set: &Value) -> String {
     let name = set.text_at(&["metadata", "name"]).unwrap_or_default();
-    let owner = format!(
-        "spec.replicas becomes the annotation {MEMBERS}, which the pilots follow: to scale, change the count in your \
-         manifest and apply it again"
-    );
-    if !may_run {
-        return owner;
-    }
     format!(
-        "{owner}. warning: first run `kubectl apply edit-last-applied statefulset/{name}`, and delete spec.replicas there. \
-         Otherwise `kubectl apply` resets it to 1"
+        "warning: the pilots take over spec.replicas, so first run `kubectl apply edit-last-applied statefulset/{name}`, and \
+         delete that field there. Otherwise `kubectl apply` resets it to 1"
     )
 }

@@ -95,8 +95,11 @@ pub(crate) trait Injection: Sync {
     /// Completes the pilot's parts for this database.
     fn configure(&self, _parts: &mut PilotParts) {}
 
-    /// What the launcher runs instead of the container's own command, and where that command's settings belong.
-    fn instead_of_command(&self) -> &'static str;
+    /// What the launcher runs instead of the container's own command, and where that command's settings belong. `None` if
+    /// [`Self::translate`] keeps them.
+    fn instead_of_command(&self) -> Option<&'static str> {
+        None
+    }
 
     /// Adds the last edits and notes, after the launcher has replaced the container's command.
     fn finish(&self, _work: &mut Work, _parts: &PilotParts) {}

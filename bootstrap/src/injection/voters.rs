@@ -79,11 +79,13 @@ pub(crate) fn certificate(
         let remedy = "to add TLS in steps, move to the chart with `pilot adopt --values` (docs/tasks/adopt.md)";
         judge.conflict(&keys(&[secure::tls_flag(judge, options)]), "new", rule, remedy);
     }
-    judge.notes.push(format!(
-        "all clients must use TLS. The certificate in Secret {} must be valid for each POD.SERVICE.NAMESPACE.svc, for server \
-         and client authentication",
-        quiet(secret)
-    ));
+    if secure::has_own_certificate(judge, options) {
+        judge.notes.push(format!(
+            "all clients must use TLS. The certificate in Secret {} must be valid for each POD.SERVICE.NAMESPACE.svc, for \
+             server and client authentication",
+            quiet(secret)
+        ));
+    }
     Some(pod::secret_volume(pod::CLIENT_TLS, secret))
 }
 

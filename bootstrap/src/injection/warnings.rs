@@ -1,39 +1,55 @@
-//! Names what an injection changes about a pod, and what it cannot see.
+//! The notes about what an injection cannot see. A note asks the user to act: the manual lists what merely changes.
 
-use super::companions::{identity, is_generated_for, selects};
-use super::edit::{find, keys};
+use super::companions::{identity, is_generated_for, selects, sets_default_policy};
+use super::edit::find;
 use super::facts::{Facts, Judge, in_container, in_pod};
+use crate::manifest::Value;
 use crate::manifest::node::NodeExt;
-use crate::manifest::{Map, Value};
+use crate::names;
 use crate::pod::{GOSSIP_PORT, STREAM_PORT};
 use policies::policy::fault::quiet;
 use policies::policy::file::Node;
 use std::collections::BTreeSet;
 
-/// The warnings for the StatefulSet that `judge` accepted, and that has become `injected`.
-pub(super) fn of(judge: &Judge<'_>, facts: &Facts, injected: &Map) -> Vec<String> {
-    let (container, injected) = (&facts.container, Value::from(injected.clone()));
+/// Puts the warnings before the other notes, and drops repeats.
+pub(crate) fn put_worst_first(notes: &mut Vec<String>) {
+    let mut seen = BTreeSet::new();
+    notes.retain(|note| seen.insert(note.clone()));
+    notes.sort_by_key(|note| !note.starts_with("warning"));
+}
+
+/// What applying the output would do to a cluster that the input does not show.
+pub(super) fn of_running_cluster(judge: &Judge<'_>, facts: &Facts) -> Option<String> {
+    if judge.options.is_applied || judge.is_additional_pool() {
+        return None;
+    }
+    let set = &facts.set;
+    let reset = sets_default_policy(judge, facts)
+        .then(|| format!("this resets its policy: to keep that, add ConfigMap {} to the input", names::policy(set)));
+    if judge.had_pilots {
+        return reset.map(|reset| format!("warning: StatefulSet {set} has pilots, and {reset}"));
+    }
+    if judge.options.adopt {
+        return None;
+    }
+    let mut warning = format!("warning: if {set} has data from before the pilots, use `pilot adopt` instead");
+    if judge.values.is_some() {
+        warning.push_str(". If it was injected with flags, see docs/tasks/inject.md#move-from-flags");
+    } else if let Some(reset) = reset {
+        warning.push_str(&format!(". If it has pilots, {reset}"));
+    }
+    Some(warning)
+}
+
+/// The warnings for the StatefulSet that `judge` accepted.
+pub(super) fn of(judge: &Judge<'_>, facts: &Facts) -> Vec<String> {
+    let container = &facts.container;
     let mut warnings = Vec::new();
-    let platform = "If your platform assigns IDs, as OpenShift does, pass --platform-ids";
-    for (at, what, consequence) in [
-        (
-            keys(&["spec", "updateStrategy", "type"]),
-            "updateStrategy",
-            "The pilots then roll out changes to the template",
-        ),
-        (in_pod(&["terminationGracePeriodSeconds"]), "the grace period in seconds", "A decommission needs that time"),
-        (in_container(container, &["securityContext", "runAsUser"]), "runAsUser", platform),
-        (in_pod(&["securityContext", "fsGroup"]), "fsGroup", "Kubernetes gives the files on the volumes to that group"),
-        (
-            in_pod(&["serviceAccountName"]),
-            "the ServiceAccount",
-            "Your containers get no API token, and nothing else of the default account, such as its image pull Secrets: \
-             if they need that, set a serviceAccountName of your own",
-        ),
-    ] {
-        if let Some(new) = find(&injected, &at).filter(|new| find(judge.set, &at) != Some(new)) {
-            warnings.push(format!("{what} becomes {}. {consequence}", serde_json::json!(new)));
-        }
+    let asks_for_token = find(judge.set, &in_pod(&["automountServiceAccountToken"])) == Some(&Value::Flag(true));
+    if asks_for_token && facts.account.is_none() {
+        warnings.push(
+            "your containers get no API token: if they need one, set a serviceAccountName of your own".to_owned(),
+        );
     }
     if find(judge.set, &in_container(container, &["lifecycle", "postStart"])).is_some() {
         warnings.push(format!(

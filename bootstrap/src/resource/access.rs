@@ -34,7 +34,7 @@ pub(crate) struct ClientFields {
 }
 
 impl ClientFields {
-    pub(super) fn archive(&self) -> Option<&SourceArchive> {
+    pub(crate) fn archive(&self) -> Option<&SourceArchive> {
         self.follow.as_ref()?.archive.as_ref()
     }
 

@@ -1,6 +1,6 @@
 //! Applies the user's labels, annotations, Service settings and pod additions to the rendered objects.
 
-use super::{Cluster, ObjectMetadata, SharedSpec};
+use super::{Cluster, ObjectMetadata, Service, SharedSpec};
 use crate::api::RACK_OF;
 use crate::manifest::merge::merge;
 use crate::manifest::tree::{Map, Value, list, map};
@@ -39,18 +39,15 @@ pub(super) fn object(object: &mut Map, cluster: &Cluster) {
     let name = object.get("metadata").and_then(Value::name).unwrap_or_default();
     let is_client_service = object.get("kind").and_then(Value::text) == Some("Service") && name == set;
     let is_for_reads = name == names::read_service(set);
-    let service = if is_for_reads { &cluster.spec.clients.read_service } else { &features.service };
-    let own = match (object.get("kind").and_then(Value::text), service) {
-        (Some("ServiceAccount"), _) if name == names::account(set) => features.service_account.as_ref(),
-        (Some("Service"), _) if name == crate::access::pooler_name(set) => None,
-        (Some("Service"), _) if name != set && !is_for_reads => features.headless_service.as_ref(),
-        (Some("Service"), Some(service)) => {
-            let ranges = service.load_balancer_source_ranges.clone().filter(|ranges| !ranges.is_empty());
-            let spec = Map::default().with("type", service.kind.as_ref()).with("loadBalancerSourceRanges", ranges);
-            merge(object, &map! { "spec": spec });
-            Some(&service.metadata)
+    let own = match object.get("kind").and_then(Value::text) {
+        Some("ServiceAccount") if name == names::account(set) => features.service_account.as_ref(),
+        Some("Service") if name == crate::access::pooler_name(set) => None,
+        Some("Service") if name != set && !is_for_reads => features.headless_service.as_ref(),
+        Some("Service") => {
+            service(object, if is_for_reads { &cluster.spec.clients.read_service } else { &features.service });
+            None
         }
-        (_, _) => None,
+        Some(_) | None => None,
     };
     if is_client_service && cluster.spec.pools.first().is_some_and(|pool| pool.is_dedicated_manager(cluster.profile)) {
         // Only the pods of the other pools have this label.
@@ -61,8 +58,17 @@ pub(super) fn object(object: &mut Map, cluster: &Cluster) {
     }
 }
 
+/// Adds `service` or `readService` to its Service.
+pub(crate) fn service(object: &mut Map, value: &Option<Service>) {
+    let Some(service) = value else { return };
+    let ranges = service.load_balancer_source_ranges.clone().filter(|ranges| !ranges.is_empty());
+    let spec = Map::default().with("type", service.kind.as_ref()).with("loadBalancerSourceRanges", ranges);
+    merge(object, &map! { "spec": spec });
+    add_metadata(object, &service.metadata);
+}
+
 /// Adds the labels and annotations whose keys the object does not have yet.
-pub(super) fn add_metadata(object: &mut Map, extra: &ObjectMetadata) {
+pub(crate) fn add_metadata(object: &mut Map, extra: &ObjectMetadata) {
     let Some(metadata) = object.get_mut("metadata").and_then(Value::map_mut) else { return };
     for (field, added) in [("labels", &extra.labels), ("annotations", &extra.annotations)] {
         let Some(mut all) = added.clone().filter(|added| !added.is_empty()) else { continue };

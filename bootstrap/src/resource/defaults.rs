@@ -130,7 +130,7 @@ fn add_sizes(profile: &Profile, spec: &mut Node) {
 }
 
 /// A parent of the wrong type is left for the reader to report.
-pub(super) fn set_default(node: &mut Node, path: &str, value: Written) {
+pub(crate) fn set_default(node: &mut Node, path: &str, value: Written) {
     if let Some((parent, rest)) = path.split_once('.') {
         set_default(node, parent, Written::Map(Vec::new()));
         if let Some(parent) = node.find_mut(parent) {

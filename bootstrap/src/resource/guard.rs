@@ -8,18 +8,26 @@ use protocol::request::{DEFAULTS, OMITTED, PAUSE, PREFIX};
 
 /// Notes on the StatefulSet which defaults the spec selects, and which of them only by omission.
 pub(super) fn annotate(spec: &SharedSpec, set: &mut Map) {
+    let annotations = annotations(spec);
+    if !annotations.is_empty() {
+        merge(set, &map! { "metadata": map! { "annotations": annotations } });
+    }
+}
+
+/// The annotations of [`annotate`].
+pub(crate) fn annotations(spec: &SharedSpec) -> Map {
+    let mut annotations = Map::default();
     let selected = selected_defaults(spec);
     if selected.is_empty() {
-        return;
+        return annotations;
     }
-    let mut annotations = Map::default();
     annotations.set(&format!("{PREFIX}{DEFAULTS}"), Field::list(&selected));
     let omitted = &spec.omitted;
     if !omitted.is_empty() {
         annotations.set(&format!("{PREFIX}{OMITTED}"), Field::list(omitted));
         annotations.set(&format!("{PREFIX}{PAUSE}"), hold(omitted));
     }
-    merge(set, &map! { "metadata": map! { "annotations": annotations } });
+    annotations
 }
 
 fn selected_defaults(spec: &SharedSpec) -> Vec<Field> {

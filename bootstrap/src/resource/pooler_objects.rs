@@ -5,7 +5,6 @@ use super::pooler::{PoolMode, Pooler};
 use super::render::resources;
 use crate::access::{AccessSpec, pooler_name};
 use crate::manifest::tree::{Map, Value, list, map};
-use crate::names;
 use crate::network::CLIENT_OF;
 use crate::pod::{self, PilotParts};
 use crate::setup::Setup;
@@ -77,7 +76,7 @@ impl Pooler {
             cluster.profile.name.to_owned(),
             "pooler".to_owned(),
             // A copy of these objects in another namespace must not reach the original.
-            format!("--members={}.$(POD_NAMESPACE).svc", names::members(&parts.set)),
+            format!("--members={}.$(POD_NAMESPACE).svc", parts.service),
             format!("--logins={LOGINS_AT}"),
             format!("--pool-size={}", self.pool_size.unwrap_or(20)),
             format!("--max-clients={}", self.max_clients.unwrap_or(1000)),
@@ -102,7 +101,7 @@ impl Pooler {
             "env": list![pod::downward("POD_NAMESPACE", "metadata.namespace")],
             "readinessProbe": map! { "tcpSocket": map! { "port": port }, "periodSeconds": 2 },
             "resources": self.resources.as_ref().map_or_else(|| parts.resources.clone(), resources),
-            "securityContext": pod::restricted(),
+            "securityContext": parts.security(),
             "volumeMounts": mounts,
         };
         container.with("imagePullPolicy", parts.pull_policy.as_ref())

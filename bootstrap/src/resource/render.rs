@@ -68,10 +68,7 @@ impl Cluster {
 
     /// Adds a Job that creates the mesh key to the rendered objects, unless the spec names its own Secret or they have one.
     pub fn add_key_job(&self, objects: &mut Vec<Map>) {
-        if (Render { cluster: self, labels: self.profile.labels(&self.metadata.name), document: None })
-            .access()
-            .is_some()
-        {
+        if Render::of(self).access().is_some() {
             return;
         }
         let Some(set) = objects.pop_if(|_| self.spec.keys.is_none()) else { return };
@@ -127,10 +124,11 @@ fn objects(cluster: &Cluster, document: Option<Document>) -> Result<Vec<Map>, Pr
         racks: !cluster.spec.pools.is_empty(),
         document: document.as_ref().map(|document| document.kept),
     };
-    let render = Render { cluster, labels: cluster.profile.labels(&cluster.metadata.name), document };
+    let render = Render { document, ..Render::of(cluster) };
     let mut objects = permissions::objects(cluster.profile, &subject, &render.labels);
-    objects.push(render.policy()?);
-    objects.push(render.settings()?);
+    let access = render.access();
+    objects.push(render.policy(access.as_ref())?);
+    objects.push(render.settings(&render.driver()?)?);
     objects.extend(
         services::all_objects(cluster.profile, &subject.set, subject.namespace.as_ref())
             .into_iter()
@@ -141,23 +139,9 @@ fn objects(cluster: &Cluster, document: Option<Document>) -> Result<Vec<Map>, Pr
     }
     objects.push(render.network());
     let mut set = render.set()?;
-    let access = render.access();
     let omitted = &cluster.spec.omitted;
     objects.extend(access.iter().flat_map(|access| Setup::of(cluster.profile, &set).access(access, omitted)));
-    if let (Some(pooler), Some(access)) = (&cluster.spec.pooler, &access) {
-        objects.extend(pooler.objects(cluster, &render.parts(), access, &set, render.client_rule()));
-    }
-    if let Some(binding) = &cluster.spec.features.binding {
-        let tls = render.parts().client_tls;
-        let setup = Setup::of(cluster.profile, &set);
-        let name = cluster.spec.features.cluster_name.as_ref().unwrap_or(&cluster.metadata.name);
-        let credentials = binding.credentials_secret.as_ref();
-        let mut account = vec!["username", "password"];
-        if credentials.map(String::as_str) == cluster.database.application() {
-            account.push("database");
-        }
-        objects.extend(setup.binding(credentials, &account, tls.as_ref(), cluster.spec.members, name));
-    }
+    objects.extend(render.for_clients(&render.parts(), access.as_ref(), &set, render.name()));
     if cluster.spec.features.follows_members() {
         follow_members::apply(cluster, subject.document, &mut set, &mut objects);
     } else {
@@ -179,14 +163,19 @@ fn objects(cluster: &Cluster, document: Option<Document>) -> Result<Vec<Map>, Pr
     Ok(objects)
 }
 
-struct Render<'a> {
+/// The parts of a cluster's objects. An injection with values uses those that do not depend on the pod.
+pub(crate) struct Render<'a> {
     cluster: &'a Cluster,
     labels: Labels,
     /// The document, where pilots follow it.
     document: Option<Document>,
 }
 
-impl Render<'_> {
+impl<'a> Render<'a> {
+    pub(crate) fn of(cluster: &'a Cluster) -> Self {
+        Self { cluster, labels: cluster.profile.labels(&cluster.metadata.name), document: None }
+    }
+
     fn spec(&self) -> &SharedSpec {
         &self.cluster.spec
     }
@@ -225,10 +214,42 @@ impl Render<'_> {
     }
 
     fn access(&self) -> Option<AccessSpec> {
-        super::generated::spec_of(self.cluster, &self.parts())
+        self.access_with(&self.parts())
     }
 
-    fn policy(&self) -> Result<Map, PrintError> {
+    pub(crate) fn access_with(&self, parts: &PilotParts) -> Option<AccessSpec> {
+        super::generated::spec_of(self.cluster, parts)
+    }
+
+    /// The objects of `pooler` and `binding`. `service` is the one for clients.
+    pub(crate) fn for_clients(
+        &self,
+        parts: &PilotParts,
+        access: Option<&AccessSpec>,
+        set: &Map,
+        service: &str,
+    ) -> Vec<Map> {
+        let (cluster, spec) = (self.cluster, self.spec());
+        let mut objects = Vec::new();
+        if let (Some(pooler), Some(access)) = (&spec.pooler, access) {
+            objects.extend(pooler.objects(cluster, parts, access, set, self.client_rule()));
+        }
+        if let Some(binding) = &spec.features.binding {
+            let name = parts.cluster_name.as_deref().unwrap_or(self.name());
+            let credentials = binding.credentials_secret.as_ref();
+            let mut account = vec!["username", "password"];
+            if credentials.map(String::as_str) == cluster.database.application() {
+                account.push("database");
+            }
+            let services = (service, parts.service.as_str());
+            let tls = parts.client_tls.as_ref();
+            let setup = Setup::of(cluster.profile, set);
+            objects.extend(setup.binding(services, credentials, &account, tls, spec.members, name));
+        }
+        objects
+    }
+
+    pub(crate) fn policy(&self, access: Option<&AccessSpec>) -> Result<Map, PrintError> {
         let spec = self.spec().policy.clone().unwrap_or_default();
         let policy = map! {
             "apiVersion": api::API_VERSION,
@@ -237,18 +258,22 @@ impl Render<'_> {
             "spec": spec,
         };
         let files = map! { "policy.yaml": print::document(&policy)? };
-        let files = files.with(ACCESS_FILE, self.access().map(|access| access.to_json() + "\n"));
+        let files = files.with(ACCESS_FILE, access.map(|access| access.to_json() + "\n"));
         let object = self.object("v1", "ConfigMap", &names::policy(self.name()));
         Ok(object
             .with("data", Some(files))
             .about("What the pilots may do without approval. Changes apply without a restart, in about a minute."))
     }
 
-    fn settings(&self) -> Result<Map, PrintError> {
-        let driver = self.spec().transition.add_to_driver(self.cluster.database.driver_settings(self.cluster)?);
+    /// The content of `driver.yaml`.
+    pub(crate) fn driver(&self) -> Result<Map, PrintError> {
+        Ok(self.spec().transition.add_to_driver(self.cluster.database.driver_settings(self.cluster)?))
+    }
+
+    pub(crate) fn settings(&self, driver: &Map) -> Result<Map, PrintError> {
         let object = self.object("v1", "ConfigMap", &names::settings(self.name()));
         Ok(object
-            .with("data", Some(map! { "driver.yaml": print::document(&driver)? }))
+            .with("data", Some(map! { "driver.yaml": print::document(driver)? }))
             .about(self.cluster.database.driver_comment()))
     }
 
@@ -257,6 +282,16 @@ impl Render<'_> {
     fn settings_digest(&self) -> Result<Option<String>, PrintError> {
         let said = serde_json::to_value(self.cluster.database.restart_on()).map_err(|error| PrintError::new(&error))?;
         Ok(said.as_object().is_some_and(|said| !said.is_empty()).then(|| crate::manifest::digest::digest(&said)))
+    }
+
+    /// The pod annotations by which a change that no other field shows starts a rolling restart.
+    pub(crate) fn pod_annotations(&self) -> Result<Map, PrintError> {
+        let spec = self.spec();
+        let digests = Map::default()
+            .with(api::SETTINGS, self.settings_digest()?)
+            .with(backup::DIGEST, spec.features.backup.as_ref().map(|backup| backup.storage.digest(&backup.options)))
+            .with(archive::DIGEST, spec.clients.archive().map(SourceArchive::digest));
+        Ok(spec.transition.add_to_annotations(digests))
     }
 
     /// The NetworkPolicy's rule for clients.
@@ -301,7 +336,7 @@ impl Render<'_> {
         )
     }
 
-    fn parts(&self) -> PilotParts {
+    pub(crate) fn parts(&self) -> PilotParts {
         let spec = self.spec();
         let mut parts = PilotParts {
             set: self.name().to_owned(),
@@ -343,12 +378,7 @@ impl Render<'_> {
             set.set(&entry.key, entry.value.clone());
         }
         set.set("selector", map! { "matchLabels": self.labels.selector() });
-        let digests = Map::default()
-            .with(api::SETTINGS, self.settings_digest()?)
-            .with(backup::DIGEST, spec.features.backup.as_ref().map(|backup| backup.storage.digest(&backup.options)));
-        let digests = digests.with(archive::DIGEST, spec.clients.archive().map(SourceArchive::digest));
-        let digests = spec.transition.add_to_annotations(digests);
-        let told = Some(digests).filter(|digests| !digests.is_empty());
+        let told = Some(self.pod_annotations()?).filter(|digests| !digests.is_empty());
         let metadata = map! { "labels": self.labels.object() }.with("annotations", told);
         let mut template = map! { "metadata": metadata, "spec": self.pod(&parts) };
         merge(&mut template, &self.cluster.database.pod_parts(&parts));
@@ -398,8 +428,7 @@ impl Render<'_> {
         let mut volumes = parts.volumes(profile);
         volumes.push(map! { "name": "tmp", "emptyDir": map! {} });
         volumes.extend(self.cluster.database.key_file().map(|secret| pod::secret_volume(pod::KEY_FILE, secret)));
-        volumes.extend(self.cluster.database.application().map(|secret| pod::secret_volume(pod::APPLICATION, secret)));
-        volumes.extend(self.keystore().map(|(volume, secret)| pod::secret_volume(&volume, secret)));
+        volumes.extend(self.database_secret_volumes());
         volumes.extend(spec.features.backup.iter().flat_map(|backup| backup.storage.volumes()));
         volumes.extend(spec.features.restore_source().iter().flat_map(|source| RESTORE.volumes(source)));
         volumes.extend(spec.clients.archive().into_iter().flat_map(SourceArchive::volumes));
@@ -432,7 +461,7 @@ impl Render<'_> {
         .with("nodeSelector", where_to.node_selector)
         .with("tolerations", where_to.tolerations)
         .with("affinity", self.apart())
-        .with("topologySpreadConstraints", self.spread())
+        .with("topologySpreadConstraints", self.spread(&self.labels.selector()))
         .with("initContainers", Some(before))
         .with("containers", Some(beside))
         .with("volumes", Some(volumes))
@@ -459,7 +488,24 @@ impl Render<'_> {
         agent
     }
 
-    fn application_mount(&self) -> Option<Map> {
+    /// The volumes with the application's account and the keystore.
+    pub(crate) fn database_secret_volumes(&self) -> Vec<Map> {
+        let application = self.cluster.database.application();
+        let mut volumes = Vec::from_iter(application.map(|secret| pod::secret_volume(pod::APPLICATION, secret)));
+        volumes.extend(self.keystore().map(|(volume, secret)| pod::secret_volume(&volume, secret)));
+        volumes
+    }
+
+    /// Their mounts in the database container.
+    pub(crate) fn database_secret_mounts(&self) -> Vec<Map> {
+        let mut mounts = Vec::from_iter(self.application_mount());
+        for (volume, secret) in self.keystore() {
+            mounts.push(pod::reads(&volume, &format!("{}/{secret}", pod::KEYSTORE_AT)));
+        }
+        mounts
+    }
+
+    pub(crate) fn application_mount(&self) -> Option<Map> {
         self.cluster.database.application().map(|_| pod::reads(pod::APPLICATION, pod::APPLICATION_AT))
     }
 
@@ -481,7 +527,8 @@ impl Render<'_> {
         })
     }
 
-    fn spread(&self) -> Option<Vec<Map>> {
+    /// The topology spread constraints of the pods with these labels.
+    pub(crate) fn spread(&self, selector: &Map) -> Option<Vec<Map>> {
         let spec = self.spec();
         let one = |apart: Option<Apart>, key: &str| {
             let unsatisfiable = match apart.unwrap_or(Apart::Preferred) {
@@ -494,7 +541,7 @@ impl Render<'_> {
                 "topologyKey": key,
                 "whenUnsatisfiable": unsatisfiable,
                 "nodeTaintsPolicy": "Honor",
-                "labelSelector": map! { "matchLabels": self.labels.selector() },
+                "labelSelector": map! { "matchLabels": selector.clone() },
             })
         };
         let nodes = if self.apart().is_some() { None } else { one(spec.spread.nodes, NODE) };
@@ -516,10 +563,7 @@ impl Render<'_> {
         mounts.push(map! { "name": "tmp", "mountPath": "/tmp" });
         mounts.extend(profile.rendering.socket_dir.map(|path| map! { "name": "tmp", "mountPath": path }));
         mounts.extend(self.cluster.database.key_file().map(|_| pod::key_file_mount()));
-        mounts.extend(self.application_mount());
-        mounts.extend(
-            self.keystore().map(|(volume, secret)| pod::reads(&volume, &format!("{}/{secret}", pod::KEYSTORE_AT))),
-        );
+        mounts.extend(self.database_secret_mounts());
         mounts.extend(spec.features.backup.as_ref().and_then(|backup| backup.storage.database_mount(profile)));
         let second = self.cluster.database.second_volume();
         mounts

@@ -29,6 +29,7 @@ mod defaults;
 mod deployment;
 mod etcd;
 mod guard;
+mod injected;
 mod kinds;
 mod manual;
 mod mongodb;

@@ -17,6 +17,7 @@ mod ring;
 mod services;
 mod settings;
 mod translated;
+mod values;
 use crate::support::golden;
 
 const BEFORE: &str = include_str!("../../../docs/examples/orders.yaml");
@@ -45,7 +46,7 @@ fn set(text: &str) -> Value {
 }
 
 #[test]
-fn an_injected_file_is_the_pinned_one_and_its_notes_tell_what_is_no_longer_used() {
+fn an_injected_file_is_the_pinned_one_and_its_notes_are_too() {
     let done = inject_file(BEFORE, "orders.yaml", &options()).unwrap();
     golden("injected.yaml", &done.after);
     golden("injected.notes.txt", &format!("{}\n", done.notes.join("\n")));

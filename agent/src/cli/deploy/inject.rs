@@ -8,20 +8,28 @@ use crate::cli::output::{Done, Reply, WrongUsage};
 use anyhow::{Error, bail};
 use bootstrap::database;
 use bootstrap::inject::kustomize::checked_component;
-use bootstrap::inject::{Companions, Options, Safeguards, derives_settings, inject_file, remove_file};
+use bootstrap::inject::{
+    Companions, Options, Safeguards, derives_settings, inject_file, inject_with_values, remove_file,
+};
 use bootstrap::manifest::{Map, Value};
 use bootstrap::pod::Sidecar;
-use clap::Parser;
+use bootstrap::values::ChartValues;
+use clap::{ArgGroup, Args, Command, Id, Parser};
 use std::path::PathBuf;
 
 /// `pilot inject`.
 #[derive(Debug, Parser)]
+#[command(group(ArgGroup::new("complete").multiple(true).args(["all", "values"])))]
 pub struct InjectArgs {
     /// The manifest with the StatefulSet; `-` reads standard input. Other objects pass through unchanged.
     #[arg(short, long, value_name = "FILE")]
     file: String,
-    /// The pilot image.
-    #[arg(long, env = "PILOT_IMAGE", value_name = "IMAGE", required_unless_present = "remove")]
+    /// A file of the chart's values, with the policy, users, backups, settings and so on. It implies --all, and replaces the
+    /// flags that configure the cluster.
+    #[arg(long, value_name = "FILE", conflicts_with_all = replaced_by_values())]
+    values: Option<String>,
+    /// The pilot image, unless the values have `pilot.image`.
+    #[arg(long, env = "PILOT_IMAGE", value_name = "IMAGE", required_unless_present_any = ["remove", "values"])]
     image: Option<String>,
     /// Remove the pilots and restore the original manifest.
     #[arg(long)]
@@ -101,12 +109,45 @@ pub struct InjectArgs {
     /// --adopt, --all, and --set with the managers' StatefulSet.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["remove", "component"])]
     pool: Vec<String>,
-    /// Write a Kustomize component with every change into this directory, and print no manifest. It needs --all.
-    #[arg(long, value_name = "DIR", requires = "all")]
+    /// Write a Kustomize component with every change into this directory, and print no manifest. It needs --values or --all.
+    #[arg(long, value_name = "DIR", requires = "complete")]
     #[arg(conflicts_with_all = ["component", "diff", "output", "remove", "statefulset_only", "pool"])]
     component_dir: Option<PathBuf>,
     #[command(flatten)]
     pub(super) ring: RingFlags,
+}
+
+/// The flags that say what the values say, or ask for less than they need.
+fn replaced_by_values() -> Vec<Id> {
+    let single = [
+        "remove",
+        "statefulset_only",
+        "component",
+        "adopt",
+        "pool",
+        "platform_ids",
+        "plain_container",
+        "policy_configmap",
+        "settings_configmap",
+        "keys_secret",
+        "credentials_secret",
+        "superuser_secret",
+        "tls_secret",
+        "image_pull_policy",
+    ];
+    let mut sections = SafeguardFlags::augment_args(Command::new("inject"));
+    sections = BackupFlags::augment_args(sections);
+    sections = RingFlags::augment_args(sections);
+    let in_sections = sections.get_arguments().map(|argument| argument.get_id().clone());
+    single.into_iter().map(Id::from).chain(in_sections).collect()
+}
+
+fn read_values(file: &str) -> Result<ChartValues, String> {
+    let (text, source) = read(file).map_err(|error| error.to_string())?;
+    bootstrap::manifest::read::objects(&text, &source).map_err(|faults| faults.to_string())?;
+    ChartValues::read(&text, &source).ok_or_else(|| {
+        format!("{source} must be one mapping of the chart's values, without apiVersion, kind, metadata or spec")
+    })
 }
 
 /// A file with pilots, or without them again.
@@ -116,13 +157,18 @@ pub struct InjectArgs {
 pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Reply, String> {
     // Without a look at it, a variable PILOT_IMAGE that is empty would go into the set.
     let image = args.image.as_deref().unwrap_or_default();
-    if !args.remove && !bootstrap::names::is_image(image) {
+    let needs_image = !args.remove && (args.values.is_none() || !image.is_empty());
+    if needs_image && !bootstrap::names::is_image(image) {
         return Err(format!("--image is `{image}` but must be an image name, such as registry.example/pilot:0.5.0"));
     }
     let options = options(args);
-    let done =
-        if args.remove { remove_file(text, source, args.set.as_deref()) } else { inject_file(text, source, &options) };
-    let done = done.map_err(|faults| faults.to_string())?;
+    let done = if let Some(file) = &args.values {
+        inject_with_values(text, source, read_values(file)?, &options).map_err(|error| error.to_string())?
+    } else if args.remove {
+        remove_file(text, source, args.set.as_deref()).map_err(|faults| faults.to_string())?
+    } else {
+        inject_file(text, source, &options).map_err(|faults| faults.to_string())?
+    };
     let mut remarks = done.notes.clone();
     let is_it = |object: &&Map| {
         object.get("kind").and_then(Value::text) == Some("StatefulSet")
@@ -131,7 +177,7 @@ pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Reply, Stri
     let object = || done.objects.iter().find(is_it).ok_or("the StatefulSet is missing from the result");
     // The remark's commands would take the permissions for pools away.
     let has_pools = done.after.contains(bootstrap::owned::adopted::POOL_OF);
-    if !args.remove && !args.all && !has_pools {
+    if !args.remove && !args.all && args.values.is_none() && !has_pools {
         let set = &done.set;
         let namespace = object()?.get("metadata").and_then(|metadata| metadata.text_at(&["namespace"]));
         let namespace = namespace

@@ -82,14 +82,12 @@ fn restricted_container_settings_reach_every_added_container() {
 }
 
 #[test]
-fn changes_to_the_pod_are_named() {
+fn what_the_pod_loses_is_named() {
     let set =
         stateful_set(CASSANDRA, "automountServiceAccountToken: true", "lifecycle: {postStart: {exec: {command: [x]}}}");
     let policy = json!({ "kind": "NetworkPolicy", "metadata": { "name": "deny" }, "spec": { "podSelector": {} } });
     let notes = inject(&[policy, set], "").unwrap().notes;
-    for expected in
-        ["postStart", "no API token", "runAsUser becomes 999", "--platform-ids", "fsGroup", "NetworkPolicy deny"]
-    {
+    for expected in ["postStart", "no API token", "NetworkPolicy deny"] {
         assert_contains(&notes, expected);
     }
 }

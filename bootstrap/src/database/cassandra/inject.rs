@@ -11,6 +11,7 @@ use crate::injection::facts::{Judge, in_container, in_env};
 use crate::manifest::tree::{Map, map};
 use crate::pod::{self, PilotParts};
 use crate::profile::image::Image;
+use crate::profile::rules::matches;
 use crate::ring::Ring;
 use policies::policy::fault::quoted;
 
@@ -78,7 +79,10 @@ impl Injection for Cassandra {
         let (mut notes, variables) =
             (configuration::review(judge, container, options), judge.environment(container).variables);
         for (variable, instead) in DEAD_VARIABLES.iter().filter(|(variable, _)| variables.contains_key(*variable)) {
-            notes.push(format!("variable {variable} has no effect: {instead}"));
+            // The pilots do what these did, so nothing is lost.
+            if !matches(".*_(SEEDS|ADDRESS|START_RPC)", variable) {
+                notes.push(format!("variable {variable} has no effect: {instead}"));
+            }
         }
         let has_limit = find(judge.set, &in_container(container, &["resources", "limits", "memory"])).is_some();
         if options.settings.is_none() && !has_limit && !variables.contains_key("MAX_HEAP_SIZE") {
@@ -117,9 +121,11 @@ impl Injection for Cassandra {
         .with("tls", parts.client_tls.as_ref().map(|_| tls))
     }
 
-    fn instead_of_command(&self) -> &'static str {
-        "the launcher starts `cassandra -f` itself. Move any settings to a mounted cassandra.yaml or to driver.yaml \
-         (--settings-configmap)"
+    fn instead_of_command(&self) -> Option<&'static str> {
+        Some(
+            "the launcher starts `cassandra -f` itself. Move any settings to a mounted cassandra.yaml or to driver.yaml \
+         (--settings-configmap)",
+        )
     }
 
     fn adoption_changes(&self) -> &'static [&'static str] {

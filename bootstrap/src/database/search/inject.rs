@@ -6,10 +6,10 @@
 use super::settings::{flatten, is_owned};
 use super::{Product, adoption, roles, security};
 use crate::injection::Injection;
+use crate::injection::Options;
 use crate::injection::adoption::hosts;
 use crate::injection::edit::{Step, find};
 use crate::injection::facts::{Judge, in_container, in_env, in_pod};
-use crate::injection::{Options, Work};
 use crate::manifest::{Map, Value};
 use crate::pod::{self, PilotParts};
 use crate::profile::image::Image;
@@ -126,13 +126,6 @@ impl Injection for Product {
                 overridden.join(", ")
             ));
         }
-        if !judge.had_pilots {
-            notes.push(format!(
-                "the pilots initialize a new {} cluster and start no member on existing data: do not apply this to a \
-                 StatefulSet whose PVCs hold data",
-                self.profile.title
-            ));
-        }
         notes
     }
 
@@ -142,15 +135,10 @@ impl Injection for Product {
         }
     }
 
-    fn instead_of_command(&self) -> &'static str {
-        "the launcher runs the image's entrypoint. Move any settings to variables, or to driver.yaml (--settings-configmap)"
-    }
-
-    fn finish(&self, work: &mut Work, parts: &PilotParts) {
-        if parts.internode_tls.is_some() {
-            work.notes
-                .push("the pilot creates the users of its two Secrets in place of the image's own users".to_owned());
-        }
+    fn instead_of_command(&self) -> Option<&'static str> {
+        Some(
+            "the launcher runs the image's entrypoint. Move any settings to variables, or to driver.yaml (--settings-configmap)",
+        )
     }
 
     fn mounted_settings(&self, judge: &Judge<'_>) -> Vec<(Vec<Step>, String, String)> {

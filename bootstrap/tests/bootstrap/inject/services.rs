@@ -30,7 +30,8 @@ fn headless_service_is_completed_and_the_pods_are_the_usual_ones() {
             let usual = with_all(example, &options).unwrap();
             assert_eq!(services(&done, "orders"), services(&usual, "orders"));
             assert_eq!(set(&done.after), set(&usual.after));
-            assert_has(&done.notes.join("\n"), &["Service orders gets publishNotReadyAddresses"]);
+            // Only a running cluster has clients that notice.
+            assert_eq!(done.notes.join("\n").contains("Service orders gets publishNotReadyAddresses"), adopt);
         }
     }
 }
@@ -46,7 +47,9 @@ fn ordinary_service_stays_and_a_headless_one_is_added_for_good() {
             assert_eq!(services(&done, "orders-members")[0]["spec"]["publishNotReadyAddresses"], true);
             assert_eq!(driver(&done.after)["domain"], "orders-members.shop.svc");
             let notes = done.notes.join("\n");
-            assert_has(&notes, &["spec.serviceName becomes orders-members", "--cascade=orphan"]);
+            for part in ["spec.serviceName becomes orders-members", "--cascade=orphan"] {
+                assert_eq!(notes.contains(part), adopt, "{notes}");
+            }
             assert!(!notes.contains("orders-members also leads"), "{notes}");
             assert_eq!(json!(with_all(&done.after, &options).unwrap().objects), json!(done.objects));
             let removed = remove_file(&done.after, "orders.yaml", None).unwrap();
@@ -82,13 +85,6 @@ fn only_services_with_the_database_port_get_a_warning() {
     );
     let text = with_service(&named, "outside", json!({ "port": 1, "targetPort": "db" }));
     let notes = notes(&with_service(&text, "metrics", json!({ "port": 9216 })), &options_for(MONGODB, false));
-    assert_has(
-        &notes,
-        &[
-            "Service outside also leads to secondaries",
-            "Service orders-primary is added, which leads clients to the primary",
-            "Service orders-read is added, which leads clients to the secondaries",
-        ],
-    );
+    assert_has(&notes, &["Service outside also leads to secondaries"]);
     assert!(!notes.contains("Service metrics") && !notes.contains("Service orders also"), "{notes}");
 }

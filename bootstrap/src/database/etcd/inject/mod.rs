@@ -77,18 +77,10 @@ impl Injection for Etcd {
         files.any(|(_, value)| value.as_ref().is_some_and(|value| value.contains(path)))
     }
 
-    fn review_configuration(&self, judge: &mut Judge<'_>, _: &str, options: &Options) -> Vec<String> {
+    fn review_configuration(&self, judge: &mut Judge<'_>, _: &str, _: &Options) -> Vec<String> {
         let replicas = judge.set.at(&["spec", "replicas"]).and_then(Value::whole);
         let replicas = replicas.and_then(|replicas| u32::try_from(replicas).ok());
-        let mut notes = Vec::from_iter(replicas.and_then(|replicas| check::size_warning("spec.replicas", replicas)));
-        if !options.adopt && !judge.had_pilots {
-            notes.push(
-                "the pilots initialize a new etcd cluster and start no member on existing data: if the PVCs hold data, use \
-                 --adopt"
-                    .to_owned(),
-            );
-        }
-        notes
+        Vec::from_iter(replicas.and_then(|replicas| check::size_warning("spec.replicas", replicas)))
     }
 
     fn membership(&self, judge: &Judge<'_>, container: &str) -> (Option<String>, Vec<String>) {
@@ -103,10 +95,6 @@ impl Injection for Etcd {
             .with("credentials", parts.credentials.as_ref().map(|_| pod::CREDENTIALS_AT))
             .with("superuser", parts.superuser.as_ref().map(|_| pod::SUPERUSER_AT))
             .with("tls", render::certificates(parts.client_tls.is_some(), parts.internode_tls.is_some()))
-    }
-
-    fn instead_of_command(&self) -> &'static str {
-        "the launcher starts etcd itself, with the flags that it finds there and does not manage"
     }
 
     fn adoption_changes(&self) -> &'static [&'static str] {

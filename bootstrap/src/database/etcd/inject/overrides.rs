@@ -30,7 +30,7 @@ pub(super) fn of(judge: &mut Judge<'_>, launch: &Launch, options: &Options) -> M
     let variables = launch.variables.keys().filter_map(|name| flag_of(name));
     let managed: BTreeSet<String> =
         launch.flags.keys().cloned().chain(variables).filter(|flag| is_owned(flag)).map(|flag| quiet(&flag)).collect();
-    if !managed.is_empty() {
+    if options.adopt && !managed.is_empty() {
         judge.notes.push(format!("the pilot manages these flags from now on: {}", Vec::from_iter(managed).join(", ")));
     }
     overrides

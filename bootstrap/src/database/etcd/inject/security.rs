@@ -8,6 +8,7 @@ use crate::database::etcd::flags::CLIENT_CERT_AUTH;
 use crate::injection::Options;
 use crate::injection::edit::keys;
 use crate::injection::facts::{Judge, in_container};
+use crate::injection::secure;
 use crate::injection::start::{is_known, secret_entry};
 use crate::manifest::tree::{Map, Value, list, map};
 use crate::pod;
@@ -109,6 +110,7 @@ pub(super) fn client_volume(judge: &mut Judge<'_>, launch: &Launch, options: &Op
     let given = options.tls.as_ref().map(|secret| pod::secret_volume(pod::CLIENT_TLS, secret));
     let volume = given.or_else(|| from_flags(judge, launch, "", pod::CLIENT_TLS));
     match (&volume, request) {
+        (Some(_), _) if !secure::has_own_certificate(judge, options) => {}
         (Some(_), _) => judge.notes.push(
             "all client URLs use TLS. The pilots connect with the server's certificate and ca.crt, so that CA must have signed \
              it, for the members' DNS names and for client authentication too"

@@ -3,6 +3,7 @@
 use super::bitnami;
 use super::command::words;
 use super::launch::Launch;
+use crate::access::Generated;
 use crate::injection::facts::Judge;
 use crate::injection::shell;
 use crate::injection::start::{self, file_in, secret_entry};
@@ -15,9 +16,17 @@ const ENTRY: &str = "key";
 
 /// The volume with the key: from the Secret that the manifest uses, or else from the one with the pilot's credentials.
 pub(super) fn volume(judge: &mut Judge<'_>, launch: &Launch<'_>, credentials: &str) -> Map {
-    let (secret, entry) = source(judge, launch).unwrap_or_else(|| {
-        let set = judge.set.text_at(&["metadata", "name"]).unwrap_or_default();
-        if judge.options.secure && credentials == crate::access::Generated::PilotLogin.name(set) {
+    let set = judge.own_name();
+    let is_generated = judge.options.secure && credentials == Generated::PilotLogin.name(set);
+    let source = source(judge, launch);
+    // A generated key is the last choice, so that a cluster keeps its key when it moves from flags to values.
+    let has_key = source.is_some() || is_generated;
+    let named = judge.values.and_then(|values| values.cluster.database.key_file());
+    if let Some(secret) = named.filter(|secret| !has_key || *secret != Generated::MemberKey.name(set)) {
+        return pod::secret_volume(pod::KEY_FILE, secret);
+    }
+    let (secret, entry) = source.unwrap_or_else(|| {
+        if is_generated {
             return (credentials.to_owned(), ENTRY.to_owned());
         }
         judge.notes.push(format!(

@@ -67,9 +67,7 @@ pub(super) fn data_directory(
 /// The replica set's name.
 pub(super) fn replica_set(judge: &mut Judge<'_>, launch: &Launch<'_>) -> String {
     let Some(name) = launch.replica_set() else {
-        let name = judge.own_name().to_owned();
-        judge.notes.push(format!("the members form the replica set {}", quiet(&name)));
-        return name;
+        return judge.own_name().to_owned();
     };
     if !matches(r"[-.\w]+", &name) {
         let rule = "name the replica set with letters, digits and `-_.`, in a value that the input shows";

@@ -16,6 +16,7 @@ mod topology;
 
 use super::{MongoDb, check, is_owned, render};
 use crate::injection::adoption::hosts;
+use crate::injection::companions::{identity, is_generated_for};
 use crate::injection::facts::{Judge, in_container};
 use crate::injection::translation::Translation;
 use crate::injection::{AdoptionNeeds, Injection, Options, member_service, voters};
@@ -117,11 +118,9 @@ impl Injection for MongoDb {
         if options.adopt || judge.had_pilots {
             return notes;
         }
-        notes.push(
-            "the pilots initiate a new replica set and start no member on existing data: if the PVCs hold data, use --adopt. \
-             Remove any Job of yours that initiates it or adds members"
-                .to_owned(),
-        );
+        if judge.others.iter().any(|other| identity(other).0 == "Job" && !is_generated_for(other, judge.own_name())) {
+            notes.push("remove any Job of yours that initiates the replica set or adds members".to_owned());
+        }
         let has_scripts =
             judge.mount_paths(container).iter().any(|path| path.starts_with("/docker-entrypoint-initdb.d"));
         if has_scripts || INITIALIZATION.iter().any(|name| launch.variable(name).is_some()) {
@@ -145,10 +144,6 @@ impl Injection for MongoDb {
 
     fn driver_settings(&self, parts: &PilotParts) -> Map {
         render::mounts(&parts.data, parts.credentials.is_some(), parts.superuser.is_some(), parts.client_tls.is_some())
-    }
-
-    fn instead_of_command(&self) -> &'static str {
-        "the launcher starts mongod itself, with the settings that it finds there and does not manage"
     }
 
     fn adoption_needs(&self, judge: &Judge<'_>, container: &str) -> AdoptionNeeds {

@@ -30,7 +30,7 @@ pub(super) fn of(judge: &mut Judge<'_>, launch: &Launch<'_>) -> Map {
     if launch.get("storage.engine").is_some_and(|engine| engine != "wiredTiger") {
         launch.refuse(judge, "storage.engine", "use wiredTiger", "leave this StatefulSet as it is");
     }
-    if !managed.is_empty() {
+    if judge.options.adopt && !managed.is_empty() {
         judge.notes.push(format!("the pilot manages these settings from now on: {}", managed.join(", ")));
     }
     overrides

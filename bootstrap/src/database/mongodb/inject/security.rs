@@ -9,6 +9,7 @@ use crate::database::mongodb::PROFILE;
 use crate::injection::Options;
 use crate::injection::edit::keys;
 use crate::injection::facts::{Judge, in_container};
+use crate::injection::secure;
 use crate::injection::start::is_known;
 use crate::manifest::Map;
 use crate::pod;
@@ -127,11 +128,13 @@ pub(super) fn tls(judge: &mut Judge<'_>, launch: &Launch<'_>, options: &Options)
         judge.check_authority(&launch.name, &file, options);
     }
     if let Some(secret) = &options.tls {
-        judge.notes.push(format!(
-            "clients and members must use TLS. The certificate in Secret {} must be valid for every member's host, for both \
-             server and client authentication, and any running members must trust its CA",
-            quiet(secret)
-        ));
+        if secure::has_own_certificate(judge, options) {
+            judge.notes.push(format!(
+                "clients and members must use TLS. The certificate in Secret {} must be valid for every member's host, for \
+                 both server and client authentication, and any running members must trust its CA",
+                quiet(secret)
+            ));
+        }
         return Some(pod::secret_volume(pod::CLIENT_TLS, secret));
     }
     if let Some(request) = request {

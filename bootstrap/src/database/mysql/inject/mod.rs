@@ -69,15 +69,8 @@ impl Injection for MySql {
         Some(Translation { settings, client_tls, internode_tls: None, key_file: None })
     }
 
-    fn review_configuration(&self, judge: &mut Judge<'_>, container: &str, options: &Options) -> Vec<String> {
-        let mut notes = layout::notes(judge, container);
-        if !judge.had_pilots && !options.adopt {
-            let note = "the image's entry point initializes only the first member, with your MYSQL_* variables and \
-                        /docker-entrypoint-initdb.d, and the others clone it. Tables need InnoDB and a primary key. If the \
-                        PVCs hold data, use --adopt";
-            notes.push(note.to_owned());
-        }
-        notes
+    fn review_configuration(&self, judge: &mut Judge<'_>, container: &str, _: &Options) -> Vec<String> {
+        layout::notes(judge, container)
     }
 
     /// Only a single server is adopted, so it has no seeds.
@@ -87,10 +80,6 @@ impl Injection for MySql {
 
     fn driver_settings(&self, parts: &PilotParts) -> Map {
         accounts::mounts(&PROFILE, &parts.data, parts.superuser.is_some(), parts.client_tls.is_some())
-    }
-
-    fn instead_of_command(&self) -> &'static str {
-        "the launcher starts mysqld itself, with these options and those of your option files"
     }
 
     fn adoption_needs(&self, _: &Judge<'_>, _: &str) -> AdoptionNeeds {
@@ -161,11 +150,6 @@ fn server_options(judge: &mut Judge<'_>, container: &str) -> Option<Vec<Setting>
     });
     match read {
         Ok((mut all, arguments)) => {
-            if !all.is_empty() {
-                let note = "your option files are copied into the annotation pilotmesh.io/driver: after you change one, run \
-                            `pilot inject` again";
-                judge.notes.push(note.to_owned());
-            }
             all.extend(arguments.into_iter().filter(|argument| !files::selects_files(argument)));
             Some(all)
         }

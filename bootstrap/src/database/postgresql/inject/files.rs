@@ -23,12 +23,6 @@ pub(super) struct Configuration {
     pub(super) rules: Option<Vec<(u64, String)>>,
 }
 
-impl Configuration {
-    pub(super) fn has_files(&self) -> bool {
-        self.rules.is_some() || value_of(&self.settings, "config_file").is_some()
-    }
-}
-
 /// The value that the server uses for this setting.
 pub(super) fn value_of<'s>(settings: &'s [Setting], name: &str) -> Option<&'s str> {
     settings.iter().rfind(|setting| setting.name == name).map(|setting| setting.value.as_str())

@@ -51,7 +51,7 @@ pub(super) fn data_directory(
                 .push(format!("the first start moves the data to {volume}/{SUBDIRECTORY}, by renaming its files"));
             return String::new();
         }
-        (Some("") | None, false) => judge.notes.push(format!("the data directory becomes {volume}/{SUBDIRECTORY}")),
+        (Some("") | None, false) => {}
         (Some(path), _) => return path.to_owned(),
         (None, true) => {
             let rule = format!("be on the PVC at {volume}, under a name that the pilot does not use");

@@ -29,9 +29,6 @@ const UPGRADE_FROM: [&str; 3] = ["metadata", "annotations", "pilotmesh.io/upgrad
 /// The user and group of the images that are built on Alpine.
 const ALPINE_ID: u32 = 70;
 
-const NEW: &str = "the image's entry point initializes only the first member, with your POSTGRES_* variables and \
-                   /docker-entrypoint-initdb.d, and the others clone it. If the PVCs hold data, use --adopt";
-
 impl Injection for PostgreSql {
     /// `postgresql` is the name of most images with another layout, whose refusal then gives the right reason.
     fn recognizes(&self, image: &Image<'_>) -> bool {
@@ -69,11 +66,6 @@ impl Injection for PostgreSql {
                 return None;
             }
         };
-        if configuration.has_files() {
-            let note = "your configuration files are copied into the annotation pilotmesh.io/driver: after you change one, \
-                        run `pilot inject` again";
-            judge.notes.push(note.to_owned());
-        }
         let own = review::settings(judge, container, &configuration.settings);
         let with_values = own.iter().map(|setting| (setting.name.clone(), setting.value.clone()));
         judge.review_settings(container, data, &Vec::from_iter(with_values));
@@ -98,7 +90,6 @@ impl Injection for PostgreSql {
         }
         notes.extend(member_service::role_notes(judge));
         if !judge.had_pilots && !options.adopt {
-            notes.push(NEW.to_owned());
             notes.extend(review::scripts(judge, container));
         }
         notes
@@ -111,10 +102,6 @@ impl Injection for PostgreSql {
 
     fn driver_settings(&self, parts: &PilotParts) -> Map {
         accounts::mounts(&PROFILE, &parts.data, parts.superuser.is_some(), parts.client_tls.is_some())
-    }
-
-    fn instead_of_command(&self) -> &'static str {
-        "the pilot starts postgres itself, with these settings"
     }
 
     fn finish(&self, work: &mut Work, parts: &PilotParts) {

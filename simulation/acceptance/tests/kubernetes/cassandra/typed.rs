@@ -11,7 +11,7 @@ use tempfile::TempDir;
 /// The pilot's image, as the pages name it.
 pub(crate) const IMAGE: &str = "registry.example/pilot:0.5.0";
 
-const PAGES: [&str; 20] = [
+const PAGES: [&str; 21] = [
     include_str!("../../../../../README.md"),
     include_str!("../../../../../SECURITY.md"),
     include_str!("../../../../../docs/databases/cassandra/install.md"),
@@ -27,6 +27,7 @@ const PAGES: [&str; 20] = [
     include_str!("../../../../../docs/tasks/expand-volumes.md"),
     include_str!("../../../../../docs/tasks/install.md"),
     include_str!("../../../../../docs/tasks/inject.md"),
+    include_str!("../../../../../docs/reference/inject.md"),
     include_str!("../../../../../docs/tasks/monitor.md"),
     include_str!("../../../../../docs/tasks/restart.md"),
     include_str!("../../../../../docs/tasks/scale.md"),
