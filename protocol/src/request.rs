@@ -67,10 +67,13 @@ impl JobRequest {
     /// With the expected form, if it is malformed.
     pub fn parse(value: &str) -> Result<Self, String> {
         let malformed = || format!("write `ID [cancel] [now] [only=KEYSPACE[.TABLE]]`, in at most {MAX_BYTES} bytes");
+        if value.len() > MAX_BYTES {
+            return Err(malformed());
+        }
         let mut words = value.split_whitespace();
         // An option in the place of the ID would be ignored, and `cancel` would start the job.
         let is_id = |word: &&str| !["cancel", "now"].contains(word) && !word.contains('=');
-        let id = words.next().filter(is_id).filter(|_| value.len() <= MAX_BYTES).ok_or_else(malformed)?;
+        let id = words.next().filter(is_id).ok_or_else(malformed)?;
         let mut request = Self { id: id.to_owned(), ..Self::default() };
         for word in words {
             match word {

@@ -95,7 +95,8 @@ impl Reports {
         }
         // Most members see the same ring. Parsing and holding it for each would grow with the square of their number.
         let known = self.read.values().filter(|read| read.set.is_none()).find_map(|read| {
-            read.report.as_ref()?.ring.as_ref().filter(|_| ring_values(&read.said).eq(ring_values(values))).cloned()
+            let ring = read.report.as_ref()?.ring.as_ref()?;
+            ring_values(&read.said).eq(ring_values(values)).then(|| ring.clone())
         });
         let parsed = match known {
             Some(ring) => Report::from_values_with_ring(values, Some(ring)),

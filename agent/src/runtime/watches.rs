@@ -40,7 +40,10 @@ impl Watches {
         }
         let (sender, established) = watch::channel(vec![false; self.reads.len()]);
         (self.tasks, self.established) = (JoinSet::new(), established);
-        for (index, read) in self.reads.iter().enumerate().filter(|_| enabled) {
+        if !enabled {
+            return;
+        }
+        for (index, read) in self.reads.iter().enumerate() {
             let watcher = Watcher { api: self.api.clone(), read: read.clone(), index, sender: sender.clone() };
             self.tasks.spawn(watcher.run());
         }

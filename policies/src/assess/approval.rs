@@ -62,7 +62,8 @@ pub(crate) fn approval(world: &ObservedState, record: &ClusterState, lost: &[Los
     // A taint proves that the old process is gone. It does not accept the loss of rows that only this member had.
     let has_other_copies = || OnlyCopies::of(record).is_empty();
     let fenced = || lost.len() == 1 && is_fenced(world, record, first) == Some(true) && has_other_copies();
-    given.cloned().or_else(|| fenced().then_some(repairing)).filter(|_| may_be_given_up(world, lost))
+    let approval = given.cloned().or_else(|| fenced().then_some(repairing))?;
+    may_be_given_up(world, lost).then_some(approval)
 }
 
 /// Whether these members are replaced without approval, because the others have all data.

@@ -169,7 +169,9 @@ fn members(world: &ObservedState, cluster: &ClusterId) -> (Members, Retired) {
         let says_so = report.is_some_and(|report| report.database.phase == DatabasePhase::Left);
         let left = claim.retired || unseen(marked) && (another.is_some() || is_beyond || says_so);
         enter(name, claim, marked, left);
-        another.filter(|_| left).into_iter().for_each(|identity| enter(name, claim, identity, false));
+        if left && let Some(identity) = another {
+            enter(name, claim, identity, false);
+        }
     }
     (members, retired)
 }

@@ -26,7 +26,10 @@ pub(crate) fn next<'a>(
     let is_done = |name: &&PilotName| state(name) == Some(&RepairState::Done(before.clone()));
     let (done, left): (Vec<&PilotName>, Vec<&PilotName>) = others.partition(is_done);
     // Who is left alone has nobody to agree with.
-    let by = (*left.first().filter(|_| done.len() + left.len() > 1)?).clone();
+    if done.len() + left.len() <= 1 {
+        return None;
+    }
+    let by = (*left.first()?).clone();
     let step = if world.live_report(&by).is_some_and(|report| report.jobs.supports(JobKind::Repair)) {
         describe(world, JobKind::Repair, before, &by)
     } else if is_supported(world, JobKind::Repair) {

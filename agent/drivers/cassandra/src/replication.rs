@@ -125,6 +125,13 @@ fn statement(keyspace: &Keyspace, text: Option<String>, warning: Option<String>)
     statement
 }
 
+/// The factor in a keyspace's `replication`, unless it has several or that one is no number.
+pub(crate) fn only_factor(replication: &BTreeMap<String, String>) -> Option<usize> {
+    let factors = Vec::from_iter(replication.iter().filter(|(key, _)| *key != "class"));
+    let [(_, factor)] = factors[..] else { return None };
+    factor.parse().ok()
+}
+
 /// The size of a datacenter.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Extent {

@@ -121,9 +121,7 @@ impl Roles {
 /// How many copies of the roles there are; `None` where that is not told in a way we know, or of several data centres: whoever has
 /// such has chosen.
 fn copies(keyspaces: &[Keyspace]) -> Option<usize> {
-    let replication = &keyspaces.iter().find(|keyspace| keyspace.name == KEYSPACE)?.replication;
-    let mut factors = replication.iter().filter(|(key, _)| *key != "class").map(|(_, factor)| factor.parse().ok());
-    factors.next()?.filter(|_| factors.next().is_none())
+    crate::replication::only_factor(&keyspaces.iter().find(|keyspace| keyspace.name == KEYSPACE)?.replication)
 }
 
 /// What a member sees to while all serve: the first in the ring that there are copies, once, and each that it has its own. `repaired` is for

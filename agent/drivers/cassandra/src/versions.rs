@@ -50,8 +50,8 @@ pub(super) fn found(printed: &str) -> Option<String> {
         // Other jars have names of that kind, too: apache-cassandra-thrift-3.11.jar.
         .filter(|name| name.starts_with(|c: char| c.is_ascii_digit()) && Version::parse(name).is_some())
         .collect();
-    let mut versions = versions.into_iter();
-    versions.next().filter(|_| versions.next().is_none()).map(str::to_owned)
+    let [version] = Vec::from_iter(versions)[..] else { return None };
+    Some(version.to_owned())
 }
 
 /// What the volume says. Cassandra 5 keeps to the form of 4 until `storage_compatibility_mode` tells it otherwise, and until

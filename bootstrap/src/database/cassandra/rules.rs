@@ -93,12 +93,13 @@ pub(super) fn drop_disabled_tls(spec: &mut Node) -> Vec<String> {
 
 pub(super) fn check(reader: &mut Reader, spec: &Found<'_>, warnings: &mut Vec<String>) {
     let settings = spec.node.find("settings").map(NodeExt::entries).unwrap_or_default();
-    for entry in settings.iter().filter(|_| spec.find("authentication").is_none()) {
+    let has_credentials = spec.find("authentication").is_some();
+    for entry in settings {
         let name = entry.name();
         let needs_login = ["authenticator", "authorizer", "network_authorizer", "cidr_authorizer"];
         let node = entry.value.find("class_name").unwrap_or(&entry.value);
         let is_on = node.scalar().is_some_and(|class| !class.contains("AllowAll"));
-        if is_on && needs_login.contains(&name.trim_end_matches(".class_name")) {
+        if is_on && !has_credentials && needs_login.contains(&name.trim_end_matches(".class_name")) {
             let found = Found { path: format!("spec.settings.{name}"), node };
             reader.beyond(&found, "come with credentials for the pilots", "set spec.authentication");
         }

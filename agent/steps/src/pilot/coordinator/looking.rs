@@ -188,11 +188,10 @@ impl Pilot {
 
     /// Asks for what belongs to no namespace and is not known yet: some of it with each look.
     pub(crate) fn ask_outside(&mut self, now: Timestamp, questions: impl Iterator<Item = Question>) {
-        let Some(leading) =
-            self.leadership.as_ref().filter(|_| !self.calls.in_flight(|purpose| *purpose == Purpose::Outside))
-        else {
+        if self.calls.in_flight(|purpose| *purpose == Purpose::Outside) {
             return;
-        };
+        }
+        let Some(leading) = &self.leadership else { return };
         let refused = leading.volumes_refused.is_some_and(|at| now.since(at) < REFUSED_FOR);
         // Whether it may be asked at all is found out with the first.
         let together = if leading.outside.is_empty() { 1 } else { ASKED_TOGETHER };

@@ -442,7 +442,9 @@ impl Pilot {
     /// Whether there is such a reason. It is told when it is found: the coordinator tells people what is refused, and stops the
     /// roll.
     fn told_of_version(&mut self, now: Timestamp, refused: Option<String>) -> bool {
-        if let Some(fact) = refused.clone().filter(|_| refused != self.local.version_refused) {
+        if refused != self.local.version_refused
+            && let Some(fact) = refused.clone()
+        {
             let reason =
                 Reason { verdict: Verdict::Refuse, subject: self.own().to_string(), rule: Rule::VersionFits, fact };
             self.tell(now, self.durable.floor, vec![reason]);
@@ -718,8 +720,8 @@ impl Pilot {
         // The cluster state may have been read long ago, or not at all. A running database cannot change its mode.
         let peers = self.view.live().filter(|(_, _, report)| report.about.cluster == cluster);
         let pinned = peers.filter_map(|(_, _, report)| report.jobs.facts?.pinned_mode).max();
-        let storage_mode =
-            record.and_then(|record| record.jobs.upgrade.as_ref()?.mode).max(pinned).filter(|_| !self.runs());
+        let recorded = record.and_then(|record| record.jobs.upgrade.as_ref()?.mode);
+        let storage_mode = if self.runs() { None } else { recorded.max(pinned) };
         vec![self.local_effect(LocalAct::Start { role, identity, begun_under, cluster, replaces, storage_mode })]
     }
 

@@ -12,9 +12,7 @@ pub(super) struct Layout<'a> {
 impl Layout<'_> {
     /// The number of members that hold each row, unless the keyspace has several datacenters.
     pub(super) fn replicas(&self) -> Option<usize> {
-        let mut factors =
-            self.replication.iter().filter(|(key, _)| *key != "class").map(|(_, factor)| factor.parse().ok());
-        let factor: usize = factors.next()?.filter(|_| factors.next().is_none())?;
+        let factor = crate::replication::only_factor(self.replication)?;
         Some(factor.min(self.members.len()))
     }
 
