@@ -130,6 +130,11 @@ impl Member {
         self.driver.as_ref()
     }
 
+    /// The commands of its last start.
+    pub fn program(&self) -> Option<&DatabaseProgram> {
+        self.program.as_ref()
+    }
+
     /// What its next start is rendered from.
     pub fn context_mut(&mut self) -> &mut StartContext {
         &mut self.context

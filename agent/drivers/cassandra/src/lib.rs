@@ -239,6 +239,11 @@ impl Cassandra {
         }
     }
 
+    /// `nodetool` for this member, with these arguments.
+    pub fn nodetool(&self, arguments: &[&str]) -> Program {
+        tools::nodetool(&self.settings, arguments)
+    }
+
     /// Adds backups, if there are settings for them.
     #[must_use]
     pub fn with_backups(self, settings: Option<BackupSettings>) -> Self {
@@ -442,14 +447,6 @@ impl RingDriver for Cassandra {
 
     fn discard_partial_data(&self) -> Result<bool, VolumeError> {
         unfinished_join::discard(&self.settings)
-    }
-
-    fn limit_streaming_command(&self, mebibytes_per_second: Option<u32>) -> Program {
-        tools::limit_streaming(&self.settings, mebibytes_per_second)
-    }
-
-    fn status_command(&self) -> Program {
-        tools::nodetool(&self.settings, &["status"])
     }
 }
 

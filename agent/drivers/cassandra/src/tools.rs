@@ -130,12 +130,6 @@ pub(super) fn noting_skipped_paxos_repair(settings: &Settings, run: Program) -> 
     Program { argv, env: run.env }
 }
 
-/// Bounds what is sent to others when the ring changes. Cassandra's word for no bound is 0.
-pub(super) fn limit_streaming(settings: &Settings, mebibytes_per_second: Option<u32>) -> Program {
-    let rate = mebibytes_per_second.map_or(0, |rate| rate.max(1));
-    nodetool(settings, &["setstreamthroughput", "-m", &rate.to_string()])
-}
-
 /// How `nodetool` is called here.
 pub(super) fn command(settings: &Settings) -> Vec<String> {
     let port = settings.ports.jmx.to_string();

@@ -2,10 +2,9 @@
 
 use crate::{BoxFuture, VolumeError};
 use protocol::id::DatabaseIdentity;
-use protocol::launcher::Program;
 use std::net::IpAddr;
 
-/// Replacements, interrupted joins and the local tools of a ring member.
+/// Replacements and interrupted joins of a ring member.
 pub trait RingDriver: Send + Sync {
     /// The last address of a lost member, according to the members at these addresses. Its replacement starts with it as
     /// [`StartContext::replaces`](crate::StartContext::replaces).
@@ -34,12 +33,6 @@ pub trait RingDriver: Send + Sync {
     fn discard_partial_data(&self) -> Result<bool, VolumeError> {
         Ok(false)
     }
-
-    /// The command that limits how fast this member streams data to others. `None` lifts the limit.
-    fn limit_streaming_command(&self, mebibytes_per_second: Option<u32>) -> Program;
-
-    /// The command that prints the ring as this member sees it.
-    fn status_command(&self) -> Program;
 }
 
 /// Why a replacement cannot start.

@@ -70,7 +70,8 @@ impl Model {
         Self { settings, memory: Mutex::new(Memory::of(None)) }
     }
 
-    fn command(&self, arguments: &[&str]) -> Program {
+    /// `sandbox model-database` for this member, with these arguments.
+    pub fn command(&self, arguments: &[&str]) -> Program {
         let mut argv = self.settings.program.clone();
         argv.push("model-database".to_owned());
         argv.extend(arguments.iter().map(|a| (*a).to_owned()));
@@ -274,19 +275,6 @@ impl RingDriver for Model {
         _members: &'a [IpAddr],
     ) -> BoxFuture<'a, Result<Option<IpAddr>, RingError>> {
         Box::pin(async move { Err(RingError::NoReplacement { identity: identity.clone(), driver: self.name() }) })
-    }
-
-    fn limit_streaming_command(&self, mebibytes_per_second: Option<u32>) -> Program {
-        let mut program = self.command(&["limit"]);
-        // A bound of nothing would never end.
-        if let Some(rate) = mebibytes_per_second {
-            program.argv.push(((u64::from(rate) << 20).max(1 << 20)).to_string());
-        }
-        program
-    }
-
-    fn status_command(&self) -> Program {
-        self.command(&["status"])
     }
 }
 

@@ -125,6 +125,16 @@ static ONE_CLUSTER: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 const BOOT: Duration = Duration::from_secs(180);
 const NEWS: Duration = Duration::from_secs(60);
 
+/// Runs `nodetool` as the member's drain does, and returns its output.
+async fn nodetool(member: &Member, arguments: &[&str]) -> String {
+    let mut program = member.program().expect("it has started").drain.clone();
+    assert_eq!(program.argv.pop().as_deref(), Some("drain"));
+    program.argv.extend(arguments.iter().map(|&argument| argument.to_owned()));
+    let outcome = member.tool(&program, BOOT).await.expect("runs");
+    assert_eq!(outcome.code, Some(0), "{outcome:?}");
+    outcome.stdout
+}
+
 /// One more member of a cluster of such: the first founds it.
 async fn grow(rig: &mut RealCassandra, members: &mut Vec<Member>) {
     let kind = if members.is_empty() { StartKind::Found } else { StartKind::Join };
@@ -264,9 +274,7 @@ async fn acknowledged_rows_survive_a_death_a_move_and_a_leave_that_was_cut_off()
     let reload = first.driver().reload_seeds(first.context()).expect("a program");
     let outcome = first.tool(&reload, NEWS).await.expect("run");
     assert_eq!(outcome.code, Some(0), "{outcome:?}");
-    let slow = second.driver().ring().expect("a ring").limit_streaming_command(Some(1));
-    let outcome = second.tool(&slow, NEWS).await.expect("run");
-    assert_eq!(outcome.code, Some(0), "{outcome:?}");
+    nodetool(&second, &["setstreamthroughput", "-m", "1"]).await;
     said("seeds reloaded, streaming bounded");
 
     let state = second.leave_cut_off(BOOT).await.expect("inside of the leave");

@@ -173,7 +173,7 @@ async fn a_leave_cut_off_is_forgotten_and_once_done_the_data_starts_no_more_unti
     }
     let leave = leaver.begin_leave();
     until("it leaves again", async || leaver.look().await.phase == DatabasePhase::Leaving).await;
-    assert!(leaver.limit_streaming(None).status.success());
+    assert!(leaver.lift_streaming_limit().status.success());
     let left = leave.await.expect("joins");
     assert!(left.status.success(), "{}", said(&left));
     assert!(leaver.leave().await.status.success(), "a second leave has nothing to do");

@@ -181,10 +181,9 @@ impl Member {
         tokio::task::spawn_blocking(move || drain.output().expect("runs")).await.expect("joins")
     }
 
-    /// Runs the command that limits streaming.
-    pub(crate) fn limit_streaming(&self, mebibytes_per_second: Option<u32>) -> Output {
-        let ring = self.driver.ring().expect("a ring");
-        command(&ring.limit_streaming_command(mebibytes_per_second)).output().expect("runs")
+    /// Lets it stream at any rate.
+    pub(crate) fn lift_streaming_limit(&self) -> Output {
+        command(&self.driver.command(&["limit"])).output().expect("runs")
     }
 }
 

@@ -1,6 +1,6 @@
 //! Decommissions and bootstraps of real Cassandra that are interrupted and retried.
 
-use super::{BOOT, ONE_CLUSTER, folder, grow, rig};
+use super::{BOOT, ONE_CLUSTER, folder, grow, nodetool, rig};
 use driver_cassandra::Ports;
 use driver_core::StartKind;
 use protocol::database::{DatabasePhase, DatabaseState};
@@ -66,16 +66,6 @@ async fn write_large_partition(session: &Session, table: &str, rows: i32) {
         insert.set_consistency(Consistency::One);
         session.query_unpaged(insert, (number, &payload)).await.expect("written");
     }
-}
-
-/// Runs `nodetool` and returns its output.
-async fn nodetool(member: &Member, arguments: &[&str]) -> String {
-    let mut program = member.driver().ring().expect("a ring").status_command();
-    program.argv.pop();
-    program.argv.extend(arguments.iter().map(|&argument| argument.to_owned()));
-    let outcome = member.tool(&program, BOOT).await.expect("runs");
-    assert_eq!(outcome.code, Some(0), "{outcome:?}");
-    outcome.stdout
 }
 
 async fn restart(member: &mut Member) {

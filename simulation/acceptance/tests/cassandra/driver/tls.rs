@@ -1,6 +1,6 @@
 //! The driver and a real Cassandra that speaks TLS.
 
-use super::{BOOT, NEWS, ONE_CLUSTER, folder, rig};
+use super::{BOOT, NEWS, ONE_CLUSTER, folder, nodetool, rig};
 use driver_cassandra::{ClientTls, InternodeTls, PlainText, Ports, SILENCE_ALLOWED, Tls};
 use driver_core::StartKind;
 use protocol::database::{DatabasePhase, DatabaseState, RingStatus};
@@ -89,9 +89,8 @@ async fn a_database_that_demands_certificates_is_looked_at_and_takes_up_renewed_
     member.start().expect("starts");
     let founded = member.wait_for(DatabasePhase::Serving, BOOT).await.expect("founds");
     assert_eq!(founded.ring.as_deref().map(<[_]>::len), Some(1), "{founded:?}");
-    let status = member.driver().ring().expect("a ring").status_command();
-    let status = member.tool(&status, NEWS).await.expect("run");
-    assert!(status.stdout.contains("\nUN "), "{status:?}");
+    let status = nodetool(&member, &["status"]).await;
+    assert!(status.contains("\nUN "), "{status:?}");
 
     let address = member.context().address;
     let at = SocketAddr::new(address, Ports::default().native);

@@ -3,7 +3,6 @@
 use super::{PATIENCE, Stage, StoryError, failed, must};
 use crate::sandbox::engine::Sandbox;
 use driver_cassandra::{Cassandra, Settings};
-use driver_core::RingDriver;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
 use scylla::response::PagingState;
@@ -22,9 +21,7 @@ pub(crate) fn nodetool_command(sandbox: &Sandbox, pod: &str) -> Result<Vec<Strin
 
 /// The command that runs `nodetool` against the server with these settings.
 pub(crate) fn nodetool_for(settings: Settings) -> Result<Vec<String>, StoryError> {
-    let mut status = Cassandra::new(settings).status_command().argv;
-    status.pop();
-    Ok(status)
+    Ok(Cassandra::new(settings).nodetool(&[]).argv)
 }
 
 /// Runs `nodetool` against a pod's database and returns its output.
