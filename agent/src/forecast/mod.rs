@@ -204,7 +204,8 @@ impl Run {
     fn assume_rules_hold(&mut self) {
         let world = &mut self.cluster.world;
         world.derive_admin_reports();
-        let mut outcomes = Tracker::default().update(Timestamp::default(), world).outcomes;
+        let mut rules = Tracker::default().update(Timestamp::default(), world);
+        let outcomes = &mut rules.outcomes;
         for rule in &world.policy.all_rules() {
             if outcomes.get(&rule.name) == Some(&Outcome::Unknown) {
                 let note = "is unknown now: `pilot policy test` evaluates it on the last hour";
@@ -216,7 +217,7 @@ impl Run {
                 self.cluster.notes.push(format!("rule {} is true now: {rule}{cooldown}", rule.name));
             }
         }
-        world.rules = RuleFacts { outcomes, members_settled_for: Duration::MAX, volumes_settled_for: Duration::MAX };
+        world.rules = RuleFacts { members_settled_for: Duration::MAX, volumes_settled_for: Duration::MAX, ..rules };
     }
 
     /// Completes a backup, an admin call, and a bootstrap, decommission or restart that needs no further command.

@@ -75,6 +75,7 @@ pub(super) struct Published {
     pub(super) writes: Writes,
     /// When it was published, in Unix seconds.
     pub(super) time: u64,
+    family: Option<&'static str>,
     json: OnceLock<Result<Bytes, String>>,
 }
 
@@ -119,6 +120,9 @@ pub(super) struct StateBody<'a> {
     /// The wall-clock time at `self.now`, in Unix seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     time: Option<u64>,
+    /// The database, such as `postgresql`. It is `search` for OpenSearch and Elasticsearch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    family: Option<&'static str>,
 }
 
 impl Published {
@@ -133,6 +137,7 @@ impl Published {
             protection: Some(protection),
             rules: if self.writes.rules.is_empty() { None } else { Some(&self.writes.rules) },
             time: Some(self.time),
+            family: self.family,
             document: &self.document,
             admin,
             ring: self.ring.as_ref(),
@@ -176,6 +181,7 @@ struct Rest {
     figures: Vec<Figure>,
     /// Whether the database is a token ring.
     is_ring: bool,
+    family: Option<&'static str>,
     tls_directories: Vec<String>,
     ring_details: Option<Arc<RingDetails>>,
     writes: Writes,
@@ -224,6 +230,7 @@ impl Board {
                 streams: None,
                 figures: Vec::new(),
                 is_ring: false,
+                family: None,
                 tls_directories: Vec::new(),
                 ring_details: None,
                 writes: Writes::default(),
@@ -247,8 +254,16 @@ impl Board {
         let backup = state.backups.as_ref().and_then(|backups| backups.newest);
         writes.archive_end = backup.and_then(|backup| archive_end(backup, admin.values().map(Arc::as_ref), known));
         self.vitals().mark_events(&state, &writes);
-        let published =
-            Arc::new(Published { document: state, admin, ring, writes, time: unix_now(), json: OnceLock::new() });
+        let family = lock(&self.0.rest).family;
+        let published = Arc::new(Published {
+            document: state,
+            admin,
+            ring,
+            writes,
+            time: unix_now(),
+            family,
+            json: OnceLock::new(),
+        });
         let previous = lock(&self.0.latest).replace(published.clone());
         {
             let mut rest = lock(&self.0.rest);
@@ -383,7 +398,9 @@ impl Board {
 
     /// Sets the kind of database that the pilot runs.
     pub(crate) fn set_traits(&self, traits: &DatabaseTraits) {
-        lock(&self.0.rest).is_ring = traits.replacement == Replacement::TakeOver && !traits.has_primary;
+        let mut rest = lock(&self.0.rest);
+        rest.is_ring = traits.replacement == Replacement::TakeOver && !traits.has_primary;
+        rest.family = Some(traits.name);
     }
 
     /// Sets where the client certificate and the internode certificate are mounted.

@@ -20,7 +20,7 @@ use steps::pilot::state::StateDocument;
 
 impl Snapshot {
     /// Reads the objects that a coordinator would, with the user's credentials.
-    pub(super) async fn read(cluster: &Cluster, state: PilotState) -> anyhow::Result<Self> {
+    pub(in crate::cli) async fn read(cluster: &Cluster, state: PilotState) -> anyhow::Result<Self> {
         let PilotState { document: state, admin, writes, .. } = state;
         let name = &cluster.name;
         let first = cluster

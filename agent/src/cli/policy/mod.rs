@@ -1,16 +1,20 @@
-//! `pilot policy`: what a policy file says, before a pilot runs it.
+//! `pilot policy`: what a policy says, before a pilot runs it.
 
 mod last_hour;
+mod recorded_world;
 mod recording;
 mod replay;
+mod report;
 mod test;
+#[cfg(test)]
+mod tests;
 
 use super::cluster::KubeArgs;
 use super::output::paint::{Paint, Tone};
 use super::output::table::{self, Cell};
 use super::output::{Done, FAILED, Output, Reply, document, say};
 use anyhow::{Context, bail};
-use bootstrap::resource::check::intent::policy_warnings;
+use bootstrap::values::DeclaredPolicy;
 use clap::Subcommand;
 use policies::policy::fault::Faults;
 use policies::policy::setting::{Applies, Value};
@@ -20,9 +24,9 @@ use serde_json::json;
 /// `pilot policy`. A FILE may be `-` for the standard input, or `preset:cautious`, `preset:balanced`, `preset:swift`.
 #[derive(Debug, Subcommand)]
 pub(super) enum PolicyCommand {
-    /// Report every error in each file. Exits with 1 if there are any.
+    /// Report every error in the policy of each file. Exits with 1 if there are any.
     Check {
-        /// Policy files. `-` reads standard input; `preset:cautious`, `preset:balanced` and `preset:swift` name the
+        /// Helm values, cluster resources or policy files. `-` reads standard input; `preset:cautious`, `preset:balanced` and `preset:swift` name the
         /// presets.
         #[arg(required = true)]
         files: Vec<String>,
@@ -32,7 +36,7 @@ pub(super) enum PolicyCommand {
     },
     /// Show the effective value of every setting, or describe one setting.
     Explain {
-        /// A policy file, `-` or `preset:NAME`.
+        /// Helm values, a cluster resource, a policy file, `-` or `preset:NAME`.
         file: String,
         /// A setting to describe, such as `election.lease`.
         setting: Option<String>,
@@ -42,7 +46,7 @@ pub(super) enum PolicyCommand {
     },
     /// Show which rules of a policy would have fired in a running cluster's last hour, or in a recording, and when.
     Test {
-        /// A policy file or `-`.
+        /// Helm values, a cluster resource, a policy file or `-`.
         file: String,
         /// A cluster, or a file with a saved `/state` or a recording of `/state/watch` or `pilot status --watch -o json`. `-` reads
         /// standard input. Default: the only cluster in the namespace.
@@ -71,7 +75,7 @@ pub(super) fn run(command: PolicyCommand) -> Done {
         PolicyCommand::Check { files, output } => check(&files, output),
         PolicyCommand::Explain { file, setting, output } => explain(&file, setting.as_deref(), output),
         PolicyCommand::Test { file, states, output, kube } => {
-            test::run(&valid(&file)?, states.as_deref(), &kube, output)
+            test::run(parse(&file)??, states.as_deref(), &kube, output)
         }
         PolicyCommand::Diff { from, to, output } => diff(&from, &to, output),
     }
@@ -89,20 +93,20 @@ fn text(file: &str) -> anyhow::Result<(String, String)> {
     super::deploy::read(file)
 }
 
-fn parse(file: &str) -> anyhow::Result<Result<Policy, Faults>> {
+/// The outer error is for a file that cannot be read.
+fn parse(file: &str) -> anyhow::Result<Result<DeclaredPolicy, Faults>> {
     let (text, source) = text(file)?;
-    Ok(Policy::parse(&text, &source))
+    Ok(DeclaredPolicy::read(&text, &source))
 }
 
 pub(super) fn valid(file: &str) -> anyhow::Result<Policy> {
-    Ok(parse(file)??)
+    Ok(parse(file)??.policy)
 }
 
 fn check(files: &[String], output: Output) -> Done {
     let mut found = Vec::new();
     for file in files {
-        let (text, source) = text(file)?;
-        found.push((file, Policy::parse(&text, &source).map(|policy| (policy, policy_warnings(&text)))));
+        found.push((file, parse(file)?.map(|declared| (declared.policy, declared.warnings))));
     }
     let code = if found.iter().any(|(_, result)| result.is_err()) { FAILED } else { 0 };
     let told = match output {
@@ -258,23 +262,5 @@ fn diff(from: &str, to: &str, output: Output) -> Done {
             }
             Ok(Reply::text(format!("{lines}policy {} becomes {}\n", old.hash(), new.hash())))
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn with_minimum(min: u32) -> Policy {
-        let head = "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: { name: t }";
-        Policy::parse(&format!("{head}\nspec: {{ scale: {{ bounds: {{ min: {min} }} }} }}"), "test").unwrap()
-    }
-
-    #[test]
-    fn written_default_minimum_is_a_difference() {
-        let change = written_minimum(&Policy::default(), &with_minimum(1)).unwrap();
-        assert!(change.to_string().starts_with("spec.scale.bounds.min from 3 to 1"), "{change}");
-        assert!(written_minimum(&with_minimum(1), &with_minimum(1)).is_none());
-        assert!(written_minimum(&Policy::default(), &with_minimum(2)).is_none(), "the values differ anyway");
     }
 }

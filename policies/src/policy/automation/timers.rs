@@ -1,4 +1,4 @@
-//! Tracks how long each rule's expression has been true. The coordinator and `pilot policy test` share this.
+//! Tracks how long each rule's expression has been true.
 
 use super::rule::{ScaleRule, Step, Truth};
 use super::sample::{LocalTime, Sample};

@@ -120,14 +120,14 @@ fn plan(laptop: &Laptop) {
     let page = include_str!("../../../../../docs/tasks/autoscale.md");
     let policy = page.split("```").filter_map(|block| block.strip_prefix("yaml")).last().expect("an example policy");
     let replay = format!(
-        "cd {}; echo '{policy}' > policy.yaml
+        "cd {}; echo '{policy}' > orders.yaml
          export -f pilot; timeout 10 bash -c 'pilot status -n shop orders --watch -o json > orders.jsonl' || true
-         pilot policy test policy.yaml orders.jsonl",
+         pilot policy test orders.yaml orders.jsonl",
         laptop.home.path().display()
     );
     // A member that has just joined has no request rate yet.
     laptop.await_text(&replay, "reads.perSecond.sum = 0");
-    let of_cluster = format!("cd {}; pilot policy test policy.yaml -n shop orders", laptop.home.path().display());
+    let of_cluster = format!("cd {}; pilot policy test orders.yaml -n shop orders", laptop.home.path().display());
     laptop.await_text(&of_cluster, "disk.hoursUntilFull.min = ");
 
     // The API server's field managers decide whether a rule may scale.
