@@ -1,5 +1,5 @@
 # An OpenSearch cluster with dedicated managers, passwords and TLS. docs/databases/search/security.md explains the Secrets.
-# Apply it with `pilot render --document -f opensearch-pools.yaml | kubectl apply -f -`.
+# Apply it with `pilot render -f opensearch-pools.yaml | kubectl apply -f -`.
 apiVersion: pilotmesh.io/v1alpha1
 kind: OpenSearchCluster
 metadata:

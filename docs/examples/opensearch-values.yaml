@@ -1,7 +1,6 @@
 # Helm values for an OpenSearch cluster with dedicated managers, passwords and TLS (docs/databases/search/security.md).
 # For Elasticsearch, set `database: elasticsearch` and use the role `master`.
 database: opensearch
-document: true
 pilot:
   image: registry.example/pilot:0.5.0
 storage: { size: 100Gi }

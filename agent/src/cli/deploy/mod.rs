@@ -4,6 +4,7 @@
 mod backup;
 mod inject;
 mod kustomize;
+pub(super) mod render;
 mod ring;
 mod safeguards;
 mod standby;
@@ -12,14 +13,13 @@ pub(super) use inject::run_inject;
 pub use inject::{InjectArgs, inject};
 
 use super::operands::missing;
-use super::output::{Done, Reply};
-use anyhow::{Error, anyhow, bail};
-use bootstrap::cluster::{self, Cluster, Loaded};
-use bootstrap::database::{self, Profile};
+use super::output::Reply;
+use anyhow::{anyhow, bail};
+use bootstrap::cluster;
+use bootstrap::database;
 use bootstrap::manifest::read::MAX_FILE_BYTES;
 use bootstrap::manifest::{Map, print};
 use bootstrap::rbac::{self, Subject};
-use bootstrap::values::{ChartValues, CheckedValues};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use policies::world::Kept;
@@ -73,34 +73,6 @@ impl RbacArgs {
 /// `pilot crd`.
 #[derive(Debug, Args)]
 pub(super) struct CrdArgs {
-    /// Output format.
-    #[arg(short, long, value_enum, default_value_t = Form::Yaml)]
-    output: Form,
-}
-
-/// `pilot render`.
-#[derive(Debug, Args)]
-pub(super) struct RenderArgs {
-    /// The file with the cluster resource, of any kind that `pilot crd` defines; `-` reads standard input. A file of Helm
-    /// values is only checked.
-    #[arg(short, long, value_name = "FILE", required_unless_present = "schema")]
-    file: Option<String>,
-    /// Also print a Job that creates the mesh key in the cluster, so that nothing is left to do by hand.
-    #[arg(long, conflicts_with = "schema")]
-    all: bool,
-    /// Print the JSON schema of such files instead.
-    #[arg(long, conflicts_with = "file")]
-    schema: bool,
-    /// The database whose schema --schema prints. Default: `cassandra`.
-    #[arg(long, value_parser = databases(), conflicts_with = "file")]
-    database: Option<String>,
-    /// Also print the resource itself, so that the pilots follow its member count and write status to it. It is
-    /// stored as a custom resource (install `pilot crd` first) or, with `--document=config-map`, as a ConfigMap.
-    #[arg(
-        long, value_name = "KEPT", num_args = 0..=1, require_equals = true, default_missing_value = "object",
-        value_parser = kept(), conflicts_with = "schema"
-    )]
-    document: Option<Kept>,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Form::Yaml)]
     output: Form,
@@ -176,40 +148,6 @@ pub(super) fn rbac(args: RbacArgs) -> Result<Reply, String> {
     Ok(Reply::text(objects(&rbac::objects(profile, &subject, &labels), args.output)?))
 }
 
-/// All objects of a cluster, from the text of its resource. `all` adds the Job that creates the mesh key.
-pub(super) fn render(text: &str, source: &str, document: Option<Kept>, form: Form, all: bool) -> Result<Reply, String> {
-    let Loaded { cluster, document: object, warnings, omitted, .. } =
-        Cluster::load(text, source).map_err(|faults| faults.to_string())?;
-    if let Some(objection) = omitted.objection_to_manifests() {
-        return Err(format!("{source}: {objection}"));
-    }
-    let Profile { kind, pools_field: pools, pools_guide: guide, .. } = cluster.profile;
-    let rendered = if let Some(kept) = document {
-        cluster.render_with_document(object, kept)
-    } else if !cluster.spec.pools.is_empty() {
-        return Err(format!(
-            "{source}: spec.{pools} requires the {kind} to be stored in Kubernetes, where the pilots read \
-             it: add --document or --document=config-map"
-        ));
-    } else {
-        cluster.render()
-    };
-    let mut rendered = rendered.map_err(|error| error.to_string())?;
-    if all {
-        cluster.add_key_job(&mut rendered);
-    }
-    let shared = (cluster.spec.pools.len() > 1 && !cluster.spec.features.follows_members()).then(|| {
-        format!(
-            "this manifest sets StatefulSet {} to its share of the members, {}. If it has more replicas now, \
-             applying it terminates the extra pods at once: change `{pools}` and `members` in the {kind} \
-             first, and apply this after the decommissions ({guide})",
-            cluster.metadata.name,
-            cluster.spec.first_replicas()
-        )
-    });
-    Ok(Reply { remarks: warnings.into_iter().chain(shared).collect(), ..Reply::text(objects(&rendered, form)?) })
-}
-
 /// The kinds of the cluster document and of the pilots' objects, for a Kubernetes, and who may use them.
 ///
 /// # Errors
@@ -229,30 +167,3 @@ pub(super) fn crd(args: &CrdArgs) -> Result<Reply, String> {
     Ok(Reply::text(out))
 }
 
-fn check_values(values: ChartValues, source: &str) -> Result<Reply, String> {
-    let CheckedValues { profile, warnings: mut remarks } = values.check().map_err(|error| error.to_string())?;
-    remarks.push(format!("{source} has valid Helm values for {}. `helm template` prints the manifests", profile.title));
-    Ok(Reply { remarks, ..Reply::default() })
-}
-
-pub(super) fn run_render(args: RenderArgs) -> Done {
-    match args.file {
-        Some(file) => {
-            let (text, source) = read(&file)?;
-            match ChartValues::read(&text, &source) {
-                Some(_) if args.all || args.document.is_some() => Err(anyhow!(
-                    "{source} has no `kind`. To check it as Helm values, leave out --all and --document. To get \
-                     manifests, put the values under the `spec` of a cluster resource"
-                )),
-                Some(values) => check_values(values, &source).map_err(Error::msg),
-                None => render(&text, &source, args.document, args.output, args.all).map_err(Error::msg),
-            }
-        }
-        None => {
-            let profile = args.database.as_deref().and_then(database::named).unwrap_or(database::DEFAULT);
-            let schema = cluster::schema::schema(profile);
-            let text = serde_json::to_string_pretty(&schema)?;
-            Ok(Reply::text(format!("{text}\n")))
-        }
-    }
-}

@@ -2,15 +2,17 @@
 
 use crate::cli::cluster::Cluster;
 use crate::cli::cluster::objects::{self, items, name_of};
-use crate::cli::deploy::{self, Form};
+use crate::cli::deploy::render;
 use crate::forecast::Snapshot;
-use anyhow::{Context, Error, anyhow, bail};
+use anyhow::{Context, anyhow, bail};
+use bootstrap::inject::INJECTED;
 use bootstrap::pod::{POLICY, RESTARTED};
+use bootstrap::values::ChartValues;
 use bootstrap::{database, manifest, owned};
 use policies::policy::Policy;
 use policies::world::Kept;
 use policies::world::declared_size::MEMBERS;
-use protocol::request::{PREFIX, STORAGE_SIZE};
+use protocol::request::{DEFAULTS, OMITTED, PREFIX, STORAGE_SIZE};
 use serde_json::{Value, json};
 use steps::kubernetes::call::Call;
 use steps::kubernetes::translate::{self, LAST_APPLIED};
@@ -41,18 +43,14 @@ impl Snapshot {
         Ok(self.patch_set(&self.names.set.clone(), &patch)?)
     }
 
-    /// As `kubectl apply`, after `pilot render` if the file has no StatefulSet. Returns the policy in it.
+    /// As a deployment of this file. Returns the policy in it.
     pub(super) async fn apply_file(
         &mut self,
         cluster: &Cluster,
         text: &str,
         source: &str,
     ) -> anyhow::Result<Option<Policy>> {
-        let mut objects = parse(text, source)?;
-        if objects.iter().all(|object| object["kind"] != "StatefulSet") {
-            let rendered = deploy::render(text, source, self.kept, Form::Json, false).map_err(Error::msg)?;
-            objects = parse(&rendered.out, source)?;
-        }
+        let objects = self.manifests(cluster, text, source)?;
         let find =
             |kind: &str, name: &str| objects.iter().find(|object| object["kind"] == kind && name_of(object) == name);
         let set = find("StatefulSet", &cluster.name).with_context(|| {
@@ -80,6 +78,33 @@ impl Snapshot {
         Ok(Some(Policy::parse(policy, &format!("the policy in {source}"))?))
     }
 
+    /// The objects in a manifest, or those that Helm values or a cluster resource describe.
+    fn manifests(&self, cluster: &Cluster, text: &str, source: &str) -> anyhow::Result<Vec<Value>> {
+        let rendered = match ChartValues::read(text, source) {
+            Some(values) => {
+                if self.set(&cluster.name)?["metadata"]["annotations"].get(INJECTED).is_some() {
+                    bail!(
+                        "{} has a StatefulSet of your own: pass the output of `pilot inject --values {source}`",
+                        cluster.name
+                    );
+                }
+                let values = values.check_release(&cluster.name, &cluster.namespace)?;
+                if values.is_adopted() {
+                    bail!("only the chart renders `adopted`: pass the output of `helm template` instead of {source}");
+                }
+                render::manifests(&values.loaded, self.kept.or(values.document()), false)?
+            }
+            None => {
+                let objects = parse(text, source)?;
+                if objects.iter().any(|object| object["kind"] == "StatefulSet") {
+                    return Ok(objects);
+                }
+                render::manifests(&render::load_resource(text, source)?, self.kept, false)?
+            }
+        };
+        Ok(rendered.iter().map(|object| json!(object)).collect())
+    }
+
     async fn apply_set(&mut self, cluster: &Cluster, wanted: &Value) -> anyhow::Result<()> {
         let live = self.set(&cluster.name)?.clone();
         let mut set = live.clone();
@@ -92,6 +117,12 @@ impl Snapshot {
         set = live.clone();
         set["spec"] =
             checked.with_context(|| format!("the dry run of StatefulSet {} failed", cluster.name))?["spec"].take();
+        // By these a deployment declares the size, and which defaults it selects.
+        for request in [MEMBERS, DEFAULTS, OMITTED] {
+            let key = format!("{PREFIX}{request}");
+            let value = &wanted["metadata"]["annotations"][&key];
+            json_patch::merge(&mut set, &json!({ "metadata": { "annotations": { &key: value } } }));
+        }
 
         let size = |set: &Value| {
             let claim = items(&set["spec"]["volumeClaimTemplates"])

@@ -28,22 +28,22 @@ Exits with 1 if something would block.
 
 Examples:
   pilot plan -n shop orders --members 3
-  pilot plan -n shop orders -f orders.yaml
+  pilot plan -n shop orders -f values.yaml
   pilot plan -n shop orders --restart --policy policy.yaml")]
 pub(super) struct PlanArgs {
     /// The cluster's name. Optional if the namespace has only one.
     cluster: Option<String>,
-    /// Plan for this size, as `kubectl scale` sets it on the cluster resource or, without one, on the StatefulSet.
+    /// Plan for this number of members.
     #[arg(long, visible_alias = "replicas", value_name = "N", value_parser = clap::value_parser!(u32).range(..=1000))]
     members: Option<u32>,
-    /// Plan for applying this cluster resource or manifest; `-` reads standard input. The API server checks the StatefulSet in
-    /// a dry run, which needs permission to update it.
+    /// Plan for deploying these Helm values, or this cluster resource or manifest; `-` reads standard input. The API server
+    /// checks the StatefulSet in a dry run, which needs permission to update it.
     #[arg(short, long, value_name = "FILE")]
     file: Option<String>,
     /// Plan for `kubectl rollout restart`.
     #[arg(long)]
     restart: bool,
-    /// Plan with this policy file or `preset:NAME`. Default: the policy in --file, or else the one in effect.
+    /// Plan with only the policy of this file, or with `preset:NAME`. Default: the policy in --file, or else the one in effect.
     #[arg(long, value_name = "FILE")]
     policy: Option<String>,
     /// Where the cluster is.

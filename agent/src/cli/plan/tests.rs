@@ -3,7 +3,7 @@
 use super::*;
 use crate::answered::answered;
 use crate::cli::cluster::state::PilotState;
-use crate::cli::deploy::Form;
+use crate::cli::deploy::render::{load_resource, manifests};
 use crate::http::sample;
 use policies::database::DatabaseTraits;
 use policies::plan::Rule;
@@ -46,14 +46,9 @@ fn stored(name: &str, mut object: Value) -> Value {
 }
 
 fn api(size: u32, kept: Option<Kept>) -> kube::Client {
-    let rendered = deploy::render(&resource(&format!("members: {size}")), "test", kept, Form::Json, false).unwrap();
-    let rendered: Value = serde_json::from_str(&rendered.out).unwrap();
-    let of_kind = |kind| {
-        stored(
-            "c",
-            rendered["items"].as_array().unwrap().iter().find(|item| item["kind"] == kind).cloned().unwrap_or_default(),
-        )
-    };
+    let loaded = load_resource(&resource(&format!("members: {size}")), "test").unwrap();
+    let rendered: Vec<Value> = manifests(&loaded, kept, false).unwrap().iter().map(|object| json!(object)).collect();
+    let of_kind = |kind| stored("c", rendered.iter().find(|item| item["kind"] == kind).cloned().unwrap_or_default());
     let (mut set, document) = (of_kind("StatefulSet"), of_kind("CassandraCluster"));
     set["status"] = json!({ "updateRevision": "first" });
     let mut record =
@@ -261,6 +256,39 @@ async fn spec_changes_restart_databases_only_if_they_must() {
     }
     let larger = applied(&same.replace("10Gi", "20Gi"), None).await.unwrap();
     assert_eq!(larger.steps.iter().map(|step| step.action).collect::<Vec<_>>(), [Action::ExpandVolume; 3]);
+}
+
+#[tokio::test]
+async fn values_are_planned_like_the_resource() {
+    let values = |fields: &str| {
+        format!(
+            "{{database: cassandra, secure: false, spread: {{nodes: preferred}}, pilot: {{image: 'pilot:1'}}, \
+             storage: {{size: 10Gi}}, resources: {{limits: {{memory: 8Gi}}}}, monitoring: {{podMonitor: true}}, {fields}}}"
+        )
+    };
+    let join = "Join c-3, Cleanup c-0, Cleanup c-1, Cleanup c-2, Cleanup c-3";
+    for (fields, expected) in [
+        ("followMembers: false", ""),
+        ("followMembers: false, grace: 20m", "Restart c-2, Restart c-1, Restart c-0"),
+        ("followMembers: true, members: 3", ""),
+        ("followMembers: true, members: 4", join),
+        // The cluster has not had this default so far.
+        ("members: 4", "DefaultsKept"),
+    ] {
+        assert_eq!(summary(&applied(&values(fields), None).await.unwrap()), expected, "{fields}");
+    }
+}
+
+#[tokio::test]
+async fn change_of_the_retention_is_no_step() {
+    let (_, mut snapshot) = cluster(3, None).await;
+    for ordinal in 0..3 {
+        snapshot.report(&name(ordinal)).unwrap().jobs.backup = Some(Default::default());
+    }
+    let text =
+        "{apiVersion: pilotmesh.io/v1alpha1, kind: ClusterPolicy, metadata: {name: t}, spec: {backup: {keepFor: 14d}}}";
+    let forecast = forecast::run(snapshot, Policy::parse(text, "test").unwrap(), show_progress).unwrap();
+    assert_eq!(summary(&forecast), "");
 }
 
 #[tokio::test]
