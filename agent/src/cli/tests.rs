@@ -60,6 +60,18 @@ fn the_status_screen_is_the_pinned_one() {
 }
 
 #[test]
+fn status_shows_the_meshs_internals_only_if_it_is_wide() {
+    let mut state = crate::http::sample::healthy();
+    for report in state.members.iter_mut().flat_map(|member| &mut member.report) {
+        std::sync::Arc::make_mut(report).overview.rack = None;
+    }
+    let [narrow, wide] = [false, true].map(|wide| status::render(&state.clone().into(), None, Paint::Plain, wide));
+    for internal in ["epoch", "votes", "VOTE", "HOST-ID", "0f2b8c1e", "a1b2c3d4e5f6", "RACK"] {
+        assert!(wide.contains(internal) && !narrow.contains(internal), "{internal} in\n{narrow}\n{wide}");
+    }
+}
+
+#[test]
 fn a_status_without_coordinator_says_so_and_ends_with_three() {
     let mut state = state();
     assert_eq!(status::code(&state), 0);
@@ -379,7 +391,7 @@ fn only_member_is_not_told_to_check_its_network() {
 fn search_member_without_a_pool_is_not_shown_in_a_rack() {
     let mut state = crate::http::sample::healthy();
     let shows_rack =
-        |state: &StateDocument| status::render(&state.clone().into(), None, Paint::Plain, false).contains("rack1");
+        |state: &StateDocument| status::render(&state.clone().into(), None, Paint::Plain, true).contains("rack1");
     std::sync::Arc::make_mut(state.members[0].report.as_mut().unwrap()).overview.rack = Some("rack1".into());
     assert!(shows_rack(&state));
     state.members[0].database.as_mut().unwrap().search = Some(Box::default());
@@ -407,9 +419,9 @@ fn status_shows_role_lag_drain_and_health_of_any_database() {
         line.split_whitespace().collect::<Vec<_>>().join(" ")
     };
     assert!(screen.starts_with("orders needs you: the cluster does not serve all of its data\n"), "{screen}");
-    assert!(row("NAME").contains("VOTE ROLE LAG WAL DISK POOL"), "{screen}");
+    assert!(row("NAME").contains("CRASHES ROLE LAG WAL DISK"), "{screen}");
     assert!(row("orders-0").contains("primary - 0/5A"), "{screen}");
-    assert!(row("orders-1").contains("secondary 250 ms unknown"), "{screen}");
+    assert!(row("orders-1").contains("replica 250 ms unknown"), "{screen}");
     assert!(row("orders-1").contains("being drained, 7 remaining"), "{screen}");
     assert!(row("orders-2").contains("unknown unknown unknown"), "{screen}");
 }

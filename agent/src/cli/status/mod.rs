@@ -29,6 +29,7 @@ use protocol::id::PilotName;
 use protocol::overview::Estimate;
 use protocol::report::{ApiReach, OperationReport, Role};
 use protocol::view::Liveness;
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use steps::pilot::state::{MemberState, StateDocument};
 
@@ -194,11 +195,9 @@ fn header(
     match &state.coordinator {
         None => line("coordinator", Tone::Bad, "none known".to_owned()),
         Some(coordinator) => {
-            let promises = match coordinator.promises {
-                Some((fresh, of)) => format!(", {fresh} of {of} votes"),
-                None => String::new(),
-            };
-            line("coordinator", Tone::Plain, format!("{} at epoch {}{promises}", coordinator.pilot, coordinator.epoch));
+            let votes = coordinator.promises.map(|(fresh, of)| format!(", {fresh} of {of} votes")).unwrap_or_default();
+            let election = if wide { format!(" at epoch {}{votes}", coordinator.epoch) } else { String::new() };
+            line("coordinator", Tone::Plain, format!("{}{election}", coordinator.pilot));
             if let Some(reason) = &coordinator.degraded {
                 line("degraded", Tone::Bad, reason.clone());
             }
@@ -240,22 +239,24 @@ fn header(
         }
     }
     let differing = names(peers::with_other_policy(state));
-    if differing.is_empty() {
-        line("policy", Tone::Plain, state.policy.hash.clone());
-    } else {
-        line("policy", Tone::Busy, format!("{}, differs on {differing}", state.policy.hash));
+    let hash = &state.policy.hash;
+    match (differing.is_empty(), wide) {
+        (true, false) => {}
+        (true, true) => line("policy", Tone::Plain, hash.clone()),
+        (false, false) => line("policy", Tone::Busy, format!("differs on {differing}")),
+        (false, true) => line("policy", Tone::Busy, format!("{hash}, differs on {differing}")),
     }
     let me = &state.me;
     let role = match me.role {
-        Role::Coordinator { epoch, .. } => format!("coordinator at epoch {epoch}"),
-        Role::Follower => "follower".to_owned(),
+        Role::Coordinator { epoch, .. } if wide => format!(", coordinator at epoch {epoch}"),
+        Role::Coordinator { .. } | Role::Follower => String::new(),
     };
     let (api, tone) = match me.api {
         ApiReach::Untried => ("not tried yet", Tone::Busy),
         ApiReach::Reachable => ("reachable", Tone::Plain),
         ApiReach::Unreachable => ("unreachable", Tone::Bad),
     };
-    line("reported by", tone, format!("{}, {role}, version {}, Kubernetes API {api}", me.name, me.version));
+    line("reported by", tone, format!("{}{role}, version {}, Kubernetes API {api}", me.name, me.version));
     if let Some(trouble) = &me.trouble {
         line("trouble", Tone::Bad, trouble.clone());
     }
@@ -320,11 +321,27 @@ fn members(state: &StateDocument, admin: &AdminView, paint: Paint, wide: bool) -
     let columns = admin.headings();
     let column_headings: Vec<String> = columns.iter().map(|heading| quiet(heading)).collect();
     let group_heading = admin.traits.terms.pool.to_uppercase();
-    let mut heading = vec!["NAME", "PILOT", "PHASE", "HOST-ID", "VERSION", "DATA", "STARTS", "CRASHES", "VOTE"];
+    let mut heading = vec!["NAME", "PILOT", "PHASE", "VERSION", "DATA", "STARTS", "CRASHES"];
     heading.extend(column_headings.iter().map(String::as_str));
-    heading.extend(["DISK", group_heading.as_str()]);
+    heading.push("DISK");
+    let groups: BTreeSet<&str> = state.members.iter().map(|member| summary::group(member, admin)).collect();
+    let shows_groups = wide || groups.len() > 1;
+    if shows_groups {
+        heading.push(&group_heading);
+    }
     if wide {
-        heading.extend(["GENERATION", "PHI", "TIMEOUT", "SPACE", "STREAMED", "CLIENTS", "API", "POLICY"]);
+        heading.extend([
+            "HOST-ID",
+            "VOTE",
+            "GENERATION",
+            "PHI",
+            "TIMEOUT",
+            "SPACE",
+            "STREAMED",
+            "CLIENTS",
+            "API",
+            "POLICY",
+        ]);
     }
     heading.push("NOTES");
     let mut members: Vec<&MemberState> = state.members.iter().collect();
@@ -332,10 +349,12 @@ fn members(state: &StateDocument, admin: &AdminView, paint: Paint, wide: bool) -
     let rows: Vec<Vec<Cell>> = members
         .into_iter()
         .map(|member| {
-            let mut row = narrow(state, admin, member, wide);
+            let mut row = narrow(state, admin, member);
             row.extend(columns.iter().map(|heading| known(admin.shown_cell(member, heading), |cell| cell)));
             row.push(known(summary::disk_percent(member), |used| format!("{used}%")));
-            row.push(Cell::plain(quiet(summary::group(member, admin))));
+            if shows_groups {
+                row.push(Cell::plain(quiet(summary::group(member, admin))));
+            }
             if wide {
                 row.extend(further(member));
             }
@@ -360,7 +379,7 @@ fn known<T>(value: Option<T>, show: impl FnOnce(T) -> String) -> Cell {
     value.map_or_else(unknown, |value| Cell::plain(quiet(&show(value))))
 }
 
-fn narrow(state: &StateDocument, admin: &AdminView, member: &MemberState, wide: bool) -> Vec<Cell> {
+fn narrow(state: &StateDocument, admin: &AdminView, member: &MemberState) -> Vec<Cell> {
     let database = member.database.as_ref();
     let (liveness, tone) = match member.liveness {
         Liveness::Live => ("live", Tone::Good),
@@ -375,14 +394,6 @@ fn narrow(state: &StateDocument, admin: &AdminView, member: &MemberState, wide: 
         Cell::plain(member.name.to_string()),
         Cell::new(tone, liveness),
         Cell::new(phase_tone, phase),
-        match database.map(|d| &d.identity) {
-            None => unknown(),
-            Some(None) => Cell::new(Tone::Dim, "none yet"),
-            Some(Some(identity)) => {
-                let shown = if wide { usize::MAX } else { 8 };
-                Cell::plain(quiet(&identity.as_str().chars().take(shown).collect::<String>()))
-            }
-        },
         known(database.and_then(|d| d.version.clone()), |version| version),
         known(database.and_then(|d| d.load), bytes),
         known(database, |d| (d.starts + supervised).to_string()),
@@ -390,11 +401,6 @@ fn narrow(state: &StateDocument, admin: &AdminView, member: &MemberState, wide: 
             None => unknown(),
             Some(0) => Cell::plain("0"),
             Some(ends) => Cell::new(Tone::Busy, ends.to_string()),
-        },
-        match member.report.as_ref().map(|r| &r.mesh.promise) {
-            None => unknown(),
-            Some(None) => Cell::new(Tone::Dim, "none yet"),
-            Some(Some(promise)) => Cell::plain(format!("{} {}", promise.epoch, promise.holder.name)),
         },
     ]
 }
@@ -408,6 +414,16 @@ fn further(member: &MemberState) -> Vec<Cell> {
         None => Cell::new(Tone::Dim, if own { "-" } else { UNKNOWN }),
     };
     vec![
+        match database.map(|d| &d.identity) {
+            None => unknown(),
+            Some(None) => Cell::new(Tone::Dim, "none yet"),
+            Some(Some(identity)) => Cell::plain(quiet(identity.as_str())),
+        },
+        match member.report.as_ref().map(|r| &r.mesh.promise) {
+            None => unknown(),
+            Some(None) => Cell::new(Tone::Dim, "none yet"),
+            Some(Some(promise)) => Cell::plain(format!("{} {}", promise.epoch, promise.holder.name)),
+        },
         Cell::plain(member.generation.0.to_string()),
         figure(member.phi.map(|phi| format!("{phi:.1}"))),
         figure(member.timeout.map(|timeout| format!("{} ms", timeout.0))),
@@ -443,7 +459,7 @@ fn phase(phase: DatabasePhase) -> (&'static str, Tone) {
         DatabasePhase::Restarting => ("restarting", Tone::Busy),
         DatabasePhase::CrashLooping => ("crash-looping", Tone::Bad),
         DatabasePhase::Stopped => ("stopped", Tone::Dim),
-        DatabasePhase::JoinFailed => ("join failed", Tone::Bad),
+        DatabasePhase::JoinFailed => ("join-failed", Tone::Bad),
     }
 }
 
@@ -494,25 +510,22 @@ pub(super) fn notes(state: &StateDocument, admin: &AdminView, member: &MemberSta
             notes.push("schema not yet agreed".to_owned());
         }
     }
-    let votes = state.roster.iter().any(|voter| voter.name == member.name);
-    if !votes && !state.roster.is_empty() {
-        notes.push("not a voting member".to_owned());
+    let is_member = state.roster.iter().any(|voter| voter.name == member.name);
+    if !is_member && !state.roster.is_empty() {
+        notes.push("not a member".to_owned());
     }
     let Some(report) = &member.report else {
         notes.push("no readable report yet".to_owned());
         return notes;
     };
-    match &report.mesh.role {
-        Role::Coordinator { epoch, .. } if !coordinates => {
-            notes.push(format!("still claims to be coordinator at epoch {epoch}"))
-        }
-        Role::Coordinator { .. } | Role::Follower => {}
+    if matches!(report.mesh.role, Role::Coordinator { .. }) && !coordinates {
+        notes.push("still claims to be the coordinator".to_owned());
     }
     if report.mesh.api == ApiReach::Unreachable {
         notes.push("Kubernetes API unreachable".to_owned());
     }
     if state.policy.differing.contains(&member.name) {
-        notes.push(format!("policy {}", report.about.policy));
+        notes.push("has another policy".to_owned());
     }
     let (unreachable, exited) = (peers::unreachable(state, member), peers::exited(state, member));
     if !unreachable.is_empty() {

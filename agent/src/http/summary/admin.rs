@@ -182,7 +182,7 @@ fn spelled_out(sent: &AdminReport, traits: &DatabaseTraits) -> AdminReport {
 fn role(report: &AdminReport) -> &'static str {
     match report.role {
         Some(MemberRole::Primary) => "primary",
-        Some(MemberRole::Secondary) => "secondary",
+        Some(MemberRole::Secondary) => "replica",
         Some(MemberRole::Learner) => "learner",
         _ => "",
     }
