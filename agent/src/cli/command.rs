@@ -36,7 +36,6 @@ Exit codes:
   2  invalid command line
   3  the pilot answered, but there is no coordinator or it cannot make decisions
   4  `pilot status --check` finds the cluster unhealthy
-`pilot launch` exits with the database's exit code.
 
 Logs go to standard error. PILOT_LOG sets the filter, such as info,agent::gossip=debug (default: info)."
 )]
@@ -49,10 +48,13 @@ pub(super) struct Cli {
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Run the pilot agent, the sidecar of a database pod.
+    #[command(hide = true)]
     Agent(Box<agent::AgentArgs>),
-    /// Start and supervise the database: the entrypoint of the database container.
+    /// Start and supervise the database: the entrypoint of the database container. It exits with the database's code.
+    #[command(hide = true)]
     Launch(LaunchArgs),
     /// Copy this binary into a directory. An init container runs this to provide the launcher.
+    #[command(hide = true)]
     Install {
         /// The target directory. The copy is named `pilot`.
         folder: PathBuf,
@@ -60,14 +62,16 @@ pub(super) enum Command {
     /// Build the pilot's container image and push it, or write it as an archive.
     Image(image::ImageArgs),
     /// Set the initial replica count of a new StatefulSet, once. The Helm chart's Job runs this.
+    #[command(hide = true)]
     FirstSize(first_size::FirstSizeArgs),
     /// Recreate outdated pods that have never started. A Job in the rendered manifests runs this.
+    #[command(hide = true)]
     RepairPods(stuck_pods::RepairPodsArgs),
     /// Write the mesh key or the Service Binding Secret. Jobs in the rendered manifests run this.
-    #[command(subcommand)]
+    #[command(hide = true, subcommand)]
     Setup(setup::SetupCommand),
-    /// Print the Kubernetes manifests for a cluster resource in a file, ready for `kubectl apply`, or check Helm values.
-    Render(deploy::RenderArgs),
+    /// Check Helm values or a cluster resource, and print the manifests, ready for `kubectl apply`.
+    Render(deploy::render::RenderArgs),
     /// Add pilots to an existing StatefulSet manifest, or remove them.
     Inject(Box<deploy::InjectArgs>),
     /// Print the ServiceAccount, Role and RoleBinding for a StatefulSet's pilots.
@@ -78,7 +82,7 @@ pub(super) enum Command {
     Status(status::StatusArgs),
     /// Show what the cluster is waiting for and what you can do, then its recent decisions.
     Why(why::WhyArgs),
-    /// Show the steps that the coordinator would take for another size, spec or policy. Changes nothing.
+    /// Show the steps that the coordinator would take for another size, values or policy. Changes nothing.
     Plan(plan::PlanArgs),
     /// Check a cluster for common mistakes, and optionally write a support bundle.
     Doctor(doctor::DoctorArgs),
@@ -100,7 +104,7 @@ pub(super) enum Command {
     Resume(pause::ResumeArgs),
     /// Raise the size of a cluster's data volumes.
     Expand(expand::ExpandArgs),
-    /// Validate, explain, compare and test policy files.
+    /// Validate, explain, compare and test the policy in Helm values or in a policy file.
     #[command(subcommand)]
     Policy(policy::PolicyCommand),
     /// Print a shell completion script.
@@ -155,7 +159,7 @@ Examples:
     /// List or remove the data that restores, recoveries and joins have moved aside on the volumes.
     #[command(subcommand)]
     OldData(old_data::OldDataCommand),
-    /// Restore a backup, or to a point in time. Short for `pilot backup restore`.
+    /// Restore a backup, or to a point in time. Without --replace, no existing data is removed.
     #[command(override_usage = "pilot restore [OPTIONS] [CLUSTER] [BACKUP]")]
     Restore(Box<backup::RestoreArgs>),
     #[command(hide = true)]
@@ -213,7 +217,7 @@ pub(super) fn run(command: Command) -> Done {
         Command::FirstSize(args) => blocking(first_size::run(args)),
         Command::RepairPods(args) => blocking(stuck_pods::run(args)),
         Command::Setup(command) => blocking(setup::run(command)),
-        Command::Render(args) => deploy::run_render(args),
+        Command::Render(args) => deploy::render::run(&args),
         Command::Inject(args) => deploy::run_inject(&args),
         Command::Rbac(args) => deploy::rbac(args).map_err(Error::msg),
         Command::Crd(args) => deploy::crd(&args).map_err(Error::msg),

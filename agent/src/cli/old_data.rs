@@ -43,7 +43,7 @@ pub(super) enum OldDataCommand {
         #[command(flatten)]
         target: OldDataTarget,
         /// Confirm the deletion. Old data may hold writes that neither the cluster nor a backup has.
-        #[arg(long)]
+        #[arg(short, long)]
         yes: bool,
         /// Output format.
         #[arg(short, long, value_enum, default_value_t = Output::Text)]

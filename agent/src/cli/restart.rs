@@ -30,9 +30,12 @@ pub(super) struct RestartArgs {
     member: Option<String>,
     #[command(flatten)]
     kube: KubeArgs,
-    /// How long to wait until the members serve again. `0s` only starts the restart.
+    /// How long to wait until the members serve again.
     #[arg(long, default_value = "1h", value_parser = humantime::parse_duration)]
     timeout: Duration,
+    /// Return once the request is written.
+    #[arg(long, conflicts_with = "timeout")]
+    no_wait: bool,
     /// Do not ask for confirmation. Without a terminal, the command never asks.
     #[arg(short, long)]
     yes: bool,
@@ -42,6 +45,9 @@ pub(super) struct RestartArgs {
 }
 
 pub(super) async fn run(mut args: RestartArgs) -> Done {
+    if args.no_wait {
+        args.timeout = Duration::ZERO;
+    }
     narrow_to_member(&mut args.kube, args.cluster.as_mut(), args.member.as_deref()).await?;
     let cluster = Cluster::connect(&args.kube, args.cluster.as_deref()).await?;
     let name = args.cluster.as_deref().unwrap_or(&cluster.name);

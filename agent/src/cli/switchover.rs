@@ -34,9 +34,12 @@ pub(super) struct SwitchoverArgs {
     /// Ask the pilot at this HTTP address which member is the primary, and not through the API server.
     #[arg(long, global = true)]
     url: Option<String>,
-    /// How long to wait for the new primary. `0s` only writes the request.
+    /// How long to wait for the new primary.
     #[arg(long, default_value = "1m", value_parser = humantime::parse_duration)]
     timeout: Duration,
+    /// Return once the request is written.
+    #[arg(long, conflicts_with = "timeout")]
+    no_wait: bool,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
     output: Output,
@@ -47,7 +50,8 @@ pub(super) async fn run(mut args: SwitchoverArgs) -> Done {
         args.cluster = args.member.replace(member).map(|cluster| cluster.to_string());
     }
     let wanted = args.cluster.as_deref().or(args.member.as_ref().map(PilotName::as_str));
-    let requests = Requests { cluster: Cluster::connect(&args.kube, wanted).await?, timeout: args.timeout };
+    let timeout = if args.no_wait { Duration::ZERO } else { args.timeout };
+    let requests = Requests { cluster: Cluster::connect(&args.kube, wanted).await?, timeout };
     let cluster = &requests.cluster;
     let id = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
     let member = args.member.clone().filter(|member| member.as_str() != cluster.name);

@@ -15,6 +15,7 @@ use protocol::backup::findings::{LEFT_OUT, Note};
 use protocol::backup::protection::is_first_backup;
 use protocol::backup::{Failure, LATEST, StepResult};
 use protocol::restore::RestoreStep;
+use protocol::restore::log_target::LogTarget;
 use steps::backup::StepRun;
 
 /// Runs [`RestoreStep::Pin`]. The driver never sees `latest` as a time.
@@ -61,7 +62,9 @@ pub(super) async fn pin(
              backup list`. Note that {missing}"
         )));
     }
-    if requested.backup() == LATEST && is_first_backup(name) {
+    // A drop was found in this cluster's own log.
+    let undoes_drop = matches!(requested.log_target(), Ok(Some(LogTarget::Before(_))));
+    if requested.backup() == LATEST && is_first_backup(name) && !undoes_drop {
         notes.push(first_backup_note(name, replays)?);
     }
     if !has_log && !backs_up_itself {
@@ -86,6 +89,7 @@ pub(super) async fn pin(
     } else {
         // A backup can be restored without its archive, even if that is damaged.
         let note = match end {
+            Ok(end) if undoes_drop => end.map(after_drop_note),
             Ok(end) => left_out_note(&backup.marker.name, end, requested.target_time()?),
             Err(error) => Some(format!("cannot tell whether the log archive has later commits: {error}")),
         };
@@ -145,6 +149,12 @@ fn pin_to_end(backup: &Backup, end: Option<ArchiveEnd>) -> Result<StepResult> {
     )))
 }
 
+/// It has no remedy, because replaying the rest would repeat the drop.
+fn after_drop_note(end: ArchiveEnd) -> String {
+    let last = time::format(end.beyond_gap.unwrap_or(end.time));
+    format!("{LEFT_OUT} {last}, and this restore leaves out the drop and all commits after it")
+}
+
 /// The remedy names the backup, because after a whole restore `latest` is a backup of the new history.
 fn left_out_note(backup: &str, end: Option<ArchiveEnd>, target: Option<u64>) -> Option<String> {
     let end = end?;
@@ -169,5 +179,11 @@ mod tests {
         let note = left_out_note("20300101-020000-35", end, Some(5000)).expect("a note");
         assert!(note.contains("backup 20300101-020000-35 with `--to latest`"), "{note}");
         assert_eq!(left_out_note("20300101-020000-35", end, Some(9000)), None);
+    }
+
+    #[test]
+    fn restore_to_before_a_drop_is_not_told_to_replay_it() {
+        let note = after_drop_note(ArchiveEnd { time: 9000, beyond_gap: None });
+        assert!(note.starts_with(LEFT_OUT) && !note.contains("--to"), "{note}");
     }
 }

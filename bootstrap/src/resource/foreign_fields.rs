@@ -69,6 +69,7 @@ const OUTSIDE_THE_SPEC: &[(&str, &str)] = &[
     ),
     ("name|(full)?nameOverride", "use the chart's value `name`, or a resource's metadata.name"),
     ("namespace(Override)?", "use Helm's --namespace, or a resource's metadata.namespace"),
+    ("walStorage", "the WAL has no volume of its own: add its size to spec.storage.size"),
     ("database", "a resource chooses its database with `kind`"),
 ];
 

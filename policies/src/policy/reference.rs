@@ -1,6 +1,6 @@
 //! The policy reference and the JSON schema, generated from the declarations of the settings.
 
-use crate::policy::setting::{Kind, SECTIONS, Setting};
+use crate::policy::setting::{Kind, SECTIONS, Section, Setting};
 use crate::policy::text::MAX_TEXT_BYTES;
 use crate::policy::{API_VERSION, KIND, MAX_NAME_CHARS, RULES, UNSUPPORTED, automation, json_settings};
 use serde_json::{Map, Value as Json, json};
@@ -22,7 +22,7 @@ pub fn markdown() -> String {
          `policies/presets/cautious.yaml`, `balanced.yaml` or `swift.yaml`. An omitted setting has the default given here, \
          which is the balanced preset's value.\n\n\
          ```yaml\napiVersion: {API_VERSION}\nkind: {KIND}\nmetadata:\n  name: my-policy    \
-         # up to {MAX_NAME_CHARS} lower-case letters, digits and dashes\nspec:\n  election:\n    lease: 15s\n```\n\n\
+         # up to {MAX_NAME_CHARS} lower-case letters, digits and dashes\nspec:\n  rollout:\n    settle: 2m\n```\n\n\
          Durations need a unit (`500ms`, `10s`, `1m 30s`) and are whole milliseconds. A cron expression has five fields, as in a \
          CronJob (`0 3 * * SUN`), and a time zone is an IANA name (`Europe/Berlin`). For validation in an \
          editor, use [policy.schema.json](policy.schema.json).\n\n\
@@ -30,10 +30,10 @@ pub fn markdown() -> String {
          depend on the name, comments, order or notation.\n"
     );
     page.push_str(
-        "\n## At a glance\n\n| setting | type | default | minimum | maximum | takes effect |\n| --- | --- | --- | --- \
+        "\n## At a glance\n\nThe last sections, `gossip`, `election` and `restart`, rarely need a change.\n\n| setting | type | default | minimum | maximum | takes effect |\n| --- | --- | --- | --- \
          | --- | --- |\n",
     );
-    for setting in SECTIONS.iter().flat_map(|section| section.settings) {
+    for setting in by_importance().iter().flat_map(|section| section.settings) {
         let (min, max) = range(setting).unwrap_or_default();
         page.push_str(&format!(
             "| [`{}`](#{}) | {} | {} | {min} | {max} | {} |\n",
@@ -44,7 +44,7 @@ pub fn markdown() -> String {
             setting.applies(),
         ));
     }
-    for section in SECTIONS {
+    for section in by_importance() {
         page.push_str(&format!("\n## {}\n\n{}\n", short(section.path), prose(section.about)));
         for setting in section.settings {
             let range = range(setting).map(|(min, max)| format!(", from {min} to {max}")).unwrap_or_default();
@@ -82,6 +82,14 @@ pub fn markdown() -> String {
         page.push_str(&format!("- `{}`: {purpose}\n", short(path)));
     }
     page
+}
+
+/// The sections, with the advanced ones last. [`SECTIONS`] keeps its order, because the policy's hash follows it.
+fn by_importance() -> Vec<&'static Section> {
+    const ADVANCED: [&str; 3] = ["spec.gossip", "spec.election", "spec.restart"];
+    let mut sections = SECTIONS.to_vec();
+    sections.sort_by_key(|section| ADVANCED.iter().any(|path| section.path.starts_with(path)));
+    sections
 }
 
 /// The text of `docs/reference/policy.schema.json`: for editors. What it cannot say, such as the bounds of durations and

@@ -4,6 +4,9 @@ use crate::released::{Release, run};
 use crate::{Pilot, accepted, assert_compatible};
 use std::collections::BTreeSet;
 
+/// The commands that pods and Jobs run, which the list in the help leaves out.
+const UNLISTED: [&str; 6] = ["agent", "launch", "install", "setup", "first-size", "repair-pods"];
+
 /// What the help texts say, as one sentence for each fact.
 #[derive(Default)]
 struct Interface {
@@ -18,6 +21,9 @@ impl Interface {
     fn of(pilot: &Pilot) -> Self {
         let mut interface = Self::default();
         let mut pending = vec!["pilot".to_owned()];
+        if matches!(pilot, Pilot::Current) {
+            pending.extend(UNLISTED.map(|name| format!("pilot {name}")));
+        }
         while let Some(command) = pending.pop() {
             let help = run(pilot.command().args(command.split(' ').skip(1)).arg("-h"));
             pending.extend(interface.add(&command, &help));

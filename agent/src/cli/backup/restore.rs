@@ -1,4 +1,4 @@
-//! `pilot backup restore`, and its short form `pilot restore`.
+//! `pilot restore`, which is also `pilot backup restore`.
 
 use super::requests::{self, Wait};
 use super::target::TargetArgs;

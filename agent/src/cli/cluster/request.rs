@@ -21,14 +21,18 @@ pub(in crate::cli) struct RequestArgs {
     pub(in crate::cli) cluster: Option<String>,
     #[command(flatten)]
     pub(in crate::cli) kube: KubeArgs,
-    /// How long to wait for the coordinator to confirm. `0s` only writes the request.
+    /// How long to wait for the coordinator to confirm.
     #[arg(long, default_value = "1m", value_parser = humantime::parse_duration)]
     timeout: Duration,
+    /// Return once the request is written.
+    #[arg(long, conflicts_with = "timeout")]
+    no_wait: bool,
 }
 
 impl RequestArgs {
     pub(in crate::cli) async fn connect(&self) -> anyhow::Result<Requests> {
-        Ok(Requests { cluster: Cluster::connect(&self.kube, self.cluster.as_deref()).await?, timeout: self.timeout })
+        let timeout = if self.no_wait { Duration::ZERO } else { self.timeout };
+        Ok(Requests { cluster: Cluster::connect(&self.kube, self.cluster.as_deref()).await?, timeout })
     }
 }
 

@@ -10,6 +10,7 @@ use crate::access::import::ImportStore;
 use anyhow::{Context, Error, anyhow, bail};
 use clap::{Args, Subcommand};
 use policies::assess::activity::Activity;
+use protocol::id::PilotName;
 use standby::{MoveArgs, SiteHandle};
 use std::time::{Duration, Instant};
 use steps::import::{Approval, Import, Step, WrongStep};
@@ -103,7 +104,16 @@ impl Follower {
         let cluster = Cluster::connect(&target.kube, target.cluster.as_deref()).await?;
         let name = &cluster.name;
         let store = ImportStore::new(&cluster.client, &cluster.namespace, name);
+        // In other operators, `promote` makes a member the primary.
+        let member =
+            target.cluster.as_deref().filter(|wanted| PilotName::parse(wanted).is_ok_and(|pod| pod.set() == name));
         let missing = || {
+            if let Some(member) = member {
+                let namespace = &cluster.namespace;
+                return format!(
+                    "{name} has no import, and is no standby. To make {member} the primary, run `pilot switchover -n {namespace} {member}`"
+                );
+            }
             format!(
                 "{name} has no import, and is no standby: set `follow`, and wait until the cluster has a primary and any `restoreFrom` has ended"
             )

@@ -1,10 +1,10 @@
 //! The list of commands, grouped by task.
 
 use crate::cli::output::text::quiet;
-use clap::Command;
 use clap::error::ErrorKind;
+use clap::{Arg, Command};
 
-pub(in crate::cli) const GROUPS: [(&str, &[&str]); 7] = [
+pub(in crate::cli) const GROUPS: [(&str, &[&str]); 6] = [
     ("Inspect", &["list", "status", "why", "top", "dashboard", "doctor", "logs", "errors", "connect"]),
     (
         "Operate",
@@ -27,9 +27,7 @@ pub(in crate::cli) const GROUPS: [(&str, &[&str]); 7] = [
     ("Move data and sites", &["follow", "promote", "demote", "datacenter"]),
     ("Install", &["render", "adopt", "inject", "policy", "crd", "rbac", "image"]),
     ("This program", &["completions", "version"]),
-    ("Internal, run by pods and Jobs", INTERNAL),
 ];
-pub(in crate::cli) const INTERNAL: &[&str] = &["agent", "launch", "install", "setup", "first-size", "repair-pods"];
 /// The commands that other tools have, with what takes their place.
 const ELSEWHERE: [(&[&str], &str); 5] = [
     (&["scale", "resize"], "To scale, change `members` or `resources`, and deploy again (docs/tasks/scale.md)."),
@@ -71,13 +69,19 @@ pub(super) fn grouped(pilot: Command) -> Command {
     ))
 }
 
-/// `pilot` without its hidden commands, which clap would suggest and complete.
-pub(in crate::cli) fn visible(pilot: &Command) -> Command {
-    with_commands(pilot, |command| !command.is_hide_set())
+/// The commands as their help describes them. In `[CLUSTER] <SIZE>`, the parser takes both operands as optional, because only
+/// the command can tell which one is left out. Here the second is required, so that it is not shown in brackets.
+pub(super) fn with_required_operands(command: Command) -> Command {
+    let usage = command.get_overridden_usage().map(ToString::to_string).unwrap_or_default();
+    let is_required = |operand: &&Arg| usage.ends_with(&format!("<{}>", operand.get_id().as_str().to_uppercase()));
+    let last = command.get_positionals().last().filter(is_required).map(|operand| operand.get_id().clone());
+    let Some(last) = last else { return command.mut_subcommands(with_required_operands) };
+    command.allow_missing_positional(true).mut_args(|arg| if *arg.get_id() == last { arg.required(true) } else { arg })
 }
 
-fn with_commands(pilot: &Command, is_kept: impl Fn(&Command) -> bool) -> Command {
-    let commands = pilot.get_subcommands().filter(|command| is_kept(command)).cloned();
+/// `pilot` without its hidden commands, which clap would suggest and complete.
+pub(in crate::cli) fn visible(pilot: &Command) -> Command {
+    let commands = pilot.get_subcommands().filter(|command| !command.is_hide_set()).cloned();
     let root = Command::new("pilot").version(env!("CARGO_PKG_VERSION")).subcommand_required(true);
     root.args(pilot.get_arguments()).subcommands(commands)
 }
@@ -89,8 +93,7 @@ pub(super) fn unknown_command(pilot: &Command, word: &str) -> clap::Error {
     if let Some(hint) = hint(word) {
         return clap::Error::raw(ErrorKind::InvalidSubcommand, format!("{message}\n{hint}\n"));
     }
-    let suggested = with_commands(pilot, |command| !command.is_hide_set() && !INTERNAL.contains(&command.get_name()));
-    let with_suggestions = suggested.try_get_matches_from(["pilot", word]).err();
+    let with_suggestions = visible(pilot).try_get_matches_from(["pilot", word]).err();
     with_suggestions.unwrap_or_else(|| clap::Error::raw(ErrorKind::InvalidSubcommand, message))
 }
 

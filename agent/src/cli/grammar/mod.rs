@@ -11,6 +11,7 @@ mod tests;
 
 use super::command::{Cli, Command};
 use super::container;
+use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches};
 use std::ffi::OsString;
 
@@ -23,7 +24,7 @@ pub(super) fn definition() -> clap::Command {
 pub(super) fn parse(words: impl IntoIterator<Item = impl Into<OsString>>) -> Result<Command, clap::Error> {
     let words: Vec<OsString> = words.into_iter().map(Into::into).collect();
     let mut pilot = definition();
-    let matches = pilot.try_get_matches_from_mut(&words)?;
+    let matches = pilot.try_get_matches_from_mut(&words).map_err(|error| corrected_help(error, &words))?;
     let mut command = Cli::from_arg_matches(&matches)?.command;
     let name = matches.subcommand_name().unwrap_or_default();
     if let Command::Task(_) = command {
@@ -39,4 +40,13 @@ pub(super) fn parse(words: impl IntoIterator<Item = impl Into<OsString>>) -> Res
     }
     command.resolve().map_err(|error| error.format(matched))?;
     Ok(command)
+}
+
+/// Replaces a help text with the one that shows which operands are required. Any other error stays.
+fn corrected_help(error: clap::Error, words: &[OsString]) -> clap::Error {
+    if error.kind() != ErrorKind::DisplayHelp {
+        return error;
+    }
+    let corrected = help::with_required_operands(definition()).try_get_matches_from(words).err();
+    corrected.filter(|corrected| corrected.kind() == ErrorKind::DisplayHelp).unwrap_or(error)
 }

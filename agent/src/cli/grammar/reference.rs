@@ -1,6 +1,6 @@
 //! Generates `docs/reference/cli.md` from the clap definitions.
 
-use super::help::{GROUPS, INTERNAL};
+use super::help::{GROUPS, with_required_operands};
 use clap::builder::StyledStr;
 use clap::{Arg, Command};
 
@@ -18,7 +18,7 @@ const SHARED_FROM: usize = 4;
 
 /// The reference page: one section for each command, without hidden flags.
 pub fn markdown() -> String {
-    let mut root = super::definition().disable_help_subcommand(true);
+    let mut root = with_required_operands(super::definition()).disable_help_subcommand(true);
     root.build();
     let mut page = INTRODUCTION.to_owned();
     let shared = shared_rows(&root);
@@ -62,7 +62,6 @@ fn describe(page: &mut String, command: &Command, path: &str, shared: &[String])
 
     let mut subcommands: Vec<&Command> = command.get_subcommands().filter(|sub| !sub.is_hide_set()).collect();
     if path == "pilot" {
-        subcommands.retain(|sub| !INTERNAL.contains(&sub.get_name()));
         let by_task = || GROUPS.iter().flat_map(|(_, names)| names.iter());
         subcommands.sort_by_key(|sub| by_task().position(|name| *name == sub.get_name()));
     }

@@ -154,3 +154,40 @@ fn mistyped_backup_is_explained() {
     assert!(refusal("backup delete yesterday").to_string().contains("`pilot backup list`"));
     assert!(!refusal("expand orders").to_string().contains("backup"));
 }
+
+#[test]
+fn help_shows_no_required_operand_in_brackets() {
+    help::with_required_operands(definition()).debug_assert();
+    for (command, operand) in [
+        ("expand", "SIZE"),
+        ("backup delete", "BACKUP"),
+        ("backup keep orders", "BACKUP"),
+        ("replace", "MEMBER"),
+        ("job start", "KIND"),
+        ("datacenter check", "DATACENTER"),
+    ] {
+        let help = refusal(&format!("{command} --help")).to_string();
+        assert!(help.contains(&format!("\n  <{operand}>")) && !help.contains(&format!("[{operand}]")), "{help}");
+    }
+    assert!(refusal("help backup show").to_string().contains("\n  [BACKUP]"));
+}
+
+#[test]
+fn commands_of_pods_and_jobs_have_help_but_are_not_listed() {
+    let list = refusal("--help").to_string();
+    for name in ["agent", "launch", "install", "setup", "first-size", "repair-pods"] {
+        assert!(!list.contains(&format!("\n  {name} ")), "{list}");
+        assert_eq!(refusal(&format!("{name} --help")).kind(), ErrorKind::DisplayHelp);
+    }
+}
+
+#[test]
+fn questions_and_waits_are_skipped_by_the_same_flags() {
+    assert!(parsed("old-data remove -y").contains("yes: true"));
+    for command in
+        ["restart", "switchover", "pause", "resume", "job start repair", "datacenter remove", "backup create"]
+    {
+        assert!(parsed(&format!("{command} --no-wait")).contains("no_wait: true"), "{command}");
+    }
+    assert_eq!(refusal("pause --no-wait --timeout 5s").kind(), ErrorKind::ArgumentConflict);
+}

@@ -222,6 +222,8 @@ pub(super) fn missing_primary(state: &StateDocument, admin: &AdminView) -> Optio
     let level = if is_overdue { Level::Attention } else { Level::Working };
     let action = if has_unreported_primary(state, admin) {
         "the other members still follow a primary: if this lasts, check the container `pilot` in its pod"
+    } else if state.operation.as_ref().is_some_and(|operation| operation.kind == "form") {
+        "the first member is starting, and becomes the primary: wait, and follow the progress with `pilot status --watch`"
     } else {
         "an election needs a majority of the members: bring back those that are down, with their volumes"
     };

@@ -33,7 +33,7 @@ fn only_candidate(mut newest: Vec<Backup>, name: &str, own_id: &str) -> Result<O
     let clusters: Vec<String> = newest.iter().map(Backup::describe_as_newest).collect();
     // The remedy comes first, because a report cuts a long message.
     Err(Failure::permanent(format!(
-        "`latest` is ambiguous, because {} clusters have had that name: choose one with `pilot backup restore {name} BACKUP \
+        "`latest` is ambiguous, because {} clusters have had that name: choose one with `pilot restore {name} BACKUP \
          --from NAME/CLUSTER-ID --to latest`. {}",
         newest.len(),
         clusters.join("; ")

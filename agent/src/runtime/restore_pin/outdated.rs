@@ -134,6 +134,6 @@ fn refusal(settings: &BackupSettings, work: &BackupTask, chosen: &str, later: &S
     Ok(format!(
         "an earlier installation has its own data in this cluster's destination, up to {later_end}: set `restoreFrom: \
          {{ cluster: {name}, backup: {later_backup}, time: latest }}`, without `source`. For the source's data, run \
-         `pilot backup restore {name} {backup} --from {source}/{chosen}{to_flag}`"
+         `pilot restore {name} {backup} --from {source}/{chosen}{to_flag}`"
     ))
 }

@@ -28,7 +28,7 @@ pub fn format_mark(Mark { time, position, kept }: Mark) -> String {
     format!("{}/{position:x}{kept}", time::format(time))
 }
 
-/// The flag of `pilot backup restore` for this target.
+/// The flag of `pilot restore` for this target.
 pub fn target_flag(target: LogTarget) -> String {
     match target {
         LogTarget::Time(target) => format!("--to {}", time::format(target)),

@@ -34,7 +34,7 @@ impl Backups {
             several => {
                 let folders: Vec<&str> = several.iter().map(|(folder, _)| folder.as_str()).collect();
                 return Err(Failure::permanent(format!(
-                    "several clusters have a backup named {name}: choose one with `pilot backup restore --from \
+                    "several clusters have a backup named {name}: choose one with `pilot restore --from \
                      NAME/CLUSTER-ID`. They are in {}",
                     folders.join(", ")
                 )));
@@ -51,7 +51,7 @@ impl Backups {
             Some(id) => vec![id.to_owned()],
             None => self.directory(api, Repository::SOURCE, run).await?.map_err(|error| {
                 Failure::permanent(format!(
-                    "the list of the clusters in {name} cannot be read: run `pilot backup restore` with `--from \
+                    "the list of the clusters in {name} cannot be read: run `pilot restore` with `--from \
                      {name}/CLUSTER-ID`. Each ID is the name of a folder there ({error})",
                     name = shared.as_str()
                 ))

@@ -113,8 +113,7 @@ impl List {
     fn add_loss(&mut self, loss: &Loss, backup: Option<&str>) -> String {
         self.count += 1;
         let mark = format_mark(loss.mark);
-        let command =
-            format!("pilot backup restore {} --before {mark} {}", self.cluster, flags(loss.recovery.as_ref()));
+        let command = format!("pilot restore {} --before {mark} {}", self.cluster, flags(loss.recovery.as_ref()));
         let command = backup.map(|_| command);
         if self.output.is_text() {
             return describe(loss, command.as_deref());

@@ -116,13 +116,13 @@ pub(super) fn destroyed_cluster_comes_back_from_its_backup() {
     }
 
     run("cql 'DROP TABLE store.items'");
-    documented("pilot backup restore -n shop orders latest --only ");
+    documented("pilot restore -n shop orders latest --only ");
     expect_the_backed_up_rows();
 
     run("cql 'DELETE FROM store.items WHERE id = 8'");
-    documented("pilot backup restore -n shop orders latest --as ");
+    documented("pilot restore -n shop orders latest --as ");
     assert!(run("cql 'SELECT id FROM store.items_before WHERE id = 8'").contains("(1 rows)"));
-    let pending = documented("pilot backup restore -n shop orders latest --replace");
+    let pending = documented("pilot restore -n shop orders latest --replace");
     assert!(pending.contains("pilot approve"));
     run(pending.split_once("then run:").expect("the next commands").1);
     expect_the_backed_up_rows();

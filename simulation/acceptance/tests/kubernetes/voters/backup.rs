@@ -9,7 +9,7 @@ use simulation::scenario::must;
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
-pub(crate) const RESTORE: &str = "pilot backup restore -n shop orders latest --replace";
+pub(crate) const RESTORE: &str = "pilot restore -n shop orders latest --replace";
 /// How far the nodes' clocks may differ from the test host's.
 const CLOCK_SKEW: Duration = Duration::from_millis(200);
 

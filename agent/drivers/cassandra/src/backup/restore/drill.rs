@@ -28,7 +28,7 @@ pub(in crate::backup) async fn run(task: &Task<'_>, queries: &[String]) -> Resul
     if !queries.is_empty() {
         return Err(Failure::permanent(
             "a drill of Cassandra cannot run queries, because it never holds a whole table: remove them, and use `pilot \
-             backup restore --only TABLE --as NAME` to query a copy",
+             restore --only TABLE --as NAME` to query a copy",
         ));
     }
     let repository = task.repository()?;
