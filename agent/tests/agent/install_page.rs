@@ -84,6 +84,7 @@ fn every_command_of_the_page_is_run_and_does_what_the_page_says() {
     for name in ["orders", "orders-members", "orders-pilot", "orders-policy", "orders-settings"] {
         assert!(rendered.contains(&format!("\n  name: {name}\n")), "{name}: {rendered}");
     }
+    assert!(of(&ran, "pilot render -n shop orders").out.contains("\nkind: StatefulSet\n"));
     assert!(of(&ran, "pilot render --document -f").out.contains("\nkind: CassandraCluster\n"));
     assert!(of(&ran, "pilot render --document=config-map").out.contains("\n  name: orders-cluster\n"));
 
@@ -124,7 +125,7 @@ fn every_command_of_the_page_is_run_and_does_what_the_page_says() {
     let rights = &of(&ran, "pilot rbac orders -n shop").out;
     assert!(rights.contains("name: orders-pilot\n  namespace: shop\n"), "{rights}");
 
-    assert!(of(&ran, "pilot policy check").out.contains("valid, policy cautious"));
+    assert!(of(&ran, "pilot policy check").out.contains("postgresql.yaml: valid"));
     assert!(of(&ran, "pilot policy diff").out.contains("spec."));
     assert!(of(&ran, "pilot policy explain").out.contains("election.lease"));
 }

@@ -9,6 +9,7 @@ mod files;
 mod kustomize;
 mod safeguards;
 mod template;
+mod values;
 mod volumes;
 
 use bootstrap::database::Profile;
