@@ -1,6 +1,7 @@
 //! What the rest of the pilot sees of gossip.
 
 use super::counters::GossipCounters;
+use derive_more::Display;
 use protocol::id::{Generation, PilotName};
 use protocol::keys;
 use protocol::view::Liveness;
@@ -151,41 +152,32 @@ pub struct Incident {
 }
 
 /// What may go wrong.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Display)]
 pub enum IncidentKind {
     /// The gossip task ended and was started again under a new generation.
+    #[display("the gossip task stopped ({reason}) and was restarted")]
     TaskEnded {
         /// Why it ended.
         reason: String,
     },
     /// Another process speaks under this pilot's name, in this or a higher life.
+    #[display("another process is gossiping under this pilot's name, with generation {}", generation.0)]
     NameTaken {
         /// The life it claims.
         generation: Generation,
     },
     /// No new generation could be persisted; gossip stays down until one can.
+    #[display("cannot persist a new generation: {reason}")]
     NoGeneration {
         /// Why.
         reason: String,
     },
     /// The process was asleep.
+    #[display("the process was suspended for {} ms", gap.as_millis())]
     Woken {
         /// For how long.
         gap: Duration,
     },
-}
-
-impl std::fmt::Display for IncidentKind {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::TaskEnded { reason } => write!(f, "the gossip task stopped ({reason}) and was restarted"),
-            Self::NameTaken { generation } => {
-                write!(f, "another process is gossiping under this pilot's name, with generation {}", generation.0)
-            }
-            Self::NoGeneration { reason } => write!(f, "cannot persist a new generation: {reason}"),
-            Self::Woken { gap } => write!(f, "the process was suspended for {} ms", gap.as_millis()),
-        }
-    }
 }
 
 #[cfg(test)]

@@ -4,9 +4,9 @@ use crate::cli::cluster::objects::{items, name_of};
 use crate::cli::cluster::{agent, owns};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::fmt;
 
 pub(super) const CLAIM: &str = "PersistentVolumeClaim";
 pub(super) const CONFIG_MAP: &str = "ConfigMap";
@@ -21,7 +21,8 @@ pub(super) const VOLUME: &str = "PersistentVolume";
 const OF_CONTROLLERS: [&str; 2] = ["deployment.kubernetes.io/", "pv.kubernetes.io/"];
 
 /// Names an object of the namespace, or a PersistentVolume.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Display)]
+#[display("{} {name}", if kind == CLAIM { "PVC" } else { kind })]
 pub(super) struct Key {
     pub(super) kind: String,
     pub(super) name: String,
@@ -34,12 +35,6 @@ impl Key {
 
     pub(super) fn of(object: &Value) -> Self {
         Self::new(text(&object["kind"]), name_of(object))
-    }
-}
-
-impl fmt::Display for Key {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", if self.kind == CLAIM { "PVC" } else { &self.kind }, self.name)
     }
 }
 

@@ -1,11 +1,11 @@
 //! Where backups are stored.
 
 use bootstrap::backup::WriteOptions;
+use derive_more::Display;
 use policies::job::backup::request::check_name;
 use policies::job::backup::time;
 use protocol::backup::{BackupTask, LATEST};
 use protocol::restore::{RestoreFrom, RestoreTarget, Source};
-use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
@@ -179,7 +179,8 @@ pub enum Provider {
 }
 
 /// A parsed destination URL.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Display)]
+#[display("{url}")]
 pub struct Destination {
     /// The kind of storage.
     pub provider: Provider,
@@ -225,11 +226,5 @@ impl FromStr for Destination {
         };
         let (bucket, path) = (bucket.to_owned(), path.trim_matches('/').to_owned());
         Ok(Self { provider, bucket, path, url: url.to_owned(), options: WriteOptions::default() })
-    }
-}
-
-impl fmt::Display for Destination {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.url)
     }
 }

@@ -12,11 +12,13 @@ use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::sync::Arc;
+use strum::{EnumString, IntoStaticStr};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 /// How far the source is verified.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr, EnumString)]
+#[strum(serialize_all = "kebab-case")]
 pub enum SslMode {
     /// Its CA and its name.
     #[default]
@@ -32,17 +34,12 @@ pub enum SslMode {
 impl SslMode {
     /// Reads the Secret's entry.
     pub fn parse(text: &str) -> Option<Self> {
-        [Self::VerifyFull, Self::VerifyCa, Self::Require, Self::Disable].into_iter().find(|mode| mode.word() == text)
+        text.parse().ok()
     }
 
     /// Its spelling there.
     pub fn word(self) -> &'static str {
-        match self {
-            Self::VerifyFull => "verify-full",
-            Self::VerifyCa => "verify-ca",
-            Self::Require => "require",
-            Self::Disable => "disable",
-        }
+        self.into()
     }
 
     /// Whether it needs a CA.

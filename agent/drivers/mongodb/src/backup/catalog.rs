@@ -2,8 +2,8 @@
 
 use crate::wire::{Client, WireError, documents};
 use bson::{Bson, RawDocument, RawDocumentBuf, doc};
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
-use std::fmt;
 
 /// The databases that MongoDB keeps for itself.
 pub(crate) const INTERNAL: [&str; 3] = ["admin", "config", "local"];
@@ -15,7 +15,8 @@ pub(crate) const COLLECTION: &str = "collection";
 pub(crate) const VIEW: &str = "view";
 
 /// `DATABASE.COLLECTION`.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Display)]
+#[display("{database}.{name}")]
 pub(crate) struct Namespace {
     pub(crate) database: String,
     pub(crate) name: String,
@@ -24,12 +25,6 @@ pub(crate) struct Namespace {
 impl Namespace {
     pub(crate) fn new(database: &str, name: &str) -> Self {
         Self { database: database.to_owned(), name: name.to_owned() }
-    }
-}
-
-impl fmt::Display for Namespace {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.database, self.name)
     }
 }
 

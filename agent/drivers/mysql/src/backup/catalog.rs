@@ -1,9 +1,10 @@
 //! The databases of a server, and the objects that users have made in them.
 
 use crate::sql::{Connection, Row, SqlError, identifier};
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
+use strum::IntoStaticStr;
 
 /// The databases that MySQL keeps for itself.
 pub(crate) const INTERNAL: [&str; 4] = ["mysql", "sys", "information_schema", "performance_schema"];
@@ -42,7 +43,8 @@ const CHECKS: &str = "SELECT TABLE_SCHEMA, TABLE_NAME, CONSTRAINT_NAME FROM info
                       WHERE CONSTRAINT_TYPE = 'CHECK'";
 
 /// `DATABASE.NAME`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Display)]
+#[display("{}.{}", self.database.escape_debug(), self.name.escape_debug())]
 pub(crate) struct Name {
     pub(crate) database: String,
     pub(crate) name: String,
@@ -64,15 +66,10 @@ impl Name {
     }
 }
 
-impl fmt::Display for Name {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.database.escape_debug(), self.name.escape_debug())
-    }
-}
-
 /// What an object is. A restore creates objects in this order.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, IntoStaticStr)]
 #[serde(rename_all = "camelCase")]
+#[strum(serialize_all = "UPPERCASE")]
 pub(crate) enum Kind {
     #[default]
     Table,
@@ -88,21 +85,14 @@ pub(crate) enum Kind {
 impl Kind {
     /// Its keyword.
     pub(crate) fn word(self) -> &'static str {
-        match self {
-            Self::Table => "TABLE",
-            Self::Library => "LIBRARY",
-            Self::Function => "FUNCTION",
-            Self::Procedure => "PROCEDURE",
-            Self::Trigger => "TRIGGER",
-            Self::View => "VIEW",
-            Self::Event => "EVENT",
-        }
+        self.into()
     }
 }
 
 /// A table, view or stored program. Fields that do not apply to its kind are empty.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, Display)]
 #[serde(rename_all = "camelCase", default)]
+#[display("{} {at}", self.kind.word().to_lowercase())]
 pub(crate) struct Item {
     pub(crate) at: Name,
     pub(crate) kind: Kind,
@@ -148,12 +138,6 @@ impl Item {
     /// The table that a trigger belongs to, and otherwise the object itself.
     pub(crate) fn owner(&self) -> &Name {
         self.table.as_ref().unwrap_or(&self.at)
-    }
-}
-
-impl fmt::Display for Item {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.kind.word().to_lowercase(), self.at)
     }
 }
 

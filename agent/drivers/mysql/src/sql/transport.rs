@@ -2,22 +2,23 @@
 
 use super::SqlError;
 use bootstrap::database::mysql::PORT;
+use derive_more::Display;
 use driver_core::socket::SocketPath;
 use driver_core::tls::mounted::Mounted;
 use driver_core::tls::name::shared_name;
 use mysql_async::{OptsBuilder, SslOpts};
-use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
 /// Where a server listens.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Display)]
 pub(crate) enum Endpoint {
     /// An address.
     Tcp(SocketAddr),
     /// `HOST:PORT`.
     Host(String),
     /// A Unix socket.
+    #[display("{}", _0.display())]
     Unix(PathBuf),
 }
 
@@ -25,16 +26,6 @@ impl Endpoint {
     /// The port of the member at this address.
     pub(crate) fn member(address: IpAddr) -> Self {
         Self::Tcp(SocketAddr::new(address, PORT))
-    }
-}
-
-impl fmt::Display for Endpoint {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Tcp(address) => write!(formatter, "{address}"),
-            Self::Host(host) => formatter.write_str(host),
-            Self::Unix(path) => write!(formatter, "{}", path.display()),
-        }
     }
 }
 
