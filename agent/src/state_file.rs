@@ -164,11 +164,6 @@ impl StateFile {
         Ok((this, loaded))
     }
 
-    /// Where it is.
-    pub fn path(&self) -> &Path {
-        &self.path
-    }
-
     /// Keeps these bytes for good. When this returns `Ok` they survive a crash and a power cut; when it fails they may or
     /// may not be there, and nothing that depends on them may be answered.
     ///

@@ -14,16 +14,8 @@ use serde_json::{Value, json};
 pub const DRIFT: &str = "pilotmesh.io/drift";
 
 /// How one of them has drifted, in the cluster whose first set is this; none where it has not, or is not for pilots to correct.
+/// The budget must let `unavailable` pods be unavailable.
 pub fn drift(
-    profile: &Profile,
-    first: &ObjectRead,
-    owned: &Owned,
-    found: Option<&(ObjectRead, Value)>,
-) -> Option<Drift> {
-    compare(profile, first, owned, found, 1)
-}
-
-fn compare(
     profile: &Profile,
     first: &ObjectRead,
     owned: &Owned,
@@ -90,7 +82,7 @@ mod tests {
             let mut found = json!(rendered);
             found["spec"]["maxUnavailable"] = json!(limit);
             found["metadata"]["annotations"] = json!({ "pilotmesh.io/raised-to": note });
-            let drift = compare(&CASSANDRA, &object, &owned, Some(&(object.clone(), found)), unavailable)?;
+            let drift = drift(&CASSANDRA, &object, &owned, Some(&(object.clone(), found)), unavailable)?;
             let Drift::Changed { patch, .. } = drift else { return None };
             patch["spec"]["maxUnavailable"].as_u64()
         };

@@ -236,7 +236,7 @@ fn changed(owned: &Owned, change: &Value) -> [Value; 3] {
     let found = patched(json!(meant), change);
     let after = corrected(
         &found,
-        rendered::drift(&CASSANDRA, &object("db"), owned, Some(&(object(owned.name()), found.clone()))).as_ref(),
+        rendered::drift(&CASSANDRA, &object("db"), owned, Some(&(object(owned.name()), found.clone())), 1).as_ref(),
     );
     [json!(meant), found, after]
 }

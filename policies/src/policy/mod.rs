@@ -183,13 +183,7 @@ impl Policy {
         for (path, value) in self.changed_json_settings() {
             sha.update(format!("{path}={value}\n"));
         }
-        let hex = sha.finalize().iter().take(6).fold(String::with_capacity(12), |mut hex, byte| {
-            for nibble in [byte >> 4, byte & 0xf] {
-                hex.extend(char::from_digit(nibble.into(), 16));
-            }
-            hex
-        });
-        PolicyHash(hex)
+        PolicyHash(sha.finalize().iter().take(6).map(|byte| format!("{byte:02x}")).collect())
     }
 
     /// The settings that would change if `other` took this policy's place. Compare [`Self::all_rules`] and

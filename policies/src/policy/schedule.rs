@@ -141,14 +141,6 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    /// Parses a cron expression and a zone name.
-    ///
-    /// # Errors
-    /// As [`Cron::parse`] and [`Zone::parse`].
-    pub fn parse(cron: &str, zone: &str) -> Result<Self, String> {
-        Ok(Self { cron: Cron::parse(cron)?, zone: Zone::parse(zone)? })
-    }
-
     /// The first scheduled time that is later than `unix`. Both are Unix seconds.
     ///
     /// A fixed time of day occurs once on a day on which daylight saving time starts or ends.

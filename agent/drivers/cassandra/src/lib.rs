@@ -256,14 +256,6 @@ impl Cassandra {
         Self { backups, ..self }
     }
 
-    /// The settings of the user's that are left out because the pilot sets them, in order; for a line in the log.
-    ///
-    /// # Errors
-    /// When what the user gave is no mapping.
-    pub fn left_out(&self) -> Result<Vec<String>, RenderError> {
-        yaml::left_out(&self.settings)
-    }
-
     fn damage(&self) -> MutexGuard<'_, damage::DamageCheck> {
         self.damage.lock().unwrap_or_else(PoisonError::into_inner)
     }

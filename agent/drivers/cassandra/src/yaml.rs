@@ -39,7 +39,7 @@ pub(super) fn seeds(context: &StartContext) -> Result<Vec<IpAddr>, RenderError> 
 ///
 /// # Errors
 /// When what the user gave is no mapping.
-pub(super) fn left_out(settings: &Settings) -> Result<Vec<String>, RenderError> {
+fn left_out(settings: &Settings) -> Result<Vec<String>, RenderError> {
     let own = user_settings(settings)?;
     Ok(own.iter().filter(|(key, value)| is_left_out(settings, key, value)).map(|(key, _)| key.clone()).collect())
 }

@@ -2,8 +2,7 @@
 //! the pods of retired members.
 
 use super::DRIFT;
-use crate::profile::Profile;
-use policies::world::{Drift, ObjectRead, Owned};
+use policies::world::{Drift, ObjectRead};
 use serde_json::{Value, json};
 
 /// The `maxUnavailable` that the pilots have set in place of 1.
@@ -32,15 +31,4 @@ pub fn allow_unavailable((object, found): &(ObjectRead, Value), unavailable: u64
         "spec": { "maxUnavailable": wanted },
     });
     Some(Drift::Changed { object: object.clone(), fields: vec!["spec.maxUnavailable".to_owned()], patch })
-}
-
-/// [`drift`](super::drift) a cluster whose budget must let so many pods be unavailable.
-pub fn drift(
-    profile: &Profile,
-    first: &ObjectRead,
-    owned: &Owned,
-    found: Option<&(ObjectRead, Value)>,
-    unavailable: u64,
-) -> Option<Drift> {
-    super::compare(profile, first, owned, found, unavailable)
 }

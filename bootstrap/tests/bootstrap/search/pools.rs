@@ -158,7 +158,7 @@ fn client_service_leaves_out_dedicated_managers() {
     assert_eq!([&stateful_set(&manifest(&text)), &data, &managers].map(is_endpoint), [false, true, false]);
 
     let found = (object("orders"), service.clone());
-    assert_eq!(drift(&OPENSEARCH, &found.0, &Owned::Service("orders".into()), Some(&found)), None);
+    assert_eq!(drift(&OPENSEARCH, &found.0, &Owned::Service("orders".into()), Some(&found), 1), None);
     let older: Value = serde_json::from_str(
         &managers
             .to_string()

@@ -4,7 +4,7 @@ use super::*;
 use policies::job::summary;
 use policies::plan::Rule;
 use policies::plan::condition::{REPAIR_DELEGATED, REPAIR_OVERDUE};
-use policies::policy::schedule::Schedule;
+use policies::policy::schedule::{Cron, Zone};
 use protocol::database::{DatabasePhase, Disk};
 use protocol::maintenance::RepairHistory;
 use std::time::Duration;
@@ -275,14 +275,15 @@ fn restart_waits_for_the_window_unless_the_member_is_broken_or_versions_are_mixe
 
 #[test]
 fn daily_schedule_fires_once_a_day_across_daylight_saving_time() {
-    let schedule = Schedule::parse("30 2 * * *", "Europe/Berlin").expect("valid");
+    let berlin = Zone::parse("Europe/Berlin").expect("valid");
+    let schedule = Cron::parse("30 2 * * *").expect("valid").in_zone(&berlin);
     let times = std::iter::successors(schedule.next_after(MONDAY), |time| schedule.next_after(*time));
     assert!(times.take(365).map(|time| (time - MONDAY) / DAY).eq(0..365));
 }
 
 #[test]
 fn each_listed_hour_fires_once_a_day_across_daylight_saving_time() {
-    let schedule = Schedule::parse("0 2,14 * * *", "Europe/Berlin").expect("valid");
+    let schedule = Cron::parse("0 2,14 * * *").expect("valid").in_zone(&berlin);
     let times = std::iter::successors(schedule.next_after(MONDAY - 1), |time| schedule.next_after(*time));
     let days = times.take(2 * 365).map(|time| (time - MONDAY) / DAY);
     assert!(days.eq((0..365).flat_map(|day| [day, day])));

@@ -158,11 +158,9 @@ fn settings(bytes: &[u8]) -> Outcome {
         racks: Default::default(),
         replaces: None,
     };
-    let (left_out, program) = (driver.left_out(), driver.program(&context));
-    let Ok(program) = program else {
+    let Ok(program) = driver.program(&context) else {
         return Outcome::Refused;
     };
-    assert!(left_out.is_ok());
     let file = program.files.get("/config/rendered/cassandra.yaml").expect("is rendered");
     let read: Map<String, Value> = serde_saphyr::from_str(file).expect("is YAML");
     let is = |key: &str, value: &str| assert_eq!(read.get(key).and_then(Value::as_str), Some(value), "{key}");

@@ -134,9 +134,7 @@ impl Pilot {
             Ok(Answer::Owned(found)) => {
                 let unavailable = if known.is_closed { 0 } else { 1 + known.vacant_pods as u64 };
                 let drift = match &known.first {
-                    Some(first) => {
-                        rendered::budget::drift(self.setup.profile, first, owned, found.as_ref(), unavailable)
-                    }
+                    Some(first) => rendered::drift(self.setup.profile, first, owned, found.as_ref(), unavailable),
                     None => found.as_ref().and_then(|found| rendered::budget::allow_unavailable(found, unavailable)),
                 };
                 if now < known.raising_until && matches!(owned, Owned::Budget(_)) {
