@@ -46,7 +46,8 @@ mod top;
 mod wait;
 mod why;
 
-pub use grammar::reference;
+pub use grammar::described_commands;
+pub use grammar::help::GROUPS;
 pub use output::Reply;
 
 use std::ffi::OsString;

@@ -1,6 +1,8 @@
 //! `docs/reference/cli.md` matches the command line definitions.
 
-use agent::cli::reference::markdown;
+mod page;
+
+use page::markdown;
 use std::path::Path;
 
 #[test]
@@ -30,4 +32,16 @@ fn every_argument_has_a_description() {
     let rows = page.lines().filter(|line| line.starts_with("| `"));
     let bare: Vec<&str> = rows.filter(|row| row.rsplit(" | ").next().is_some_and(|text| text.len() < 8)).collect();
     assert_eq!(bare, [] as [&str; 0]);
+}
+
+#[test]
+fn every_row_has_as_many_cells_as_its_header() {
+    let separators = |row: &str| row.replace("\\|", "").matches('|').count();
+    let page = markdown();
+    for table in page.split("\n\n").filter(|block| block.starts_with('|')) {
+        let header = table.lines().next().expect("a header");
+        for row in table.lines() {
+            assert_eq!(separators(row), separators(header), "{row}");
+        }
+    }
 }

@@ -2,8 +2,13 @@
 
 #![allow(clippy::unwrap_used, reason = "all of this is tests")]
 
-use agent::http::reference::{self, REGENERATE};
+mod page;
+
+use agent::http::reference;
 use std::path::Path;
+
+/// How the committed files are renewed.
+const REGENERATE: &str = "REGENERATE=1 cargo test -p agent --test agent reference";
 
 /// Compares a generated text with the committed file; writes it instead where that was asked for.
 fn check(name: &str, generated: &str) {
@@ -17,7 +22,7 @@ fn check(name: &str, generated: &str) {
 
 #[test]
 fn the_state_reference_is_not_stale() {
-    check("state.md", &reference::markdown());
+    check("state.md", &page::markdown());
 }
 
 #[test]
@@ -27,7 +32,7 @@ fn the_state_schema_is_not_stale() {
 
 #[test]
 fn every_type_that_the_page_links_to_is_told_on_it() {
-    let page = reference::markdown();
+    let page = page::markdown();
     for link in page.split("](#").skip(1).filter_map(|rest| rest.split(')').next()) {
         assert!(page.to_lowercase().contains(&format!("\n## {link}\n")), "{link}");
     }
@@ -35,7 +40,7 @@ fn every_type_that_the_page_links_to_is_told_on_it() {
 
 #[test]
 fn every_section_of_the_page_has_a_type() {
-    let page = reference::markdown();
+    let page = page::markdown();
     assert!(!page.contains("\nType: anything."), "a type in `DESCRIBED` is not in the schema");
 }
 

@@ -4,7 +4,8 @@ use crate::cli::output::text::quiet;
 use clap::error::ErrorKind;
 use clap::{Arg, Command};
 
-pub(in crate::cli) const GROUPS: [(&str, &[&str]); 6] = [
+/// The commands by task, under the headings of the help.
+pub const GROUPS: [(&str, &[&str]); 6] = [
     ("Inspect", &["list", "status", "why", "top", "dashboard", "doctor", "logs", "errors", "connect"]),
     (
         "Operate",

@@ -5,7 +5,6 @@ pub(super) mod connection;
 pub(super) mod help;
 #[cfg(test)]
 mod manual_tests;
-pub mod reference;
 #[cfg(test)]
 mod tests;
 
@@ -18,6 +17,11 @@ use std::ffi::OsString;
 /// The whole command line, with its help.
 pub(super) fn definition() -> clap::Command {
     help::grouped(Cli::command().mut_subcommands(connection::add_to_group))
+}
+
+/// The whole command line as the help and the reference show it.
+pub fn described_commands() -> clap::Command {
+    help::with_required_operands(definition())
 }
 
 /// Parses a command line, the program's name first. It does no IO.
@@ -47,6 +51,6 @@ fn corrected_help(error: clap::Error, words: &[OsString]) -> clap::Error {
     if error.kind() != ErrorKind::DisplayHelp {
         return error;
     }
-    let corrected = help::with_required_operands(definition()).try_get_matches_from(words).err();
+    let corrected = described_commands().try_get_matches_from(words).err();
     corrected.filter(|corrected| corrected.kind() == ErrorKind::DisplayHelp).unwrap_or(error)
 }

@@ -1,13 +1,13 @@
 //! Generates `docs/reference/cli.md` from the clap definitions.
 
-use super::help::{GROUPS, with_required_operands};
+use agent::cli::{GROUPS, described_commands};
 use clap::builder::StyledStr;
 use clap::{Arg, Command};
 
 const INTRODUCTION: &str = "\
 # The `pilot` command
 
-Generated from the command line definitions by `agent/src/cli/grammar/reference.rs`. `pilot COMMAND --help` prints the same text,
+Generated from the command line definitions by `agent/tests/agent/cli_reference/page.rs`. `pilot COMMAND --help` prints the same text,
 also for the commands that only pods run, such as `pilot agent`.
 ";
 
@@ -17,8 +17,8 @@ const ARGUMENTS: &str = "\n| Argument | Environment | Description |\n| --- | ---
 const SHARED_FROM: usize = 4;
 
 /// The reference page: one section for each command, without hidden flags.
-pub fn markdown() -> String {
-    let mut root = with_required_operands(super::definition()).disable_help_subcommand(true);
+pub(super) fn markdown() -> String {
+    let mut root = described_commands().disable_help_subcommand(true);
     root.build();
     let mut page = INTRODUCTION.to_owned();
     let shared = shared_rows(&root);
@@ -124,19 +124,4 @@ fn sentence(help: &StyledStr) -> String {
 
 fn cell(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ").replace('|', "\\|")
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn every_row_has_as_many_cells_as_its_header() {
-        let separators = |row: &str| row.replace("\\|", "").matches('|').count();
-        let page = super::markdown();
-        for table in page.split("\n\n").filter(|block| block.starts_with('|')) {
-            let header = table.lines().next().unwrap();
-            for row in table.lines() {
-                assert_eq!(separators(row), separators(header), "{row}");
-            }
-        }
-    }
 }
