@@ -283,6 +283,7 @@ fn daily_schedule_fires_once_a_day_across_daylight_saving_time() {
 
 #[test]
 fn each_listed_hour_fires_once_a_day_across_daylight_saving_time() {
+    let berlin = Zone::parse("Europe/Berlin").expect("valid");
     let schedule = Cron::parse("0 2,14 * * *").expect("valid").in_zone(&berlin);
     let times = std::iter::successors(schedule.next_after(MONDAY - 1), |time| schedule.next_after(*time));
     let days = times.take(2 * 365).map(|time| (time - MONDAY) / DAY);
