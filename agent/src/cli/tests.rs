@@ -270,6 +270,7 @@ const RIGHT: [&str; 12] = [
 #[test]
 fn right_arguments_are_taken_with_their_defaults() {
     let (args, entry) = agent(&[&RIGHT[..], &["--seed", "pilots:7302", "--seed", "[::1]:9"]].concat()).check().unwrap();
+    let args = args.settings;
     assert_eq!(args.mesh, "shop/orders");
     assert_eq!(args.state_dir.to_str(), Some("/var/lib/cassandra/pilot"));
     assert_eq!(args.http.to_string(), "0.0.0.0:7300");
@@ -284,7 +285,7 @@ fn right_arguments_are_taken_with_their_defaults() {
 fn a_pod_of_the_other_address_family_listens_on_that_family() {
     let mut args = agent(&RIGHT);
     args.pod_ip = Some("fd00::3".into());
-    assert_eq!(args.check().unwrap().0.http.to_string(), "[::]:7300");
+    assert_eq!(args.check().unwrap().0.settings.http.to_string(), "[::]:7300");
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod origin;
 mod removed;
 mod reverted;
 
+use super::executor::Executor;
 use super::protection::ProtectionGuard;
 use super::settings::AgentSettings;
 use super::vitals::Recorder;
@@ -16,7 +17,6 @@ use crate::access::certificate::{self, MOUNTED_ISSUER};
 use crate::access::secrets::{IfMissing, Secrets};
 use crate::access::{users, within};
 use crate::keyring::SharedKeyRing;
-use crate::launch_client::LauncherClient;
 use bootstrap::access::follow::SourceServer;
 use bootstrap::access::{ACCESS_FILE, ACCESS_VARIABLE, AccessSpec, Generated};
 use bootstrap::database::{self, Profile};
@@ -100,18 +100,18 @@ struct Shared {
 }
 
 impl AccessTasks {
-    pub(super) fn start(
+    pub(super) fn start<M>(
         settings: &AgentSettings,
+        executor: &Executor<M>,
         client: kube::Client,
         keys: SharedKeyRing,
-        tools: LauncherClient,
         recorder: Recorder,
         users_are_settled: watch::Sender<bool>,
-        runtime: &Handle,
     ) -> Self {
+        let runtime = &executor.driver_runtime;
         let shared = Arc::new(Shared {
             client,
-            driver: settings.driver.clone(),
+            driver: executor.driver.clone(),
             namespace: settings.namespace.clone(),
             set: settings.set.clone(),
             pod: settings.pod.to_string(),
@@ -127,9 +127,9 @@ impl AccessTasks {
             noted: tokio::sync::Mutex::default(),
         });
         let mut tasks = JoinSet::new();
-        let profile = database::named(settings.driver.name()).unwrap_or(database::DEFAULT);
+        let profile = database::named(executor.driver.name()).unwrap_or(database::DEFAULT);
         tasks.spawn_on(keep_certificate(shared.clone(), profile), runtime);
-        tasks.spawn_on(import::keep_import(shared.clone(), tools, recorder), runtime);
+        tasks.spawn_on(import::keep_import(shared.clone(), executor.launcher.clone(), recorder), runtime);
         tasks.spawn_on(correct_copied_secrets(shared.clone()), runtime);
         let (edited, edits) = watch::channel(());
         tasks.spawn_on(declared::follow_file(shared.clone(), edited), runtime);

@@ -43,7 +43,9 @@ mod whereabouts;
 use crate::machine::Machine;
 use crate::machine::keeper::MemoryError;
 use crate::machine::kube_client::ApiError;
+use driver_core::Driver;
 use settings::AgentSettings;
+use std::sync::Arc;
 use tokio::runtime::Handle;
 
 /// Why an agent ended.
@@ -87,8 +89,13 @@ pub enum AgentError {
 ///
 /// # Errors
 /// When it cannot start, or must not go on.
-pub async fn run(machine: impl Machine, settings: AgentSettings, driver_runtime: Handle) -> Result<(), AgentError> {
-    let mut agent = startup::start(machine, &settings, driver_runtime).await?;
+pub async fn run(
+    machine: impl Machine,
+    settings: AgentSettings,
+    driver: Arc<dyn Driver>,
+    driver_runtime: Handle,
+) -> Result<(), AgentError> {
+    let mut agent = startup::start(machine, &settings, &driver, driver_runtime).await?;
     agent.run().await?;
     agent.shut_down().await;
     Ok(())

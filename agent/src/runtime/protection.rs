@@ -55,9 +55,9 @@ pub(super) struct ProtectionGuard {
 }
 
 impl ProtectionGuard {
-    pub(super) fn new(settings: &AgentSettings, client: kube::Client) -> Self {
+    pub(super) fn new(settings: &AgentSettings, driver: &Arc<dyn Driver>, client: kube::Client) -> Self {
         Self {
-            driver: settings.driver.clone(),
+            driver: driver.clone(),
             state_dir: settings.state_dir.clone(),
             claims: kube::Api::namespaced(client, &settings.namespace),
             claim: format!("{}-{}", settings.claim_template, settings.pod),

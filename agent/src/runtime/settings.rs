@@ -1,13 +1,12 @@
 //! What an agent is told when it is started.
 
-use driver_core::Driver;
 use policies::world::Kept;
 use protocol::id::{PilotName, Uid};
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
-use std::sync::Arc;
 
-/// Everything an agent needs, checked.
+/// Everything an agent needs beside its driver, checked.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentSettings {
     /// The namespace of the set.
     pub namespace: String,
@@ -43,8 +42,6 @@ pub struct AgentSettings {
     pub seed_file: Option<PathBuf>,
     /// A kubeconfig; without one the pod's own service account is used.
     pub kubeconfig: Option<PathBuf>,
-    /// The database's driver.
-    pub driver: Arc<dyn Driver>,
     /// The port of the database's clients.
     pub client_port: u16,
     /// The database cluster's own name.

@@ -59,13 +59,18 @@ struct Shared {
 
 impl Standby {
     /// `None` for a cluster without a log archive.
-    pub(super) fn start(settings: &AgentSettings, client: kube::Client, tools: LauncherClient) -> Option<Self> {
-        let backups = settings.driver.backups().filter(|backups| backups.standby().is_some())?;
+    pub(super) fn start(
+        settings: &AgentSettings,
+        driver: &Arc<dyn Driver>,
+        client: kube::Client,
+        tools: LauncherClient,
+    ) -> Option<Self> {
+        let backups = driver.backups().filter(|backups| backups.standby().is_some())?;
         let follows = backups.settings().follow.is_some();
         let (sender, report) =
             watch::channel(StandbyReport { copy: follows.then(CopyReport::default), ..StandbyReport::default() });
         let shared = Arc::new(Shared {
-            driver: settings.driver.clone(),
+            driver: driver.clone(),
             address: settings.address,
             name: backups.settings().cluster.clone(),
             sequence: watch::Sender::default(),

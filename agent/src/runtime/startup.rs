@@ -30,8 +30,8 @@ use crate::machine::keeper::Memory;
 use crate::machine::{Machine, SharedClock, keeper};
 use crate::stream::{StreamEvent, StreamSettings, StreamStart, Streams, StreamsHandle};
 use bootstrap::database::{self, Profile};
-use driver_core::UpgradeDriver;
 use driver_core::health::crashes::CrashSigns;
+use driver_core::{Driver, UpgradeDriver};
 use policies::policy::Policy;
 use protocol::health::PilotProblems;
 use protocol::id::{ClusterId, Generation, PilotId};
@@ -58,6 +58,7 @@ const KEY_POLL: Duration = Duration::from_secs(5);
 struct Context<'a, M> {
     machine: &'a M,
     settings: &'a AgentSettings,
+    driver: &'a dyn Driver,
     policy: &'a Policy,
     id: PilotId,
     /// The first nonce of this process.
@@ -77,13 +78,14 @@ struct Stored<M: Machine> {
 pub(super) async fn start<M: Machine>(
     machine: M,
     settings: &AgentSettings,
+    driver: &Arc<dyn Driver>,
     driver_runtime: tokio::runtime::Handle,
 ) -> Result<Agent<M>, AgentError> {
     // This comes first, because PID 1 of a container loses a SIGTERM that arrives before it has a handler.
     let signals = machine.signals().map_err(AgentError::Signals)?;
     let clock = machine.clock();
     let Stored { memory, policy, policy_file } = load(&machine, settings, &clock).await?;
-    let cx = Context::new(&machine, settings, &policy, &memory.durable);
+    let cx = Context::new(&machine, settings, driver.as_ref(), &policy, &memory.durable);
 
     let keys = KeyRingWatch::start(settings.keys.clone(), KEY_POLL).map_err(|e| AgentError::Keys(e.to_string()))?;
     let seeds = Seeds { names: settings.seeds.clone(), file: settings.seed_file.clone() };
@@ -96,8 +98,8 @@ pub(super) async fn start<M: Machine>(
     let (launcher, launcher_events) = LauncherClient::connect(machine.clone(), &settings.launcher);
     let board = Board::new();
     board.set_policy(&policy);
-    board.set_traits(settings.driver.traits());
-    if let Some(profile) = bootstrap::database::named(settings.driver.name()) {
+    board.set_traits(driver.traits());
+    if let Some(profile) = bootstrap::database::named(driver.name()) {
         board.set_tls_directories(profile.tls_directories());
     }
     let (http, endpoints) =
@@ -107,15 +109,15 @@ pub(super) async fn start<M: Machine>(
     let (state_writer, state_writes) = machine.keep(memory.disk);
     let (events, inbox) = mpsc::channel::<Event>(256);
     let pod = settings.pod_uid.clone();
-    let driver_mesh = DriverMesh::start(&settings.driver, settings.address, pod, &streams, &driver_runtime);
+    let driver_mesh = DriverMesh::start(driver, settings.address, pod, &streams, &driver_runtime);
     let users_are_settled = tokio::sync::watch::Sender::default();
-    let protection = ProtectionGuard::new(settings, account.client.clone());
+    let protection = ProtectionGuard::new(settings, driver, account.client.clone());
     let executor = Executor {
         machine: machine.clone(),
         streams,
         api,
         launcher,
-        driver: settings.driver.clone(),
+        driver: driver.clone(),
         driver_mesh,
         place: cx.place(),
         driver_runtime,
@@ -135,15 +137,14 @@ pub(super) async fn start<M: Machine>(
     let mut vitals = Vitals::new(clock.clone());
     let mut access = AccessTasks::start(
         settings,
+        &executor,
         account.client.clone(),
         keys.ring(),
-        executor.launcher.clone(),
         vitals.recorder(),
         users_are_settled,
-        &executor.driver_runtime,
     );
     access.keep_protection_note(protection, &executor.driver_runtime);
-    let standby = super::standby::Standby::start(settings, account.client.clone(), executor.launcher.clone());
+    let standby = super::standby::Standby::start(settings, driver, account.client.clone(), executor.launcher.clone());
     if let Some(file) = &policy_file {
         let pods = kube::Api::namespaced(account.client.clone(), &settings.namespace);
         tokio::spawn(policy_sharing::offer(pods, settings.pod.to_string(), settings.mesh.clone(), file.rejections()));
@@ -154,12 +155,12 @@ pub(super) async fn start<M: Machine>(
     let probe_target = spawn_probes(&executor, pilot.durable());
     if machine.has_real_volume() {
         vitals.watch_volume(&settings.state_dir);
-        vitals.watch_old_data(settings.driver.as_ref());
-        vitals.watch_backup_keys(settings.driver.as_ref(), settings.address);
-        super::top::start(settings, &executor.driver_runtime, executor.board.clone());
-        vitals.watch_signs(&settings.driver, executor.board.clone(), executor.launcher.socket(), own_pod);
+        vitals.watch_old_data(driver.as_ref());
+        vitals.watch_backup_keys(driver.as_ref(), settings.address);
+        super::top::start(settings, driver.clone(), &executor.driver_runtime, executor.board.clone());
+        vitals.watch_signs(driver, executor.board.clone(), executor.launcher.socket(), own_pod);
     }
-    vitals.watch_commits(&settings.driver, &executor.driver_runtime, settings.address, probe_target.subscribe());
+    vitals.watch_commits(driver, &executor.driver_runtime, settings.address, probe_target.subscribe());
     tracing::info!(pilot = %cx.id, policy = %policy.hash(), "pilot started");
 
     let sources = Sources {
@@ -174,7 +175,7 @@ pub(super) async fn start<M: Machine>(
         watches: Watches::new(executor.api.clone(), settings.document),
         file_poll: interval(FILE_POLL),
     };
-    let crash_signs = settings.driver.health().map_or(&CrashSigns::NONE, |health| health.crash_signs());
+    let crash_signs = driver.health().map_or(&CrashSigns::NONE, |health| health.crash_signs());
     Ok(Agent {
         pilot,
         clock,
@@ -190,7 +191,7 @@ pub(super) async fn start<M: Machine>(
         cut_file: settings.cuts.clone().map(CutFile::new),
         probe_target,
         vitals,
-        archive: Archive::new(settings.driver.clone(), settings.address),
+        archive: Archive::new(driver.clone(), settings.address),
         whereabouts: Whereabouts::read(settings, machine.has_real_volume()),
         transfers_data,
         access,
@@ -242,12 +243,18 @@ async fn open_policy(
 }
 
 impl<'a, M: Machine> Context<'a, M> {
-    fn new(machine: &'a M, settings: &'a AgentSettings, policy: &'a Policy, durable: &Durable) -> Self {
+    fn new(
+        machine: &'a M,
+        settings: &'a AgentSettings,
+        driver: &'a dyn Driver,
+        policy: &'a Policy,
+        durable: &Durable,
+    ) -> Self {
         let id = PilotId { name: settings.pod.clone(), generation: durable.generation.unwrap_or(Generation(1)) };
         let mut rng = rand::rng();
         let nonce = rng.random::<u64>();
         let mint = ClusterId::new(format!("{:032x}", rng.random::<u128>()));
-        Self { machine, settings, policy, id, nonce, mint }
+        Self { machine, settings, driver, policy, id, nonce, mint }
     }
 
     async fn start_gossip(
@@ -324,13 +331,13 @@ impl<'a, M: Machine> Context<'a, M> {
 
     /// The model database has no profile of its own, and is deployed like the default one.
     fn profile(&self) -> &'static Profile {
-        database::named(self.settings.driver.name()).unwrap_or(database::DEFAULT)
+        database::named(self.driver.name()).unwrap_or(database::DEFAULT)
     }
 
     /// The state machine's settings. `stream` and `http` are the addresses that were bound.
     fn setup(&self, durable: Durable, stream: SocketAddr, http: SocketAddr) -> Setup {
         let settings = self.settings;
-        let backups = settings.driver.backups();
+        let backups = self.driver.backups();
         Setup {
             id: self.id.clone(),
             pod: settings.pod_uid.clone(),
@@ -345,14 +352,14 @@ impl<'a, M: Machine> Context<'a, M> {
             nonce: self.nonce,
             adopts: settings.adopts,
             document: settings.document,
-            versions: settings.driver.upgrades().map(UpgradeDriver::rules),
-            traits: settings.driver.traits(),
+            versions: self.driver.upgrades().map(UpgradeDriver::rules),
+            traits: self.driver.traits(),
             profile: self.profile(),
             seeds: settings.seeds.clone(),
             rack: Some(settings.rack.clone()),
             has_backups: backups.is_some(),
             restore_from: backups.and_then(|backups| backups.settings().restore_from.clone()),
-            jobs: settings.driver.jobs().map(|jobs| jobs.kinds()).unwrap_or_default(),
+            jobs: self.driver.jobs().map(|jobs| jobs.kinds()).unwrap_or_default(),
         }
     }
 

@@ -7,6 +7,7 @@ use crate::caught::caught;
 use crate::clock::unix_now;
 use crate::http::Board;
 use crate::signs::ledger::Ledger;
+use driver_core::Driver;
 use driver_core::health::scan_pace::ScanPace;
 use driver_core::top::totals::Totals;
 use driver_core::top::{Session, Snapshot, TopDriver, TopResult};
@@ -16,6 +17,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
@@ -60,9 +62,8 @@ pub(crate) fn socket_beside(launcher_socket: &Path) -> PathBuf {
     launcher_socket.with_extension("top")
 }
 
-pub(super) fn start(settings: &AgentSettings, driver_runtime: &Handle, board: Board) {
+pub(super) fn start(settings: &AgentSettings, driver: Arc<dyn Driver>, driver_runtime: &Handle, board: Board) {
     let path = socket_beside(&settings.launcher);
-    let driver = settings.driver.clone();
     let address = settings.address;
     driver_runtime.spawn(async move {
         let top = driver.health().and_then(|health| health.top());

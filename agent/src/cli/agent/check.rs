@@ -3,14 +3,12 @@
 use super::AgentArgs;
 use crate::driver::registry;
 use crate::runtime::settings::AgentSettings;
-use driver_core::{Driver, DriverEntry, DriverFlag};
-use policies::world::Kept;
+use driver_core::{DriverEntry, DriverFlag};
 use protocol::admin::Roles;
 use protocol::id::{PilotName, Uid};
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
-use std::sync::Arc;
 
 /// Ports where none are given.
 const HTTP_PORT: u16 = 7300;
@@ -36,71 +34,16 @@ impl fmt::Display for ArgFaults {
 /// Arguments as meant: valid as far as can be told without looking at files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::cli) struct CheckedArgs {
-    pub set: String,
-    pub namespace: String,
-    pub pod: PilotName,
-    pub pod_uid: Uid,
-    pub pod_ip: IpAddr,
-    pub mesh: String,
+    /// What the runtime is told. The other fields are for the driver and the logs.
+    pub settings: AgentSettings,
     pub data_dir: PathBuf,
-    pub state_dir: PathBuf,
-    pub launcher_socket: PathBuf,
-    pub policy: Option<PathBuf>,
-    pub keys: PathBuf,
-    pub gossip: SocketAddr,
-    pub stream: SocketAddr,
-    pub http: SocketAddr,
-    pub seeds: Vec<String>,
-    pub seed_file: Option<PathBuf>,
-    pub claim_template: String,
     pub database_settings: Option<PathBuf>,
     pub database_credentials: Option<PathBuf>,
     pub database_tls: Option<PathBuf>,
     pub config_dir: PathBuf,
-    pub cluster_name: String,
-    pub data_center: String,
-    pub rack: String,
     pub roles: Roles,
     pub zone: Option<String>,
-    pub client_port: u16,
-    pub kubeconfig: Option<PathBuf>,
-    pub adopt: bool,
-    pub document: Option<Kept>,
     pub json_logs: bool,
-    pub cuts: Option<PathBuf>,
-}
-
-impl CheckedArgs {
-    /// What the runtime is told.
-    pub(super) fn settings(self, driver: Arc<dyn Driver>) -> AgentSettings {
-        AgentSettings {
-            namespace: self.namespace,
-            set: self.set,
-            claim_template: self.claim_template,
-            pod: self.pod,
-            pod_uid: self.pod_uid,
-            address: self.pod_ip,
-            mesh: self.mesh,
-            state_dir: self.state_dir,
-            launcher: self.launcher_socket,
-            policy: self.policy,
-            keys: self.keys,
-            gossip: self.gossip,
-            stream: self.stream,
-            http: self.http,
-            seeds: self.seeds,
-            seed_file: self.seed_file,
-            kubeconfig: self.kubeconfig,
-            driver,
-            client_port: self.client_port,
-            cluster_name: self.cluster_name,
-            data_center: self.data_center,
-            rack: self.rack,
-            adopts: self.adopt,
-            document: self.document,
-            cuts: self.cuts,
-        }
-    }
 }
 
 /// Collects faults while going on.
@@ -323,16 +266,15 @@ impl AgentArgs {
             (Some(set), Some(namespace), Some(pod), Some(pod_uid), Some(pod_ip), Some(keys), Some(entry))
                 if door.faults.is_empty() =>
             {
-                let args = CheckedArgs {
+                let settings = AgentSettings {
                     set: set.to_string(),
                     namespace: namespace.to_string(),
                     pod,
                     pod_uid,
-                    pod_ip,
+                    address: pod_ip,
                     mesh,
-                    data_dir,
                     state_dir,
-                    launcher_socket,
+                    launcher: launcher_socket,
                     policy,
                     keys,
                     gossip,
@@ -341,21 +283,25 @@ impl AgentArgs {
                     seeds,
                     seed_file,
                     claim_template: self.claim_template,
+                    cluster_name,
+                    data_center,
+                    rack,
+                    client_port,
+                    kubeconfig,
+                    adopts: self.adopt,
+                    document: self.document,
+                    cuts,
+                };
+                let args = CheckedArgs {
+                    settings,
+                    data_dir,
                     database_settings,
                     database_credentials,
                     database_tls,
                     config_dir,
-                    cluster_name,
-                    data_center,
-                    rack,
                     roles,
                     zone,
-                    client_port,
-                    kubeconfig,
-                    adopt: self.adopt,
-                    document: self.document,
                     json_logs: self.json_logs,
-                    cuts,
                 };
                 Ok((args, entry))
             }

@@ -1,6 +1,6 @@
 //! The cluster name, datacenter and rack from variables that `pilot inject` copied from the database container.
 
-use super::CheckedArgs;
+use crate::runtime::settings::AgentSettings;
 use anyhow::Context;
 use bootstrap::database::Profile;
 use bootstrap::pod::{DEFAULT_RACK, INHERITED};
@@ -17,21 +17,21 @@ const MARKER: &str = "named-cluster";
 
 /// Replaces each name that no argument has changed with the value of its inherited variable.
 pub(super) fn apply(
-    args: &mut CheckedArgs,
+    settings: &mut AgentSettings,
     profile: &Profile,
     variable: impl Fn(&str) -> Option<String>,
 ) -> anyhow::Result<()> {
     let value = |name: &&str| variable(&format!("{INHERITED}{name}")).filter(|value| !value.is_empty());
     let [cluster, data_center, rack] = profile.name_variables.map(|names| names.iter().find_map(value));
     for (name, default, inherited) in
-        [(&mut args.data_center, DEFAULT_DATA_CENTER, data_center), (&mut args.rack, DEFAULT_RACK, rack)]
+        [(&mut settings.data_center, DEFAULT_DATA_CENTER, data_center), (&mut settings.rack, DEFAULT_RACK, rack)]
     {
         if let Some(inherited) = inherited.filter(|_| name == default) {
             *name = inherited;
         }
     }
-    let directory = &args.state_dir;
-    if args.cluster_name != args.set {
+    let directory = &settings.state_dir;
+    if settings.cluster_name != settings.set {
         // The argument may become a variable later. This start does not depend on the marker.
         if let Err(error) = mark(directory) {
             tracing::warn!(%error, "cannot write {MARKER} in {}", directory.display());
@@ -39,8 +39,8 @@ pub(super) fn apply(
     } else if let Some(cluster) = cluster {
         if holds(directory, MARKER) || !holds(directory, "pilot.state") {
             mark(directory).with_context(|| format!("cannot write {MARKER} in {}", directory.display()))?;
-            args.cluster_name = cluster;
-        } else if cluster != args.set {
+            settings.cluster_name = cluster;
+        } else if cluster != settings.set {
             tracing::warn!(
                 "ignoring the cluster name {cluster:?} in the database container's variables, because this member was created \
                  without it: remove the variable, or new members cannot join"
@@ -76,16 +76,16 @@ mod tests {
             "agent --set=orders --namespace=shop --pod=orders-0 --pod-uid=1 --pod-ip=10.0.0.1 --keys=k {arguments}"
         );
         let matches = AgentArgs::augment_args(clap::Command::new("agent")).get_matches_from(line.split_whitespace());
-        let (mut args, _) = AgentArgs::from_arg_matches(&matches).expect("arguments").check().expect("valid");
-        args.state_dir = state.to_owned();
+        let mut settings = AgentArgs::from_arg_matches(&matches).expect("arguments").check().expect("valid").0.settings;
+        settings.state_dir = state.to_owned();
         let variable = |name: &str| match name {
             "PILOT_INHERITED_CASSANDRA_CLUSTER_NAME" => Some("Shop".to_owned()),
             "PILOT_INHERITED_CASSANDRA_DC" => Some("eu".to_owned()),
             _ => Some(String::new()),
         };
-        apply(&mut args, bootstrap::database::DEFAULT, variable).expect("applied");
+        apply(&mut settings, bootstrap::database::DEFAULT, variable).expect("applied");
         fs::write(state.join("pilot.state"), "").expect("a file");
-        [args.cluster_name, args.data_center, args.rack]
+        [settings.cluster_name, settings.data_center, settings.rack]
     }
 
     #[test]

@@ -153,13 +153,16 @@ pub(super) struct AgentArgs {
 /// Becomes the watchdog of an agent with these arguments.
 fn watch(args: &CheckedArgs, entry: &dyn DriverEntry) -> Done {
     let pod = entry.traits().has_primary.then(|| LabelledPod {
-        kubeconfig: args.kubeconfig.clone(),
-        namespace: args.namespace.clone(),
-        name: args.pod.to_string(),
+        kubeconfig: args.settings.kubeconfig.clone(),
+        namespace: args.settings.namespace.clone(),
+        name: args.settings.pod.to_string(),
     });
     start_logs(args.json_logs)?;
     blocking(async {
-        crate::watchdog::run(args.http, &args.launcher_socket, pod).await.map(Reply::exit).map_err(Error::msg)
+        crate::watchdog::run(args.settings.http, &args.settings.launcher, pod)
+            .await
+            .map(Reply::exit)
+            .map_err(Error::msg)
     })
 }
 
@@ -195,11 +198,11 @@ fn check_and_start(args: AgentArgs) -> Done {
     let restore_from = restore_from.map(|source| if archives_log { with_whole_log(source) } else { source });
     let backups = storage.destination.is_some().then(|| BackupSettings {
         storage,
-        namespace: args.namespace.clone(),
-        cluster: args.set.clone(),
-        pod: args.pod.to_string(),
+        namespace: args.settings.namespace.clone(),
+        cluster: args.settings.set.clone(),
+        pod: args.settings.pod.to_string(),
         restore_from,
-        workspace: args.state_dir.join("backup"),
+        workspace: args.settings.state_dir.join("backup"),
         restore_storage,
         follow,
     });
@@ -209,7 +212,7 @@ fn check_and_start(args: AgentArgs) -> Done {
 
 fn start(mut args: CheckedArgs, entry: &dyn DriverEntry, backups: Option<BackupSettings>) -> anyhow::Result<()> {
     start_logs(args.json_logs)?;
-    driver_core::server_text::start_withholding(&args.launcher_socket, args.pod.as_str());
+    driver_core::server_text::start_withholding(&args.settings.launcher, args.settings.pod.as_str());
     let destination = backups.as_ref().and_then(|backups| backups.storage.destination.as_ref());
     let has_write_options = destination.is_some_and(|destination| destination.has_options());
     let driver = entry.build(driver_args(&args, backups)).map_err(Error::msg)?;
@@ -217,30 +220,30 @@ fn start(mut args: CheckedArgs, entry: &dyn DriverEntry, backups: Option<BackupS
         if has_write_options && profile.backs_up_itself {
             bail!("this server writes its own snapshots: remove --backup-kms-key and --backup-storage-class");
         }
-        inherited::apply(&mut args, profile, |name| std::env::var(name).ok())?;
+        inherited::apply(&mut args.settings, profile, |name| std::env::var(name).ok())?;
     }
     // The mesh runs on one thread, because waking a second one for each message costs more than handling it.
     let start = |builder: &mut Builder| builder.enable_all().build().context("cannot start");
     let (mesh, database) =
         (start(&mut Builder::new_current_thread())?, start(Builder::new_multi_thread().worker_threads(1))?);
-    let result = finish(mesh, runtime::run(Host, args.settings(driver), database.handle().clone()));
+    let result = finish(mesh, runtime::run(Host, args.settings, driver, database.handle().clone()));
     database.shutdown_background();
     result.map_err(Error::msg)
 }
 
 fn driver_args(args: &CheckedArgs, backups: Option<BackupSettings>) -> DriverArgs {
     DriverArgs {
-        pod: args.pod.to_string(),
+        pod: args.settings.pod.to_string(),
         data_dir: args.data_dir.clone(),
         config_dir: args.config_dir.clone(),
         settings_file: args.database_settings.clone(),
-        ring_file: args.policy.as_ref().map(|policy| policy.with_file_name(bootstrap::ring::FILE)),
+        ring_file: args.settings.policy.as_ref().map(|policy| policy.with_file_name(bootstrap::ring::FILE)),
         credentials: args.database_credentials.clone(),
         tls: args.database_tls.clone(),
         roles: args.roles.clone(),
         zone: args.zone.clone(),
-        client_port: args.client_port,
-        adopt: args.adopt,
+        client_port: args.settings.client_port,
+        adopt: args.settings.adopts,
         backups,
     }
 }

@@ -63,13 +63,13 @@ impl Database {
         let (args, entry) = args.check().expect("valid arguments");
         let backups = BackupSettings {
             storage: StorageArgs::default(),
-            namespace: args.namespace.clone(),
-            cluster: args.set.clone(),
-            pod: args.pod.to_string(),
+            namespace: args.settings.namespace.clone(),
+            cluster: args.settings.set.clone(),
+            pod: args.settings.pod.to_string(),
             restore_from: None,
             restore_storage: None,
             follow: None,
-            workspace: args.state_dir.clone(),
+            workspace: args.settings.state_dir.clone(),
         };
         Self { profile, driver: entry.build(driver_args(&args, Some(backups))).expect("a driver") }
     }

@@ -353,10 +353,11 @@ impl Run {
         self.world.tell(format_args!("agent {name}#{number} starts"));
         let machine = Simulated { world: self.world.clone(), life: life.clone(), codec: self.codec.clone() };
         let settings = self.settings(&life);
+        let driver = Arc::new(InProcess { world: self.world.clone(), life: life.clone() });
         let (world, ends) = (self.world.clone(), self.ends.clone());
         tokio::spawn(async move {
             // A task of its own, so that the end of it is told also where it panics.
-            let process = tokio::spawn(run_agent(machine, settings, tokio::runtime::Handle::current()));
+            let process = tokio::spawn(run_agent(machine, settings, driver, tokio::runtime::Handle::current()));
             *super::world::lock(&life.process) = Some(process.abort_handle());
             let ended = process.await;
             let asked_to = life.asked.load(Ordering::Relaxed);
@@ -414,7 +415,6 @@ impl Run {
             kubeconfig: None,
             adopts: false,
             document: None,
-            driver: Arc::new(InProcess { world: self.world.clone(), life: life.clone() }),
             client_port: 9042,
             cluster_name: SET.to_owned(),
             data_center: "datacenter1".to_owned(),
