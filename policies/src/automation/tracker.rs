@@ -17,7 +17,7 @@ pub struct Tracker {
     pub(super) started: BTreeMap<String, (Timestamp, u64)>,
     /// The next moment at which a rule's `for` or cooldown ends.
     next_due: Option<Timestamp>,
-    members_settled: Option<Timestamp>,
+    pub(super) members_settled: Option<Timestamp>,
     /// The last pass that saw a PVC being expanded.
     expansion_seen: Option<Timestamp>,
     pub(super) learner: Learner,
