@@ -56,13 +56,14 @@ impl CheckedValues {
     /// Applies `networkPolicy`, `resizeInPlace` and `monitoring` to the rendered objects.
     pub fn add_chart_objects(&self, objects: &mut Vec<Map>) {
         if self.is("networkPolicy", false) {
-            objects.retain(|object| object.text_at(&["kind"]) != Some("NetworkPolicy"));
+            objects.retain(|object| object.get("kind").and_then(Value::text) != Some("NetworkPolicy"));
         }
         let metadata = &self.loaded.cluster.metadata;
         if self.is("resizeInPlace", true) {
             let name = names::account(&metadata.name);
             let is_pilots_role = |object: &&mut Map| {
-                object.text_at(&["kind"]) == Some("Role") && object.text_at(&["metadata", "name"]) == Some(&name)
+                object.get("kind").and_then(Value::text) == Some("Role")
+                    && object.get("metadata").and_then(Value::name) == Some(&name)
             };
             objects.iter_mut().filter(is_pilots_role).for_each(permissions::allow_resize);
         }
