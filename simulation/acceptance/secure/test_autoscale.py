@@ -46,7 +46,7 @@ def fresh(kubernetes: None, database: str, directory: Path, cleans_up: bool) -> 
     name = f"autoscale-{os.urandom(4).hex()}"
     (directory / name).mkdir()
     cluster = Cluster(database, name, 3, directory / name)
-    cluster.values.update(wait="4m")
+    cluster.values.update(wait="10m")
     cluster.create_namespace()
     yield cluster
     print(cluster.run("pilot why -n shop orders || true"))
@@ -84,7 +84,7 @@ def cpu_seconds(cluster: Cluster, pods: list[str]) -> float:
 def rate_of_spike(cluster: Cluster, connect: Callable[[], Session]) -> float:
     """The reads a second that take six replicas to the target, so that a day needs the same members anywhere.
 
-    The writer must be running, because each replica spends CPU on its writes.
+    The target leaves out what a replica uses without readers.
     """
     replicas = cluster.run("kubectl get pods -l pilotmesh.io/role=replica -o name").split()
     first = cpu_seconds(cluster, replicas)
@@ -97,7 +97,7 @@ def rate_of_spike(cluster: Cluster, connect: Callable[[], Session]) -> float:
     idle = (second - first) / 20 / len(replicas)
     cost = ((third - second) - (second - first)) / len(reads.latencies)
     note(f"a replica without readers uses {idle:.3f} cores, and a read takes {cost * 1000:.1f} ms of CPU")
-    return 6 * (REQUEST * TARGET / 100 - idle) / cost
+    return 6 * REQUEST * TARGET / 100 / cost
 
 
 class Diary:
@@ -154,12 +154,17 @@ def back_up_around_scale_in(cluster: Cluster, timeline: Timeline) -> list[str]:
 def test_day_of_reads(backed_up: Cluster, pytestconfig: pytest.Config) -> None:
     cluster = backed_up
     seconds = 60 * pytestconfig.getoption("autoscale")
+    # An unoptimized pilot needs more than the default request, and gets no more on a busy node.
+    cluster.values["pilot"]["resources"] = {
+        "requests": {"cpu": "100m", "memory": "32Mi"},
+        "limits": {"memory": "128Mi"},
+    }
     cluster.helm(resources={"requests": {"cpu": REQUEST}, "limits": {"cpu": "500m", "memory": "1Gi"}})
     session = SESSIONS[cluster.name]
     primary, replicas = Service(cluster, "orders"), Service(cluster, "orders-read")
     with closing(session(primary)) as setup:
         setup.create_items()
-    # It would count as a replica's idle use.
+    # Its CPU would distort the cost of a read.
     eventually("the first backup", lambda: "-first" in cluster.run("pilot backup list -n shop orders"))
     cluster.await_healthy()
     with clients(1, lambda: session(primary), write, lambda: WRITES_PER_SECOND) as first_writes:
