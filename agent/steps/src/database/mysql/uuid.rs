@@ -3,7 +3,6 @@
 use derive_more::Display;
 use protocol::id::DatabaseIdentity;
 use serde::{Deserialize, Serialize};
-use std::fmt;
 use std::str::FromStr;
 use uuid::fmt::Hyphenated;
 
