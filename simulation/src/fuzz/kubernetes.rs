@@ -344,7 +344,7 @@ fn answer(bytes: &[u8]) -> Outcome {
         }
         Answer::Owned(Some(found)) => {
             if let Some(Drift::Changed { fields, .. }) =
-                rendered::drift(&PROFILE, &found.0, &Owned::Service("c".to_owned()), Some(found))
+                rendered::drift(&PROFILE, &found.0, &Owned::Service("c".to_owned()), Some(found), 1)
             {
                 assert!(fields.iter().all(|field| field.starts_with("spec")), "{fields:?}");
             }
