@@ -235,7 +235,9 @@ def test_shared_load_is_that_of_the_clients(cluster: Cluster, requests: Requests
         stack.enter_context(contained(pilot["databasePid"], 0.5, 2 << 30))
 
     def is_about_none(facts: Facts) -> bool:
-        return facts["cpu.sharedPercent"] <= max(1, facts["cpu.usedPercent"] / 4) and facts["requests.perSecond"] < PROBES
+        return (
+            facts["cpu.sharedPercent"] <= max(1, facts["cpu.usedPercent"] / 4) and facts["requests.perSecond"] < PROBES
+        )
 
     for pilot in cluster.pilots():
         await_facts("no clients", pilot, is_about_none)
@@ -251,7 +253,11 @@ def test_shared_load_is_that_of_the_clients(cluster: Cluster, requests: Requests
 
     def counts_reads(facts: Facts) -> bool:
         added = facts["cpu.usedPercent"] - own
-        return facts["reads.perSecond"] > 50 and facts["cpu.sharedPercent"] > 0.7 * added > 2 and facts["writes.perSecond"] < PROBES
+        return (
+            facts["reads.perSecond"] > 50
+            and facts["cpu.sharedPercent"] > 0.7 * added > 2
+            and facts["writes.perSecond"] < PROBES
+        )
 
     with repeating(requests.read, 0.001):
         await_facts("only reads", cluster.pilot(), counts_reads)
@@ -269,4 +275,6 @@ def test_gets_count_and_show_a_hot_shard(cluster: Cluster, rules: Rules, stack: 
     with steady(lambda: post(cluster, "/hot.shard/_doc/1", None, "GET")) as rate:
         rules.until("one shard", lambda facts: are_counted(facts) and facts["requests.hotShardPercent.sum"] >= 90)
         post(cluster, "/hot.shard/_settings", {"auto_expand_replicas": "0-all"}, "PUT")
-        rules.until("a copy for each member", lambda facts: are_counted(facts) and not facts["requests.hotShardPercent.sum"])
+        rules.until(
+            "a copy for each member", lambda facts: are_counted(facts) and not facts["requests.hotShardPercent.sum"]
+        )
