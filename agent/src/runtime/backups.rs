@@ -159,7 +159,7 @@ async fn upload_step(
     Ok(result.with_notes(is_first.then(|| NO_EARLIER_BACKUP.to_owned()).into_iter().chain(damaged)))
 }
 
-/// The driver sees a task about the whole backup, and gets the queries beside it.
+/// A drill finds its backup as a verification does.
 async fn drill_step(
     driver: &dyn BackupDriver,
     run: &StepRun,
@@ -168,14 +168,13 @@ async fn drill_step(
     meter: &Meter,
     state: &ImportStore,
 ) -> Result<StepResult> {
-    let mut plain = run.clone();
-    plain.task.work = BackupTask::verify(run.task.work.backup());
     if run.task.step == drill::STEP {
         let queries = if queries == [drill::WITHHELD] { recorded_queries(run, state).await? } else { queries.to_vec() };
-        driver.drill(&plain, &queries, context, meter).await
-    } else {
-        driver.run(&plain, context, meter).await
+        return driver.drill(run, &queries, context, meter).await;
     }
+    let mut check = run.clone();
+    check.task.work = BackupTask::verify(run.task.work.backup());
+    driver.run(&check, context, meter).await
 }
 
 /// The queries of a requested drill, which the coordinator does not gossip.

@@ -9,9 +9,9 @@ use crate::backup::{Backup, Repository, Result, io_failure};
 use crate::task_failure::{last_error, refusal};
 use crate::volume::Volume;
 use policies::job::backup::time;
-use protocol::backup::{Failure, LATEST, StepResult};
+use protocol::backup::{BackupTask, Failure, LATEST, StepResult};
 use protocol::launcher::{Program, ToolOutcome};
-use protocol::restore::RestoreTarget;
+use protocol::restore::{RestoreTarget, Source};
 use std::time::Duration;
 
 const TASK_WITHIN: Duration = Duration::from_secs(24 * 3600);
@@ -40,9 +40,9 @@ pub async fn run<D: Drills>(task: &Task<'_, D>, queries: &[String]) -> Result<St
     let target = target(&repository, &backup).await?;
 
     let mut run = task.run.clone();
-    run.task.work.set_backup(backup.marker.name.clone());
-    run.task.work.pin(backup.cluster_id());
-    run.task.work.set_target(target.map(RestoreTarget::time));
+    let source =
+        Source { cluster: None, id: Some(backup.cluster_id().to_owned()), target: target.map(RestoreTarget::time) };
+    run.task.work = BackupTask::Drill { backup: backup.marker.name.clone(), queries: queries.to_vec(), source };
     let task = &Task::new(task.driver, task.settings, &run, task.context, task.meter);
     let needed = D::check(task, &repository, &backup).await?;
     let checked = rehearse(task, needed, queries).await;

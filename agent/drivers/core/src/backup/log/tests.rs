@@ -3,6 +3,7 @@
 mod barriers;
 mod clock;
 mod delayed;
+mod drills;
 mod drops;
 mod finish;
 mod following;
