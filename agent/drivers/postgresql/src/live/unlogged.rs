@@ -5,7 +5,7 @@
 use crate::Postgresql;
 use crate::access::Access;
 use crate::backup::primary::upstream;
-use crate::sql::{Connection, SqlError, literal};
+use crate::sql::{Connection, SqlError, literal, name_column};
 use protocol::unreplicated::TableScan;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -29,8 +29,12 @@ const MOST_TABLES: usize = 5000;
 const MOST_NAMES: usize = 3;
 const LONGEST_NAME: usize = 50;
 
-const TABLES: &str = "SELECT format('%I.%I.%I', current_database(), nspname, relname), pg_relation_filepath(c.oid) \
-    FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE relpersistence = 'u' AND relkind = 'r' ORDER BY 1";
+const TABLES: &str = concat!(
+    "SELECT ",
+    name_column!("format('%I.%I.%I', current_database(), nspname, relname)"),
+    ", pg_relation_filepath(c.oid) \
+    FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE relpersistence = 'u' AND relkind = 'r' ORDER BY 1"
+);
 
 struct Table {
     name: String,
@@ -156,7 +160,7 @@ async fn find(driver: &Postgresql, local: &Connection) -> Result<Vec<Table>, Sql
 async fn tables(access: &Access, database: &str) -> Result<Vec<Table>, SqlError> {
     let query = format!("{TABLES} LIMIT {}", MOST_TABLES + 1);
     let rows = access.supervisor_in(database).await?.rows(&query).await?;
-    Ok(rows.iter().map(|row| Table { name: row.text(0).to_owned(), file: Some(row.text(1).to_owned()) }).collect())
+    Ok(rows.iter().map(|row| Table { name: row.name(0).to_string(), file: Some(row.text(1).to_owned()) }).collect())
 }
 
 /// The size of a file needs no lock. A table whose rows were deleted counts until vacuum has truncated it.

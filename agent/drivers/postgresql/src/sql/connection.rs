@@ -169,20 +169,34 @@ impl Connection {
         let socket = SocketPath::new(path).map_err(unreachable)?;
         let stream = UnixStream::connect(socket.text()).await.map_err(unreachable)?;
         let (client, transport) = config.connect_raw(stream, NoTls).await?;
-        Ok(Self::new(client, transport))
+        Self::begin(client, transport).await
     }
 
     async fn over_tcp(mut config: Config, address: SocketAddr, tls: Option<&Path>) -> Result<Self, SqlError> {
         config.host(address.ip().to_string()).hostaddr(address.ip()).port(address.port());
         let Some(secret) = tls else {
             let (client, transport) = config.connect(NoTls).await?;
-            return Ok(Self::new(client, transport));
+            return Self::begin(client, transport).await;
         };
         let settings = Mounted::read(secret).and_then(|mounted| connect::config(&mounted));
         let settings = settings.map_err(|error| SqlError::Denied(error.to_string()))?;
         config.ssl_mode(SslMode::Require);
         let (client, transport) = config.connect(MakeRustlsConnect::new(settings)).await?;
-        Ok(Self::new(client, transport))
+        Self::begin(client, transport).await
+    }
+
+    /// A database in `SQL_ASCII` converts nothing, but would fail a whole query over one value that is not UTF-8.
+    async fn begin<S, T>(client: Client, transport: tokio_postgres::Connection<S, T>) -> Result<Self, SqlError>
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        let has_any_bytes = transport.parameter("server_encoding") == Some("SQL_ASCII");
+        let session = Self::new(client, transport);
+        if has_any_bytes {
+            session.client.batch_execute("SET client_encoding = 'SQL_ASCII'").await?;
+        }
+        Ok(session)
     }
 
     fn new<S, T>(client: Client, mut transport: tokio_postgres::Connection<S, T>) -> Self

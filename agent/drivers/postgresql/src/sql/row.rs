@@ -1,9 +1,12 @@
 //! One row of a result, as text.
 
-use super::parse_lsn;
+use super::{Name, parse_lsn};
 use election::Lsn;
 use std::str::FromStr;
 use tokio_postgres::SimpleQueryRow;
+
+/// Stands for a value whose bytes are not UTF-8, which the client library does not give out. [`Row::name`] reads any name.
+pub(crate) const NOT_UTF8: &str = "(not UTF-8)";
 
 /// A column that does not exist reads as `NULL`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -11,7 +14,7 @@ pub(crate) struct Row(Vec<Option<String>>);
 
 impl Row {
     pub(super) fn new(row: &SimpleQueryRow) -> Self {
-        let value = |column: usize| row.try_get(column).ok().flatten().map(str::to_owned);
+        let value = |column: usize| row.try_get(column).unwrap_or(Some(NOT_UTF8)).map(str::to_owned);
         Self((0..row.len()).map(value).collect())
     }
 
@@ -23,6 +26,11 @@ impl Row {
     /// Empty for `NULL`.
     pub(crate) fn text(&self, column: usize) -> &str {
         self.get(column).unwrap_or_default()
+    }
+
+    /// The value of a [`super::name_column`].
+    pub(crate) fn name(&self, column: usize) -> Name {
+        Name::from_hex(self.text(column))
     }
 
     /// False for `NULL`.

@@ -8,7 +8,7 @@
 use super::server::Server;
 use super::waiting;
 use crate::container::{TaskError, failed};
-use crate::sql::SqlError;
+use crate::sql::{SqlError, name_column};
 use crate::volume::Files;
 use driver_core::staging;
 use driver_core::volume::{Volume, if_found};
@@ -29,8 +29,12 @@ const PAGE: usize = 8192;
 /// The last two bytes of a page of a GiST index.
 const GIST_PAGE_ID: u16 = 0xFF81;
 const REINDEX_WITHIN: Duration = Duration::from_secs(3600);
-const GIST_INDEXES: &str = "SELECT c.oid::regclass FROM pg_class c JOIN pg_am a ON a.oid = c.relam \
-    WHERE relpersistence = 'u' AND relkind = 'i' AND amname = 'gist'";
+const GIST_INDEXES: &str = concat!(
+    "SELECT ",
+    name_column!("c.oid::regclass"),
+    " FROM pg_class c JOIN pg_am a ON a.oid = c.relam \
+    WHERE relpersistence = 'u' AND relkind = 'i' AND amname = 'gist'"
+);
 
 /// Where the WAL of a cleanly stopped primary ends. The files are valid only there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -96,9 +100,10 @@ async fn rebuild_gist(server: &Server, database: u32) -> Result<(), SqlError> {
     session.set_deadline(REINDEX_WITHIN);
     // No standby follows yet.
     session.execute("SET synchronous_commit = local; SET lock_timeout = '1min'").await?;
-    for index in session.rows(GIST_INDEXES).await? {
-        tracing::info!(database = found.text(0), index = index.text(0), "rebuilding an unlogged GiST index");
-        session.execute(&format!("REINDEX INDEX {}", index.text(0))).await?;
+    for row in session.rows(GIST_INDEXES).await? {
+        let index = row.name(0);
+        tracing::info!(database = found.text(0), %index, "rebuilding an unlogged GiST index");
+        session.execute(&index.statement("REINDEX INDEX ", "")).await?;
     }
     Ok(())
 }

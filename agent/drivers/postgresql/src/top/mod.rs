@@ -8,7 +8,7 @@ mod tables;
 
 use crate::Postgresql;
 use crate::access::{Access, SUPERVISOR};
-use crate::sql::{Connection, Row, SqlError, literal};
+use crate::sql::{Connection, NOT_UTF8, Row, SqlError, literal};
 use driver_core::BoxFuture;
 use driver_core::top::locks::Lock;
 use driver_core::top::totals::Totals;
@@ -210,7 +210,10 @@ async fn sessions(connection: &Connection, own_roles: &str) -> TopResult<Vec<Ses
             wait: row.text(9).to_owned(),
             wait_object: String::new(),
             blocked_by: Vec::new(),
-            statement: row.get(10).unwrap_or("(not UTF-8: read pg_stat_activity in that database)").to_owned(),
+            statement: match row.text(10) {
+                NOT_UTF8 => "(not UTF-8: read pg_stat_activity in that database)".to_owned(),
+                statement => statement.to_owned(),
+            },
             protected: row.flag(11),
         });
     }

@@ -2,7 +2,7 @@
 
 use super::rows;
 use crate::access::{Access, DATABASE};
-use crate::sql::{Connection, Row, SqlError};
+use crate::sql::{Connection, Row, SqlError, name_column};
 use driver_core::top::{Session, TopResult};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -108,12 +108,12 @@ async fn describe(
     addresses: &BTreeSet<Address>,
 ) -> Result<BTreeMap<Address, String>, SqlError> {
     let values: Vec<String> = addresses.iter().map(|(class, id)| format!("({class}::oid, {id}::oid)")).collect();
-    let query =
-        format!("SELECT class, id, pg_describe_object(class, id, 0) FROM (VALUES {}) v (class, id)", values.join(", "));
+    let name = name_column!("pg_describe_object(class, id, 0)");
+    let query = format!("SELECT class, id, {name} FROM (VALUES {}) v (class, id)", values.join(", "));
     let mut names = BTreeMap::new();
     for row in rows(connection, &query).await? {
-        if let (Some(class), Some(id), Some(name)) = (row.number::<u32>(0), row.number::<u32>(1), row.get(2)) {
-            names.insert((class, id), name.to_owned());
+        if let (Some(class), Some(id), Some(_)) = (row.number::<u32>(0), row.number::<u32>(1), row.get(2)) {
+            names.insert((class, id), row.name(2).to_string());
         }
     }
     Ok(names)

@@ -3,7 +3,7 @@
 //! Only an extension reads its present length. The index's file has the length as of the last checkpoint, and the file's growth
 //! since the last vacuum shows a load that is more recent.
 
-use crate::sql::Row;
+use crate::sql::{Row, name_column};
 use driver_core::top::totals::{Ranking, Total};
 
 pub(super) static RANKING: Ranking = Ranking {
@@ -17,7 +17,8 @@ pub(super) static RANKING: Ranking = Ranking {
 };
 
 /// It takes no lock on an index. `nPendingPages` of `GinMetaPageData` is at byte 36 of the file, with its lowest byte first.
-pub(super) const QUERY: &str = "WITH gin AS MATERIALIZED (SELECT c.oid, relnamespace, relname, relpages, \
+pub(super) const QUERY: &str = concat!(
+    "WITH gin AS MATERIALIZED (SELECT c.oid, relnamespace, relname, relpages, \
         pg_relation_filepath(c.oid) AS file, current_setting('block_size')::float8 AS block, \
         coalesce((SELECT option_value::float8 * 1024 FROM pg_options_to_table(reloptions) \
             WHERE option_name = 'gin_pending_list_limit'), pg_size_bytes(current_setting('gin_pending_list_limit'))) AS most, \
@@ -29,10 +30,13 @@ pub(super) const QUERY: &str = "WITH gin AS MATERIALIZED (SELECT c.oid, relnames
             + 16777216.0 * get_byte(bytes, 3)) ELSE 0 END AS written, \
         CASE WHEN fills THEN (pg_stat_file(file, true)).size - block * relpages END AS grown \
         FROM gin, pg_read_binary_file(file, 36, 4, true) AS bytes) \
-    SELECT estimate / 1048576, written / 1048576, most / 1048576, oid, relnamespace::regnamespace || '.' || relname \
-    FROM (SELECT *, greatest(written, least(coalesce(grown, 0), most)) AS estimate FROM sized) e \
-    WHERE estimate >= 1048576 ORDER BY 1 DESC LIMIT 10";
+    SELECT estimate / 1048576, written / 1048576, most / 1048576, oid, ",
+    name_column!("relnamespace::regnamespace || '.' || relname"),
+    " FROM (SELECT *, greatest(written, least(coalesce(grown, 0), most)) AS estimate FROM sized) e \
+    WHERE estimate >= 1048576 ORDER BY 1 DESC LIMIT 10"
+);
 
 pub(super) fn total(database: &str, row: &Row) -> Total {
-    Total::new((database, row.text(3)), (0..3).map(|column| row.number(column)), &[database, row.text(4)])
+    let name = row.name(4).to_string();
+    Total::new((database, row.text(3)), (0..3).map(|column| row.number(column)), &[database, &name])
 }

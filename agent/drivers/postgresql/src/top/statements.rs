@@ -29,6 +29,9 @@ const TEXT_BYTES: &str = "coalesce((pg_stat_file('pg_stat_tmp/pgss_query_texts.s
 /// Stands for a statement whose text is not read.
 const STATEMENT: &str = "coalesce(query, 'queryid ' || queryid)";
 
+/// The SQLSTATEs of a text that is invalid in its encoding, and of one that this database's encoding cannot represent.
+const UNCONVERTIBLE: [&str; 2] = ["22021", "22P05"];
+
 #[derive(Debug, thiserror::Error)]
 enum Unavailable {
     #[error("{LIBRARY} is loaded at the member's next restart, if the image has it and its `track` is not `none`")]
@@ -64,33 +67,57 @@ async fn source(
     )))
 }
 
+/// Runs a query of the [`source`]. The server converts all texts, so one from a database with another encoding can fail it. It is
+/// then run without them.
+async fn read(
+    connection: &Connection,
+    own_roles: &str,
+    mut wants_text: bool,
+    select: &str,
+    end: &str,
+) -> Result<Result<Vec<Row>, Unavailable>, SqlError> {
+    loop {
+        let source = match source(connection, own_roles, wants_text).await? {
+            Ok(source) => source,
+            Err(unavailable) => return Ok(Err(unavailable)),
+        };
+        match rows(connection, &format!("{select} {source} {end}")).await {
+            Err(error) if wants_text && error.code().is_some_and(|code| UNCONVERTIBLE.contains(&code)) => {
+                wants_text = false;
+            }
+            result => return result.map(Ok),
+        }
+    }
+}
+
 pub(super) async fn since_reset(connection: &Connection, own_roles: &str) -> TopResult<Table> {
-    let source = source(connection, own_roles, true).await??;
-    let query = format!(
-        "SELECT total_exec_time / 1000, calls, mean_exec_time, rows, datname, left({STATEMENT}, {LONGEST_STATEMENT}) \
-         {source} ORDER BY total_exec_time DESC LIMIT {RANKED}"
+    let select = format!(
+        "SELECT total_exec_time / 1000, calls, mean_exec_time, rows, datname, left({STATEMENT}, {LONGEST_STATEMENT})"
     );
+    let end = format!("ORDER BY total_exec_time DESC LIMIT {RANKED}");
+    let found = read(connection, own_roles, true, &select, &end).await??;
     let cells = |row: &Row| {
         let time = |column| row.number::<f64>(column);
         let count = |column| row.number::<u64>(column);
         json!([time(0), count(1), time(2), count(3), row.text(4), row.text(5)])
     };
-    Ok(Table::of_statements(rows(connection, &query).await?.iter().map(cells)))
+    Ok(Table::of_statements(found.iter().map(cells)))
 }
 
 /// `None` if statements are not counted. [`since_reset`] says why.
 pub(super) async fn totals(connection: &Connection, own_roles: &str, with_text: bool) -> TopResult<Option<Totals>> {
-    let Ok(source) = source(connection, own_roles, with_text).await? else { return Ok(None) };
     let length = if with_text { LONGEST_STATEMENT } else { 0 };
     let mib = |blocks: &str| format!("sum({blocks})::float8 * current_setting('block_size')::int / 1048576");
     let blocks =
         ["shared_blks_hit", "shared_blks_read", "shared_blks_dirtied", "temp_blks_written"].map(mib).join(", ");
-    let query = format!(
+    let select = format!(
         "SELECT sum(total_exec_time) / 1000, sum(calls), sum(rows), {blocks}, queryid, datname, \
-         min(left({STATEMENT}, {length})) {source} GROUP BY queryid, datname ORDER BY 1 DESC LIMIT {MOST_ROWS}"
+         min(left({STATEMENT}, {length}))"
     );
+    let end = format!("GROUP BY queryid, datname ORDER BY 1 DESC LIMIT {MOST_ROWS}");
+    let Ok(found) = read(connection, own_roles, with_text, &select, &end).await? else { return Ok(None) };
     let total = |row: &Row| {
         Total::new((row.text(7), row.text(8)), (0..7).map(|column| row.number(column)), &[row.text(8), row.text(9)])
     };
-    Ok(Some(Totals { ranking: &RECENT, rows: rows(connection, &query).await?.iter().map(total).collect() }))
+    Ok(Some(Totals { ranking: &RECENT, rows: found.iter().map(total).collect() }))
 }

@@ -2,7 +2,7 @@
 
 use super::{pending_lists, rows};
 use crate::access::{Access, DATABASE};
-use crate::sql::{Connection, Row, SqlError};
+use crate::sql::{Connection, Row, SqlError, name_column};
 use driver_core::top::TopResult;
 use driver_core::top::totals::{MOST_ROWS, Ranking, Total, Totals};
 
@@ -34,12 +34,13 @@ const MOST_INDEXES: usize = 200;
 
 /// It takes no lock on a table. `pg_stat_user_tables` would compute all of its columns for every table before it sorts.
 fn tables_query(most: usize) -> String {
+    let name = name_column!("nspname || '.' || relname");
     format!(
         "{UNCACHED}; SELECT pg_stat_get_tuples_returned(c.oid), pg_stat_get_numscans(c.oid), \
          pg_stat_get_tuples_fetched(c.oid) + \
              (SELECT sum(pg_stat_get_tuples_fetched(indexrelid)) FROM pg_index WHERE indrelid = c.oid), \
          pg_stat_get_tuples_inserted(c.oid) + pg_stat_get_tuples_updated(c.oid) + pg_stat_get_tuples_deleted(c.oid), \
-         pg_stat_get_dead_tuples(c.oid), pg_stat_get_live_tuples(c.oid), c.oid, nspname || '.' || relname \
+         pg_stat_get_dead_tuples(c.oid), pg_stat_get_live_tuples(c.oid), c.oid, {name} \
          FROM (SELECT oid, relnamespace, relname FROM pg_class WHERE relkind IN ('r', 'm') AND oid >= 16384 \
              ORDER BY pg_stat_get_tuples_returned(oid) + pg_stat_get_blocks_fetched(oid) + pg_stat_get_dead_tuples(oid) DESC \
              LIMIT {most}) c JOIN pg_namespace n ON n.oid = relnamespace"
@@ -48,9 +49,10 @@ fn tables_query(most: usize) -> String {
 
 /// An index that makes writes slow has many blocks and few scans.
 fn indexes_query(most: usize) -> String {
+    let name = name_column!("relnamespace::regnamespace || '.' || relname");
     format!(
         "{UNCACHED}; SELECT blocks::float8 * current_setting('block_size')::int / 1048576, pg_stat_get_numscans(c.oid), \
-         c.oid, amname, relnamespace::regnamespace || '.' || relname \
+         c.oid, amname, {name} \
          FROM (SELECT oid, relam, relnamespace, relname, pg_stat_get_blocks_fetched(oid) AS blocks FROM pg_class \
              WHERE relkind = 'i' AND oid >= 16384 ORDER BY blocks DESC LIMIT {most}) c JOIN pg_am a ON a.oid = relam"
     )
@@ -75,10 +77,12 @@ pub(super) async fn totals(access: &Access, connection: &Connection, is_shown: b
             read_in(access, database, &queries).await
         };
         let table = |row: &Row| {
-            Total::new((database, row.text(6)), (0..6).map(|column| row.number(column)), &[database, row.text(7)])
+            let name = row.name(7).to_string();
+            Total::new((database, row.text(6)), (0..6).map(|column| row.number(column)), &[database, &name])
         };
         let index = |row: &Row| {
-            Total::new((database, row.text(2)), [row.number(0), row.number(1)], &[row.text(3), database, row.text(4)])
+            let name = row.name(4).to_string();
+            Total::new((database, row.text(2)), [row.number(0), row.number(1)], &[row.text(3), database, &name])
         };
         match found {
             Ok([of_tables, of_indexes, of_lists]) => {

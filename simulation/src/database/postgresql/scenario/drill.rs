@@ -1,11 +1,10 @@
 //! Restore drills.
 
 use super::{Postgres, all_pods, has_marker, member, primary};
-use crate::database::postgresql::sql::Target;
 use crate::scenario::sandbox::backup::backup;
 use crate::scenario::sandbox::voters::backup::refusal;
 use crate::scenario::sandbox::voters::drill::{self, LATER, NEEDLE, Spots};
-use crate::scenario::sandbox::voters::{Inspector, admin, await_condition, await_no_condition, contacts, eventually};
+use crate::scenario::sandbox::voters::{Inspector, await_condition, await_no_condition, eventually};
 use crate::scenario::sandbox::{Stage, StoryError, failed, must};
 use policies::job::backup::BACKUP_FAILED;
 use std::fs;
@@ -18,9 +17,6 @@ const FOREIGN: &str = "CREATE EXTENSION file_fdw; CREATE SERVER files FOREIGN DA
 
 pub(super) async fn queries_read_the_replayed_copy(stage: &mut Stage) -> Result<(), StoryError> {
     primary(stage)?.execute(FOREIGN).await?;
-    primary(stage)?.execute("CREATE DATABASE legacy TEMPLATE template0 ENCODING SQL_ASCII LOCALE 'C'").await?;
-    let legacy = Target::primary(&contacts(stage), &admin(stage)?).in_database("legacy").client();
-    legacy.execute(r"DO $$ BEGIN EXECUTE format('CREATE TABLE %I ()', E'caf\xe9'); END $$").await?;
     drill::replays_the_log::<Postgres>(stage, &[&has_marker(LATER), "postgres: SELECT count(*) FROM markers;"]).await?;
     let advice = "returned false, 0 or NULL on the restored copy: check the data, or correct the query. \
                   The drill had replayed the log up to 2";

@@ -1,8 +1,8 @@
 //! The lists of scenarios. Each runs on a cluster of its own, with `Setup::Plain` unless it names another setup.
 
 use super::{
-    Postgres, adoption, archive, backup, clients, drill, drops, extensions, failover, operations, outage, restarts,
-    roles, security, settings, slots, subscriptions, unlogged, upgrade, upgrade_faults,
+    Postgres, adoption, archive, backup, clients, drill, drops, encodings, extensions, failover, operations, outage,
+    restarts, roles, security, settings, slots, subscriptions, unlogged, upgrade, upgrade_faults,
 };
 use crate::scenario::ScenarioError;
 use crate::scenario::runner::Needs::{Check, Members, Previous, Setup};
@@ -271,6 +271,7 @@ pub const DRILL: &[Story] = &[
     FORM,
     (Setup, "backup_is_taken", |s| Box::pin(back_up::<Postgres>(s))),
     (Members(3), "queries_read_the_replayed_copy", |s| Box::pin(drill::queries_read_the_replayed_copy(s))),
+    (Members(3), "names_need_not_be_utf8", |s| Box::pin(encodings::names_need_not_be_utf8(s))),
     (Members(3), "interruptions_leave_nothing", |s| Box::pin(drill::interruptions_leave_nothing(s))),
     (Members(3), "missing_extension_fails", |s| Box::pin(drill::missing_extension_fails(s))),
     (Members(3), "held_backups_are_restored", |s| Box::pin(held_backups_are_restored::<Postgres>(s))),

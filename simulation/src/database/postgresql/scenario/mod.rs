@@ -9,6 +9,7 @@ pub(super) mod debian;
 pub(super) mod django;
 mod drill;
 mod drops;
+mod encodings;
 mod extensions;
 pub(super) mod failover;
 mod jdbc;

@@ -1,7 +1,7 @@
 //! Keeps an import's unopened copies out of a restore.
 
 use super::refused;
-use super::whole::{DATABASES, HAS_OBJECTS};
+use super::whole::{DATABASES, HAS_OBJECTS, can_open};
 use crate::backup::part::Move;
 use crate::container::TaskError;
 use crate::container::private::PrivateServer;
@@ -21,7 +21,7 @@ pub(super) async fn leave_out(launch: &Launch, server: &PrivateServer) -> Result
     // Every cluster begins with some empty databases.
     for database in server.client.rows(DATABASES).await? {
         let name = database.text(0);
-        if database.flag(1) && !server.connect(name).await?.row(HAS_OBJECTS).await?.flag(0) {
+        if can_open(&database) && !server.connect(name).await?.row(HAS_OBJECTS).await?.flag(0) {
             staged.open.remove(name);
         }
     }

@@ -1,14 +1,14 @@
 //! Has PostgreSQL check the extensions, tables, indexes and pages of a drill's copy.
 
 use super::corrupt;
-use super::whole::DATABASES;
+use super::whole::{DATABASES, can_open};
 use super::{explained, refused};
 use crate::backup::files;
 use crate::container::binaries::Binaries;
 use crate::container::private::PrivateServer;
 use crate::container::{TaskError, failed};
 use crate::launch::Launch;
-use crate::sql::{Connection, literal};
+use crate::sql::{Connection, literal, name_column};
 use driver_core::server_text::withhold;
 use protocol::cause::bad_data;
 use std::path::Path;
@@ -19,12 +19,14 @@ const LIBRARIES: &str = "SELECT DISTINCT probin FROM pg_proc p JOIN pg_language 
 const HAS_AMCHECK: &str = "SELECT EXISTS (SELECT FROM pg_available_extensions WHERE name = 'amcheck')";
 /// The user's own installation may be of an older version, or in any schema.
 const INSTALL_AMCHECK: &str = "DROP EXTENSION IF EXISTS amcheck CASCADE; CREATE EXTENSION amcheck SCHEMA pg_catalog";
-/// The heaps and valid B-trees, and whether each is an index. A name in `SQL_ASCII` need not be UTF-8, so its bytes are escaped.
-const RELATIONS: &str = "SELECT c.oid, CASE getdatabaseencoding() WHEN 'SQL_ASCII' \
-    THEN encode(convert_to(c.oid::regclass::text, 'SQL_ASCII'), 'escape') ELSE c.oid::regclass::text END, relkind = 'i' \
-    FROM pg_class c JOIN pg_am a ON a.oid = relam \
+/// The heaps and valid B-trees, and whether each is an index.
+const RELATIONS: &str = concat!(
+    "SELECT c.oid, ",
+    name_column!("c.oid::regclass"),
+    ", relkind = 'i' FROM pg_class c JOIN pg_am a ON a.oid = relam \
     LEFT JOIN pg_index ON indexrelid = c.oid WHERE relpersistence = 'p' \
-    AND (amname = 'heap' AND relkind IN ('r', 'm', 't') OR amname = 'btree' AND relkind = 'i' AND indisvalid AND indisready)";
+    AND (amname = 'heap' AND relkind IN ('r', 'm', 't') OR amname = 'btree' AND relkind = 'i' AND indisvalid AND indisready)"
+);
 const ADD_EXTENSION: &str = "use an image that has it, or drop it and take a new backup";
 const REPAIR: &str = "check the member that took the backup, repair or replace it, and take a new backup";
 
@@ -32,7 +34,7 @@ const REPAIR: &str = "check the member that took the backup, repair or replace i
 pub(super) async fn check_databases(server: &PrivateServer) -> Result<String, TaskError> {
     let has_amcheck = server.client.row(HAS_AMCHECK).await?.flag(0);
     let mut relations = 0;
-    for database in server.client.rows(DATABASES).await?.iter().filter(|database| database.flag(1)) {
+    for database in server.client.rows(DATABASES).await?.iter().filter(|database| can_open(database)) {
         let name = database.text(0);
         load_extensions(&server.connect(name).await?, name).await?;
         if has_amcheck {
@@ -70,7 +72,8 @@ async fn check_relations(session: &Connection, database: &str) -> Result<usize, 
         } else {
             format!("SELECT format('block %s: %s', blkno, msg) FROM verify_heapam({oid}::oid::regclass, true)")
         };
-        let problem = format!("{} in the database {database:?} is corrupt", relation.text(1).escape_debug());
+        let problem =
+            format!("{} in the database {database:?} is corrupt", relation.name(1).to_string().escape_debug());
         let faults = session.rows(&check).await.map_err(|error| corrupt(error, &problem, REPAIR))?;
         if let Some(fault) = faults.first().and_then(|row| row.get(0)) {
             return Err(bad_data(format!("{problem} ({}): {REPAIR}", withhold(fault))).into());

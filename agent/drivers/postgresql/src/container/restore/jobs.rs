@@ -21,7 +21,7 @@ pub(super) async fn turn_off(launch: &Launch, server: &PrivateServer) -> Result<
         return Ok(notes);
     }
     let databases = server.client.rows(super::whole::DATABASES).await?;
-    for database in databases.iter().filter(|database| database.flag(1)) {
+    for database in databases.iter().filter(|database| super::whole::can_open(database)) {
         let name = database.text(0);
         notes.extend(turn_off_in(&server.connect(name).await?, name).await?);
     }

@@ -10,7 +10,7 @@ use crate::container::private::PrivateServer;
 use crate::container::{TaskError, failed};
 use crate::dialect;
 use crate::launch::Launch;
-use crate::sql::{Connection, SqlError, identifier, literal, session_options};
+use crate::sql::{Connection, SqlError, identifier, literal, name_column, session_options};
 use driver_core::backup::notes::about;
 use driver_core::backup::require_space;
 use driver_core::backup::staging::Staging;
@@ -22,11 +22,19 @@ use tokio::process::Command;
 
 const DATABASES: &str = "SELECT datname FROM pg_database WHERE datname <> 'template0' ORDER BY 1";
 /// The relations whose rows a load does not bring back, and whether each is a materialized view.
-const NOT_COPIED: &str = "SELECT oid::regclass, relkind = 'm' FROM pg_class \
-                          WHERE (relkind = 'm' AND relispopulated) OR (relkind = 'r' AND relpersistence = 'u') ORDER BY oid";
+const NOT_COPIED: &str = concat!(
+    "SELECT ",
+    name_column!("oid::regclass"),
+    ", relkind = 'm' FROM pg_class \
+     WHERE (relkind = 'm' AND relispopulated) OR (relkind = 'r' AND relpersistence = 'u') ORDER BY oid"
+);
 /// The tables whose rows `pg_dump` copies in full. With `pg_catalog` alone in the search path, their names are qualified.
-const TABLES: &str = "SELECT c.oid::regclass FROM pg_class c WHERE relkind = 'r' AND relpersistence <> 't' AND c.oid >= 16384 \
-                      AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND deptype = 'e')";
+const TABLES: &str = concat!(
+    "SELECT ",
+    name_column!("c.oid::regclass"),
+    " FROM pg_class c WHERE relkind = 'r' AND relpersistence <> 't' AND c.oid >= 16384 \
+     AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND deptype = 'e')"
+);
 /// A loaded database is on the volume as its files, and for a while as the WAL that has written them.
 const COPIES: u64 = 2;
 const LONGEST_ERROR: usize = 250;
@@ -66,9 +74,9 @@ pub(super) async fn part(
         not_copied.extend(server.connect(&staged).await?.rows(NOT_COPIED).await?);
         loaded.push(Loaded { names, oid });
     }
-    let views = not_copied.iter().filter(|row| row.flag(1)).map(|row| row.text(0));
+    let views = not_copied.iter().filter(|row| row.flag(1)).map(|row| row.name(0));
     notes.extend(about("these materialized views are computed again, and may differ from the backup's:", views));
-    let unlogged = not_copied.iter().filter(|row| !row.flag(1)).map(|row| row.text(0));
+    let unlogged = not_copied.iter().filter(|row| !row.flag(1)).map(|row| row.name(0));
     notes.extend(about("these unlogged tables are empty:", unlogged));
     Ok(Proof { loaded, notes })
 }
@@ -193,8 +201,8 @@ pub(crate) fn first_error(output: &Output) -> String {
 /// Checks that every table has as many rows as in the backup.
 async fn compare(saved: &Connection, loaded: &Connection, database: &str) -> Result<(), TaskError> {
     for table in saved.rows(TABLES).await? {
-        let table = table.text(0);
-        let count = format!("SELECT count(*) FROM ONLY {table}");
+        let table = table.name(0);
+        let count = table.query("SELECT count(*) FROM ONLY ", "");
         let (expected, found) = tokio::try_join!(saved.row(&count), loaded.row(&count))?;
         if found != expected {
             return Err(refused(format!(

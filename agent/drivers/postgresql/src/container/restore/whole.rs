@@ -7,7 +7,7 @@ use crate::container::accounts::{self, Attributes};
 use crate::container::private::PrivateServer;
 use crate::launch::Launch;
 use crate::live::versions::OUTDATED_COLLATIONS;
-use crate::sql::{Connection, Row, SqlError, UNLIMITED, literal};
+use crate::sql::{Connection, NOT_UTF8, Row, SqlError, UNLIMITED, literal};
 use driver_core::backup::notes::{about, listed};
 
 /// Each database, and whether it takes connections. A limit of -2 marks one whose `DROP DATABASE` was interrupted.
@@ -33,12 +33,17 @@ fn names(rows: &[Row]) -> impl Iterator<Item = String> {
     rows.iter().map(|row| row.text(0).escape_debug().to_string())
 }
 
+/// Whether a row of [`DATABASES`] is of one that the pilots can log in to. The client library sends only UTF-8.
+pub(super) fn can_open(database: &Row) -> bool {
+    database.flag(1) && database.text(0) != NOT_UTF8
+}
+
 /// Refuses a cluster with data unless the user `replaces` it. Returns what the restore will do.
 pub(super) async fn check_replaceable(launch: &Launch, replaces: bool) -> Result<Vec<String>, TaskError> {
     let local = launch.access.supervisor().await?;
     let mut used = Vec::new();
     for database in local.rows(DATABASES).await? {
-        if !database.flag(1) || may_have_data(has_objects(launch, database.text(0)).await)? {
+        if !can_open(&database) || may_have_data(has_objects(launch, database.text(0)).await)? {
             used.push(database);
         }
     }
@@ -91,7 +96,9 @@ pub(super) async fn prepare(launch: &Launch, server: &PrivateServer) -> Result<V
     let mut tables = 0;
     let mut with_unlogged = Vec::new();
     let mut collations = Vec::new();
-    for database in client.rows(DATABASES).await?.into_iter().filter(|database| database.flag(1)) {
+    let databases = client.rows(DATABASES).await?;
+    let has_unreadable_name = databases.iter().any(|database| database.text(0) == NOT_UTF8);
+    for database in databases.into_iter().filter(can_open) {
         let name = database.text(0);
         let problem = format!("cannot read the database {name:?} of the backup");
         let connection = server.connect(name).await?;
@@ -119,6 +126,9 @@ pub(super) async fn prepare(launch: &Launch, server: &PrivateServer) -> Result<V
     notes.extend(about("REINDEX what uses these collations, whose version has changed:", names(&collations)));
     notes.extend(about("unlogged tables are empty in", names(&with_unlogged)));
     notes.extend(undecided);
+    if has_unreadable_name {
+        notes.push("a database is restored without checks, because its name is not UTF-8".to_owned());
+    }
     notes.push(format!("{tables} tables are staged"));
     accounts::apply(client, launch, Attributes::Keep).await?;
     Ok(notes)
