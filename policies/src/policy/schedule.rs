@@ -110,7 +110,8 @@ impl Zone {
         let now = timestamp(unix)?;
         let unchanged = self.0.to_offset(self.before_last_change(now)?).to_datetime(now);
         let is_skipped = matches!(self.0.to_ambiguous_timestamp(unchanged).offset(), AmbiguousOffset::Gap { .. });
-        if is_skipped { minute_of_week(unchanged) } else { None }
+        let went_forward = unchanged < self.0.to_datetime(now);
+        if went_forward && is_skipped { minute_of_week(unchanged) } else { None }
     }
 
     /// The last second before the latest change of the clocks.
