@@ -10,7 +10,7 @@ use policies::plan::{Action, Reason, Rule};
 use policies::policy::automation::Outcome;
 use policies::policy::automation::rule::Step;
 use policies::policy::{Limits, Policy};
-use policies::world::{ObservedState, SCALED_BY_RULE};
+use policies::world::{ObservedState, RuleFacts, SCALED_BY_RULE};
 use protocol::id::{OperationId, Uid};
 use protocol::record::{ClusterState, Operation, OperationKind};
 use protocol::scaling::RuleState;
@@ -31,6 +31,8 @@ const FURTHER_DECISIONS: usize = 5;
 pub(super) struct Replay {
     policy: Arc<Policy>,
     tracker: Tracker,
+    /// The tracker's result in the last pass, without its durations.
+    evaluated: RuleFacts,
     now: Timestamp,
     /// The cluster state, with what the decisions have written so far.
     record: Option<ClusterState>,
@@ -48,6 +50,7 @@ impl Replay {
         Self {
             policy: Arc::new(policy),
             tracker: Tracker::settled_since(Timestamp::default()),
+            evaluated: RuleFacts::default(),
             now: START,
             record: None,
             grown_at: None,
@@ -74,7 +77,8 @@ impl Replay {
             self.now = self.now.plus(SECOND);
             world.clock = clock.map(|unix| unix.saturating_add(self.now.since(from).as_secs()));
             // Rules read the time in whole minutes.
-            if self.tracker.is_due(self.now) || world.clock.is_some_and(|unix| unix.is_multiple_of(60)) {
+            let is_new_minute = world.clock.is_some_and(|unix| unix.is_multiple_of(60));
+            if self.tracker.is_due(self.now) || (is_new_minute && self.time_matters(&world)) {
                 self.pass(&mut world)?;
             }
         }
@@ -83,6 +87,12 @@ impl Replay {
         self.results.states += 1;
         self.results.seconds = until.since(START).as_secs();
         Ok(())
+    }
+
+    /// Whether a pass could end differently than the last, although only time has passed. This costs a fraction of a pass.
+    fn time_matters(&mut self, world: &ObservedState) -> bool {
+        let is_waiting = self.results.rules.iter().any(|result| result.state == RuleState::Held && !result.has_acted);
+        is_waiting || without_durations(self.tracker.update(self.now, world)) != self.evaluated
     }
 
     /// Gives a state the policy, and what the decisions have written. Its members and its running work stay as they were.
@@ -137,6 +147,7 @@ impl Replay {
         world.set.automation.grown_at = self.grown_at;
         world.set.automation.cpu_changed_at = self.cpu_changed_at;
         world.rules = self.tracker.update(self.now, world);
+        self.evaluated = without_durations(world.rules.clone());
         for status in self.tracker.statuses(self.now, world, limits) {
             if !matches!(status.state, RuleState::Due | RuleState::Held) {
                 self.requested.remove(&status.name);
@@ -177,6 +188,11 @@ impl Replay {
             self.results.note(format!("the coordinator would also act by itself: {}", reason.fact));
         }
     }
+}
+
+/// The tracker itself says when one of these has become long enough.
+fn without_durations(rules: RuleFacts) -> RuleFacts {
+    RuleFacts { members_settled_for: Duration::ZERO, volumes_settled_for: Duration::ZERO, ..rules }
 }
 
 /// The same state with an operation that changes no size, and so says nothing about how long a join takes.

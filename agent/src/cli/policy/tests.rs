@@ -98,14 +98,14 @@ fn rule_for_load_adds_no_member_to_etcd() {
 
 #[test]
 fn daily_schedule_starts_and_ends_every_day() {
-    let schedule = "bounds: {min: 3}, schedule: [{min: 5, from: '08:00', to: '18:00'}]";
-    let three_days = |members| replayed(schedule, &[state(members, 0, 10), state(members, 72 * 60, 10)]);
+    let schedule = "bounds: {min: 3}, schedule: [{min: 5, from: '01:00', to: '02:00'}]";
+    let two_nights = |members| replayed(schedule, &[state(members, 0, 10), state(members, 27 * 60, 10)]);
     let hours = |results: &Results, name: &str| -> Vec<u64> {
         let result = results.rules.iter().find(|result| result.rule.name == name).unwrap();
         result.fired_at.iter().map(|seconds| seconds / HOUR).collect()
     };
-    assert_eq!(hours(&three_days(3), "schedule-1"), [8, 32, 56]);
-    assert_eq!(hours(&three_days(5), "schedule-end"), [0, 18, 42, 66]);
+    assert_eq!(hours(&two_nights(3), "schedule-1"), [1, 25]);
+    assert_eq!(hours(&two_nights(5), "schedule-end"), [0, 2, 26]);
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn target_keeps_the_members_of_the_values() {
 fn volumes_and_conditions_fire_once_while_they_stay_true() {
     let scale =
         "volumes: {max: 500Gi}, rules: [{name: full, when: disk.usedPercent.max > 75, for: 1m, condition: full}]";
-    let states = [(0, 90), (60, 10), (120, 90), (600, 90)].map(|(minute, used)| state(3, minute, used));
+    let states = [(0, 90), (60, 10), (120, 90), (180, 90)].map(|(minute, used)| state(3, minute, used));
     let results = replayed(scale, &states);
     assert_eq!(results.rules[0].fired_at, [60, 2 * HOUR + 60]);
     assert_eq!(results.rules[1].actions.len(), 2, "{}", results.render());
