@@ -11,12 +11,17 @@ pub(super) const CLIENT_CONNECTIONS: &str = "postgresql_client_connections";
 
 /// The pilots run fewer transactions in a second. The rest is of clients whose sessions were too short to be seen.
 const MOST_OWN_RATE: f64 = 10.0;
+/// The same on the primary, which they watch more closely.
+const MOST_OWN_RATE_OF_PRIMARY: f64 = 30.0;
 
-/// Workers of these two kinds run the clients' queries.
-const QUERY: &str = "SELECT count(*) FILTER (WHERE is_client), count(*) FILTER (WHERE is_client AND datid = here), \
+/// Workers of these two kinds run the clients' queries. A standby synchronizes its slots in a session with its own name.
+/// A session that is still logging in has no database.
+const QUERY: &str = "SELECT count(datid) FILTER (WHERE is_client), count(*) FILTER (WHERE is_client AND datid = here), \
     pg_stat_get_db_xact_commit(here) + pg_stat_get_db_xact_rollback(here), \
-    string_agg(pid::text, ' ') FILTER (WHERE NOT is_client AND backend_type NOT IN ('parallel worker', 'io worker')) \
-    FROM (SELECT pid, datid, backend_type, backend_type = 'client backend' AND application_name NOT LIKE 'pilotmesh%' AS is_client \
+    string_agg(pid::text, ' ') FILTER (WHERE NOT is_client AND backend_type NOT IN ('parallel worker', 'io worker')), \
+    pg_is_in_recovery()::int \
+    FROM (SELECT pid, datid, backend_type, backend_type = 'client backend' \
+        AND application_name !~* '^pilotmesh|^v[0-9a-f]{16}_t[0-9]+$|slotsync worker$' AS is_client \
         FROM pg_stat_get_activity(NULL)) AS processes, \
     (SELECT oid AS here FROM pg_database WHERE datname = current_database()) AS own GROUP BY here";
 
@@ -34,7 +39,8 @@ impl OwnLoad {
     pub(super) async fn read(&mut self, connection: &Connection) -> Result<([Figure; 2], OwnThreads), SqlError> {
         let row = connection.poll_row(QUERY).await?;
         let has_no_client = row.number::<u32>(1) == Some(0);
-        self.add(Instant::now(), row.number(2).filter(|_| has_no_client));
+        let most = if row.number::<u32>(4) == Some(0) { MOST_OWN_RATE_OF_PRIMARY } else { MOST_OWN_RATE };
+        self.add(Instant::now(), row.number(2).filter(|_| has_no_client), most);
         let figures = [
             gauge(CLIENT_CONNECTIONS, "Open connections of clients.", row.number(0).unwrap_or_default()),
             counter(
@@ -46,9 +52,9 @@ impl OwnLoad {
         Ok((figures, OwnThreads::Listed(row.text(3).split(' ').filter_map(|pid| pid.parse().ok()).collect())))
     }
 
-    fn add(&mut self, now: Instant, total: Option<f64>) {
+    fn add(&mut self, now: Instant, total: Option<f64>, most_per_second: f64) {
         if let (Some((at, before)), Some(total)) = (self.last, total) {
-            self.transactions += (total - before).clamp(0.0, MOST_OWN_RATE * (now - at).as_secs_f64());
+            self.transactions += (total - before).clamp(0.0, most_per_second * (now - at).as_secs_f64());
         }
         self.last = total.map(|total| (now, total));
     }
@@ -64,7 +70,7 @@ mod tests {
         let start = Instant::now();
         let mut own = OwnLoad::default();
         let mut after = |seconds, total| {
-            own.add(start + Duration::from_secs(seconds), total);
+            own.add(start + Duration::from_secs(seconds), total, MOST_OWN_RATE);
             own.transactions
         };
         assert_eq!([after(0, Some(100.0)), after(2, Some(104.0))], [0.0, 4.0]);
