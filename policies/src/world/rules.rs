@@ -9,6 +9,7 @@ use protocol::admin::{AdminReport, Drain, Goal, Lag, MemberRole};
 use protocol::id::PilotName;
 use protocol::record::ClusterState;
 use protocol::report::DatabaseReport;
+use std::collections::BTreeSet;
 
 /// Why a step cannot be taken now: the rule, and the message.
 pub(crate) type Objection = (Rule, String);
@@ -55,6 +56,11 @@ pub(crate) trait DatabaseRules: Sync {
     /// Whether this member has neither usable data nor a primary to copy it from. It cannot vote until it has.
     fn lacks_data(&self, _report: &AdminReport) -> bool {
         false
+    }
+
+    /// The roles of this StatefulSet's members, in the database's own terms.
+    fn roles(&self, _world: &ObservedState, _set: &str) -> BTreeSet<String> {
+        BTreeSet::new()
     }
 
     /// Whether the members of this StatefulSet hold data.

@@ -4,14 +4,15 @@
 //! the size of its volume, and nothing else sets the size.
 
 use crate::cli::cluster::state::PilotState;
+use policies::automation::preview::present_pool;
 use policies::database::DatabaseTraits;
 use policies::job::cleanup;
 use policies::world::amounts::{Amount, Amounts};
 use policies::world::declared_size::MEMBERS;
 use policies::world::digests::Digests;
 use policies::world::{
-    ClaimFacts, ClaimSize, DocumentFacts, Expansion, Kept, ObjectRead, ObservedState, PilotFacts, PodFacts, Pool,
-    PoolSize, RecordFacts, ResourceVersion, Scaled, SetAutomation, SetFacts, Template,
+    ClaimFacts, ClaimSize, DocumentFacts, Expansion, Kept, ObjectRead, ObservedState, PilotFacts, PodFacts,
+    RecordFacts, ResourceVersion, Scaled, SetAutomation, SetFacts, Template,
 };
 use protocol::backup::{Assignment, BackupsRecord, Task};
 use protocol::epoch::Epoch;
@@ -179,7 +180,7 @@ fn declare_size(world: &mut ObservedState, members: Option<u32>) {
     if !world.racks.sets.is_empty() {
         world.racks.named = world.sets().map(|set| set.object.name.clone()).collect();
         if world.traits.has_roles {
-            world.racks.pools = world.sets().map(|set| (set.object.name.clone(), pool(world, set))).collect();
+            world.racks.pools = world.sets().map(|set| (set.object.name.clone(), present_pool(world, set))).collect();
             return;
         }
         world.document = Some(resource(&world.set.object.name, members.unwrap_or(size)));
@@ -187,12 +188,6 @@ fn declare_size(world: &mut ObservedState, members: Option<u32>) {
     let Some(members) = members else { return };
     world.set.requests.insert(MEMBERS.to_owned(), members.to_string());
     world.set.automation.scaled = (members != size).then_some(Scaled { from: members, to: size });
-}
-
-fn pool(world: &ObservedState, set: &SetFacts) -> Pool {
-    let mut pilots = world.pilots.iter().filter(|(name, _)| name.set() == set.object.name);
-    let roles = pilots.find_map(|(_, pilot)| Some(pilot.report.database.search.as_ref()?.roles.clone()));
-    Pool { roles: roles.unwrap_or_default(), size: PoolSize::Fixed(set.replicas), ..Pool::default() }
 }
 
 /// Racks take their sizes from a cluster resource.
