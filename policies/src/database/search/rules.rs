@@ -58,6 +58,10 @@ impl DatabaseRules for SearchRules {
         roles::managers(world, record).collect()
     }
 
+    fn roles(&self, world: &ObservedState, set: &str) -> protocol::search::Roles {
+        roles::of_set(world, set).clone()
+    }
+
     fn holds_data(&self, world: &ObservedState, set: &str) -> bool {
         roles::gets_shards(roles::of_set(world, set))
     }
