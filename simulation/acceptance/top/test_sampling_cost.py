@@ -6,6 +6,7 @@ import os
 import statistics
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from signal import SIGCONT, SIGSTOP
@@ -83,6 +84,57 @@ def test_benchmark_of_sampling_under_pgbench(cluster: Cluster, stack: ExitStack,
         for what, values in zip(["throughput", "transactions per CPU second"], zip(*ratios, strict=True), strict=True):
             margin = 2 * statistics.stdev(values) / math.sqrt(pairs)
             note(f"{script}: {statistics.geometric_mean(values):.3f} ± {margin:.3f} of the {what}, in {pairs} pairs")
+
+
+def exact_cpu_seconds(pid: int) -> float:
+    return int(Path(f"/proc/{pid}/schedstat").read_text().split()[0]) / 1e9
+
+
+def test_benchmark_of_sampling_side_by_side(cluster: Cluster, stack: ExitStack, pytestconfig: pytest.Config) -> None:
+    """Sessions with and without statistics run at the same time, so a machine whose speed varies slows both alike."""
+    login = cluster.login("postgres")
+    pgbench = [f"{installed_at('postgresql', '18')}/pgbench", f"-h{login.host}", "-Upostgres"]
+    run(*pgbench, "-i", "-s5", "shop", PGPASSWORD=login.password)
+    administrator = connect(cluster, stack, login)
+    pilots = f"SELECT pid FROM pg_stat_activity WHERE application_name = 'pilotmesh' AND usename <> '{SUPERVISOR}'"
+
+    def transactions(script: str, name: str, options: str) -> int:
+        arguments = ["-n", f"-b{script}", "-c4", "-T10", "shop"]
+        report = run(*pgbench, *arguments, PGPASSWORD=login.password, PGOPTIONS=options, PGAPPNAME=name)
+        return int(report.split("actually processed: ")[1].split()[0])
+
+    def backends(name: str) -> list[int]:
+        query = f"SELECT pid FROM pg_stat_activity WHERE application_name = '{name}'"
+        return [int(pid) for pid in administrator.sql(query)]
+
+    def ratio(script: str, order: list[str]) -> float:
+        """The transactions in a second of CPU time. The pilot's sessions count against the sampled ones."""
+        options = {"sampled": "", "plain": WITHOUT_STATISTICS}
+        before = {int(pid): exact_cpu_seconds(int(pid)) for pid in administrator.sql(pilots)}
+        used = {}
+        with ThreadPoolExecutor() as pool:
+            runs = {name: pool.submit(transactions, script, name, options[name]) for name in order}
+            pids = {name: [] for name in order}
+            # A backend's time is gone once it has exited.
+            while not all(each.done() for each in runs.values()):
+                for name in order:
+                    if len(pids[name]) < 4:
+                        pids[name] = backends(name)
+                for pid in [*before, *pids["sampled"], *pids["plain"]]:
+                    with suppress(FileNotFoundError, ProcessLookupError):
+                        used[pid] = exact_cpu_seconds(pid) - before.get(pid, 0)
+                time.sleep(0.02)
+        assert [len(each) for each in pids.values()] == [4, 4]
+        pids["sampled"] += before
+        rates = {name: runs[name].result() / sum(used.get(pid, 0) for pid in pids[name]) for name in order}
+        return rates["sampled"] / rates["plain"]
+
+    rounds = max(2, pytestconfig.getoption("benchmark") // 50)
+    for script in ["tpcb-like", "select-only"]:
+        orders = [["sampled", "plain"], ["plain", "sampled"]]
+        ratios = [ratio(script, orders[each % 2]) for each in range(rounds)]
+        margin = 2 * statistics.stdev(ratios) / math.sqrt(rounds)
+        note(f"{script}: {statistics.geometric_mean(ratios):.3f} ± {margin:.3f} side by side, in {rounds} rounds")
 
 
 def mebibytes(pid: int) -> float:
