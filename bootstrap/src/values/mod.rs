@@ -25,6 +25,10 @@ use policies::policy::nearest;
 use policies::policy::yaml::Dialect;
 use schemars::generate::SchemaSettings;
 use serde_json::Value;
+use std::sync::LazyLock;
+
+/// Building it takes longer than any check.
+static SCHEMA: LazyLock<Result<Value, SchemaFault>> = LazyLock::new(values_schema);
 
 /// Stands for the release's name and namespace, which only Helm knows.
 const RELEASE: &str = "release";
@@ -96,9 +100,9 @@ impl ChartValues {
         as_the_chart_reads(&mut self.root);
         let (profile, mut faults) = self.database()?;
         faults.extend(removed_defaults(profile, &written));
-        let schema = values_schema()?;
-        let own = chart_only(profile, &schema);
-        faults.extend(self.check_chart_only(profile, &schema, &own));
+        let schema = SCHEMA.as_ref().map_err(SchemaFault::clone)?;
+        let own = chart_only(profile, schema);
+        faults.extend(self.check_chart_only(profile, schema, &own));
 
         let mut resource = self.resource(profile, &own);
         if !is_named {
