@@ -44,7 +44,7 @@ const FORMULAS: &[(Measure, Formula)] = &[
     (Measure::ConnectionsPercent, Formula::Percent(Sign::Connections, Sign::ConnectionLimit)),
     (Measure::SharedConnections, Formula::Scaled(Sign::SharedConnections, 1.0)),
     (Measure::Requests, Formula::Rest(Sign::Requests, &[Sign::OwnRequests])),
-    (Measure::HotShard, Formula::Scaled(Sign::HotShard, 1.0)),
+    (Measure::Hotspot, Formula::Scaled(Sign::Hotspot, 1.0)),
     (Measure::RequestLatency, Formula::Scaled(Sign::Latency, 1000.0)),
     (Measure::RequestLatency, Formula::Scaled(Sign::LatencyP99, 1000.0)),
     (Measure::RequestLatency, Formula::ZeroBeside(Sign::Requests)),

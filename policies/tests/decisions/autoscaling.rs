@@ -290,7 +290,7 @@ fn load_that_leaves_half_of_the_replicas_unused_adds_none() {
 fn hot_shard_adds_no_members_and_is_no_demand_for_more() {
     let scale = "bounds: {min: 3, max: 7}, target: {requestsPerSecond: 15}";
     let with_shares = |shares: &[f64]| {
-        Cluster::postgresql(3, scale).with(REQUESTS, &[0.0, 40.0, 40.0]).with("requests.hotShardPercent", shares)
+        Cluster::postgresql(3, scale).with(REQUESTS, &[0.0, 40.0, 40.0]).with("requests.hotspotPercent", shares)
     };
     let replicas = |Cluster { world }: &Cluster| {
         let sample = Sample::of(&world.member_reports(), &world.admin, &world.health);
@@ -298,7 +298,7 @@ fn hot_shard_adds_no_members_and_is_no_demand_for_more() {
         demand.replicas_for(demand.shared)
     };
     let hot = with_shares(&[0.0, 100.0, 95.0]);
-    hot.after(30).assert_rule("target-out", RuleState::Unshared, "one shard has that load");
+    hot.after(30).assert_rule("target-out", RuleState::Unshared, "one part of the data has that load");
     assert_eq!((hot.after(30).size(), replicas(&hot)), (None, 2));
     let divisible = with_shares(&[0.0, 100.0, 50.0]);
     assert_eq!((divisible.after(30).size(), replicas(&divisible)), (Some(5), 6));

@@ -273,8 +273,8 @@ def test_gets_count_and_show_a_hot_shard(cluster: Cluster, rules: Rules, stack: 
         return all(0.7 < facts[f"{name}.perSecond.sum"] / rate() < 1.3 for name in ["requests", "reads"])
 
     with steady(lambda: post(cluster, "/hot.shard/_doc/1", None, "GET")) as rate:
-        rules.until("one shard", lambda facts: are_counted(facts) and facts["requests.hotShardPercent.sum"] >= 90)
+        rules.until("one shard", lambda facts: are_counted(facts) and facts["requests.hotspotPercent.sum"] >= 90)
         post(cluster, "/hot.shard/_settings", {"auto_expand_replicas": "0-all"}, "PUT")
         rules.until(
-            "a copy for each member", lambda facts: are_counted(facts) and not facts["requests.hotShardPercent.sum"]
+            "a copy for each member", lambda facts: are_counted(facts) and not facts["requests.hotspotPercent.sum"]
         )

@@ -12,7 +12,7 @@ pub(crate) const SIGNS: Sources = &[
     (Sign::Connections, Source::Sum(&["search_http_connections"])),
     (Sign::SharedConnections, Source::Sum(&["search_http_connections"])),
     (Sign::Running, Source::Sum(&["search_running_queries"])),
-    (Sign::HotShard, Source::Sum(&[HOT_SHARD])),
+    (Sign::Hotspot, Source::Sum(&[HOT_SHARD])),
     (Sign::Queued, Source::Sum(&["search_pool_queued_tasks"])),
     (Sign::Rejections, Source::Rate(&["search_rejections", "search_breaker_trips"])),
     (Sign::Heap, Source::Sum(&["search_heap_used_bytes"])),

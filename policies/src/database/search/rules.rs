@@ -32,7 +32,7 @@ impl DatabaseRules for SearchRules {
             Measure::HeapPercent,
             Measure::Connections,
             Measure::SharedConnections,
-            Measure::HotShard,
+            Measure::Hotspot,
             Measure::RequestLatency,
             Measure::Queued,
             Measure::Rejections,

@@ -8,7 +8,7 @@ use protocol::scaling::Reading;
 /// A replica below this share of the target is left out by the load.
 const UNUSED_SHARE: f64 = 0.25;
 /// From this share on, one shard is a member's whole load.
-const HOT_SHARD_PERCENT: f64 = 90.0;
+const HOTSPOT_PERCENT: f64 = 90.0;
 /// A replica that is further behind may get no reads for that reason alone.
 const LAGGING_MILLIS: f64 = 1000.0;
 
@@ -99,12 +99,12 @@ impl<'a> Spread<'a> {
         let fact = self.measure.shared_part().name();
         let excess = format!("`{fact}` is {} on {}", Reading::rounded(*most)?, busiest.name);
 
-        let has_hot_shard =
-            |member: &MemberSample| member.value(Measure::HotShard).is_some_and(|share| share >= HOT_SHARD_PERCENT);
+        let has_hotspot =
+            |member: &MemberSample| member.value(Measure::Hotspot).is_some_and(|share| share >= HOTSPOT_PERCENT);
         // A connection belongs to no shard.
-        if self.measure != Measure::Connections && busy.iter().all(|(member, _)| has_hot_shard(member)) {
+        if self.measure != Measure::Connections && busy.iter().all(|(member, _)| has_hotspot(member)) {
             return Some(format!(
-                "{excess}, but one shard has that load, so more members would not help: give its index more shards or replicas"
+                "{excess}, but one part of the data has that load, so more members would not help: split it, or give it more replicas"
             ));
         }
 

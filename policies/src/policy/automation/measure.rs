@@ -53,7 +53,7 @@ measures! {
     ConnectionsPercent "connections.usedPercent" Load "The same as a percentage of the server's limit.",
     SharedConnections "connections.shared" Load "The connections that another member could take.",
     Requests "requests.perSecond" Load "The clients' transactions, statements or operations.",
-    HotShard "requests.hotShardPercent" State "The share of them that goes to one shard, and that a new member would get no copy for.",
+    Hotspot "requests.hotspotPercent" State "The share of them that goes to one part of the data, and that a new member would get no copy for.",
     RequestLatency "requests.latencyMillis" Load "Their mean duration, or the 99th percentile if the server has no mean. 0 without requests.",
     Queued "requests.queued" Load "Requests in the server's queues.",
     Rejections "requests.rejectedPerSecond" Load "Requests that full queues or circuit breakers reject.",

@@ -112,7 +112,7 @@ impl ScaleRule {
         // The whole stands in for a part that is unknown, and explains one that is small.
         measures.extend(self.when.measures().into_iter().filter_map(Measure::whole));
         if !self.goals.is_empty() {
-            measures.push(Measure::HotShard);
+            measures.push(Measure::Hotspot);
         }
         if matches!(self.step, Step::Grow(Growth { to_last: Some(_), .. })) {
             measures.push(Measure::HoursUntilFull);

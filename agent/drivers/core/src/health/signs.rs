@@ -25,7 +25,7 @@ pub enum Sign {
     /// The requests that run now, if the server counts the time of a request only at its end.
     Running,
     /// The percentage of requests that go to one shard, and that a new member would get no copy for.
-    HotShard,
+    Hotspot,
     /// The requests a second that write.
     Writes,
     /// The mean duration of a read.
