@@ -254,8 +254,8 @@ def test_shared_load_is_that_of_the_clients(cluster: Cluster, requests: Requests
     def counts_reads(facts: Facts) -> bool:
         added = facts["cpu.usedPercent"] - own
         return (
-            facts["reads.perSecond"] > 3 * PROBES
-            and facts["cpu.sharedPercent"] > 0.7 * added > 0.5
+            facts["reads.perSecond"] > 50
+            and facts["cpu.sharedPercent"] > 0.7 * added > 2
             and facts["writes.perSecond"] < PROBES
         )
 
