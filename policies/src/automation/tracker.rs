@@ -1,7 +1,7 @@
 //! What a coordinator remembers about rules between reconcile passes.
 
 use super::forecast::Learner;
-use super::{sample, scale, volumes};
+use super::{request, sample, scale, volumes};
 use crate::policy::automation::{RuleTimers, Truth};
 use crate::world::{ObservedState, RuleFacts};
 use protocol::time::Timestamp;
@@ -18,6 +18,8 @@ pub struct Tracker {
     /// The next moment at which a rule's `for` or cooldown ends.
     next_due: Option<Timestamp>,
     pub(super) members_settled: Option<Timestamp>,
+    /// Whether the last pass saw a requested size for which no rule is left.
+    saw_orphan: bool,
     /// The last pass that saw a PVC being expanded.
     expansion_seen: Option<Timestamp>,
     pub(super) learner: Learner,
@@ -43,6 +45,12 @@ impl Tracker {
         let forecast = self.learner.update(now, world, &facts.record, &sample, &mut outcomes);
         self.note_starts(now, world.clock);
 
+        // The load may still need the members, so a policy that was dropped by mistake has a whole cooldown to return.
+        let sees_orphan = world.sets().any(|set| request::is_orphaned(world, set));
+        if sees_orphan && !self.saw_orphan {
+            self.members_settled = None;
+        }
+        self.saw_orphan = sees_orphan;
         // A rule that became due under the load of a restore or an import must not act the moment that it ends.
         if scale::unsettled(world, &facts.record).is_some() || scale::bulk_work(world, &facts.record).is_some() {
             self.members_settled = None;

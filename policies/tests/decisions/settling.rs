@@ -17,6 +17,7 @@ use protocol::scaling::RuleState;
 use protocol::time::Timestamp;
 use serde_json::Value;
 use std::sync::Arc;
+use std::time::Duration;
 
 const MORE: &str = "rules: [{name: more, when: cluster.members < 7, for: 0s, add: 4}]";
 const FEWER: &str = "rules: [{name: fewer, when: 'true', for: 0s, remove: 4}]";
@@ -220,6 +221,16 @@ fn size_returns_to_members_once_no_rule_is_left() {
     let mut cluster = with_members(&cluster, 3);
     assert_eq!(wanted(&mut cluster), 3);
     assert_eq!(cluster.world.set.automation, Default::default());
+}
+
+#[test]
+fn removal_of_the_last_rule_starts_the_cooldown_over() {
+    let (mut world, mut tracker) = watched(&scaled_out(Some(3)).world);
+    assert_eq!(world.rules.members_settled_for, Duration::from_hours(1));
+    world.policy = Arc::default();
+    let mut settled_after = |wait: Duration| tracker.update(AN_HOUR.plus(wait), &world).members_settled_for;
+    assert_eq!(settled_after(Duration::ZERO), Duration::ZERO);
+    assert_eq!(settled_after(Duration::from_mins(30)), Duration::from_mins(30));
 }
 
 #[test]
