@@ -11,7 +11,7 @@ pub(crate) const SIGNS: Sources = &[
     (Sign::Latency, Source::Ratio("search_request_seconds", &["search_requests"])),
     (Sign::Connections, Source::Sum(&["search_http_connections"])),
     (Sign::SharedConnections, Source::Sum(&["search_http_connections"])),
-    (Sign::Running, Source::Sum(&["search_running_queries"])),
+    (Sign::Running, Source::Sum(&["search_pool_active_tasks"])),
     (Sign::Hotspot, Source::Sum(&[HOT_SHARD])),
     (Sign::Queued, Source::Sum(&["search_pool_queued_tasks"])),
     (Sign::Rejections, Source::Rate(&["search_rejections", "search_breaker_trips"])),
@@ -55,6 +55,12 @@ const MILLIS: Parts = &[
     ("query", &["/indices/search/query_time_in_millis"]),
     ("get", &["/indices/get/time_in_millis"]),
     ("index", &["/indices/indexing/index_time_in_millis"]),
+];
+/// Unlike the times above, these include the fetch phase and ingest pipelines.
+const ACTIVE: Parts = &[
+    ("search", &["/thread_pool/search/active"]),
+    ("write", &["/thread_pool/write/active"]),
+    ("get", &["/thread_pool/get/active"]),
 ];
 const QUEUED: Parts = &[
     ("search", &["/thread_pool/search/queue"]),
@@ -135,6 +141,7 @@ pub(crate) fn of_node(node: &Value) -> Vec<Figure> {
     let mut figures = vec![
         by("request", REQUESTS, counter("search_requests", "Shard queries, gets and indexed documents.", 0.0)),
         time,
+        by("pool", ACTIVE, gauge("search_pool_active_tasks", "Tasks that run now.", 0.0)),
         by("pool", QUEUED, gauge("search_pool_queued_tasks", "Tasks that wait for a thread.", 0.0)),
         by("by", REJECTED, counter("search_rejections", "Requests that found a queue or buffer full.", 0.0)),
         by("breaker", TRIPPED, counter("search_breaker_trips", "Requests that a circuit breaker has stopped.", 0.0)),
@@ -143,7 +150,6 @@ pub(crate) fn of_node(node: &Value) -> Vec<Figure> {
     for (path, name, help) in [
         ("/jvm/mem/heap_used_in_bytes", "search_heap_used_bytes", "The used part of the heap."),
         ("/jvm/mem/heap_max_in_bytes", "search_heap_size_bytes", "The largest size of the heap."),
-        ("/indices/search/query_current", "search_running_queries", "Shard queries that run now."),
         ("/http/current_open", "search_http_connections", "Open HTTP connections, including the pilot's."),
     ] {
         figures.extend(number(path).map(|value| gauge(name, help, value)));
@@ -189,6 +195,14 @@ fn check_shards(open: f32, limit: f32) -> Option<Bottleneck> {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn work_outside_the_query_phase_counts_as_running() {
+        let pools = json!({ "search": { "active": 1 }, "write": { "active": 2 } });
+        let figures = of_node(&json!({ "indices": { "search": { "query_current": 0 } }, "thread_pool": pools }));
+        let active = figures.iter().find(|figure| figure.name == "search_pool_active_tasks").unwrap();
+        assert_eq!(active.parts, [("search", 1.0), ("write", 2.0)]);
+    }
 
     #[test]
     fn shard_limit_follows_the_data_nodes_and_the_strongest_setting() {
