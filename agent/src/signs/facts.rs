@@ -1,6 +1,6 @@
 //! Turns vital signs into the facts that the policy's rules read, and keeps the last hour of them for `pilot policy test`.
 
-use super::history::{History, SAMPLES, push};
+use super::history::{History, MarkKind, SAMPLES, push};
 use driver_core::health::signs::Sign;
 use policies::database::DatabaseTraits;
 use policies::policy::automation::measure::{Measure, NOT_FILLING_HOURS};
@@ -13,6 +13,9 @@ use std::collections::{BTreeMap, VecDeque};
 /// A minute of samples. A dip in the usage must not start a rule's `for` over.
 const FORECAST_GRACE: usize = 12;
 const PER_GIB: f64 = 1.0 / (1 << 30) as f64;
+/// The clients count as having at least this share of the CPU request. Otherwise writes that use up the limit would make a
+/// trace of other work look like overload.
+const LEAST_FOR_CLIENTS: f64 = 0.25;
 
 /// How a measure follows from the signs.
 #[derive(Clone, Copy)]
@@ -21,6 +24,8 @@ enum Formula {
     Scaled(Sign, f64),
     /// The first sign as a percentage of the second.
     Percent(Sign, Sign),
+    /// The shared CPU as a percentage of this sign, or of what the limit leaves the clients if that is less.
+    ClientsCpu(Sign),
     /// The first sign without the others, which may be missing.
     Rest(Sign, &'static [Sign]),
     /// Zero, if this other sign shows that the member is being measured. A mean over no requests is missing, for example.
@@ -32,8 +37,8 @@ const FORMULAS: &[(Measure, Formula)] = &[
     (Measure::CpuPercent, Formula::Percent(Sign::Cpu, Sign::CpuRequest)),
     // Kubernetes takes the limit as the request if there is none.
     (Measure::CpuPercent, Formula::Percent(Sign::Cpu, Sign::CpuLimit)),
-    (Measure::SharedCpu, Formula::Percent(Sign::SharedCpu, Sign::CpuRequest)),
-    (Measure::SharedCpu, Formula::Percent(Sign::SharedCpu, Sign::CpuLimit)),
+    (Measure::SharedCpu, Formula::ClientsCpu(Sign::CpuRequest)),
+    (Measure::SharedCpu, Formula::ClientsCpu(Sign::CpuLimit)),
     (Measure::CpuCores, Formula::Scaled(Sign::Cpu, 1.0)),
     (Measure::CpuThrottled, Formula::Scaled(Sign::Throttled, 100.0)),
     (Measure::CpuThrottled, Formula::ZeroBeside(Sign::Cpu)),
@@ -78,6 +83,12 @@ impl Formula {
         match self {
             Self::Scaled(one, factor) => Some(sign(one)? * factor),
             Self::Percent(part, whole) => Some((100.0 * sign(part)? / sign(whole)?).round()),
+            Self::ClientsCpu(request) => {
+                let request = sign(request)?;
+                let left = sign(Sign::CpuLimit).unwrap_or(f64::INFINITY) - sign(Sign::OwnCpu).unwrap_or_default();
+                let available = left.max(LEAST_FOR_CLIENTS * request).min(request);
+                Some((100.0 * sign(Sign::SharedCpu)? / available).round())
+            }
             Self::Rest(all, parts) => {
                 let others: f64 = parts.iter().filter_map(|part| sign(*part)).sum();
                 Some(sign(all)? - others).map(|rest| if rest > 0.0 { rest } else { 0.0 })
@@ -91,7 +102,14 @@ impl Formula {
 ///
 /// The forecast uses only the last `undisturbed` samples. A join or a restore fills a volume quickly, and then stops.
 pub(crate) fn readings(history: &History, traits: &DatabaseTraits, is_primary: bool, undisturbed: usize) -> Readings {
-    let sign = |sign: Sign| Some(f64::from(history.value(sign, 0))).filter(|value| value.is_finite());
+    let has_backup = history.is_running(MarkKind::Backup);
+    let sign = |sign: Sign| {
+        // A backup takes whatever the limit leaves, and must not add members by that.
+        if has_backup && sign == Sign::OwnCpu {
+            return None;
+        }
+        Some(f64::from(history.value(sign, 0))).filter(|value| value.is_finite())
+    };
     let mut values = BTreeMap::new();
     for (measure, formula) in FORMULAS {
         let is_wanted = traits.has_measure(*measure) && (traits.has_primary || !OF_TRAFFIC.contains(measure));
@@ -190,6 +208,31 @@ mod tests {
         assert_eq!(percent(&[(Sign::Cpu, 0.75), (Sign::CpuRequest, 0.5), (Sign::CpuLimit, 1.0)]), Some(150.0));
         assert_eq!(percent(&[(Sign::Cpu, 0.75), (Sign::CpuLimit, 1.0)]), Some(75.0));
         assert_eq!(percent(&[(Sign::Cpu, 0.75)]), None);
+    }
+
+    /// The fact of a member that has requested one core.
+    fn shared_percent(history: &mut History, shared: f64, own: f64, limit: f64) -> f64 {
+        let used = [(Sign::SharedCpu, shared), (Sign::OwnCpu, own)];
+        history.record(0, &[used, [(Sign::CpuRequest, 1.0), (Sign::CpuLimit, limit)]].concat());
+        readings(history, &TRAITS, false, 1)["cpu.sharedPercent"].value()
+    }
+
+    #[test]
+    fn shared_cpu_is_a_share_of_what_the_limit_leaves_the_clients() {
+        let history = &mut History::default();
+        assert_eq!(shared_percent(history, 0.5, 0.5, 1.0), 100.0);
+        assert_eq!(shared_percent(history, 0.5, 0.5, 2.0), 50.0);
+        assert_eq!(shared_percent(history, 0.5, 0.5, f64::NAN), 50.0);
+        assert_eq!(shared_percent(history, 0.01, 0.99, 1.0), 4.0);
+    }
+
+    #[test]
+    fn backup_that_uses_up_the_limit_raises_no_shared_cpu() {
+        let history = &mut History::default();
+        history.mark(0, MarkKind::Backup, "a backup started".to_owned());
+        assert_eq!(shared_percent(history, 0.3, 0.7, 1.0), 30.0);
+        history.end_marks(MarkKind::Backup, 0);
+        assert_eq!(shared_percent(history, 0.3, 0.7, 1.0), 100.0);
     }
 
     #[test]

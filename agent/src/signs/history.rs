@@ -83,6 +83,11 @@ impl History {
         }
     }
 
+    /// Whether work of this kind has begun, and not ended.
+    pub(super) fn is_running(&self, kind: MarkKind) -> bool {
+        self.marks.iter().any(|mark| mark.kind == kind && mark.ended.is_none())
+    }
+
     /// The value so many samples ago. NaN, for one that was not measured, is neither above nor below any threshold.
     pub(crate) fn value(&self, sign: Sign, ago: usize) -> f32 {
         self.signs.get(&sign).and_then(|series| series.iter().rev().nth(ago)).copied().unwrap_or(f32::NAN)
