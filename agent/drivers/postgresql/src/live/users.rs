@@ -100,7 +100,7 @@ impl UsersDriver for Postgresql {
                 return Err(OwnerError::RestoredObjects(grant.database.clone()).into());
             }
             let granted = self.replace_grant(&session, &user.username, role.last, grant).await;
-            // A restored role has no password. It gets one unless it may have more than its access.
+            // A new or restored role has no password. It gets one unless it may have more than its access.
             let is_not_owner = |error: &AccountError| matches!(error.downcast_ref(), Some(OwnerError::Other(_)));
             let is_admitted = granted.as_ref().err().is_none_or(|error| !role.has_password && is_not_owner(error));
             // Last, because the URLs of an entry that fails keep the old password.
@@ -327,9 +327,10 @@ async fn find_or_create_role(session: &Connection, user: &Credentials) -> Result
     let mark = row.text(1).strip_prefix(COMMENT);
     match new_verifier(user, &row).await? {
         Some(verifier) if !exists => {
-            let create = format!("CREATE ROLE {} LOGIN PASSWORD {}", identifier(&user.username), literal(&verifier));
+            // Its password follows its privileges, because any role may connect to a database that the pilots did not create.
+            let create = format!("CREATE ROLE {} LOGIN", identifier(&user.username));
             session.execute(&format!("{create}; {}", comment(&user.username, "{}"))).await?;
-            Ok(Role { last: None, has_password: true, new_verifier: None })
+            Ok(Role { last: None, has_password: false, new_verifier: Some(verifier) })
         }
         Some(_) if mark.is_none() => Err(Refusal::Taken.into()),
         new_verifier => {
