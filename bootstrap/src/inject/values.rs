@@ -11,6 +11,7 @@ use crate::manifest::{Map, Value};
 use crate::values::injected::Manifest;
 use crate::values::{ChartValues, CheckedValues, ValuesError};
 use policies::policy::fault::{Fault, FaultKind, Position};
+use protocol::defaults::Field;
 
 /// The flags that messages name, each with the value that replaces it. A flag precedes those that it begins with.
 const FLAGS: [(&str, &str); 9] = [
@@ -51,12 +52,13 @@ pub fn inject_with_values(
     let set = Value::from(plain);
     let claims = set.list_at(&["spec", "volumeClaimTemplates"]);
     let claim = claims.iter().find(|claim| claim.text_at(&["metadata", "name"]) == Some(&found.claim));
+    let has_derived_size = injection::size::wanted(given).is_some();
     let manifest = Manifest {
         profile: found.profile,
         set: &set,
         container: find(&set, &in_container(&found.container, &[])).unwrap_or(&Value::Nothing),
         claim: claim.unwrap_or(&Value::Nothing),
-        has_derived_size: injection::size::wanted(given).is_some(),
+        has_derived_size,
         places_pods: injection::safeguards::places_pods(&set),
         pilot_image: Some(options.image.as_str()).filter(|image| !image.is_empty()),
     };
@@ -75,6 +77,9 @@ pub fn inject_with_values(
         }
         all
     })?;
+    if !has_derived_size && values.cluster.spec.omitted.contains(&Field::FollowMembers) {
+        return Err(in_manifest(vec![unknown_owner_of_size()]).into());
+    }
     done.notes = done.notes.iter().map(|note| without_flags(note)).collect();
     Ok(done)
 }
@@ -86,6 +91,20 @@ fn without_flags(message: &str) -> String {
         message = message.replace(&format!("pass {flag}"), &format!("set {value}")).replace(flag, value);
     }
     message
+}
+
+/// `kubectl apply` resets `replicas` to 1 if the previous manifest had that field, and no pilot can prevent it.
+fn unknown_owner_of_size() -> Fault {
+    Fault {
+        at: Position::START,
+        path: "the value `followMembers`".to_owned(),
+        kind: FaultKind::Missing,
+        found: "missing".to_owned(),
+        rule: "be set, because applying the output would scale a StatefulSet that already runs to one pod".to_owned(),
+        remedy: "for a new cluster, add `followMembers: true` to the values. If it runs with pilots, follow \
+                 docs/tasks/inject.md#move-from-flags. If it runs without, use `pilot adopt`"
+            .to_owned(),
+    }
 }
 
 fn adopted() -> Fault {

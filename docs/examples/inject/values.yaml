@@ -1,5 +1,7 @@
 # Values for `pilot inject --values`, beside statefulset.yaml.
 pilot: { image: registry.example/pilot:0.5.0 }
+# Only for a new cluster. If yours runs, first see docs/tasks/inject.md#move-from-flags.
+followMembers: true
 policy:
   scale:
     bounds: { min: 3, max: 7 }

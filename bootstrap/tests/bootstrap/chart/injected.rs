@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 const VALUES: &str = r#"
 database: postgresql
 version: "18.7"
+followMembers: true
 pilot: { image: "pilot:1", resources: { limits: { memory: 256Mi } } }
 resources: { requests: { cpu: 1 }, limits: { memory: 4Gi } }
 policy: { scale: { bounds: { min: 3, max: 7 }, target: { cpuPercent: 60 } } }

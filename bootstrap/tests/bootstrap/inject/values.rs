@@ -17,7 +17,7 @@ fn attempt(text: &str, values: &str) -> Result<Done, String> {
 
 #[track_caller]
 fn with(text: &str, values: &str) -> Done {
-    attempt(text, values).unwrap_or_else(|error| panic!("{error}"))
+    attempt(text, &format!("{values}\nfollowMembers: true")).unwrap_or_else(|error| panic!("{error}"))
 }
 
 fn object(done: &Done, kind: &str, name: &str) -> Value {
@@ -47,6 +47,16 @@ fn pilots_own_the_size_of_an_ordinary_manifest() {
         object(&larger, "StatefulSet", "orders")["metadata"]["annotations"]["request.pilotmesh.io/members"],
         "5"
     );
+}
+
+#[test]
+fn replicas_is_not_dropped_from_a_cluster_that_may_run() {
+    let kept = attempt(ORDINARY, "followMembers: false").unwrap();
+    assert_eq!(object(&kept, "StatefulSet", "orders")["spec"]["replicas"], 3);
+    for text in [ORDINARY, kept.after.as_str()] {
+        assert_has(&attempt(text, GOAL).unwrap_err(), &["`followMembers` is missing", "add `followMembers: true`"]);
+    }
+    attempt(&with(ORDINARY, GOAL).after, GOAL).unwrap();
 }
 
 #[test]
@@ -120,7 +130,7 @@ fn value_that_conflicts_or_cannot_apply_is_refused() {
     ] {
         assert_has(&attempt(ORDINARY, values).unwrap_err(), &[expected]);
     }
-    with(ORDINARY, "{ members: 3, version: \"18.7\", settings: { max_connections: 200 }, storage: { size: 10Gi } }");
+    with(ORDINARY, "members: 3\nversion: \"18.7\"\nsettings: { max_connections: 200 }\nstorage: { size: 10Gi }");
 
     let own = |name: &str| {
         let data = json!({ "policy.yaml": "spec: {}" });
