@@ -179,7 +179,7 @@ mod tests {
 
     #[test]
     fn weekly_peak_is_expected_only_on_its_weekday() {
-        let history = history(22, |day, hour| busy_if(day % 7 == 0 && hour == 9));
+        let history = history(22, |day, hour| busy_if(day.is_multiple_of(7) && hour == 9));
         assert_eq!(expected(&history, "UTC", 21), busy_in(9..10));
         assert_eq!(expected(&history, "UTC", 22), busy_in(0..0));
     }

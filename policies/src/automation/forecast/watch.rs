@@ -126,7 +126,7 @@ mod tests {
 
     #[test]
     fn scattered_readings_and_a_jumping_clock_record_nothing() {
-        assert_eq!(peaks(|second| second, |second| (second % 60 == 0).then_some(9.0)), []);
+        assert_eq!(peaks(|second| second, |second| second.is_multiple_of(60).then_some(9.0)), []);
         assert_eq!(peaks(|second| second % 70 * SECONDS_PER_HOUR, |_| Some(9.0)), []);
     }
 }
