@@ -127,7 +127,7 @@ rules:
   writtenPaths: null
   jvmVariable: JVM_OPTS
   backupPlugins: []
-lackingFacts: [heap.usedPercent, connections.usedPercent, requests.rejectedPerSecond, locks.waiting, locks.longestWaitSeconds, transactions.oldestSeconds, lag.behind, lag.millis, log.syncMillis, log.unreadGiB, data.shards]
+lackingFacts: [heap.usedPercent, connections.usedPercent, requests.hotspotPercent, requests.rejectedPerSecond, locks.waiting, locks.longestWaitSeconds, transactions.oldestSeconds, lag.behind, lag.millis, log.syncMillis, log.unreadGiB, data.shards]
 unsharedLoad: []
 mostMembers: 4294967295
 isDefault: true

@@ -122,7 +122,7 @@ rules:
   writtenPaths: null
   jvmVariable: ""
   backupPlugins: []
-lackingFacts: [heap.usedPercent, connections.open, connections.usedPercent, requests.latencyMillis, requests.rejectedPerSecond, reads.latencyMillis, writes.latencyMillis, reads.tombstones, locks.waiting, locks.longestWaitSeconds, transactions.oldestSeconds, lag.millis, log.unreadGiB, hints.files, data.shards]
-unsharedLoad: [cpu.usedPercent, cpu.cores, cpu.throttledPercent, heap.usedPercent, connections.open, connections.usedPercent, requests.perSecond, requests.latencyMillis, requests.queued, requests.rejectedPerSecond, reads.perSecond, writes.perSecond, reads.latencyMillis, writes.latencyMillis, locks.waiting, locks.longestWaitSeconds]
+lackingFacts: [heap.usedPercent, connections.open, connections.usedPercent, connections.shared, requests.hotspotPercent, requests.latencyMillis, requests.rejectedPerSecond, reads.latencyMillis, writes.latencyMillis, reads.tombstones, locks.waiting, locks.longestWaitSeconds, transactions.oldestSeconds, lag.millis, log.unreadGiB, hints.files, data.shards]
+unsharedLoad: [cpu.usedPercent, cpu.cores, cpu.sharedPercent, cpu.throttledPercent, heap.usedPercent, connections.open, connections.usedPercent, connections.shared, requests.perSecond, requests.latencyMillis, requests.queued, requests.rejectedPerSecond, reads.perSecond, writes.perSecond, reads.latencyMillis, writes.latencyMillis, locks.waiting, locks.longestWaitSeconds]
 mostMembers: 4294967295
 isDefault: false

@@ -156,7 +156,7 @@ rules:
   writtenPaths: null
   jvmVariable: ""
   backupPlugins: []
-lackingFacts: [heap.usedPercent, requests.queued, requests.rejectedPerSecond, reads.tombstones, log.syncMillis, log.unreadGiB, hints.files, data.shards]
+lackingFacts: [heap.usedPercent, requests.hotspotPercent, requests.queued, requests.rejectedPerSecond, reads.tombstones, log.syncMillis, log.unreadGiB, hints.files, data.shards]
 unsharedLoad: []
 mostMembers: 50
 isDefault: false

@@ -233,7 +233,7 @@ rules:
   writtenPaths: null
   jvmVariable: ""
   backupPlugins: []
-lackingFacts: [heap.usedPercent, requests.queued, requests.rejectedPerSecond, reads.latencyMillis, writes.latencyMillis, reads.tombstones, log.syncMillis, log.unreadGiB, hints.files, data.shards]
+lackingFacts: [heap.usedPercent, requests.hotspotPercent, requests.queued, requests.rejectedPerSecond, reads.latencyMillis, writes.latencyMillis, reads.tombstones, log.syncMillis, log.unreadGiB, hints.files, data.shards]
 unsharedLoad: []
 mostMembers: 9
 isDefault: false
