@@ -107,7 +107,7 @@ pub(super) async fn lost_list_of_names_changes_no_access(rig: &mut Rig) -> Outco
     fs::write(data.join("pg_hba.conf"), "# Ours\nhost all @barred all reject\nhost all all all scram-sha-256\n")
         .map_err(failed)?;
     rig.found(&[A], &[A]).await?;
-    let volume = data.parent().unwrap_or(&data);
+    let volume = data.parent().unwrap_or(data);
     until("the accepted rules", async || {
         let stored = fs::read_to_string(volume.join("postgresql-accepted")).unwrap_or_default();
         must(stored.contains("\"data_hba\":["), stored)
