@@ -6,6 +6,8 @@
 
 # The number of members, by default 3. To scale, change it and deploy (docs/tasks/scale.md).
 # members: 3
+# The same under its Kubernetes name.
+# replicas: 3
 # With false, `members` applies only at the installation, and `kubectl scale` or an autoscaler owns the size.
 # followMembers: true
 
