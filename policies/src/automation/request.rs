@@ -1,7 +1,7 @@
 //! The size that a rule has requested: how it is stored, and how it ends with the policy that made it.
 //!
 //! The request holds a digest of the bounds and rules. If those change, the part that is not carried out yet is dropped, and the
-//! present rules decide anew.
+//! present rules decide again.
 
 use super::{Change, scale, sizes};
 use crate::assess::{rollout, size};

@@ -34,7 +34,7 @@ impl fmt::Display for ArgFaults {
 /// Arguments as meant: valid as far as can be told without looking at files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::cli) struct CheckedArgs {
-    /// What the runtime is told. The other fields are for the driver and the logs.
+    /// The settings of the runtime. The other fields are for the driver and the logs.
     pub settings: AgentSettings,
     pub data_dir: PathBuf,
     pub database_settings: Option<PathBuf>,
