@@ -206,7 +206,7 @@ impl Run {
         world.derive_admin_reports();
         let mut rules = Tracker::default().update(Timestamp::default(), world);
         let outcomes = &mut rules.outcomes;
-        for rule in &world.policy.all_rules() {
+        for rule in world.policy.all_rules() {
             if outcomes.get(&rule.name) == Some(&Outcome::Unknown) {
                 let note = "is unknown now: `pilot policy test` evaluates it on the last hour";
                 self.cluster.notes.push(format!("rule {} {note}", rule.name));

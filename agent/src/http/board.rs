@@ -338,7 +338,7 @@ impl Board {
     pub fn set_policy(&self, policy: &Policy) {
         let mut rest = lock(&self.0.rest);
         rest.policy = Some(Arc::new(policy.without_queries()));
-        rest.rules = policy.all_rules();
+        rest.rules = policy.all_rules().to_vec();
     }
 
     pub(super) fn policy(&self) -> Option<Arc<Policy>> {

@@ -18,7 +18,7 @@ pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     }
     let reason = Rule::PolicyRule.word();
     let mut kept = vec![RULE_UNSUPPORTED.name.to_owned()];
-    for rule in &rules {
+    for rule in rules {
         let Step::Condition(message) = &rule.step else { continue };
         let kind = rule.condition_type();
         let outcome = cx.world.rules.outcomes.get(&rule.name);

@@ -121,9 +121,9 @@ fn last_change_arrived(cx: &Context<'_>, set: &SetFacts) -> Check {
 
 /// The rule that may want to add CPU, which wins.
 fn opposing_rule(world: &ObservedState, rule: &ScaleRule) -> Option<String> {
-    let mut others = world.policy.all_rules();
-    others.retain(|other| matches!(other.step, Step::AddCpu(_)) && rule.overlaps(other));
-    let other = others.iter().find(|other| world.rules.outcomes.get(&other.name) != Some(&Outcome::False))?;
+    let rules = world.policy.all_rules();
+    let mut others = rules.iter().filter(|other| matches!(other.step, Step::AddCpu(_)) && rule.overlaps(other));
+    let other = others.find(|other| world.rules.outcomes.get(&other.name) != Some(&Outcome::False))?;
     Some(format!("rule {}, which adds CPU, is true or unknown", other.name))
 }
 

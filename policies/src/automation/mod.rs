@@ -49,7 +49,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
     if let Some(change) = upkeep.into_iter().flatten().find(|change| accepts_writes(world, change.set).is_ok()) {
         return write(world, plan, &world.set.object.name, change).map(Some);
     }
-    for rule in &world.policy.all_rules() {
+    for rule in world.policy.all_rules() {
         let subject = format!("rule {}", rule.name);
         match change(cx, rule) {
             Ok(None) => {}

@@ -185,9 +185,9 @@ fn is_outdated(cx: &Context<'_>, set: &SetFacts) -> bool {
 }
 
 /// The rules that may change the size that this StatefulSet records.
-fn rules_of(world: &ObservedState, set: &SetFacts) -> Vec<ScaleRule> {
+fn rules_of<'a>(world: &'a ObservedState, set: &SetFacts) -> Vec<&'a ScaleRule> {
     let has_pools = world.racks.fixed_total().is_some();
-    let mut rules = world.policy.all_rules();
+    let mut rules: Vec<&ScaleRule> = world.policy.all_rules().iter().collect();
     rules.retain(|rule| scale::changes_members(rule) && (!has_pools || rule.covers(&set.object.name)));
     rules
 }

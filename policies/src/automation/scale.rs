@@ -116,9 +116,9 @@ pub(super) fn towards<'a>(cx: &Context<'a>, set: &'a SetFacts, goal: u32) -> Res
 
 /// The rule that may want to add members, which wins. One that can never act on this database has no say.
 pub(super) fn opposing_rule(world: &ObservedState, rule: &ScaleRule) -> Option<String> {
-    let mut others = world.policy.all_rules();
-    others.retain(|other| matches!(other.step, Step::Add(_)) && rule.overlaps(other));
-    others.iter().find_map(|other| {
+    let rules = world.policy.all_rules();
+    let mut others = rules.iter().filter(|other| matches!(other.step, Step::Add(_)) && rule.overlaps(other));
+    others.find_map(|other| {
         let is_supported = world.traits.objection_to(other).is_none();
         let value = match world.rules.outcomes.get(&other.name) {
             Some(Outcome::Pending | Outcome::Due) if is_supported || world.database_rules().members_share_load() => {

@@ -54,7 +54,7 @@ pub(super) fn floor(world: &ObservedState, rule: &ScaleRule, set: &SetFacts, siz
         let may_apply = world.rules.outcomes.get(&other.name) != Some(&Outcome::False);
         if let Step::AtLeast(members) = other.step
             && may_apply
-            && rule.overlaps(&other)
+            && rule.overlaps(other)
         {
             floor = floor.max(members);
         }

@@ -125,7 +125,7 @@ pub(super) fn withdraw_infeasible<'a>(cx: &Context<'a>) -> Option<Change<'a>> {
 /// The largest size that a rule may give the volumes of this StatefulSet.
 fn largest_size(world: &ObservedState, set: &SetFacts) -> Option<u64> {
     let mut largest = None;
-    for rule in &world.policy.all_rules() {
+    for rule in world.policy.all_rules() {
         let applies = world.racks.fixed_total().is_none() || rule.covers(&set.object.name);
         if applies && let Step::Grow(growth) = rule.step {
             largest = largest.max(Some(growth.max));

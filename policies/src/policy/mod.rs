@@ -85,6 +85,8 @@ pub struct Policy {
     pub replace: replace::ReplacePolicy,
     /// Which settings the file gave, as opposed to those that have their default.
     written: BTreeSet<&'static str>,
+    /// See [`Self::all_rules`]. They are compiled once, when the file is read.
+    all_rules: Vec<automation::ScaleRule>,
 }
 
 /// The balanced preset.
@@ -104,6 +106,7 @@ impl Default for Policy {
             health: health::HealthPolicy::default(),
             replace: replace::ReplacePolicy::default(),
             written: BTreeSet::new(),
+            all_rules: Vec::new(),
         }
     }
 }
@@ -125,6 +128,7 @@ impl PartialEq for Policy {
             health,
             replace,
             written: _,
+            all_rules: _,
         } = self;
         *name == other.name
             && *gossip == other.gossip

@@ -199,7 +199,7 @@ impl Reader {
             self.push(at, first, FaultKind::Conflict, found, must, rule.remedy.into());
         }
         self.policy.written = self.set.keys().copied().collect();
-        self.check_short_forms();
+        self.expand_short_forms();
     }
 
     fn mapping<'n>(&mut self, node: &'n Node, path: &str) -> Option<&'n [Entry]> {

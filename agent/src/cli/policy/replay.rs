@@ -46,7 +46,7 @@ pub(super) struct Replay {
 
 impl Replay {
     pub(super) fn new(policy: Policy) -> Self {
-        let rules = policy.all_rules().into_iter().map(RuleResult::new).collect();
+        let rules = policy.all_rules().iter().cloned().map(RuleResult::new).collect();
         Self {
             policy: Arc::new(policy),
             tracker: Tracker::settled_since(Timestamp::default()),

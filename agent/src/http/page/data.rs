@@ -71,7 +71,7 @@ fn member(state: &StateDocument, admin: &AdminView, member: &MemberState) -> Val
 fn settings(policy: &Policy) -> impl Iterator<Item = Value> {
     let rules = policy
         .all_rules()
-        .into_iter()
+        .iter()
         .map(|rule| json!({ "path": format!("rule {}", rule.name), "value": rule.to_string(), "changed": true }));
     let exclusions = policy.changed_json_settings().into_iter();
     let exclusions =

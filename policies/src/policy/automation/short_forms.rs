@@ -27,10 +27,8 @@ const REMOVE_CPU_PERCENT: u32 = 25;
 
 impl Policy {
     /// Every rule, in order of priority: those of `scale.rules`, and then those of the short forms.
-    pub fn all_rules(&self) -> Vec<ScaleRule> {
-        let mut rules = self.scale.rules.clone();
-        rules.extend(expand(self));
-        rules
+    pub fn all_rules(&self) -> &[ScaleRule] {
+        &self.all_rules
     }
 
     /// Whether there is any rule.

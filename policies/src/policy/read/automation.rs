@@ -53,8 +53,8 @@ impl Reader {
         }
     }
 
-    /// Checks the short forms against the bounds and the written rules.
-    pub(super) fn check_short_forms(&mut self) {
+    /// Expands the short forms, and checks them against the bounds and the written rules.
+    pub(super) fn expand_short_forms(&mut self) {
         let place = |path| self.set.get(path).copied().unwrap_or(Position::START);
         let rules_at = place(PATH);
         let schedule_at = place(SCHEDULE.path);
@@ -73,7 +73,9 @@ impl Reader {
         }
         self.check_cpu();
         self.check_learn();
-        for rule in expand(&self.policy) {
+        let expanded = expand(&self.policy);
+        self.policy.all_rules = [written.as_slice(), &expanded].concat();
+        for rule in expanded {
             if let Step::AtLeast(members) = rule.step
                 && members <= least
             {
