@@ -1,6 +1,7 @@
 //! Explains each rule: its value, its timer, and what holds it.
 
 use super::{Tracker, change, cooldown_left, cooled_down, sample, scale, volumes};
+use crate::assess::jobs::count;
 use crate::policy::Limits;
 use crate::policy::automation::{Sample, Step, Timer, Truth};
 use crate::world::{Context, ObservedState};
@@ -77,8 +78,16 @@ fn explain(cx: &Context<'_>, sample: &Sample, timer: &Timer, hold_left: Duration
         Truth::True if !hold_left.is_zero() => (RuleState::Pending, None),
         Truth::True => match change(cx, rule) {
             Ok(Some(_)) => (RuleState::Due, None),
-            Ok(None) => (RuleState::Met, scale::why_all_stay(cx, rule)),
+            Ok(None) => (RuleState::Met, scale::why_all_stay(cx, rule).or_else(|| joins_left(cx, &rule.step))),
             Err(blocked) => (RuleState::Held, Some(blocked.why)),
         },
     }
+}
+
+/// A rule has done its part once it has requested its size, but the clients have the members only after the joins.
+fn joins_left(cx: &Context<'_>, step: &Step) -> Option<String> {
+    let Step::AtLeast(_) = step else { return None };
+    let requested = scale::total(cx.world);
+    let joined = count(cx.record.members.len());
+    (joined < requested).then(|| format!("{requested} members are requested, and {joined} have joined so far"))
 }

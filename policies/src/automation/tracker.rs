@@ -2,7 +2,7 @@
 
 use super::forecast::Learner;
 use super::{request, sample, scale, volumes};
-use crate::policy::automation::{RuleTimers, Truth};
+use crate::policy::automation::{RuleTimers, Step, Truth};
 use crate::world::{ObservedState, RuleFacts};
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
@@ -41,7 +41,7 @@ impl Tracker {
         };
         let sample = sample(world);
         let skipped = world.clock.and_then(|unix| world.policy.scale.time_zone.skipped_time(unix));
-        let mut outcomes = self.timers.update(now, &world.policy.all_rules(), &sample, skipped);
+        let mut outcomes = self.timers.update(now, world.policy.all_rules(), &sample, skipped);
         let forecast = self.learner.update(now, world, &facts.record, &sample, &mut outcomes);
         self.note_starts(now, world.clock);
 
@@ -93,6 +93,13 @@ impl Tracker {
             let (cooldown, _) = world.policy.scale.cooldown_of(&timer.rule.step);
             waits.push(timer.rule.hold.saturating_sub(now.since(timer.since)));
             waits.push(cooldown.saturating_sub(rules.settled_for(world, &timer.rule.step)));
+        }
+        // Without rules, the coordinator does not poll.
+        if self.saw_orphan {
+            for step in [Step::Add(1), Step::Remove(1)] {
+                let (cooldown, _) = world.policy.scale.cooldown_of(&step);
+                waits.push(cooldown.saturating_sub(rules.members_settled_for));
+            }
         }
         waits.into_iter().filter(|wait| !wait.is_zero()).min().map(|wait| now.plus(wait))
     }

@@ -234,6 +234,25 @@ fn removal_of_the_last_rule_starts_the_cooldown_over() {
 }
 
 #[test]
+fn end_of_the_cooldown_wakes_a_coordinator_without_rules() {
+    let (mut world, mut tracker) = watched(&scaled_out(Some(3)).world);
+    world.policy = scale_policy("cooldown: 40s");
+    tracker.update(AN_HOUR, &world);
+    assert!(!tracker.is_due(AN_HOUR.plus(Duration::from_secs(39))));
+    assert!(tracker.is_due(AN_HOUR.plus(Duration::from_secs(40))));
+}
+
+#[test]
+fn schedule_says_how_many_members_have_joined() {
+    let mut cluster = replica_set(3, Some(3), "bounds: {min: 3}, schedule: [{min: 7, from: '01:00'}]");
+    cluster.world.clock = Some(3_600);
+    assert_eq!(wanted(&mut cluster), 7);
+    let (world, tracker) = watched(&cluster.world);
+    let status = tracker.statuses(AN_HOUR, &world, Limits::from(&*world.policy)).remove(0);
+    assert_eq!(status.reason.as_deref(), Some("7 members are requested, and 3 have joined so far"));
+}
+
+#[test]
 fn size_stays_without_rules_if_nothing_is_declared() {
     let mut cluster = scaled_out(None);
     cluster.world.policy = Arc::default();
