@@ -44,7 +44,7 @@ fn compare(shape: &Shape) -> (f64, f64) {
 }
 
 #[test]
-#[ignore = "a measurement: run it with --profile simulator and --nocapture"]
+#[ignore = "a measurement: run it with --nocapture"]
 fn shop_is_above_its_target_a_quarter_as_long_for_a_tenth_more() {
     let (above, cost) = compare(&SHOP);
     assert!(above <= 0.25 && cost <= 1.1);
@@ -52,7 +52,7 @@ fn shop_is_above_its_target_a_quarter_as_long_for_a_tenth_more() {
 
 /// Shorter peaks cost more, because the joins and the whole hours are a larger part of them.
 #[test]
-#[ignore = "a measurement: run it with --profile simulator and --nocapture"]
+#[ignore = "a measurement: run it with --nocapture"]
 fn other_days_gain_as_much_for_at_most_a_fifth_more() {
     let results = [OFFICE, EVENING, COMMUTE].map(|shape| compare(&shape));
     assert!(results.iter().all(|&(above, cost)| above <= 0.25 && cost <= 1.2), "{results:?}");
