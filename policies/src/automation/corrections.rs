@@ -1,6 +1,6 @@
 //! The changes of size that the policy calls for without a rule: back within its bounds, and back to `members`.
 
-use super::{Change, request, scale, wait};
+use super::{Change, admitted, request, scale, wait};
 use crate::guard::Blocked;
 use crate::job::coverage::policies_differ;
 use crate::world::{Context, SetFacts};
@@ -20,11 +20,11 @@ pub(super) fn due<'a>(cx: &Context<'a>) -> Vec<Correction<'a>> {
 
 impl<'a> Correction<'a> {
     /// What it changes now. `None` if the cluster can get no nearer to the goal.
-    pub(super) fn change(&self, cx: &Context<'a>) -> Result<Option<Change<'a>>, Blocked> {
+    pub(super) fn admitted_change(&self, cx: &Context<'a>) -> Result<Option<Change<'a>>, Blocked> {
         let Some(change) = scale::towards(cx, self.set, self.goal)? else { return Ok(None) };
         // No load confirms it, so it must not rest on a policy that only this pilot has.
         wait(policies_differ(cx.world, cx.record))?;
-        Ok(Some(change))
+        admitted(cx.world, Some(change))
     }
 }
 

@@ -62,7 +62,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
     }
     for correction in corrections::due(cx) {
         let subject = &correction.set.object.name;
-        match correction.change(cx).and_then(|change| admitted(world, change)) {
+        match correction.admitted_change(cx) {
             Ok(None) => {}
             Ok(Some(mut change)) => {
                 change.description += &format!(", because {}", correction.why);
@@ -75,6 +75,14 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
         }
     }
     forecast::write_history(cx, plan)
+}
+
+/// Whether a rule or a correction would change the size now.
+pub(crate) fn is_ready_to_scale(cx: &Context<'_>) -> bool {
+    let is_ready = |change: Result<Option<Change<'_>>, Blocked>| matches!(change, Ok(Some(_)));
+    let mut rules = cx.world.policy.all_rules().iter().filter(|rule| scale::changes_members(rule));
+    rules.any(|rule| is_ready(change(cx, rule)))
+        || corrections::due(cx).iter().any(|correction| is_ready(correction.admitted_change(cx)))
 }
 
 /// Writes a [`request::revision`], or explains why it waits.

@@ -11,6 +11,7 @@ use policies::policy::{Limits, Policy};
 use policies::world::automation::SCALED_UNDER;
 use policies::world::{ObservedState, SCALED_BY_RULE, Scaled, Size, SizeOwner, WANTED_SIZE};
 use protocol::backup::{BackupTask, BackupsRecord, Step, Task};
+use protocol::database::VolumeState;
 use protocol::id::OperationId;
 use protocol::record::OperationKind;
 use protocol::scaling::RuleState;
@@ -331,6 +332,37 @@ fn scale_in_waits_for_a_backup_and_a_scale_out_does_not() {
     let mut cluster = uploading(3);
     cluster.world.policy = scale_policy(MORE);
     assert_eq!(wanted(&mut cluster), 7);
+}
+
+#[test]
+fn scale_in_goes_before_a_backup_that_is_due_too() {
+    let mut cluster = replica_set(5, None, "");
+    cluster.world.policy = policy(&format!("backup: {{schedule: '* * * * *'}}, scale: {{{FEWER}}}"));
+    assert_eq!(wanted(&mut cluster), 3);
+}
+
+/// The fifth member has joined before the fourth, which now waits.
+fn joined_out_of_order(scale: &str) -> Cluster {
+    let mut cluster = backed_up(&[0, 1, 2, 4]);
+    cluster.world.policy = scale_policy(scale);
+    cluster.world.set.replicas = 5;
+    newcomer(&mut cluster.world, 3, VolumeState::Empty);
+    cluster
+}
+
+#[test]
+fn lowered_maximum_ends_a_scale_out_that_has_left_a_gap() {
+    let mut cluster = joined_out_of_order(&format!("bounds: {{min: 3, max: 4}}, {STEADY}"));
+    run(&mut cluster.world);
+    assert_eq!(cluster.world.set.wanted(), 4);
+}
+
+#[test]
+fn gap_is_filled_first_if_the_minimum_keeps_the_last_member() {
+    let mut cluster = joined_out_of_order("bounds: {min: 4, max: 4}");
+    kept_for(&mut cluster.world, 4);
+    let plan = run(&mut cluster.world);
+    assert!(matches!(intent_of(&plan), Some(OperationKind::Join { .. })), "{plan:?}");
 }
 
 #[test]

@@ -5,6 +5,7 @@ use super::{
 };
 use crate::assess::activity::{Activity, Conflict, Running};
 use crate::assess::{removal, upgrade_pause};
+use crate::automation;
 use crate::plan::{Decision, Plan, Rule, Verdict};
 use crate::policy::schedule::Schedule;
 use protocol::backup::{Action, BackupTask, LATEST, Outcome, Task};
@@ -66,6 +67,10 @@ pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
     {
         let origin = Origin::Automatic("by the retention policy");
         return backups.open(plan, backups.next(), deletion, origin);
+    }
+    // A scale-in waits for these tasks. If they follow each other without a break, this is its only turn.
+    if automation::is_ready_to_scale(cx) {
+        return Ok(plan);
     }
     let policy = &cx.world.policy.backup;
     let backup_is_due = backup_is_due(backups);
