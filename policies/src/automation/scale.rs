@@ -23,9 +23,11 @@ pub(super) fn unsettled(world: &ObservedState, record: &ClusterState) -> Option<
         return Some(format!("waiting for operation {}", intent.operation));
     }
     let members = count(record.members.len());
-    // Members can join out of order. A lowered `scale.bounds.max` may then keep the rest out for good.
-    let is_held_by_bound = (world.policy.scale.bounds.max..total(world)).contains(&members);
-    if members != total(world) && !is_held_by_bound {
+    // Members can join out of order. A lowered `scale.bounds.max` may then keep the rest out, and the cleanup waits for those.
+    if (world.policy.scale.bounds.max..total(world)).contains(&members) {
+        return None;
+    }
+    if members != total(world) {
         return Some(format!("waiting until the cluster has the requested {} members", total(world)));
     }
     let cleans = !cleanup::pending(world, record).is_empty() && !record.jobs.cleanup_is_cancelled();
